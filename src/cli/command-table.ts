@@ -17,6 +17,7 @@ import { NODE } from './declarations/node.ts';
 import { RS } from './declarations/rs.ts';
 import { SNAPSHOT } from './declarations/snapshot.ts';
 import { WEBHOOK } from './declarations/webhook.ts';
+import { WATCH } from './declarations/watch.ts';
 import { completionScript } from './help.ts';
 import { REBUILD_OPTIONS } from './s3d-flags.ts';
 import { ACCESS, JSON_OPTION, OPERATOR, STORE } from './shared-options.ts';
@@ -99,6 +100,7 @@ export const COMMANDS = {
     shared: STORE,
     load: async () => (await import('./store/ls.ts')).stat,
   },
+  watch: WATCH,
   mb: {
     args: 'BUCKET',
     summary: 'create a bucket',

@@ -34,6 +34,7 @@ import * as snapshots from './operations/snapshots.ts';
 import * as tagging from './operations/tagging.ts';
 import * as versioning from './operations/versioning.ts';
 import * as webhooks from './operations/webhooks.ts';
+import * as watch from './operations/watch.ts';
 import * as website from './operations/website.ts';
 import type { DescribedOperation } from './declaration.ts';
 
@@ -70,6 +71,7 @@ const declared = [
   ...Object.values(tagging),
   ...Object.values(versioning),
   ...Object.values(webhooks),
+  ...Object.values(watch),
   ...Object.values(website),
 ];
 

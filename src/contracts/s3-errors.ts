@@ -183,6 +183,7 @@ export const S3_ERRORS = {
     message: 'A conflicting conditional operation is currently in progress against this resource. Try again.',
   },
   OwnershipControlsNotFoundError: { status: 404, message: 'The bucket ownership controls were not found.' },
+  PositionExpired: { status: 410, message: 'The position has expired. List the bucket again.' },
   PreconditionFailed: {
     status: 412,
     message: 'At least one of the pre-conditions you specified did not hold.',

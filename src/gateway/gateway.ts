@@ -107,7 +107,9 @@ export function createGateway(options: GatewayOptions, gate = new RequestGate(op
     },
     listen: (listenOptions, site) => {
       const serve = (request: IncomingMessage, response: ServerResponse): void => {
-        const served = gate.pass(request, response, () => handler.handle(request, response, site));
+        const served = gate.pass(request, response, () =>
+          handler.handle(request, response, gate.draining, site),
+        );
         supervise(served, options.logger, 'a request');
       };
       const app = express().disable('x-powered-by').disable('etag').set('query parser', false).use(serve);
@@ -147,7 +149,12 @@ class RequestHandler {
     this.#nodeRoutes = new NodeRoutes(options);
   }
 
-  async handle(request: IncomingMessage, response: ServerResponse, site?: Site): Promise<void> {
+  async handle(
+    request: IncomingMessage,
+    response: ServerResponse,
+    draining: AbortSignal,
+    site?: Site,
+  ): Promise<void> {
     const hostBucket = this.#hosts.bucketOf(request.headers.host);
     const sender = this.#senderOf(request);
     const mayBeForNode =
@@ -177,6 +184,7 @@ class RequestHandler {
       clock,
       idleTimeoutMs: this.#idleTimeoutMs,
       requestId,
+      draining,
       hostId: this.#hostId,
       span: this.#options.tracer?.start(`S3 ${entry.method}`, 'server', traceOf(request).traceparent ?? ''),
       continued: () => continued,
@@ -280,11 +288,14 @@ class RequestHandler {
         clock: this.#options.clock,
         body,
         signal: closingOf(request.socket),
+        draining: exchange.draining,
         allowsPlainKeys: this.#options.plainCustomerKeys ?? false,
         admitAnonymous: this.#options.admitAnonymous,
         entry,
       });
       const reply = await this.#run(operation, gatewayRequest, body);
+      // The key or the presigned URL may have been revoked or have expired meanwhile.
+      if (operation.longPoll === true) await this.#authenticate(request, target);
       await sendReply(exchange, reply, gatewayRequest.forwardedHeaders);
     } finally {
       entry.receivedBytes = body.receivedBytes;
@@ -298,6 +309,7 @@ class RequestHandler {
       ? adminCall(entry.method, target.raw, this.#options.mayOperate)
       : routeOf(entry.method, target, headers);
     entry.operation = operation.name;
+    if (operation.longPoll === true) this.#metrics.running(this.#watch.exempt(entry));
     if (!isOperators) Object.assign(entry, { bucket: target.bucket, key: target.key });
     return operation;
   }
@@ -394,8 +406,8 @@ class RequestHandler {
     const elapsedMs = clock.monotonicMs() - entry.startedMs;
     const status = response.writableEnded ? response.statusCode : CLIENT_CLOSED_STATUS;
     this.#metrics.sent(entry.sentBytes);
-    this.#metrics.finished(entry.operation, status, elapsedMs);
-    traffic?.finished(status, elapsedMs);
+    this.#metrics.finished(entry, status, elapsedMs);
+    if (!entry.isLongPoll) traffic?.finished(status, elapsedMs);
     exchange.span?.end(attributesOf(entry, status), status >= 500 ? entry.code : undefined);
     onAccess?.(accessRecordOf(entry, exchange, { status, endedMs: clock.nowMs(), elapsedMs }));
     logger.debug('S3 request', {

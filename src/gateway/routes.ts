@@ -15,6 +15,7 @@ import { lister, listObjects, listObjectsV2, listObjectVersions } from './operat
 import { postObject } from './operations/post-object.ts';
 import { putObject, uploadPart } from './operations/put-object.ts';
 import { getObject, headObject } from './operations/read-object.ts';
+import { watch } from './operations/watch.ts';
 import type { RequestTarget } from './request-target.ts';
 
 /** What has rules of its own in HTTP; every other operation is what its declaration says. */
@@ -41,6 +42,7 @@ const SPECIAL: Partial<Record<OperationName, Handler>> = {
   PutObjectAcl: aclWriter('PutObjectAcl'),
   UploadPart: uploadPart,
   UploadPartCopy: uploadPartCopy,
+  Watch: watch,
 };
 
 /**
@@ -67,9 +69,9 @@ const OPTIONS_OBJECT: Operation = { name: 'OptionsObject', unsigned: true, handl
 const ROUTES: ReadonlyMap<string, Route> = new Map([
   ['POST bucket', { operation: POST_OBJECT, parameters: [] }],
   ...operationNames.flatMap((name): [string, Route][] => {
-    const { http, request } = operations[name];
+    const { http, request, longPoll } = operations[name];
     if (http === undefined) return [];
-    const operation = { name, handle: SPECIAL[name] ?? declaredHandler(name) };
+    const operation = { name, longPoll, handle: SPECIAL[name] ?? declaredHandler(name) };
     const members = Object.values(request.parts.members ?? {});
     const parameters = members.flatMap(({ place }) => place.query ?? []);
     return [[http, IGNORES_UNKNOWN.has(name) ? { operation } : { operation, parameters }]];
@@ -107,8 +109,8 @@ const SUB_RESOURCES: Readonly<Record<RequestTarget['level'], ReadonlySet<string>
     ...['notification', 'object-lock', 'ownershipControls', 'policy', 'policyStatus', 'publicAccessBlock'],
     ...['replication', 'requestPayment', 'session', 'tagging', 'uploads', 'versioning', 'versions'],
     'website',
-    // An extension of this store.
-    'webhooks',
+    // Extensions of this store.
+    ...['watch', 'webhooks'],
   ]),
   object: new Set([
     ...['acl', 'annotation', 'append', 'attributes', 'encryption', 'legal-hold', 'renameObject', 'restore'],

@@ -57,6 +57,7 @@ import { startAccessLog, type AccessLog } from './start/start-access-log.ts';
 import type { TrafficExchange } from '../observability/traffic/traffic-exchange.ts';
 import { startReplication } from './start/start-replication.ts';
 import type { Sites } from '../replication/sites/replication-sites.ts';
+import { ChangeFeed } from '../watch/change-feed.ts';
 import type { AdminPort } from '../spinifex/admin-port/admin-port.ts';
 import type { NodeStatusPort } from '../spinifex/node-status/node-status-port.ts';
 
@@ -185,9 +186,9 @@ export class NodeServices {
       ring,
       stores: expiring,
     });
-    const { admission } = this.#ground.load;
+    const { layout, load } = this.#ground;
     const tickets = await this.#startTickets();
-    const edges = { config, self, bus, stores, identities, admission, metadata, accessLog };
+    const edges = { config, self, bus, stores, identities, admission: load.admission, metadata, accessLog };
     const replicated = withLoggedReads(stores.objects, accessLog);
     const replication = await this.#parts.start(
       'replication',
@@ -200,10 +201,10 @@ export class NodeServices {
       keyService,
       sites,
       webhooks: webhooks.admin,
+      changeFeed: new ChangeFeed({ ...this.#runtime, metadata, tokens: authorities.positionTokens }),
       adminReplication: replication.answer,
     };
     const rateLimits = await this.#startRateLimits({ bus, metadata });
-    const { layout } = this.#ground;
     const plan = { ...edges, ...tickets, ...admin, ...made, layout, rateLimits, usage: metadata.usage };
     const service = await this.#parts.start(
       'service',

@@ -15,9 +15,17 @@ export type { QueuedRepair } from './blobs/repair-journal.ts';
 export type { ChangeHolds } from './leases/change-holds.ts';
 export type { Revealed } from './leases/holds.ts';
 export type { LeasedRecord, LeasedRecords } from './leases/leased-records.ts';
-export type { CommitOutcome, Expectation, Versioned, ViewCondition, WriteWatch } from './log/commits.ts';
 export type { Change, ChangesPage, ChangesQuery } from './snapshots/snapshot-diff.ts';
 export type { SnapshotAddress, SnapshotTable } from './snapshots/snapshot-table.ts';
+export type {
+  CommitOutcome,
+  Expectation,
+  StreamPoint,
+  Versioned,
+  ViewCondition,
+  WriteWatch,
+} from './log/commits.ts';
+export type { StreamMessages } from './log/stream-messages.ts';
 export type { Durability, PlaneStatus, StreamMetadata as MetadataPlane } from './stream-metadata.ts';
 export type { BucketTable } from './tables/bucket-table.ts';
 export type { AccessKeyTable, KmsKeyTable } from './tables/key-tables.ts';

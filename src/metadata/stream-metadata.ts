@@ -28,6 +28,7 @@ import { LeasedRecords } from './leases/leased-records.ts';
 import type { Versioned } from './log/commits.ts';
 import { CompleteHistory } from './log/complete-history.ts';
 import type { MetadataLog } from './log/metadata-log.ts';
+import { StreamMessages } from './log/stream-messages.ts';
 import type { StreamTrust } from './log/stream-trust.ts';
 import type { ViewFeed } from './log/view-feed.ts';
 import { ViewFollower } from './log/view-follower.ts';
@@ -153,6 +154,7 @@ export class StreamMetadata {
   readonly schedules: ScheduleTable;
   readonly webhooks: WebhookTable;
   readonly blobs: BlobLedger;
+  readonly messages: StreamMessages;
   readonly leases: { readonly records: LeasedRecords; readonly holds: ChangeHolds };
   /** Whether there is room for more metadata: asked before a body is taken. */
   readonly room: MetadataCapacity;
@@ -211,6 +213,7 @@ export class StreamMetadata {
     this.schedules = scheduleTable(tables, room);
     this.webhooks = webhookTable(tables, () => this.#catchUp());
     this.blobs = new BlobLedger({ ...parts, ...tables });
+    this.messages = this.#openMessages();
     this.#reclaimClock = new ReclaimClock(clock, parts.logger);
     const following = {
       ...parts,
@@ -234,6 +237,14 @@ export class StreamMetadata {
     };
     this.#tail = new StreamTail({ ...tailing, start: view.position, preferLocalConsumer: true });
     this.#running = this.#run({ ...tailing, tail: this.#tail, sender: this.#sender });
+  }
+
+  #openMessages(): StreamMessages {
+    return new StreamMessages({
+      ...this.#parts,
+      catchUp: () => this.#catchUp(),
+      viewProblem: () => (this.#follower.isReplacing ? 'The view is being replaced.' : this.viewProblem),
+    });
   }
 
   #openLeases(): StreamMetadata['leases'] {

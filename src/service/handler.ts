@@ -14,6 +14,7 @@ import type { MultipartStore } from '../objects/multipart/multipart-store.ts';
 import type { ChangeHolds, LeasedRecords, ObjectStore } from '../objects/object-store.ts';
 import type { CounterMetric } from '../platform/metrics.ts';
 import type { RateLimiter } from '../rate-limits/rate-limiter.ts';
+import type { ChangeFeed } from '../watch/change-feed.ts';
 import { S3Error } from '../contracts/s3-errors.ts';
 import type { SnapshotParts } from './snapshots/snapshot-parts.ts';
 
@@ -100,6 +101,8 @@ export interface ServiceParts {
     readonly records: Pick<LeasedRecords, 'find'>;
     readonly holds: Pick<ChangeHolds, 'isHolding' | 'wait' | 'noted'>;
   };
+  /** Absent: listings have no position, and Watch is refused. */
+  readonly changeFeed?: Pick<ChangeFeed, 'poll' | 'positionOf'>;
   readonly identities: IdentitySource;
   readonly accounts: AccountDirectory;
   /** The time, for conditions of policies. */

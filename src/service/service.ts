@@ -25,6 +25,7 @@ import { replicationStatusOperations } from './replication-status/operations.ts'
 import { snapshotOperations } from './snapshots/operations.ts';
 import { taggingOperations } from './tagging/operations.ts';
 import { versioningOperations } from './versioning/operations.ts';
+import { watchOperations } from './watch/operations.ts';
 import { websiteOperations } from './website/operations.ts';
 import { abortMultipartUpload, completeMultipartUpload } from './multipart/end-upload.ts';
 import { copyObject } from './objects/copy-object.ts';
@@ -64,6 +65,7 @@ export function createService(parts: ServiceParts): OperationTable {
     ...taggingOperations(parts),
     ...versioningOperations(parts),
     ...webhookOperations(parts),
+    ...watchOperations(parts),
     ...websiteOperations(parts),
     AbortMultipartUpload: untyped(abortMultipartUpload(parts)),
     CompleteMultipartUpload: untyped(completeMultipartUpload(parts)),

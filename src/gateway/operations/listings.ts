@@ -45,7 +45,7 @@ export function lister(name: 'DiffSnapshots' | 'ListMultipartUploads' | 'ListPar
   };
 }
 
-function pageOf(
+export function pageOf(
   name: OperationName,
   result: { readonly EncodingType?: 'url' | undefined },
   spell: Spelling | undefined = result.EncodingType === 'url' ? encodeNames : undefined,

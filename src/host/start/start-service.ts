@@ -31,6 +31,7 @@ import { tracedHandler } from '../../observability/tracing/traced-parts.ts';
 import { streamReplicas } from '../../nats-server/stream-replicas.ts';
 import type { Runtime } from '../../config/node-settings.ts';
 import { predastoreVersion } from '../../platform/version.ts';
+import type { ChangeFeed } from '../../watch/change-feed.ts';
 import type { AccessLog } from './start-access-log.ts';
 import type { Identities } from './start-identities.ts';
 import type { Stores } from './start-objects.ts';
@@ -45,6 +46,7 @@ interface ServerPlan {
   readonly identities: Identities;
   readonly admission: Admission;
   readonly tickets?: TicketRegistry;
+  readonly changeFeed?: ChangeFeed;
   readonly adminHealth: ClusterAdmin['AdminHealth'];
   readonly adminStatus: () => Promise<ReplyOf<'AdminStatus'>>;
 }
@@ -61,6 +63,7 @@ export interface ServicePlan extends ServerPlan {
   readonly adminReplication: NonNullable<ServiceParts['adminReplication']>;
   readonly sites: NonNullable<ServiceParts['sites']>;
   readonly webhooks: NonNullable<WebhookSource['webhooks']>;
+  readonly changeFeed: ChangeFeed;
   readonly usage: NonNullable<ServiceParts['usage']>;
   readonly rateLimits: NonNullable<ServiceParts['rateLimits']>;
 }
@@ -100,6 +103,7 @@ export async function startService(
     sites: plan.sites,
     webhooks: plan.webhooks,
     explicitReplicaPermission: config.s3.explicitReplicaPermission,
+    changeFeed: plan.changeFeed,
     usage: plan.usage,
     snapshots: snapshotParts(plan.metadata),
     rateLimits: plan.rateLimits,
@@ -150,6 +154,7 @@ function serve(plan: ServerPlan, handlers: OperationTable, runtime: Runtime): Pr
     version: predastoreVersion(),
     metrics: runtime.metrics,
     admission: plan.admission,
+    endLongPolls: () => plan.changeFeed?.stop(),
     cannotServe: () =>
       plan.layout.isRemoved ? 'it was removed from the cluster' : plan.metadata.viewProblem,
   });

@@ -450,12 +450,13 @@ function needGuard(places: readonly Place[]): boolean {
   );
 }
 
-function messageFor({ subject, record, note, over, asOf }: Place): OutgoingMessage {
+function messageFor({ subject, record, note, wasAbsent, over, asOf }: Place): OutgoingMessage {
   return {
     subject,
     payload: record ?? NO_PAYLOAD,
     tombstone: record === undefined,
     expectedStreamSequence: asOf,
+    wasAbsent,
     ...(over !== undefined && { expectedSequence: over }),
     ...(note !== undefined && { note: encodeNote(note) }),
   };

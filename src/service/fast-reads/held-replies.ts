@@ -19,6 +19,7 @@ const LISTINGS: ReadonlySet<string> = new Set<OperationName>([
   'ListObjects',
   'ListObjectsV2',
   'ListObjectVersions',
+  'Watch',
   // An upload that has left the list may have replaced an object.
   'ListMultipartUploads',
 ]);

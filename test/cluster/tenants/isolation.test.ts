@@ -32,6 +32,7 @@ import {
   replicationTo,
   requestOf,
   stateOf,
+  withoutPosition,
 } from '../../support/tenants/victim.ts';
 import { until } from '../../support/until.ts';
 import { BOUNDARY, formBody, signedFields } from '../../support/upload-form.ts';
@@ -242,7 +243,8 @@ describe("a tenant's request in its own bucket cannot reach", () => {
     '%s',
     async (_title, { attempt, refusal, members }) => {
       const victim = await newVictim();
-      const versions = () => owner.nats('ListObjectVersions', { Bucket: victim.Bucket });
+      const versions = () =>
+        owner.nats('ListObjectVersions', { Bucket: victim.Bucket }).then(withoutPosition);
       const parts = () => owner.nats('ListParts', requestOf(operations.ListParts, victim));
       const before = [await versions(), await parts()];
       const own = await createBucket(otherTenant.nats, 'outsider');

@@ -205,6 +205,8 @@ const ELSEWHERE: readonly OperationName[] = [
   'DeleteObjects',
   'OptionsObject',
   'ResolveWebsite',
+  // See test/integration/watch/change-feed.test.ts.
+  'Watch',
   ...operationNames.filter((name) => name.startsWith('Admin')),
   // AWS has none of these. See test/integration/snapshots/operations.test.ts.
   ...operationNames.filter((name) => /^(Create|List|Delete|Lock|Diff|Put)Snapshot/.test(name)),

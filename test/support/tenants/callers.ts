@@ -83,7 +83,7 @@ export function overHttp(cluster, keys) {
 }
 
 /** An operation that the SDK lacks. Its members are `Bucket` or query parameters. */
-async function askExtension(cluster, keys, operation, { Bucket = '', ...request }) {
+async function askExtension(cluster, keys, operation, { Bucket = '', ExpectedBucketOwner, ...request }) {
   const { http, request: shape, reply, replyDocument } = operations[operation];
   const [method, , subResource] = http.split(/[ ?]/);
   const members = Object.entries(request).map(([name, value]) => [
@@ -91,7 +91,8 @@ async function askExtension(cluster, keys, operation, { Bucket = '', ...request 
     value,
   ]);
   const query = String(new URLSearchParams([[subResource, ''], ...members]));
-  const answer = await httpText(cluster, keys, { method, path: `/${Bucket}`, query });
+  const headers = ExpectedBucketOwner && { 'x-amz-expected-bucket-owner': ExpectedBucketOwner };
+  const answer = await httpText(cluster, keys, { method, path: `/${Bucket}`, query, headers });
   return replyDocument === undefined ? {} : readElement(parseXml(answer, replyDocument), reply);
 }
 
