@@ -2,6 +2,7 @@
 // it.
 
 import type { BucketSettings } from '../contracts/bucket-settings.ts';
+import type { ForkRecord } from '../contracts/forks.ts';
 import type { BucketRecord } from '../contracts/records.ts';
 
 export interface CreateBucketRequest {
@@ -12,6 +13,7 @@ export interface CreateBucketRequest {
   readonly versioning?: 'Enabled';
   /** The initial settings. */
   readonly settings?: BucketSettings;
+  readonly fork?: ForkRecord;
 }
 
 export type CreateBucketOutcome =
@@ -20,7 +22,8 @@ export type CreateBucketOutcome =
   | { readonly kind: 'too-many' };
 
 export interface RemoveBucketOutcome {
-  readonly kind: 'removed' | 'not-empty' | 'absent' | 'declared' | 'conflict';
+  /** `fork-remains`: an unfinished fork has more objects than one call removes. */
+  readonly kind: 'removed' | 'not-empty' | 'absent' | 'declared' | 'conflict' | 'fork-remains';
 }
 
 export type ReviseOutcome =

@@ -10,6 +10,7 @@ import {
   BUCKET_SETTINGS_BYTES_MAX,
   METADATA_RETRY_TIMEOUT_MS,
 } from '../core/limits.ts';
+import { isUnfinishedFork } from '../contracts/forks.ts';
 import type { BucketRecord } from '../contracts/records.ts';
 import type { MetadataStore, Versioned } from '../metadata/metadata-store.ts';
 import type { Clock } from '../platform/clock.ts';
@@ -24,6 +25,7 @@ import type {
   ReviseOutcome,
   Revision,
 } from './bucket-store.ts';
+import { removeUnfinishedFork } from './unfinished-fork.ts';
 
 export interface BucketContext {
   readonly metadata: MetadataStore;
@@ -76,6 +78,7 @@ async function createBucket(
     ...kind,
     ...(request.versioning && { versioning: request.versioning }),
     ...(request.settings === undefined ? {} : { settings: request.settings }),
+    ...(request.fork && { fork: request.fork }),
   };
   for (let attempt = 0; attempt < CREATE_TRIES_MAX; attempt += 1) {
     const existing = await buckets.get(request.name);
@@ -94,6 +97,7 @@ async function removeBucket(context: BucketContext, name: string): Promise<Remov
   const current = await buckets.get(name);
   if (current === undefined) return { kind: 'absent' };
   if (current.record.declared) return { kind: 'declared' };
+  if (isUnfinishedFork(current.record)) return removeUnfinishedFork(context.metadata, current);
   const closing = await buckets.put({ ...current.record, state: 'deleting' }, { revision: current.revision });
   if (closing.kind === 'conflict') return { kind: 'conflict' };
   const isEmpty = await emptied(context, current.record.id).catch(async (error: unknown) => {

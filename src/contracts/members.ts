@@ -60,6 +60,7 @@ export function identity(about: string): Shape<{ ID: string; DisplayName?: strin
 /** What may be wrong with a version that a request is about. */
 export const VERSION_ERRORS = [
   'AccessDenied',
+  'ForkIncomplete',
   'InvalidArgument',
   'KeyTooLongError',
   'MethodNotAllowed',

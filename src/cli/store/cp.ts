@@ -2,7 +2,7 @@
 
 import type { Input } from '../command-table.ts';
 import { folderOf, objectsBelow } from './objects.ts';
-import { inParallel } from './parallel.ts';
+import { inParallel } from '../../platform/parallel.ts';
 import { parseLocation, parseObject, show, targetOf, type Location } from './location.ts';
 import { result } from './output.ts';
 import { withStore, type Session } from './store-command.ts';

@@ -7,7 +7,7 @@ import { basename, dirname, join, resolve, sep } from 'node:path';
 import type { Input } from '../command-table.ts';
 import { misuse } from '../command.ts';
 import { folderOf, objectsBelow } from './objects.ts';
-import { inParallel } from './parallel.ts';
+import { inParallel } from '../../platform/parallel.ts';
 import { parseLocation, parseObject, show, type Location } from './location.ts';
 import { result } from './output.ts';
 import { Progress } from './progress.ts';

@@ -8,7 +8,7 @@ import { pipeline } from 'node:stream/promises';
 import type { Input } from '../command-table.ts';
 import { misuse } from '../command.ts';
 import { folderOf } from './objects.ts';
-import { inParallel } from './parallel.ts';
+import { inParallel } from '../../platform/parallel.ts';
 import { parseLocation, show, targetOf, type Location } from './location.ts';
 import { result } from './output.ts';
 import { Progress } from './progress.ts';

@@ -12,7 +12,8 @@ import type { KmsSecrets } from '../../objects/customer-key.ts';
 import { DamageReports } from '../../objects/repair/damage-reports.ts';
 import type { MultipartStore } from '../../objects/multipart/multipart-store.ts';
 import type { ObjectStore } from '../../objects/object-store.ts';
-import { createObjectStore } from '../../objects/stored-objects.ts';
+import type { Restorer } from '../../objects/restore/restorer.ts';
+import { createObjectStore, createRestorer } from '../../objects/stored-objects.ts';
 import { createMultipartStore } from '../../objects/multipart/stored-uploads.ts';
 import { CachedReads } from '../../objects/read/cache/cached-reads.ts';
 import type { ReadContext } from '../../objects/read/get-object.ts';
@@ -37,6 +38,7 @@ export interface ObjectsPlan {
 export interface Stores {
   readonly objects: ObjectStore;
   readonly multipart: MultipartStore;
+  readonly restorer: Restorer;
   readonly buckets: BucketStore;
   readonly view: LocalView;
 }
@@ -92,6 +94,7 @@ export function createStores(context: ReadContext): Stores {
   return {
     objects: createObjectStore(context),
     multipart: createMultipartStore(context),
+    restorer: createRestorer(context),
     buckets: createBucketStore({ metadata, clock, random }),
     view: metadata.buckets,
   };

@@ -69,18 +69,7 @@ async function markDeleted(context: ObjectContext, request: RemoveRequest): Prom
   if (decision.kind === 'conflict') return decision;
   if (decision.kind === 'refused') return { kind: decision.verdict };
   const replica = replicaOf(context, request);
-  const marker: ObjectRecord = {
-    v: 1,
-    size: 0,
-    etag: '',
-    modified: new Date(context.clock.nowMs()).toISOString(),
-    ...replica,
-    headers: {},
-    meta: {},
-    blobs: [],
-    deleteMarker: true,
-    request: request.requestId,
-  };
+  const marker = { ...deleteMarker(context, request.requestId), ...replica };
   const note = noteOf(request);
   const target = {
     condition: request.expiry?.isInForce,
@@ -91,6 +80,21 @@ async function markDeleted(context: ObjectContext, request: RemoveRequest): Prom
   const ending = await commitOnce(context, target, marker, decision);
   if (ending.kind !== 'committed') return ending;
   return { kind: 'removed', versionId: versionName(ending.record), deleteMarker: true };
+}
+
+export function deleteMarker({ clock }: ObjectContext, requestId: string): ObjectRecord {
+  const modified = new Date(clock.nowMs()).toISOString();
+  return {
+    v: 1,
+    size: 0,
+    etag: '',
+    modified,
+    headers: {},
+    meta: {},
+    blobs: [],
+    deleteMarker: true,
+    request: requestId,
+  };
 }
 
 async function decideMarker(

@@ -18,7 +18,7 @@ import { messageOf, PredastoreError } from '../../core/errors.ts';
 import { decodeBucket, decodeObject, decodePart, decodeUpload } from '../../metadata/records/record-codec.ts';
 
 /** A bucket without its settings, which may be too large for an embedded record. */
-export type EmbeddedBucket = Omit<BucketRecord, 'settings' | 'state'>;
+export type EmbeddedBucket = Omit<BucketRecord, 'settings' | 'state' | 'fork'>;
 
 interface SealedBase {
   /** Id of the bucket. */
@@ -57,6 +57,7 @@ const REQUIRED: ReadonlySet<string> = new Set(['headers', 'meta']);
 export function embeddedBucketOf({
   settings: _settings,
   state: _state,
+  fork: _fork,
   ...bucket
 }: BucketRecord): EmbeddedBucket {
   return bucket;

@@ -1,6 +1,7 @@
 // Handles the operations that create, inspect, list and delete buckets.
 
 import { isDeepStrictEqual } from 'node:util';
+import { isUnfinishedFork } from '../../contracts/forks.ts';
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
 import { BUCKETS_PER_PAGE_MAX } from '../../core/limits.ts';
@@ -19,6 +20,7 @@ import type { BucketRecord } from '../../contracts/records.ts';
 import type { BucketSettings } from '../../contracts/bucket-settings.ts';
 import { OWNERSHIP_DEFAULT } from '../../auth/bucket-access.ts';
 import { requestedAcl } from '../acl/access-lists.ts';
+import { forkRemains } from '../restore/unfinished-fork.ts';
 import { checkedBucketTags } from '../tagging/tags.ts';
 import { ENCRYPTION_DEFAULT, ENCRYPTION_WITHOUT_CUSTOMER_KEYS } from '../encryption/rules.ts';
 
@@ -55,6 +57,8 @@ async function deleteBucket(
       throw new S3Error('BucketNotEmpty', versioning === undefined ? undefined : VERSIONS_LEFT, {
         fields: { BucketName: name },
       });
+    case 'fork-remains':
+      throw forkRemains(name);
     case 'absent':
       throw noSuchBucket(name);
     case 'declared':
@@ -130,7 +134,7 @@ function existingBucketReply(
   if (record.account !== asked.account) throw new S3Error('BucketAlreadyExists', undefined, { fields });
   // AWS resets the list; here a creation that would do so is refused.
   const isSame = isDeepStrictEqual(asked.settings.acl, record.settings?.acl);
-  if (region === UNNAMED_REGION && isSame) return bucketFields(name);
+  if (region === UNNAMED_REGION && isSame && !isUnfinishedFork(record)) return bucketFields(name);
   throw new S3Error('BucketAlreadyOwnedByYou', undefined, { fields });
 }
 
@@ -153,7 +157,7 @@ function ownershipOf(
 }
 
 /** The settings that every new bucket begins with. */
-function settingsOfOperator({ blockPublicAccess, blockCustomerKeys }: ServiceParts): BucketSettings {
+export function defaultSettings({ blockPublicAccess, blockCustomerKeys }: ServiceParts): BucketSettings {
   return {
     ...(blockPublicAccess === true && { publicAccessBlock: BLOCKED }),
     encryption: blockCustomerKeys === true ? ENCRYPTION_WITHOUT_CUSTOMER_KEYS : ENCRYPTION_DEFAULT,
@@ -174,7 +178,7 @@ function initialSettings(
   }
   const { Tags: tags = [] } = request.CreateBucketConfiguration ?? {};
   return definedFields<BucketSettings>({
-    ...settingsOfOperator(parts),
+    ...defaultSettings(parts),
     ownership,
     acl: grants ? acl : undefined,
     objectLock: request.ObjectLockEnabledForBucket === true ? { ObjectLockEnabled: 'Enabled' } : undefined,

@@ -54,6 +54,10 @@ export class Workload {
     return this.#keys.histories;
   }
 
+  get watched(): WatchedKeys {
+    return this.#keys;
+  }
+
   get calls(): CallLog {
     return this.#keys.calls;
   }

@@ -5,7 +5,7 @@ import type { Store } from '../../../client/index.ts';
 import { isS3Error } from '../../../contracts/s3-errors.ts';
 import { systemClock } from '../../../platform/clock.ts';
 import { backoffMs, systemRandom } from '../../../platform/random.ts';
-import { inParallel } from '../parallel.ts';
+import { inParallel } from '../../../platform/parallel.ts';
 import { isTransientFailure, type Copier, type Target } from './copier.ts';
 import type { ImportReport } from './import-report.ts';
 import type { Journal } from './journal.ts';

@@ -5,11 +5,11 @@
 const AT_ONCE = 8;
 
 export async function inParallel<T>(
-  items: AsyncIterable<T>,
+  items: AsyncIterable<T> | Iterable<T>,
   work: (item: T) => Promise<void>,
   atOnce = AT_ONCE,
 ): Promise<number> {
-  const iterator = items[Symbol.asyncIterator]();
+  const iterator = Symbol.asyncIterator in items ? items[Symbol.asyncIterator]() : items[Symbol.iterator]();
   let count = 0;
   let stopped = false;
   // An iterator is asked for one item at a time.

@@ -1,0 +1,49 @@
+// Adds one object of a snapshot to an unfinished fork.
+//
+// Invariant: a delayed commit cannot add an object to a fork that is complete or deleted.
+//   - The commit expects the stream to have no message for the key. A fork is complete only when it has every
+//     key, so the stream refuses the commit even if a client has deleted the key since. Before the next try,
+//     the writer's view has that deletion and therefore the completion, and the condition fails. If
+//     truncation has removed the key's messages, it has also removed the writer's guard.
+//   - DeleteBucket abandons the fork and revokes all guards before it removes anything
+//     (buckets/unfinished-fork.ts).
+
+import { assert, present } from '../../core/assert.ts';
+import { commitOnce } from '../commit/commit-object.ts';
+import { retryCommit } from '../commit/retry-commit.ts';
+import type { ObjectContext } from '../object-context.ts';
+import { addressOf } from '../read/find-record.ts';
+import { journalMissing } from '../write/after-write.ts';
+import type { ForkKeyOutcome, ForkKeyRequest } from './restorer.ts';
+import { sharedRecord } from './shared-record.ts';
+
+export async function forkKey(context: ObjectContext, request: ForkKeyRequest): Promise<ForkKeyOutcome> {
+  const { metadata, clock } = context;
+  const { bucket, key, snapshot, requestId } = request;
+  const address = { snapshot, bucketId: request.source.id, key };
+  const isCopying = (): boolean => {
+    const viewed = metadata.viewedBucket(bucket.name)?.record;
+    return viewed?.id === bucket.id && viewed.fork?.state === 'copying';
+  };
+  const outcome = await retryCommit<ForkKeyOutcome>(context, {}, async () => {
+    const [found, current] = await Promise.all([
+      metadata.snapshots.object(address),
+      metadata.objects.get(addressOf(request)),
+    ]);
+    if (!isCopying()) return { kind: 'ended' };
+    if (found === 'gone') return { kind: 'no-such-snapshot' };
+    const source = present(found, 'a snapshot has every key that it lists');
+    await request.permitRead(source.record);
+    if (current !== undefined) return { kind: 'present' };
+    metadata.room.require('object');
+    const record = sharedRecord(source.record, { nowMs: clock.nowMs(), requestId });
+    const condition = (): boolean => isCopying() && metadata.snapshots.isUnchanged(address, source.revision);
+    const target = { bucket, key, requestId, conditions: {}, note: { kind: 'copied' }, condition } as const;
+    const ending = await commitOnce(context, target, record, { kind: 'go', expected: 'absent' });
+    if (ending.kind !== 'committed') return { kind: ending.kind === 'raced' ? 'raced' : 'ended' };
+    journalMissing(context, request, record.blobs);
+    return { kind: 'present' };
+  });
+  assert(outcome.kind !== 'conflict', 'a commit without preconditions is retried until it is decided');
+  return outcome;
+}

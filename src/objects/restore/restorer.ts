@@ -1,0 +1,46 @@
+// The interface through which RestoreSnapshot and ForkBucket write the objects of a snapshot, key by key.
+//
+// Both commit ordinary records that name the blobs of the snapshot. Like a copy, each commit has the
+// condition that the record which holds those blobs is unchanged. So the blobs cannot have been reclaimed
+// after a deletion of the snapshot, moved by repair, or replaced by re-encoding.
+
+import type { AclRecord, BucketRecord, ObjectRecord } from '../../contracts/records.ts';
+import type { ObjectLocator } from '../object-store.ts';
+
+export interface RestoreKeyRequest extends ObjectLocator {
+  readonly snapshot: number;
+  /** The object that may be replaced or deleted; undefined: the key must be absent. */
+  readonly expected: ObjectRecord | undefined;
+  readonly dryRun: boolean;
+  /** What the bucket's current rules leave of an old ACL. */
+  readonly permittedAcl: (acl: AclRecord | undefined) => AclRecord | undefined;
+  /** Throws unless the caller may write the record. `isNew`: the key has no current object. */
+  readonly permitWrite: (record: ObjectRecord, isNew: boolean) => Promise<void>;
+  /** Throws unless the caller may delete the key. */
+  readonly permitRemoval: () => Promise<void>;
+  readonly requestId: string;
+}
+
+export type RestoreKeyOutcome =
+  | { readonly kind: 'restored'; readonly sizeBytes: number }
+  /** `conflict`: the key does not have the expected object, and was left as it is. */
+  | { readonly kind: 'removed' | 'unchanged' | 'conflict' | 'no-such-bucket' | 'no-such-snapshot' };
+
+export interface ForkKeyRequest extends ObjectLocator {
+  readonly source: Pick<BucketRecord, 'id'>;
+  readonly snapshot: number;
+  /** Throws unless the caller may read the record of the snapshot. */
+  readonly permitRead: (record: ObjectRecord) => Promise<void>;
+  readonly requestId: string;
+}
+
+/** `ended`: the fork is complete or deleted, and nothing was written. */
+export interface ForkKeyOutcome {
+  readonly kind: 'present' | 'ended' | 'no-such-snapshot';
+}
+
+/** Both methods reject with `quota-exceeded` if the object does not fit. */
+export interface Restorer {
+  restoreKey(request: RestoreKeyRequest): Promise<RestoreKeyOutcome>;
+  forkKey(request: ForkKeyRequest): Promise<ForkKeyOutcome>;
+}
