@@ -8,6 +8,7 @@
 /* eslint max-lines: off -- The table is data, and it grows with every command. */
 
 import { EXIT, report, type Command, type FlagsOf } from './command.ts';
+import { BUCKET } from './declarations/bucket.ts';
 import { DISK } from './declarations/disk.ts';
 import { DOCTOR } from './declarations/doctor.ts';
 import { INIT, JOIN, TOKEN } from './declarations/enrollment.ts';
@@ -115,6 +116,7 @@ export const COMMANDS = {
     load: async () => (await import('./store/buckets.ts')).rb,
   },
   snapshot: SNAPSHOT,
+  bucket: BUCKET,
   import: {
     summary: 'migrate from another S3 store; later runs copy only changes',
     options: {

@@ -6,6 +6,8 @@ export { optionsFrom } from './environment.ts';
 export type { Environment, FoundOptions } from './environment.ts';
 export { connectStore, storeOver } from './store.ts';
 export type { MethodInput, MethodOptions, MethodOutput, Store, StoreMethods, StoreOptions } from './store.ts';
+export { forkPages, restorePages } from './snapshot-pages.ts';
+export type { PagingOptions } from './snapshot-pages.ts';
 export type { BodyInput } from './store.ts';
 export type { ReceivedBody } from './resuming-body.ts';
 export type {

@@ -30,6 +30,7 @@ import * as reading from './operations/reading.ts';
 import * as publicAccess from './operations/public-access.ts';
 import * as replication from './operations/replication.ts';
 import * as replicationStatus from './operations/replication-status.ts';
+import * as snapshotRestore from './operations/snapshot-restore.ts';
 import * as snapshots from './operations/snapshots.ts';
 import * as tagging from './operations/tagging.ts';
 import * as versioning from './operations/versioning.ts';
@@ -67,6 +68,7 @@ const declared = [
   ...Object.values(reading),
   ...Object.values(replication),
   ...Object.values(replicationStatus),
+  ...Object.values(snapshotRestore),
   ...Object.values(snapshots),
   ...Object.values(tagging),
   ...Object.values(versioning),

@@ -7,6 +7,7 @@ import type { DigestAlgorithm } from '../core/body.ts';
 import type { NodeId, WriteId } from '../core/ids.ts';
 import type { AclRecord } from './acl-record.ts';
 import type { BucketSettings, Quota, RateLimit } from './bucket-settings.ts';
+import type { ForkRecord } from './forks.ts';
 
 export type { AclRecord } from './acl-record.ts';
 
@@ -30,6 +31,8 @@ export interface BucketRecord {
   readonly versioning?: 'Enabled' | 'Suspended';
   /** What was configured; absent: nothing. Changed by `BucketStore.revise` alone. */
   readonly settings?: BucketSettings;
+  /** Present if ForkBucket created the bucket. */
+  readonly fork?: ForkRecord;
 }
 
 /** The stored data of a customer-provided key (SSE-C). The key cannot be derived from it. */

@@ -38,6 +38,7 @@ export const S3_ERRORS = {
     message: 'Your proposed upload is smaller than the minimum allowed size',
   },
   ExpiredToken: { status: 400, message: 'The provided token has expired.' },
+  ForkIncomplete: { status: 409, message: 'The bucket is a fork that is not complete yet.' },
   IdempotentParameterMismatch: {
     status: 400,
     message: 'This idempotency key was used before, with another request.',

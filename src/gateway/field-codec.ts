@@ -99,10 +99,12 @@ function typed(text: string | undefined, name: string, { schema, parts }: AnySha
   }
 }
 
+/** It would do harm to take an unknown value of these for false. */
+const STRICT_FLAGS: ReadonlySet<string> = new Set(['dry-run', 'x-amz-bucket-object-lock-enabled']);
+
 function flagOf(text: string, name: string): boolean {
   const word = text.toLowerCase();
-  if (name === 'x-amz-bucket-object-lock-enabled' && word !== 'true' && word !== 'false')
-    throw invalidValue(name, text);
+  if (STRICT_FLAGS.has(name) && word !== 'true' && word !== 'false') throw invalidValue(name, text);
   return word === 'true';
 }
 

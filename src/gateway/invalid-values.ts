@@ -18,6 +18,7 @@ const RANGES: Readonly<Record<string, readonly [least: number, most: number]>> =
 const WORDS: Readonly<Record<string, (value: string) => string>> = {
   partNumber: () => `Part number must be an integer between 1 and ${MULTIPART_PARTS_MAX}, inclusive.`,
   versionId: () => 'Version id cannot be the empty string',
+  'dry-run': () => 'Argument dry-run must be true or false.',
   'encoding-type': () => 'Invalid Encoding Method specified in Request',
   'max-buckets': () => `Argument max-buckets must be an integer between 1 and ${BUCKETS_PER_ACCOUNT_MAX}.`,
   'max-changes': () => `Argument max-changes must be an integer between 1 and ${WATCH_CHANGES_MAX}.`,
@@ -51,7 +52,7 @@ export function missingValue(name: string): S3Error | undefined {
 
 /** Parameters that are not as good as absent when they are empty. */
 export function refusesEmpty(name: string): boolean {
-  return name === 'versionId' || name in RANGES;
+  return name === 'versionId' || name === 'dry-run' || name in RANGES;
 }
 
 export function isWithin(name: string, value: number, maximum: number): boolean {

@@ -40,6 +40,7 @@ const SPECIAL: Partial<Record<OperationName, Handler>> = {
   PutBucketPolicy: putBucketPolicy,
   PutObject: putObject,
   PutObjectAcl: aclWriter('PutObjectAcl'),
+  RestoreSnapshot: lister('RestoreSnapshot'),
   UploadPart: uploadPart,
   UploadPartCopy: uploadPartCopy,
   Watch: watch,
@@ -89,6 +90,9 @@ export function routedOperations(): readonly string[] {
   return [...SERVED];
 }
 
+/** The sub-resources of this store's own operations that change a bucket. */
+const OWN_BUCKET_CHANGES: readonly string[] = ['fork', 'restore-snapshot'];
+
 /**
  * Every sub-resource that AWS knows, served or not. `test/unit/gateway/routes.test.ts` holds it against the
  * model in AWS's own SDK.
@@ -111,6 +115,7 @@ const SUB_RESOURCES: Readonly<Record<RequestTarget['level'], ReadonlySet<string>
     'website',
     // Extensions of this store.
     ...['watch', 'webhooks'],
+    ...OWN_BUCKET_CHANGES,
   ]),
   object: new Set([
     ...['acl', 'annotation', 'append', 'attributes', 'encryption', 'legal-hold', 'renameObject', 'restore'],
@@ -236,15 +241,18 @@ function unknownParameter(
   // AWS overlooks values that it does not know: beside a sub-resource that says which operation it is
   // (minio-go's `withUpdatedAt=true`), and when something is only read (a page that a form redirects to,
   // `allow-unordered=true` of Ceph).
-  // Changes at the service level are this store's own operations, and a misspelled option must not be lost.
-  const overlooks =
-    (subResource !== undefined && level !== 'service') || method === 'GET' || method === 'HEAD';
+  // In a change by one of this store's own operations, a misspelled option must not be lost.
+  const overlooks = isOfAws(level, subResource) || method === 'GET' || method === 'HEAD';
   for (const [name, value] of query) {
     if (name === subResource || parameters.includes(name)) continue;
     const isDetail = overlooks && value !== '' && !SUB_RESOURCES[level].has(name);
     if (!isDetail && !INDIFFERENT_PARAMETER.test(name)) return name;
   }
   return undefined;
+}
+
+function isOfAws(level: RequestTarget['level'], subResource: string | undefined): boolean {
+  return subResource !== undefined && level !== 'service' && !OWN_BUCKET_CHANGES.includes(subResource);
 }
 
 function withoutRoute(

@@ -46,6 +46,7 @@ export type MetadataStore = Pick<
   | 'uploads'
   | 'snapshots'
   | 'quotas'
+  | 'room'
   | 'enqueueRepair'
   | 'reached'
   | 'viewedBucket'

@@ -1,4 +1,4 @@
-// Builds the ObjectStore by binding each operation to the module that implements it.
+// Builds the ObjectStore and the Restorer by binding each operation to the module that implements it.
 
 import { isSnapshotBucket } from '../contracts/snapshot-buckets.ts';
 import { listPage } from './read/find-record.ts';
@@ -7,7 +7,11 @@ import { listSnapshot, listSnapshotVersions } from './read/snapshot-records.ts';
 import { putObject } from './write/put-object.ts';
 import { removeObject } from './commit/remove-object.ts';
 import { reviseObject } from './commit/revise-object.ts';
+import type { ObjectContext } from './object-context.ts';
 import type { ObjectStore } from './object-store.ts';
+import { forkKey } from './restore/fork-key.ts';
+import { restoreKey } from './restore/restore-key.ts';
+import type { Restorer } from './restore/restorer.ts';
 
 export function createObjectStore(context: ReadContext): ObjectStore {
   const early = new EarlyReads();
@@ -26,5 +30,12 @@ export function createObjectStore(context: ReadContext): ObjectStore {
       isSnapshotBucket(request.bucket)
         ? listSnapshotVersions(context, request.bucket, request)
         : listPage(context, request, { list: context.metadata.versions.listBriefly }),
+  };
+}
+
+export function createRestorer(context: ObjectContext): Restorer {
+  return {
+    restoreKey: (request) => restoreKey(context, request),
+    forkKey: (request) => forkKey(context, request),
   };
 }

@@ -12,6 +12,7 @@ import type { BucketStore } from '../buckets/bucket-store.ts';
 import type { CustomerKey } from '../objects/customer-key.ts';
 import type { MultipartStore } from '../objects/multipart/multipart-store.ts';
 import type { ChangeHolds, LeasedRecords, ObjectStore } from '../objects/object-store.ts';
+import type { Restorer } from '../objects/restore/restorer.ts';
 import type { CounterMetric } from '../platform/metrics.ts';
 import type { RateLimiter } from '../rate-limits/rate-limiter.ts';
 import type { ChangeFeed } from '../watch/change-feed.ts';
@@ -142,6 +143,8 @@ export interface ServiceParts {
   readonly usage?: UsageTable;
   /** Absent: the snapshot operations are refused. */
   readonly snapshots?: SnapshotParts;
+  /** Present if `snapshots` is. */
+  readonly restorer?: Restorer;
   /** Absent: no account or bucket has a rate limit. */
   readonly rateLimits?: RateLimiter;
   /** Access keys that are made while the cluster runs, for `s3.admin.createkey` and the others. */

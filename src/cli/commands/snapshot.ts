@@ -5,16 +5,17 @@ import type { ReplyOf } from '../../contracts/operations.ts';
 import { systemClock } from '../../platform/clock.ts';
 import type { Input } from '../command-table.ts';
 import { EXIT, misuse, report, reportEvent } from '../command.ts';
-import { parseLocation } from '../store/location.ts';
+import { parseLocation, printable } from '../store/location.ts';
 import { nameIn, scopeIn, secondsIn } from './snapshot-arguments.ts';
 import { withSnapshotCalls } from './snapshot-calls.ts';
+import { restore } from './snapshot-restore.ts';
 import { schedule, schedules, unschedule } from './snapshot-schedules.ts';
 import { pagesOf } from './tenant-calls.ts';
 
 type SnapshotInput = Input<'snapshot'>;
 type Snapshot = ReplyOf<'CreateSnapshot'>;
 
-const SUBCOMMANDS = { list, create, delete: remove, lock, diff, schedule, schedules, unschedule };
+const SUBCOMMANDS = { list, create, delete: remove, lock, diff, restore, schedule, schedules, unschedule };
 const MARKS = { Added: '+', Modified: 'M', Deleted: '-' } as const;
 
 export function snapshot(input: SnapshotInput): Promise<number> {
@@ -101,11 +102,6 @@ function diff(input: SnapshotInput): Promise<number> {
     }
     return EXIT.ok;
   });
-}
-
-/** A key with control characters is quoted, so that it cannot pass for several lines. */
-function printable(key: string): string {
-  return /\p{Cc}/u.test(key) ? JSON.stringify(key) : key;
 }
 
 function linesOf(one: Snapshot): string[] {

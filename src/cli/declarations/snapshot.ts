@@ -10,7 +10,7 @@ const LOCK = { '--lock PERIOD': 'protect the snapshot from deletion for this lon
 
 export const SNAPSHOT = {
   ...OPERATOR,
-  summary: 'take, compare, lock and schedule snapshots of buckets',
+  summary: 'take, compare, restore, lock and schedule snapshots of buckets',
   subcommands: {
     list: {
       summary: 'list the snapshots, and the bucket names under which S3 clients read them',
@@ -29,6 +29,15 @@ export const SNAPSHOT = {
       args: 'SNAPSHOT BUCKET[/PREFIX]',
       summary: 'list the keys that were added (+), modified (M) or deleted (-) since a snapshot',
       options: { '--to SNAPSHOT': 'compare with this snapshot instead of the live bucket' },
+    },
+    restore: {
+      args: 'SNAPSHOT BUCKET[/PREFIX]',
+      summary: 'put a bucket or a prefix back to its state in a snapshot; deletes keys that were added',
+      options: {
+        '--dry-run': 'only list what the restore would change',
+        '-y, --yes': 'restore without asking for confirmation',
+        '--no-undo': 'do not take a snapshot of the present state before the restore',
+      },
     },
     schedule: {
       args: 'NAME',

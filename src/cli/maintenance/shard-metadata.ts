@@ -253,12 +253,12 @@ export function describeShardMetadata(report: ShardMetadataReport): string {
 }
 
 const LOST_WITHOUT_COPY = [
-  'Not known to shards: settings of buckets, copies, empty objects, tags and ACLs set later, delete markers, which uploads were completed,',
+  'Not known to shards: settings of buckets, copies (also by forks and restores), empty objects, tags and ACLs set later, delete markers, which uploads were completed,',
   'and deletions of the last minutes (until shards are reclaimed): such objects may be back.',
   'Snapshots are lost. Deleted objects whose shards a snapshot kept are back as live objects.',
 ];
 const LOST_WITH_COPY = [
-  'Not known of the time after the copy: settings of buckets, copies, empty objects, tags and ACLs, delete markers (the version under one is',
+  'Not known of the time after the copy: settings of buckets, copies (also by forks and restores), empty objects, tags and ACLs, delete markers (the version under one is',
   'current again), which uploads were completed, and deletions of the last minutes (until shards are reclaimed): such objects may be back.',
   'Snapshots taken after the copy are lost. An object that was deleted after the copy is back if a snapshot kept its shards.',
 ];

@@ -6,7 +6,7 @@ import { CHECKSUM_ALGORITHMS, KMS_ERRORS, VERSION_ERRORS } from '../members.ts';
 import { list, object, oneOf, text, type Shape } from '../shape.ts';
 
 /** Errors of any request that names an existing bucket. */
-export const BUCKET_ERRORS = ['AccessDenied', 'InvalidBucketName', 'NoSuchBucket'] as const;
+export const BUCKET_ERRORS = ['AccessDenied', 'ForkIncomplete', 'InvalidBucketName', 'NoSuchBucket'] as const;
 
 /** Errors of a change to a bucket's record. */
 export const BUCKET_CHANGE_ERRORS = [...BUCKET_ERRORS, 'InsufficientStorage', 'OperationAborted'] as const;

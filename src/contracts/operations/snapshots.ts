@@ -17,11 +17,18 @@ import {
   SNAPSHOTS_PER_PAGE_MAX,
 } from '../snapshot-schedules.ts';
 import { continuationToken, quotedEtag, timestamp } from './shared.ts';
+import { forkBucket, restoreSnapshot } from './snapshot-restore.ts';
 
 const COUNT = Number.MAX_SAFE_INTEGER;
 const NAME_PATTERN = `^${SNAPSHOT_NAME}$`;
 const CHANGE_ERRORS = ['AccessDenied', 'InsufficientStorage', 'ServiceUnavailable'] as const;
-const SCOPE_ERRORS = [...CHANGE_ERRORS, 'InvalidArgument', 'InvalidBucketName', 'InvalidRequest'] as const;
+const SCOPE_ERRORS = [
+  ...CHANGE_ERRORS,
+  'ForkIncomplete',
+  'InvalidArgument',
+  'InvalidBucketName',
+  'InvalidRequest',
+] as const;
 
 const bucketName = text([1, 255], 'A bucket name.');
 const number = integer([1, COUNT], 'The number of a snapshot. Numbers ascend and are never reused.');
@@ -239,6 +246,8 @@ const FOR_OPERATORS = [
   putSnapshotSchedule,
   listSnapshotSchedules,
   deleteSnapshotSchedule,
+  restoreSnapshot,
+  forkBucket,
 ] as const;
 
 type ForOperators = (typeof FOR_OPERATORS)[number];

@@ -37,7 +37,9 @@ export function urlEncoded(text: string): string {
 }
 
 /** A listing whose page is what its declaration says. */
-export function lister(name: 'DiffSnapshots' | 'ListMultipartUploads' | 'ListParts'): Handler {
+export function lister(
+  name: 'DiffSnapshots' | 'ListMultipartUploads' | 'ListParts' | 'RestoreSnapshot',
+): Handler {
   return async (request) => {
     const fields = readFields(request, name);
     const { result } = await request.call(name, fields);

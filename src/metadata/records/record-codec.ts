@@ -10,6 +10,7 @@
 import { withFormatVersion } from '../../contracts/blob-origin.ts';
 import { quota, rateLimit, settings } from '../../contracts/bucket-settings.ts';
 import { clusterFields, machineFields, type ClusterRecord } from '../../contracts/cluster-record.ts';
+import { forkFields } from '../../contracts/forks.ts';
 import type {
   AccessKeyRecord,
   BlobRecord,
@@ -171,7 +172,7 @@ const bucket = fields(
     public: flag,
     declared: flag,
   },
-  { versioning: oneOf('Enabled', 'Suspended'), settings },
+  { versioning: oneOf('Enabled', 'Suspended'), settings, fork: forkFields },
 );
 const member = fields(
   { id: node, port: count, host: text, peerId: text, startedAt: text },

@@ -16,7 +16,7 @@ import { addressOf, lookUpVersion } from '../read/find-record.ts';
 import { isLive, nextVersion, versioningOf, type NextVersion } from './next-version.ts';
 import { repairPartialBatch, withdrawVersion } from './withdraw-version.ts';
 import { retryCommit } from './retry-commit.ts';
-import { commitObjectWithinQuota, type QuotaTarget } from './within-quota.ts';
+import { appliedVersioning, commitObjectWithinQuota, type QuotaTarget } from './within-quota.ts';
 import { versionName } from '../../metadata/subjects.ts';
 import { REVISED, type EventNote } from '../../metadata/log/event-note.ts';
 import type { BucketRecord, ObjectRecord } from '../../contracts/records.ts';
@@ -102,7 +102,7 @@ async function commitRecord(
   const { metadata } = context;
   const address = addressOf(target);
   const condition = bucketUnchanged(metadata, target.bucket, target.condition);
-  const versioning = versioningOf(context, target.bucket);
+  const versioning = appliedVersioning(context, target);
   if (versioning !== undefined && basis.asOf !== undefined) return { kind: 'raced' };
   if (versioning !== undefined)
     return commitVersion(context, target, { record, basis, versioning, condition });

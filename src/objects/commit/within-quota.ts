@@ -3,7 +3,7 @@
 // Every record that counts is committed through this file. A refusal is thrown as `quota-exceeded`, so that
 // no caller can overlook it. Without a quota each function costs one lookup in memory.
 
-import type { ObjectRecord } from '../../contracts/records.ts';
+import type { BucketRecord, ObjectRecord } from '../../contracts/records.ts';
 import { errorCodeOf } from '../../core/errors.ts';
 import { isLaterVersion, NULL_VERSION } from '../../core/ids.ts';
 import { NO_CHARGE, objectCharge, partCharge, plus, UPLOAD_CHARGE } from '../../metadata/quota/charge.ts';
@@ -24,6 +24,8 @@ export interface QuotaTarget extends ObjectLocator {
    * are unchanged.
    */
   readonly condition?: ViewCondition | undefined;
+  /** The record becomes a version with an id even while versioning is suspended, so it replaces none. */
+  readonly keepsNullVersion?: true;
   /** The room that was reserved for the body. */
   readonly reservation?: Reservation | undefined;
   /**
@@ -31,6 +33,12 @@ export interface QuotaTarget extends ObjectLocator {
    * count.
    */
   readonly completes?: { readonly partBytes: number; readonly end: () => Promise<unknown> };
+}
+
+/** The versioning state whose rules a commit follows. */
+export function appliedVersioning(context: ObjectContext, target: QuotaTarget): BucketRecord['versioning'] {
+  const versioning = versioningOf(context, target.bucket);
+  return versioning === 'Suspended' && target.keepsNullVersion === true ? 'Enabled' : versioning;
 }
 
 export function isQuotaRefusal(error: unknown): boolean {
@@ -124,7 +132,7 @@ function hidesObject({ metadata }: ObjectContext, object: ObjectLocator, record:
   return record.versionId === undefined || isLaterVersion(record.versionId, current.versionId);
 }
 
-function objectWrite(context: ObjectContext, object: ObjectLocator, record: NewRecord): QuotaWrite {
+function objectWrite(context: ObjectContext, object: QuotaTarget, record: NewRecord): QuotaWrite {
   return {
     bucket: object.bucket,
     target: `object ${object.key}`,
@@ -149,10 +157,10 @@ function retainedBytes({ metadata }: ObjectContext, object: ObjectLocator): numb
  */
 function replacedVersion(
   context: ObjectContext,
-  object: ObjectLocator,
+  object: QuotaTarget,
   record: NewRecord,
 ): ObjectRecord | undefined {
-  const versioning = versioningOf(context, object.bucket);
+  const versioning = appliedVersioning(context, object);
   const isReplica = record.replication === 'REPLICA';
   if (versioning === 'Enabled' && !isReplica) return undefined;
   const viewed = (version?: string): ObjectRecord | undefined =>

@@ -29,6 +29,7 @@ import { endpointPolicyOf } from '../../auth/policy/endpoint-policy.ts';
 import { accountCaller, ANONYMOUS, LOGGING_SERVICE } from '../../auth/policy/principal.ts';
 import { leasedRecordOf } from '../fast-reads/leased-reads.ts';
 import { definedFields, type ServiceParts } from '../handler.ts';
+import { requireFinished } from '../restore/unfinished-fork.ts';
 import { decidingRecords } from '../snapshot-reads/current-grants.ts';
 import { requireSnapshotRead, resolveReadable, sourceNameOf } from '../snapshot-reads/snapshot-names.ts';
 import { accessDenied } from './access-denied.ts';
@@ -243,6 +244,7 @@ export async function refusedKeys(
   for (const key of keys) refused.push(!(await isAllowedOnKey(parts, call, bucket, { ...key, action })));
   const isOwn = accountOf(call.context) === bucket.account;
   if (!isOwn && refused.every(Boolean)) throw new S3Error('AccessDenied');
+  requireFinished(bucket);
   parts.rateLimits?.admitTo(call, bucket, actsAsOwner(parts, call.context, bucket));
   return refused;
 }
@@ -304,6 +306,7 @@ async function admit(parts: ServiceParts, call: OperationCall, entrance: Entranc
     if (refusal !== undefined) throw accessDenied(refusal);
   }
   requireExpectedOwner(bucket, request);
+  if (action !== 's3:DeleteBucket') requireFinished(bucket);
   parts.rateLimits?.admitTo(call, bucket, actsAsOwner(parts, call.context, bucket));
   return bucket;
 }

@@ -1,10 +1,12 @@
 // Builds the handlers of the snapshot operations. Each operation has one implementation, which tenants reach
 // through the operation itself and operators through AdminSnapshots.
 
-import type { OperationHandler } from '../../bus/rpc/operation.ts';
+import type { OperationCall, OperationHandler } from '../../bus/rpc/operation.ts';
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import type { SnapshotOperation } from '../../contracts/operations/snapshots.ts';
 import { invalidRequest, mapHandlers, untyped, type ServiceParts } from '../handler.ts';
+import { forkBucket } from '../restore/fork-bucket.ts';
+import { restoreSnapshot } from '../restore/restore-snapshot.ts';
 import { operatorCaller, tenantCaller, type SnapshotCaller } from './caller.ts';
 import { diffSnapshots } from './diff-snapshots.ts';
 import { findSnapshot } from './find-snapshot.ts';
@@ -19,6 +21,7 @@ type Implementations = {
     parts: ServiceParts,
     caller: SnapshotCaller,
     request: Readonly<RequestOf<Name>>,
+    call: OperationCall,
   ) => Promise<ReplyOf<Name>>;
 };
 
@@ -44,23 +47,25 @@ const HANDLERS: Implementations = {
   PutSnapshotSchedule: putSchedule,
   ListSnapshotSchedules: listSchedules,
   DeleteSnapshotSchedule: deleteSchedule,
+  RestoreSnapshot: restoreSnapshot,
+  ForkBucket: forkBucket,
 };
 
 export function snapshotOperations(
   parts: ServiceParts,
 ): Record<SnapshotOperation | 'AdminSnapshots', OperationHandler> {
   // The bus has validated the request against the declaration that the handler's type derives from.
-  const run = (name: SnapshotOperation, caller: SnapshotCaller, request: unknown) =>
-    HANDLERS[name](parts, caller, request as never);
+  const run = (name: SnapshotOperation, caller: SnapshotCaller, request: unknown, call: OperationCall) =>
+    HANDLERS[name](parts, caller, request as never, call);
   return {
     ...mapHandlers<SnapshotOperation, unknown>(HANDLERS, (_, name) => async (call) => ({
-      result: await run(name, tenantCaller(parts, call), call.parameters),
+      result: await run(name, tenantCaller(parts, call), call.parameters, call),
     })),
-    AdminSnapshots: untyped<'AdminSnapshots'>(async ({ Account: account, ...requests }) => {
+    AdminSnapshots: untyped<'AdminSnapshots'>(async ({ Account: account, ...requests }, call) => {
       const [name, ...others] = Object.keys(requests) as SnapshotOperation[];
       if (name === undefined || others.length > 0)
         throw invalidRequest('Send exactly one operation, such as {"ListSnapshots": {}}.');
-      return { result: { [name]: await run(name, operatorCaller(account), requests[name]) } };
+      return { result: { [name]: await run(name, operatorCaller(account), requests[name], call) } };
     }),
   };
 }

@@ -1,11 +1,14 @@
 // Resolves the scope of a snapshot or a schedule, which is a list of bucket names or all buckets, to the
-// buckets that exist now and that the caller may use.
+// buckets that exist now and that the caller may use. An unfinished fork is left out, because its snapshot
+// would pass for that of a complete bucket.
 
+import { isUnfinishedFork } from '../../contracts/forks.ts';
 import type { RequestOf } from '../../contracts/operations.ts';
 import type { BucketRecord } from '../../contracts/records.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
 import { requireBucketName } from '../access/access.ts';
 import { invalidRequest, type ServiceParts } from '../handler.ts';
+import { forkIncomplete } from '../restore/unfinished-fork.ts';
 import { controls, type SnapshotCaller } from './caller.ts';
 import { snapshotPartsOf } from './snapshot-parts.ts';
 
@@ -39,15 +42,18 @@ export async function resolveScope(
   caller: SnapshotCaller,
   { names, actions }: Scope,
 ): Promise<ResolvedScope> {
-  const existing = (await snapshotPartsOf(parts).allBuckets()).filter(({ name, account }) =>
-    names === undefined ? controls(caller, account) : names.includes(name),
+  const existing = (await snapshotPartsOf(parts).allBuckets()).filter((bucket) =>
+    names === undefined
+      ? controls(caller, bucket.account) && !isUnfinishedFork(bucket)
+      : names.includes(bucket.name),
   );
   const missing = names?.find((name) => !existing.some((bucket) => bucket.name === name));
   let problem = missing === undefined ? undefined : missingBucket(missing);
   const buckets: BucketRecord[] = [];
   for (const bucket of existing) {
     const action = await firstDenied(caller, actions, bucket);
-    if (action === undefined) buckets.push(bucket);
+    if (action === undefined && isUnfinishedFork(bucket)) problem ??= forkIncomplete(bucket);
+    else if (action === undefined) buckets.push(bucket);
     // The caller may not be allowed to know the names that it did not send.
     else problem ??= denied(action, names === undefined ? 'every bucket of the account' : bucket.name);
   }

@@ -81,3 +81,29 @@ test('a misspelled parameter is refused instead of ignored', async () => {
   const request = { method: 'POST', path: '/', query: 'snapshots=&all=true&locked-untill=2031-01-01' };
   expect(await outcomeOf(httpText(cluster, TEST_CREDENTIALS, request))).toBe('NotImplemented');
 });
+
+test.each(['https', 'nats'])('%s restores a prefix and forks', async (transport) => {
+  const [snapshot, Bucket] = [callers[transport], `restored-${transport}`];
+  await s3('CreateBucket', { Bucket });
+  await s3('PutObject', { Bucket, Key: 'a/old', Body: 'x' });
+  await s3('CreateSnapshot', { Buckets: [Bucket], Name: Bucket });
+  await s3('DeleteObject', { Bucket, Key: 'a/old' });
+  for (const Key of ['a/new 100%+\u0001', 'b']) await s3('PutObject', { Bucket, Key, Body: 'x' });
+  const preview = await snapshot('restore', Bucket, `${Bucket}/a/`, '--dry-run');
+  expect(preview.text).toMatch(/^restore a\/old\nremove "a\/new 100%\+\\u0001"\n/);
+  const text = expect.stringMatching(/1 objects restored, 1 removed, 0 failed\nIt equals .*To undo/s);
+  expect(await snapshot('restore', Bucket, `${Bucket}/a/`, '--yes')).toEqual({ code: 0, text });
+  const keysOf = async (Bucket) => (await s3('ListObjectsV2', { Bucket })).Contents.map(({ Key }) => Key);
+  expect(await keysOf(Bucket)).toEqual(['a/old', 'b']);
+  await s3('ForkBucket', { Bucket: `${Bucket}-fork`, SourceBucket: Bucket, Snapshot: Bucket });
+  expect(await keysOf(`${Bucket}-fork`)).toEqual(['a/old']);
+});
+
+test.each([
+  ['dryrun=true', 'NotImplemented'],
+  ['dry-run=yes', 'InvalidArgument'],
+  ['dry-run=', 'InvalidArgument'],
+])('a restore with %s is refused instead of carried out', async (option, code) => {
+  const request = { method: 'POST', path: '/any', query: `restore-snapshot=&snapshot=1&${option}` };
+  expect(await outcomeOf(httpText(cluster, TEST_CREDENTIALS, request))).toBe(code);
+});

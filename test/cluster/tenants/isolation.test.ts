@@ -57,6 +57,14 @@ const SNAPSHOT_REQUESTS = {
     request: ({ Bucket, Snapshot }) => ({ BucketName: Bucket, From: Snapshot }),
     otherTenant: 'NoSuchSnapshot',
   },
+  RestoreSnapshot: {
+    request: ({ Bucket, Snapshot }) => ({ Bucket, Snapshot }),
+    otherTenant: 'NoSuchSnapshot',
+  },
+  ForkBucket: {
+    request: ({ Bucket, Snapshot }) => ({ Bucket: `${Bucket}-fork`, SourceBucket: Bucket, Snapshot }),
+    otherTenant: 'NoSuchSnapshot',
+  },
   PutSnapshotSchedule: { request: ({ Bucket }) => scheduleOf(Bucket), otherTenant: 'AccessDenied' },
   ListSnapshotSchedules: { request: () => ({}), otherTenant: 'ok' },
   DeleteSnapshotSchedule: {

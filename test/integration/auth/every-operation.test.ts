@@ -209,7 +209,9 @@ const ELSEWHERE: readonly OperationName[] = [
   'Watch',
   ...operationNames.filter((name) => name.startsWith('Admin')),
   // AWS has none of these. See test/integration/snapshots/operations.test.ts.
-  ...operationNames.filter((name) => /^(Create|List|Delete|Lock|Diff|Put)Snapshot/.test(name)),
+  ...operationNames.filter((name) =>
+    /^(Create|List|Delete|Lock|Diff|Put|Restore)Snapshot|^ForkBucket/.test(name),
+  ),
 ];
 /** The account itself always gets at its policy, whatever the policy says. */
 const ALWAYS_OWN: ReadonlySet<string> = new Set(['GetBucketPolicy', 'PutBucketPolicy', 'DeleteBucketPolicy']);
