@@ -26,7 +26,8 @@ import { Endpoint, type Failure } from './endpoint.ts';
 import type { WebhookMetrics } from './webhook-metrics.ts';
 import { withDrop, type DropReason, type WebhookStatus } from './webhook-status.ts';
 
-const IN_FLIGHT_MAX = 16;
+/** An attempt also spends three NATS round trips, so fewer requests than this are usually open. */
+const IN_FLIGHT_MAX = 32;
 const RETRY_FIRST_MS = 1_000;
 /** The longest wait before an event is sent again, by the kind of its last failure. */
 const RETRY_MAX_MS = { unavailable: 30_000, rejected: 600_000 } as const;

@@ -211,16 +211,16 @@ test.concurrent(
 );
 
 test.concurrent(
-  'an endpoint that never answers has 16 requests in flight, and removal ends them',
+  'an endpoint that never answers has 32 requests in flight, and removal ends them',
   async () => {
     const { receiver, write } = await register('hanging');
     let open = 0;
     receiver.answer = (_, response) => void ((open += 1), response.on('close', () => (open -= 1)));
-    await write(...numbered('key', 20));
-    await untilReport('hanging', ({ backlog }) => backlog === 20 && open >= 16);
-    expect(open).toBe(16);
+    await write(...numbered('key', 36));
+    await untilReport('hanging', ({ backlog }) => backlog === 36 && open >= 32);
+    expect(open).toBe(32);
     const { id } = plane.webhooks.get('hanging');
-    expect(await admin.remove({ name: 'hanging' })).toEqual({ discarded: 20 });
+    expect(await admin.remove({ name: 'hanging' })).toEqual({ discarded: 36 });
     await until(async () => open === 0);
     expect(await parts.backlog.counts({ webhookId: id })).toEqual([]);
 
