@@ -148,7 +148,6 @@ const ROWS: readonly Row[] = [
     ...K,
     ObjectEncryption: { SSEKMS: { KMSKeyArn: 'none' } },
   }),
-  row('ListBucketWebhooks', 'PutBucketNotification', B),
   row('PutObject', 'PutObject', { ...K, Body: '' }),
   row('PutObject', 'PutObject PutObjectTagging', { ...K, Body: '', Tagging: 'a=b' }),
   row('PutObject', 'PutObject PutObjectAcl', { ...K, Body: '', ACL: 'private' }),
@@ -202,6 +201,7 @@ const ROWS: readonly Row[] = [
 /** Judged otherwise: key by key below; browsers ask it unsigned; the server's own permissions guard them (nats-permissions). */
 const ELSEWHERE: readonly OperationName[] = [
   'ListBucketUsage',
+  'ListBucketWebhooks',
   'DeleteObjects',
   'OptionsObject',
   'ResolveWebsite',
