@@ -10,6 +10,9 @@
 //   H2. From `completeFrom` on, only truncation removes a record of a bucket, an object or a snapshot. Other
 //       messages (barriers, guards, earlier records of KMS keys) may be purged, so sequences can have gaps.
 //   H3. If someone lowers the limit, it is lifted again and `completeFrom` moves forward.
+//   H4. A view that read the shortened history would retain the wrong records for a snapshot. If a snapshot
+//       is older than `completeFrom`, the stream is therefore truncated up to there, and such a node fetches
+//       a view instead.
 
 import type { StreamAdmin } from '../../bus/jetstream/stream-admin.ts';
 import { missingSupport } from '../../contracts/capabilities.ts';
@@ -18,7 +21,9 @@ import { messageOf } from '../../core/errors.ts';
 import type { NodeId } from '../../core/ids.ts';
 import { untilTickMs, type Clock } from '../../platform/clock.ts';
 import type { Logger } from '../../platform/log.ts';
-import { METADATA_STREAM } from '../subjects.ts';
+import type { StreamTruncation } from '../space/stream-truncation.ts';
+import { METADATA_STREAM, snapshotSubject } from '../subjects.ts';
+import type { View } from '../view/view.ts';
 import type { MetadataLog } from './metadata-log.ts';
 
 const INCOMPLETE_INTERVAL_MS = 1_000;
@@ -30,6 +35,8 @@ interface HistoryParts {
   readonly self: NodeId;
   readonly admin: Pick<StreamAdmin, 'state' | 'lastState' | 'liftHistoryLimit' | 'recordCompleteFrom'>;
   readonly log: Pick<MetadataLog, 'mark'>;
+  readonly view: Pick<View, 'decoded' | 'recordAt' | 'truncatedTo'>;
+  readonly truncation: Pick<StreamTruncation, 'truncateThrough'>;
   /** As of the local view. */
   readonly members: () => readonly NodeRecord[];
   /** A read barrier. It rejects while the node is fenced. */
@@ -42,6 +49,8 @@ export class CompleteHistory {
   readonly #parts: HistoryParts;
   /** Why the last attempt to lift the limit failed. */
   #failure: string | undefined;
+  /** Since when the stream has needed the truncation of H4, on the monotonic clock. */
+  #shortenedSinceMs: number | undefined;
 
   constructor(parts: HistoryParts) {
     this.#parts = parts;
@@ -65,16 +74,37 @@ export class CompleteHistory {
 
   /** Lifts the limit whenever that is needed and allowed, until `signal` fires. */
   async run(signal: AbortSignal): Promise<void> {
-    const { clock } = this.#parts;
+    const { clock, logger } = this.#parts;
     while (!signal.aborted) {
       if (this.completeFrom() === undefined && this.#isSupported()) await this.#attempt(signal);
       const isComplete = this.completeFrom() !== undefined;
-      if (isComplete) this.#failure = undefined;
+      if (isComplete) {
+        this.#failure = undefined;
+        const obstacle = await this.#truncateShortened(signal).catch(messageOf);
+        if (obstacle !== undefined && this.#shortenedSinceMs !== undefined)
+          logger.warn('the metadata stream lacks changes that snapshots need, and is not truncated yet', {
+            reason: obstacle,
+          });
+      }
       await clock.sleep(
         isComplete ? untilTickMs(clock, COMPLETE_INTERVAL_MS) : INCOMPLETE_INTERVAL_MS,
         signal,
       );
     }
+  }
+
+  /** Establishes H4. Returns what prevents that for now, if anything. */
+  async #truncateShortened(signal: AbortSignal): Promise<string | undefined> {
+    const { view, truncation, clock } = this.#parts;
+    const upTo = (this.completeFrom() ?? 0) - 1;
+    const [oldest] = upTo > (view.truncatedTo ?? 0) ? view.decoded.snapshots.all() : [];
+    const revision = oldest && view.recordAt(snapshotSubject(oldest.number))?.revision;
+    if (revision === undefined || revision > upTo || signal.aborted) {
+      this.#shortenedSinceMs = undefined;
+      return undefined;
+    }
+    this.#shortenedSinceMs ??= clock.monotonicMs();
+    return truncation.truncateThrough(upTo, this.#shortenedSinceMs, signal);
   }
 
   #isSupported(): boolean {

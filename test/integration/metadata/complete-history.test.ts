@@ -44,6 +44,19 @@ async function open(id, overrides = {}, directory = undefined) {
   };
 }
 
+/** Shortens the pauses of the background tasks. */
+function hurriedClock(onSleep = (_ms) => undefined) {
+  return {
+    nowMs: () => systemClock.nowMs(),
+    monotonicMs: () => systemClock.monotonicMs(),
+    after: (ms, callback) => systemClock.after(ms, callback),
+    sleep: (ms, signal) => {
+      onSleep(ms);
+      return systemClock.sleep(ms < 1_000 ? ms : 100, signal);
+    },
+  };
+}
+
 test('a new stream keeps every overwrite, also in an account with limits, and KV clients can open it', async () => {
   const limits = 'jetstream: { max_file: 1GB, max_mem: 0, max_streams: 10 }';
   const config = `accounts { S3: { ${limits}, users: [{ user: s3, password: s3 }] } }\nno_auth_user: s3`;
@@ -65,16 +78,8 @@ test('the stream of an earlier release keeps its limit until the last member is 
   await first.streams.update(METADATA_STREAM, EARLIER_RELEASE);
   await planes.close(first.opened);
   let looks = 0;
-  // Shortens the pauses of the background tasks, and counts those of the task that lifts the limit.
-  const clock = {
-    nowMs: () => systemClock.nowMs(),
-    monotonicMs: () => systemClock.monotonicMs(),
-    after: (ms, callback) => systemClock.after(ms, callback),
-    sleep: (ms, signal) => {
-      if (ms === 1_000) looks += 1;
-      return systemClock.sleep(ms < 1_000 ? ms : 100, signal);
-    },
-  };
+  // Counts the pauses of the task that lifts the limit.
+  const clock = hurriedClock((ms) => (looks += Number(ms === 1_000)));
   const { plane, streams, register, overwrite } = await open(1, { clock }, first.directory);
   await register(1, CAPABILITIES);
   const looksBefore = looks;
@@ -102,6 +107,27 @@ test('the stream of an earlier release keeps its limit until the last member is 
   await register(3, undefined);
   expect(plane.history.problem()).toMatch(/node 3 does not support/);
 });
+
+test('nodes that join after the limit was lowered by hand do not outvote the contents of a snapshot', async () => {
+  nats = await startNats({ syncs: false });
+  const { plane, streams, register, overwrite } = await open(1, { clock: hurriedClock() });
+  await register(1, CAPABILITIES);
+  await overwrite('key', someObject({ etag: 'kept' }), 1);
+  const [account, created] = ['1', new Date(0).toISOString()];
+  const buckets = [{ id: 'b', name: 'b', account }];
+  await plane.snapshots.create((number) => ({ v: 1, number, account, created, buckets }));
+  await overwrite('key');
+  // The server removes the older messages at once, among them the record that the snapshot holds.
+  await streams.update(METADATA_STREAM, { max_msgs_per_subject: 7 });
+  await until(async () => plane.history.completeFrom() > 1);
+  await until(async () => plane.messages.truncatedTo > 0);
+
+  for (const id of [2, 3]) await register(id, CAPABILITIES);
+  for (const joined of [await open(2), await open(3)]) {
+    const found = await joined.plane.snapshots.object({ snapshot: 1, bucketId: 'b', key: 'key' });
+    expect(found?.record.etag).toBe('kept');
+  }
+}, 60_000);
 
 test('truncation bounds the bytes of a key that is overwritten with large records, and keeps the history complete', async () => {
   nats = await startNats({ syncs: false });
