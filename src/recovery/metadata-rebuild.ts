@@ -171,7 +171,7 @@ class MetadataRebuild {
 
   async run(): Promise<RebuildReport> {
     await this.#copied?.load();
-    await this.#restoreBuckets();
+    const deleted = await this.#restoreBuckets();
     // Uploads after the objects: a completed one is held against what its key has.
     for (const isUpload of [false, true]) {
       for (const group of this.#plan.seals.groups()) {
@@ -179,6 +179,8 @@ class MetadataRebuild {
       }
       await this.#filler.flush();
     }
+    const takenMs = this.#plan.copy?.summary.takenMs ?? 0;
+    await this.#copied?.snapshots.keepDeletedBuckets(deleted, new Date(takenMs).toISOString());
     return this.#report();
   }
 
@@ -221,10 +223,11 @@ class MetadataRebuild {
     }
   }
 
-  async #restoreBuckets(): Promise<void> {
+  /** Returns the buckets of the backup whose names belong to newer buckets. */
+  async #restoreBuckets(): Promise<readonly BucketRecord[]> {
     const known = this.#plan.view.decoded.buckets.list().map(({ record }) => record);
     this.#nameBuckets();
-    const deleted: string[] = [];
+    const deleted: BucketRecord[] = [];
     for (const [id, sealed] of this.#buckets) {
       const before = known.find(({ name }) => name === sealed.name);
       // Settings are not sealed: those of the copy stay, but for what newer writes say of versions.
@@ -232,12 +235,13 @@ class MetadataRebuild {
         before?.id === id ? { ...before, ...versioningOf(sealed) } : { ...sealed, id, state: 'active' };
       await this.#filler.put(bucketSubject(bucket.name), encodeRecord(bucket));
       if (before === undefined) this.#counts.buckets += 1;
-      else if (before.id !== id && before.created < sealed.created) deleted.push(before.id);
+      else if (before.id !== id && before.created < sealed.created) deleted.push(before);
     }
-    await this.#copied?.snapshots.emptyDeletedBuckets(deleted);
     const named = new Set([...this.#buckets.values()].map(({ name }) => name));
-    for (const bucket of known) if (!named.has(bucket.name)) this.#buckets.set(bucket.id, bucket);
+    for (const bucket of [...known.filter(({ name }) => !named.has(name)), ...deleted])
+      this.#buckets.set(bucket.id, bucket);
     await this.#filler.flush();
+    return deleted;
   }
 
   /** Whether the backup has already said what became of this write, or of a re-encoded copy of it. */

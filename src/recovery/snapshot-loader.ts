@@ -6,11 +6,17 @@
 // Invariant: a snapshot shows what it showed in the backup. An object whose shards are gone is marked as
 // lost, so that reading it fails. Without the mark, the snapshot would show no object or a later one.
 
-import { SNAPSHOT_NUMBER_MAX } from '../contracts/snapshots.ts';
+import type { BucketRecord } from '../contracts/records.ts';
+import { SNAPSHOT_NUMBER_MAX, snapshotBucketName } from '../contracts/snapshots.ts';
 import { LOST_MARK } from '../metadata/snapshots/retained-rows.ts';
-import { decodeCounter, encodeCounter } from '../metadata/snapshots/snapshot-codec.ts';
+import { decodeCounter, encodeCounter, encodeSnapshot } from '../metadata/snapshots/snapshot-codec.ts';
 import { liveNumbers, retainedAt } from '../metadata/snapshots/snapshot-lookup.ts';
-import { parseSubject, retainedSubject, SNAPSHOT_COUNTER_SUBJECT } from '../metadata/subjects.ts';
+import {
+  parseSubject,
+  retainedSubject,
+  SNAPSHOT_COUNTER_SUBJECT,
+  snapshotSubject,
+} from '../metadata/subjects.ts';
 import type { View } from '../metadata/view/view.ts';
 import type { ViewFiller } from './view-filler.ts';
 
@@ -24,6 +30,8 @@ export interface SnapshotsReport {
   readonly restored: number;
   /** The numbers of those that have lost objects: they were deleted after the backup, or shards are lost. */
   readonly incomplete: readonly number[];
+  /** The derived bucket names of the snapshots that the rebuild took of deleted buckets. */
+  readonly created: readonly string[];
 }
 
 interface Key {
@@ -39,6 +47,7 @@ export class SnapshotLoader {
   readonly #view: View;
   readonly #filler: ViewFiller;
   readonly #lost: RetainedRow[] = [];
+  readonly #created: string[] = [];
 
   constructor(view: View, filler: ViewFiller) {
     this.#view = view;
@@ -60,21 +69,42 @@ export class SnapshotLoader {
       if (number !== undefined && this.#retainedNumbers({ bucketId, key }).every((other) => other < number))
         await this.markLost({ bucketId, number, key });
     }
-    const counter = this.#view.recordAt(SNAPSHOT_COUNTER_SUBJECT);
-    if (counter !== undefined) {
-      const last = Math.min(SNAPSHOT_NUMBER_MAX, decodeCounter(counter.record) + SKIPPED_NUMBERS);
-      await this.#filler.put(SNAPSHOT_COUNTER_SUBJECT, encodeCounter(last));
-    }
+    const last = this.#lastNumber();
+    if (last !== undefined) await this.#setCounter(last + SKIPPED_NUMBERS);
     await this.#filler.flush();
   }
 
   /**
-   * Removes the records of buckets that were deleted after the backup. Snapshots have kept their shards, so
-   * the loader took them for live objects, whose space would never be released.
+   * Moves the objects of buckets that were deleted after the backup into new snapshots. Something has kept
+   * their shards, such as a fork that took the bucket's name and that the rebuild cannot see. As live records
+   * without a bucket they could be neither read nor released.
    */
-  async emptyDeletedBuckets(bucketIds: readonly string[]): Promise<void> {
-    const ids = new Set(bucketIds.filter((id) => this.#view.decoded.snapshots.of(id).length > 0));
-    if (ids.size === 0) return;
+  async keepDeletedBuckets(buckets: readonly BucketRecord[], created: string): Promise<void> {
+    if (buckets.length === 0) return;
+    for (const { id, name, account } of buckets) {
+      if (this.#view.usage(id).objects === 0) continue;
+      const number = await this.#setCounter((this.#lastNumber() ?? SKIPPED_NUMBERS) + 1);
+      const record = { v: 1, number, account, created, buckets: [{ id, name, account }] } as const;
+      await this.#filler.put(snapshotSubject(number), encodeSnapshot(record));
+      await this.#filler.flush();
+      this.#created.push(snapshotBucketName({ id, name }, number));
+    }
+    await this.#removeLiveRecords(new Set(buckets.map(({ id }) => id)));
+    await this.#filler.flush();
+  }
+
+  #lastNumber(): number | undefined {
+    const counter = this.#view.recordAt(SNAPSHOT_COUNTER_SUBJECT);
+    return counter && decodeCounter(counter.record);
+  }
+
+  async #setCounter(wanted: number): Promise<number> {
+    const last = Math.min(SNAPSHOT_NUMBER_MAX, wanted);
+    await this.#filler.put(SNAPSHOT_COUNTER_SUBJECT, encodeCounter(last));
+    return last;
+  }
+
+  async #removeLiveRecords(ids: ReadonlySet<string>): Promise<void> {
     const before = this.#view.snapshot();
     try {
       for (const { subject } of before.records()) {
@@ -94,8 +124,8 @@ export class SnapshotLoader {
       for (const number of liveNumbers(this.#view.tables, row.bucketId))
         if (number > previous && number <= row.number) incomplete.add(number);
     }
-    const restored = this.#view.decoded.snapshots.all().length;
-    return { restored, incomplete: [...incomplete].sort((a, b) => a - b) };
+    const restored = this.#view.decoded.snapshots.all().length - this.#created.length;
+    return { restored, incomplete: [...incomplete].sort((a, b) => a - b), created: this.#created };
   }
 
   #retainedNumbers({ bucketId, key }: Key): readonly number[] {

@@ -260,12 +260,14 @@ const LOST_WITHOUT_COPY = [
 const LOST_WITH_COPY = [
   'Not known of the time after the copy: settings of buckets, copies (also by forks and restores), empty objects, tags and ACLs, delete markers (the version under one is',
   'current again), which uploads were completed, and deletions of the last minutes (until shards are reclaimed): such objects may be back.',
-  'Snapshots taken after the copy are lost. An object that was deleted after the copy is back if a snapshot kept its shards.',
+  'Snapshots, forks and snapshot restores made after the copy are lost. An object that was deleted after the copy is back if a snapshot or',
+  'a fork kept its shards.',
 ];
 const NAMES_SHOWN = 20;
 
 function describeCopied(copied: BackupRestoreReport): readonly string[] {
   const { node, takenMs, records, applied, path } = copied;
+  const { created } = copied.snapshots;
   const lists: readonly (readonly [NamedKeys, string])[] = [
     [copied.deleted, 'objects of the copy are left out: their shards are gone, they were deleted since'],
     [
@@ -275,6 +277,10 @@ function describeCopied(copied: BackupRestoreReport): readonly string[] {
     [
       copied.early,
       'are added though their write began before the copy, which does not name it: it was under way, or never committed',
+    ],
+    [
+      { count: created.length, names: created },
+      'new snapshots hold the objects of deleted buckets whose names were used again: fork what you need, and then delete them',
     ],
     [copied.unreadable, 'of the copy stay though too few of their shards were found'],
     [
@@ -309,7 +315,7 @@ function describeSnapshots({ restored, incomplete }: BackupRestoreReport['snapsh
   return [
     ...lines,
     `Snapshots with objects whose shards are gone: ${numbers}. Reading or listing those objects fails.`,
-    'If you deleted such a snapshot after the copy, delete it again with `predastore snapshot delete`.',
+    'If you deleted such a snapshot after the copy, first repeat every fork and restore that you made from it, and then delete it again.',
   ];
 }
 

@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { composeVersionId, composeWriteId, nodeId } from '../../../src/core/ids.ts';
+import { Orphans } from '../../../src/maintenance/orphans.ts';
 import { decodeObject, encodeObject, encodeRecord } from '../../../src/metadata/records/record-codec.ts';
 import {
   decodeCounter,
@@ -19,6 +20,7 @@ import { embeddedBucketOf, encodeEmbeddedRecord } from '../../../src/objects/wri
 import { systemClock } from '../../../src/platform/clock.ts';
 import { systemFiles } from '../../../src/platform/files.ts';
 import { silentLogger } from '../../../src/platform/log.ts';
+import { noMetrics } from '../../../src/platform/metrics.ts';
 import { BackupDirectory } from '../../../src/recovery/backup-directory.ts';
 import { verifyBackup } from '../../../src/recovery/backup-loader.ts';
 import { EmbeddedRecordTable } from '../../../src/recovery/embedded-record-table.ts';
@@ -126,7 +128,7 @@ test.each([
     expect(copy.summary.v).toBe(2);
     for (const key of ['later', 'overwritten', 'new']) await put(key, 'after');
     const report = await rebuild(copy);
-    expect(report.copied.snapshots).toEqual({ restored: 2, incomplete: [] });
+    expect(report.copied.snapshots).toEqual({ restored: 2, incomplete: [], created: [] });
     expect(states('same')).toEqual(['first', 'first', 'first']);
     expect(states('overwritten')).toEqual(['first', 'second', 'after']);
     expect(states('deleted')).toEqual(['first', '-', '-']);
@@ -154,7 +156,11 @@ test('a retained object whose shards are gone is lost in its snapshots only, and
   await snapshot(2);
   await put('key', 'third');
   await remove('moved');
-  expect((await rebuild(await backUp())).copied.snapshots).toEqual({ restored: 2, incomplete: [2] });
+  expect((await rebuild(await backUp())).copied.snapshots).toEqual({
+    restored: 2,
+    incomplete: [2],
+    created: [],
+  });
   expect(states('key')).toEqual(['first', 'lost', 'third']);
   expect(recordIn(1, 'moved').blobs[0].nodes).toEqual([3, 2, 1]);
 });
@@ -176,13 +182,73 @@ test('a current object whose shards are gone is lost in its snapshots, which sho
   expect(states('not held')).toEqual(['-', '-', '-']);
 });
 
-test('the objects of a bucket that was deleted and created again stay in its snapshot only', async () => {
+/** A write to a new bucket that has the name of the first one, such as a fork that undoes its deletion. */
+const putInSuccessor = () =>
+  put('key', 'other', { bucket: { ...BUCKET, id: 'b2', created: new Date(nowMs + 2).toISOString() } });
+
+test('the objects of a bucket that was deleted and created again stay in snapshots only', async () => {
   await put('key', 'first');
   await snapshot(1);
+  await put('key', 'second');
   const copy = await backUp();
-  await put('key', 'other', { bucket: { ...BUCKET, id: 'b2', created: new Date(nowMs + 2).toISOString() } });
-  await rebuild(copy);
+  await put('late', 'after');
+  await putInSuccessor();
+  const { snapshots } = (await rebuild(copy)).copied;
   expect(view.decoded.buckets.get('kept').record.id).toBe('b2');
-  expect(states('key', [1, 'live'])).toEqual(['first', '-']);
-  expect(view.usage('b1')).toMatchObject({ objects: 0, snapshotObjects: 1 });
+  const { number, account } = view.decoded.snapshots.all().at(-1);
+  expect(states('key', [1, number, 'live'])).toEqual(['first', 'second', '-']);
+  expect(states('late', [1, number, 'live'])).toEqual(['-', 'after', '-']);
+  expect(view.usage('b1')).toMatchObject({ objects: 0, snapshotObjects: 3 });
+  expect(snapshots).toEqual({ restored: 1, incomplete: [], created: [`kept-snap-${number}-s3alias`] });
+  expect(account).toBe(BUCKET.account);
+  expect(decodeCounter(view.recordAt(subjects.SNAPSHOT_COUNTER_SUBJECT).record)).toBe(number);
+});
+
+test.each([
+  ['a later snapshot kept its shards', NODES, ['kept-snap-100001-s3alias']],
+  ['its shards are gone', [], []],
+])(
+  'a replaced bucket without a snapshot in the backup leaves no live record if %s',
+  async (_name, holders, created) => {
+    await put('key', 'first', { holders });
+    const copy = await backUp();
+    await putInSuccessor();
+    expect((await rebuild(copy)).copied.snapshots).toEqual({ restored: 0, incomplete: [], created });
+    expect(view.usage('b1')).toMatchObject({ objects: 0, snapshotObjects: created.length });
+  },
+);
+
+test('an orphan sweep after a rebuild deletes no shard that a snapshot holds', async () => {
+  const held = [
+    await put('overwritten', 'first'),
+    await put('deleted', 'first'),
+    await put('later', 'first'),
+  ];
+  await snapshot(1);
+  held.push(await put('overwritten', 'second'));
+  await remove('deleted');
+  const copy = await backUp();
+  const replaced = await put('later', 'replaced');
+  held.push(await put('later', 'last'));
+  await rebuild(copy);
+
+  const keyOf = ({ blobs }) => ({ writeId: blobs[0].write, index: 0 });
+  const deleted = [];
+  const nothing = async () => undefined;
+  const blobs = Object.assign(view.blobs, {
+    complete: true,
+    stream: 's',
+    catchUp: nothing,
+    markOrphans: nothing,
+  });
+  const keys = [...held, replaced].map(keyOf).sort((a, b) => (a.writeId < b.writeId ? -1 : 1));
+  const context = {
+    ...{ self: NODES[0], clock: systemClock, logger: silentLogger, metrics: noMetrics },
+    cpuUtilization: () => 0,
+    metadata: { blobs, confirmUnused: async (unused) => unused },
+    state: { notes: { stream: 's' } },
+    store: { keys: async (after) => (after ? [] : keys), delete: async (some) => deleted.push(...some) },
+  };
+  await new Orphans(context, { graceMs: 0, stopping: new AbortController().signal }).pass();
+  expect(deleted).toEqual([keyOf(replaced)]);
 });
