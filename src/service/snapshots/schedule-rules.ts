@@ -1,7 +1,7 @@
 // Decides when a schedule is due and which of its snapshots have expired. The functions are pure.
 
-import type { ScheduleRecord } from '../../contracts/snapshot-schedules.ts';
-import type { SnapshotRecord } from '../../contracts/snapshots.ts';
+import type { ScheduleRecord, ScheduleRun } from '../../contracts/snapshot-schedules.ts';
+import type { SnapshotBucket, SnapshotRecord } from '../../contracts/snapshots.ts';
 import { isLocked } from './locks.ts';
 
 /** A node whose clock differs more from that of the metadata stream's leader runs no schedule. */
@@ -37,24 +37,58 @@ export function isDue(
   return !snapshotsOf(schedule, all()).some(({ created }) => counts(created));
 }
 
+/** The recorded run, unless a node took a later snapshot and failed before it could record that. */
+export function lastRunOf(schedule: ScheduleRecord, all: readonly SnapshotRecord[]): ScheduleRun | undefined {
+  const { lastRun } = schedule;
+  const newest = snapshotsOf(schedule, all).at(-1);
+  if (newest === undefined) return lastRun;
+  const isLater =
+    lastRun?.snapshot === undefined ? newest.created > (lastRun?.at ?? '') : newest.number > lastRun.snapshot;
+  return isLater ? { at: newest.created, snapshot: newest.number } : lastRun;
+}
+
 /** Whether a run has been due for longer than any working cluster needs. */
-export function isOverdue({ lastRun, changed, intervalSeconds }: ScheduleRecord, nowMs: number): boolean {
+export function isOverdue(
+  { changed, intervalSeconds }: ScheduleRecord,
+  lastRun: ScheduleRun | undefined,
+  nowMs: number,
+): boolean {
   const nextMs = lastRun === undefined ? 0 : Date.parse(lastRun.at) + intervalSeconds * 1000;
   return nowMs > Math.max(nextMs, Date.parse(changed)) + OVERDUE_AFTER_MS;
 }
 
-/** The snapshots that one run deletes, oldest first. They are never locked, and never the newest. */
+/**
+ * The snapshots that one run deletes, oldest first. They are never locked, never the newest, and never the
+ * last one of a bucket in the schedule's scope, so runs that leave a bucket out do not delete all its data.
+ */
 export function expiredSnapshots(
   schedule: ScheduleRecord,
   all: readonly SnapshotRecord[],
   nowMs: number,
+  exists: (bucket: SnapshotBucket) => boolean,
 ): readonly SnapshotRecord[] {
-  const { keepCount = Infinity, keepSeconds = Infinity } = schedule;
+  const { keepCount = Infinity, keepSeconds = Infinity, buckets: names } = schedule;
   const own = snapshotsOf(schedule, all);
   const firstKept = Math.max(0, own.length - keepCount);
-  const isUnlocked = (snapshot: SnapshotRecord): boolean => !isLocked(snapshot, nowMs);
+  const last = lastOfEachBucket(own, (bucket) => names?.includes(bucket.name) ?? exists(bucket));
+  const mayDelete = (snapshot: SnapshotRecord): boolean => !isLocked(snapshot, nowMs) && !last.has(snapshot);
   const aged = own
     .slice(firstKept, -1)
-    .filter((snapshot) => isUnlocked(snapshot) && Date.parse(snapshot.created) + keepSeconds * 1000 <= nowMs);
-  return [...own.slice(0, firstKept).filter(isUnlocked), ...aged.slice(0, AGED_PER_RUN_MAX)];
+    .filter((snapshot) => mayDelete(snapshot) && Date.parse(snapshot.created) + keepSeconds * 1000 <= nowMs);
+  return [...own.slice(0, firstKept).filter(mayDelete), ...aged.slice(0, AGED_PER_RUN_MAX)];
+}
+
+function lastOfEachBucket(
+  snapshots: readonly SnapshotRecord[],
+  isInScope: (bucket: SnapshotBucket) => boolean,
+): ReadonlySet<SnapshotRecord> {
+  const seen = new Set<string>();
+  const last = new Set<SnapshotRecord>();
+  for (const snapshot of snapshots.toReversed()) {
+    for (const bucket of snapshot.buckets) {
+      if (!seen.has(bucket.name) && isInScope(bucket)) last.add(snapshot);
+      seen.add(bucket.name);
+    }
+  }
+  return last;
 }

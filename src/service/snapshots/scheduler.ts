@@ -9,6 +9,7 @@
 
 import { isS3Error, type S3Error } from '../../contracts/s3-errors.ts';
 import type { ScheduleRecord, ScheduleRun } from '../../contracts/snapshot-schedules.ts';
+import type { SnapshotBucket } from '../../contracts/snapshots.ts';
 import { s3ErrorOf } from '../../contracts/s3-error-of.ts';
 import { messageOf } from '../../core/errors.ts';
 import type { Clock } from '../../platform/clock.ts';
@@ -17,6 +18,7 @@ import type { CounterMetric, Metrics } from '../../platform/metrics.ts';
 import { isRefusal } from '../access/current-view.ts';
 import { definedFields, type ServiceParts } from '../handler.ts';
 import { operatorCaller, tenantCaller, type SnapshotCaller } from './caller.ts';
+import { sourceOf } from './find-snapshot.ts';
 import { deleteSnapshot } from './locks.ts';
 import { CLOCK_DIFFERENCE_MAX_MS, expiredSnapshots, isDue } from './schedule-rules.ts';
 import { snapshotPartsOf, type SnapshotParts } from './snapshot-parts.ts';
@@ -148,10 +150,11 @@ export class SnapshotScheduler {
 
   /** Deletes the expired snapshots, and returns the first refusal. */
   async #expire(schedule: ScheduleRecord, caller: SnapshotCaller): Promise<S3Error | undefined> {
+    const exists = (bucket: SnapshotBucket): boolean => !sourceOf(this.#parts, bucket).isDeleted;
     const expired = (): ReturnType<typeof expiredSnapshots> =>
       this.#current(schedule) === undefined
         ? []
-        : expiredSnapshots(schedule, this.#snapshots.catalog.viewedAll(), this.#parts.nowMs());
+        : expiredSnapshots(schedule, this.#snapshots.catalog.viewedAll(), this.#parts.nowMs(), exists);
     let refusal: S3Error | undefined;
     for (const snapshot of expired().slice(0, DELETIONS_PER_RUN_MAX)) {
       if (this.#stopping.signal.aborted) break;

@@ -13,10 +13,11 @@ import {
   type ScheduleRecord,
   type ScheduleRun,
 } from '../../contracts/snapshot-schedules.ts';
+import { SNAPSHOTS_PER_BUCKET_MAX, type SnapshotRecord } from '../../contracts/snapshots.ts';
 import { definedFields, invalidRequest, type ServiceParts } from '../handler.ts';
 import { decodeToken, encodeToken } from '../listing/listing.ts';
 import { absentBucket, controls, requireOnAll, type SnapshotCaller } from './caller.ts';
-import { isOverdue } from './schedule-rules.ts';
+import { isOverdue, lastRunOf } from './schedule-rules.ts';
 import { namesIn, resolveScope } from './scope.ts';
 import { snapshotPartsOf } from './snapshot-parts.ts';
 
@@ -66,16 +67,31 @@ async function requireRunnable(
   parts: ServiceParts,
   caller: SnapshotCaller,
   names: readonly string[] | undefined,
-  { KeepCount: keepCount, KeepSeconds: keepSeconds, LockSeconds: lockSeconds }: PutRequest,
+  request: PutRequest,
 ): Promise<void> {
   const actions = [SCHEDULE, 's3:SnapshotCreate', 's3:SnapshotDelete'];
-  if (lockSeconds !== undefined) actions.push('s3:SnapshotLock');
+  if (request.LockSeconds !== undefined) actions.push('s3:SnapshotLock');
   const { problem } = await resolveScope(parts, caller, { names, actions });
   if (problem !== undefined) throw problem;
   if (names === undefined)
     for (const action of actions) await requireOnAll(caller, action, [standIn(caller.account, ANY_NAME)]);
-  if ((keepCount ?? keepSeconds) === undefined)
-    throw invalidRequest('A schedule needs a retention: a count, an age, or both.');
+  requireRetention(request);
+}
+
+/** A run takes its snapshot before it deletes one, so a schedule that fills the limit would take no more. */
+function requireRetention({
+  IntervalSeconds: interval,
+  KeepCount: keepCount = Infinity,
+  KeepSeconds: keepSeconds = Infinity,
+  LockSeconds: lockSeconds = 0,
+}: PutRequest): void {
+  const kept = Math.min(keepCount, Math.ceil(keepSeconds / interval));
+  if (kept === Infinity) throw invalidRequest('A schedule needs a retention: a count, an age, or both.');
+  const held = Math.max(kept, Math.ceil(lockSeconds / interval));
+  if (held < SNAPSHOTS_PER_BUCKET_MAX) return;
+  throw invalidRequest(
+    `This schedule would keep ${held} snapshots, and a schedule can keep at most ${SNAPSHOTS_PER_BUCKET_MAX - 1}. Use a longer interval, or a shorter retention or lock.`,
+  );
 }
 
 function requireRoom(all: readonly ScheduleRecord[], account: string): void {
@@ -150,7 +166,7 @@ export async function listSchedules(
   caller: SnapshotCaller,
   { ContinuationToken: token = '' }: Readonly<RequestOf<'ListSnapshotSchedules'>>,
 ): Promise<ReplyOf<'ListSnapshotSchedules'>> {
-  const { schedules, allBuckets } = snapshotPartsOf(parts);
+  const { schedules, catalog, allBuckets } = snapshotPartsOf(parts);
   const after = token === '' ? '' : decodeToken(token);
   const buckets = await allBuckets();
   const rest = schedules
@@ -158,10 +174,12 @@ export async function listSchedules(
     .filter((schedule) => controls(caller, schedule.account) && cursorOf(schedule) > after)
     .sort((one, other) => (cursorOf(one) < cursorOf(other) ? -1 : 1));
   const page = rest.slice(0, SCHEDULES_PER_ACCOUNT_MAX);
+  const snapshots = catalog.viewedAll();
   const visible: Described[] = [];
   for (const schedule of page) {
     const verdicts = bucketsOf(caller, schedule, buckets).map((one) => caller.may('s3:ListSnapshots', one));
-    if ((await Promise.all(verdicts)).every(Boolean)) visible.push(described(schedule, parts.nowMs()));
+    if ((await Promise.all(verdicts)).every(Boolean))
+      visible.push(described(schedule, snapshots, parts.nowMs()));
   }
   const last = rest.length > page.length ? page.at(-1) : undefined;
   return { Schedules: visible, ...(last && { ContinuationToken: encodeToken(cursorOf(last)) }) };
@@ -171,9 +189,9 @@ function cursorOf({ account, name }: ScheduleRecord): string {
   return `${account}/${name}`;
 }
 
-function described(schedule: ScheduleRecord, nowMs: number): Described {
-  const { lastRun } = schedule;
-  const error = isOverdue(schedule, nowMs) ? OVERDUE : lastRun?.error;
+function described(schedule: ScheduleRecord, snapshots: readonly SnapshotRecord[], nowMs: number): Described {
+  const lastRun = lastRunOf(schedule, snapshots);
+  const error = isOverdue(schedule, lastRun, nowMs) ? OVERDUE : lastRun?.error;
   return definedFields<Described>({
     Name: schedule.name,
     Owner: schedule.account,

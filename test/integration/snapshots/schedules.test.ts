@@ -125,6 +125,52 @@ test('the scope is resolved at each run, and a missing bucket does not stop the 
   expect(service.failures).toEqual(['NoSuchBucket']);
 });
 
+test('retention keeps the last snapshot of a named bucket that the runs leave out', async () => {
+  await put({ Buckets: [tenant.a, tenant.b], KeepCount: 1 });
+  await run(1);
+  await tenant.ask('DeleteBucket', { Bucket: tenant.a });
+  await run(3);
+  expect(await hours()).toEqual([1, 4]);
+  await put({ Buckets: [tenant.b], KeepCount: 1 });
+  await run(1);
+  expect(await hours()).toEqual([5]);
+});
+
+test('retention of all buckets keeps the last snapshot of a denied bucket, until that is deleted', async () => {
+  const { ask, a } = tenant;
+  await put({ AllBuckets: true, KeepSeconds: 1800 });
+  await run(0);
+  const Statement = [
+    { Effect: 'Deny', Principal: '*', Action: 's3:SnapshotCreate', Resource: `arn:aws:s3:::${a}` },
+  ];
+  await ask('PutBucketPolicy', { Bucket: a, Policy: JSON.stringify({ Statement }) });
+  await run(2);
+  expect(await hours()).toEqual([0, 2]);
+  await ask('DeleteBucket', { Bucket: a });
+  await run(1);
+  expect(await hours()).toEqual([3]);
+});
+
+test('a retention that would reach the limit of snapshots is refused', async () => {
+  const everyMinute = { IntervalSeconds: 60, KeepSeconds: 86_400 };
+  for (const settings of [{ KeepCount: 1000 }, everyMinute, { KeepCount: 1, LockSeconds: 1000 * 3600 }])
+    await expect(put(settings)).rejects.toThrow('at most 999');
+  for (const settings of [{ KeepCount: 999 }, { ...everyMinute, KeepCount: 100 }])
+    expect(await outcomeOf(put(settings))).toBe('ok');
+});
+
+test('a run that took its snapshot but could not record that is not overdue', async () => {
+  const [node] = service.nodes;
+  await put({ KeepCount: 10 });
+  jest
+    .spyOn(node.snapshots.schedules, 'change')
+    .mockRejectedValueOnce(new PredastoreError('metadata-unavailable', 'no leader'));
+  await service.tick(0, [node]);
+  await service.tick(HOUR_MS / 2, [node]);
+  expect(await listed()).not.toHaveProperty('ErrorCode');
+  expect(await listed()).toMatchObject({ LastSnapshot: (await snapshots())[0].Number });
+});
+
 test('a node with a wrong clock does nothing, and the listing says so if no node runs the schedule', async () => {
   await put({ KeepSeconds: 86_400 });
   await run(2);
