@@ -5,6 +5,7 @@
 
 import { parseIdentityPolicy, PolicyProblem } from '../auth/policy/document.ts';
 import { policyWithScope, scopeOf } from '../auth/policy/key-scope.ts';
+import { refuseDerivedNames } from '../auth/policy/snapshot-names.ts';
 import { isNestedTooDeeply } from '../contracts/document-limits.ts';
 import type { SecretCipher } from '../auth/secret-cipher.ts';
 import type { ReplyOf, RequestOf } from '../contracts/operations.ts';
@@ -137,6 +138,7 @@ function requirePolicy(text: string): void {
   try {
     if (isNestedTooDeeply(text)) throw new PolicyProblem('The policy is nested too deeply.');
     parseIdentityPolicy(text);
+    refuseDerivedNames(text);
   } catch (error) {
     if (error instanceof PolicyProblem) throw refusal(error.message);
     throw error;

@@ -96,6 +96,16 @@ export function parseEndpointPolicy(text: string): Policy {
   );
 }
 
+/** The resources and copy sources of all statements, as they are written. */
+export function namedResourcesOf(text: string): readonly string[] {
+  return openDocument(text).statements.flatMap((statement) => [
+    ...(textsOf(statement['Resource'] ?? statement['NotResource']) ?? []),
+    ...(lenientConditions(statement['Condition']) ?? []).flatMap(({ key, wanted }) =>
+      key.toLowerCase() === 's3:x-amz-copy-source' ? wanted : [],
+    ),
+  ]);
+}
+
 function endpointStatement(statement: Json, variables: boolean): Statement {
   checkFields(statement);
   strictEffect(statement);

@@ -2,6 +2,7 @@
 // `[[site]]`.
 
 import { SITE_USERS_MAX } from '../../contracts/sites.ts';
+import { isSnapshotBucketName } from '../../contracts/snapshot-buckets.ts';
 import { bucketNameProblem } from '../../core/bucket-name.ts';
 import { PORT } from '../address.ts';
 import {
@@ -58,7 +59,10 @@ function url(pattern: RegExp, example: string): Check {
 const GRANT = table('Permissions of the key. Without a policy, it has those of its account.', {
   bucket: text('Bucket name, or a pattern with `*` and `?`.', {
     required: true,
-    check: matching(BUCKET_PATTERN, 'a bucket name or a pattern with "*"'),
+    check: (name) =>
+      isSnapshotBucketName(name)
+        ? [`"${name}" is the name of a snapshot`, 'Name its source bucket, which includes its snapshots.']
+        : matching(BUCKET_PATTERN, 'a bucket name or a pattern with "*"')(name),
   }),
   actions: list('Allowed actions, such as "s3:GetObject", "s3:Get*" or "*".', {
     default: [],

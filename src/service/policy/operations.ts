@@ -5,6 +5,7 @@ import { isOnlyOfSnapshots } from '../../auth/policy/actions.ts';
 import { IS_SNAPSHOT_KEY } from '../../auth/policy/condition-keys.ts';
 import { parseBucketPolicy, PolicyProblem, type Policy } from '../../auth/policy/document.ts';
 import { isPublicPolicy } from '../../auth/policy/public-policy.ts';
+import { refuseDerivedNames } from '../../auth/policy/snapshot-names.ts';
 import { isNestedTooDeeply } from '../../contracts/document-limits.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
 import { accessOf, authorizeOwnBucket } from '../access/access.ts';
@@ -21,7 +22,6 @@ export const policyOperations = (parts: ServiceParts) => ({
         if (accessOf(parts, bucket).block.BlockPublicPolicy && isPublicPolicy(policy))
           throw new S3Error('AccessDenied');
         requireReadableEverywhere(parts, policy);
-        requireKnownOnAllNodes(parts, policy);
         return storeSetting(parts, bucket, 'policy', request.Policy);
       },
       DeleteBucketPolicy: (bucket) => storeSetting(parts, bucket, 'policy', undefined),
@@ -43,13 +43,7 @@ function requireReadableEverywhere({ snapshots }: ServiceParts, { statements }: 
   const patterns = statements.flatMap(({ actions }) => actions.entries);
   if (patterns.some((pattern) => isOnlyOfSnapshots((action) => pattern.matches(action, () => undefined))))
     throw invalidRequest(`A policy cannot name snapshot actions yet. ${problem}`);
-}
-
-/** A node of an earlier release cannot parse a policy with the snapshot key, and would deny every request. */
-function requireKnownOnAllNodes({ snapshots }: ServiceParts, { statements }: Policy): void {
-  if (!statements.some(({ conditions }) => conditions.some(({ key }) => key === IS_SNAPSHOT_KEY))) return;
-  const problem = snapshots?.historyProblem();
-  if (problem !== undefined)
+  if (statements.some(({ conditions }) => conditions.some(({ key }) => key === IS_SNAPSHOT_KEY)))
     throw new S3Error(
       'MalformedPolicy',
       `The condition key predastore:IsSnapshot is not available yet. ${problem}`,
@@ -59,6 +53,7 @@ function requireKnownOnAllNodes({ snapshots }: ServiceParts, { statements }: Pol
 function readPolicy({ accounts }: ServiceParts, text: string, bucket: string): Policy {
   if (isNestedTooDeeply(text)) throw new S3Error('MalformedPolicy', 'The policy is nested too deeply.');
   try {
+    refuseDerivedNames(text);
     return parseBucketPolicy(text, { bucket, aliases: (name) => accounts.principalOf(name) });
   } catch (error) {
     if (error instanceof PolicyProblem) throw new S3Error('MalformedPolicy', error.message, {}, error);

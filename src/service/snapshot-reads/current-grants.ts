@@ -1,6 +1,7 @@
 // Chooses the ACL and tags that decide about access to an object of a snapshot. Those that the snapshot
 // preserved may have been withdrawn since, so they never grant anything.
 
+import { haveSameOrigins } from '../../contracts/blob-origin.ts';
 import type { BucketRecord, ObjectRecord } from '../../contracts/records.ts';
 import type { SnapshotBucketRecord } from '../../contracts/snapshot-buckets.ts';
 import { versionName, type ObjectStore } from '../../objects/object-store.ts';
@@ -31,7 +32,10 @@ async function liveVersion(
   const versionId = versionName(preserved);
   const found = await objects.head({ bucket, key, versionId, conditions: {}, recordOnly: true });
   if (found.kind !== 'found') return undefined;
-  // Every write to a bucket without versioning has the version `null`.
-  const { modified, etag } = found.record;
-  return modified === preserved.modified && etag === preserved.etag ? found.record : undefined;
+  // Every write to a bucket without versioning has the version `null`. The writer of a replica chooses its
+  // version id, time and ETag, but cannot choose its blobs.
+  const { modified, etag, blobs } = found.record;
+  const isSame =
+    modified === preserved.modified && etag === preserved.etag && haveSameOrigins(blobs, preserved.blobs);
+  return isSame ? found.record : undefined;
 }

@@ -8,6 +8,7 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import * as sdk from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
+import { jetstreamManager } from '@nats-io/jetstream';
 import { connectStore, optionsFrom } from '../../../src/client/index.ts';
 import { awsSigner } from '../../support/aws-signer.ts';
 import { TEST_CREDENTIALS, TEST_KEYS, TEST_REGION, TestCluster } from '../../support/cluster.ts';
@@ -131,6 +132,9 @@ test('a host name of a snapshot outside the configured domains is not taken for 
 test('a key cannot be limited to the name of a snapshot, which no request is judged by', async () => {
   const request = { account: TEST_CREDENTIALS.accountId, buckets: [alias] };
   await expect(cluster.ask(1, 'AdminCreateKey', request)).rejects.toThrow('Name its source bucket');
+  const Statement = { Effect: 'Deny', Action: 's3:*', Resource: `arn:aws:s3:::${Bucket}-snap-*-s3alias/*` };
+  const custom = { account: request.account, policy: JSON.stringify({ Statement }) };
+  await expect(cluster.ask(1, 'AdminCreateKey', custom)).rejects.toThrow('Name its source bucket');
 });
 
 test('the NATS client reads it', async () => {
@@ -145,7 +149,7 @@ test('the NATS client reads it', async () => {
 
 test('encrypted objects need their keys, as in the source', async () => {
   const account = TEST_CREDENTIALS.accountId;
-  const [{ arn }] = (await cluster.ask(1, 'AdminKms', { action: 'create', account })).keys;
+  const [{ arn, key_id: id }] = (await cluster.ask(1, 'AdminKms', { action: 'create', account })).keys;
   const own = { SSECustomerAlgorithm: 'AES256', SSECustomerKey: 'k'.repeat(32) };
   await newBucket('secrets', { own, managed: { ServerSideEncryption: 'aws:kms', SSEKMSKeyId: arn } });
   const { alias: name } = await snapshotOf('secrets');
@@ -158,7 +162,28 @@ test('encrypted objects need their keys, as in the source', async () => {
   expect(await refusal(send('GetObject', { Bucket: name, Key: 'managed' }))).toMatch(
     /KMS\.DisabledException/,
   );
-});
+
+  await cluster.ask(1, 'AdminKms', { action: 'delete', account, key: arn, days: 7 });
+  await endWaitingPeriod(id);
+  await until(async () => (await cluster.ask(1, 'AdminKms', { key: arn })).keys[0].state === 'deleted');
+  const copy = { Bucket: 'secrets', Key: 'late', CopySource: `${name}/managed` };
+  expect(await refusal(send('GetObject', { Bucket: name, Key: 'managed' }))).toMatch(/^400 KMS\./);
+  expect(await refusal(send('CopyObject', copy))).toMatch(/^400 KMS\./);
+}, 60_000);
+
+/** Rewrites the record of a KMS key, so that its scheduled deletion is due now. */
+async function endWaitingPeriod(id) {
+  const bus = await cluster.nodeBus();
+  try {
+    const subject = `$KV.s3.k.kms.${id}`;
+    const { streams } = await jetstreamManager(bus.control.nats);
+    const record = (await streams.getMessage('KV_s3', { last_by_subj: subject })).json();
+    const due = { ...record, deletes: new Date().toISOString(), waitDays: 0 };
+    await bus.control.ask(subject, JSON.stringify(due), 10_000);
+  } finally {
+    await bus.close();
+  }
+}
 
 test('the rate limit of the source applies', async () => {
   await newBucket('limited', { key: {} });

@@ -304,6 +304,15 @@ describe('permissions', () => {
     expect(await outcomeOf(limited('CreateSnapshot', { Buckets: [b] }))).toBe('ok');
   });
 
+  test('a policy that denies listing snapshots denies a diff', async () => {
+    const { ask, a } = await prepared();
+    const Condition = { Bool: { 'predastore:IsSnapshot': 'true' } };
+    const Resource = `arn:aws:s3:::${a}`;
+    const Statement = [{ Effect: 'Deny', Principal: '*', Action: 's3:ListBucket', Resource, Condition }];
+    await ask('PutBucketPolicy', { Bucket: a, Policy: JSON.stringify({ Statement }) });
+    expect(await outcomeOf(ask('DiffSnapshots', { BucketName: a, From: 'first' }))).toBe('AccessDenied');
+  });
+
   test('a key that may list one prefix compares only that prefix', async () => {
     const { a, key } = await prepared();
     const Statement = [

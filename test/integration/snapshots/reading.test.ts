@@ -4,6 +4,7 @@ import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { operationNames, operations } from '../../../src/contracts/operations.ts';
 import { bodyOf } from '../../../src/core/body.ts';
 import { createMultipartStore } from '../../../src/objects/multipart/stored-uploads.ts';
+import { ENDPOINT, GUEST, policyOf } from '../../support/proxy-header.ts';
 import { ACCOUNT, OTHER_ACCOUNT } from '../../support/service-bench.ts';
 import { SnapshotReadBench } from '../../support/snapshot-read-bench.ts';
 import { verifiableBytes } from '../../support/verifiable-bytes.ts';
@@ -318,6 +319,84 @@ describe('access to a snapshot', () => {
       bench.services[1].policies.set(principalArn, [{ bucket, actions: ['s3:GetObject'] }]);
       expect(await bench.read(alias, 'key', { principalArn })).toBe(answer);
     }
+  });
+
+  test('is not granted by a replica with the same version id, time and ETag', async () => {
+    const ownership = { ObjectOwnership: 'ObjectWriter' };
+    const Bucket = await bench.newBucket(ownership);
+    await bench.ask('PutBucketVersioning', { Bucket, ...VERSIONED });
+    const texts = { full: 'private', empty: '' };
+    for (const [key, text] of Object.entries(texts)) await bench.put(Bucket, key, text);
+    const { Versions } = await bench.ask('ListObjectVersions', { Bucket });
+    const { alias } = await bench.snapshot(Bucket);
+    const remove = ({ Key, VersionId }) => bench.ask('DeleteObject', { Bucket, Key, VersionId });
+    const replicate = ({ Key, VersionId, LastModified, ETag }, caller = {}) => {
+      const replica = { ReplicaVersionId: VersionId, ReplicaModified: LastModified };
+      const more = { ...replica, ReplicaETag: ETag.slice(1, -1), ACL: 'public-read' };
+      return bench.put(Bucket, Key, 'x'.repeat(texts[Key].length), more, caller);
+    };
+    const full = Versions.find(({ Key }) => Key === 'full');
+    await remove(full);
+    await replicate(full);
+    expect(await bench.read(alias, 'full', ANONYMOUS)).toBe('AccessDenied');
+
+    // The same in another account's bucket that has taken over the name.
+    for (const version of Versions) await remove(version);
+    await bench.ask('DeleteBucket', { Bucket });
+    await bench.ask('CreateBucket', { Bucket, ...ownership }, OTHER);
+    await bench.ask('PutBucketVersioning', { Bucket, ...VERSIONED }, OTHER);
+    for (const version of Versions) {
+      await replicate(version, OTHER);
+      expect(await bench.read(alias, version.Key, OTHER)).toBe('AccessDenied');
+    }
+  });
+
+  test('follows the public access block of the source', async () => {
+    const Bucket = await bench.newBucket({ ObjectOwnership: 'ObjectWriter' });
+    await bench.put(Bucket, 'by-acl', 'text', { ACL: 'public-read' });
+    await bench.put(Bucket, 'by-policy', 'text');
+    await putPolicy(Bucket, { Effect: 'Allow', Resource: `arn:aws:s3:::${Bucket}/by-policy` });
+    const { alias } = await bench.snapshot(Bucket);
+    const readsWith = async (PublicAccessBlockConfiguration) => {
+      await bench.ask('PutPublicAccessBlock', { Bucket, PublicAccessBlockConfiguration });
+      return Promise.all(['by-acl', 'by-policy'].map((key) => bench.read(alias, key, ANONYMOUS)));
+    };
+    expect(await readsWith({ IgnorePublicAcls: true })).toEqual(['AccessDenied', 'text']);
+    expect(await readsWith({ RestrictPublicBuckets: true })).toEqual(['text', 'AccessDenied']);
+  });
+
+  test('follows the policy of a VPC endpoint, which names the source', async () => {
+    const Bucket = await bench.newBucket();
+    await bench.put(Bucket, 'key', 'text');
+    const { alias } = await bench.snapshot(Bucket);
+    const through = (...statements) =>
+      bench.read(alias, 'key', {
+        origin: { sourceIp: GUEST, endpoint: { ...ENDPOINT, policy: policyOf(...statements) } },
+      });
+    const source = { Resource: `arn:aws:s3:::${Bucket}/*` };
+    const Condition = { Bool: { 'predastore:IsSnapshot': 'true' } };
+    expect(await through(source)).toBe('text');
+    expect(await through({ Resource: 'arn:aws:s3:::another/*' })).toBe('AccessDenied');
+    for (const denied of [source, { Condition }])
+      expect(await through({}, { Effect: 'Deny', ...denied })).toBe('AccessDenied');
+  });
+
+  test('cannot be set by a bucket policy that has the derived name', async () => {
+    const Bucket = await bench.newBucket();
+    const alias = `${Bucket}-snap-7-s3alias`;
+    const copyOf = (source) => ({
+      Effect: 'Deny',
+      Action: 's3:PutObject',
+      Condition: { StringLike: { 's3:x-amz-copy-source': source } },
+    });
+    for (const statement of [
+      { Effect: 'Deny', Resource: `arn:aws:s3:::${alias}/*` },
+      copyOf(`/${alias}/*`),
+      copyOf('*-s3alias/*'),
+    ])
+      await expect(putPolicy(Bucket, statement)).rejects.toThrow('Name its source bucket');
+    // A key may have any name.
+    await putPolicy(Bucket, { ...copyOf(`b/${alias}/*`), Resource: `arn:aws:s3:::${Bucket}/${alias}/*` });
   });
 
   test('waits for the holds on the source, and uses no read lease', async () => {

@@ -170,6 +170,12 @@ describe('a complete configuration', () => {
     expect(parse(HEAD + RS + NODES + auth).credentials[0]?.policy).toBeUndefined();
     expect(parse(`${HEAD}${RS}${NODES}${auth}policy = []\n`).credentials[0]?.policy).toEqual([]);
   });
+
+  test('refuses the name of a snapshot in a policy', () => {
+    const auth = '[[auth]]\naccess_key_id = "AKIAX"\nsecret_access_key = "s"\naccount_id = "000000000000"\n';
+    const ofSnapshot = 'policy = [{ bucket = "a-snap-7-s3alias", actions = ["s3:GetObject"] }]\n';
+    expect(() => parse(`${HEAD}${RS}${NODES}${auth}${ofSnapshot}`)).toThrow('is the name of a snapshot');
+  });
 });
 
 describe('the [[host]] spelling of existing clusters', () => {
