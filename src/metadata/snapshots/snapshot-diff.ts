@@ -57,15 +57,14 @@ export async function diffPage(view: ReadView, query: ChangesQuery): Promise<Cha
   const slice = new TimeSlice();
   let [compared, bytes] = [0, 0];
   for (const key of keys.slice(0, limit)) {
-    const found = view.read((tables) => (exist(tables) ? compare(tables, query, key) : undefined));
-    if (found === undefined) return 'gone';
+    const found = view.read((tables) => compare(tables, query, key));
     if (found.change !== undefined) entries.push(found.change);
     compared += 1;
     bytes += found.bytes;
     if (bytes >= PAGE_BYTES_MAX) break;
     if (slice.isOver) await slice.pause();
   }
-  // The rows of a snapshot that was deleted during the scan may have been missed.
+  // A deletion is final, so if both snapshots exist now, every row above was read while they did.
   if (!view.read(exist)) return 'gone';
   const last = compared < keys.length ? keys[compared - 1] : undefined;
   return last === undefined ? { entries } : { entries, next: decodedKey(last) };
