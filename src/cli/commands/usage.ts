@@ -104,7 +104,9 @@ function otherUsageOf(usage: Row): string {
     ...(deleted === undefined ? [] : [`deleted bucket ${deleted}`]),
     ...(versions === 0 ? [] : [`${versions} versions of ${bytesText(versionBytes)}`]),
     ...(uploads === 0 ? [] : [`${uploads} uploads of ${bytesText(partBytes)}`]),
-    ...(retained === 0 ? [] : [`${retained} objects of ${bytesText(retainedBytes)} in snapshots`]),
+    ...(retained === 0
+      ? []
+      : [`${retained} ${retained === 1 ? 'object' : 'objects'} of ${bytesText(retainedBytes)} in snapshots`]),
     ...(limitsOf(usage) === '' ? [] : [limitsOf(usage)]),
   ].join(', ');
 }

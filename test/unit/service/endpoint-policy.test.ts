@@ -39,7 +39,9 @@ test.each(operationNames.filter((name) => !UNUSUAL.test(name)))('%s needs an All
 
 test('DeleteObjects and ListBucketUsage check each key and bucket', async () => {
   const buckets = [{ name: 'photos', account: ACCOUNT }];
-  const bench = await benchWithBucket({ usage: { catchUp: async () => {}, buckets: () => buckets } });
+  const bench = await benchWithBucket({
+    usage: { catchUp: async () => {}, buckets: () => buckets, deletedBuckets: () => [] },
+  });
   const asked = through({ Resource: 'arn:aws:s3:::photos/open/*' });
   const Delete = { Objects: [{ Key: 'open/a' }, { Key: 'secret/b' }] };
   expect((await bench.ask('DeleteObjects', { Bucket: 'photos', Delete }, asked)).result).toMatchObject({
