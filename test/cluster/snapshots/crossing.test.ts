@@ -166,7 +166,7 @@ test(
   async () => {
     for (const [key, sizeBytes] of Object.entries({
       empty: 0,
-      same: 9_000,
+      same: 30_000,
       'sse-c': 200_000,
       'expiring/a': 300_000,
     }))
@@ -182,9 +182,9 @@ test(
       [...created.matchAll(/<Alias>((\w+)-[^<]*)/g)].map(([, alias, name]) => [name, alias]),
     );
 
-    for (const key of ['empty', 'sse-c', 'kms-parts', 'added']) await put('plain', key, 5_000);
+    for (const key of ['empty', 'sse-c', 'kms-parts', 'added']) await put('plain', key, 20_000);
     for (const key of ['kms', 'sse-c-parts']) await remove('plain', key);
-    for (const key of ['replaced', 'added']) await put('locked', key, 5_000, LOCK);
+    for (const key of ['replaced', 'added']) await put('locked', key, 20_000, LOCK);
     await remove('locked', 'hidden');
     const Rules = [
       { ID: 'end', Status: 'Enabled', Filter: { Prefix: 'expiring/' }, Expiration: { Days: 1 } },
@@ -270,7 +270,7 @@ test(
     expect(Versions).toHaveLength(lockedVersions.length + 2);
     // Each of these blobs has three shards. The two restored versions share theirs with locked ones.
     const blobs = lockedVersions.length + Object.keys(damaged.plain).length;
-    await until(async () => (await gaugeSum('predastore_segments_shards')) === 3 * blobs, LIMIT_MS);
+    await until(async () => (await gaugeSum('predastore_segments_shards')) === 3 * blobs);
     expect(await contentOf('plain')).toEqual(damaged.plain);
     expect(await contentOf('locked')).toEqual(original.locked);
   },
