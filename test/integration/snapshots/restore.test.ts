@@ -240,6 +240,22 @@ test('a public ACL returns only while the bucket permits it', async () => {
   expect(await bench.restore(request)).toEqual(NOTHING);
 });
 
+test('restored versions and delete markers are replicated by the current rules', async () => {
+  const Bucket = await bench.bucketWith({ key: 'old' });
+  const Snapshot = await bench.snapshot(Bucket);
+  await setVersioning(Bucket, 'Enabled');
+  for (const key of ['key', 'added']) await bench.put(Bucket, key, 'new');
+  const { buckets, objects } = bench.base.stores.plane;
+  const { record, revision } = await buckets.get(Bucket);
+  const Rules = [
+    { ID: 'all', Status: 'Enabled', Prefix: '', Destination: { Bucket: 'arn:aws:s3:other::copy' } },
+  ];
+  await buckets.put({ ...record, settings: { replication: { Role: 'any', Rules } } }, { revision });
+  await bench.restore({ Bucket, Snapshot });
+  for (const key of ['key', 'added'])
+    expect((await objects.get({ bucketId: record.id, key })).record.replication).toBe('PENDING');
+});
+
 test('a key that exceeds the quota is reported, and the others are restored', async () => {
   const Bucket = await bench.bucketWith({ a: 'a', b: 'b' });
   const Snapshot = await bench.snapshot(Bucket);
