@@ -4,6 +4,7 @@ import { forkPages } from '../../client/snapshot-pages.ts';
 import type { ReplyOf } from '../../contracts/operations.ts';
 import { bytesText } from '../../core/amounts.ts';
 import { present } from '../../core/assert.ts';
+import { counted } from '../../health/phrases.ts';
 import type { Input } from '../command-table.ts';
 import { EXIT, misuse, report } from '../command.ts';
 import { parseBucket } from '../store/location.ts';
@@ -42,5 +43,5 @@ export function bucketFork(input: Input<'bucket'>): Promise<number> {
 }
 
 function totalsOf({ Objects, Bytes }: ReplyOf<'ForkBucket'>): string {
-  return `${Objects} objects, ${bytesText(Bytes)}`;
+  return `${counted(Objects, 'object')}, ${bytesText(Bytes)}`;
 }

@@ -8,6 +8,7 @@ import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import type { SnapshotOperation } from '../../contracts/operations/snapshots.ts';
 import { isS3Error } from '../../contracts/s3-errors.ts';
 import { present } from '../../core/assert.ts';
+import { counted } from '../../health/phrases.ts';
 import { systemRandom } from '../../platform/random.ts';
 import type { Input } from '../command-table.ts';
 import { EXIT, report, reportEvent } from '../command.ts';
@@ -106,7 +107,7 @@ async function run(
       draw('');
       onPage(withDecodedKeys(page));
       draw(
-        `${target}: ${request.DryRun === true ? 'compared' : 'processed'} ${countOf(totals)} changed keys`,
+        `${target}: ${request.DryRun === true ? 'compared' : 'processed'} ${counted(countOf(totals), 'changed key')}`,
       );
     }
   } finally {
@@ -161,16 +162,16 @@ function countOf({ Restored, Removed, Failed }: Totals): number {
 }
 
 function planOf({ Restored, Removed, Failed }: Totals): string {
-  return `restore ${Restored} objects and remove ${Removed}${Failed === 0 ? '' : `, and fail for ${Failed}`}`;
+  return `restore ${counted(Restored, 'object')} and remove ${Removed}${Failed === 0 ? '' : `, and fail for ${Failed}`}`;
 }
 
 function conclude({ flags, target }: Session, result: Result): number {
   const { Snapshot, Restored, Removed, Failed, Differing } = result;
   report(flags, result, [
-    `${target}: ${Restored} objects restored, ${Removed} removed, ${Failed} failed`,
+    `${target}: ${counted(Restored, 'object')} restored, ${Removed} removed, ${Failed} failed`,
     Differing === 0
       ? `It equals snapshot ${Snapshot}.`
-      : `${Differing} keys still differ from snapshot ${Snapshot}, because they failed or were written during the restore. --dry-run lists them.`,
+      : `It still differs from snapshot ${Snapshot} in ${counted(Differing, 'key')}, because of failures or writes during the restore. Use --dry-run for the list.`,
   ]);
   return Failed === 0 ? EXIT.ok : EXIT.failed;
 }

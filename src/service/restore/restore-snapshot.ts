@@ -17,6 +17,7 @@ import {
 } from '../../contracts/restore-limits.ts';
 import { s3ErrorOf } from '../../contracts/s3-error-of.ts';
 import { invalidArgument, S3Error } from '../../contracts/s3-errors.ts';
+import { present } from '../../core/assert.ts';
 import type { RestoreKeyOutcome } from '../../objects/restore/restorer.ts';
 import { inParallel } from '../../platform/parallel.ts';
 import { noSuchBucket } from '../access/access.ts';
@@ -131,13 +132,13 @@ function reportOf(
   const fail = (Key: string, { code, message }: S3Error): number =>
     reply.Errors.push({ Key, Code: code, Message: message.slice(0, RESTORE_MESSAGE_MAX) });
   for (const { key } of changes) {
-    const outcome = outcomes.get(key);
+    const outcome = present(outcomes.get(key), 'every key of a page has an outcome');
     if (outcome instanceof S3Error) fail(key, outcome);
-    else if (outcome?.kind === 'restored') reply.Restored.push({ Key: key, Size: outcome.sizeBytes });
-    else if (outcome?.kind === 'removed') reply.Removed.push({ Key: key });
-    else if (outcome?.kind === 'unchanged') reply.Unchanged += 1;
-    else if (outcome?.kind === 'conflict') fail(key, writtenMeanwhile());
-    else if (outcome?.kind === 'no-such-snapshot') throw noSuchSnapshot(String(snapshot));
+    else if (outcome.kind === 'restored') reply.Restored.push({ Key: key, Size: outcome.sizeBytes });
+    else if (outcome.kind === 'removed') reply.Removed.push({ Key: key });
+    else if (outcome.kind === 'unchanged') reply.Unchanged += 1;
+    else if (outcome.kind === 'conflict') fail(key, writtenMeanwhile());
+    else if (outcome.kind === 'no-such-snapshot') throw noSuchSnapshot(String(snapshot));
     else throw noSuchBucket(bucket.name);
   }
   return reply;
