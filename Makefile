@@ -5,7 +5,7 @@ CLUSTER ?= 3node
 SECONDS ?= 300
 # The long scenarios. `make test` leaves them to `make test-long`, and CI runs both.
 LONG_TESTS := 'test/cluster/(console/|growth/|snapshots/crossing|tenants/feature-matrix|host/(rolling-restart|vpc-endpoint)|s3/(gateway-workers|kms|membership|metadata-loss|repair|snapshot-reads|replication))' \
-	'test/faults/cluster/' 'test/simulation/([a-z]+/canaries|segments/faults)'
+	'test/faults/cluster/' 'test/integration/snapshots/(fork|restore)' 'test/simulation/([a-z]+/canaries|segments/faults)'
 
 .DEFAULT_GOAL := help
 .PHONY: help build dev test-tools test test-long test-without-core test-faults test-growth test-kills test-bit-flips test-simulation test-sanitized check preflight audit certs bench bench-overload clean \

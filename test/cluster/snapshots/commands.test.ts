@@ -2,6 +2,7 @@
 
 import { execFile } from 'node:child_process';
 import { join } from 'node:path';
+import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
 import { PREDASTORE, TEST_CREDENTIALS, TEST_KEYS, TestCluster } from '../../support/cluster.ts';
 import { caFileOf, httpText, outcomeOf, overHttp } from '../../support/tenants/callers.ts';
@@ -12,6 +13,7 @@ jest.setTimeout(120_000);
 let cluster;
 let s3;
 let callers;
+let natsVariables;
 let httpsVariables;
 
 const tenant =
@@ -28,10 +30,11 @@ beforeAll(async () => {
   cluster = await TestCluster.start({ nodes: 1, dataShards: 1, parityShards: 0 });
   s3 = overHttp(cluster, TEST_CREDENTIALS);
   httpsVariables = { ...TEST_KEYS, AWS_ENDPOINT_URL: cluster.endpoint(1), AWS_CA_BUNDLE: caFileOf(cluster) };
+  natsVariables = await clientEnvironment(cluster);
   callers = {
     operator: (...args) => cluster.predastore('snapshot', ...args),
     https: tenant(httpsVariables),
-    nats: tenant(await clientEnvironment(cluster)),
+    nats: tenant(natsVariables),
   };
 });
 afterAll(() => cluster?.close());
@@ -91,7 +94,7 @@ test.each(['https', 'nats'])('%s restores a prefix and forks', async (transport)
   for (const Key of ['a/new 100%+\u0001', 'b']) await s3('PutObject', { Bucket, Key, Body: 'x' });
   const preview = await snapshot('restore', Bucket, `${Bucket}/a/`, '--dry-run');
   expect(preview.text).toMatch(/^restore a\/old\nremove "a\/new 100%\+\\u0001"\n/);
-  const text = expect.stringMatching(/1 objects restored, 1 removed, 0 failed\nIt equals .*To undo/s);
+  const text = expect.stringMatching(/1 object restored, 1 removed, 0 failed\nIt equals .*To undo/s);
   expect(await snapshot('restore', Bucket, `${Bucket}/a/`, '--yes')).toEqual({ code: 0, text });
   const keysOf = async (Bucket) => (await s3('ListObjectsV2', { Bucket })).Contents.map(({ Key }) => Key);
   expect(await keysOf(Bucket)).toEqual(['a/old', 'b']);
@@ -106,4 +109,15 @@ test.each([
 ])('a restore with %s is refused instead of carried out', async (option, code) => {
   const request = { method: 'POST', path: '/any', query: `restore-snapshot=&snapshot=1&${option}` };
   expect(await outcomeOf(httpText(cluster, TEST_CREDENTIALS, request))).toBe(code);
+});
+
+test('rb --force deletes an unfinished fork, although it cannot be listed', async () => {
+  const [SourceBucket, Bucket] = ['half-source', 'half-fork'];
+  await s3('CreateBucket', { Bucket: SourceBucket });
+  for (const Key of 'ab') await s3('PutObject', { Bucket: SourceBucket, Key, Body: 'x' });
+  await s3('CreateSnapshot', { Buckets: [SourceBucket], Name: 'half' });
+  await s3('ForkBucket', { Bucket, SourceBucket, Snapshot: 'half', MaxKeys: 1 });
+  expect(await outcomeOf(s3('ListObjectsV2', { Bucket }))).toBe('ForkIncomplete');
+  await promisify(execFile)(process.execPath, [PREDASTORE, 'rb', '--force', Bucket], { env: natsVariables });
+  expect(await outcomeOf(s3('ListObjectsV2', { Bucket }))).toBe('NoSuchBucket');
 });

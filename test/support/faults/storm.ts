@@ -8,6 +8,7 @@ import { leftBehind } from './difficult-clients.ts';
 import { FaultCluster, STREAM_MESSAGES, type FaultClusterOptions } from './fault-cluster.ts';
 import { drawSchedule, runEpisode, type Episode, type FaultName } from './nemesis.ts';
 import { Pulse } from './pulse.ts';
+import { SnapshotWorkload } from './snapshot-workload.ts';
 import { VersionedWorkload, type Versioning } from './versioned-workload.ts';
 import { WatchedBucket } from './watched-bucket.ts';
 import { Workload } from './workload.ts';
@@ -41,6 +42,8 @@ export interface StormReport {
   readonly readsVerified: number;
   /** For each mirror: how often it listed its bucket, and how many changes it got from the feed. */
   readonly mirrors: readonly WatchedBucket['counts'][];
+  /** Snapshots whose content was compared with the history. */
+  readonly snapshots: number;
   readonly operations: Readonly<Record<string, CallFigure>>;
   readonly troubles: Readonly<Record<string, number>>;
   /** Lost, mixed or stale answers, with their histories. */
@@ -96,6 +99,13 @@ ${plan.config ?? ''}`;
     new WatchedBucket('enabled-storm', probes, false),
     ...VERSIONINGS.map((versioning) => new WatchedBucket(`${versioning}-storm`, probes, true)),
   ];
+  const snapshots = new SnapshotWorkload({
+    bucket: 'storm',
+    keys: plain.watched,
+    wires,
+    pulses,
+    chance: chance.fork('snapshots'),
+  });
   try {
     for (const pulse of pulses) pulse.start();
     for (const workload of workloads) await workload.createBucket();
@@ -103,16 +113,16 @@ ${plan.config ?? ''}`;
     const victim = chance.pick(cluster.nodes);
     const rottenBits = await cluster.rot(victim, plan.rottenBits ?? 0, chance.fork('rot'));
     const schedule = drawSchedule({ ...plan, nodes: cluster.nodes }, chance.fork('schedule'));
-    for (const running of [...workloads, ...mirrors]) running.start();
+    for (const running of [...workloads, ...mirrors, snapshots]) running.start();
     const faults: Record<string, number> = {};
     for (const episode of schedule) {
       plan.onEpisode?.(episode, performance.now() - beganAt);
       faults[episode.fault] = (faults[episode.fault] ?? 0) + 1;
       await runEpisode(cluster, episode);
     }
-    await Promise.all(workloads.map((workload) => workload.stop()));
+    await Promise.all([...workloads, snapshots].map((running) => running.stop()));
     await cluster.bringUp(cluster.nodes);
-    for (const audited of [...workloads, ...mirrors]) await audited.audit();
+    for (const audited of [...workloads, ...mirrors, snapshots]) await audited.audit();
     return {
       seed: plan.seed,
       seconds: Math.round((performance.now() - beganAt) / 1000),
@@ -123,16 +133,17 @@ ${plan.config ?? ''}`;
       degradedWrites: plain.degradedWrites,
       readsVerified: sumOf(workloads, ({ reads }) => reads),
       mirrors: mirrors.map(({ counts }) => counts),
+      snapshots: snapshots.verified,
       ...callsOf(workloads),
       losses: [
-        ...workloads.flatMap((workload) => workload.verdict()),
+        ...[...workloads, snapshots].flatMap((workload) => workload.verdict()),
         ...mirrors.flatMap(({ violations }) => violations),
       ],
       leaks: await leftBehind(cluster),
       logs: await countLogs(cluster),
     };
   } finally {
-    await Promise.all([...workloads, ...mirrors, ...pulses].map((running) => running.stop()));
+    await Promise.all([...workloads, ...mirrors, snapshots, ...pulses].map((running) => running.stop()));
     if (process.env['FAULTS_KEEP_LOGS'] !== undefined)
       await keepLogs(cluster, process.env['FAULTS_KEEP_LOGS']);
     await cluster.close();
