@@ -44,8 +44,11 @@ export interface WebhookTable {
   get(name: string): WebhookRecord | undefined;
   /** In name order. */
   list(): readonly WebhookRecord[];
-  /** Resolves when `get` and `list` have every change that was acknowledged before the call. */
-  catchUp(): Promise<unknown>;
+  /**
+   * Resolves when `get` and `list` have every change that was acknowledged before the call, with a sequence
+   * of the metadata stream that they have reached.
+   */
+  catchUp(): Promise<number>;
   /**
    * Creates, replaces or removes a record by compare-and-set; `changed` may be called more than once. The
    * change is in the view when this resolves.

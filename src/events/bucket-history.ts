@@ -10,6 +10,7 @@ import { METADATA_REQUEST_TIMEOUT_MS } from '../core/limits.ts';
 import { decodeBucket } from '../metadata/records/record-codec.ts';
 import { ANY_BUCKET, bucketSubject } from '../metadata/subjects.ts';
 import { isNotified, NotifiedBuckets } from './event-targets.ts';
+import type { EventPosition } from './leader-lease.ts';
 
 type Stream = Pick<StreamClient, 'next'>;
 
@@ -22,12 +23,13 @@ export async function wasNotifiedAfter(stream: Stream, sequence: number): Promis
 }
 
 /**
- * The notified buckets as of `sequence`. If truncation has removed a bucket's record of that time, its next
- * record takes the place.
+ * The notified buckets as of a checkpoint. If truncation has removed a bucket's record of that time, its next
+ * record takes the place, unless the checkpoint says that no bucket was notified. A bucket without a later
+ * record in the stream always counts with its current one, because truncation may have passed the checkpoint.
  */
 export async function notifiedAt(
   stream: Stream,
-  sequence: number,
+  { active, sequence }: EventPosition,
   current: readonly BucketRecord[],
 ): Promise<NotifiedBuckets> {
   const changed = new Map<string, BucketRecord>();
@@ -37,6 +39,10 @@ export async function notifiedAt(
   }
   const notified = new NotifiedBuckets([...current, ...changed.values()]);
   for (const name of changed.keys()) {
+    if (!active) {
+      notified.changed(name, undefined);
+      continue;
+    }
     for await (const message of messagesAfter(stream, bucketSubject(name), 0)) {
       if (message.sequence > sequence) break;
       notified.changed(name, recordIn(message));

@@ -16,7 +16,7 @@
 //
 // Events can be lost in two cases. Until every node is upgraded, the stream keeps only the last overwrites of
 // a key (metadata/log/complete-history.ts). Also, truncation waits for the publisher only up to a limit
-// (metadata/space/stream-truncation.ts).
+// (metadata/space/stream-truncation.ts); the publisher counts the commits that it missed.
 
 import { createHash } from 'node:crypto';
 import { decodeNote } from '../metadata/log/event-note.ts';
@@ -52,6 +52,8 @@ export interface WebhookEvent {
   readonly account: string;
   /** The same from every publisher and in every attempt. */
   readonly id: string;
+  /** The sequence of its commit in the metadata stream. */
+  readonly sequence: number;
   /** Equal for the events of one key. */
   readonly orderedBy: string;
   readonly document: object;
@@ -89,6 +91,7 @@ export class EventPublisher {
   readonly #parts: EventPublisherParts;
   readonly #stopping = new AbortController();
   readonly #published: CounterMetric;
+  readonly #missed: CounterMetric;
   #running: Promise<void> = Promise.resolve();
 
   constructor(parts: EventPublisherParts) {
@@ -98,6 +101,12 @@ export class EventPublisher {
       'Bucket events published',
       [],
     );
+    this.#missed = parts.metrics.counter(
+      'predastore_events_missed_commits_total',
+      'Commits that were truncated before their bucket events were published',
+      [],
+    );
+    this.#missed.add(0);
   }
 
   start(): void {
@@ -159,10 +168,7 @@ export class EventPublisher {
       new NotifiedBuckets(records).size > 0 ||
       (await wasNotifiedAfter(stream, position.sequence));
     if (!isNeeded) return { active: false, sequence };
-    // Before the first notified bucket there is no position; the stream tells where that bucket begins.
-    const known = position.active
-      ? await notifiedAt(stream, position.sequence, records)
-      : new NotifiedBuckets();
+    const known = await notifiedAt(stream, position, records);
     const reached = await this.#follow(known, position.sequence, sequence);
     return reached === 'lease lost' ? reached : { active: false, sequence: reached };
   }
@@ -170,14 +176,10 @@ export class EventPublisher {
   /** Publishes from a position on, at least up to `until`, and on while any bucket is notified. */
   async #follow(notified: NotifiedBuckets, from: number, until: number): Promise<number | 'lease lost'> {
     const count = (events: number): void => this.#published.add(events);
-    const following = new Following(this.#parts, notified, { from, until, count });
-    const stop = (): void => following.stop();
-    this.#stopping.signal.addEventListener('abort', stop, { once: true });
-    try {
-      return await following.run();
-    } finally {
-      this.#stopping.signal.removeEventListener('abort', stop);
-    }
+    const countMissed = (commits: number): void => this.#missed.add(commits);
+    return new Following(this.#parts, notified, { from, until, count, countMissed }).run(
+      this.#stopping.signal,
+    );
   }
 }
 
@@ -185,6 +187,7 @@ interface Stretch {
   readonly from: number;
   readonly until: number;
   readonly count: (events: number) => void;
+  readonly countMissed: (commits: number) => void;
 }
 
 /** One run along the metadata stream. */
@@ -196,6 +199,8 @@ class Following {
   #tail: StreamTail | undefined;
   #position: number;
   #lostLease = false;
+  /** The last commit that was counted as missed. */
+  #missedTo = 0;
 
   constructor(parts: EventPublisherParts, notified: NotifiedBuckets, stretch: Stretch) {
     this.#parts = parts;
@@ -204,7 +209,7 @@ class Following {
     this.#position = stretch.from;
   }
 
-  async run(): Promise<number | 'lease lost'> {
+  async run(signal: AbortSignal): Promise<number | 'lease lost'> {
     const { admin, connection, clock, random, log, lease } = this.#parts;
     const start = { applied: this.#position, safe: this.#position };
     this.#tail = new StreamTail({
@@ -219,19 +224,21 @@ class Following {
       start,
       follower: {
         accept: (state, position) => {
-          const gone = (state?.firstSequence ?? 0) - position.applied - 1;
-          if (gone > 0 && this.#notified.size > 0)
-            log.error('commits left the metadata stream before their events were published', { gone });
+          this.#reportMissed(position.applied, (state?.firstSequence ?? 0) - 1);
           return Promise.resolve(this.#lostLease ? undefined : position);
         },
         apply: (batch) => this.#apply(batch),
       },
     });
+    const stop = (): void => this.#stop();
+    signal.addEventListener('abort', stop);
+    if (signal.aborted) stop();
     const renewing = new AbortController();
     const renewal = this.#renew(renewing.signal);
     try {
       await this.#tail.run();
     } finally {
+      signal.removeEventListener('abort', stop);
       renewing.abort();
       await renewal;
     }
@@ -240,7 +247,15 @@ class Following {
     return this.#position;
   }
 
-  stop(): void {
+  #reportMissed(applied: number, truncatedTo: number): void {
+    const gone = truncatedTo - Math.max(applied, this.#missedTo);
+    if (gone <= 0 || this.#notified.size === 0) return;
+    this.#missedTo = truncatedTo;
+    this.#stretch.countMissed(gone);
+    this.#parts.log.error('commits left the metadata stream before their events were published', { gone });
+  }
+
+  #stop(): void {
     const { log } = this.#parts;
     if (this.#tail !== undefined) supervise(this.#tail.stop(), log, 'stopping the event publisher');
   }
@@ -254,7 +269,7 @@ class Following {
       try {
         if (await lease.hold({ active: true, sequence: this.#position })) continue;
         this.#lostLease = true;
-        this.stop();
+        this.#stop();
         return;
       } catch (error) {
         log.warn('the lease of the event publisher was not renewed', { reason: messageOf(error) });
@@ -277,7 +292,7 @@ class Following {
     await this.#publish(waiting);
     this.#position = applied;
     this.#notified = notified;
-    if (this.#notified.size === 0 && applied >= this.#stretch.until) this.stop();
+    if (this.#notified.size === 0 && applied >= this.#stretch.until) this.#stop();
   }
 
   /** Different keys at once, the events of one key after each other. */
@@ -350,7 +365,7 @@ function outgoing(change: ObjectChange): OrderedEvent[] {
     // A receiver may remember ids for ever, and a metadata stream that is restored from a backup reuses
     // sequences.
     const eventId = `msg_${digestOf([bucket.id, id, sequence, storedMs])}`;
-    return { webhook, account: bucket.account, id: eventId, orderedBy, change, document };
+    return { webhook, account: bucket.account, id: eventId, sequence, orderedBy, change, document };
   });
 }
 

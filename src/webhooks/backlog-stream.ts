@@ -63,6 +63,8 @@ export class BacklogStream {
   readonly #parts: BacklogStreamParts;
   readonly #client: StreamClient;
   #opening: Promise<unknown> | undefined;
+  /** The sequence of the metadata stream that the view had reached at the last barrier. */
+  #viewedTo = 0;
 
   constructor(parts: BacklogStreamParts) {
     this.#parts = parts;
@@ -75,10 +77,10 @@ export class BacklogStream {
   }
 
   /** Resolves when a quorum has stored the event. An event for a webhook that does not exist is skipped. */
-  async append({ webhook, account, id, orderedBy, document }: WebhookEvent): Promise<void> {
+  async append({ webhook, account, id, sequence, orderedBy, document }: WebhookEvent): Promise<void> {
     const { table } = this.#parts;
     // The publisher reads the metadata stream itself, so it can be ahead of the view.
-    await table.catchUp();
+    if (sequence > this.#viewedTo || table.get(webhook) === undefined) this.#viewedTo = await table.catchUp();
     const record = table.get(webhook);
     if (record === undefined) return;
     const message = {
