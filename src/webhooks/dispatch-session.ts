@@ -11,6 +11,7 @@ import { StreamAdmin, type StreamState } from '../bus/jetstream/stream-admin.ts'
 import { StreamTail, type TailBatch, type TailPosition } from '../bus/jetstream/stream-tail.ts';
 import type { WebhookTable } from '../contracts/webhooks.ts';
 import { messageOf } from '../core/errors.ts';
+import { Barrier } from '../metadata/log/barrier.ts';
 import { untilTickMs } from '../platform/clock.ts';
 import { enforceLimits } from './backlog-limits.ts';
 import { addressOf, BACKLOG_STREAM, BACKLOG_SUBJECTS, queuedEventOf } from './backlog-stream.ts';
@@ -21,12 +22,14 @@ const UPKEEP_INTERVAL_MS = 1_000;
 /** The rest of the stream takes the events that arrive while no node enforces the limits. */
 const USABLE_STREAM_FRACTION = 0.5;
 
-export interface SessionParts extends Omit<SenderParts, 'onMissingEvent'> {
+export interface SessionParts extends Omit<SenderParts, 'onMissingEvent' | 'purgeDropped'> {
   readonly connection: BusConnection;
   readonly table: Pick<WebhookTable, 'get' | 'list' | 'catchUp'>;
   readonly statuses: StatusStore;
   /** The limit of each webhook's backlog. */
   readonly eventsMax: number;
+  /** The limit of all backlogs together. The size of the stream may lower it. */
+  readonly bytesMax: number;
 }
 
 export class DispatchSession {
@@ -35,6 +38,7 @@ export class DispatchSession {
   /** By webhook id. */
   readonly #senders = new Map<string, WebhookSender>();
   readonly #saved = new WeakMap<WebhookSender, WebhookStatus>();
+  readonly #persisting = new WeakMap<WebhookSender, Barrier<void>>();
   /** The last sequence of each removed webhook that still has events in the stream. */
   readonly #orphans = new Map<string, number>();
   #stream: StreamState | undefined;
@@ -103,7 +107,11 @@ export class DispatchSession {
     for (const record of table.list().filter(({ id }) => !this.#senders.has(id))) {
       const status = await statuses.read(record.id);
       if (this.#senders.has(record.id) || this.#ending.signal.aborted) continue;
-      const parts = { ...this.#parts, onMissingEvent: () => this.#ending.abort() };
+      const parts: SenderParts = {
+        ...this.#parts,
+        onMissingEvent: () => this.#ending.abort(),
+        purgeDropped: (caller) => this.#persist(caller),
+      };
       const sender = new WebhookSender(parts, record, status);
       this.#senders.set(record.id, sender);
       this.#saved.set(sender, status);
@@ -113,7 +121,10 @@ export class DispatchSession {
   /** Returns the senders whose webhooks were removed. */
   #dispatch(): readonly WebhookSender[] {
     const senders = [...this.#senders.values()];
-    const bytes = (this.#stream?.bytesMax ?? Infinity) * USABLE_STREAM_FRACTION;
+    const bytes = Math.min(
+      this.#parts.bytesMax,
+      (this.#stream?.bytesMax ?? Infinity) * USABLE_STREAM_FRACTION,
+    );
     const removed = senders.filter((sender) => !sender.dispatch());
     enforceLimits(senders, { events: this.#parts.eventsMax, bytes });
     return removed;
@@ -144,8 +155,15 @@ export class DispatchSession {
     this.#senders.delete(webhookId);
   }
 
+  /** Concurrent calls for one sender share a run that starts after them. */
+  #persist(sender: WebhookSender): Promise<void> {
+    const runs = this.#persisting.get(sender) ?? new Barrier<void>(() => this.#saveAndPurge(sender));
+    this.#persisting.set(sender, runs);
+    return runs.pass();
+  }
+
   /** Saves the counts before it purges the events, so a crash can count a drop twice but never hides one. */
-  async #persist(sender: WebhookSender): Promise<void> {
+  async #saveAndPurge(sender: WebhookSender): Promise<void> {
     const { backlog, statuses } = this.#parts;
     const { status, record, unpurged } = sender;
     const dropped = [...unpurged];

@@ -10,6 +10,8 @@
 //   3. Accounts take turns, so a long backlog of one does not delay another.
 //   4. While the endpoint is unavailable, one request at a time probes it. A rejected event delays only its
 //      own key.
+//   5. A dropped event is purged from the stream before a later event of its key is sent. Otherwise the
+//      next dispatcher could deliver it after that one.
 
 import type { SecretCipher } from '../auth/secret-cipher.ts';
 import type { LastMessage } from '../bus/jetstream/stream-client.ts';
@@ -53,6 +55,8 @@ export interface SenderParts {
   readonly metrics: WebhookMetrics;
   /** Called when the stream lacks a queued event, which means that the queues are out of date. */
   readonly onMissingEvent: () => void;
+  /** Resolves when the events that the sender dropped before the call have left the stream. */
+  readonly purgeDropped: (sender: WebhookSender) => Promise<void>;
 }
 
 export class WebhookSender {
@@ -195,8 +199,8 @@ export class WebhookSender {
     const message = await this.#load(account, attempt.event);
     if (signal.aborted) return;
     if (message !== undefined && 'kind' in message) return this.#fail(attempt, message, outages);
-    // The dispatcher stops the sender of a removed webhook.
-    if (!this.#isCurrent() && !this.dispatch()) return;
+    // The dispatcher stops the sender of a removed webhook, but a view that is being replaced lacks it too.
+    if (!this.#isCurrent() && !this.dispatch()) return attempt.retry(RETRY_FIRST_MS);
     if (attempt.isDropped()) return attempt.finish();
     if (message?.sequence !== attempt.event.sequence) return this.#parts.onMissingEvent();
     return this.#send(attempt, message, { outages, signal });
@@ -210,6 +214,7 @@ export class WebhookSender {
   async #load(account: string, { sequence }: QueuedEvent): Promise<LastMessage | Failure | undefined> {
     const { backlog, table } = this.#parts;
     try {
+      if (this.unpurged.has(account)) await this.#parts.purgeDropped(this);
       const message = await backlog.first({ webhookId: this.#record.id, account }, sequence);
       await table.catchUp();
       return message;

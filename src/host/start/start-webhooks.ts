@@ -18,6 +18,9 @@ import { WebhookMetrics } from '../../webhooks/webhook-metrics.ts';
 import { StatusStore } from '../../webhooks/webhook-status.ts';
 import { leaseBucket } from './start-events.ts';
 
+/** The backlog counts towards the metadata storage, and an endpoint that is down must not use that up. */
+const METADATA_STORAGE_FRACTION = 0.1;
+
 export interface WebhooksPlan {
   readonly config: Config;
   readonly self: NodeId;
@@ -49,6 +52,7 @@ export function startWebhooks(plan: WebhooksPlan, runtime: Runtime): Webhooks {
     lease: new LeaderLease({ values, clock, holder, key: DISPATCHER_LEASE }),
     metrics: new WebhookMetrics(runtime.metrics),
     eventsMax: WEBHOOK_BACKLOG_EVENTS_MAX,
+    bytesMax: config.nats.maxFileStoreBytes * METADATA_STORAGE_FRACTION,
   });
   dispatcher.start();
   const required = (): NodeId[] => storageNodes(config).map(({ id }) => id);

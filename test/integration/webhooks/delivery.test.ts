@@ -55,7 +55,7 @@ function startPublisher(webhooks = parts.backlog) {
   publisher.start();
 }
 
-function startDispatcher() {
+function startDispatcher(overrides = {}) {
   const holder = `1.${random.bytes(4).toString('hex')}`;
   const lease = new LeaderLease({ values, clock, holder, key: DISPATCHER_LEASE });
   dispatcher = new WebhookDispatcher({
@@ -63,6 +63,8 @@ function startDispatcher() {
     lease,
     metrics: new WebhookMetrics(metrics),
     eventsMax: EVENTS_MAX,
+    bytesMax: Infinity,
+    ...overrides,
   });
   dispatcher.start();
 }
@@ -332,6 +334,31 @@ test(
     await untilReport('restarted', ({ backlog }) => backlog === 0 && receiver.accepted.length === 2);
     expect(receiver.accepted[0].id).toBe(receiver.requests[0].id);
     expect(await reportOf('withdrawn')).toMatchObject({ dropped: 3 });
+  },
+  LONG_MS,
+);
+
+test(
+  'a dropped event has left the stream before a later event of its key is sent',
+  async () => {
+    const { receiver, write } = await register('overtaken');
+    const filter = { webhookId: plane.webhooks.get('overtaken').id };
+    await dispatcher.stop();
+    await write('key', 'key');
+    await untilReport('overtaken', ({ backlog }) => backlog === 2);
+    const dropped = await parts.backlog.first(filter);
+    // A successor would send whatever is still in the stream.
+    const firstWhenSent = [];
+    receiver.answer = (_, response) => {
+      void parts.backlog.first(filter).then((first) => (firstWhenSent.push(first.sequence), response.end()));
+    };
+    // There is room for one of the two events.
+    startDispatcher({ bytesMax: 2 * dropped.payload.length });
+    await untilReport('overtaken', ({ backlog }) => backlog === 0);
+    expect(firstWhenSent).toEqual([dropped.sequence + 1]);
+    expect(await reportOf('overtaken')).toMatchObject({ dropped: 1 });
+    await dispatcher.stop();
+    startDispatcher();
   },
   LONG_MS,
 );
