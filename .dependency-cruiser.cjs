@@ -35,7 +35,7 @@ const MAY_IMPORT = {
     ...['config', 'auth', 'bus', 'metadata', 'objects', 'transport', 'native'],
     ...['events', 'gateway', 'outbound'],
   ],
-  webhooks: [...GROUND, 'auth', 'bus', 'events', 'outbound'],
+  webhooks: [...GROUND, 'auth', 'bus', 'metadata', 'events', 'outbound'],
   pki: [...GROUND, 'config'],
   'data-directory': [...GROUND, 'config', 'bus', 'pki'],
   disks: [...GROUND, 'config', 'data-directory', 'segments', 'shards', 'metadata', 'objects'],

@@ -15,6 +15,7 @@ import type { MetadataPlane } from '../../../src/metadata/metadata-store.ts';
 import { systemClock } from '../../../src/platform/clock.ts';
 import { silentLogger } from '../../../src/platform/log.ts';
 import { noMetrics } from '../../../src/platform/metrics.ts';
+import { createMetrics } from '../../../src/platform/prometheus.ts';
 import { systemRandom } from '../../../src/platform/random.ts';
 import { busOptions } from '../../support/bus-fixture.ts';
 import { fastClock } from '../../support/fast-clock.ts';
@@ -45,7 +46,7 @@ afterAll(async () => {
   await nats.stop();
 });
 
-function publisher(holder: string, events = new EventLog(bus.control, 1)): EventPublisher {
+function publisher(holder: string, events = new EventLog(bus.control, 1), overrides = {}): EventPublisher {
   const connection = bus.control;
   const parts = { connection, clock, random: systemRandom };
   const values = new KvBucket({ ...parts, settings: leaseSettings(1) });
@@ -61,6 +62,7 @@ function publisher(holder: string, events = new EventLog(bus.control, 1)): Event
     webhooks: { append: () => Promise.reject(new Error('these buckets have no webhooks')) },
     log: silentLogger,
     metrics: noMetrics,
+    ...overrides,
   });
 }
 
@@ -343,3 +345,54 @@ test('the event of a deleted write-once key is not published while a read lease 
     await running.stop();
   }
 }, 60_000);
+
+test.each([1, 2])(
+  'a publisher stops while it prepares to follow the stream (request %i)',
+  async (request) => {
+    await plane.buckets.put(notified(`stopping-${request}`, ['s3:ObjectCreated:*']), 'absent');
+    let left = request;
+    await new Promise<void>((resolve) => {
+      const admin = (): Promise<StreamAdmin> => {
+        left -= 1;
+        if (left === 0) resolve(running.stop());
+        return StreamAdmin.open(bus.control);
+      };
+      const running = publisher(`1.stopping-${request}`, undefined, { admin });
+      running.start();
+    });
+    expect(left).toBeLessThanOrEqual(0);
+  },
+  20_000,
+);
+
+test('truncation that passes an idle publisher is counted, and later commits have their events', async () => {
+  const admin = await StreamAdmin.open(bus.control);
+  const sequence = (await admin.state('KV_s3'))!.lastSequence;
+  const bucket = notified('passed', ['s3:ObjectCreated:*']);
+  await plane.buckets.put(bucket, 'absent');
+  await write(bucket.id, 'lost');
+  await plane.buckets.list();
+  const upTo = (await admin.state('KV_s3'))!.lastSequence;
+  await write(bucket.id, 'later');
+  await admin.truncate('KV_s3', upTo);
+  const values = new KvBucket({
+    connection: bus.control,
+    clock,
+    random: systemRandom,
+    settings: leaseSettings(1),
+  });
+  await values.write({
+    key: 'publisher',
+    value: Buffer.from(JSON.stringify({ v: 1, holder: '1.old', active: false, sequence })),
+    expectedSequence: (await values.read('publisher'))?.sequence ?? 0,
+  });
+  const metrics = createMetrics();
+  const running = publisher('1.passed', undefined, { metrics });
+  running.start();
+  try {
+    expect(await told('s3.events.passed.', 1)).toMatchObject([{ key: 'later' }]);
+    expect(await metrics.render()).toContain(`predastore_events_missed_commits_total ${upTo - sequence}\n`);
+  } finally {
+    await running.stop();
+  }
+}, 20_000);
