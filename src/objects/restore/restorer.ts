@@ -29,7 +29,7 @@ export type RestoreKeyOutcome =
 export interface ForkKeyRequest extends ObjectLocator {
   readonly source: Pick<BucketRecord, 'id'>;
   readonly snapshot: number;
-  /** Throws unless the caller may read the record of the snapshot. */
+  /** Throws unless the caller may read the record of the snapshot, and write it to the fork. */
   readonly permitRead: (record: ObjectRecord) => Promise<void>;
   readonly requestId: string;
 }

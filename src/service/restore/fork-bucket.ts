@@ -26,6 +26,7 @@ import type { ServiceParts } from '../handler.ts';
 import type { SnapshotCaller } from '../snapshots/caller.ts';
 import { findSnapshot, findSource, noSuchSnapshot } from '../snapshots/find-snapshot.ts';
 import { pageToken, positionIn, requireActions, restorerOf } from './pages.ts';
+import { requireForkWrite } from './restore-permissions.ts';
 
 type Request = Readonly<RequestOf<'ForkBucket'>>;
 
@@ -133,8 +134,10 @@ async function copyPage(
   let copied = 0;
   const copy = async ([index, { key }]: [number, { readonly key: string }]): Promise<void> => {
     call.signal.throwIfAborted();
-    const permitRead = (record: ObjectRecord): Promise<void> =>
-      requireReadable(parts, caller, { source, key, record });
+    const permitRead = async (record: ObjectRecord): Promise<void> => {
+      await requireReadable(parts, caller, { source, key, record });
+      if (caller.call !== undefined) await requireForkWrite(parts, caller.call, { bucket, key }, record);
+    };
     const requestId = `${call.context.requestId}-${index}`;
     const { kind } = await restorerOf(parts).forkKey({
       bucket,

@@ -1,5 +1,5 @@
-// Decides what a restore may do to a single key. Each write is authorized like the PutObject or DeleteObject
-// request that would have the same effect, so the permission to restore gets around no other rule.
+// Decides what a restore or a fork may write to a single key. Each write is authorized like the ordinary
+// request that would have the same effect, so the permission to restore or fork gets around no other rule.
 
 import { isDeepStrictEqual } from 'node:util';
 import { cannedAcl, GROUP_URIS, isPublicAcl, OBJECT_CANNED_ACLS } from '../../auth/acl.ts';
@@ -7,11 +7,13 @@ import type { OperationCall } from '../../bus/rpc/operation.ts';
 import type { AclPermission } from '../../contracts/acl-record.ts';
 import type { AclRecord, BucketRecord, ObjectRecord } from '../../contracts/records.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
-import type { ObjectLocator } from '../../objects/object-store.ts';
+import { versionName, type ObjectLocator } from '../../objects/object-store.ts';
 import type { RestoreKeyRequest } from '../../objects/restore/restorer.ts';
 import { accessOf, isAllowedOnKey, requireKmsKey } from '../access/access.ts';
 import { requireCustomerKeysAllowed } from '../encryption/rules.ts';
 import type { ServiceParts } from '../handler.ts';
+import { liveVersion } from '../snapshot-reads/current-grants.ts';
+import type { ChangedKey } from '../snapshots/snapshot-parts.ts';
 
 type Fields = Readonly<Record<string, string | undefined>>;
 
@@ -28,9 +30,10 @@ const URIS = new Map([...GROUP_URIS].map(([uri, group]) => [group, uri]));
 export function restorePermissions(
   parts: ServiceParts,
   call: OperationCall | undefined,
-  object: ObjectLocator,
+  bucket: BucketRecord,
+  change: ChangedKey,
 ): Pick<RestoreKeyRequest, 'permittedAcl' | 'permitWrite' | 'permitRemoval'> {
-  const { bucket, key } = object;
+  const { key } = change;
   const require = async (operation: 'PutObject' | 'DeleteObject', fields: Fields = {}): Promise<void> => {
     const request = { ...fields, action: `s3:${operation}`, Key: key };
     if (call === undefined || (await isAllowedOnKey(parts, { ...call, operation }, bucket, request))) return;
@@ -41,6 +44,7 @@ export function restorePermissions(
     permitRemoval: () => require('DeleteObject'),
     permitWrite: async (record, isNew) => {
       await require('PutObject', { ...putFieldsOf(record, bucket), IfNoneMatch: isNew ? '*' : undefined });
+      if (call !== undefined) await requireRetagging(parts, call, bucket, change);
       const { kms: use, customerKey } = record;
       if (use === undefined && customerKey !== undefined) requireCustomerKeysAllowed(bucket);
       if (use === undefined || call === undefined) return;
@@ -49,6 +53,47 @@ export function restorePermissions(
         await requireKmsKey(parts, call, { action, use, object: { bucketName: bucket.name, key } });
     },
   };
+}
+
+/** Throws unless the caller may write the object to the fork. It gets no ACL there. */
+export async function requireForkWrite(
+  parts: ServiceParts,
+  call: OperationCall,
+  { bucket, key }: ObjectLocator,
+  { acl: _acl, ...record }: ObjectRecord,
+): Promise<void> {
+  const request = { ...putFieldsOf(record, bucket), IfNoneMatch: '*', action: 's3:PutObject', Key: key };
+  if (await isAllowedOnKey(parts, { ...call, operation: 'PutObject' }, bucket, request)) return;
+  throw new S3Error(
+    'AccessDenied',
+    `A fork needs s3:PutObject in the new bucket, and s3:PutObjectTagging for objects with tags. That is denied for ${JSON.stringify(key)}. Repeat the fork with that permission, or delete the unfinished bucket.`,
+  );
+}
+
+/**
+ * Tags that a version got after the snapshot can deny access to it. A restore returns the same data without
+ * them, so the caller must be allowed to change the tags of that version.
+ */
+async function requireRetagging(
+  parts: ServiceParts,
+  call: OperationCall,
+  bucket: BucketRecord,
+  { key, before, after }: ChangedKey,
+): Promise<void> {
+  if (before === undefined) return;
+  const { tags = {} } = before.record;
+  const live = await liveVersion(parts.objects, bucket, key, before.record);
+  if (live === undefined || isDeepStrictEqual(live.tags ?? {}, tags)) return;
+  const TagSet = Object.entries(tags).map(([Key, Value]) => ({ Key, Value }));
+  const operation = TagSet.length === 0 ? 'DeleteObjectTagging' : 'PutObjectTagging';
+  const isCurrent = after !== undefined && versionName(after.record) === versionName(live);
+  const VersionId = isCurrent ? undefined : versionName(live);
+  const request = { action: `s3:${operation}`, Key: key, VersionId, Tagging: { TagSet } };
+  if (await isAllowedOnKey(parts, { ...call, operation }, bucket, request)) return;
+  throw new S3Error(
+    'AccessDenied',
+    `The object's tags have changed since the snapshot, and the caller's policies do not allow ${operation}.`,
+  );
 }
 
 /** Drops the ACL if ACLs are disabled now, and its public grants if they are blocked. */

@@ -61,9 +61,10 @@ export async function restoreSnapshot(
   if (changes === 'gone') throw noSuchSnapshot(request.Snapshot);
   const page = fitting<ChangedKey>({ entries: changes.entries, truncated: false }, ({ key }) => key);
   const outcomes = new Map<string, Outcome>();
-  const restoreOne = async ([index, { key, after }]: [number, ChangedKey]): Promise<void> => {
+  const restoreOne = async ([index, change]: [number, ChangedKey]): Promise<void> => {
+    const { key, after } = change;
     call.signal.throwIfAborted();
-    const permissions = restorePermissions(parts, caller.call, { bucket, key });
+    const permissions = restorePermissions(parts, caller.call, bucket, change);
     const requestId = `${call.context.requestId}-${index}`;
     const asked = { bucket, key, snapshot, expected: after?.record, dryRun, requestId, ...permissions };
     outcomes.set(key, await restorerOf(parts).restoreKey(asked).catch(refusalOf));

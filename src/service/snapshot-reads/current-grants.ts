@@ -23,7 +23,8 @@ export async function decidingRecords(
   return [preserved, bare];
 }
 
-async function liveVersion(
+/** The current record of the version that a snapshot preserved, if the bucket still has that version. */
+export async function liveVersion(
   objects: ObjectStore,
   bucket: BucketRecord,
   key: string,

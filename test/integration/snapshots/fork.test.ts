@@ -160,7 +160,7 @@ test('the deletion of a large unfinished fork takes several calls, and the fork 
 
 test('a fork needs its permissions, and the right to read every object', async () => {
   const request = await forkOf(await bench.bucketWith(OBJECTS));
-  const needed = ['s3:CreateBucket', 's3:SnapshotFork', 's3:ListBucket', 's3:GetObject'];
+  const needed = ['s3:CreateBucket', 's3:SnapshotFork', 's3:ListBucket', 's3:GetObject', 's3:PutObject'];
   for (const missing of needed) {
     const user = bench.userWith(...needed.filter((action) => action !== missing));
     await expect(bench.fork(request, user)).rejects.toThrow(missing);
