@@ -12,10 +12,12 @@
 
 import type { TailMessage } from '../bus/jetstream/stream-session.ts';
 import type { BucketRecord } from '../contracts/records.ts';
+import { s3ErrorOf } from '../contracts/s3-error-of.ts';
 import { S3Error } from '../contracts/s3-errors.ts';
 import { PredastoreError } from '../core/errors.ts';
 import type { MetadataPlane, StreamPoint } from '../metadata/metadata-store.ts';
 import type { Clock } from '../platform/clock.ts';
+import { Limiter } from '../platform/limiter.ts';
 import type { Metrics } from '../platform/metrics.ts';
 import { MessageRange, type ChangeFilter, type ScanResult } from './message-range.ts';
 import type { ListingChange } from './object-message.ts';
@@ -30,6 +32,11 @@ const RECENT_BYTES_MAX = 8 * 1024 * 1024;
 const RECENT_SHARE_KEPT = 0.75;
 /** A node that has had no poll for this long stops keeping recent messages. */
 const IDLE_MS = 10 * 60_000;
+/**
+ * One batch can wake thousands of polls. They let other work run after this much work, which is counted in
+ * changes that are encoded. A scan also costs a fixed amount, and a little for each message that it skips.
+ */
+const WORK = { perTurn: 2_000, perScan: 5, perMessage: 0.01 } as const;
 const TOO_OLD = 'The cluster no longer has the changes after this position.';
 const OTHER_HISTORY = 'The position is from before a restore of the metadata.';
 
@@ -66,6 +73,9 @@ export class ChangeFeed {
   readonly #limits: PollLimits;
   readonly #backlog: StreamBacklog;
   readonly #waiting = new WaitingPolls();
+  /** The limits on polls bound the queue. */
+  readonly #scans = new Limiter(1, Infinity);
+  #workSincePause = 0;
   /** It ends with the last message that this node has received. Undefined while the node is idle. */
   #recent: MessageRange | undefined;
   /** The last message that concerns none of the waiting polls. */
@@ -128,7 +138,12 @@ export class ChangeFeed {
       clock.monotonicMs() >= deadlineMs ||
       metadata.buckets.accessState(bucket.name, accessKeyId) !== accessState;
     for (let point = since; ;) {
-      const found = await this.#scan(poll, point, filter);
+      const found = await this.#scan(poll, point, filter).catch((error: unknown) => {
+        // A watcher that is far behind would otherwise repeat every read. Its next poll reports the failure.
+        if (point.sequence > since.sequence && s3ErrorOf(error).status === 503) return undefined;
+        throw error;
+      });
+      if (found === undefined) return { changes: [], end: point };
       if (found.changes.length > 0 || hasEnded()) return found;
       point = found.end;
       if (point.sequence !== this.#recent?.end.sequence) continue;
@@ -153,7 +168,20 @@ export class ChangeFeed {
     if (range === undefined) throw positionExpired(TOO_OLD);
     if (!range.hasHistoryOf(after)) throw positionExpired(OTHER_HISTORY);
     messages.requireUsable();
-    return range.scan(after, filter);
+    return this.#scans.run(() => this.#scanInTurn(range, after, filter));
+  }
+
+  async #scanInTurn(range: MessageRange, after: StreamPoint, filter: ChangeFilter): Promise<ScanResult> {
+    if (this.#workSincePause >= WORK.perTurn) {
+      await this.#parts.clock.sleep(0);
+      this.#workSincePause = 0;
+    }
+    // While the poll waited for its turn, the node may have dropped the messages after its position.
+    if (this.#isStopped || range.start.sequence > after.sequence) return { changes: [], end: after };
+    const found = range.scan(after, filter);
+    const messages = found.end.sequence - after.sequence;
+    this.#workSincePause += WORK.perScan + found.changes.length + messages * WORK.perMessage;
+    return found;
   }
 
   #requireCompleteAfter({ sequence }: StreamPoint): void {
