@@ -35,6 +35,7 @@ export const MEMBERS_WITHOUT_ROW = {
   ReplicaModified: 'tested with replica headers',
   ReplicaSources: 'tested with replica headers',
   ReplicaVersionId: 'tested with replica headers',
+  SourceBucket: 'tested with the snapshot operations',
   TopicArn: 'tested with notification targets',
 };
 
