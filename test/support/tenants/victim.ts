@@ -8,9 +8,10 @@ import { OWNER } from './two-sites.ts';
 export const BODY = Buffer.from('confidential');
 
 export const membersOf = (operation) => operation.request.parts.members;
-/** The operations that name a bucket and have an HTTP route. */
+/** The operations that name a bucket and have an HTTP route. Those that need a snapshot have rows of their own. */
 export const BUCKET_OPERATIONS = Object.values(operations).filter(
-  (operation) => 'Bucket' in membersOf(operation) && operation.http !== undefined,
+  (operation) =>
+    'Bucket' in membersOf(operation) && operation.http !== undefined && !('Snapshot' in membersOf(operation)),
 );
 
 let buckets = 0;
