@@ -27,8 +27,6 @@ import { settled } from '../../platform/supervise.ts';
 import type { ViewFeed } from '../log/view-feed.ts';
 import type { ViewImage } from '../view/view-image.ts';
 import { VIEW_FORMAT } from '../view/view-state.ts';
-import { SNAPSHOT_TABLES } from '../view/view-tables.ts';
-import { FORMAT_9 } from '../view/view-upgrade.ts';
 import { FETCHED_FORMATS, type View } from '../view/view.ts';
 
 const ANY_VIEW = 's3.view.any';
@@ -199,14 +197,8 @@ export class ViewSender {
       !not.includes(position.node) &&
       position.stream === stream &&
       position.applied >= upTo &&
-      (reads.includes(VIEW_FORMAT) || (reads.includes(FORMAT_9) && !this.#hasSnapshotRows))
+      reads.includes(VIEW_FORMAT)
     );
-  }
-
-  /** A node that reads format 9 ignores the snapshot tables, so it may have a view in which they are empty. */
-  get #hasSnapshotRows(): boolean {
-    const { tables } = this.#options.view;
-    return SNAPSHOT_TABLES.some((name) => tables[name].count > 0);
   }
 
   get #position(): ViewPosition {

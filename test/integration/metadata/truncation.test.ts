@@ -143,7 +143,7 @@ test('a commit that was decided before others wrote does not replace them, thoug
 test('a node that does not know the form of our records is not given the view', async () => {
   const { stream } = JSON.parse((await ask(1_000, { ask: 'position' })).toString());
   const question = { ask: 'holding', stream, upTo: 0 };
-  const reads = ['predastore-view-9'];
+  const reads = ['predastore-view-10'];
   expect(JSON.parse((await ask(1_000, { ...question, reads })).toString())).toMatchObject({ stream });
   await expect(ask(300, question)).rejects.toThrow();
 });
