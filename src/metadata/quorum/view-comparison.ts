@@ -65,6 +65,12 @@ export class ViewComparison {
 
   /** Compares now. Throws `metadata-unavailable` unless a majority of the members has this node's digest. */
   async confirmOwnView(): Promise<void> {
+    const { view, self } = this.#parts;
+    // The only member has no peer to replace a corrupt row from. It must stay able to delete that record.
+    if (view.corruption !== undefined && view.decoded.nodes().every(({ id }) => id === self)) {
+      view.throwIfUnusable();
+      return;
+    }
     for (let tries = 0; tries < CONFIRMATIONS_MAX; tries += 1) {
       const position = (await this.compare()) ?? Infinity;
       if (this.#standing === 'agreed' && (this.#last?.position ?? 0) >= position) return;

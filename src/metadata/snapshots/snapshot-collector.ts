@@ -5,8 +5,8 @@
 // at once. The others wait, and take over if they see no progress. Two nodes at once do no harm, because an
 // unneeded row stays unneeded (unneeded-rows.ts).
 //
-// Invariant: rows are judged only on a view that is current and undamaged, has no unreadable snapshot record,
-// and was confirmed by a majority of the nodes after the deletion.
+// Invariant: rows are judged only on a view that is current, has no unreadable snapshot record, and was
+// confirmed by a majority of the nodes after the deletion. A lookup that meets a corrupt row ends the pass.
 
 import type { SnapshotRecord } from '../../contracts/snapshots.ts';
 import { assert } from '../../core/assert.ts';
@@ -108,7 +108,7 @@ export class SnapshotCollector {
     await comparison.confirmOwnView();
     const isSound = (): boolean =>
       view.generation === generation &&
-      view.damage === undefined &&
+      view.unusable === undefined &&
       view.decoded.snapshots.unreadable.size === 0;
     for (const snapshot of deleted) {
       await catchUp();
