@@ -73,6 +73,8 @@ test('is counted with every change, and by an upgrade from a view that nobody co
     uploads: 1,
     partBytes: 7,
     deleteMarkers: 1,
+    snapshotObjects: 0,
+    snapshotBytes: 0,
   };
   expect(await usageIn(one)).toEqual(expected);
 

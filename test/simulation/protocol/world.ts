@@ -154,16 +154,18 @@ export class World implements PlantedWorld, TroubledWorld {
     const chance = this.chance.fork('nemesis');
     const nemesis = new Nemesis(this, chance, this.#options.misfortunes).run(() => isQuiet);
     const everySecond = this.#everySecond(() => isQuiet);
+    const snapshots = this.#options.snapshots === true && this.#useSnapshots(() => isQuiet);
     const over = { is: false };
     const story = (async () => {
       await Promise.all(clients);
       isQuiet = true;
       if (this.#options.endsEarly === true) return;
-      await nemesis;
+      await Promise.all([nemesis, snapshots]);
       this.heal();
       await this.time.sleep(SETTLE_MS);
       this.violations.push(...this.inventory.judgeRest());
       await this.#audit();
+      await this.#auditSnapshots();
       await everySecond;
     })();
     void story
@@ -499,6 +501,43 @@ export class World implements PlantedWorld, TroubledWorld {
       await this.time.sleep(1_000);
       await everySecond(this);
     }
+  }
+
+  async #useSnapshots(isQuiet: () => boolean): Promise<void> {
+    const chance = this.chance.fork('snapshots');
+    const { snapshots, truth } = this.metadata;
+    while (!isQuiet()) {
+      await this.time.sleep(chance.integer(100, 1_500));
+      await this.#gate;
+      const { numbers } = snapshots;
+      const node = this.#processes.get(chance.pick(this.ids))?.ready;
+      if (numbers.length < 3) snapshots.take(truth);
+      else if (chance.chance(0.15)) this.metadata.deleteSnapshot(chance.pick(numbers));
+      else if (node !== undefined)
+        await this.#readSnapshot(node, chance.pick(numbers), `key ${chance.integer(1, 4)}`);
+    }
+  }
+
+  /** True when the answer was definite. */
+  #readSnapshot(node: Node, number: number, key: string): Promise<boolean> {
+    const wanted = this.metadata.snapshots.original(number, { bucketId: this.bucket.id, key })?.etag;
+    const get = async (): Promise<void> => {
+      const bucket = { ...this.bucket, snapshot: number };
+      const found = await node.objects.get({ bucket, key, conditions: {} });
+      const read =
+        found.kind === 'found' ? md5(await collect(found.body.bytes, BODY_BYTES_LIMIT)) : undefined;
+      if (read !== wanted) this.violations.push(`I1: snapshot ${number} has other bytes at ${key}`);
+    };
+    const action = { kind: 'read', value: undefined } as const;
+    return this.#record(node, { key: `${key}@${number}`, by: 'snapshots', action }, get, () => 'nothing');
+  }
+
+  async #auditSnapshots(): Promise<void> {
+    const node = this.#processes.get(1)!.ready!;
+    for (const number of this.metadata.snapshots.numbers)
+      for (const key of [1, 2, 3, 4].map((n) => `key ${n}`))
+        if (!(await this.#readSnapshot(node, number, key)))
+          this.violations.push(`I2: ${key} of snapshot ${number} cannot be read after all was healed`);
   }
 
   // --- Judging --------------------------------------------------------------------------------------------------

@@ -279,7 +279,7 @@ test('a view that is compacted while it is written loses earlier records and not
 test('a view that was set aside still opens with its live keys after a deleted one is erased from it', async () => {
   await apply(...objects(0, 100), keyMessage(kmsKey('old')), keyMessage(kmsKey('live')));
   const aside = join(directory, 'aside');
-  const path = join(aside, 'view-9.lmdb');
+  const path = join(aside, 'view-10.lmdb');
   await mkdir(aside);
   const erase = () =>
     new KeyErasureSteps({ view }).compactKeptView(path, { records: [DELETED], fingerprint: 'keys' }, signal);
