@@ -15,8 +15,7 @@ export type { QueuedRepair } from './blobs/repair-journal.ts';
 export type { ChangeHolds } from './leases/change-holds.ts';
 export type { Revealed } from './leases/holds.ts';
 export type { LeasedRecord, LeasedRecords } from './leases/leased-records.ts';
-export type { Change, ChangesPage, ChangesQuery } from './snapshots/snapshot-diff.ts';
-export type { SnapshotAddress, SnapshotTable } from './snapshots/snapshot-table.ts';
+export type { SnapshotAddress } from './snapshots/snapshot-table.ts';
 export type {
   CommitOutcome,
   Expectation,
