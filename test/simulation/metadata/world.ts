@@ -34,6 +34,7 @@ import { SimNode } from './sim-node.ts';
 import type { SimProcess } from './sim-process.ts';
 import { SimServers } from './sim-servers.ts';
 import { WatchedBucket } from './watched-bucket.ts';
+import { SnapshotClient } from './snapshot-client.ts';
 
 const BUCKET = 'sim';
 const NODES = 3;
@@ -74,6 +75,8 @@ export interface WorldOptions {
   readonly clockRates?: readonly number[];
   /** A client mirrors the bucket by list-then-watch. Not with `endsEarly`. */
   readonly watches?: boolean;
+  /** Another client takes, reads and deletes snapshots. */
+  readonly snapshots?: boolean;
   /** What is set otherwise at every node. */
   readonly plane?: Partial<MetadataOptions>;
   readonly logger?: Logger;
@@ -106,6 +109,7 @@ export class World {
   readonly bus: SimBus;
   readonly nodes: readonly SimNode[];
   readonly violations: string[] = [];
+  snapshots: SnapshotClient | undefined;
   readonly #options: WorldOptions;
   readonly #chance: SeededChance;
   readonly #directory = mkdtempSync(join(existsSync(MEMORY) ? MEMORY : tmpdir(), 'predastore-sim-'));
@@ -206,14 +210,20 @@ export class World {
     let isHealed = false;
     const watching = this.#watched?.run(() => isHealed);
     const clients = Array.from({ length: this.#options.clients ?? 6 }, (_, number) => this.#client(number));
+    if (this.#options.snapshots === true)
+      this.snapshots = new SnapshotClient(this, BUCKET, this.#chance.fork('snapshots'), (at, work) =>
+        this.#attempt(at, 'snapshot', work),
+      );
+    const snapshots = this.snapshots?.run(() => isQuiet);
     await Promise.all(clients);
     isQuiet = true;
     if (this.#options.endsEarly === true) return;
-    await Promise.all([nemesis, truncation]);
+    await Promise.all([nemesis, truncation, snapshots]);
     this.heal();
     await this.#allReady();
     isHealed = true;
     await watching;
+    await this.snapshots?.audit();
     await this.#audit();
   }
 
@@ -466,7 +476,8 @@ export class World {
   async #compare({ id, plane }: SimNode): Promise<void> {
     const snapshot = await plane!.snapshot();
     const viewed = new Map<string, string>();
-    for (const { subject, payload } of snapshot.records()) viewed.set(subject, payload.toString());
+    for (const { subject, payload } of snapshot.records())
+      if (parseSubject(subject).kind !== 'note') viewed.set(subject, payload.toString());
     snapshot.close();
     const truth = this.#truth();
     for (const subject of new Set([...viewed.keys(), ...truth.keys()])) {
