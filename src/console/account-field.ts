@@ -46,7 +46,8 @@ export async function accountField(session: Session): Promise<{ content: Child; 
   ]);
   const ownersOf = (owned: readonly { readonly account: string }[]): string[] =>
     owned.map(({ account }) => account);
-  const { options, preselected } = accountChoiceOf(own, ownersOf(usage), ownersOf(keys));
+  const existing = usage.filter(({ deletedBucket }) => deletedBucket === undefined);
+  const { options, preselected } = accountChoiceOf(own, ownersOf(existing), ownersOf(keys));
   const select = h(
     'select',
     {},

@@ -67,14 +67,16 @@ function numbersOf(usage: Usage | undefined): readonly Child[] {
   return [objects.toLocaleString(), [...size, restOf(usage)]];
 }
 
-/** Older versions and unfinished uploads take room, too. */
-function restOf({ versions, versionBytes, uploads, partBytes }: Usage): Child {
+/** Older versions, unfinished uploads and snapshots take space, too. */
+function restOf(usage: Usage): Child {
+  const { versions, versionBytes, uploads, partBytes, snapshotObjects, snapshotBytes } = usage;
   const counts = [
     ...(versions === 0 ? [] : [countText(versions, 'old version')]),
     ...(uploads === 0 ? [] : [countText(uploads, 'open upload')]),
+    ...(snapshotObjects === 0 ? [] : [`${snapshotObjects.toLocaleString()} in snapshots`]),
   ];
   if (counts.length === 0) return undefined;
-  return h('small', {}, `and ${counts.join(', ')}: ${bytesText(versionBytes + partBytes)}`);
+  return h('small', {}, `and ${counts.join(', ')}: ${bytesText(versionBytes + partBytes + snapshotBytes)}`);
 }
 
 /** A key that may not list buckets may still use one. */

@@ -48,6 +48,41 @@ export function ask({ title, text, action, isHarmful = false }: Question): Promi
   });
 }
 
+/** A dialog with a form. `work` returns what to do once it is closed, or undefined to keep it open. */
+export function openForm(
+  title: string,
+  action: string,
+  fields: Child,
+  work: () => Promise<(() => void) | undefined>,
+): void {
+  const problem = h('p', { class: 'problem', role: 'alert', hidden: true });
+  const confirm = h('button', { class: 'primary' }, action);
+  const finish = (afterwards: (() => void) | undefined): void => {
+    if (afterwards === undefined) return;
+    dialog.close();
+    afterwards();
+  };
+  const fail = (error: unknown): void => {
+    // The user may have closed the dialog during a long operation.
+    if (!dialog.element.open) note(describeFailure(error), 'bad');
+    problem.textContent = describeFailure(error);
+    problem.hidden = false;
+  };
+  const submit = (event: Event): void => {
+    event.preventDefault();
+    problem.hidden = true;
+    confirm.disabled = true;
+    work()
+      .then(finish, fail)
+      .finally(() => (confirm.disabled = false));
+  };
+  const dialog = openDialog(
+    title,
+    [h('form', { submit }, fields, problem, h('footer', {}, confirm))],
+    'small',
+  );
+}
+
 const NOTE_MS = 6_000;
 const notes = h('div', { class: 'notes', role: 'status', 'aria-live': 'polite' });
 

@@ -8,6 +8,7 @@ import { button, fill, h, type Child } from './dom.ts';
 import { dayText, indentedJson } from './format.ts';
 import { listKeys } from './s3.ts';
 import type { Session } from './session.ts';
+import { stackedTable } from './table.ts';
 
 type Key = ReplyOf<'AdminListKeys'>['keys'][number];
 type Rights = Pick<RequestOf<'AdminLimitKey'>, 'policy' | 'buckets' | 'read_only'>;
@@ -33,32 +34,18 @@ async function keyTable(session: Session, reload: () => void): Promise<Child> {
   const keys = await listKeys(session);
   if (keys.length === 0) return h('p', { class: 'empty' }, 'No access keys have been created yet.');
   const names = ['Name', 'Key', 'Account', 'Permissions', 'Expires', ''];
-  const head = h('tr', {}, ...names.map((name) => h('th', { scope: 'col' }, name)));
-  const rows = keys.map((key) => {
-    const cells: readonly Child[] = [
-      key.name === '' ? '–' : key.name,
-      h('code', {}, key.access_key_id),
-      key.account,
-      key.limited ? 'as defined by its policy' : 'all permissions of its account',
-      key.expires === '' ? 'never' : dayText(key.expires),
-      [
-        button('Change', () => attempt(() => openForm(session, key, reload)), { class: 'link' }),
-        button('Revoke', () => revoke(session, key, reload), { class: 'link' }),
-      ],
-    ];
-    return h(
-      'tr',
-      {},
-      ...cells.map((cell, index) =>
-        h('td', { 'data-label': names[index], class: index === names.length - 1 ? 'end' : '' }, cell),
-      ),
-    );
-  });
-  return h(
-    'div',
-    { class: 'card' },
-    h('table', { class: 'stacked' }, h('thead', {}, head), h('tbody', {}, ...rows)),
-  );
+  const rows = keys.map((key): readonly Child[] => [
+    key.name === '' ? '–' : key.name,
+    h('code', {}, key.access_key_id),
+    key.account,
+    key.limited ? 'as defined by its policy' : 'all permissions of its account',
+    key.expires === '' ? 'never' : dayText(key.expires),
+    [
+      button('Change', () => attempt(() => openForm(session, key, reload)), { class: 'link' }),
+      button('Revoke', () => revoke(session, key, reload), { class: 'link' }),
+    ],
+  ]);
+  return h('div', { class: 'card' }, stackedTable(names, rows));
 }
 
 function revoke(session: Session, { access_key_id: id, name }: Key, reload: () => void): void {

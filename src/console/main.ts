@@ -10,6 +10,7 @@ import { ObjectsView } from './objects/objects-view.ts';
 import { listBuckets } from './s3.ts';
 import { isRefusal, Session, describeFailure } from './session.ts';
 import { settingsView } from './settings/settings-view.ts';
+import { snapshotsView, snapshotView } from './snapshots/snapshots-view.ts';
 import { UploadTray } from './objects/upload-tray.ts';
 
 const REGION_FILE = '/-/console/endpoint.json';
@@ -77,13 +78,14 @@ function show(app: App): void {
   const { session, uploads, cluster } = app;
   const place = h('main', {});
   const tabs = h('nav', { 'aria-label': 'Sections' });
-  const names = cluster === undefined ? ['buckets'] : ['cluster', 'buckets', 'keys'];
+  const names =
+    cluster === undefined ? ['buckets', 'snapshots'] : ['cluster', 'buckets', 'snapshots', 'keys'];
   const links = names.map((name) => h('a', { href: `#${name}` }, titled(name)));
   fill(tabs, links);
   const turn = (): void => {
     const [name = '', bucket = ''] = partsOf(location.hash);
     const isInBucket = ['bucket', 'settings'].includes(name);
-    const tab = isInBucket ? 'buckets' : name || (names[0] ?? '');
+    const tab = isInBucket ? 'buckets' : name.replace(/^snapshot$/, 'snapshots') || (names[0] ?? '');
     for (const link of links) {
       if (link.hash === `#${tab}`) link.setAttribute('aria-current', 'page');
       else link.removeAttribute('aria-current');
@@ -131,12 +133,19 @@ function arriveAt(place: HTMLElement, title: string): void {
   heading?.focus();
 }
 
+/** The views that every key may open, by the first part of their address. */
+const TENANT_VIEWS = new Map<string, (app: App, first: string, second: string) => HTMLElement>([
+  ['buckets', (app, account) => bucketsView(app, account || undefined)],
+  ['bucket', (app, bucket, prefix) => new ObjectsView(app, bucket, prefix).element],
+  ['settings', settingsView],
+  ['snapshots', (app, bucket) => snapshotsView(app, bucket || undefined)],
+  ['snapshot', snapshotView],
+]);
+
 function viewOf(app: App, [name = '', ...rest]: readonly string[]): HTMLElement {
-  const [bucket = '', prefix = ''] = rest;
-  if (name === 'bucket') return new ObjectsView(app, bucket, prefix).element;
-  if (name === 'settings') return settingsView(app, bucket);
-  if (name === 'buckets' || (name === '' && app.cluster === undefined))
-    return bucketsView(app, bucket || undefined);
+  const [first = '', second = ''] = rest;
+  const view = TENANT_VIEWS.get(name === '' && app.cluster === undefined ? 'buckets' : name);
+  if (view !== undefined) return view(app, first, second);
   if (app.cluster === undefined)
     return h('p', { class: 'empty' }, 'This page requires an operator key and HTTPS.');
   return name === 'keys' ? keysView(app) : clusterView(app, app.cluster);

@@ -48,6 +48,11 @@ export async function listBuckets(session: Session, account?: string): Promise<B
   }
 }
 
+/** The number in the derived name of a read-only snapshot. No ordinary bucket can have such a name. */
+export function snapshotNumberOf(bucket: string): string | undefined {
+  return /-snap-(\d+)(?:-x[a-z0-9]+)?-s3alias$/.exec(bucket)?.[1];
+}
+
 /** How much is in a bucket. */
 export interface Usage {
   readonly bucket: string;
@@ -58,6 +63,10 @@ export interface Usage {
   readonly versionBytes: number;
   readonly uploads: number;
   readonly partBytes: number;
+  readonly snapshotObjects: number;
+  readonly snapshotBytes: number;
+  /** The former name of a deleted bucket that still has snapshots. */
+  readonly deletedBucket: string | undefined;
   readonly quotaBytes: number | undefined;
 }
 
@@ -78,6 +87,9 @@ export async function listUsage(session: Session, account: string): Promise<read
         versionBytes: number('VersionBytes'),
         uploads: number('Uploads'),
         partBytes: number('PartBytes'),
+        snapshotObjects: number('SnapshotObjects'),
+        snapshotBytes: number('SnapshotBytes'),
+        deletedBucket: textIn(item, 'DeletedBucket') || undefined,
         quotaBytes: textIn(item, 'QuotaBytes') === '' ? undefined : number('QuotaBytes'),
       });
     }
@@ -95,7 +107,9 @@ export async function listAllUsage(session: Session): Promise<readonly Usage[]> 
     const page: ReplyOf<'AdminUsage'> = await session.admin('AdminUsage', { after });
     for (const found of page.buckets) {
       const { version_bytes: versionBytes, part_bytes: partBytes, quota_bytes: quotaBytes } = found;
-      usage.push({ ...found, versionBytes, partBytes, quotaBytes });
+      const { snapshot_objects: snapshotObjects = 0, snapshot_bytes: snapshotBytes = 0 } = found;
+      const retained = { snapshotObjects, snapshotBytes, deletedBucket: found.deleted_bucket };
+      usage.push({ ...found, versionBytes, partBytes, quotaBytes, ...retained });
     }
     after = page.next;
   } while (after !== '');
@@ -154,7 +168,7 @@ export async function listVersions(session: Session, listing: Listing): Promise<
   const entries = root.children
     .filter(({ name }) => name === 'Version' || name === 'DeleteMarker')
     .map((item) => entryOf(item, textIn(item, 'IsLatest') === 'true'));
-  const marker = decoded(textIn(root, 'NextKeyMarker'));
+  const marker = decodedKey(textIn(root, 'NextKeyMarker'));
   const version = textIn(root, 'NextVersionIdMarker');
   return {
     folders: foldersIn(root),
@@ -170,12 +184,12 @@ function delimiterOf({ delimiter }: Listing): Readonly<Record<string, string>> {
 }
 
 function foldersIn(root: Xml): readonly string[] {
-  return elements(root, 'CommonPrefixes').map((item) => decoded(textIn(item, 'Prefix')));
+  return elements(root, 'CommonPrefixes').map((item) => decodedKey(textIn(item, 'Prefix')));
 }
 
 function entryOf(item: Xml, isLatest: boolean): Entry {
   return {
-    key: decoded(textIn(item, 'Key')),
+    key: decodedKey(textIn(item, 'Key')),
     bytes: Number(textIn(item, 'Size')),
     modified: textIn(item, 'LastModified'),
     tag: textIn(item, 'ETag').replaceAll('"', ''),
@@ -185,7 +199,8 @@ function entryOf(item: Xml, isLatest: boolean): Entry {
   };
 }
 
-function decoded(text: string): string {
+/** Undoes `encoding-type=url`. */
+export function decodedKey(text: string): string {
   return decodeURIComponent(text.replaceAll('+', ' '));
 }
 
@@ -242,7 +257,7 @@ export async function listUploads(
   const query = { uploads: '', prefix, ...ENCODED };
   const root = parseXml((await session.s3({ method: 'GET', bucket, query })).text);
   return elements(root, 'Upload').map((upload) => ({
-    key: decoded(textIn(upload, 'Key')),
+    key: decodedKey(textIn(upload, 'Key')),
     id: textIn(upload, 'UploadId'),
     begun: textIn(upload, 'Initiated'),
   }));

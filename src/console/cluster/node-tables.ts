@@ -2,6 +2,7 @@
 
 import { h, type Child } from '../dom.ts';
 import { dayText, nameText, percentText } from '../format.ts';
+import { stackedTable } from '../table.ts';
 import { spaceCell } from './capacity-view.ts';
 import { isUp, metadataRoleOf, pendingRepairShards, spaceOf } from './cluster-overview.ts';
 import type { Health, ObservedNode } from './cluster-overview.ts';
@@ -35,7 +36,7 @@ export function nodeTable(nodes: readonly ObservedNode[], health: Health | undef
       status?.version ?? '–',
     ];
   });
-  return table(NODE_COLUMNS, rows);
+  return stackedTable(NODE_COLUMNS, rows, 'nodes');
 }
 
 export function diskTable(nodes: readonly ObservedNode[]): HTMLElement {
@@ -48,23 +49,7 @@ export function diskTable(nodes: readonly ObservedNode[]): HTMLElement {
       disk.shards.toLocaleString(),
     ]),
   );
-  return table(DISK_COLUMNS, rows);
-}
-
-function table(columns: readonly string[], rows: readonly (readonly Child[])[]): HTMLElement {
-  const head = h(
-    'tr',
-    {},
-    columns.map((name) => h('th', { scope: 'col' }, name)),
-  );
-  const body = rows.map((cells) =>
-    h(
-      'tr',
-      {},
-      cells.map((cell, index) => h('td', { 'data-label': columns[index] }, cell)),
-    ),
-  );
-  return h('table', { class: 'stacked nodes' }, h('thead', {}, head), h('tbody', {}, body));
+  return stackedTable(DISK_COLUMNS, rows, 'nodes');
 }
 
 function stateOf(node: ObservedNode): readonly [word: string, tone: string] {

@@ -1,10 +1,10 @@
 // The dialogs that ask for a name: new folder, copy and rename.
 
-import { ask, note, openDialog } from '../dialog.ts';
-import { h, type Child } from '../dom.ts';
+import { ask, note, openForm } from '../dialog.ts';
+import { h } from '../dom.ts';
 import { nameText } from '../format.ts';
-import type { Place } from '../s3.ts';
-import { describeFailure, isRefusal, type Session } from '../session.ts';
+import { snapshotNumberOf, type Place } from '../s3.ts';
+import { isRefusal, type Session } from '../session.ts';
 import { copyObject } from './copy-object.ts';
 import { fileNameOf, keyProblem } from './object-names.ts';
 
@@ -40,7 +40,8 @@ export function openCopy(
   action: keyof typeof ABOUT,
   onChange: () => void,
 ): void {
-  const [bucket, name] = [nameInput(source.bucket), nameInput(source.key)];
+  const isReadOnly = snapshotNumberOf(source.bucket) !== undefined;
+  const [bucket, name] = [nameInput(isReadOnly ? '' : source.bucket), nameInput(source.key)];
   const deletesSource = action === 'Rename';
   const fields = [
     deletesSource ? undefined : h('label', {}, 'Bucket', bucket),
@@ -74,39 +75,4 @@ export function openCopy(
 
 function nameInput(value: string): HTMLInputElement {
   return h('input', { value, required: true, autocomplete: 'off', spellcheck: 'false' });
-}
-
-/** `work` returns what to do once the dialog is closed, or undefined to keep it open. */
-function openForm(
-  title: string,
-  action: string,
-  fields: Child,
-  work: () => Promise<(() => void) | undefined>,
-): void {
-  const problem = h('p', { class: 'problem', role: 'alert', hidden: true });
-  const confirm = h('button', { class: 'primary' }, action);
-  const finish = (afterwards: (() => void) | undefined): void => {
-    if (afterwards === undefined) return;
-    dialog.close();
-    afterwards();
-  };
-  const fail = (error: unknown): void => {
-    // The user may have closed the dialog during a long copy.
-    if (!dialog.element.open) note(describeFailure(error), 'bad');
-    problem.textContent = describeFailure(error);
-    problem.hidden = false;
-  };
-  const submit = (event: Event): void => {
-    event.preventDefault();
-    problem.hidden = true;
-    confirm.disabled = true;
-    work()
-      .then(finish, fail)
-      .finally(() => (confirm.disabled = false));
-  };
-  const dialog = openDialog(
-    title,
-    [h('form', { submit }, fields, problem, h('footer', {}, confirm))],
-    'small',
-  );
 }

@@ -7,7 +7,7 @@ import type { App } from '../app.ts';
 import { ask, attempt, copyable, later, note, openDialog, type Dialog } from '../dialog.ts';
 import { button, fill, h, type Child } from '../dom.ts';
 import { bytesText, nameText, timeText } from '../format.ts';
-import { deleteObjects, listVersions, type Entry } from '../s3.ts';
+import { deleteObjects, listVersions, snapshotNumberOf, type Entry } from '../s3.ts';
 import { settingEditor } from '../settings/setting-editor.ts';
 import { TAGS_FORM } from '../settings/tags-form.ts';
 import { headObject } from './copy-object.ts';
@@ -34,6 +34,8 @@ interface Opened {
   readonly app: App;
   readonly bucket: string;
   readonly entry: Entry;
+  /** The object is in a snapshot. */
+  readonly isReadOnly: boolean;
   /** Something about it was changed. */
   readonly changed: () => void;
 }
@@ -45,18 +47,21 @@ export function openObject(app: App, bucket: string, entry: Entry, onChange: () 
     dialog.close();
     onChange();
   };
-  const opened = { app, bucket, entry, changed };
+  const isReadOnly = snapshotNumberOf(bucket) !== undefined;
+  const opened = { app, bucket, entry, isReadOnly, changed };
   fill(
     content,
     entry.isDeletion
       ? h('p', { class: 'muted' }, 'This object was deleted. Its older versions are below.')
       : present(opened),
-    h('details', { open: entry.isDeletion }, h('summary', {}, 'Versions'), later(versions(opened))),
+    isReadOnly
+      ? undefined
+      : h('details', { open: entry.isDeletion }, h('summary', {}, 'Versions'), later(versions(opened))),
   );
 }
 
 function present(opened: Opened): Child {
-  const { entry, app, bucket, changed } = opened;
+  const { entry, app, bucket, isReadOnly, changed } = opened;
   const { session } = app;
   const place = { bucket, key: entry.key };
   const remove = (): void =>
@@ -72,11 +77,17 @@ function present(opened: Opened): Child {
       { class: 'row' },
       h('a', { class: 'button primary', href: downloadLink(session, place), download: true }, 'Download'),
       button('Copy to …', () => openCopy(session, place, 'Copy', changed)),
-      button('Rename', () => openCopy(session, place, 'Rename', changed)),
-      button('Delete', remove, { class: 'harmful' }),
+      isReadOnly
+        ? undefined
+        : [
+            button('Rename', () => openCopy(session, place, 'Rename', changed)),
+            button('Delete', remove, { class: 'harmful' }),
+          ],
     ),
     shareForm((lifeS) => session.linkTo(bucket, entry.key, lifeS)),
-    h('details', {}, h('summary', {}, 'Tags'), settingEditor(TAGS_FORM, { session, owner: place })),
+    isReadOnly
+      ? undefined
+      : h('details', {}, h('summary', {}, 'Tags'), settingEditor(TAGS_FORM, { session, owner: place })),
   ];
 }
 

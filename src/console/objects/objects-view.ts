@@ -1,5 +1,5 @@
 // The object browser of a bucket. It lists, filters and sorts folders and objects, deletes or downloads the
-// selected ones, and accepts dropped files for upload.
+// selected ones, and accepts dropped files for upload. The bucket of a snapshot is shown read-only.
 
 import { addressOf, type App } from '../app.ts';
 import { ask, attempt, note } from '../dialog.ts';
@@ -7,7 +7,7 @@ import { button, h, type Child } from '../dom.ts';
 import { chosenFiles, droppedFiles, type NamedFile } from './dropped.ts';
 import { countText, nameText } from '../format.ts';
 import { openObject } from './object-dialog.ts';
-import { deleteObjects, listObjects, listVersions, type Entry, type Page } from '../s3.ts';
+import { deleteObjects, listObjects, listVersions, snapshotNumberOf, type Entry, type Page } from '../s3.ts';
 import { publicBadge } from '../public-access.ts';
 import { describeFailure } from '../session.ts';
 import { DOWNLOADS_MAX, startDownloads } from './downloads.ts';
@@ -22,6 +22,8 @@ export class ObjectsView {
   readonly #app: App;
   readonly #bucket: string;
   readonly #prefix: string;
+  /** The number of the snapshot, if the bucket is read-only. */
+  readonly #snapshot: string | undefined;
   readonly #state = h('p', { class: 'muted', role: 'status' });
   readonly #more = button('Show more', () => this.#load());
   readonly #deleteChosen = button('Delete', () => attempt(() => this.#delete()), {
@@ -43,6 +45,7 @@ export class ObjectsView {
     this.#app = app;
     this.#bucket = bucket;
     this.#prefix = prefix;
+    this.#snapshot = snapshotNumberOf(bucket);
     this.#search = h('input', {
       type: 'search',
       placeholder: 'Filter by prefix …',
@@ -52,8 +55,9 @@ export class ObjectsView {
     const onOpen = (entry: Entry): void => openObject(app, bucket, entry, () => this.reload());
     this.#table = new ObjectTable({ bucket, prefix, onOpen, onSelect: () => this.#mark() });
     this.#card = h('div', { class: 'card' }, this.#table.element, this.#state, this.#more);
-    this.element = h('section', { class: 'objects' }, this.#head(), this.#card);
-    this.#acceptDrops();
+    const head = this.#snapshot === undefined ? this.#head() : this.#readOnlyHead(this.#snapshot);
+    this.element = h('section', { class: 'objects' }, head, this.#card);
+    if (this.#snapshot === undefined) this.#acceptDrops();
     app.uploads.onArrival = (arrived) => {
       if (arrived === bucket) this.#reloadSoon();
     };
@@ -86,8 +90,13 @@ export class ObjectsView {
     });
     const folder = { bucket: this.#bucket, key: this.#prefix };
     const settings = h('a', { href: addressOf('settings', this.#bucket), class: 'button' }, 'Settings');
+    const snapshots = h('a', { href: addressOf('snapshots', this.#bucket), class: 'button' }, 'Snapshots');
+    const crumbs = this.#crumbs(
+      h('a', { href: '#buckets' }, 'Buckets'),
+      publicBadge(this.#app.session, this.#bucket),
+    );
     return [
-      h('div', { class: 'row' }, this.#crumbs(), settings),
+      h('div', { class: 'row' }, crumbs, snapshots, settings),
       h(
         'div',
         { class: 'row tools' },
@@ -102,7 +111,16 @@ export class ObjectsView {
     ];
   }
 
-  #crumbs(): HTMLElement {
+  #readOnlyHead(snapshot: string): Child {
+    const parent = h('a', { href: addressOf('snapshot', snapshot) }, `Snapshot ${snapshot}`);
+    const badge = h('span', { class: 'exposure' }, h('span', { class: 'state good' }, 'Read-only'));
+    return [
+      this.#crumbs(parent, badge),
+      h('div', { class: 'row tools' }, this.#search, this.#downloadChosen),
+    ];
+  }
+
+  #crumbs(parent: Child, badge: Child): HTMLElement {
     const folders = this.#prefix.split('/').slice(0, -1);
     const links = folders.map((folder, index) => {
       const prefix = `${folders.slice(0, index + 1).join('/')}/`;
@@ -116,8 +134,7 @@ export class ObjectsView {
       ];
     });
     const root = h('a', { href: addressOf('bucket', this.#bucket, '') }, this.#bucket);
-    const badge = publicBadge(this.#app.session, this.#bucket);
-    return h('h1', { class: 'crumbs' }, h('a', { href: '#buckets' }, 'Buckets'), ' / ', root, links, badge);
+    return h('h1', { class: 'crumbs' }, parent, ' / ', root, links, badge);
   }
 
   #load(): void {
@@ -162,10 +179,11 @@ export class ObjectsView {
     const isComplete = this.#next === undefined;
     this.#more.hidden = isComplete;
     this.#card.classList.toggle('vacant', this.#table.count === 0);
-    const nothing =
-      this.#search.value === ''
+    const empty =
+      this.#snapshot === undefined
         ? 'Nothing here yet. Drop files to upload them.'
-        : 'No object has this prefix.';
+        : 'The snapshot has nothing here.';
+    const nothing = this.#search.value === '' ? empty : 'No object has this prefix.';
     const count = countText(this.#table.count, 'entry', 'entries');
     const summary = isComplete ? count : `The first ${count} by name. Sorting applies only to these.`;
     this.#state.textContent = this.#table.count === 0 ? nothing : summary;

@@ -288,13 +288,13 @@ account_id = "000000000000"`;
   );
 
   test(
-    'a tenant sees buckets alone, an operator the cluster and its keys',
+    'a tenant sees buckets and snapshots, an operator the cluster and its keys',
     async () => {
       const tabs = page.getByRole('navigation').getByRole('link');
       await cluster.s3().send(new CreateBucketCommand({ Bucket: 'counted' }));
       await cluster.s3().send(new PutObjectCommand({ Bucket: 'counted', Key: 'k', Body: 'hello' }));
       await signIn();
-      expect(await tabs.allTextContents()).toEqual(['Buckets']);
+      expect(await tabs.allTextContents()).toEqual(['Buckets', 'Snapshots']);
       await page.getByRole('row', { name: /^counted 1 5 bytes/ }).waitFor();
       const { stdout } = await run(process.execPath, [PREDASTORE, 'du', '--own'], {
         env: { ...TEST_KEYS, AWS_ENDPOINT_URL: cluster.endpoint(2), AWS_CA_BUNDLE: authority() },
@@ -303,7 +303,7 @@ account_id = "000000000000"`;
       await signIn(TEST_CREDENTIALS, '#keys');
       await page.getByText('This page requires an operator key and HTTPS.').waitFor();
       await signIn(OPERATOR, '#cluster');
-      expect(await tabs.allTextContents()).toEqual(['Cluster', 'Buckets', 'Keys']);
+      expect(await tabs.allTextContents()).toEqual(['Cluster', 'Buckets', 'Snapshots', 'Keys']);
       const { hostname } = new URL(cluster.endpoint(3));
       await page
         .getByRole('row', { name: new RegExp(`Node 3 ${hostname}:\\d+ .*(leader|member)`) })

@@ -1,4 +1,4 @@
-// The console's setting forms and object actions in a real browser, on one node.
+// The console's setting forms, object actions and snapshots in a real browser, on one node.
 
 import { readFile } from 'node:fs/promises';
 import { S3 } from '@aws-sdk/client-s3';
@@ -10,6 +10,7 @@ import { until } from '../../support/until.ts';
 
 const LIMIT_MS = 180_000;
 const HOSTILE = '<img src=x onerror=alert(1)>';
+const OPERATOR = { accessKeyId: 'OPERATOR', secretAccessKey: 'secret-of-the-operator' };
 const program = findBrowser();
 
 (program === undefined ? describe.skip : describe)('the console', () => {
@@ -20,7 +21,11 @@ const program = findBrowser();
   const errors: string[] = [];
 
   beforeAll(async () => {
-    cluster = await TestCluster.start({ nodes: 1, dataShards: 1, parityShards: 0 });
+    const config = `[[auth]]
+access_key_id = "${OPERATOR.accessKeyId}"
+secret_access_key = "${OPERATOR.secretAccessKey}"
+account_id = "000000000000"`;
+    cluster = await TestCluster.start({ nodes: 1, dataShards: 1, parityShards: 0, config });
     const { endpoint, region, credentials, requestHandler } = cluster.s3().config;
     s3 = new S3({ endpoint, region, credentials, requestHandler, forcePathStyle: true });
     browser = await openBrowser(program ?? '');
@@ -188,6 +193,76 @@ const program = findBrowser();
         async (one) => `${one.suggestedFilename()} ${await readFile(await one.path(), 'utf8')}`,
       );
       expect((await Promise.all(files)).sort()).toEqual(['a.txt a', 'b.txt secret']);
+    },
+    LIMIT_MS,
+  );
+
+  test(
+    'a tenant takes, browses, compares, restores, forks and locks a snapshot, and an operator deletes one',
+    async () => {
+      const Bucket = 'album';
+      const link = (name) => page.getByRole('link', { name, exact: true }).first().click();
+      const read = async (Bucket, Key) => (await s3.getObject({ Bucket, Key })).Body?.transformToString();
+      const keys = async () => (await s3.listObjectsV2({ Bucket })).Contents?.map(({ Key }) => Key);
+      await s3.createBucket({ Bucket });
+      await s3.putObject({ Bucket, Key: HOSTILE, Body: 'old' });
+      await open(`#snapshots/${Bucket}`);
+      await click(page, 'New snapshot');
+      await page.getByLabel('Name (optional)').fill('before');
+      await click(page, 'Create snapshot');
+      await link('Snapshot 1 (before)');
+      await s3.putObject({ Bucket, Key: HOSTILE, Body: 'newer' });
+      // XML cannot carry this character.
+      await s3.putObject({ Bucket, Key: 'a+b \u0001', Body: 'added' });
+
+      await link('Browse album');
+      await click(page, HOSTILE);
+      await dialog(HOSTILE).getByText('old', { exact: true }).waitFor();
+      expect(await page.getByRole('button', { name: /Upload|Delete|Rename/ }).count()).toBe(0);
+      await click(page, 'Close');
+      await link('Snapshot 1');
+      await click(page, 'Compare album');
+      await page.getByRole('row', { name: `Modified ${HOSTILE} 3 bytes → 5 bytes` }).waitFor();
+      await page.getByRole('row', { name: 'Added a+b \ufffd 5 bytes' }).waitFor();
+      await expectToFit(page);
+      await click(page, 'Close');
+
+      await click(page, 'Restore album');
+      await click(page, 'Dry run');
+      await page.getByText('A restore would end with 1 object put back, 1 deleted, 0 failed.').waitFor();
+      expect(await read(Bucket, HOSTILE)).toBe('newer');
+      await click(page, 'Restore');
+      await answer('A new snapshot is taken first', 'Restore');
+      await page.getByText('Done: 1 object put back, 1 deleted, 0 failed.').waitFor();
+      expect([await keys(), await read(Bucket, HOSTILE)]).toEqual([[HOSTILE], 'old']);
+      expect(await read('album-snap-2-s3alias', HOSTILE)).toBe('newer');
+      await click(page, 'Close');
+      await click(page, 'Fork album');
+      await page.getByLabel('Name of the new bucket').fill('album-fork');
+      await click(page, 'Fork');
+      await page.getByText('album-fork has 1 object, 3 bytes.').waitFor();
+      expect(await read('album-fork', HOSTILE)).toBe('old');
+
+      await link('Snapshots');
+      await page.getByText('Snapshots retain 13 bytes').waitFor();
+      await click(page, 'Lock snapshot 1');
+      await page.getByRole('spinbutton').fill('2');
+      await click(page, 'Lock');
+      await answer('No one can shorten', 'Lock');
+      await click(page, 'New schedule');
+      await dialog('New schedule').getByRole('textbox').fill('nightly');
+      await click(page, 'Save');
+      await page.getByRole('row', { name: /nightly.*all.*1 day.*the newest 7/ }).waitFor();
+      await expectToFit(page);
+
+      await signInAt(page, `${cluster.endpoint(1)}/-/console#snapshots`, OPERATOR);
+      await click(page, 'Delete snapshot 2');
+      await answer('permanently deleted', 'Delete');
+      await page.getByText('The snapshot was deleted.').waitFor();
+      await page.getByRole('button', { name: 'Lock snapshot 1' }).waitFor();
+      expect(await page.getByRole('button', { name: 'Delete snapshot 1' }).count()).toBe(0);
+      await expect(read('album-snap-2-s3alias', HOSTILE)).rejects.toMatchObject({ name: 'NoSuchBucket' });
+      await expectToFit(page);
     },
     LIMIT_MS,
   );
