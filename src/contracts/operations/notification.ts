@@ -60,7 +60,7 @@ export const getBucketNotificationConfiguration = operation('GetBucketNotificati
 
 export const putBucketNotificationConfiguration = operation('PutBucketNotificationConfiguration', {
   about: 'Sets the event notifications of a bucket; an empty configuration disables them.',
-  support: { remark: '[to NATS](nats-api.md#events) and webhooks; others only stored' },
+  support: { remark: '[to NATS and webhooks](events.md); others only stored' },
   http: 'PUT bucket?notification',
   action: 's3:PutBucketNotification',
   errors: BUCKET_RULES_ERRORS,
