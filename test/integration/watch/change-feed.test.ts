@@ -2,8 +2,11 @@
 
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { StreamAdmin } from '../../../src/bus/jetstream/stream-admin.ts';
+import { createSnapshotBuckets } from '../../../src/buckets/snapshot-buckets.ts';
 import { createBucketStore } from '../../../src/buckets/stored-buckets.ts';
+import { watchMethods } from '../../../src/client/watch.ts';
 import { CAPABILITIES } from '../../../src/contracts/capabilities.ts';
+import { snapshotBucketName } from '../../../src/contracts/snapshots.ts';
 import { bodyOf } from '../../../src/core/body.ts';
 import { composeVersionId, nodeId } from '../../../src/core/ids.ts';
 import { barrierSubject, METADATA_STREAM } from '../../../src/metadata/subjects.ts';
@@ -18,7 +21,7 @@ import { MetadataPlanes, someObject } from '../../support/metadata-planes.ts';
 import { startNats } from '../../support/nats-server.ts';
 import { ObjectBench } from '../../support/object-bench.ts';
 import { SeededChance } from '../../support/seeded-chance.ts';
-import { ACCOUNT, OTHER_ACCOUNT, ServiceBench } from '../../support/service-bench.ts';
+import { ACCOUNT, OTHER_ACCOUNT, REGION, ServiceBench } from '../../support/service-bench.ts';
 import { until } from '../../support/until.ts';
 
 const WaitMs = 30_000;
@@ -43,6 +46,7 @@ function startNode(options = {}) {
     objects,
     multipart: createMultipartStore(context),
     buckets: createBucketStore(context),
+    snapshotBuckets: createSnapshotBuckets(plane, REGION),
     view: plane.buckets,
     leases: plane.leases,
     changeFeed: feed,
@@ -390,6 +394,53 @@ describe('a position', () => {
     expect(await refusalOf({ Bucket, Since: a.Position })).toBe('PositionExpired');
     expect(briefly((await drain({ Bucket, Since: b.Position })).changes)).toEqual(['put c']);
   }, 60_000);
+});
+
+test('a snapshot is no change, and has neither a position nor a feed', async () => {
+  const { Bucket } = await newBucket();
+  await put(Bucket, 'k');
+  const { Position } = await ask('Watch', { Bucket });
+  const { id, name, account, created } = recordOf(Bucket);
+  const covered = { id, name, account };
+  const { record } = await plane.snapshots.create((number) => ({ v: 1, number, account, created, buckets: [covered] }));
+  await remove(Bucket, 'k');
+  expect(briefly((await drain({ Bucket, Since: Position })).changes)).toEqual(['delete k']);
+  const alias = snapshotBucketName(covered, record.number);
+  const page = await ask('ListObjectsV2', { Bucket: alias });
+  expect([page.KeyCount, page.Position]).toEqual([1, undefined]);
+  expect(await node.bench.refusalCode('Watch', { Bucket: alias })).toBe('AccessDenied');
+});
+
+describe('the iterators of the client', () => {
+  /** Listings have pages of two entries. */
+  const client = watchMethods({
+    run: (name, request) => ask(name, name === 'Watch' ? request : { ...request, MaxKeys: 2 }),
+    closed: new AbortController().signal,
+  });
+
+  test.each([false, true])('mirror a bucket that changes between pages (versions: %s)', async (IncludeVersions) => {
+    const { Bucket } = await newBucket('Enabled');
+    for (const key of 'bcdee') await put(Bucket, key);
+    const mirror = new ListingMirror();
+    for await (const event of client.listAndWatch({ Bucket, IncludeVersions })) {
+      if (event.Type === 'progress') break;
+      if (event.Type !== 'reset') mirror.apply(event);
+      else await Promise.all([put(Bucket, 'a'), remove(Bucket, 'b'), put(Bucket, 'd', 'new'), remove(Bucket, 'e')]);
+    }
+    const listed = await ask(IncludeVersions ? 'ListObjectVersions' : 'ListObjectsV2', { Bucket });
+    expect(mirror.content).toEqual(new ListingMirror().addPage(listed).content);
+  });
+
+  test('throw if the position has expired, or list again', async () => {
+    const { Bucket, Since } = await newBucket();
+    await ask('DeleteBucket', { Bucket });
+    await ask('CreateBucket', { Bucket });
+    await put(Bucket, 'k');
+    await expect(client.watchChanges({ Bucket, Since }).next()).rejects.toMatchObject({ code: 'PositionExpired' });
+    const types = [];
+    for await (const { Type } of client.listAndWatch({ Bucket, Since })) if (types.push(Type) === 3) break;
+    expect(types).toEqual(['reset', 'put', 'progress']);
+  });
 });
 
 test('while a node is not upgraded, a poll is refused with the remedy', async () => {

@@ -50,3 +50,10 @@ test('a hold that lasts a minute answers 503 until it is released', async () => 
   await send('/bucket/c');
   expect(outcomes).toEqual(['/bucket/a 503', '/bucket/b 503', '/bucket/c']);
 });
+
+test('a hold ends the long polls that are running, and not those after its release', () => {
+  const gate = new RequestGate(new ManualClock());
+  const running = gate.draining;
+  gate.hold()();
+  expect([running.aborted, gate.draining.aborted]).toEqual([true, false]);
+});

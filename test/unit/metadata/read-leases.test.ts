@@ -241,6 +241,7 @@ describe('a reply', () => {
     ['DeleteObjects', { Bucket: 'disks', Delete: { Objects: [{ Key: 'state' }, { Key }] } }, '', true],
     ['ListObjectVersions', { Bucket: 'disks' }, '', true],
     ['ListMultipartUploads', { Bucket: 'disks' }, '', true],
+    ['Watch', { Bucket: 'disks' }, '', true],
     ['CopyObject', { Bucket: 'plain', Key, CopySource: '/disks/chunks%2F1' }, 'NoSuchKey', true],
     ['CopyObject', { Bucket: 'plain', Key, CopySource: 'malformed' }, 'InvalidArgument', false],
     ['PutObject', { Bucket: 'disks', Key: 'chunks/2' }, '', false],
