@@ -1,7 +1,7 @@
 // Measures the change feed: the delay from an acknowledged PUT to its watcher, and how much idle watchers
 // slow down PUTs.
 //
-//   node dist/scripts/bench/watch.js [--watchers 1000] [--transport nats|http] [--rounds 6] [--seconds 3]
+//   node dist/scripts/bench/watch.js [--watchers 1000] [--transport nats|http] [--rounds 6] [--seconds 2.5]
 //     [--warm-up 8] [--puts 500] [--network 127.42.1]
 //
 // It starts two clusters of one node each. One never has a watcher, so it does not even keep recent messages.
@@ -44,7 +44,7 @@ const { values } = parseArgs({
     watchers: { type: 'string', default: '1000' },
     transport: { type: 'string', default: 'nats' },
     rounds: { type: 'string', default: '6' },
-    seconds: { type: 'string', default: '3' },
+    seconds: { type: 'string', default: '2.5' },
     'warm-up': { type: 'string', default: '8' },
     puts: { type: 'string', default: '500' },
     network: { type: 'string', default: '127.42.1' },
@@ -202,6 +202,8 @@ async function measure(plain: Target, target: Target, store: Store): Promise<voi
   const pollers = Array.from({ length: Number(values.watchers) }, () =>
     pollerOf(target, store, values.transport),
   );
+  // One after the other, because a thousand TLS handshakes at once can take longer than their timeout.
+  for (const poll of pollers) await poll('', 0);
   const watched = (warmUpMs: number): Promise<number> =>
     withWatchers({ target, store, pollers }, () => watchedRate(warmUpMs));
   const warmUpMs = Math.max(0, Number(values['warm-up']) - Number(values.seconds)) * 1000;

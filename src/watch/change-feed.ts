@@ -37,6 +37,9 @@ const IDLE_MS = 10 * 60_000;
  * changes that are encoded. A scan also costs a fixed amount, and a little for each message that it skips.
  */
 const WORK = { perTurn: 2_000, perScan: 5, perMessage: 0.01 } as const;
+/** A long wait ends at a multiple of this, so that many polls share their socket writes and read barriers. */
+const DEADLINE_STEP_MS = 1_000;
+const LONG_WAIT_MS = 5 * DEADLINE_STEP_MS;
 const TOO_OLD = 'The cluster no longer has the changes after this position.';
 const OTHER_HISTORY = 'The position is from before a restore of the metadata.';
 
@@ -130,7 +133,7 @@ export class ChangeFeed {
     const { metadata, clock } = this.#parts;
     const { bucket, prefix, includesVersions, limit, accessKeyId, signal } = poll;
     const filter = { bucketId: bucket.id, prefix, includesVersions, limit };
-    const deadlineMs = clock.monotonicMs() + poll.waitMs;
+    const deadlineMs = deadlineOf(clock.monotonicMs(), poll.waitMs);
     const accessState = metadata.buckets.accessState(bucket.name, accessKeyId);
     const hasEnded = (): boolean =>
       this.#isStopped ||
@@ -244,4 +247,9 @@ export class ChangeFeed {
       this.#seen = recent.end;
     }
   }
+}
+
+function deadlineOf(nowMs: number, waitMs: number): number {
+  const endMs = nowMs + waitMs;
+  return waitMs < LONG_WAIT_MS ? endMs : endMs - (endMs % DEADLINE_STEP_MS);
 }

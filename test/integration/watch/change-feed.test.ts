@@ -402,7 +402,13 @@ test('a snapshot is no change, and has neither a position nor a feed', async () 
   const { Position } = await ask('Watch', { Bucket });
   const { id, name, account, created } = recordOf(Bucket);
   const covered = { id, name, account };
-  const { record } = await plane.snapshots.create((number) => ({ v: 1, number, account, created, buckets: [covered] }));
+  const { record } = await plane.snapshots.create((number) => ({
+    v: 1,
+    number,
+    account,
+    created,
+    buckets: [covered],
+  }));
   await remove(Bucket, 'k');
   expect(briefly((await drain({ Bucket, Since: Position })).changes)).toEqual(['delete k']);
   const alias = snapshotBucketName(covered, record.number);
@@ -418,25 +424,36 @@ describe('the iterators of the client', () => {
     closed: new AbortController().signal,
   });
 
-  test.each([false, true])('mirror a bucket that changes between pages (versions: %s)', async (IncludeVersions) => {
-    const { Bucket } = await newBucket('Enabled');
-    for (const key of 'bcdee') await put(Bucket, key);
-    const mirror = new ListingMirror();
-    for await (const event of client.listAndWatch({ Bucket, IncludeVersions })) {
-      if (event.Type === 'progress') break;
-      if (event.Type !== 'reset') mirror.apply(event);
-      else await Promise.all([put(Bucket, 'a'), remove(Bucket, 'b'), put(Bucket, 'd', 'new'), remove(Bucket, 'e')]);
-    }
-    const listed = await ask(IncludeVersions ? 'ListObjectVersions' : 'ListObjectsV2', { Bucket });
-    expect(mirror.content).toEqual(new ListingMirror().addPage(listed).content);
-  });
+  test.each([false, true])(
+    'mirror a bucket that changes between pages (versions: %s)',
+    async (IncludeVersions) => {
+      const { Bucket } = await newBucket('Enabled');
+      for (const key of 'bcdee') await put(Bucket, key);
+      const mirror = new ListingMirror();
+      for await (const event of client.listAndWatch({ Bucket, IncludeVersions })) {
+        if (event.Type === 'progress') break;
+        if (event.Type !== 'reset') mirror.apply(event);
+        else
+          await Promise.all([
+            put(Bucket, 'a'),
+            remove(Bucket, 'b'),
+            put(Bucket, 'd', 'new'),
+            remove(Bucket, 'e'),
+          ]);
+      }
+      const listed = await ask(IncludeVersions ? 'ListObjectVersions' : 'ListObjectsV2', { Bucket });
+      expect(mirror.content).toEqual(new ListingMirror().addPage(listed).content);
+    },
+  );
 
   test('throw if the position has expired, or list again', async () => {
     const { Bucket, Since } = await newBucket();
     await ask('DeleteBucket', { Bucket });
     await ask('CreateBucket', { Bucket });
     await put(Bucket, 'k');
-    await expect(client.watchChanges({ Bucket, Since }).next()).rejects.toMatchObject({ code: 'PositionExpired' });
+    await expect(client.watchChanges({ Bucket, Since }).next()).rejects.toMatchObject({
+      code: 'PositionExpired',
+    });
     const types = [];
     for await (const { Type } of client.listAndWatch({ Bucket, Since })) if (types.push(Type) === 3) break;
     expect(types).toEqual(['reset', 'put', 'progress']);

@@ -6,7 +6,12 @@ import { StreamBacklog } from '../../../src/watch/stream-backlog.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 
 const { signal } = new AbortController();
-const barrier = (sequence) => ({ subject: '$KV.s3._b.1', payload: Buffer.alloc(0), sequence, storedMs: sequence });
+const barrier = (sequence) => ({
+  subject: '$KV.s3._b.1',
+  payload: Buffer.alloc(0),
+  sequence,
+  storedMs: sequence,
+});
 
 test.each([
   ['truncation has passed the reader', 14, undefined],
