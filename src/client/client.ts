@@ -14,7 +14,7 @@
 
 import { PredastoreError } from '../core/errors.ts';
 import type { NodeId } from '../core/ids.ts';
-import { CALL_ALIVE_INTERVAL_MS, CALL_SILENCE_TIMEOUT_MS } from '../core/limits.ts';
+import { CALL_ALIVE_INTERVAL_MS, CALL_SILENCE_TIMEOUT_MS, LONG_POLL_ALIVE_MS } from '../core/limits.ts';
 import { LazyBulkLink } from '../bus/body/bulk-link.ts';
 import type { Bus } from '../bus/connection.ts';
 import {
@@ -61,6 +61,7 @@ export class Client {
   readonly #originSigner: OriginSigner | undefined;
   readonly #signing: SigningOptions | undefined;
   readonly #accept: string;
+  readonly #longPoll: { readonly accept: string; readonly silenceTimeoutMs: number };
   readonly #subjects = new Map<OperationName, string>();
 
   constructor(options: ClientOptions) {
@@ -83,6 +84,11 @@ export class Client {
       ...(options.quic === undefined ? {} : { quic: options.quic.self }),
     };
     this.#accept = headerJson(accept);
+    // Heartbeats at the usual interval would cost a node more than the polls that wait.
+    this.#longPoll = {
+      accept: headerJson({ ...accept, alive: LONG_POLL_ALIVE_MS }),
+      silenceTimeoutMs: LONG_POLL_ALIVE_MS + silenceTimeoutMs,
+    };
   }
 
   /** Whether requests say whose they are by their signature. */
@@ -123,7 +129,8 @@ export class Client {
     const direct = node === undefined ? this.#direct?.direct(operation, parameters, options) : undefined;
     if (direct !== undefined) return direct;
     const headers = contextHeaders(context);
-    headers.append(HEADER.accept, this.#accept);
+    const longPoll = operations[operation].longPoll === true ? this.#longPoll : undefined;
+    headers.append(HEADER.accept, longPoll?.accept ?? this.#accept);
     if (this.#originSigner !== undefined && context.origin !== undefined) {
       headers.append(HEADER.origin, this.#originSigner.sign(operation, context, context.origin));
     }
@@ -131,7 +138,8 @@ export class Client {
       this.#signing && messageSigner(this.#signing, this.#parts.bus.clock, operations[operation].subject);
     const subject =
       node === undefined ? this.#subjectOf(operation) : subjectAtNode(operations[operation], node);
-    const exchange = new PendingExchange(this.#parts.inbox, subject, headers, { signal, sign });
+    const silenceTimeoutMs = longPoll?.silenceTimeoutMs;
+    const exchange = new PendingExchange(this.#parts.inbox, subject, headers, { signal, sign, silenceTimeoutMs });
     try {
       const answer = await sendRequest(this.#parts, exchange, parameters, body);
       return await readReply(this.#parts, answer, context.accountId);

@@ -17,10 +17,12 @@ export interface ExchangeOptions {
   readonly signal?: AbortSignal | undefined;
   /** Called when the message is complete but for this. */
   readonly sign?: Sign | undefined;
+  readonly silenceTimeoutMs?: number | undefined;
 }
 
 export class PendingExchange implements ReplyListener {
   readonly headers: BusHeaders;
+  readonly silenceTimeoutMs: number | undefined;
   readonly #inbox: ReplyInbox;
   readonly #subject: string;
   readonly #signal: AbortSignal | undefined;
@@ -35,6 +37,7 @@ export class PendingExchange implements ReplyListener {
     this.#inbox = inbox;
     this.#subject = subject;
     this.headers = headers;
+    this.silenceTimeoutMs = options.silenceTimeoutMs;
     this.#signal = signal;
     this.#sign = sign;
     if (signal === undefined) return;

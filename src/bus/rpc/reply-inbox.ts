@@ -21,6 +21,8 @@ export type BusMessage = Msg;
 export type BusHeaders = MsgHdrs;
 
 export interface ReplyListener {
+  /** Replaces the timeout of the inbox for this call. */
+  readonly silenceTimeoutMs?: number | undefined;
   /** Any message to this call's reply subject, signs of life and "no responders" included. */
   onMessage(msg: Msg): void;
   /** Nothing was heard for the silence bound, or the connection is gone. */
@@ -121,9 +123,10 @@ export class ReplyInbox {
 
   #expire(nowMs: number): boolean {
     for (const [id, call] of this.#pending) {
-      if (nowMs - call.lastMessageMs < this.#silenceTimeoutMs) continue;
+      const timeoutMs = call.listener.silenceTimeoutMs ?? this.#silenceTimeoutMs;
+      if (nowMs - call.lastMessageMs < timeoutMs) continue;
       this.#pending.delete(id);
-      const message = `no reply or heartbeat from the node for ${this.#silenceTimeoutMs} ms`;
+      const message = `no reply or heartbeat from the node for ${timeoutMs} ms`;
       call.listener.onFailure(new PredastoreError('peer-stalled', message));
     }
     return this.#pending.size > 0;
