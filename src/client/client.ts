@@ -139,7 +139,11 @@ export class Client {
     const subject =
       node === undefined ? this.#subjectOf(operation) : subjectAtNode(operations[operation], node);
     const silenceTimeoutMs = longPoll?.silenceTimeoutMs;
-    const exchange = new PendingExchange(this.#parts.inbox, subject, headers, { signal, sign, silenceTimeoutMs });
+    const exchange = new PendingExchange(this.#parts.inbox, subject, headers, {
+      signal,
+      sign,
+      silenceTimeoutMs,
+    });
     try {
       const answer = await sendRequest(this.#parts, exchange, parameters, body);
       return await readReply(this.#parts, answer, context.accountId);
