@@ -311,6 +311,8 @@ export type SuccessionRecord = {
   readonly from: string;
   /** The last change of the lost stream that the restored metadata includes. */
   readonly applied: number;
+  /** Sessions that were issued in another epoch are invalid (roles.ts). Earlier versions write none. */
+  readonly sessionEpoch?: string;
 } & (
   | {
       /** The records were written into the stream again. Only earlier versions restore in this way. */

@@ -179,8 +179,9 @@ async function succeed(options: StreamsOptions, admin: StreamAdmin, view: View):
           await requireBestView(options, view);
           const mayStartWithTwo =
             options.isForming === true && clock.monotonicMs() > sinceMs + THIRD_SERVER_MS;
-          const { onRestore } = options;
-          await restore({ ...parts, admin, settings: { ...settings, mayStartWithTwo }, onRestore }, state);
+          const { onRestore, isForming } = options;
+          const restoring = { ...parts, admin, onRestore, isForming };
+          await restore({ ...restoring, settings: { ...settings, mayStartWithTwo } }, state);
           return 'followed';
         }
         return state?.messages === 0 && clock.monotonicMs() < emptyUntilMs ? 'underway' : 'unrelated';

@@ -7,6 +7,7 @@ import type { BusConnection } from '../bus/connection.ts';
 import { StreamTail } from '../bus/jetstream/stream-tail.ts';
 import type { BucketRecord } from '../contracts/records.ts';
 import type { RateLimitTable } from '../contracts/rate-limits.ts';
+import type { ProviderTable, RoleTable } from '../contracts/roles.ts';
 import type { SiteTable } from '../contracts/sites.ts';
 import type { ScheduleTable } from '../contracts/snapshot-schedules.ts';
 import type { WebhookTable } from '../contracts/webhooks.ts';
@@ -57,6 +58,8 @@ import {
   type LifecycleTable,
 } from './tables/note-tables.ts';
 import { objectTable, type ObjectTable } from './tables/object-table.ts';
+import { RevokedSessions } from './tables/revoked-sessions.ts';
+import { providerTable, roleTable } from './tables/role-tables.ts';
 import type { TableParts } from './tables/table-parts.ts';
 import { uploadTable, type UploadTable } from './tables/upload-table.ts';
 import { versionTable, type VersionTable } from './tables/version-table.ts';
@@ -153,6 +156,9 @@ export class StreamMetadata {
   readonly snapshots: SnapshotTable;
   readonly schedules: ScheduleTable;
   readonly webhooks: WebhookTable;
+  readonly roles: RoleTable;
+  readonly providers: ProviderTable;
+  readonly revokedSessions: RevokedSessions;
   readonly blobs: BlobLedger;
   readonly messages: StreamMessages;
   readonly leases: { readonly records: LeasedRecords; readonly holds: ChangeHolds };
@@ -172,21 +178,10 @@ export class StreamMetadata {
     const { log, view, feed, clock, admin, room } = parts;
     this.#parts = parts;
     this.room = room;
-    const read: TableParts['read'] = async (subject) => {
-      await this.#catchUp();
-      try {
-        return feed.recordAt(subject);
-      } catch (error) {
-        // The row is corrupt. The stream still has the record, unless it was truncated.
-        const last = await log.last(subject);
-        if (last === undefined) throw error;
-        return last.payload.length === 0 ? undefined : { record: last.payload, revision: last.sequence };
-      }
-    };
     const tables: TableParts = {
       log,
       view,
-      read,
+      read: (subject) => this.#read(subject),
       peek: (subject) => feed.recordAt(subject),
       lastPartChange: (uploadId) => feed.lastPartChange(uploadId),
       catchUp: () => this.#catchUpWritten(),
@@ -212,6 +207,9 @@ export class StreamMetadata {
     this.snapshots = new SnapshotTable({ ...parts, ...tables, barrier: () => this.#catchUp() });
     this.schedules = scheduleTable(tables, room);
     this.webhooks = webhookTable(tables, () => this.#catchUp());
+    this.roles = roleTable(tables, () => this.#catchUp());
+    this.providers = providerTable(tables, () => this.#catchUp());
+    this.revokedSessions = new RevokedSessions({ ...parts, ...tables });
     this.blobs = new BlobLedger({ ...parts, ...tables });
     this.messages = this.#openMessages();
     this.#reclaimClock = new ReclaimClock(clock, parts.logger);
@@ -237,6 +235,19 @@ export class StreamMetadata {
     };
     this.#tail = new StreamTail({ ...tailing, start: view.position, preferLocalConsumer: true });
     this.#running = this.#run({ ...tailing, tail: this.#tail, sender: this.#sender });
+  }
+
+  async #read(subject: string): ReturnType<TableParts['read']> {
+    const { feed, log } = this.#parts;
+    await this.#catchUp();
+    try {
+      return feed.recordAt(subject);
+    } catch (error) {
+      // The row is corrupt. The stream still has the record, unless it was truncated.
+      const last = await log.last(subject);
+      if (last === undefined) throw error;
+      return last.payload.length === 0 ? undefined : { record: last.payload, revision: last.sequence };
+    }
   }
 
   #openMessages(): StreamMessages {
@@ -273,6 +284,7 @@ export class StreamMetadata {
       truncation.run(signal),
       new SnapshotCollector({ ...this.#parts, catchUp: () => this.#catchUpWritten() }, signal).run(),
       this.history.run(signal),
+      this.revokedSessions.run(signal),
     ]);
     supervise(running, logger, 'feeding the metadata view');
     return running;

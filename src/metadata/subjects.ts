@@ -9,6 +9,7 @@
 //   _x.<write id> (orphan marks)                 _w.<store id> (earlier versions only)
 //   _m.floor, _m.succession, _m.truncation, _m.lifecycle, _m.cluster
 //   _m.quota.<account>, _m.rate.<account>, _m.site.<name>, _m.schedule.<account>.<name>, _m.webhook.<name>
+//   _m.role.<account>.<name>, _m.oidc.<account>.<issuer>, _m.revoked.<access key id>, _m.revocation-clock
 //
 // In a name, '/' becomes '.', `[A-Za-z0-9_-]` stay as they are, every other UTF-8 byte becomes `=HH`, and an
 // empty segment becomes `=`. The encoding is injective and keeps directories as subject prefixes. It turns
@@ -42,6 +43,8 @@ export const PADDING_SUBJECT = '$KV.s3._b.padding';
 export const JOIN_TOKENS_SUBJECT = '$KV.s3._m.join';
 /** The highest number that a snapshot ever had. */
 export const SNAPSHOT_COUNTER_SUBJECT = '$KV.s3._m.snapshot-counter';
+/** Counts the hours for which revocations have been kept (tables/revoked-sessions.ts). */
+export const REVOCATION_CLOCK_SUBJECT = '$KV.s3._m.revocation-clock';
 /** Which nodes take new shards. */
 export const RING_SUBJECT = '$KV.s3.c.ring';
 /** The cluster record. It is a note because older views keep notes and drop unknown subjects. */
@@ -71,6 +74,9 @@ const SITES = `${NOTES}site.`;
 const SNAPSHOTS = `${NOTES}snapshot.`;
 const SCHEDULES = `${NOTES}schedule.`;
 const WEBHOOKS = `${NOTES}webhook.`;
+const ROLES = `${NOTES}role.`;
+const PROVIDERS = `${NOTES}oidc.`;
+const REVOKED_SESSIONS = `${NOTES}revoked.`;
 
 /** Every note of the cluster about itself. */
 export const ALL_NOTES: readonly string[] = [`${WITNESSES}>`, `${NOTES}>`];
@@ -247,7 +253,7 @@ export function quotaSubject(account: string): string {
 
 /** Whose quota a subject names. */
 export function quotaAccount(subject: string): string | undefined {
-  return subject.startsWith(QUOTAS) ? decodeName(subject.slice(QUOTAS.length))?.toString('utf8') : undefined;
+  return nameAfter(QUOTAS, subject);
 }
 
 export function rateLimitSubject(account: string): string {
@@ -256,8 +262,7 @@ export function rateLimitSubject(account: string): string {
 
 /** Whose rate limit a subject names. */
 export function rateLimitAccount(subject: string): string | undefined {
-  if (!subject.startsWith(RATE_LIMITS)) return undefined;
-  return decodeName(subject.slice(RATE_LIMITS.length))?.toString('utf8');
+  return nameAfter(RATE_LIMITS, subject);
 }
 
 export function siteSubject(name: string): string {
@@ -266,7 +271,7 @@ export function siteSubject(name: string): string {
 
 /** Which replication site a subject names. */
 export function siteNameOf(subject: string): string | undefined {
-  return subject.startsWith(SITES) ? decodeName(subject.slice(SITES.length))?.toString('utf8') : undefined;
+  return nameAfter(SITES, subject);
 }
 
 export function scheduleSubject(account: string, name: string): string {
@@ -280,17 +285,37 @@ export function webhookSubject(name: string): string {
 }
 
 /** Which webhook a subject names. */
-export function webhookIn(subject: string): string | undefined {
-  return subject.startsWith(WEBHOOKS)
-    ? decodeName(subject.slice(WEBHOOKS.length))?.toString('utf8')
-    : undefined;
+export const webhookIn = (subject: string): string | undefined => nameAfter(WEBHOOKS, subject);
+
+export const roleSubject = (account: string, name: string): string =>
+  ROLES + encodeName(`${account}/${name}`);
+
+/** Which role a subject names, as `ACCOUNT/NAME`. */
+export const roleIn = (subject: string): string | undefined => nameAfter(ROLES, subject);
+
+export const providerSubject = (account: string, name: string): string =>
+  PROVIDERS + encodeName(`${account}/${name}`);
+
+/** Which OIDC provider a subject names, as `ACCOUNT/NAME`. */
+export const providerIn = (subject: string): string | undefined => nameAfter(PROVIDERS, subject);
+
+export const revokedSessionSubject = (accessKeyId: string): string =>
+  REVOKED_SESSIONS + encodeName(accessKeyId);
+
+/** The access key id of the session that a subject revokes. */
+export const revokedSessionIn = (subject: string): string | undefined => nameAfter(REVOKED_SESSIONS, subject);
+
+function nameAfter(start: string, subject: string): string | undefined {
+  return subject.startsWith(start) ? decodeName(subject.slice(start.length))?.toString('utf8') : undefined;
 }
 
 /** Notes that an operator has set. Unlike the others, they belong in backups. */
 export const isOperatorNote = (subject: string): boolean =>
   subject === CLUSTER_SUBJECT ||
   subject === SNAPSHOT_COUNTER_SUBJECT ||
-  [QUOTAS, RATE_LIMITS, SITES, SCHEDULES, SNAPSHOTS, WEBHOOKS].some((start) => subject.startsWith(start));
+  [QUOTAS, RATE_LIMITS, SITES, SCHEDULES, SNAPSHOTS, WEBHOOKS, ROLES, PROVIDERS].some((start) =>
+    subject.startsWith(start),
+  );
 
 /** Where a write is marked as an orphan (blob-ledger.ts). */
 export function orphanMarkSubject(write: WriteId): string {

@@ -86,6 +86,7 @@ const RULES: ReadonlyMap<string, KeyRule> = new Map([
   ...known(true, undefined, 'aws:sourcearn', 'aws:sourceaccount', 'aws:principalisawsservice'),
   ...known(true, undefined, 'aws:principalservicename', 'aws:principalservicenameslist'),
   ...known(true, undefined, IS_SNAPSHOT_KEY),
+  ...known(true, ['sts:*'], 'sts:externalid', 'sts:rolesessionname'),
   ['aws:sourceip', { supported: true, addresses: true }],
   // Without `addresses`: a stored policy with a malformed address here must stay readable.
   ...known(true, undefined, 'aws:sourcevpc', 'aws:sourcevpce', 'aws:vpcsourceip'),

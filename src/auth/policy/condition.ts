@@ -158,12 +158,16 @@ export interface ConditionText {
 }
 
 /** Compiles one key of one operator. `variables`: the policy's version has them. */
-export function compileCondition(text: ConditionText, variables: boolean): Condition {
+export function compileCondition(
+  text: ConditionText,
+  variables: boolean,
+  isSupported = (key: string): boolean => ruleOfKey(key)?.supported === true,
+): Condition {
   const name = parseOperator(text.operator);
   const key = text.key.toLowerCase();
   const described = { key, operator: text.operator, wanted: text.wanted };
   const unsupported = { ...described, unsupported: true, holds: () => false };
-  if (name === undefined || ruleOfKey(key)?.supported !== true) return unsupported;
+  if (name === undefined || !isSupported(key)) return unsupported;
   const { operator } = name;
   if (operator === 'null') {
     const absent = nullsOf(text.wanted);

@@ -27,9 +27,9 @@ export class PolicyProblem extends Error {
   override readonly name = 'PolicyProblem';
 }
 
-type Json = Readonly<Record<string, unknown>>;
+export type Json = Readonly<Record<string, unknown>>;
 
-const VERSION_WITH_VARIABLES = '2012-10-17';
+export const VERSION_WITH_VARIABLES = '2012-10-17';
 const VERSIONS: ReadonlySet<string> = new Set([VERSION_WITH_VARIABLES, '2008-10-17']);
 const DOCUMENT_FIELDS: ReadonlySet<string> = new Set(['Version', 'Id', 'Statement']);
 const STATEMENT_FIELDS: ReadonlySet<string> = new Set([
@@ -126,7 +126,7 @@ function policyOf(statements: readonly Statement[]): Policy {
   return { statements, needsStoredObject: conditions.some(({ key }) => needsStoredObject(key)) };
 }
 
-function openDocument(text: string): { version: string; statements: readonly Json[] } {
+export function openDocument(text: string): { version: string; statements: readonly Json[] } {
   if (Buffer.byteLength(text) > BUCKET_POLICY_BYTES_MAX) {
     throw new PolicyProblem('The policy exceeds the maximum allowed document size.');
   }
@@ -159,7 +159,7 @@ function parseJson(text: string): Json {
   throw new PolicyProblem('This policy contains invalid Json');
 }
 
-function checkFields(statement: Json): void {
+export function checkFields(statement: Json): void {
   const unknown = Object.keys(statement).find((name) => !STATEMENT_FIELDS.has(name));
   if (unknown !== undefined) throw new PolicyProblem(`Unknown field ${unknown.slice(0, 100)}`);
 }
@@ -183,7 +183,7 @@ function bucketStatement(statement: Json, rules: BucketPolicyRules, variables: b
   };
 }
 
-function strictEffect(statement: Json): 'Allow' | 'Deny' {
+export function strictEffect(statement: Json): 'Allow' | 'Deny' {
   const { Effect: effect } = statement;
   if (effect === undefined) throw new PolicyProblem('Missing required field Effect');
   if (effect === 'Allow' || effect === 'Deny') return effect;
@@ -230,7 +230,11 @@ function strictActions(statement: Json): { inverted: boolean; texts: readonly st
   return { inverted, texts };
 }
 
-function oneOf(statement: Json, name: string, opposite: string): { inverted: boolean; value: unknown } {
+export function oneOf(
+  statement: Json,
+  name: string,
+  opposite: string,
+): { inverted: boolean; value: unknown } {
   const inverted = statement[opposite] !== undefined;
   const value = inverted ? statement[opposite] : statement[name];
   if (value === undefined) throw new PolicyProblem(`Missing required field ${name}`);
@@ -261,7 +265,8 @@ function checkCondition({ operator, key, wanted }: ConditionText, actions: reado
     throw new PolicyProblem(`Invalid Condition type : ${operator.slice(0, 100)}`);
   }
   const rule = ruleOfKey(key.toLowerCase());
-  if (rule === undefined) throw new PolicyProblem('Policy has an invalid condition key');
+  if (rule === undefined || /^sts:/i.test(key))
+    throw new PolicyProblem('Policy has an invalid condition key');
   if (!actions.every((action) => keyAppliesTo(rule, action.toLowerCase()))) {
     throw new PolicyProblem('Conditions do not apply to combination of actions and resources in statement');
   }
@@ -335,7 +340,7 @@ function lenientConditions(value: unknown): readonly ConditionText[] | undefined
   }
 }
 
-function conditionTexts(value: unknown): readonly ConditionText[] {
+export function conditionTexts(value: unknown): readonly ConditionText[] {
   if (value === undefined) return [];
   if (!isObject(value)) throw new PolicyProblem('This policy contains invalid Json');
   const texts: ConditionText[] = [];
@@ -359,7 +364,7 @@ function scalarsOf(value: unknown): readonly string[] | undefined {
 }
 
 /** One text or a list of them; undefined for anything else, and for empty ones. */
-function textsOf(value: unknown): readonly string[] | undefined {
+export function textsOf(value: unknown): readonly string[] | undefined {
   const list: unknown[] = Array.isArray(value) ? value : [value];
   const isText = (one: unknown): one is string => typeof one === 'string' && one !== '';
   return list.length > 0 && list.length <= POLICY_VALUES_MAX && list.every(isText) ? list : undefined;
@@ -370,6 +375,6 @@ function sidOf(statement: Json): { sid?: string } {
   return typeof sid === 'string' ? { sid } : {};
 }
 
-function isObject(value: unknown): value is Json {
+export function isObject(value: unknown): value is Json {
   return typeof value === 'object' && value !== null && !Array.isArray(value);
 }

@@ -28,6 +28,13 @@ import type {
   TruncationRecord,
   UploadRecord,
 } from '../../contracts/records.ts';
+import {
+  providerFields,
+  roleFields,
+  type ProviderRecord,
+  type RevocationRecord,
+  type RoleRecord,
+} from '../../contracts/roles.ts';
 import { siteFields, type SiteRecord } from '../../contracts/sites.ts';
 import { scheduleFields, type ScheduleRecord } from '../../contracts/snapshot-schedules.ts';
 import { webhookFields, type WebhookRecord } from '../../contracts/webhooks.ts';
@@ -71,9 +78,12 @@ export function encodeRecord(
     | LifecycleRecord
     | NodeRecord
     | PartRecord
+    | ProviderRecord
     | QuotaRecord
     | RateLimitRecord
+    | RevocationRecord
     | RingRecord
+    | RoleRecord
     | ScheduleRecord
     | SiteRecord
     | SuccessionRecord
@@ -228,7 +238,7 @@ const lifecycle = fields(
 );
 
 const successionV1 = fields({ from: text, applied: count, done: flag }, {});
-const successionV2 = fields({ from: text, applied: count, upTo: count }, {});
+const successionV2 = fields({ from: text, applied: count, upTo: count }, { sessionEpoch: text });
 
 export function decodeObject(bytes: Uint8Array): ObjectRecord {
   return parse('object', bytes, (record) => {
@@ -274,6 +284,11 @@ export const decodeSite = (bytes: Uint8Array) => decode('site', siteFields, byte
 export const decodeSchedule = (bytes: Uint8Array) =>
   decode('snapshot schedule', scheduleFields, bytes) as ScheduleRecord;
 export const decodeWebhook = (bytes: Uint8Array) => decode('webhook', webhookFields, bytes) as WebhookRecord;
+export const decodeRole = (bytes: Uint8Array) => decode('role', roleFields, bytes) as RoleRecord;
+export const decodeProvider = (bytes: Uint8Array) =>
+  decode('OIDC provider', providerFields, bytes) as ProviderRecord;
+export const decodeRevocation = (bytes: Uint8Array) =>
+  (decode('revocation', fields({ hour: count }, {}), bytes) as RevocationRecord).hour;
 
 /** The record in these bytes: `check` takes it, and `read` makes something of it. */
 export function decode(

@@ -34,6 +34,8 @@ export interface SuccessionParts {
 export interface RestoreParts extends SuccessionParts {
   readonly admin: Pick<StreamAdmin, 'ensure' | 'remove'>;
   readonly settings: StreamSettings;
+  /** A running single server hands its metadata over to a new cluster, so no record is lost. */
+  readonly isForming?: boolean | undefined;
   /** Called before any node follows the successor, which begins after `upTo`. It may be called again. */
   readonly onRestore?: ((upTo: number) => Promise<void>) | undefined;
 }
@@ -142,9 +144,12 @@ export async function restore(parts: RestoreParts, existing: StreamState | undef
   const expected = 'absent';
   await log.commit({ subject: TRUNCATION_SUBJECT, record: encodeRecord({ v: 1, upTo }), expected });
   await parts.onRestore?.(upTo);
+  // Any other restore may lack revocations, so it ends all sessions.
+  const isComplete = parts.isForming === true && from === view.stream;
+  const sessionEpoch = isComplete ? view.decoded.sessions.epoch : state.created;
   await log.commit({
     subject: SUCCESSION_SUBJECT,
-    record: encodeRecord({ v: 2, from, applied, upTo }),
+    record: encodeRecord({ v: 2, from, applied, upTo, sessionEpoch }),
     expected,
   });
   if ((await follow(parts, state)) !== 'followed')

@@ -5,7 +5,6 @@
 import type { RateLimitTable } from '../../contracts/rate-limits.ts';
 import type { LifecycleRecord } from '../../contracts/records.ts';
 import type { UsageTable } from '../../contracts/usage.ts';
-import type { WebhookRecord } from '../../contracts/webhooks.ts';
 import type { Clock } from '../../platform/clock.ts';
 import { deletedBucketsIn } from '../quota/deleted-buckets.ts';
 import type { CommitOutcome, Versioned } from '../log/commits.ts';
@@ -25,8 +24,8 @@ import {
   siteSubject,
 } from '../subjects.ts';
 import { commitAndAwaitView, type TableParts } from './table-parts.ts';
-import type { SiteRecord, SiteTable } from '../../contracts/sites.ts';
-import type { ScheduleRecord, ScheduleTable } from '../../contracts/snapshot-schedules.ts';
+import type { SiteTable } from '../../contracts/sites.ts';
+import type { ScheduleTable } from '../../contracts/snapshot-schedules.ts';
 import { PredastoreError } from '../../core/errors.ts';
 
 /** How long a report waits for the stream before it answers from the view as it is. */
@@ -132,7 +131,7 @@ export function scheduleTable(parts: TableParts, room: Pick<MetadataCapacity, 'r
 }
 
 /** Creates, replaces or removes a note by compare-and-set. The change is in the view when this resolves. */
-export async function changeNote<Note extends ScheduleRecord | SiteRecord | WebhookRecord>(
+export async function changeNote<Note extends Parameters<typeof encodeRecord>[0]>(
   parts: TableParts,
   subject: string,
   decode: (bytes: Uint8Array) => Note,

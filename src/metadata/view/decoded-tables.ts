@@ -33,6 +33,7 @@ import {
   type RecordName,
 } from '../subjects.ts';
 import { DecodedRows, type DecodedRowsOptions } from './decoded-rows.ts';
+import { SessionNotes } from './session-notes.ts';
 import { smallTableLocation } from './stored-row.ts';
 import { rowOf } from './view-batch.ts';
 import { RING_ROW } from './view-rows.ts';
@@ -59,6 +60,7 @@ export class DecodedTables {
   readonly schedules: DecodedRows<ScheduleRecord>;
   /** By name. */
   readonly webhooks: DecodedRows<WebhookRecord>;
+  readonly sessions: SessionNotes;
   readonly #nodes: DecodedRows<NodeRecord>;
   readonly #rings: DecodedRows<RingRecord>;
   readonly #cluster: DecodedRows<ClusterRecord>;
@@ -87,6 +89,8 @@ export class DecodedTables {
     this.#tables.push(this.snapshots);
     this.schedules = table({ decode: codec.decodeSchedule });
     this.webhooks = table({ decode: codec.decodeWebhook, keepsLastOnDamage: true });
+    this.sessions = new SessionNotes(onDamage);
+    this.#tables.push(this.sessions);
     this.#nodes = table({ decode: codec.decodeNode });
     this.#rings = table({ decode: codec.decodeRing, keepsLastOnDamage: true });
     this.#cluster = table({ decode: codec.decodeCluster, keepsLastOnDamage: true });
@@ -157,6 +161,7 @@ export class DecodedTables {
     if (isScheduleSubject(subject)) this.schedules.take(subject, row);
     const webhook = webhookIn(subject);
     if (webhook !== undefined) this.webhooks.take(webhook, row);
+    this.sessions.take(subject, row);
   }
 
   #take(name: RecordName, subject: string, row: Buffer | undefined): void {

@@ -1,0 +1,159 @@
+// Parses the trust policy of a role, which says who may assume the role.
+//
+// Invariant: parsing is strict. An element that could not be enforced as it is written is refused, so a
+// misspelled condition never admits more than its author meant.
+// Source: https://docs.aws.amazon.com/IAM/latest/UserGuide/reference_policies_iam-condition-keys.html.
+
+import { isNestedTooDeeply } from '../../contracts/document-limits.ts';
+import { parseProviderArn, ROLE_NAME } from '../../contracts/roles.ts';
+import { matchesWildcard } from '../../core/wildcard.ts';
+import { ruleOfKey } from './condition-keys.ts';
+import { compileCondition, type Condition, type ConditionText } from './condition.ts';
+import {
+  checkFields,
+  conditionTexts,
+  isObject,
+  oneOf,
+  openDocument,
+  PolicyProblem,
+  strictEffect,
+  textsOf,
+  VERSION_WITH_VARIABLES,
+  type Json,
+} from './document.ts';
+import { Principals } from './principal.ts';
+
+export const ASSUME_ROLE = 'sts:assumerole';
+export const ASSUME_ROLE_WITH_WEB_IDENTITY = 'sts:assumerolewithwebidentity';
+/** Policies written for AWS name the last two. No request here needs them. */
+const ACTIONS = [ASSUME_ROLE, ASSUME_ROLE_WITH_WEB_IDENTITY, 'sts:tagsession', 'sts:setsourceidentity'];
+
+const ACCOUNT = /^(\*|\d{12}|arn:aws:iam::\d{12}:root)$/;
+const KEY_OR_ROLE = new RegExp(
+  `^arn:aws:(iam::\\d{12}:(user/[A-Za-z0-9._@+-]{3,128}|role/${ROLE_NAME})|sts::\\d{12}:assumed-role/${ROLE_NAME}/${ROLE_NAME})$`,
+);
+/** Supported elsewhere, but without a value when a role is assumed. */
+const VALUELESS_KEY = /^(s3:|kms:|predastore:|aws:resourceaccount$)/;
+
+export interface TrustStatement {
+  readonly effect: 'Allow' | 'Deny';
+  /** In lower case, with wildcards and `NotAction` resolved. */
+  readonly actions: readonly string[];
+  /** The `AWS` principals. */
+  readonly principals: Principals | undefined;
+  /** The ARNs of the keys, roles and assumed roles among `principals`. */
+  readonly namedArns: readonly string[];
+  /** The ARNs of the `Federated` principals. */
+  readonly providers: readonly string[];
+  readonly conditions: readonly Condition[];
+}
+
+/** Throws PolicyProblem. */
+export function parseTrustPolicy(text: string): readonly TrustStatement[] {
+  if (isNestedTooDeeply(text)) throw new PolicyProblem('The policy is nested too deeply.');
+  const { version, statements } = openDocument(text);
+  return statements.map((statement) => trustStatement(statement, version === VERSION_WITH_VARIABLES));
+}
+
+/** The claim that a condition key in lower case names, if the key belongs to the provider with this ARN. */
+export function claimOfKey(key: string, provider: string): string | undefined {
+  const name = parseProviderArn(provider)?.name.toLowerCase();
+  if (name === undefined || !key.startsWith(`${name}:`)) return undefined;
+  const claim = key.slice(name.length + 1);
+  // The key of an issuer with a port begins like a key of the same host without one.
+  return claim === '' || /^\d+[/:]/.test(claim) ? undefined : claim;
+}
+
+function trustStatement(statement: Json, variables: boolean): TrustStatement {
+  checkFields(statement);
+  const prohibited = ['Resource', 'NotResource', 'NotPrincipal'].find((name) => name in statement);
+  if (prohibited !== undefined)
+    throw new PolicyProblem(`A trust policy cannot have the field ${prohibited}.`);
+  const effect = strictEffect(statement);
+  const named = principalsOf(statement['Principal']);
+  const actions = actionsOf(statement);
+  const coversAnyProvider = effect === 'Deny' && named.principals?.includesEveryone === true;
+  if (!coversAnyProvider) requireFittingActions(named, actions);
+  const isClaim = (key: string): boolean =>
+    coversAnyProvider
+      ? /^[^:/]*[.:].*:./.test(key) && !/^(aws|sts|s3|kms):/.test(key)
+      : named.providers.some((provider) => claimOfKey(key, provider) !== undefined);
+  const conditions = conditionTexts(statement['Condition']).map((text) =>
+    strictCondition(text, variables, isClaim),
+  );
+  return { effect, actions, conditions, ...named };
+}
+
+type Named = Pick<TrustStatement, 'principals' | 'namedArns' | 'providers'>;
+
+function principalsOf(value: unknown): Named {
+  if (value === undefined) throw new PolicyProblem('Missing required field Principal');
+  const byKind = value === '*' ? { AWS: value } : value;
+  const kinds = isObject(byKind) ? Object.keys(byKind) : [];
+  if (!isObject(byKind) || kinds.length === 0 || kinds.some((kind) => kind !== 'AWS' && kind !== 'Federated'))
+    throw new PolicyProblem('The Principal of a trust policy must have AWS, Federated or both, and no more.');
+  const names = namesOf(byKind['AWS'], (name) => ACCOUNT.test(name) || KEY_OR_ROLE.test(name), {
+    expected: 'an account, "*", or an ARN such as arn:aws:iam::ACCOUNT:user/ACCESS_KEY_ID or …:role/NAME',
+  });
+  const providers = namesOf(byKind['Federated'], (name) => parseProviderArn(name) !== undefined, {
+    expected: 'an ARN such as arn:aws:iam::ACCOUNT:oidc-provider/HOST/PATH',
+  });
+  const principals = Principals.parse({ AWS: names });
+  if (names.length > 0 && principals === undefined)
+    throw new PolicyProblem('The principal "*" cannot be listed together with other principals.');
+  return { principals, namedArns: names.filter((name) => !ACCOUNT.test(name)), providers };
+}
+
+function namesOf(
+  value: unknown,
+  isValid: (name: string) => boolean,
+  { expected }: { readonly expected: string },
+): readonly string[] {
+  if (value === undefined) return [];
+  const names = textsOf(value) ?? [''];
+  const invalid = names.find((name) => !isValid(name));
+  if (invalid === undefined) return names;
+  throw new PolicyProblem(`Invalid principal in policy: "${invalid.slice(0, 200)}". It must be ${expected}.`);
+}
+
+function actionsOf(statement: Json): readonly string[] {
+  const { inverted, value } = oneOf(statement, 'Action', 'NotAction');
+  const named = (textsOf(value) ?? ['']).flatMap((pattern) => {
+    const matched = ACTIONS.filter((action) => matchesWildcard(pattern.toLowerCase(), action));
+    if (matched.length > 0) return matched;
+    throw new PolicyProblem(
+      `A trust policy cannot have the action "${pattern.slice(0, 100)}". Use sts:AssumeRole or sts:AssumeRoleWithWebIdentity.`,
+    );
+  });
+  return ACTIONS.filter((action) => named.includes(action) !== inverted);
+}
+
+/** A statement that pairs a principal with the action of the other kind would apply to nobody. */
+function requireFittingActions({ principals, providers }: Named, actions: readonly string[]): void {
+  const [signed, federated] = [
+    actions.includes(ASSUME_ROLE),
+    actions.includes(ASSUME_ROLE_WITH_WEB_IDENTITY),
+  ];
+  if (principals !== undefined && federated && !signed)
+    throw new PolicyProblem('An AWS principal needs the action sts:AssumeRole.');
+  if (providers.length > 0 && signed && !federated)
+    throw new PolicyProblem('A Federated principal needs the action sts:AssumeRoleWithWebIdentity.');
+}
+
+function strictCondition(
+  text: ConditionText,
+  variables: boolean,
+  isClaim: (key: string) => boolean,
+): Condition {
+  const key = text.key.toLowerCase();
+  const shown = text.key.slice(0, 300);
+  if (!isClaim(key) && (ruleOfKey(key)?.supported !== true || VALUELESS_KEY.test(key))) {
+    throw new PolicyProblem(
+      `The condition key ${shown} has no value in this statement. The key of a claim is the issuer of the statement's Federated principal without https://, a colon and the claim.`,
+    );
+  }
+  const condition = compileCondition(text, variables, () => true);
+  if (condition.unsupported || text.wanted.length === 0)
+    throw new PolicyProblem(`The condition on ${shown} has an invalid operator, value or variable.`);
+  return condition;
+}

@@ -1,0 +1,131 @@
+// Decides whether a caller may assume a role.
+//
+// As at AWS, an explicit Deny in any policy wins, and the trust policy must allow the caller. The caller's
+// own policy must also allow `sts:AssumeRole`, unless the caller is in the role's account and the trust
+// policy names it directly. A boundary, such as the policy of a session, must always allow it.
+// Source: https://docs.aws.amazon.com/STS/latest/APIReference/API_AssumeRole.html.
+//
+// Invariants:
+//   1. A trust policy that cannot be read admits nobody.
+//   2. An Allow that names a key or role does not apply to a later one with the same ARN. A Deny does.
+//   3. Only a Federated principal admits a web identity. A Deny for `*` also applies to it.
+
+import { providerArn, roleArn, type ProviderRecord, type RoleRecord } from '../../contracts/roles.ts';
+import type { Identity } from '../identity.ts';
+import { evaluate, PolicyProblem, type PolicyVerdict } from './document.ts';
+import type { RequestValue, RequestValues } from './pattern.ts';
+import type { Reach } from './principal.ts';
+import {
+  ASSUME_ROLE,
+  ASSUME_ROLE_WITH_WEB_IDENTITY,
+  claimOfKey,
+  parseTrustPolicy,
+  type TrustStatement,
+} from './trust-policy.ts';
+
+interface TrustRequest {
+  readonly sessionName: string;
+  /** The global condition keys of the request, such as `aws:SourceIp` and `aws:PrincipalArn`. */
+  readonly values: RequestValues;
+}
+
+export interface AssumeRoleRequest extends TrustRequest {
+  readonly identity: Identity;
+  readonly externalId?: string | undefined;
+  /** `RoleTable.principalId`. */
+  readonly principalId: (arn: string) => string | undefined;
+}
+
+/** The token must have been verified. */
+export interface WebIdentityRequest extends TrustRequest {
+  readonly provider: Pick<ProviderRecord, 'account' | 'issuer'>;
+  readonly subject: string;
+  /** The audience of the token that the provider's record accepts. */
+  readonly audience: string;
+  readonly claims: Readonly<Record<string, unknown>>;
+}
+
+const parsed = new WeakMap<RoleRecord, readonly TrustStatement[]>();
+
+export function mayAssumeRole(role: RoleRecord, request: AssumeRoleRequest): boolean {
+  const { identity, principalId } = request;
+  const { caller } = identity;
+  if (caller.accountId === undefined) return false;
+  const values: RequestValues = (key) =>
+    key === 'sts:externalid' ? request.externalId : commonValue(request, key);
+  const arns = caller.arns.filter((arn) => role.trustedIds[arn] === (principalId(arn) ?? ''));
+  const trust = verdictOf(role, ASSUME_ROLE, values, ({ effect, principals }) =>
+    principals?.reachOf(effect === 'Deny' ? caller : { ...caller, arns }),
+  );
+  if (trust === 'deny' || trust === 'none') return false;
+  const question = { action: ASSUME_ROLE, resource: roleArn(role), caller, values };
+  const own = identity.policies?.map((policy) => evaluate(policy, question)) ?? ['allow'];
+  if (own.includes('deny')) return false;
+  return own.includes('allow') || (trust === 'allow' && caller.accountId === role.account);
+}
+
+export function mayAssumeRoleWithWebIdentity(role: RoleRecord, request: WebIdentityRequest): boolean {
+  if (request.provider.account !== role.account) return false;
+  const arn = providerArn(request.provider);
+  const values: RequestValues = (key) => {
+    const claim = claimOfKey(key, arn);
+    return claim === undefined ? commonValue(request, key) : claimValue(request, claim);
+  };
+  const verdict = verdictOf(role, ASSUME_ROLE_WITH_WEB_IDENTITY, values, (statement) => {
+    const deniesEveryone = statement.effect === 'Deny' && statement.principals?.includesEveryone === true;
+    return deniesEveryone || statement.providers.includes(arn) ? 'principal' : 'none';
+  });
+  return verdict === 'allow';
+}
+
+/** Empty if the policy cannot be read. */
+export function trustStatementsOf(role: RoleRecord): readonly TrustStatement[] {
+  let statements = parsed.get(role);
+  if (statements !== undefined) return statements;
+  try {
+    statements = parseTrustPolicy(role.trustPolicy);
+  } catch (error) {
+    // A later release wrote it. The warnings of the role report that (trust-warnings.ts).
+    if (!(error instanceof PolicyProblem)) throw error;
+    statements = [];
+  }
+  parsed.set(role, statements);
+  return statements;
+}
+
+function verdictOf(
+  role: RoleRecord,
+  action: string,
+  values: RequestValues,
+  reachOf: (statement: TrustStatement) => Reach | undefined,
+): PolicyVerdict {
+  let verdict: PolicyVerdict = 'none';
+  for (const statement of trustStatementsOf(role)) {
+    const reach = statement.actions.includes(action) ? (reachOf(statement) ?? 'none') : 'none';
+    if (reach === 'none' || !statement.conditions.every((condition) => condition.holds(values))) continue;
+    if (statement.effect === 'Deny') return 'deny';
+    if (verdict !== 'allow') verdict = reach === 'principal' ? 'allow' : 'allow-account';
+  }
+  return verdict;
+}
+
+function commonValue({ sessionName, values }: TrustRequest, key: string): RequestValue {
+  return key === 'sts:rolesessionname' ? sessionName : values(key);
+}
+
+/** Condition keys ignore case. A claim that is itself in lower case takes precedence. */
+function claimValue({ subject, audience, claims }: WebIdentityRequest, claim: string): RequestValue {
+  if (claim === 'sub') return subject;
+  if (claim === 'aud' || claim === 'app_id') return audience;
+  const wanted = claim === 'oaud' ? 'aud' : claim;
+  const name = Object.hasOwn(claims, wanted)
+    ? wanted
+    : Object.keys(claims).find((other) => other.toLowerCase() === wanted);
+  const value = name === undefined ? undefined : claims[name];
+  if (Array.isArray(value)) return value.filter(isScalar).map(String);
+  return isScalar(value) ? String(value) : undefined;
+}
+
+function isScalar(value: unknown): value is string | number | boolean {
+  return typeof value === 'string' || typeof value === 'number' || typeof value === 'boolean';
+}

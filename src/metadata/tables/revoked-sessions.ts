@@ -1,0 +1,104 @@
+// Stores the sessions that were revoked singly, and removes each note once its session must have expired.
+//
+// No wall clock decides that, because one that ran ahead would remove a note early and revive the session.
+// The revocation clock is a note that counts hours. A node advances it by compare-and-set after it has seen
+// the same count for an hour of its monotonic clock, and only while there are revocations.
+//
+// Invariant: the revocation clock never runs faster than real time, however many nodes advance it.
+
+import {
+  REVOKED_SESSIONS_MAX,
+  SESSION_SECONDS_MAX,
+  type RevokedSessionTable,
+} from '../../contracts/roles.ts';
+import { messageOf } from '../../core/errors.ts';
+import type { Clock } from '../../platform/clock.ts';
+import type { Logger } from '../../platform/log.ts';
+import { decoded, decodeRevocation, encodeRecord } from '../records/record-codec.ts';
+import { REVOCATION_CLOCK_SUBJECT, revokedSessionSubject } from '../subjects.ts';
+import { commitAndAwaitView, type TableParts } from './table-parts.ts';
+
+const HOUR_MS = 3_600_000;
+/** Allows for an hour that had already begun, and for an issuing node whose clock was hours ahead. */
+const MARGIN_HOURS = 12;
+const KEPT_HOURS = SESSION_SECONDS_MAX / 3_600 + MARGIN_HOURS;
+const POLL_MS = 300_000;
+
+export interface RevokedSessionsParts extends TableParts {
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+export class RevokedSessions implements RevokedSessionTable {
+  readonly #parts: RevokedSessionsParts;
+  /** The revision of the revocation clock, and when this node first saw it. */
+  #seen: { readonly revision: number | undefined; readonly sinceMs: number } | undefined;
+
+  constructor(parts: RevokedSessionsParts) {
+    this.#parts = parts;
+  }
+
+  has(accessKeyId: string): boolean {
+    return this.#parts.view.decoded.sessions.isRevoked(accessKeyId);
+  }
+
+  epoch(): string {
+    return this.#parts.view.decoded.sessions.epoch;
+  }
+
+  revision(): number {
+    return this.#parts.view.decoded.sessions.revision;
+  }
+
+  async add(accessKeyId: string): Promise<'added' | 'present' | 'full'> {
+    const { read, view } = this.#parts;
+    const hour = decoded(await read(REVOCATION_CLOCK_SUBJECT), decodeRevocation)?.record ?? 0;
+    if (this.has(accessKeyId)) return 'present';
+    if (view.decoded.sessions.revokedCount >= REVOKED_SESSIONS_MAX) return 'full';
+    const subject = revokedSessionSubject(accessKeyId);
+    await commitAndAwaitView(this.#parts, { subject, record: encodeRecord({ v: 1, hour }), expected: 'any' });
+    return 'added';
+  }
+
+  /** Advances the revocation clock and removes old revocations until `signal` fires. */
+  async run(signal: AbortSignal): Promise<void> {
+    const { clock, logger } = this.#parts;
+    for (;;) {
+      await clock.sleep(POLL_MS, signal);
+      if (signal.aborted) return;
+      await this.#expire().catch((error: unknown) => {
+        if (!signal.aborted) logger.warn('cannot remove old revocations yet', { reason: messageOf(error) });
+      });
+    }
+  }
+
+  async #expire(): Promise<void> {
+    const { log, view } = this.#parts;
+    const { revocations } = view.decoded.sessions;
+    if (view.decoded.sessions.revokedCount === 0) return;
+    const now = await this.#advanceClock();
+    if (now === undefined) return;
+    for (const id of revocations.records().keys()) {
+      const found = revocations.get(id);
+      if (found === undefined || now - found.record <= KEPT_HOURS) continue;
+      const expected = { revision: found.revision };
+      await log.commit({ subject: revokedSessionSubject(id), record: undefined, expected });
+    }
+  }
+
+  /** Returns the new count if this node has advanced the clock. */
+  async #advanceClock(): Promise<number | undefined> {
+    const { read, log, clock } = this.#parts;
+    const stored = decoded(await read(REVOCATION_CLOCK_SUBJECT), decodeRevocation);
+    if (this.#seen === undefined || this.#seen.revision !== stored?.revision)
+      this.#seen = { revision: stored?.revision, sinceMs: clock.monotonicMs() };
+    if (clock.monotonicMs() - this.#seen.sinceMs < HOUR_MS) return undefined;
+    const hour = (stored?.record ?? 0) + 1;
+    const outcome = await log.commit({
+      subject: REVOCATION_CLOCK_SUBJECT,
+      record: encodeRecord({ v: 1, hour }),
+      expected: stored === undefined ? 'absent' : { revision: stored.revision },
+    });
+    return outcome.kind === 'committed' ? hour : undefined;
+  }
+}

@@ -1,0 +1,40 @@
+// Stores the roles and OIDC providers that operators have created. Older nodes keep these notes without
+// reading them.
+
+import type { ProviderTable, RoleTable } from '../../contracts/roles.ts';
+import { decodeProvider, decodeRole } from '../records/record-codec.ts';
+import { providerSubject, roleSubject } from '../subjects.ts';
+import { changeNote } from './note-tables.ts';
+import type { TableParts } from './table-parts.ts';
+
+const PRINCIPAL = /^arn:aws:(?:iam|sts)::(\d{12}):(user|role|assumed-role)\/([^/]+)/;
+
+/** `catchUp` need not wait for LMDB, because the records are decoded in memory. */
+export function roleTable(parts: TableParts, catchUp: RoleTable['catchUp']): RoleTable {
+  const { sessions, accessKeys } = parts.view.decoded;
+  const get: RoleTable['get'] = (account, name) => sessions.roles.get(`${account}/${name}`)?.record;
+  return {
+    get,
+    list: () => [...sessions.roles.records().values()],
+    catchUp,
+    change: (account, name, changed) => changeNote(parts, roleSubject(account, name), decodeRole, changed),
+    principalId: (arn) => {
+      const [, account = '', kind, name = ''] = PRINCIPAL.exec(arn) ?? [];
+      if (kind !== 'user') return get(account, name)?.id;
+      // An operator can import a key under the id of a revoked one.
+      const key = accessKeys.get(name)?.record;
+      return key?.account === account ? key.created : undefined;
+    },
+  };
+}
+
+export function providerTable(parts: TableParts, catchUp: ProviderTable['catchUp']): ProviderTable {
+  const { providers } = parts.view.decoded.sessions;
+  return {
+    get: (account, name) => providers.get(`${account}/${name}`)?.record,
+    list: () => [...providers.records().values()],
+    catchUp,
+    change: (account, name, changed) =>
+      changeNote(parts, providerSubject(account, name), decodeProvider, changed),
+  };
+}

@@ -1,0 +1,81 @@
+// Keeps in memory the notes that decide whether a session is valid: roles, providers, revocations and the epoch.
+
+import type { ProviderRecord, RoleRecord } from '../../contracts/roles.ts';
+import { decodeProvider, decodeRevocation, decodeRole, decodeSuccession } from '../records/record-codec.ts';
+import { providerIn, revokedSessionIn, roleIn, SUCCESSION_SUBJECT } from '../subjects.ts';
+import { DecodedRows } from './decoded-rows.ts';
+
+export class SessionNotes {
+  /** By `ACCOUNT/NAME`. */
+  readonly roles: DecodedRows<RoleRecord>;
+  /** Likewise. */
+  readonly providers: DecodedRows<ProviderRecord>;
+  /** By access key id: the revocation clock at the time of the revocation. */
+  readonly revocations: DecodedRows<number>;
+  /** Includes the revocations that cannot be read. */
+  readonly #revoked = new Set<string>();
+  readonly #epochs: DecodedRows<string>;
+  #epoch = '';
+  #revision = 0;
+
+  constructor(onDamage: (id: string, error: unknown) => void) {
+    this.roles = new DecodedRows({ onDamage, decode: decodeRole });
+    this.providers = new DecodedRows({ onDamage, decode: decodeProvider });
+    this.revocations = new DecodedRows({ onDamage, decode: decodeRevocation });
+    this.#epochs = new DecodedRows({ onDamage, decode: epochIn });
+  }
+
+  get epoch(): string {
+    return this.#epoch;
+  }
+
+  /** Counts the changes that this object has seen. */
+  get revision(): number {
+    return this.#revision;
+  }
+
+  get revokedCount(): number {
+    return this.#revoked.size;
+  }
+
+  isRevoked(accessKeyId: string): boolean {
+    return this.#revoked.has(accessKeyId);
+  }
+
+  /** `row` is undefined when the note was removed. Other notes are ignored. */
+  take(subject: string, row: Buffer | undefined): void {
+    const role = roleIn(subject);
+    const provider = providerIn(subject);
+    const session = revokedSessionIn(subject);
+    if (role !== undefined) this.roles.take(role, row);
+    else if (provider !== undefined) this.providers.take(provider, row);
+    else if (session !== undefined) this.#takeRevocation(session, row);
+    else if (subject === SUCCESSION_SUBJECT) this.#takeEpoch(row);
+    else return;
+    this.#revision += 1;
+  }
+
+  clear(): void {
+    for (const table of [this.roles, this.providers, this.revocations, this.#revoked, this.#epochs])
+      table.clear();
+    this.#epoch = '';
+    this.#revision += 1;
+  }
+
+  #takeRevocation(accessKeyId: string, row: Buffer | undefined): void {
+    this.revocations.take(accessKeyId, row);
+    if (row === undefined) this.#revoked.delete(accessKeyId);
+    else this.#revoked.add(accessKeyId);
+  }
+
+  #takeEpoch(row: Buffer | undefined): void {
+    this.#epochs.take(SUCCESSION_SUBJECT, row);
+    this.#epoch = row === undefined ? '' : (this.#epochs.get(SUCCESSION_SUBJECT)?.record ?? 'unreadable');
+  }
+}
+
+/** A restore by an earlier release names no epoch, but also begins one. */
+function epochIn(bytes: Buffer): string {
+  const { sessionEpoch, from, applied } = decodeSuccession(bytes);
+  return sessionEpoch ?? `${from} ${applied}`;
+}
