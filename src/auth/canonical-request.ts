@@ -72,10 +72,10 @@ export function canonicalRequest(parts: CanonicalParts): string {
 /** Keys remembered: one for each (access key, day, region). A few thousand clients at midnight fit. */
 const SIGNING_KEYS_MAX = 4096;
 
-export function deriveSigningKey(secret: string, date: string, region: string): Buffer {
+export function deriveSigningKey(secret: string, date: string, region: string, service = 's3'): Buffer {
   const hmac = (key: string | Buffer, text: string): Buffer =>
     createHmac('sha256', key).update(text).digest();
-  return hmac(hmac(hmac(hmac(`AWS4${secret}`, date), region), 's3'), 'aws4_request');
+  return hmac(hmac(hmac(hmac(`AWS4${secret}`, date), region), service), 'aws4_request');
 }
 
 export class SigningKeyCache {

@@ -24,7 +24,7 @@ export interface SignatureClaim {
   /** `YYYYMMDD` of the credential scope. */
   readonly date: string;
   readonly region: string;
-  /** `<date>/<region>/s3/aws4_request`. */
+  /** `<date>/<region>/<service>/aws4_request`. */
   readonly scope: string;
   /** Lower-case names in the order given. */
   readonly signedHeaders: readonly string[];
@@ -288,6 +288,8 @@ type Complaint = (what: string, fields?: Readonly<Record<string, string>>) => S3
 export interface ExpectedRegions {
   readonly region: string;
   readonly other?: string | undefined;
+  /** The service, if it is not S3. It is global, so its clients may sign for any region. */
+  readonly globalService?: string;
 }
 
 /** `<access key>/<date>/<region>/s3/aws4_request`, judged in the order in which S3 does. */
@@ -304,7 +306,7 @@ function parseScope(
     );
   }
   judgeScope({ date, region, service, terminator }, expected, complain);
-  return { accessKeyId, date, region, scope: `${date}/${region}/s3/aws4_request` };
+  return { accessKeyId, date, region, scope: `${date}/${region}/${service}/aws4_request` };
 }
 
 function judgeScope(
@@ -315,8 +317,9 @@ function judgeScope(
   const { date, region, service, terminator } = scope;
   if (terminator !== 'aws4_request')
     throw complain(`incorrect terminal "${terminator}". This endpoint uses "aws4_request".`);
-  if (service !== 's3') throw complain(`incorrect service "${service}". This endpoint belongs to "s3".`);
-  if (region !== expected.region && region !== expected.other)
+  const ours = expected.globalService ?? 's3';
+  if (service !== ours) throw complain(`incorrect service "${service}". This endpoint belongs to "${ours}".`);
+  if (ours === 's3' && region !== expected.region && region !== expected.other)
     throw complain(`the region "${region}" is wrong; expecting "${expected.region}"`, {
       Region: expected.region,
     });

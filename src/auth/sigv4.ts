@@ -21,6 +21,7 @@ import {
   canonicalPath,
   canonicalQuery,
   canonicalRequest,
+  deriveSigningKey,
   SigningKeyCache,
 } from './canonical-request.ts';
 import type { Credential, CredentialSource } from './credentials.ts';
@@ -121,6 +122,29 @@ export class SignatureVerifier {
       payload,
       chunkSigning: { signingKey, scope, timestamp, seedSignature: signature },
     };
+  }
+
+  /**
+   * Like `authenticate`, for a request to STS or IAM. Its signature covers the body, although no header
+   * carries the digest. Version 2 is never accepted.
+   */
+  async authenticateQuery(
+    request: ReceivedRequest,
+    query: ReadonlyMap<string, string>,
+    { service, payload }: { readonly service: string; readonly payload: string },
+  ): Promise<Authentication> {
+    requireOneMechanism(request.headers, query);
+    const claim = claimOf(request.headers, query, { region: this.#options.region, globalService: service });
+    if (claim === undefined) return { kind: 'anonymous', payload };
+    this.#checkTime(claim);
+    requireSameDate(claim);
+    checkCoverage(request, claim);
+    const credential = await this.#ownerOf(claim);
+    // Not cached: the client chooses the region, and could displace the keys of S3 clients.
+    const signingKey = deriveSigningKey(credential.secretAccessKey, claim.date, claim.region, service);
+    checkSignature(request, claim, payload, signingKey);
+    const presigned = claim.expiresInS !== undefined;
+    return { kind: 'signed', credential, presigned, signedAtMs: claim.signedAtMs, payload };
   }
 
   /**

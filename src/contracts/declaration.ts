@@ -29,6 +29,11 @@ interface Declaration {
    * It may wait for long. Its caller is authenticated again afterwards, and its duration is not a latency.
    */
   readonly longPoll?: true;
+  /**
+   * Its reply contains credentials. They are issued from a current view, and are not stored for idempotent
+   * retries. The gateway sends them over plain HTTP only where it also accepts SSE-C keys that way.
+   */
+  readonly returnsSecret?: true;
   readonly takesBody?: true;
   readonly returnsBody?: true;
   /** Headers beside the usual ones that a reply may carry. */
@@ -60,6 +65,7 @@ export interface DescribedOperation<Name extends string = string, Request = unkn
   readonly action?: string;
   readonly readOnly: boolean;
   readonly longPoll?: true;
+  readonly returnsSecret?: true;
   readonly takesBody: boolean;
   readonly returnsBody: boolean;
   readonly replyHeaders: readonly string[];
@@ -100,6 +106,7 @@ export function operation<const Name extends string, const D extends Declaration
     ...(action === undefined ? {} : { action }),
     readOnly: declaration.readOnly ?? false,
     ...(declaration.longPoll && { longPoll: true }),
+    ...(declaration.returnsSecret && { returnsSecret: true }),
     takesBody: declaration.takesBody ?? false,
     returnsBody: declaration.returnsBody ?? false,
     replyHeaders: declaration.replyHeaders ?? [],

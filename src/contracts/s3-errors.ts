@@ -38,7 +38,10 @@ export const S3_ERRORS = {
     message: 'Your proposed upload is smaller than the minimum allowed size',
   },
   ExpiredToken: { status: 400, message: 'The provided token has expired.' },
+  ExpiredTokenException: { status: 400, message: 'The web identity token has expired.' },
   ForkIncomplete: { status: 409, message: 'The bucket is a fork that is not complete yet.' },
+  IDPCommunicationError: { status: 400, message: 'The identity provider could not be reached.' },
+  IDPRejectedClaim: { status: 403, message: 'The identity provider rejected the claim.' },
   IdempotentParameterMismatch: {
     status: 400,
     message: 'This idempotency key was used before, with another request.',
@@ -61,6 +64,7 @@ export const S3_ERRORS = {
     status: 403,
     message: 'The AWS Access Key Id you provided does not exist in our records.',
   },
+  InvalidAction: { status: 400, message: 'The action is not supported.' },
   InvalidArgument: { status: 400, message: 'Invalid Argument' },
   InvalidBucketAclWithObjectOwnership: {
     status: 400,
@@ -76,6 +80,7 @@ export const S3_ERRORS = {
     status: 400,
     message: 'The encryption request that you specified is not valid. The valid value is AES256.',
   },
+  InvalidIdentityToken: { status: 400, message: 'The web identity token is not valid.' },
   InvalidLocationConstraint: { status: 400, message: 'The specified location-constraint is not valid' },
   InvalidObjectState: {
     status: 403,
@@ -115,6 +120,7 @@ export const S3_ERRORS = {
     message: 'The XML you provided was not well-formed or did not validate against our published schema.',
   },
   MalformedPolicy: { status: 400, message: 'The policy is not in the valid JSON format.' },
+  MalformedPolicyDocument: { status: 400, message: 'The policy document is malformed.' },
   MalformedPOSTRequest: {
     status: 400,
     message: 'The body of your POST request is not well-formed multipart/form-data.',
@@ -138,6 +144,7 @@ export const S3_ERRORS = {
     message: 'Your metadata headers exceed the maximum allowed metadata size',
   },
   MethodNotAllowed: { status: 405, message: 'The specified method is not allowed against this resource.' },
+  MissingAuthenticationToken: { status: 403, message: 'Request is missing Authentication Token' },
   MissingContentLength: { status: 411, message: 'You must provide the Content-Length HTTP header.' },
   MissingRequestBodyError: { status: 400, message: 'Request Body is empty' },
   MissingSecurityHeader: { status: 400, message: 'Your request was missing a required header.' },
@@ -184,6 +191,7 @@ export const S3_ERRORS = {
     message: 'A conflicting conditional operation is currently in progress against this resource. Try again.',
   },
   OwnershipControlsNotFoundError: { status: 404, message: 'The bucket ownership controls were not found.' },
+  PackedPolicyTooLarge: { status: 400, message: 'The session policy is too large.' },
   PositionExpired: { status: 410, message: 'The position has expired. List the bucket again.' },
   PreconditionFailed: {
     status: 412,

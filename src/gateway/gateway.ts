@@ -4,8 +4,8 @@
 //
 // Invariants:
 //   1. No part of a body is read, and no `100 Continue` is sent, before the signature of the headers is
-//      verified.
-//   2. Only operations of the route table reach the client, on behalf of the verified credential.
+//      verified. The small forms of STS and IAM are the exception: their signature needs the body.
+//   2. Only operations of the route tables reach the client, on behalf of the verified credential.
 //   3. Every request ends, either with a complete reply or with its connection closed.
 
 import express, { type Request, type Response } from 'express';
@@ -41,6 +41,9 @@ import {
   type Site,
 } from './operation.ts';
 import { isAdminCall, adminCall, type OperatorCheck } from './admin-calls.ts';
+import { protocolOf } from './query/protocol.ts';
+import { readQueryCall } from './query/query-call.ts';
+import { queryErrorReply } from './query/replies.ts';
 import { withoutDraining } from './request-document.ts';
 import { RequestGate } from './request-gate.ts';
 import { readableHeaders, requireHeaderSize, signedHeaders } from './request-headers.ts';
@@ -180,6 +183,7 @@ class RequestHandler {
       sender,
       response,
       site,
+      protocol: site === undefined && hostBucket === undefined ? protocolOf(request) : undefined,
       isSandboxed: this.#couldPassForConsole(request, hostBucket, site),
       clock,
       idleTimeoutMs: this.#idleTimeoutMs,
@@ -194,8 +198,9 @@ class RequestHandler {
       },
     };
     try {
-      if (site === undefined) await this.#answer(exchange, entry, body, hostBucket);
-      else await this.#answerSite(site, exchange, entry, body);
+      if (site !== undefined) await this.#answerSite(site, exchange, entry, body);
+      else if (exchange.protocol !== undefined) await this.#answerQuery(exchange, entry, body);
+      else await this.#answer(exchange, entry, body, hostBucket);
     } catch (error) {
       await this.#answerError(exchange, entry, error);
     } finally {
@@ -245,6 +250,15 @@ class RequestHandler {
     if (this.#hosts.isUnknown(host, target))
       await this.#hosts.requirePathStyle({ method: entry.method, host, target, authentication, context });
     checkAccess(operation, target, authentication);
+    await this.#perform(exchange, entry, operation, { target, headers, authentication, context, body });
+  }
+
+  async #answerQuery(exchange: HttpExchange, entry: InFlight, body: SocketBody): Promise<void> {
+    const { headers, rawHeaders } = exchange.request;
+    this.#refuseUnderPressure(exchange.response);
+    requireHeaderSize(rawHeaders);
+    const { operation, target, authentication } = await readQueryCall(exchange, entry, body, this.#verifier);
+    const context = contextOf(exchange, authentication, this.#options.clock.nowMs());
     await this.#perform(exchange, entry, operation, { target, headers, authentication, context, body });
   }
 
@@ -505,7 +519,8 @@ function traceOf(request: IncomingMessage): Pick<RequestContext, 'traceparent' |
 }
 
 function sendRefusal(exchange: HttpExchange, error: S3Error): Promise<void> {
-  const { site, request, requestId } = exchange;
+  const { site, protocol, request, requestId } = exchange;
+  if (protocol !== undefined) return sendReply(exchange, queryErrorReply(protocol, error, requestId), {});
   if (site !== undefined) return sendReply(exchange, site.errorReply(error, requestId), {});
   return sendError(exchange, error, (request.url ?? '/').split('?', 1)[0] ?? '/');
 }

@@ -4,6 +4,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Clock } from '../platform/clock.ts';
 import type { Span } from '../platform/tracer.ts';
 import type { CrossOriginHeaders } from './cross-origin.ts';
+import type { QueryProtocol } from './query/protocol.ts';
 import type { Sender } from './sender.ts';
 import type { Site } from './operation.ts';
 
@@ -13,6 +14,8 @@ export interface HttpExchange {
   readonly response: ServerResponse;
   /** What the listener serves in place of the S3 API. */
   readonly site?: Site | undefined;
+  /** Set if the request is for another AWS service than S3. */
+  readonly protocol?: QueryProtocol | undefined;
   /** The reply could pass for the console, so a browser must not run it (object-sandbox.ts). */
   readonly isSandboxed: boolean;
   readonly clock: Clock;

@@ -127,6 +127,10 @@ export function isBucketSubResource(name: string): boolean {
   return SUB_RESOURCES.bucket.has(name);
 }
 
+export function isServiceSubResource(name: string): boolean {
+  return SUB_RESOURCES.service.has(name);
+}
+
 /** What may be done at a level without a sub-resource (RFC 9110, 15.5.6: a 405 has to say it). */
 const PLAIN_METHODS: Readonly<Record<RequestTarget['level'], readonly string[]>> = {
   service: ['GET'],

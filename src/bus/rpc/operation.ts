@@ -12,6 +12,8 @@ export interface CallContext {
   readonly requestId: string;
   readonly accountId?: string;
   readonly principalArn?: string;
+  /** The node has verified the credentials of a NATS caller. No header can set this. */
+  readonly isVerified?: true;
   readonly idempotencyKey?: string;
   readonly traceparent?: string;
   readonly tracestate?: string;

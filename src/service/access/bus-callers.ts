@@ -70,8 +70,13 @@ export class BusCallers implements CallerCheck {
       (context.principalArn ?? principalArn) !== principalArn;
     if (isOther)
       throw new S3Error('AccessDenied', 'The signature does not belong to the caller named in the headers.');
-    return { ...context, accountId, principalArn };
+    return { ...context, accountId, principalArn, isVerified: true };
   }
+}
+
+/** Whether the caller has proven to hold credentials. One that is only named in trusted headers has not. */
+export function isAuthenticated({ isVerified, origin }: CallContext): boolean {
+  return isVerified === true || origin?.authType !== undefined;
 }
 
 /** The headers that the signature covers. The 2 KiB limit of a header bounds their number. */

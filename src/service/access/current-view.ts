@@ -2,7 +2,7 @@
 //
 // The view of a node can lag for any time, for example after a pause or a partition. A request therefore
 // passes a barrier that was created after it began:
-//   - A write or a long poll passes it first.
+//   - A write, a long poll or an operation that issues credentials passes it first.
 //   - A read is answered first, because reading a record passes a barrier anyway. If its bucket or its access
 //     key changed meanwhile, the answer is discarded and the read is repeated.
 //   - A read of a write-once key may rely on a recent barrier instead (../fast-reads/leased-reads.ts).
@@ -30,8 +30,8 @@ export function withCurrentView(parts: ServiceParts, table: OperationTable): Ope
   const { view, leases } = parts;
   if (view === undefined) return table;
   return mapHandlers(table, (handler, name) => {
-    const { readOnly, queueGroup, longPoll } = operations[name];
-    if (longPoll === true) return writing(view, handler);
+    const { readOnly, queueGroup, longPoll, returnsSecret } = operations[name];
+    if (longPoll === true || returnsSecret === true) return writing(view, handler);
     if (leases !== undefined && (name === 'GetObject' || name === 'HeadObject'))
       return leasing(leases.records, handler, reading(parts, view, handler));
     if (!name.startsWith('Admin')) return readOnly ? reading(parts, view, handler) : writing(view, handler);

@@ -21,10 +21,12 @@ import type { IdempotencyStore } from './idempotency-store.ts';
 import type { DoneRecord } from './idempotency-record.ts';
 import type { Claim } from './claim.ts';
 
-/** Makes every mutating operation store its replies in `store`. */
+/** Makes every mutating operation store its replies in `store`, unless they contain a secret. */
 export function withIdempotency(table: OperationTable, store: IdempotencyStore): OperationTable {
   return mapHandlers(table, (handler, name) =>
-    operations[name].readOnly ? handler : idempotent(handler, store),
+    operations[name].readOnly || operations[name].returnsSecret === true
+      ? handler
+      : idempotent(handler, store),
   );
 }
 
