@@ -8,6 +8,7 @@
 // identity or from the bucket policy. A caller of another account needs one from its identity and one from
 // the bucket (policy or ACL). An anonymous caller needs one from the bucket.
 // A request through a VPC endpoint also needs an Allow from the endpoint's policy, for every caller.
+// A session of a role also needs an Allow from the role's policy and one from its session policy.
 // Source: https://docs.aws.amazon.com/AmazonS3/latest/userguide/how-s3-evaluates-access-control.html.
 //
 // Invariants:
@@ -21,7 +22,7 @@ import type { AclPermission, AclRecord } from '../contracts/acl-record.ts';
 import { aclGrants, bucketPermissionFor, objectPermissionFor } from './acl.ts';
 import type { BucketAccess } from './bucket-access.ts';
 import { levelOfAction } from './policy/actions.ts';
-import { evaluate, type Policy, type PolicyVerdict } from './policy/document.ts';
+import { evaluate, evaluateStatements, type Policy, type PolicyVerdict } from './policy/document.ts';
 import type { RequestValues } from './policy/pattern.ts';
 import type { Caller } from './policy/principal.ts';
 
@@ -130,7 +131,7 @@ function authorizeCaller(question: AccessRequest): AccessVerdict {
  * anything else.
  */
 export type Denial =
-  `${'identity' | 'resource' | 'endpoint'}-deny` | `${'identity' | 'endpoint'}-silent` | 'ungranted';
+  `${'identity' | 'session' | 'endpoint'}-${'deny' | 'silent'}` | 'resource-deny' | 'ungranted';
 
 /** The reason of a `deny`, for people; asked after the decision, never in its place. */
 export function denialOf(question: AccessRequest): Denial {
@@ -138,15 +139,26 @@ export function denialOf(question: AccessRequest): Denial {
   const action = question.action.toLowerCase();
   const endpoint = endpointVerdict(question);
   if (endpoint === 'deny') return 'endpoint-deny';
-  const identity = identityVerdict(question, action);
-  if (identity === 'deny') return 'identity-deny';
+  const identity = identityDenial(question, action);
+  if (identity === 'identity-deny' || identity === 'session-deny') return identity;
   const policy = access?.policy;
   if (policy === 'unreadable') return 'ungranted';
   const resource = resourceOf(question, action);
   if (policy !== undefined && evaluate(policy, { ...question, action, resource }) === 'deny')
     return 'resource-deny';
   if (endpoint !== 'allow') return 'endpoint-silent';
-  return identity === 'allow' ? 'ungranted' : 'identity-silent';
+  return identity;
+}
+
+/** `ungranted` if the caller's own policies allow the request. */
+function identityDenial(question: AccessRequest, action: string): Denial {
+  if (identityVerdict(question, action) === 'allow') return 'ungranted';
+  const { identity = [], caller, values } = question;
+  const asked = { action, resource: resourceOf(question, action), caller, values };
+  const denying = identity.find((policy) => evaluateStatements(policy, asked) === 'deny');
+  if (denying !== undefined) return `${denying.boundary ?? 'identity'}-deny`;
+  const silent = identity.find((policy) => evaluate(policy, asked) === 'deny');
+  return `${silent?.boundary ?? 'identity'}-silent`;
 }
 
 interface Decision extends AccessRequest {
@@ -230,11 +242,12 @@ function needsObject({ object, action, access, identity }: Decision): boolean {
 }
 
 function identityVerdict(question: AccessRequest, action: string): PolicyVerdict {
-  const { identity } = question;
+  const { identity, caller, values } = question;
   if (identity === undefined) return 'allow';
+  const asked = { action, resource: resourceOf(question, action), caller, values };
   let verdict: PolicyVerdict = 'none';
   for (const policy of identity) {
-    const said = evaluate(policy, { ...question, action, resource: resourceOf(question, action) });
+    const said = evaluate(policy, asked);
     if (said === 'deny') return said;
     if (said === 'allow') verdict = said;
   }

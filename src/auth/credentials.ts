@@ -24,6 +24,15 @@ export interface Credential {
   readonly principalArn: string;
   /** What ListBuckets shows as the owner's name. */
   readonly displayName: string;
+  /** Set for a session that the cluster issued. The node derives the session's permissions from it. */
+  readonly sessionToken?: string;
+}
+
+type CallerFields = Pick<Credential, 'accountId' | 'principalArn' | 'sessionToken'>;
+
+/** What the context of a call says about the holder of a credential. */
+export function callerFieldsOf({ accountId, principalArn, sessionToken }: Credential): CallerFields {
+  return sessionToken === undefined ? { accountId, principalArn } : { accountId, principalArn, sessionToken };
 }
 
 /** One `[[auth]]` entry. */

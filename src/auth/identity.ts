@@ -2,6 +2,7 @@
 //
 // Authentication is done elsewhere: by the request's signature, or on NATS by its envelope.
 
+import type { AssumedRole, SessionClaims } from '../contracts/sessions.ts';
 import type { Caller } from './policy/principal.ts';
 import type { Policy } from './policy/document.ts';
 
@@ -13,6 +14,12 @@ export interface Identity {
   /** Of a user; sessions have none. */
   readonly userName?: string;
   readonly userId?: string;
+  /** Set if the caller acts as one of the cluster's roles. */
+  readonly assumedRole?: AssumedRole;
+  /** Set if the caller used a session that the cluster issued. */
+  readonly session?: SessionClaims;
+  /** It cannot use the admin API, whatever its account and its policies are. */
+  readonly neverOperator?: true;
   /** The identity that signed the request, if it acts here as another account. */
   readonly signer?: Identity;
 }

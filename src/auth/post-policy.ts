@@ -129,12 +129,13 @@ function parseListCondition(condition: readonly unknown[]): Condition {
 
 /** AWS reports which condition failed: a list as most encoders write it, an object as a list of its own. */
 function fieldCondition(kind: Match, name: string, value: string, comma = ','): Condition {
+  const shown = lowerCased(name) === '$x-amz-security-token' ? 'XXXX' : value;
   return {
     kind,
     // A name without `$` is that of no field, and what is asked of it never holds.
     field: name.startsWith('$') ? lowerCased(name.slice(1)) : '',
     value,
-    source: `[${[kind, name, value].map((entry) => JSON.stringify(entry)).join(comma)}]`,
+    source: `[${[kind, name, shown].map((entry) => JSON.stringify(entry)).join(comma)}]`,
   };
 }
 

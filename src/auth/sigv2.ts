@@ -12,6 +12,7 @@ import { S3Error } from '../contracts/s3-errors.ts';
 import { bytesOfText, decodedForm, lowerCased, textOfBytes, trimmed } from '../core/text.ts';
 import type { ReceivedRequest } from './signature-claim.ts';
 import { explained, unknownDomain } from './signature-mistakes.ts';
+import { withoutSessionToken } from './token-redaction.ts';
 
 /** Where such signatures are taken: nowhere, in presigned URLs, or in the Authorization header too. */
 export type SignatureV2Use = 'none' | 'presigned' | 'all';
@@ -71,7 +72,7 @@ function presignedClaim(query: ReadonlyMap<string, string>): VersionTwoClaim | u
     throw new S3Error('AccessDenied', `Invalid date (should be seconds since epoch): ${expires}`);
   // A plus that was not encoded has become a space.
   const signature = given.replaceAll(' ', '+');
-  const token = query.get('x-amz-security-token');
+  const token = query.get('x-amz-security-token') ?? query.get('X-Amz-Security-Token');
   return { accessKeyId, signature, time: { kind: 'presigned', expires }, ...tokenOf(token) };
 }
 
@@ -106,7 +107,7 @@ export function checkVersionTwo(
   const error = new S3Error('SignatureDoesNotMatch', undefined, {
     fields: {
       AWSAccessKeyId: claim.accessKeyId,
-      StringToSign: text,
+      StringToSign: withoutSessionToken(text),
       SignatureProvided: claim.signature,
     },
   });

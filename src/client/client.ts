@@ -133,6 +133,7 @@ export class Client {
     headers.append(HEADER.accept, longPoll?.accept ?? this.#accept);
     if (this.#originSigner !== undefined && context.origin !== undefined) {
       headers.append(HEADER.origin, this.#originSigner.sign(operation, context, context.origin));
+      if (context.sessionToken !== undefined) headers.append(HEADER.sessionToken, context.sessionToken);
     }
     const sign =
       this.#signing && messageSigner(this.#signing, this.#parts.bus.clock, operations[operation].subject);

@@ -1,6 +1,7 @@
 // Declares the stored form of a snapshot schedule, and the limits of the snapshot operations.
 
 import type { RequestOrigin } from '../core/request-origin.ts';
+import { assumedRoleFields, type AssumedRole } from './sessions.ts';
 import { anyFields, count, fields, list, text, that } from './stored-fields.ts';
 
 /** The owner of the snapshots and schedules that an operator creates without naming an account. */
@@ -22,6 +23,8 @@ export const SCHEDULES_MAX = 10_000;
 
 export interface ScheduleCreator {
   readonly principalArn?: string;
+  /** Set if a session of a role created the schedule. Runs end when all sessions of the role do. */
+  readonly role?: AssumedRole;
   /** How the creating request arrived. The conditions of policies see these values at every run. */
   readonly origin?: RequestOrigin;
 }
@@ -62,7 +65,7 @@ export const scheduleFields = fields(
     keepCount: positive,
     keepSeconds: positive,
     lockSeconds: positive,
-    creator: fields({}, { principalArn: text, origin: anyFields }),
+    creator: fields({}, { principalArn: text, role: assumedRoleFields, origin: anyFields }),
     lastRun: fields({ at: text }, { snapshot: count, error: fields({ code: text, message: text }, {}) }),
   },
 );

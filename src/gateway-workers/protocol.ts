@@ -42,6 +42,8 @@ export interface ProcessSettings {
   readonly node: NodeId;
   readonly logLevel: LogLevel;
   readonly configuredKeys: readonly CredentialEntry[];
+  /** The key of `SessionTokens`. */
+  readonly sessionKey: Uint8Array;
   readonly consoleDirectory: string;
 }
 

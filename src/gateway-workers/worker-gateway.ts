@@ -3,9 +3,11 @@
 //
 // Invariant: a worker keeps no access key except those of the configuration, which cannot change. It asks for
 // every other key on every request, so a revoked key is refused as soon as the main thread would refuse it.
+// It opens session tokens itself, because the node checks their revocation with every call.
 
 import { X509Certificate } from 'node:crypto';
 import { ConfiguredCredentials } from '../auth/credentials.ts';
+import { SessionTokens } from '../auth/sessions/session-tokens.ts';
 import { present } from '../core/assert.ts';
 import { ConsolePages } from '../gateway/console-pages.ts';
 import { createGateway, type GatewayOptions } from '../gateway/gateway.ts';
@@ -149,6 +151,7 @@ export class WorkerGateway implements WorkerMethods {
     const main = this.#main;
     const client = new WorkerClient(main, this.#uploads);
     const configured = new ConfiguredCredentials(configuredKeys);
+    const sessions = new SessionTokens(this.#settings.sessionKey, this.#runtime.clock);
     return {
       ...options,
       ...this.#runtime,
@@ -156,7 +159,9 @@ export class WorkerGateway implements WorkerMethods {
       client,
       credentials: {
         find: (id, sessionToken) =>
-          configured.find(id, sessionToken) ?? main.ask('findKey', { id, sessionToken }),
+          configured.find(id, sessionToken) ??
+          sessions.find(id, sessionToken) ??
+          main.ask('findKey', { id, sessionToken }),
       },
       metrics: this.#metrics,
       traffic: this.#traffic,

@@ -1,6 +1,7 @@
 // The types of an S3 operation in the gateway: the verified request, its handler and its reply.
 
 import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
+import { callerFieldsOf } from '../auth/credentials.ts';
 import { isLegacyForm } from '../auth/signature-claim.ts';
 import type { Authentication, SignatureVerifier } from '../auth/sigv4.ts';
 import type { OperationName, ReplyOf, RequestOf } from '../contracts/operations.ts';
@@ -192,11 +193,12 @@ export class GatewayRequest {
 
   /** This request in the name of the signer of its form. */
   async signedByForm(fields: ReadonlyMap<string, string>): Promise<GatewayRequest> {
-    const { accountId, principalArn } = await this.#parts.verifier.authenticateForm(fields);
-    const { context: before } = this.#parts;
+    const caller = callerFieldsOf(await this.#parts.verifier.authenticateForm(fields));
+    // The request itself may be signed too, and its session is not that of the form.
+    const { sessionToken: _ofRequest, ...before } = this.#parts.context;
     const version = isLegacyForm(fields) ? { signatureVersion: 'AWS' as const } : {};
     const origin = { ...before.origin, authType: 'POST' as const, ...version };
-    const context = { ...before, accountId, principalArn, origin };
+    const context = { ...before, ...caller, origin };
     return new GatewayRequest({ ...this.#parts, context }, this.#forwarded);
   }
 

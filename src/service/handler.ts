@@ -8,6 +8,7 @@ import type { SnapshotBuckets } from '../contracts/snapshot-buckets.ts';
 import type { UsageTable } from '../contracts/usage.ts';
 import type { OperationName, ReplyOf, RequestOf } from '../contracts/operations.ts';
 import type { AccountDirectory, IdentitySource } from '../auth/identity.ts';
+import type { Sessions } from '../auth/sessions/sessions.ts';
 import type { BucketStore } from '../buckets/bucket-store.ts';
 import type { CustomerKey } from '../objects/customer-key.ts';
 import type { MultipartStore } from '../objects/multipart/multipart-store.ts';
@@ -84,7 +85,7 @@ export interface SiteService {
 export interface LocalView {
   /** See `RequestBarrier` in metadata/log/commits.ts. */
   barrier(): { pass(): Promise<void>; isSoleWriter(): boolean; probableEnd(): number | undefined };
-  /** A text that changes when the bucket or the access key changes in the view. */
+  /** A text that changes when the bucket, the access key, any role or any revocation changes in the view. */
   accessState(bucketName: string, accessKeyId: string): string;
 }
 
@@ -105,6 +106,8 @@ export interface ServiceParts {
   /** Absent: listings have no position, and Watch is refused. */
   readonly changeFeed?: Pick<ChangeFeed, 'poll' | 'positionOf'>;
   readonly identities: IdentitySource;
+  /** Absent: every session token is refused. */
+  readonly sessions?: Sessions | undefined;
   readonly accounts: AccountDirectory;
   /** The time, for conditions of policies. */
   readonly nowMs: () => number;

@@ -4,7 +4,7 @@
 // A key is looked up once for each distinct length of the prefixes that are watched in its bucket.
 
 import type { TailMessage } from '../bus/jetstream/stream-session.ts';
-import { accessKeySubject, bucketSubject } from '../metadata/subjects.ts';
+import { accessKeySubject, bucketSubject, isSessionNote } from '../metadata/subjects.ts';
 import type { ObjectMessage } from './object-message.ts';
 
 /** `change`: a key under the prefix has changed. `end`: the poll should return what it has. */
@@ -79,9 +79,13 @@ export class WaitingPolls {
       if (length <= key.length) polls.wake(key.slice(0, length), 'change');
   }
 
-  /** Ends the polls whose bucket or access key the message changes, so that they are authorized again. */
+  /**
+   * Ends the polls whose bucket or access key the message changes, so that they are authorized again. A change
+   * of a role or a revocation, which only operators make, ends all polls.
+   */
   endAuthorizedBy({ subject }: TailMessage): void {
-    this.#byAuthority.wake(subject, 'end');
+    if (isSessionNote(subject)) this.wakeAll('end');
+    else this.#byAuthority.wake(subject, 'end');
   }
 
   wakeAll(reason: WakeReason): void {

@@ -251,5 +251,5 @@ export class IamIdentities implements CredentialSource, IdentitySource {
 }
 
 function callerOf(accountId: string, arns: readonly string[]): Caller {
-  return { accountId, arns, actsAsAccount: false };
+  return { accountId, arns, actsAsAccount: false, ofSpinifex: true };
 }

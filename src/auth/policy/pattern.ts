@@ -26,7 +26,7 @@ type Piece =
   | { readonly kind: 'variable'; readonly name: string; readonly fallback?: string };
 
 const VARIABLE = /\$\{([^{}]*)\}/g;
-const VARIABLE_BODY = /^\s*([a-z0-9]+:[a-z0-9:/_.+=@-]+)\s*(?:,\s*'([^']*)'\s*)?$/i;
+const VARIABLE_BODY = /^\s*([a-z0-9][a-z0-9/_.~-]*:[a-z0-9:/_.~+=@-]+)\s*(?:,\s*'([^']*)'\s*)?$/i;
 /** `${*}`, `${?}` and `${$}` stand for the characters themselves. */
 const ESCAPES: ReadonlySet<string> = new Set(['*', '?', '$']);
 

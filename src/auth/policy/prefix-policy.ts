@@ -29,7 +29,7 @@ export function policyForPrefix(policy: Policy, scope: ResourcePrefix): Policy {
         : !coversAll({ ...statement.resources, inverted: !statement.resources.inverted }, scope);
     return counts ? [{ ...statement, conditions, resources: ANY_RESOURCE }] : [];
   });
-  return { statements, needsStoredObject: false };
+  return { statements, needsStoredObject: false, boundary: policy.boundary };
 }
 
 function coversAll({ inverted, entries }: Matcher, { prefix, values }: ResourcePrefix): boolean {

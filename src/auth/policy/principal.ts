@@ -12,6 +12,8 @@ export interface Caller {
   readonly actsAsAccount: boolean;
   /** A service principal that works for the account. Statements that name the account do not apply to it. */
   readonly service?: string;
+  /** A user or role of Spinifex. The store does not know the attributes of its sessions. */
+  readonly ofSpinifex?: true;
 }
 
 /** The service principal that delivers access logs. */

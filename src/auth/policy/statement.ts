@@ -3,6 +3,7 @@
 // Invariant: an unsupported element never widens access. An Allow that contains one matches nothing, and a
 // Deny matches as if the element were true.
 
+import { isSessionKey } from './condition-keys.ts';
 import type { Condition } from './condition.ts';
 import type { RequestValues } from './pattern.ts';
 import { ANONYMOUS, type Caller, type Principals, type Reach } from './principal.ts';
@@ -51,12 +52,31 @@ export function reachOfStatement(statement: Statement, question: PolicyRequest):
   if (statement.unsupported && statement.effect === 'Allow') return 'none';
   const reach = reachOfPrincipals(statement, question.caller);
   if (reach === 'none') return 'none';
-  const { values } = question;
   const speaks =
     includes(statement, 'actions', question) &&
     includes(statement, 'resources', question) &&
-    statement.conditions.every((condition) => condition.unsupported || condition.holds(values));
+    statement.conditions.every((condition) => holds(condition, statement, question));
   return speaks ? reach : 'none';
+}
+
+/** Whether an Allow applies through an action pattern that is too narrow to match any of `ordinary`. */
+export function namesAction(
+  statements: readonly Statement[],
+  question: PolicyRequest,
+  ordinary: readonly string[],
+): boolean {
+  return statements.some((statement) => {
+    if (statement.effect !== 'Allow' || statement.actions.inverted) return false;
+    const entries = statement.actions.entries.filter(
+      (entry) => !ordinary.some((action) => entry.matches(action, question.values)),
+    );
+    return reachOfStatement({ ...statement, actions: { inverted: false, entries } }, question) !== 'none';
+  });
+}
+
+function holds(condition: Condition, { effect }: Statement, { caller, values }: PolicyRequest): boolean {
+  const isUnknown = condition.unsupported || (caller.ofSpinifex === true && isSessionKey(condition.key));
+  return isUnknown ? effect === 'Deny' : condition.holds(values);
 }
 
 /** Whether a statement allows anonymous callers the action on some resource, under some condition. */

@@ -15,6 +15,8 @@ export const PROTOCOL_VERSION = 1;
 export const HEADER = {
   accountId: 'X-Account-ID',
   principalArn: 'X-Principal-ARN',
+  /** Request: covered by the caller's signature or by that of the origin. */
+  sessionToken: 'X-Amz-Security-Token',
   requestId: 'X-Amz-Request-Id',
   idempotencyKey: 'Spinifex-Idempotency-Key',
   traceparent: 'traceparent',
@@ -75,7 +77,7 @@ export const COVERED_HEADERS: readonly string[] = [
 export const SIGNED_HEADERS: readonly string[] = [
   'x-amz-date',
   'x-amz-content-sha256',
-  'x-amz-security-token',
+  NAME.sessionToken,
   ...COVERED_HEADERS,
 ];
 

@@ -6,7 +6,8 @@
 //
 // Format: base64url(JSON {v, at, origin}) "." base64url(HMAC-SHA256 over operation, request id, account,
 // principal and the encoded JSON). The policy of a VPC endpoint follows as "." base64url(text), and the HMAC
-// covers it too. Inside the JSON its escapes could double its size.
+// covers it too. Inside the JSON its escapes could double its size. A session token has a header of its own,
+// which the HMAC also covers.
 
 import { createHmac, timingSafeEqual } from 'node:crypto';
 import type { Clock } from '../../platform/clock.ts';
@@ -63,11 +64,14 @@ export class OriginSigner {
 
   #mac(
     operation: string,
-    { requestId, accountId, principalArn }: CallContext,
+    { requestId, accountId, principalArn, sessionToken }: CallContext,
     parts: readonly string[],
   ): Buffer {
     const bound = [operation, requestId, accountId ?? '', principalArn ?? '', ...parts];
-    return createHmac('sha256', this.#key).update(JSON.stringify(bound)).digest();
+    const session = sessionToken === undefined ? [] : [{ sessionToken }];
+    return createHmac('sha256', this.#key)
+      .update(JSON.stringify([...bound, ...session]))
+      .digest();
   }
 }
 

@@ -12,11 +12,12 @@ interface WorkersPlan {
   readonly config: Config;
   readonly node: NodeConfig;
   readonly certificate: ServedCertificate | undefined;
+  readonly sessionKey: Uint8Array;
 }
 
 /** Undefined if the main thread serves all requests. */
 export function createGatewayWorkers(
-  { config, node, certificate }: WorkersPlan,
+  { config, node, certificate, sessionKey }: WorkersPlan,
   { gate, consoleDirectory }: { readonly gate: RequestGate; readonly consoleDirectory: string },
   { clock, log, metrics, logLevel = 'silent' }: Runtime,
 ): WorkerPool | undefined {
@@ -28,7 +29,13 @@ export function createGatewayWorkers(
     logger.warn('[s3] workers has no effect without the native core: the main thread serves all requests');
     return undefined;
   }
-  const settings = { node: node.id, logLevel, configuredKeys: config.credentials, consoleDirectory };
+  const settings = {
+    node: node.id,
+    logLevel,
+    configuredKeys: config.credentials,
+    sessionKey,
+    consoleDirectory,
+  };
   return new WorkerPool({ count, settings, gate, clock, logger, metrics });
 }
 

@@ -24,7 +24,7 @@ import type { Logger } from '../../platform/log.ts';
 import type { PressureGauge } from '../../platform/pressure.ts';
 import { descriptorsLimit } from '../../platform/process-usage.ts';
 import { admitAnonymousDocument } from '../../service/access/anonymous-documents.ts';
-import { isOperator } from '../../service/access/operators.ts';
+import { passesGateway } from '../../service/access/operators.ts';
 import { EndpointFront } from '../../spinifex/vpc-endpoint/endpoint-front.ts';
 import { HttpQuicServer } from '../../transport/quic/http-over-quic.ts';
 import { createWebsite } from '../../website/website.ts';
@@ -56,6 +56,7 @@ export interface GatewayPlan {
   readonly readiness: () => Promise<Readiness>;
   readonly pressure: PressureGauge;
   readonly identities: IdentitySource;
+  readonly sessionKey: Uint8Array;
   readonly onAccess?: GatewayOptions['onAccess'];
   /** Whether an access log wants the requests for this bucket. */
   readonly isLogged: (bucket: string) => boolean;
@@ -284,7 +285,7 @@ function forOperators(
   return {
     console: new ConsolePages({ directory: PAGES, region: config.region, random }),
     mayOperate: async (context, operation) => {
-      const may = await isOperator(parts, context, operation);
+      const may = await passesGateway(parts, context, operation);
       if (may && CHANGES.has(operation)) {
         const { principalArn, origin } = context;
         const caller = { operation, principal: principalArn, from: origin?.sourceIp };

@@ -15,6 +15,8 @@ import { IAM_BUCKETS, type IamBucket } from '../../auth/iam/records.ts';
 import { SecretBox } from '../../auth/iam/secret-box.ts';
 import type { AccountDirectory, IdentitySource } from '../../auth/identity.ts';
 import { SecretCipher } from '../../auth/secret-cipher.ts';
+import { SessionTokens } from '../../auth/sessions/session-tokens.ts';
+import { Sessions, type SessionTables } from '../../auth/sessions/sessions.ts';
 import { connectBus, type Bus } from '../../bus/connection.ts';
 import { KvReader } from '../../bus/jetstream/kv-reader.ts';
 import { OriginSigner } from '../../bus/rpc/origin-signature.ts';
@@ -34,6 +36,10 @@ export interface Identities {
   readonly credentials: CredentialSource;
   readonly identities: IdentitySource;
   readonly accounts: AccountDirectory;
+  /** Absent where a node has no view of the metadata. */
+  readonly sessions?: Sessions;
+  /** For gateway workers, which open session tokens themselves. */
+  readonly sessionKey: Uint8Array;
   readonly originSigner: OriginSigner;
   stop(): Promise<void>;
 }
@@ -46,10 +52,12 @@ export interface IdentityPlan {
   readonly name: string;
   /** Keys that were made while the cluster ran; absent where a node has no view of the metadata. */
   readonly accessKeys?: AccessKeyTable;
+  /** Absent under the same condition. */
+  readonly sessionTables?: SessionTables;
 }
 
 export async function startIdentities(
-  { config, bus, clusterKey, name, accessKeys }: IdentityPlan,
+  { config, bus, clusterKey, name, accessKeys, sessionTables }: IdentityPlan,
   runtime: Omit<Runtime, 'metrics'>,
 ): Promise<Identities> {
   const { clock } = runtime;
@@ -70,8 +78,22 @@ export async function startIdentities(
     ...(spinifex === undefined ? [] : [spinifex.identities]),
     ...(accessKeys === undefined ? [] : [revokedKeys(ACCESS_KEY_PREFIX)]),
   ]);
+  const sessionKey = deriveSecret(clusterKey, 'session tokens v1');
+  const tokens = new SessionTokens(sessionKey, clock);
+  const sessions =
+    sessionTables &&
+    new Sessions({
+      ...runtime,
+      tokens,
+      tables: sessionTables,
+      keys: new IdentityChain([configured, made]),
+      spinifex: spinifex?.identities,
+      log,
+    });
   return {
-    credentials: chain,
+    credentials: { find: (id, token) => tokens.find(id, token) ?? chain.find(id, token) },
+    ...(sessions && { sessions }),
+    sessionKey,
     identities: chain,
     accounts: accessKeys === undefined ? configured : withMadeKeys(configured, accessKeys),
     originSigner,

@@ -18,6 +18,7 @@ import { PredastoreError } from '../../core/errors.ts';
 import type { NodeId } from '../../core/ids.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import { BusCallers } from '../../service/access/bus-callers.ts';
+import { requireValidSessions } from '../../service/access/session-guard.ts';
 import type { ClusterAdmin, ClusterSource } from '../../service/admin/operations.ts';
 import { IdempotencyStore, openIdempotencyBucket } from '../../service/idempotency/idempotency-store.ts';
 import { withIdempotency } from '../../service/idempotency/idempotent.ts';
@@ -78,6 +79,7 @@ export async function startService(
     snapshotBuckets: createSnapshotBuckets(plan.metadata, config.region),
     leases: plan.metadata.leases,
     identities: plan.identities.identities,
+    sessions: plan.identities.sessions,
     accounts: plan.identities.accounts,
     nowMs: () => runtime.clock.nowMs(),
     region: config.region,
@@ -118,7 +120,7 @@ export async function startService(
   const checked = withCapacityCheck(table, plan.metadata.room);
   plan.accessLog.deliverWith(logDelivery(checked.PutObject));
   // What was done while there was room is answered again without any.
-  const answered = withIdempotency(checked, startAnswerBook(plan, runtime));
+  const answered = withIdempotency(checked, startAnswerBook(plan, runtime), parts.sessions);
   return withScheduler(await serve(plan, withAccessLog(answered, plan.accessLog), runtime), parts, runtime);
 }
 
@@ -134,7 +136,9 @@ export function startFencedService(plan: ServerPlan, runtime: Runtime): Promise<
   const state: OperationHandler = async () => ({ result: { ...(await plan.adminStatus()) } });
   const health: OperationHandler = async () => ({ result: { ...(await plan.adminHealth({})) } });
   const refusals = Object.fromEntries(operationNames.map((name) => [name, refuse])) as OperationTable;
-  return serve(plan, { ...refusals, AdminStatus: state, AdminHealth: health }, runtime);
+  const parts = { ...plan.identities, region: plan.config.region, nowMs: () => runtime.clock.nowMs() };
+  const table = { ...refusals, AdminStatus: state, AdminHealth: health };
+  return serve(plan, requireValidSessions(parts, table), runtime);
 }
 
 function serve(plan: ServerPlan, handlers: OperationTable, runtime: Runtime): Promise<OperationServer> {

@@ -20,7 +20,7 @@ import type { CounterMetric, Metrics } from '../../platform/metrics.ts';
 import type { MetadataLog } from '../log/metadata-log.ts';
 import type { ViewFeed } from '../log/view-feed.ts';
 import { decodeObject, isDeleteMarker } from '../records/record-codec.ts';
-import { isObjectSubject, kmsKeyOf, parseSubject } from '../subjects.ts';
+import { isObjectSubject, isSessionNote, kmsKeyOf, parseSubject } from '../subjects.ts';
 import type { View } from '../view/view.ts';
 import { Holds, type Revealed } from './holds.ts';
 
@@ -99,6 +99,8 @@ export class ChangeHolds {
     this.#holds.prune(clock.monotonicMs());
     if (this.#buckets.size === 0) return;
     for (const id of keyIds) this.#noteKey(id);
+    if (messages.some(({ subject }) => isSessionNote(subject)))
+      this.#holds.holdSessions(this.#endOf(this.#longestLeaseMs));
     this.#noteObjects(messages, hasGaps);
   }
 

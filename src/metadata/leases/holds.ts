@@ -14,9 +14,11 @@ export interface Revealed {
   /** Every key with this prefix. */
   readonly prefix?: string | undefined;
   readonly accessKeyId?: string | undefined;
+  /** The state of any role, OIDC provider or session. */
+  readonly sessions?: boolean;
   /** The state of any KMS key. */
   readonly kmsKeys?: boolean;
-  /** The settings of any bucket, and any access key or KMS key. */
+  /** The settings of any bucket, and any access key, session or KMS key. */
   readonly settings?: boolean;
 }
 
@@ -30,6 +32,7 @@ export class Holds {
   #everythingMs = -Infinity;
   #accessKeysMs = -Infinity;
   #kmsKeysMs = -Infinity;
+  #sessionsMs = -Infinity;
   #settingsMs = -Infinity;
   #lastEndMs = -Infinity;
 
@@ -59,6 +62,11 @@ export class Holds {
     this.#holdSettings(endMs);
   }
 
+  holdSessions(endMs: number): void {
+    this.#sessionsMs = Math.max(this.#sessionsMs, endMs);
+    this.#holdSettings(endMs);
+  }
+
   holdEverything(endMs: number): void {
     this.#everythingMs = Math.max(this.#everythingMs, endMs);
     this.#holdSettings(endMs);
@@ -66,9 +74,10 @@ export class Holds {
 
   /** When the last hold on anything in `revealed` ends. That may be in the past. */
   endFor(revealed: Revealed): number {
-    const { bucket, accessKeyId, kmsKeys = false, settings = false } = revealed;
+    const { bucket, accessKeyId, kmsKeys = false, sessions = false, settings = false } = revealed;
     let endMs = settings ? this.#settingsMs : this.#everythingMs;
     if (kmsKeys) endMs = Math.max(endMs, this.#kmsKeysMs);
+    if (sessions) endMs = Math.max(endMs, this.#sessionsMs);
     if (accessKeyId !== undefined)
       endMs = Math.max(endMs, this.#accessKeysMs, this.#endOf(accessKeyName(accessKeyId)));
     return bucket === undefined ? endMs : Math.max(endMs, this.#endInBucket(bucket, revealed));

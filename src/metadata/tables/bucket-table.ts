@@ -35,10 +35,11 @@ export function bucketTable(parts: BucketTableParts) {
     barrier: (): RequestBarrier => log.barrier(),
 
     /**
-     * The revisions of a bucket and an access key in the local view, as a text that changes when either does.
+     * A text that changes when the bucket, the access key, or any role, provider or revocation changes in the
+     * local view.
      */
     accessState: (name: string, accessKeyId: string): string =>
-      `${view.decoded.buckets.get(name)?.revision ?? 0} ${view.decoded.accessKeys.get(accessKeyId)?.revision ?? 0}`,
+      `${view.decoded.buckets.get(name)?.revision ?? 0} ${view.decoded.accessKeys.get(accessKeyId)?.revision ?? 0} ${view.decoded.sessions.revision}`,
 
     /**
      * Once this resolves, no write that was decided on a bucket record older than `revision` can be

@@ -27,6 +27,10 @@ function reasonOf(denial: Denial, action: string): string | undefined {
       return 'with an explicit deny in a resource-based policy';
     case 'identity-silent':
       return `because no identity-based policy allows the ${action} action`;
+    case 'session-deny':
+      return 'with an explicit deny in a session policy';
+    case 'session-silent':
+      return `because no session policy allows the ${action} action`;
     case 'endpoint-deny':
       return 'with an explicit deny in a VPC endpoint policy';
     case 'endpoint-silent':

@@ -165,7 +165,7 @@ export async function requireKmsKey(
   const values = valuesOf(parts, call, { identity, request: call.parameters, keyUse });
   const question = { action, ...whoIs(identity), resource: use.key, values };
   if (authorize(question) === 'allow') return;
-  if (!aliases.includes(USUAL_KEY) || denialOf(question) !== 'identity-silent') throw accessDenied(question);
+  if (!aliases.includes(USUAL_KEY) || !denialOf(question).endsWith('-silent')) throw accessDenied(question);
 }
 
 function aliasesOf({ keyService }: ServiceParts, owner = '', key: string): readonly string[] {
@@ -513,11 +513,15 @@ function valuesOf(
 
 /** The identity of the caller; undefined: anonymous. */
 export function identityOf(
-  parts: Pick<ServiceParts, 'identities'>,
+  parts: Pick<ServiceParts, 'identities' | 'sessions'>,
   context: CallContext,
 ): Identity | undefined | Promise<Identity | undefined> {
   const accountId = accountOf(context);
-  const { principalArn } = context;
+  const { principalArn, sessionToken } = context;
+  if (sessionToken !== undefined) {
+    if (parts.sessions === undefined) throw new S3Error('InvalidToken');
+    return parts.sessions.identityOf(sessionToken);
+  }
   if (accountId === undefined) {
     if (principalArn !== undefined) throw new S3Error('AccessDenied');
     return undefined;

@@ -12,10 +12,12 @@ import { type ServiceParts, mapHandlers, type OperationTable } from '../handler.
 import { resolveReadable } from '../snapshot-reads/snapshot-names.ts';
 import { concealed, type Hidden } from './access.ts';
 import { withCurrentView } from './current-view.ts';
+import { requireValidSessions } from './session-guard.ts';
 
 /** Applies all guards. The outermost one runs first. */
 export function guarded(parts: ServiceParts, table: OperationTable): OperationTable {
-  const current = withCurrentView(parts, requirePayers(parts, concealKeys(parts, table)));
+  const checked = requireValidSessions(parts, requirePayers(parts, concealKeys(parts, table)));
+  const current = withCurrentView(parts, checked);
   return requireCallers(withHeldReplies(parts, current));
 }
 

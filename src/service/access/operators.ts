@@ -2,10 +2,13 @@
 // decide.
 //
 // Invariant: the check fails closed. It denies tenant accounts, unknown principals, policies that do not
-// allow the action, and every request through a VPC endpoint.
+// allow the action, sessions of access keys, and every request through a VPC endpoint. The policy of a role
+// must name the action: `*` does not include it.
 
 import type { CallContext } from '../../bus/rpc/operation.ts';
-import { evaluate } from '../../auth/policy/document.ts';
+import type { Identity } from '../../auth/identity.ts';
+import { namesAction } from '../../auth/policy/statement.ts';
+import { evaluate, type Policy } from '../../auth/policy/document.ts';
 import type { ServiceParts } from '../handler.ts';
 import { identityOf, isOfEveryAccount } from './access.ts';
 import { requestValuesOf } from './request-values.ts';
@@ -14,10 +17,27 @@ import { requestValuesOf } from './request-values.ts';
 const OPERATOR_ACCOUNT = '000000000000';
 /** `predastore:Admin`, as policies are compared. */
 const ACTION = 'predastore:admin';
+const ORDINARY_ACTIONS = ['s3:getobject'];
 /** A policy that speaks of some buckets only does not speak of the cluster. */
 const WHOLE_STORE = 'arn:aws:s3:::*';
 
-export type OperatorParts = Pick<ServiceParts, 'identities' | 'everyAccountPrincipals' | 'region' | 'nowMs'>;
+export type OperatorParts = Pick<
+  ServiceParts,
+  'identities' | 'sessions' | 'everyAccountPrincipals' | 'region' | 'nowMs'
+>;
+
+/**
+ * The check at a gateway, which may have no view of the roles. A session of the operator's account passes it,
+ * and the node decides (session-guard.ts).
+ */
+export function passesGateway(
+  parts: OperatorParts,
+  context: CallContext,
+  operation: string,
+): Promise<boolean> {
+  if (context.sessionToken === undefined) return isOperator(parts, context, operation);
+  return Promise.resolve(context.accountId === OPERATOR_ACCOUNT && context.origin?.endpoint === undefined);
+}
 
 export async function isOperator(
   parts: OperatorParts,
@@ -26,7 +46,7 @@ export async function isOperator(
 ): Promise<boolean> {
   if (context.origin?.endpoint !== undefined) return false;
   const identity = await identityOf(parts, context);
-  if (identity === undefined) return false;
+  if (identity === undefined || isExcluded(identity)) return false;
   const { caller, policies } = identity;
   if (caller.accountId !== OPERATOR_ACCOUNT && !isOfEveryAccount(parts, context)) return false;
   if (policies === undefined) return true;
@@ -34,6 +54,13 @@ export async function isOperator(
   const nothing = { request: {}, bucket: undefined, object: undefined };
   const values = requestValuesOf({ context, operation, identity, ...nothing, region, nowMs: nowMs() });
   const question = { action: ACTION, resource: WHOLE_STORE, caller, values };
+  const isNamed = ({ boundary, statements }: Policy): boolean =>
+    boundary !== 'session' && namesAction(statements, question, ORDINARY_ACTIONS);
+  if (identity.assumedRole !== undefined && !policies.some(isNamed)) return false;
   const verdicts = policies.map((policy) => evaluate(policy, question));
   return verdicts.includes('allow') && !verdicts.includes('deny');
+}
+
+function isExcluded({ neverOperator, session }: Identity): boolean {
+  return neverOperator === true || session?.key !== undefined;
 }

@@ -9,7 +9,7 @@ import type { RequestOf } from '../../contracts/operations.ts';
 import type { BucketRecord, ObjectRecord } from '../../contracts/records.ts';
 import { isSnapshotBucket } from '../../contracts/snapshot-buckets.ts';
 import type { Identity } from '../../auth/identity.ts';
-import { IS_SNAPSHOT_KEY } from '../../auth/policy/condition-keys.ts';
+import { IS_SNAPSHOT_KEY, TOKEN_ISSUE_TIME_KEY } from '../../auth/policy/condition-keys.ts';
 import type { RequestValue, RequestValues } from '../../auth/policy/pattern.ts';
 import { parseTagging } from '../tagging/tags.ts';
 import { DAY_MS } from '../../platform/clock.ts';
@@ -93,6 +93,10 @@ const READERS: ReadonlyMap<string, Reader> = new Map<string, Reader>([
   ['aws:sourceaccount', ({ context }) => context.origin?.logSource && context.accountId],
   ['aws:username', ({ identity }) => identity?.userName],
   ['aws:userid', unlessService(({ identity }) => identity?.userId ?? identity?.caller.accountId)],
+  [
+    TOKEN_ISSUE_TIME_KEY,
+    ({ identity }) => identity?.session && new Date(identity.session.issuedMs).toISOString(),
+  ],
   ['aws:requestedregion', ({ region }) => region],
   ['aws:resourceaccount', ({ bucket }) => bucket?.account],
   ['s3:resourceaccount', ({ bucket }) => bucket?.account],
@@ -151,8 +155,17 @@ export function requestValuesOf(sources: ValueSources): RequestValues {
       const tags = new Map(Object.entries(sources.object?.tags ?? {}));
       return tagValue(tags, key.slice(EXISTING_TAG.length));
     }
-    return undefined;
+    return webIdentityValue(sources.identity, key);
   };
+}
+
+/** The value of `PROVIDER:sub` or `PROVIDER:aud`. */
+function webIdentityValue(identity: Identity | undefined, key: string): string | undefined {
+  const webIdentity = identity?.assumedRole?.webIdentity;
+  if (webIdentity === undefined) return undefined;
+  const provider = webIdentity.provider.toLowerCase();
+  if (key === `${provider}:sub`) return webIdentity.subject;
+  return key === `${provider}:aud` ? webIdentity.audience : undefined;
 }
 
 function flag(value: boolean | undefined): string | undefined {

@@ -87,6 +87,8 @@ function revealedBy(call: OperationCall, kmsKeys: boolean): readonly Revealed[] 
   if (operation.startsWith('Admin')) return [{ settings: true }];
   const target = {
     accessKeyId: accessKeyIdOf(call),
+    // Keys may be bound to a role too.
+    sessions: call.context.principalArn !== undefined,
     kmsKeys,
     bucket: textOf(parameters['Bucket']),
     keys: keysOf(call),

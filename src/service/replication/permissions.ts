@@ -6,7 +6,7 @@
 
 import { authorize, type AccessRequest, type EndpointCheck } from '../../auth/authorize.ts';
 import { accountOfArn, type Identity } from '../../auth/identity.ts';
-import { evaluate, type Policy } from '../../auth/policy/document.ts';
+import { evaluateStatements } from '../../auth/policy/document.ts';
 import type { RequestValues } from '../../auth/policy/pattern.ts';
 import { policyForPrefix, type ResourcePrefix } from '../../auth/policy/prefix-policy.ts';
 import type { OperationCall } from '../../bus/rpc/operation.ts';
@@ -25,9 +25,10 @@ import {
 } from '../access/access.ts';
 import type { ServiceParts } from '../handler.ts';
 import { requestValuesOf } from '../access/request-values.ts';
-import { reachOfStatement, type PolicyRequest } from '../../auth/policy/statement.ts';
+import { namesAction } from '../../auth/policy/statement.ts';
 
 const READ_ACTIONS = ['s3:GetObject', 's3:GetObjectVersion'];
+const WRITE_ACTIONS = ['s3:putobject', 's3:deleteobject'];
 const EXISTING_TAG = 's3:existingobjecttag/';
 /** Condition keys whose value depends on the object or on its KMS key. */
 const VARYING_KEY = /^(s3:existingobjecttag\/|s3:versionid$|kms:encryptioncontext|kms:resourcealiases$)/;
@@ -69,7 +70,7 @@ function requireRole({ identity, values, bucket }: Installer, role: string): voi
       'Role belongs to another account than the bucket. Name a role of the same account, or leave Role empty.',
     );
   const question = { action: 'iam:passrole', resource: role, caller: identity.caller, values };
-  if (identity.policies?.some((policy) => evaluate(policy, question) === 'deny') === true)
+  if (identity.policies?.some((policy) => evaluateStatements(policy, question) === 'deny') === true)
     throw new S3Error('AccessDenied', 'A policy of the caller denies iam:PassRole for this Role.');
 }
 
@@ -160,7 +161,7 @@ async function callerIn(
 //   - Anonymous callers never may, and no ACL grants it.
 //   - Another account needs a statement in the bucket policy that names the action. `s3:*` is not enough.
 //   - With `[s3] explicit_replica_permission`, the bucket's own account also needs such a statement, in
-//     either policy.
+//     either policy. A session policy does not count, because its holder writes it.
 
 export type ReplicaAction = 's3:ReplicateObject' | 's3:ReplicateDelete';
 
@@ -177,11 +178,11 @@ export async function requireReplicaPermission(
   const { policy } = accessOf(parts, bucket);
   const policies = [
     ...(typeof policy === 'object' ? [policy] : []),
-    ...(isOwn ? (identity.policies ?? []) : []),
+    ...(isOwn ? (identity.policies ?? []).filter(({ boundary }) => boundary !== 'session') : []),
   ];
   const resource = `arn:aws:s3:::${bucket.name}/${request.Key ?? ''}`;
   const question = { action: action.toLowerCase(), resource, caller: identity.caller, values };
-  if (policies.some((one) => namesAction(one, question))) return bucket;
+  if (policies.some((one) => namesAction(one.statements, question, WRITE_ACTIONS))) return bucket;
   const remedy = isOwn
     ? 'Use a key from `predastore key create --replication`'
     : 'Name it in the bucket policy';
@@ -189,15 +190,4 @@ export async function requireReplicaPermission(
     'AccessDenied',
     `Writing a replica needs ${action}, which s3:* does not include. ${remedy}.`,
   );
-}
-
-/** Whether an Allow applies through an action pattern that is too narrow to match ordinary writes. */
-function namesAction({ statements }: Policy, question: PolicyRequest): boolean {
-  return statements.some((statement) => {
-    if (statement.effect !== 'Allow' || statement.actions.inverted) return false;
-    const entries = statement.actions.entries.filter(
-      (entry) => !['s3:putobject', 's3:deleteobject'].some((write) => entry.matches(write, question.values)),
-    );
-    return reachOfStatement({ ...statement, actions: { inverted: false, entries } }, question) !== 'none';
-  });
 }

@@ -29,6 +29,8 @@ const CHECK_INTERVAL_MS = 5_000;
 const CLOCK_RETRY_MS = 60_000;
 /** A lowered retention takes effect over several runs, so that it does not delay other schedules. */
 const DELETIONS_PER_RUN_MAX = 100;
+/** If a role's session created the schedule, each run gets a session like it. */
+const RUN_SESSION_SECONDS = 3_600;
 
 interface SchedulerRuntime {
   readonly clock: Pick<Clock, 'sleep'>;
@@ -118,7 +120,7 @@ export class SnapshotScheduler {
 
   async #run(schedule: ScheduleRecord): Promise<void> {
     if (!this.#isDue(schedule)) return;
-    const caller = this.#callerOf(schedule);
+    const caller = await this.#callerOf(schedule);
     const taken = await this.#take(schedule, caller);
     // Of several nodes that were refused, only the one that records the run applies the retention.
     await this.#record(schedule, runOf(taken), taken.snapshot === undefined);
@@ -178,9 +180,14 @@ export class SnapshotScheduler {
     });
   }
 
-  #callerOf({ account, name, creator }: ScheduleRecord): SnapshotCaller {
+  async #callerOf({ account, name, creator }: ScheduleRecord): Promise<SnapshotCaller> {
     if (creator === undefined) return operatorCaller(account);
-    const context = { requestId: `schedule ${name}`, accountId: account, ...creator };
+    const { role, ...caller } = creator;
+    const session =
+      role &&
+      (await this.#parts.sessions?.issueSession({ account, role, durationSeconds: RUN_SESSION_SECONDS }));
+    const token = session && { sessionToken: session.credential.sessionToken };
+    const context = { requestId: `schedule ${name}`, accountId: account, ...caller, ...token };
     const call = { operation: 'CreateSnapshot', context, parameters: {}, signal: this.#stopping.signal };
     return tenantCaller(this.#parts, call);
   }

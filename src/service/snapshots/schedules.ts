@@ -14,6 +14,7 @@ import {
   type ScheduleRun,
 } from '../../contracts/snapshot-schedules.ts';
 import { SNAPSHOTS_PER_BUCKET_MAX, type SnapshotRecord } from '../../contracts/snapshots.ts';
+import { identityOf } from '../access/access.ts';
 import { definedFields, invalidRequest, type ServiceParts } from '../handler.ts';
 import { decodeToken, encodeToken } from '../listing/listing.ts';
 import { absentBucket, controls, requireOnAll, type SnapshotCaller } from './caller.ts';
@@ -42,6 +43,7 @@ export async function putSchedule(
   await requireRunnable(parts, caller, names, request);
   const problem = historyProblem();
   if (problem !== undefined) throw invalidRequest(problem);
+  const creator = await creatorOf(parts, caller);
   await changeSchedule(parts, caller, request.Name, (before) => {
     if (before === undefined) requireRoom(schedules.viewedAll(), caller.account);
     return definedFields<ScheduleRecord>({
@@ -54,7 +56,7 @@ export async function putSchedule(
       keepCount: request.KeepCount,
       keepSeconds: request.KeepSeconds,
       lockSeconds: request.LockSeconds,
-      creator: creatorOf(caller),
+      creator,
       after: before?.after ?? catalog.viewedAll().at(-1)?.number ?? 0,
       // A schedule whose run took no snapshot is tried again at once.
       lastRun: before?.lastRun?.snapshot === undefined ? undefined : before.lastRun,
@@ -103,10 +105,21 @@ function requireRoom(all: readonly ScheduleRecord[], account: string): void {
   );
 }
 
-function creatorOf({ call }: SnapshotCaller): ScheduleCreator | undefined {
+/** The session of an access key stands for its key. No token is stored. */
+async function creatorOf(
+  parts: ServiceParts,
+  { call }: SnapshotCaller,
+): Promise<ScheduleCreator | undefined> {
   if (call === undefined) return undefined;
+  const { session } = (await identityOf(parts, call.context)) ?? {};
+  if (session?.key?.policy !== undefined)
+    throw new S3Error(
+      'AccessDenied',
+      'A schedule would not keep this session policy. Use the key or a role.',
+    );
   return definedFields<ScheduleCreator>({
     principalArn: call.context.principalArn,
+    role: session?.role,
     origin: call.context.origin,
   });
 }

@@ -1,0 +1,50 @@
+// Builds the identity of a caller that has assumed a role, and applies session policies.
+//
+// Invariant: the policy of the role and the session policy are boundaries. Each must allow a request,
+// whatever a bucket policy or an ACL grants.
+
+import { roleArn, type RoleRecord } from '../../contracts/roles.ts';
+import { assumedRoleArn, assumedRoleId, type AssumedRole } from '../../contracts/sessions.ts';
+import type { Logger } from '../../platform/log.ts';
+import type { Identity } from '../identity.ts';
+import { parseIdentityPolicy, type Boundary, type Policy } from '../policy/document.ts';
+
+/** The view holds one record for each role until it changes. */
+const rolePolicies = new WeakMap<RoleRecord, Policy>();
+
+/** It does not check that `assumedRole` has the id and the generation of `record`. */
+export function roleIdentity(record: RoleRecord, assumedRole: AssumedRole, log: Logger): Identity {
+  const { account } = record;
+  const arn = roleArn(record);
+  const policy = rolePolicies.get(record) ?? boundaryOf('identity', record.policy, arn, log);
+  rolePolicies.set(record, policy);
+  const identity = {
+    caller: { accountId: account, arns: [assumedRoleArn(account, assumedRole), arn], actsAsAccount: false },
+    policies: [policy],
+    userId: assumedRoleId(assumedRole),
+    assumedRole,
+  };
+  return withSessionPolicy(identity, assumedRole.policy, log);
+}
+
+/** The identity's own policies become boundaries too, so that the session policy adds nothing to them. */
+export function withSessionPolicy(identity: Identity, text: string | undefined, log: Logger): Identity {
+  if (text === undefined) return identity;
+  const { caller, policies } = identity;
+  const own = (policies?.length === 0 ? [NOTHING] : (policies ?? [])).map((policy): Policy =>
+    policy.boundary === undefined ? { ...policy, boundary: 'identity' } : policy,
+  );
+  return { ...identity, policies: [...own, boundaryOf('session', text, caller.arns[0], log)] };
+}
+
+const NOTHING: Policy = { statements: [], needsStoredObject: false };
+
+function boundaryOf(boundary: Boundary, text: string, principal: string | undefined, log: Logger): Policy {
+  try {
+    return { ...parseIdentityPolicy(text), boundary };
+  } catch (error) {
+    const fields = { principal, policy: boundary, error };
+    log.error('a policy of a session cannot be read: all its requests are denied', fields);
+    return { ...NOTHING, boundary };
+  }
+}

@@ -1,0 +1,194 @@
+// Issues sessions, and resolves a session token to an identity with the present state of its role or key.
+//
+// Invariants:
+//   1. Only a token yields the identity of a session. Its ARN alone yields nothing of the role.
+//   2. Nothing derived from a role or a key is used after its record has changed.
+//   3. A session of a role is refused only by a current view, so it works at once on a node whose view lags.
+
+import { hash } from 'node:crypto';
+import {
+  SESSION_SECONDS_MAX,
+  type ProviderTable,
+  type RevokedSessionTable,
+  type RoleRecord,
+  type RoleTable,
+} from '../../contracts/roles.ts';
+import { S3Error } from '../../contracts/s3-errors.ts';
+import { SESSION_ID_PREFIX, type AssumedRole, type SessionClaims } from '../../contracts/sessions.ts';
+import { assert } from '../../core/assert.ts';
+import { whenResolved, type MaybePromise } from '../../core/maybe-promise.ts';
+import type { Clock } from '../../platform/clock.ts';
+import type { Logger } from '../../platform/log.ts';
+import type { Random } from '../../platform/random.ts';
+import type { Credential, CredentialSource } from '../credentials.ts';
+import type { Identity, IdentitySource } from '../identity.ts';
+import type { OpenedSession, SessionTokens } from './session-tokens.ts';
+import { roleIdentity, withSessionPolicy } from './role-identity.ts';
+
+/** The records on which the validity of a session depends. */
+export interface SessionTables {
+  readonly roles: Pick<RoleTable, 'get' | 'catchUp'>;
+  readonly providers: Pick<ProviderTable, 'get'>;
+  readonly revokedSessions: Pick<RevokedSessionTable, 'has' | 'epoch'>;
+}
+
+export interface SessionsOptions {
+  readonly tokens: SessionTokens;
+  readonly tables: SessionTables;
+  /** The keys of the configuration and those created at run time, but not Spinifex's. */
+  readonly keys: CredentialSource & IdentitySource;
+  readonly spinifex?: IdentitySource | undefined;
+  readonly clock: Pick<Clock, 'nowMs'>;
+  readonly random: Random;
+  readonly log: Logger;
+}
+
+interface KeySessionRequest {
+  /** A long-lived key. */
+  readonly accessKeyId: string;
+  /** A session policy, as JSON. */
+  readonly policy?: string | undefined;
+}
+
+export type SessionRequest = { readonly account: string; readonly durationSeconds: number } & (
+  { readonly role: AssumedRole } | KeySessionRequest
+);
+
+/** `source` is the role's record or the key's identity, from which the identity was derived. */
+interface Derived {
+  readonly source: RoleRecord | Identity;
+  readonly identity: Identity;
+}
+
+const ID_ALPHABET = 'ABCDEFGHIJKLMNOPQRSTUVWXYZ234567';
+const ID_CHARACTERS = 16;
+const SECRET_DIGEST_CHARACTERS = 16;
+const KEY_ENDED = 'its access key is no longer valid';
+
+export class Sessions {
+  readonly #options: SessionsOptions;
+  readonly #derived = new WeakMap<OpenedSession, Derived>();
+
+  constructor(options: SessionsOptions) {
+    this.#options = options;
+  }
+
+  /**
+   * Creates a session, and stores nothing. The caller has checked the trust policy, the duration and the
+   * session policy. Throws `PackedPolicyTooLarge`, or `AccessDenied` for a key that is not the cluster's own.
+   */
+  async issueSession(request: SessionRequest): Promise<OpenedSession> {
+    const { tokens, tables, clock, random } = this.#options;
+    const { account, durationSeconds } = request;
+    assert(durationSeconds > 0 && durationSeconds <= SESSION_SECONDS_MAX, 'a session has a limited duration');
+    const source = 'role' in request ? { role: request.role } : await this.#keyClaim(account, request);
+    const issuedMs = Math.floor(clock.nowMs());
+    // Clients are told the end in whole seconds.
+    const expiresMs = (Math.floor(issuedMs / 1000) + durationSeconds) * 1000;
+    const epoch = tables.revokedSessions.epoch();
+    return tokens.create(
+      { id: newSessionId(random), account, issuedMs, expiresMs, epoch, ...source },
+      random,
+    );
+  }
+
+  /** Throws `InvalidToken`, `ExpiredToken`, or `AccessDenied` if the session has ended before its time. */
+  identityOf(token: string): MaybePromise<Identity> {
+    const { tokens, tables } = this.#options;
+    const session = tokens.openSession(token);
+    const viewed = this.#resolve(session);
+    if (typeof viewed !== 'string') return viewed;
+    return tables.roles.catchUp().then(() => {
+      const current = this.#resolve(session);
+      if (typeof current === 'string') throw sessionEnded(current);
+      return current;
+    });
+  }
+
+  async #keyClaim(
+    account: string,
+    { accessKeyId: id, policy }: KeySessionRequest,
+  ): Promise<Pick<SessionClaims, 'key'>> {
+    const credential = await this.#options.keys.find(id);
+    if (credential?.accountId !== account)
+      throw new S3Error(
+        'AccessDenied',
+        'Only a long-lived access key of this store can get a session token.',
+      );
+    return { key: { id, secretDigest: secretDigestOf(credential), ...(policy !== undefined && { policy }) } };
+  }
+
+  /** A string is the reason for which the session has ended, according to the view. */
+  #resolve(session: OpenedSession): MaybePromise<Identity> | string {
+    const { roles, providers, revokedSessions } = this.#options.tables;
+    const { id, account, epoch, role } = session.claims;
+    if (revokedSessions.has(id)) return 'it was revoked';
+    if (revokedSessions.epoch() !== epoch) return 'the metadata was restored after it was issued';
+    if (role === undefined) return this.#ofKey(session);
+    const record = roles.get(account, role.name);
+    if (record?.id !== role.id) return 'its role was deleted';
+    if (record.generation !== role.generation) return 'the sessions of its role were revoked';
+    const { webIdentity } = role;
+    if (webIdentity && providers.get(account, webIdentity.provider)?.id !== webIdentity.providerId)
+      return 'its OIDC provider was removed';
+    return this.#ofRole(session, role, record);
+  }
+
+  #ofRole(session: OpenedSession, role: AssumedRole, record: RoleRecord): MaybePromise<Identity> {
+    const { spinifex, log } = this.#options;
+    const identity =
+      this.#cached(session, record) ?? this.#remember(session, record, roleIdentity(record, role, log));
+    if (spinifex === undefined) return identity;
+    // A policy that names the ARN may mean Spinifex's role.
+    return whenResolved(spinifex.identityOf(record.account, session.credential.principalArn), (theirs) => {
+      if (theirs === undefined) return identity;
+      throw sessionEnded(
+        theirs === 'suspended' ? 'its account is suspended' : 'Spinifex has a role of that name',
+      );
+    });
+  }
+
+  #ofKey(session: OpenedSession): MaybePromise<Identity> {
+    const { claims, credential } = session;
+    return whenResolved(this.#options.keys.identityOf(claims.account, credential.principalArn), (ofKey) => {
+      if (typeof ofKey !== 'object') throw sessionEnded(KEY_ENDED);
+      return this.#cached(session, ofKey) ?? this.#deriveFromKey(session, ofKey);
+    });
+  }
+
+  async #deriveFromKey(session: OpenedSession, ofKey: Identity): Promise<Identity> {
+    const { keys, log } = this.#options;
+    const { key } = session.claims;
+    const credential = key && (await keys.find(key.id));
+    if (credential === undefined || secretDigestOf(credential) !== key?.secretDigest)
+      throw sessionEnded(KEY_ENDED);
+    return this.#remember(session, ofKey, withSessionPolicy(ofKey, key.policy, log));
+  }
+
+  #cached(session: OpenedSession, source: Derived['source']): Identity | undefined {
+    const known = this.#derived.get(session);
+    return known?.source === source ? known.identity : undefined;
+  }
+
+  #remember(session: OpenedSession, source: Derived['source'], derived: Identity): Identity {
+    const identity = { session: session.claims, ...derived };
+    this.#derived.set(session, { source, identity });
+    return identity;
+  }
+}
+
+function newSessionId(random: Random): string {
+  const characters = Array.from(
+    random.bytes(ID_CHARACTERS),
+    (byte) => ID_ALPHABET[byte % ID_ALPHABET.length],
+  );
+  return SESSION_ID_PREFIX + characters.join('');
+}
+
+function sessionEnded(reason: string): S3Error {
+  return new S3Error('AccessDenied', `The session is not valid: ${reason}. Get new credentials.`);
+}
+
+function secretDigestOf({ secretAccessKey }: Credential): string {
+  return hash('sha256', secretAccessKey, 'base64url').slice(0, SECRET_DIGEST_CHARACTERS);
+}
