@@ -46,6 +46,7 @@ import {
   type SignatureV2Use,
   type VersionTwoClaim,
 } from './sigv2.ts';
+import { withoutSessionToken } from './token-redaction.ts';
 
 /** What signed chunks chain on to. */
 export interface ChunkSigning {
@@ -160,12 +161,13 @@ export class SignatureVerifier {
     this.#checkTime(claim);
     const { credential, signingKey } = await this.#keyOf(claim);
     if (macs(signingKey, policy, claim.signature)) return credential;
+    const shown = shownPolicy(policy, claim);
     throw new S3Error('SignatureDoesNotMatch', undefined, {
       fields: {
         AWSAccessKeyId: claim.accessKeyId,
-        StringToSign: policy,
+        StringToSign: shown,
         SignatureProvided: claim.signature,
-        StringToSignBytes: bytesText(policy),
+        StringToSignBytes: bytesText(shown),
       },
     });
   }
@@ -199,7 +201,11 @@ export class SignatureVerifier {
     const credential = await this.#ownerOf(claim);
     if (macsVersionTwo(credential.secretAccessKey, Buffer.from(policy), claim.signature)) return credential;
     throw new S3Error('SignatureDoesNotMatch', undefined, {
-      fields: { AWSAccessKeyId: claim.accessKeyId, StringToSign: policy, SignatureProvided: claim.signature },
+      fields: {
+        AWSAccessKeyId: claim.accessKeyId,
+        StringToSign: shownPolicy(policy, claim),
+        SignatureProvided: claim.signature,
+      },
     });
   }
 
@@ -231,6 +237,11 @@ export class SignatureVerifier {
     if (claim.expiresInS !== undefined) checkExpiry(claim, claim.expiresInS, nowMs);
     else checkSkew(claim.timestamp, claim.signedAtMs, nowMs);
   }
+}
+
+/** The policy of a form contains the session token, so an error document does not repeat it. */
+function shownPolicy(policy: string, { sessionToken }: Pick<SignatureClaim, 'sessionToken'>): string {
+  return sessionToken === undefined ? policy : '';
 }
 
 function checkSkew(timestamp: string, signedAtMs: number, nowMs: number): void {
@@ -383,7 +394,7 @@ function stringToSign(parts: CanonicalParts, claim: SignatureClaim): string {
 }
 
 function mismatch(parts: CanonicalParts, claim: SignatureClaim): S3Error {
-  const canonical = canonicalRequest(parts);
+  const canonical = withoutSessionToken(canonicalRequest(parts));
   const text = stringToSign(parts, claim);
   return new S3Error('SignatureDoesNotMatch', undefined, {
     fields: {

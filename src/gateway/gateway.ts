@@ -11,7 +11,7 @@
 import express, { type Request, type Response } from 'express';
 import type { IncomingHttpHeaders, IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
-import type { CredentialSource } from '../auth/credentials.ts';
+import { callerFieldsOf, type CredentialSource } from '../auth/credentials.ts';
 import type { ReceivedRequest } from '../auth/signature-claim.ts';
 import type { SignatureV2Use } from '../auth/sigv2.ts';
 import { SignatureVerifier, UNSIGNED_PAYLOAD, type Authentication } from '../auth/sigv4.ts';
@@ -499,12 +499,7 @@ function contextOf(
   return {
     requestId,
     origin: originOf(request, sender, authentication, nowMs),
-    ...(authentication.kind === 'signed'
-      ? {
-          accountId: authentication.credential.accountId,
-          principalArn: authentication.credential.principalArn,
-        }
-      : {}),
+    ...(authentication.kind === 'signed' ? callerFieldsOf(authentication.credential) : {}),
     ...traceOf(request),
     ...(span === undefined ? {} : { traceparent: span.traceparent }),
   };

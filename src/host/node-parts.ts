@@ -102,7 +102,12 @@ export class NodeParts {
       () => this.#layout.stop(),
     );
     const { accessKeys } = metadata;
-    const identities = await this.#startIdentities({ bus, clusterKey: keys.clusterKey, accessKeys });
+    const identities = await this.#startIdentities({
+      bus,
+      clusterKey: keys.clusterKey,
+      accessKeys,
+      sessionTables: metadata,
+    });
     if ((await metadata.status()).fenced) {
       this.isFenced = true;
       await services.startFenced(bus, metadata, identities);
@@ -188,7 +193,9 @@ export class NodeParts {
     return metadata;
   }
 
-  #startIdentities(parts: Pick<IdentityPlan, 'bus' | 'clusterKey' | 'accessKeys'>): Promise<Identities> {
+  #startIdentities(
+    parts: Pick<IdentityPlan, 'bus' | 'clusterKey' | 'accessKeys' | 'sessionTables'>,
+  ): Promise<Identities> {
     const { config, node } = this.#settings;
     return this.#parts.start(
       'identities',

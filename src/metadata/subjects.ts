@@ -305,6 +305,11 @@ export const revokedSessionSubject = (accessKeyId: string): string =>
 /** The access key id of the session that a subject revokes. */
 export const revokedSessionIn = (subject: string): string | undefined => nameAfter(REVOKED_SESSIONS, subject);
 
+/** Whether the subject is that of a role, an OIDC provider or a revocation. */
+export const isSessionNote = (subject: string): boolean =>
+  subject.startsWith(NOTES) &&
+  [ROLES, PROVIDERS, REVOKED_SESSIONS].some((start) => subject.startsWith(start));
+
 function nameAfter(start: string, subject: string): string | undefined {
   return subject.startsWith(start) ? decodeName(subject.slice(start.length))?.toString('utf8') : undefined;
 }

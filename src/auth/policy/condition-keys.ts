@@ -22,6 +22,11 @@ interface KeyRule {
 /** An extension: whether the request reads a snapshot of the bucket. */
 export const IS_SNAPSHOT_KEY = 'predastore:issnapshot';
 
+export const TOKEN_ISSUE_TIME_KEY = 'aws:tokenissuetime';
+/** `HOST[:PORT][/PATH]:sub` and `:aud`. The name of an AWS service has no dot, port or path. */
+const PROVIDER_KEY = /^[a-z0-9-]+[.:/]\S*:(?:sub|aud)$/;
+const SUPPORTED: KeyRule = { supported: true };
+
 const LISTINGS = ['s3:listbucket', 's3:listbucketversions'];
 const ACL_WRITES = [
   's3:createbucket',
@@ -85,7 +90,7 @@ const RULES: ReadonlyMap<string, KeyRule> = new Map([
   ),
   ...known(true, undefined, 'aws:sourcearn', 'aws:sourceaccount', 'aws:principalisawsservice'),
   ...known(true, undefined, 'aws:principalservicename', 'aws:principalservicenameslist'),
-  ...known(true, undefined, IS_SNAPSHOT_KEY),
+  ...known(true, undefined, IS_SNAPSHOT_KEY, TOKEN_ISSUE_TIME_KEY),
   ...known(true, ['sts:*'], 'sts:externalid', 'sts:rolesessionname'),
   ['aws:sourceip', { supported: true, addresses: true }],
   // Without `addresses`: a stored policy with a malformed address here must stay readable.
@@ -132,14 +137,7 @@ const RULES: ReadonlyMap<string, KeyRule> = new Map([
   ...known(true, LOCK_WRITES, 's3:object-lock-remaining-retention-days'),
   ...known(true, ['s3:createbucket'], 's3:locationconstraint'),
   ...known(true, ['s3:createbucket', 's3:putbucketownershipcontrols'], 's3:x-amz-object-ownership'),
-  ...known(
-    false,
-    undefined,
-    'aws:multifactorauthage',
-    'aws:multifactorauthpresent',
-    'aws:tokenissuetime',
-    'aws:tagkeys',
-  ),
+  ...known(false, undefined, 'aws:multifactorauthage', 'aws:multifactorauthpresent', 'aws:tagkeys'),
   ...known(false, undefined, 'aws:sourcevpcarn', 'aws:sourceowner', 'aws:sourceorgid', 'aws:sourceorgpaths'),
   ...known(false, undefined, 'aws:principalorgid', 'aws:principalorgpaths', 'aws:calledvia'),
   ...known(false, undefined, 'aws:calledviafirst'),
@@ -177,7 +175,14 @@ const FAMILIES: readonly (readonly [string, KeyRule])[] = [
 export function ruleOfKey(key: string): KeyRule | undefined {
   const rule = RULES.get(key);
   if (rule !== undefined) return rule;
-  return FAMILIES.find(([prefix]) => key.startsWith(prefix) && key.length > prefix.length)?.[1];
+  const family = FAMILIES.find(([prefix]) => key.startsWith(prefix) && key.length > prefix.length);
+  return family?.[1] ?? (isSessionKey(key) ? SUPPORTED : undefined);
+}
+
+/** Whether the value of a key is an attribute of the caller's session. */
+export function isSessionKey(key: string): boolean {
+  if (key === TOKEN_ISSUE_TIME_KEY) return true;
+  return PROVIDER_KEY.test(key) && !FAMILIES.some(([prefix]) => key.startsWith(prefix));
 }
 
 /** Whether AWS lets a key go with an action in lower case. */

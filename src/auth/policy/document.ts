@@ -16,10 +16,15 @@ import { reachOfStatement, type Matcher, type PolicyRequest, type Statement } fr
 /** What a policy says of a request. `account`: it hands the decision to the account of the caller. */
 export type PolicyVerdict = 'deny' | 'allow' | 'allow-account' | 'none';
 
+/** The kind of a policy that must allow every request. */
+export type Boundary = 'identity' | 'session';
+
 export interface Policy {
   readonly statements: readonly Statement[];
   /** Some condition asks for a property of the stored object. */
   readonly needsStoredObject: boolean;
+  /** Set if the policy denies whatever it does not allow, so that no other policy can grant it. */
+  readonly boundary?: Boundary | undefined;
 }
 
 /** Why a document is no policy, in AWS's words. */
@@ -48,8 +53,14 @@ const STATEMENT_FIELDS: ReadonlySet<string> = new Set([
 const RESOURCE_PREFIX = /^arn:aws[a-z-]*:s3:::/;
 const ACTION = /^(\*|s3:[A-Za-z*?]+)$/i;
 
-/** What all statements together say: an explicit Deny wins over every Allow. */
+/** Like `evaluateStatements`, except that a boundary denies what it does not allow. */
 export function evaluate(policy: Policy, question: PolicyRequest): PolicyVerdict {
+  const verdict = evaluateStatements(policy, question);
+  return verdict === 'none' && policy.boundary !== undefined ? 'deny' : verdict;
+}
+
+/** What all statements together say: an explicit Deny wins over every Allow. */
+export function evaluateStatements(policy: Policy, question: PolicyRequest): PolicyVerdict {
   let verdict: PolicyVerdict = 'none';
   for (const statement of policy.statements) {
     const reach = reachOfStatement(statement, question);

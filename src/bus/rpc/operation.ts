@@ -14,6 +14,11 @@ export interface CallContext {
   readonly principalArn?: string;
   /** The node has verified the credentials of a NATS caller. No header can set this. */
   readonly isVerified?: true;
+  /**
+   * The token of the caller's session, from which the node derives its permissions. It is set only after a
+   * signature or an origin was verified, and is never logged.
+   */
+  readonly sessionToken?: string;
   readonly idempotencyKey?: string;
   readonly traceparent?: string;
   readonly tracestate?: string;

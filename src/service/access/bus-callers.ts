@@ -6,8 +6,10 @@
 //  1. A request with an invalid SigV4 signature is rejected. It never falls back to the headers.
 //  2. A request signed for one account never yields the identity of another.
 //  3. Only gateways are trusted to state how a request arrived (`RequestOrigin`).
+//  4. A session token counts only with a signature. It is no secret from the holder of a presigned URL.
 
 import { createHash, timingSafeEqual } from 'node:crypto';
+import { callerFieldsOf } from '../../auth/credentials.ts';
 import type { SignatureVerifier } from '../../auth/sigv4.ts';
 import type { CallerCheck, UncheckedCall } from '../../bus/rpc/operation-parts.ts';
 import { COVERED_HEADERS, HEADER, NAME, SIGNED_HEADERS, SIGNED_HOST } from '../../bus/rpc/envelope.ts';
@@ -39,11 +41,15 @@ export class BusCallers implements CallerCheck {
   check(call: UncheckedCall): CallContext | Promise<CallContext> {
     const { headers, context, operation } = call;
     const signed = headers.get(NAME.origin);
+    const sessionToken = headers.get(NAME.sessionToken);
     if (signed !== undefined) {
-      const origin = this.#options.originSigner.verify(signed, operation, context);
-      if (origin !== undefined) return { ...context, origin };
+      const claimed = sessionToken === undefined ? context : { sessionToken, ...context };
+      const origin = this.#options.originSigner.verify(signed, operation, claimed);
+      if (origin !== undefined) return { ...claimed, origin };
     }
     if (headers.has('authorization')) return this.#signed(call);
+    if (sessionToken !== undefined)
+      throw new S3Error('AccessDenied', `A request with ${HEADER.sessionToken} must be signed.`);
     const isNamed = context.accountId !== undefined || context.principalArn !== undefined;
     if (this.#options.trust === 'header' || !isNamed) return context;
     throw new S3Error('AccessDenied', `This store takes ${HEADER.accountId} from signed requests only.`);
@@ -70,7 +76,7 @@ export class BusCallers implements CallerCheck {
       (context.principalArn ?? principalArn) !== principalArn;
     if (isOther)
       throw new S3Error('AccessDenied', 'The signature does not belong to the caller named in the headers.');
-    return { ...context, accountId, principalArn, isVerified: true };
+    return { ...context, ...callerFieldsOf(authentication.credential), isVerified: true };
   }
 }
 

@@ -3,7 +3,7 @@
 //
 // A key is scoped to the account, principal and operation, and a retry must have the same parameters and
 // body. Only successful replies are stored. A failed request has changed nothing or is safe to run again, so
-// it releases its key.
+// it releases its key. Sessions share a key only if they have the same name and permissions.
 
 import { createHash } from 'node:crypto';
 import type {
@@ -15,27 +15,41 @@ import type {
 import { operations } from '../../contracts/operations.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
 import { IDEMPOTENCY_KEY_CHARS_MAX } from '../../core/limits.ts';
-import { mapHandlers, type OperationTable, invalidRequest } from '../handler.ts';
+import type { SessionClaims } from '../../contracts/sessions.ts';
+import { mapHandlers, type OperationTable, type ServiceParts, invalidRequest } from '../handler.ts';
 import type { IncomingBody } from '../../core/body.ts';
 import type { IdempotencyStore } from './idempotency-store.ts';
 import type { DoneRecord } from './idempotency-record.ts';
 import type { Claim } from './claim.ts';
 
 /** Makes every mutating operation store its replies in `store`, unless they contain a secret. */
-export function withIdempotency(table: OperationTable, store: IdempotencyStore): OperationTable {
+export function withIdempotency(
+  table: OperationTable,
+  store: IdempotencyStore,
+  sessions?: ServiceParts['sessions'],
+): OperationTable {
   return mapHandlers(table, (handler, name) =>
     operations[name].readOnly || operations[name].returnsSecret === true
       ? handler
-      : idempotent(handler, store),
+      : idempotent(handler, store, sessions),
   );
 }
 
-function idempotent(handler: OperationHandler, store: IdempotencyStore): OperationHandler {
+function idempotent(
+  handler: OperationHandler,
+  store: IdempotencyStore,
+  sessions: ServiceParts['sessions'],
+): OperationHandler {
   return async (call) => {
-    const { idempotencyKey } = call.context;
+    const { idempotencyKey, sessionToken } = call.context;
     if (idempotencyKey === undefined) return handler(call);
     requireUsable(call.context, idempotencyKey);
-    const standing = await store.enter(scopeOf(call, idempotencyKey), fingerprintOfCall(call));
+    // This also refuses a session that has ended.
+    const identity = sessionToken === undefined ? undefined : await sessions?.identityOf(sessionToken);
+    const standing = await store.enter(
+      scopeOf(call, idempotencyKey, identity?.session),
+      fingerprintOfCall(call),
+    );
     return standing.kind === 'done' ? replay(standing.record, call) : perform(handler, call, standing.claim);
   };
 }
@@ -94,8 +108,13 @@ async function replay(record: DoneRecord, call: OperationCall): Promise<Operatio
 }
 
 /** The key of the stored reply. It has a fixed length, is safe in a subject, and is private to the caller. */
-function scopeOf({ operation, context }: OperationCall, key: string): string {
-  const parts = [context.accountId, context.principalArn ?? '', operation, key];
+function scopeOf(
+  { operation, context }: OperationCall,
+  key: string,
+  session: SessionClaims | undefined,
+): string {
+  const limits = session === undefined ? [] : [session.role ?? session.key];
+  const parts = [context.accountId, context.principalArn ?? '', operation, key, ...limits];
   return createHash('sha256').update(JSON.stringify(parts)).digest('hex');
 }
 
