@@ -16,7 +16,7 @@ import { s3ErrorOf } from '../contracts/s3-error-of.ts';
 import { S3Error } from '../contracts/s3-errors.ts';
 import { PredastoreError } from '../core/errors.ts';
 import type { MetadataPlane, StreamPoint } from '../metadata/metadata-store.ts';
-import type { Clock } from '../platform/clock.ts';
+import { nextTurn, type Clock } from '../platform/clock.ts';
 import { Limiter } from '../platform/limiter.ts';
 import type { Metrics } from '../platform/metrics.ts';
 import { MessageRange, type ChangeFilter, type ScanResult } from './message-range.ts';
@@ -176,7 +176,7 @@ export class ChangeFeed {
 
   async #scanInTurn(range: MessageRange, after: StreamPoint, filter: ChangeFilter): Promise<ScanResult> {
     if (this.#workSincePause >= WORK.perTurn) {
-      await this.#parts.clock.sleep(0);
+      await nextTurn();
       this.#workSincePause = 0;
     }
     // While the poll waited for its turn, the node may have dropped the messages after its position.
