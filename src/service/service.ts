@@ -23,6 +23,7 @@ import { rateLimitOperations } from './rate-limits/operations.ts';
 import { replicationOperations } from './replication/operations.ts';
 import { replicationStatusOperations } from './replication-status/operations.ts';
 import { snapshotOperations } from './snapshots/operations.ts';
+import { stsOperations } from './sts/operations.ts';
 import { taggingOperations } from './tagging/operations.ts';
 import { versioningOperations } from './versioning/operations.ts';
 import { watchOperations } from './watch/operations.ts';
@@ -62,6 +63,7 @@ export function createService(parts: ServiceParts): OperationTable {
     ...replicationOperations(parts),
     ...replicationStatusOperations(parts),
     ...snapshotOperations(parts),
+    ...stsOperations(parts),
     ...taggingOperations(parts),
     ...versioningOperations(parts),
     ...webhookOperations(parts),

@@ -61,16 +61,24 @@ export class GrantReader {
 
 const PREFIX = 'arn:aws:iam::aws:policy/';
 
-function allowing(...actions: readonly string[]): Policy {
-  const statement = { Effect: 'Allow', Action: actions, Resource: '*' };
-  return parseIdentityPolicy(JSON.stringify({ Version: '2012-10-17', Statement: [statement] }));
-}
-
-const POLICIES: ReadonlyMap<string, Policy> = new Map([
-  [`${PREFIX}AdministratorAccess`, allowing('*')],
-  [`${PREFIX}AmazonS3FullAccess`, allowing('s3:*')],
-  [`${PREFIX}AmazonS3ReadOnlyAccess`, allowing('s3:Get*', 's3:List*', 's3:Describe*')],
+const ALLOWED_ACTIONS: ReadonlyMap<string, readonly string[]> = new Map([
+  [`${PREFIX}AdministratorAccess`, ['*']],
+  [`${PREFIX}AmazonS3FullAccess`, ['s3:*']],
+  [`${PREFIX}AmazonS3ReadOnlyAccess`, ['s3:Get*', 's3:List*', 's3:Describe*']],
 ]);
+
+const POLICIES: ReadonlyMap<string, Policy> = new Map(
+  [...ALLOWED_ACTIONS.keys()].map((arn) => [
+    arn,
+    parseIdentityPolicy(JSON.stringify({ Version: '2012-10-17', Statement: [managedStatement(arn)] })),
+  ]),
+);
+
+/** The only statement of a managed policy, as in its document. */
+export function managedStatement(arn: string): object | undefined {
+  const actions = ALLOWED_ACTIONS.get(arn);
+  return actions && { Effect: 'Allow', Action: actions, Resource: '*' };
+}
 
 export function isManagedByAws(arn: string): boolean {
   return arn.startsWith(PREFIX);

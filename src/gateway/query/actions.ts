@@ -23,7 +23,12 @@ export const STS: QueryService = {
   name: 'sts',
   version: '2011-06-15',
   namespace: 'https://sts.amazonaws.com/doc/2011-06-15/',
-  actions: {},
+  actions: {
+    AssumeRole: {},
+    AssumeRoleWithWebIdentity: { unsigned: true },
+    GetCallerIdentity: {},
+    GetSessionToken: {},
+  },
 };
 
 export const IAM: QueryService = {

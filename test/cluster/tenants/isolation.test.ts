@@ -41,6 +41,8 @@ jest.setTimeout(90_000);
 
 const TRANSPORTS = ['http', 'nats'];
 const ADMIN_OPERATIONS = Object.values(operations).filter(({ subject }) => subject.startsWith('s3.admin.'));
+/** They name no bucket. test/integration/sts/ has the callers of other accounts. */
+const OF_STS = ['AssumeRole', 'AssumeRoleWithWebIdentity', 'GetCallerIdentity', 'GetSessionToken'];
 /** Operations without a bucket or without a route. Each has a test of its own below. */
 const TESTED_BY_NAME = ['ListBuckets', 'ListBucketUsage', 'OptionsObject', 'ResolveWebsite'];
 
@@ -163,7 +165,7 @@ afterAll(() => sites.close(), 60_000);
 test('every operation is generated or has a test of its own', () => {
   const admin = ADMIN_OPERATIONS.filter(({ name, readOnly }) => readOnly || name in ADMIN_REQUESTS);
   const covered = [...BUCKET_OPERATIONS, ...admin].map(({ name }) => name);
-  expect([...covered, ...TESTED_BY_NAME, ...Object.keys(SNAPSHOT_REQUESTS)].sort()).toEqual(
+  expect([...covered, ...TESTED_BY_NAME, ...OF_STS, ...Object.keys(SNAPSHOT_REQUESTS)].sort()).toEqual(
     Object.keys(operations).sort(),
   );
 });

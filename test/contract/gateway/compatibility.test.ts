@@ -3,10 +3,11 @@
 import { readFileSync } from 'node:fs';
 import { expect, test } from '@jest/globals';
 import { operationNames } from '../../../src/contracts/operations.ts';
+import { IAM, STS } from '../../../src/gateway/query/actions.ts';
 import { routedOperations } from '../../../src/gateway/routes.ts';
 
 test('every operation of S3 that is declared has a route, and every route is on the page', () => {
-  const routed = new Set(routedOperations());
+  const routed = new Set([...routedOperations(), ...Object.keys({ ...STS.actions, ...IAM.actions })]);
   const unrouted = operationNames.filter((name) => !name.startsWith('Admin') && !routed.has(name));
   expect(unrouted).toEqual(['ResolveWebsite']);
   const named = new Set(readFileSync('docs/s3-compatibility.md', 'utf8').match(/\b[A-Z]\w+/g));

@@ -8,7 +8,7 @@ import { afterAll, beforeAll, beforeEach, describe, expect, test } from '@jest/g
 import type { Identity } from '../../../src/auth/identity.ts';
 import { principalArnOf } from '../../../src/auth/credentials.ts';
 import { parseIdentityPolicy } from '../../../src/auth/policy/document.ts';
-import { operationNames, type OperationName } from '../../../src/contracts/operations.ts';
+import { operationNames, operations, type OperationName } from '../../../src/contracts/operations.ts';
 import { AccessBench, outcomeOf } from '../../support/access-bench.ts';
 import { startNats, type TestNats } from '../../support/nats-server.ts';
 import { ACCOUNT, OTHER_ACCOUNT } from '../../support/service-bench.ts';
@@ -207,6 +207,8 @@ const ELSEWHERE: readonly OperationName[] = [
   'ResolveWebsite',
   // See test/integration/watch/change-feed.test.ts.
   'Watch',
+  // See test/integration/sts/.
+  ...operationNames.filter((name) => operations[name].action?.startsWith('sts:')),
   ...operationNames.filter((name) => name.startsWith('Admin')),
   // AWS has none of these. See test/integration/snapshots/operations.test.ts.
   ...operationNames.filter((name) =>

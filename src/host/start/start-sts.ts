@@ -1,0 +1,28 @@
+// Connects the STS operations to the roles, the keys and the members of the cluster.
+
+import { storageNodes, type Config } from '../../config/config.ts';
+import type { Runtime } from '../../config/node-settings.ts';
+import { missingSupport } from '../../contracts/capabilities.ts';
+import { present } from '../../core/assert.ts';
+import type { NodeId } from '../../core/ids.ts';
+import type { MetadataPlane } from '../../metadata/metadata-store.ts';
+import { SessionAudit } from '../../service/sts/session-audit.ts';
+import type { StsParts } from '../../service/sts/sts-parts.ts';
+import type { Identities } from './start-identities.ts';
+
+interface StsPlan {
+  readonly config: Config;
+  readonly metadata: Pick<MetadataPlane, 'roles' | 'members'>;
+  readonly identities: Identities;
+}
+
+export function stsParts({ config, metadata, identities }: StsPlan, runtime: Runtime): StsParts {
+  const required = (): NodeId[] => storageNodes(config).map(({ id }) => id);
+  return {
+    sessions: present(identities.sessions, 'the sessions of a node with a view'),
+    roles: metadata.roles,
+    ownKeys: identities.ownKeys,
+    missingSupport: () => missingSupport('sessions', metadata.members.list(), required()),
+    audit: new SessionAudit({ ...runtime, log: runtime.log.child({ part: 'sts' }) }),
+  };
+}
