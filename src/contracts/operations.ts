@@ -32,6 +32,7 @@ import * as replication from './operations/replication.ts';
 import * as replicationStatus from './operations/replication-status.ts';
 import * as snapshotRestore from './operations/snapshot-restore.ts';
 import * as snapshots from './operations/snapshots.ts';
+import * as sts from './operations/sts.ts';
 import * as tagging from './operations/tagging.ts';
 import * as versioning from './operations/versioning.ts';
 import * as webhooks from './operations/webhooks.ts';
@@ -70,6 +71,7 @@ const declared = [
   ...Object.values(replicationStatus),
   ...Object.values(snapshotRestore),
   ...Object.values(snapshots),
+  ...Object.values(sts),
   ...Object.values(tagging),
   ...Object.values(versioning),
   ...Object.values(webhooks),

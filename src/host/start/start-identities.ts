@@ -34,6 +34,8 @@ const ACCOUNT_ID = /^\d{12}$/;
 
 export interface Identities {
   readonly credentials: CredentialSource;
+  /** The keys of the configuration and those created at run time, but not Spinifex's. */
+  readonly ownKeys: CredentialSource;
   readonly identities: IdentitySource;
   readonly accounts: AccountDirectory;
   /** Absent where a node has no view of the metadata. */
@@ -80,13 +82,14 @@ export async function startIdentities(
   ]);
   const sessionKey = deriveSecret(clusterKey, 'session tokens v1');
   const tokens = new SessionTokens(sessionKey, clock);
+  const ownKeys = new IdentityChain([configured, made]);
   const sessions =
     sessionTables &&
     new Sessions({
       ...runtime,
       tokens,
       tables: sessionTables,
-      keys: new IdentityChain([configured, made]),
+      keys: ownKeys,
       spinifex: spinifex?.identities,
       log,
     });
@@ -94,6 +97,7 @@ export async function startIdentities(
     credentials: { find: (id, token) => tokens.find(id, token) ?? chain.find(id, token) },
     ...(sessions && { sessions }),
     sessionKey,
+    ownKeys,
     identities: chain,
     accounts: accessKeys === undefined ? configured : withMadeKeys(configured, accessKeys),
     originSigner,

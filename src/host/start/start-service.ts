@@ -28,6 +28,7 @@ import { logDelivery } from '../../service/logging/delivery.ts';
 import { withNoEffectWarnings } from '../../service/no-effect/warnings.ts';
 import type { WebhookSource } from '../../service/notification/webhook-operations.ts';
 import { createService, type OperationTable, type ServiceParts } from '../../service/service.ts';
+import type { StsSource } from '../../service/sts/sts-parts.ts';
 import { tracedHandler } from '../../observability/tracing/traced-parts.ts';
 import { streamReplicas } from '../../nats-server/stream-replicas.ts';
 import type { Runtime } from '../../config/node-settings.ts';
@@ -37,6 +38,7 @@ import type { AccessLog } from './start-access-log.ts';
 import type { Identities } from './start-identities.ts';
 import type { Stores } from './start-objects.ts';
 import { snapshotParts, withScheduler } from './start-snapshot-schedules.ts';
+import { stsParts } from './start-sts.ts';
 
 interface ServerPlan {
   readonly config: Config;
@@ -74,12 +76,13 @@ export async function startService(
   runtime: Runtime,
 ): Promise<Pick<OperationServer, 'direct' | 'stop'>> {
   const { config, stores } = plan;
-  const parts: ServiceParts & ClusterSource & WebhookSource = {
+  const parts: ServiceParts & ClusterSource & StsSource & WebhookSource = {
     ...stores,
     snapshotBuckets: createSnapshotBuckets(plan.metadata, config.region),
     leases: plan.metadata.leases,
     identities: plan.identities.identities,
     sessions: plan.identities.sessions,
+    sts: stsParts(plan, runtime),
     accounts: plan.identities.accounts,
     nowMs: () => runtime.clock.nowMs(),
     region: config.region,
