@@ -122,7 +122,8 @@ export class AccessKeyChanges implements AdminKeys {
   }
 }
 
-function policyAfter(asked: Limits, before: string): string {
+/** The policy of a key or a role after a request, which it validates. */
+export function policyAfter(asked: Limits, before: string): string {
   const hasScope = (asked.buckets ?? asked.read_only ?? asked.replication) !== undefined;
   if (hasScope && asked.policy !== undefined)
     throw refusal('Send either a policy, or buckets, read_only and replication, but not both.');

@@ -7,6 +7,9 @@ import { count, fields, list, mapOf, text, type TypeOf } from './stored-fields.t
 export const ROLES_MAX = 5_000;
 export const PROVIDERS_MAX = 100;
 export const REVOKED_SESSIONS_MAX = 10_000;
+/** With these two, a page of roles fits into one message. */
+export const ROLES_PER_PAGE_MAX = 100;
+export const ROLE_WARNINGS_MAX = 5;
 
 export const ROLE_NAME = '[A-Za-z0-9_+=,.@-]{1,64}';
 /** AWS's limits for the longest session of a role. The lower one is also the default. */

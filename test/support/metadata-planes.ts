@@ -38,6 +38,7 @@ type Overrides = Partial<
     | 'clock'
     | 'servers'
     | 'restores'
+    | 'isForming'
     | 'fileStoreBytes'
     | 'serverDisk'
     | 'streamMessages'

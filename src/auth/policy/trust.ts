@@ -2,7 +2,7 @@
 //
 // As at AWS, an explicit Deny in any policy wins, and the trust policy must allow the caller. The caller's
 // own policy must also allow `sts:AssumeRole`, unless the caller is in the role's account and the trust
-// policy names it directly. A boundary, such as the policy of a session, must always allow it.
+// policy names it directly. A session policy must always allow it.
 // Source: https://docs.aws.amazon.com/STS/latest/APIReference/API_AssumeRole.html.
 //
 // Invariants:
@@ -12,9 +12,10 @@
 
 import { providerArn, roleArn, type ProviderRecord, type RoleRecord } from '../../contracts/roles.ts';
 import type { Identity } from '../identity.ts';
-import { evaluate, PolicyProblem, type PolicyVerdict } from './document.ts';
+import { evaluate, evaluateStatements, isObject, PolicyProblem, type PolicyVerdict } from './document.ts';
 import type { RequestValue, RequestValues } from './pattern.ts';
 import type { Reach } from './principal.ts';
+import type { PolicyRequest } from './statement.ts';
 import {
   ASSUME_ROLE,
   ASSUME_ROLE_WITH_WEB_IDENTITY,
@@ -50,7 +51,8 @@ const parsed = new WeakMap<RoleRecord, readonly TrustStatement[]>();
 export function mayAssumeRole(role: RoleRecord, request: AssumeRoleRequest): boolean {
   const { identity, principalId } = request;
   const { caller } = identity;
-  if (caller.accountId === undefined) return false;
+  // An identity has no policies if its policy cannot be read, and that may have had a Deny.
+  if (caller.accountId === undefined || identity.policies?.length === 0) return false;
   const values: RequestValues = (key) =>
     key === 'sts:externalid' ? request.externalId : commonValue(request, key);
   const arns = caller.arns.filter((arn) => role.trustedIds[arn] === (principalId(arn) ?? ''));
@@ -59,9 +61,20 @@ export function mayAssumeRole(role: RoleRecord, request: AssumeRoleRequest): boo
   );
   if (trust === 'deny' || trust === 'none') return false;
   const question = { action: ASSUME_ROLE, resource: roleArn(role), caller, values };
-  const own = identity.policies?.map((policy) => evaluate(policy, question)) ?? ['allow'];
+  const own = ownVerdicts(identity, question);
   if (own.includes('deny')) return false;
-  return own.includes('allow') || (trust === 'allow' && caller.accountId === role.account);
+  return !own.includes('none') || (trust === 'allow' && caller.accountId === role.account);
+}
+
+/**
+ * The policy of the caller's role, which comes first, is no boundary here: only operators write trust
+ * policies. It has no statements if it cannot be read.
+ */
+function ownVerdicts({ policies = [], assumedRole }: Identity, question: PolicyRequest): PolicyVerdict[] {
+  return policies.map((policy, index) => {
+    const isRolePolicy = assumedRole !== undefined && index === 0 && policy.statements.length > 0;
+    return isRolePolicy ? evaluateStatements(policy, question) : evaluate(policy, question);
+  });
 }
 
 export function mayAssumeRoleWithWebIdentity(role: RoleRecord, request: WebIdentityRequest): boolean {
@@ -113,17 +126,21 @@ function commonValue({ sessionName, values }: TrustRequest, key: string): Reques
   return key === 'sts:rolesessionname' ? sessionName : values(key);
 }
 
-/** Condition keys ignore case. A claim that is itself in lower case takes precedence. */
+/** A nested claim is written with dots, such as `realm_access.roles`. */
 function claimValue({ subject, audience, claims }: WebIdentityRequest, claim: string): RequestValue {
   if (claim === 'sub') return subject;
   if (claim === 'aud' || claim === 'app_id') return audience;
-  const wanted = claim === 'oaud' ? 'aud' : claim;
-  const name = Object.hasOwn(claims, wanted)
-    ? wanted
-    : Object.keys(claims).find((other) => other.toLowerCase() === wanted);
-  const value = name === undefined ? undefined : claims[name];
+  const path = claim === 'oaud' ? 'aud' : claim;
+  const value = memberOf(claims, path) ?? path.split('.').reduce(memberOf, claims);
   if (Array.isArray(value)) return value.filter(isScalar).map(String);
   return isScalar(value) ? String(value) : undefined;
+}
+
+/** Condition keys ignore case. A member that is itself in lower case takes precedence. */
+function memberOf(value: unknown, name: string): unknown {
+  if (!isObject(value)) return undefined;
+  if (Object.hasOwn(value, name)) return value[name];
+  return Object.entries(value).find(([other]) => other.toLowerCase() === name)?.[1];
 }
 
 function isScalar(value: unknown): value is string | number | boolean {

@@ -1,4 +1,4 @@
-// Reads the policy file of `predastore key`, and explains mistakes that the cluster's reply would not.
+// Reads the policy files of keys and roles, and explains mistakes that the cluster's reply would not.
 //
 // The cluster answers with the messages of AWS, which name no position. It also accepts a statement that it
 // cannot evaluate, and then lets an Allow grant nothing and a Deny apply.
@@ -6,6 +6,7 @@
 import { ruleOfKey } from '../../auth/policy/condition-keys.ts';
 import { parseOperator, type Condition } from '../../auth/policy/condition.ts';
 import { PolicyProblem, parseIdentityPolicy } from '../../auth/policy/document.ts';
+import { parseTrustPolicy } from '../../auth/policy/trust-policy.ts';
 import { messageOf } from '../../core/errors.ts';
 import { BUCKET_POLICY_BYTES_MAX } from '../../core/limits.ts';
 import { openTextFile, textIn } from '../../platform/text-file.ts';
@@ -21,11 +22,24 @@ export interface PolicyFile {
 const STRING_OR_TRAILING_COMMA = /"(?:[^"\\]|\\.)*"|,(?=\s*[\]}])/g;
 
 export function readPolicyFile(file: string): PolicyFile {
+  return readChecked(file, (text) => warningsOf(text).map((warning) => `${file}: ${warning}`));
+}
+
+/** A trust policy with a statement that cannot be evaluated is refused. */
+export function readTrustPolicyFile(file: string): string {
+  return readChecked(file, (text) => {
+    parseTrustPolicy(text);
+    return [];
+  }).text;
+}
+
+/** `check` returns the warnings, or throws PolicyProblem. */
+function readChecked(file: string, check: (text: string) => readonly string[]): PolicyFile {
   const { decoded } = openTextFile(file, { what: 'policy', limitBytes: BUCKET_POLICY_BYTES_MAX });
   const text = textIn(file, decoded);
   requireJson(file, text);
   try {
-    return { text, warnings: warningsOf(text).map((warning) => `${file}: ${warning}`) };
+    return { text, warnings: check(text) };
   } catch (error) {
     throw error instanceof PolicyProblem ? misuse(`${file}: ${error.message}`, error) : error;
   }

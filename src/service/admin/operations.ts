@@ -22,6 +22,12 @@ const CLUSTER_OPERATIONS = [
   'AdminCreateJoinToken',
   'AdminJoinTokens',
   'AdminRevokeJoinToken',
+  'AdminCreateRole',
+  'AdminSetRole',
+  'AdminListRoles',
+  'AdminDeleteRole',
+  'AdminRevokeRoleSessions',
+  'AdminRevokeSession',
 ] as const satisfies readonly OperationName[];
 
 type ClusterOperation = (typeof CLUSTER_OPERATIONS)[number];

@@ -1,0 +1,57 @@
+// Declares `predastore role` and `predastore session`.
+
+import { JSON_OPTION, OPERATOR } from '../shared-options.ts';
+
+const SETTINGS = {
+  '--bucket NAME...': "its sessions may use this bucket; '*' means all",
+  '--read-only': 'its sessions may only read',
+  '--read-write': 'the default with --bucket; with role set, lets a read-only role write',
+  '--policy FILE': 'an IAM policy, instead of the three flags above',
+  '--trust-key ID...': 'this access key may assume the role',
+  '--trust-role NAME...': 'sessions of this role (a name or an ARN) may assume it',
+  '--trust-account DIGITS...': 'callers of this account may assume it, if their own policy allows that',
+  '--external-id TEXT': 'what these three must send as ExternalId',
+  '--provider ISSUER': 'an OIDC provider of the account; needs --subject or --group',
+  '--subject SUB...': 'tokens with this subject may assume the role; * is a wildcard',
+  '--group NAME...': 'tokens with this group may also assume it',
+  '--trust-policy FILE': 'a trust policy as at AWS, instead of the seven flags above',
+  '--max-session TIME': 'the longest session, from 1h (the default) to 12h, or in minutes such as 90m',
+  '--description TEXT': 'a description',
+} as const;
+
+export const ROLE = {
+  ...OPERATOR,
+  summary: 'manage the roles that keys and OIDC tokens can assume',
+  subcommands: {
+    list: { summary: 'list the roles of all accounts, or of --account' },
+    create: {
+      args: 'NAME',
+      summary: 'create a role; say what it may do and who may assume it',
+      options: SETTINGS,
+    },
+    set: { args: 'NAME', summary: 'change the named settings, and keep the rest', options: SETTINGS },
+    show: { args: 'NAME', summary: 'show a role and its policies' },
+    'revoke-sessions': { args: 'NAME', summary: 'end all present sessions of a role' },
+    delete: { args: 'NAME', summary: 'delete a role and end its sessions' },
+  },
+  options: {
+    '--account DIGITS': 'account of the role; default: that of the first key in the configuration',
+    ...JSON_OPTION,
+  },
+  details: `NAME may also be the ARN of a role. With role set, the flags about trust replace the whole trust policy;
+present sessions continue until revoke-sessions. For a Kubernetes service account:
+  predastore role create backup --bucket backups --provider ISSUER --subject system:serviceaccount:ops:backup`,
+  load: async () => (await import('../commands/role.ts')).role,
+} as const;
+
+export const SESSION = {
+  ...OPERATOR,
+  summary: 'revoke a session of STS or of the console',
+  subcommands: {
+    revoke: { args: 'ACCESS_KEY_ID', summary: 'end one session on every node at once' },
+  },
+  options: JSON_OPTION,
+  details: `Sessions are not stored, so there is no list, and any well-formed id is accepted. Sessions that the
+revoked one has obtained from other roles continue; end those with role revoke-sessions.`,
+  load: async () => (await import('../commands/role.ts')).session,
+} as const;

@@ -1,0 +1,49 @@
+// Connects the admin operations for roles and revocations to the metadata and to the identities of a node.
+
+import { storageNodes, type Config } from '../../config/config.ts';
+import type { Runtime } from '../../config/node-settings.ts';
+import { missingSupport } from '../../contracts/capabilities.ts';
+import type { NodeId } from '../../core/ids.ts';
+import type { MetadataPlane } from '../../metadata/metadata-store.ts';
+import { RoleAdmin } from '../../roles/role-admin.ts';
+import type { ClusterAdmin } from '../../service/admin/operations.ts';
+import type { Identities } from './start-identities.ts';
+
+interface RolesPlan {
+  readonly config: Config;
+  readonly metadata: Pick<MetadataPlane, 'roles' | 'providers' | 'revokedSessions' | 'members'>;
+  readonly identities: Pick<Identities, 'accounts' | 'identities'>;
+}
+
+type RoleOperation = Extract<keyof ClusterAdmin, `${string}Role${string}`> | 'AdminRevokeSession';
+
+export function roleHandlers(
+  { config, metadata, identities }: RolesPlan,
+  { clock, random, log }: Runtime,
+): Pick<ClusterAdmin, RoleOperation> {
+  const { roles, providers, revokedSessions, members } = metadata;
+  const required = (): NodeId[] => storageNodes(config).map(({ id }) => id);
+  const admin = new RoleAdmin({
+    roles,
+    providers,
+    revokedSessions,
+    arnOfKey: (id) => identities.accounts.principalOf(id),
+    // Only Spinifex resolves the ARN of an assumed role. That also finds its roles that have a path.
+    isSpinifexRole: async ({ account, name }) => {
+      const arn = `arn:aws:sts::${account}:assumed-role/${name}/any`;
+      return (await identities.identities.identityOf(account, arn)) !== undefined;
+    },
+    missingSupport: () => missingSupport('sessions', members.list(), required()),
+    clock,
+    random,
+    log: log.child({ part: 'roles' }),
+  });
+  return {
+    AdminCreateRole: admin.create,
+    AdminSetRole: admin.set,
+    AdminListRoles: admin.list,
+    AdminDeleteRole: admin.delete,
+    AdminRevokeRoleSessions: admin.revokeSessions,
+    AdminRevokeSession: admin.revokeSession,
+  };
+}
