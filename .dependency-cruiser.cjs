@@ -57,6 +57,7 @@ const MAY_IMPORT = {
     ...['maintenance', 'health', 'gateway', 'pki', 'data-directory', 'nats-server'],
   ],
   reencoding: [...GROUND, 'config', 'shards', 'metadata', 'objects', 'maintenance', 'health', 'cluster'],
+  roles: [...GROUND, 'auth', 'service', 'cluster'],
   'fast-reads': [...GROUND, 'buckets', 'service', 'health'],
   doctor: [...GROUND, 'config', 'bus', 'metadata', 'pki', 'data-directory'],
   enrollment: [

@@ -15,6 +15,7 @@ import { INIT, JOIN, TOKEN } from './declarations/enrollment.ts';
 import { FAST_READS } from './declarations/fast-reads.ts';
 import { METADATA } from './declarations/metadata.ts';
 import { NODE } from './declarations/node.ts';
+import { ROLE, SESSION } from './declarations/role.ts';
 import { RS } from './declarations/rs.ts';
 import { SNAPSHOT } from './declarations/snapshot.ts';
 import { WEBHOOK } from './declarations/webhook.ts';
@@ -304,6 +305,8 @@ Without --requests, --bytes and --lift the command lists the limits.`,
 Changes take effect at once on every node. These commands do not affect keys in the configuration file.`,
     load: async () => (await import('./commands/key.ts')).key,
   },
+  role: ROLE,
+  session: SESSION,
   kms: {
     ...OPERATOR,
     summary: 'manage the KMS keys for server-side encryption (SSE-KMS)',

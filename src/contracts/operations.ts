@@ -30,6 +30,7 @@ import * as reading from './operations/reading.ts';
 import * as publicAccess from './operations/public-access.ts';
 import * as replication from './operations/replication.ts';
 import * as replicationStatus from './operations/replication-status.ts';
+import * as roles from './operations/roles.ts';
 import * as snapshotRestore from './operations/snapshot-restore.ts';
 import * as snapshots from './operations/snapshots.ts';
 import * as sts from './operations/sts.ts';
@@ -69,6 +70,7 @@ const declared = [
   ...Object.values(reading),
   ...Object.values(replication),
   ...Object.values(replicationStatus),
+  ...Object.values(roles),
   ...Object.values(snapshotRestore),
   ...Object.values(snapshots),
   ...Object.values(sts),

@@ -51,6 +51,7 @@ import { startRateLimits, withGatewayLimit } from './start/start-rate-limits.ts'
 import { startStorageConfig } from './start/start-storage-config.ts';
 import { startFencedService, startService, type ServicePlan } from './start/start-service.ts';
 import type { RunningDisks } from './start/start-disks.ts';
+import { roleHandlers } from './start/start-roles.ts';
 import { startTickets } from './start/start-tickets.ts';
 import { startWebhooks, type Webhooks } from './start/start-webhooks.ts';
 import { startAccessLog, type AccessLog } from './start/start-access-log.ts';
@@ -260,7 +261,7 @@ export class NodeServices {
   /** Starts the background tasks, and returns the handlers of the operations that report and control them. */
   async #startAdministration(
     { bus, metadata, membership, disks, members }: Planes,
-    { vault, enrollment }: Authorities,
+    { vault, enrollment, identities }: Authorities,
     data: Pick<MaintenanceParts, 'objects'> & { readonly stores: Stores; readonly ring: ClusterRing },
   ): Promise<{ admin: AdminHandlers; readiness: () => Promise<Readiness> }> {
     const { config, node } = this.#settings;
@@ -287,6 +288,7 @@ export class NodeServices {
       adminTraffic: () => this.#traffic.answer(),
       clusterAdmin: {
         ...enrollment.admin,
+        ...roleHandlers({ config, metadata, identities }, this.#runtime),
         AdminDisks: disks.answer,
         AdminMetadata: members.answer,
         AdminErasure: reencoding.answer,

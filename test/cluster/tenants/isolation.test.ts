@@ -113,6 +113,11 @@ const ADMIN_REQUESTS = {
   AdminTestWebhook: ({ site }) => ({ name: site }),
   AdminDiscardWebhookEvents: ({ site }) => ({ name: site }),
   AdminRemoveWebhook: ({ site }) => ({ name: site }),
+  AdminCreateRole: ({ site }) => roleRequest(`${site}-more`),
+  AdminSetRole: ({ site }) => ({ ...roleRequest(site), trust: { accounts: [OTHER_TENANT.accountId] } }),
+  AdminRevokeRoleSessions: ({ site }) => ({ account: OWNER.accountId, name: site }),
+  AdminDeleteRole: ({ site }) => ({ account: OWNER.accountId, name: site }),
+  AdminRevokeSession: () => exampleOf(operations.AdminRevokeSession),
 };
 
 const sites = new TwoSites();
@@ -126,6 +131,13 @@ let kmsKey;
 let sharedVictim;
 
 const newVictim = () => createVictim(owner.nats, kmsKey);
+
+const roleRequest = (name) => ({
+  account: OWNER.accountId,
+  name,
+  buckets: ['*'],
+  trust: { accounts: [OWNER.accountId] },
+});
 
 const webhookRequest = (name) => ({ name, url: sites.remote.endpoint(1), accounts: [OWNER.accountId] });
 
@@ -213,6 +225,7 @@ describe('tenants are refused the admin operation', () => {
       operator.nats('AdminRateLimits', {}),
       operator.nats('AdminListWebhooks', {}),
       operator.nats('AdminListSites', {}),
+      operator.nats('AdminListRoles', {}),
       owner.nats('ListBucketUsage', { BucketName: sharedVictim.Bucket }),
     ]);
 
@@ -224,6 +237,7 @@ describe('tenants are refused the admin operation', () => {
         const site = `${name}-${transport}`;
         if (name.includes('Site')) await operator.nats('AdminAddSite', siteRequest(site));
         if (name.includes('Webhook')) await operator.nats('AdminAddWebhook', webhookRequest(site));
+        if (name.includes('Role')) await operator.nats('AdminCreateRole', roleRequest(site));
         const target = { ...sharedVictim, accessKeyId: key.access_key_id, site };
         const request = ADMIN_REQUESTS[name]?.(target) ?? exampleOf(operation);
         const before = await adminState();
