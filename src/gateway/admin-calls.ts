@@ -54,16 +54,16 @@ function requireProof({ authentication, isSecure, allowsPlainKeys }: GatewayRequ
 }
 
 async function answer(request: GatewayRequest, name: OperationName): Promise<GatewayReply> {
-  const document = await request.text(name, 'InvalidRequest');
-  const excess = jsonExcessOf(Buffer.from(document), documentLimitsOf(name));
-  if (excess !== undefined) throw new S3Error('InvalidRequest', `The body ${excess}.`);
-  const parameters = parametersIn(document);
+  const parameters = jsonParameters(await request.text(name, 'InvalidRequest'), name);
   const node = nodeIn(request.query);
   const { queueGroup, readOnly } = operations[name];
   // A gateway without shards asks all nodes at once, and each of them would do it.
   if (node === undefined && queueGroup === undefined && !readOnly && Object.keys(parameters).length > 0)
     throw new S3Error('InvalidRequest', 'This operation applies to one node: name one with ?node=ID.');
-  const { result } = await request.callAt(node, name, parameters);
+  return jsonReply((await request.callAt(node, name, parameters)).result);
+}
+
+export function jsonReply(result: unknown): GatewayReply {
   const text = Buffer.from(JSON.stringify(result));
   const headers = {
     'Content-Type': 'application/json',
@@ -73,14 +73,17 @@ async function answer(request: GatewayRequest, name: OperationName): Promise<Gat
   return { status: 200, headers, stream: bodyOf(text) };
 }
 
-function parametersIn(document: string): object {
+export function jsonParameters(document: string, name: OperationName): object {
   if (document === '') return {};
+  const excess = jsonExcessOf(Buffer.from(document), documentLimitsOf(name));
+  if (excess !== undefined) throw new S3Error('InvalidRequest', `The body ${excess}.`);
   try {
     const parameters: unknown = JSON.parse(document);
     if (typeof parameters === 'object' && parameters !== null && !Array.isArray(parameters))
       return parameters;
-  } catch (error) {
-    throw new S3Error('InvalidRequest', 'The body is not JSON.', {}, error);
+  } catch {
+    // The error of the parser quotes the body, which may contain a secret.
+    throw new S3Error('InvalidRequest', 'The body is not JSON.');
   }
   throw new S3Error('InvalidRequest', 'The body has to be a JSON object.');
 }

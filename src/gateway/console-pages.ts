@@ -19,6 +19,8 @@ const TYPES: Readonly<Record<string, string>> = {
   '.js': 'text/javascript; charset=utf-8',
   '.svg': 'image/svg+xml',
 };
+/** OIDC providers redirect to `sign-in/NAME`. */
+const DOCUMENT_NAMES = /^(sign-in\/[^/.]+)?$/;
 const NONCE = /\{\{nonce\}\}/g;
 const NONCE_BYTES = 18;
 
@@ -53,7 +55,7 @@ export class ConsolePages {
       this.#send(response, 200, { 'Content-Type': 'application/json' }, text);
     } else {
       this.#pages ??= readPages(this.#options.directory);
-      const page = (await this.#pages).get(name === '' ? 'index.html' : name);
+      const page = (await this.#pages).get(DOCUMENT_NAMES.test(name) ? 'index.html' : name);
       if (page === undefined) this.#send(response, 404, {}, 'not found\n');
       else if (page.type === TYPES['.html']) this.#sendDocument(response, page);
       else this.#sendFile(request, response, page);

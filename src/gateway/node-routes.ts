@@ -16,6 +16,7 @@ import type { Metrics } from '../platform/metrics.ts';
 import { isAdminCall } from './admin-calls.ts';
 import { CONSOLE_PATH, type ConsolePages } from './console-pages.ts';
 import type { S3Client } from './s3-client.ts';
+import { isSignInCall } from './sign-in-calls.ts';
 
 export interface Readiness {
   readonly ready: boolean;
@@ -74,7 +75,7 @@ export class NodeRoutes {
   mayAnswer(request: IncomingMessage): boolean {
     const { url = '/' } = request;
     if (url === '/') return this.#options.console !== undefined && isBrowserVisit(request);
-    return url.startsWith('/-/') && !isAdminCall(url, undefined);
+    return url.startsWith('/-/') && !isAdminCall(url, undefined) && !isSignInCall(url, undefined);
   }
 
   /** Resolves with false if the request belongs to the bucket that its host names. */

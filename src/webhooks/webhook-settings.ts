@@ -1,10 +1,10 @@
 // Applies an operator's settings to the record of a webhook. It validates them and encrypts the secrets.
 
-import { X509Certificate } from 'node:crypto';
 import type { SecretCipher } from '../auth/secret-cipher.ts';
 import type { RequestOf } from '../contracts/operations.ts';
 import { S3Error } from '../contracts/s3-errors.ts';
 import { WEBHOOK_SECRETS_MAX, type WebhookRecord } from '../contracts/webhooks.ts';
+import { checkCaCertificates } from '../outbound/ca-setting.ts';
 import type { Random } from '../platform/random.ts';
 import { secretName } from './endpoint.ts';
 import { isSecret } from './signature.ts';
@@ -49,17 +49,7 @@ function checkEndpoint(url: string, ca: string | undefined): void {
   if (ca === undefined) return;
   if (parsed.protocol === 'http:')
     throw invalid('A CA certificate has no effect on an http URL. Use https, or remove the CA.');
-  checkCertificate(ca);
-}
-
-function checkCertificate(pem: string): void {
-  if (pem.includes('PRIVATE KEY'))
-    throw invalid('The CA file contains a private key. Pass only certificates.');
-  try {
-    new X509Certificate(pem);
-  } catch (error) {
-    throw new S3Error('InvalidRequest', 'The CA is not a certificate in PEM format.', {}, error);
-  }
+  checkCaCertificates(ca);
 }
 
 function tokenOf(

@@ -168,7 +168,7 @@ export class TestOidcProvider {
     const [path = ''] = url.split('?', 1);
     this.requests.push(path);
     if (this.intercept(path, response)) return;
-    const provider = (this.#provider ??= new Provider(this.issuer, this.#configuration()));
+    const provider = (this.#provider ??= newProvider(this.issuer, this.#configuration()));
     // The package finds the path that it is mounted at by comparing these two.
     Object.assign(request, { originalUrl, url });
     if (!path.startsWith('/login/')) await provider.callback()(request, response);
@@ -203,6 +203,17 @@ export class TestOidcProvider {
       cookies: { keys: [this.clientSecret] },
       ttl: { AccessToken: 3600, Grant: 3600, IdToken: 3600, Interaction: 3600, Session: 3600 },
     };
+  }
+}
+
+/** The package warns that it keeps its state in memory, which is what tests want. */
+function newProvider(issuer: string, configuration: object): Provider {
+  const { warn } = console;
+  console.warn = () => undefined;
+  try {
+    return new Provider(issuer, configuration);
+  } finally {
+    console.warn = warn;
   }
 }
 

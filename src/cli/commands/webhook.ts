@@ -1,13 +1,13 @@
 // `predastore webhook` registers and monitors the HTTP endpoints that receive bucket events.
 
-import { text as streamText } from 'node:stream/consumers';
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import { WEBHOOK_CA_BYTES_MAX } from '../../contracts/webhooks.ts';
 import { counted } from '../../health/phrases.ts';
-import { openTextFile, readPrivateText, textIn } from '../../platform/text-file.ts';
+import { openTextFile, textIn } from '../../platform/text-file.ts';
 import type { Input } from '../command-table.ts';
 import { EXIT, misuse, report } from '../command.ts';
 import { withCalls, type NodeCalls } from './node-calls.ts';
+import { secretIn } from './secret-input.ts';
 import { reportLines, settingLines } from './webhook-text.ts';
 
 type Flags = Input<'webhook'>['flags'];
@@ -99,10 +99,4 @@ async function fileSettingsIn(flags: Flags): Promise<Settings> {
       ca: textIn(ca, openTextFile(ca, { what: 'CA certificate', limitBytes: WEBHOOK_CA_BYTES_MAX }).decoded),
     }),
   };
-}
-
-async function secretIn(file: string): Promise<string> {
-  const secret = file === '-' ? (await streamText(process.stdin)).trim() : readPrivateText(file);
-  if (secret === '') throw misuse(`${file === '-' ? 'the standard input' : file} is empty`);
-  return secret;
 }

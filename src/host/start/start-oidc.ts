@@ -1,0 +1,45 @@
+// Creates the parts of src/oidc/: the verifier of tokens, the console's sign-in and the provider operations.
+
+import { SecretCipher } from '../../auth/secret-cipher.ts';
+import { storageNodes, type Config } from '../../config/config.ts';
+import type { Runtime } from '../../config/node-settings.ts';
+import { missingSupport } from '../../contracts/capabilities.ts';
+import type { VerifyWebIdentity } from '../../contracts/web-identity.ts';
+import type { NodeId } from '../../core/ids.ts';
+import type { MetadataPlane } from '../../metadata/metadata-store.ts';
+import { ConsoleSignIn } from '../../oidc/console-sign-in.ts';
+import { ProviderAdmin } from '../../oidc/provider-admin.ts';
+import { ProviderConnections } from '../../oidc/provider-connections.ts';
+import { TokenVerifier } from '../../oidc/token-verifier.ts';
+import { deriveSecret } from '../../platform/master-key.ts';
+
+export interface OidcPlan {
+  readonly config: Config;
+  readonly metadata: Pick<MetadataPlane, 'providers' | 'roles' | 'members'>;
+  readonly clusterKey: Uint8Array;
+}
+
+export interface Oidc {
+  readonly verifyWebIdentity: VerifyWebIdentity;
+  readonly admin: ProviderAdmin;
+  readonly signIn: ConsoleSignIn;
+}
+
+export function createOidc({ config, metadata, clusterKey }: OidcPlan, runtime: Runtime): Oidc {
+  const { clock, random } = runtime;
+  const { providers, roles, members } = metadata;
+  const cipher = new SecretCipher(deriveSecret(clusterKey, 'oidc client secrets v1'));
+  const common = { providers, cipher, clock, random, log: runtime.log.child({ part: 'oidc' }) };
+  const connections = new ProviderConnections(common);
+  const verifier = new TokenVerifier({ ...common, connections });
+  const required = (): NodeId[] => storageNodes(config).map(({ id }) => id);
+  return {
+    verifyWebIdentity: verifier.verifyWebIdentity,
+    signIn: new ConsoleSignIn({ ...common, connections, verifier }),
+    admin: new ProviderAdmin({
+      ...common,
+      roles,
+      missingSupport: () => missingSupport('sessions', members.list(), required()),
+    }),
+  };
+}
