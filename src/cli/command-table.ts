@@ -18,6 +18,7 @@ import { NODE } from './declarations/node.ts';
 import { ROLE, SESSION } from './declarations/role.ts';
 import { RS } from './declarations/rs.ts';
 import { SNAPSHOT } from './declarations/snapshot.ts';
+import { OIDC } from './declarations/oidc.ts';
 import { WEBHOOK } from './declarations/webhook.ts';
 import { WATCH } from './declarations/watch.ts';
 import { completionScript } from './help.ts';
@@ -380,6 +381,7 @@ For a [[site]] of the configuration file, site set changes only accounts and buc
       '--refill also sends back the replicas that came from that site, even those deleted there on purpose.',
     load: async () => (await import('./commands/replication.ts')).replication,
   },
+  oidc: OIDC,
   webhook: WEBHOOK,
   'rebuild-metadata': {
     args: '[CLUSTER]',

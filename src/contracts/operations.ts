@@ -27,10 +27,12 @@ import * as policy from './operations/policy.ts';
 import * as quota from './operations/quota.ts';
 import * as rateLimits from './operations/rate-limits.ts';
 import * as reading from './operations/reading.ts';
+import * as oidcProviders from './operations/oidc-providers.ts';
 import * as publicAccess from './operations/public-access.ts';
 import * as replication from './operations/replication.ts';
 import * as replicationStatus from './operations/replication-status.ts';
 import * as roles from './operations/roles.ts';
+import * as signIn from './operations/sign-in.ts';
 import * as snapshotRestore from './operations/snapshot-restore.ts';
 import * as snapshots from './operations/snapshots.ts';
 import * as sts from './operations/sts.ts';
@@ -62,6 +64,7 @@ const declared = [
   ...Object.values(notification),
   ...Object.values(objectLock),
   ...Object.values(objects),
+  ...Object.values(oidcProviders),
   ...Object.values(ownership),
   ...Object.values(policy),
   ...Object.values(publicAccess),
@@ -71,6 +74,7 @@ const declared = [
   ...Object.values(replication),
   ...Object.values(replicationStatus),
   ...Object.values(roles),
+  ...Object.values(signIn),
   ...Object.values(snapshotRestore),
   ...Object.values(snapshots),
   ...Object.values(sts),

@@ -53,6 +53,7 @@ import type { RequestContext } from './s3-client.ts';
 import type { HttpExchange } from './http-exchange.ts';
 import { sendError, sendReply } from './send-reply.ts';
 import { originOf, senderResolver, type SenderResolver } from './sender.ts';
+import { isSignInCall, signInCall } from './sign-in-calls.ts';
 import { expectsContinue, SocketBody } from './socket-body.ts';
 import type { TrafficMeter } from './traffic-meter.ts';
 
@@ -318,14 +319,18 @@ class RequestHandler {
 
   /** What is asked for, noted in `entry`. */
   #operationOf(entry: InFlight, target: RequestTarget, headers: IncomingHttpHeaders): Operation {
-    const isOperators = isAdminCall(target.raw, target.hostBucket);
-    const operation = isOperators
-      ? adminCall(entry.method, target.raw, this.#options.mayOperate)
-      : routeOf(entry.method, target, headers);
+    const operation = this.#consoleCall(entry.method, target) ?? routeOf(entry.method, target, headers);
     entry.operation = operation.name;
     if (operation.longPoll === true) this.#metrics.running(this.#watch.exempt(entry));
-    if (!isOperators) Object.assign(entry, { bucket: target.bucket, key: target.key });
+    if (operation.ofOperators !== true) Object.assign(entry, { bucket: target.bucket, key: target.key });
     return operation;
+  }
+
+  #consoleCall(method: string, { raw, hostBucket }: RequestTarget): Operation | undefined {
+    if (isAdminCall(raw, hostBucket)) return adminCall(method, raw, this.#options.mayOperate);
+    return isSignInCall(raw, hostBucket)
+      ? signInCall(method, raw, this.#options.console !== undefined)
+      : undefined;
   }
 
   #refuseUnderPressure(response: ServerResponse): void {

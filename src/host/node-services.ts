@@ -46,6 +46,7 @@ import type { ClusterKeys } from './start/start-keys.ts';
 import { maintenanceHandler, startMaintenance, type MaintenanceParts } from './start/start-maintenance.ts';
 import { RingChanges } from '../cluster/ring-changes.ts';
 import { createStores, declareBuckets, startObjects, type Stores } from './start/start-objects.ts';
+import { createOidc } from './start/start-oidc.ts';
 import { startReencoding, type Reencoding, type ReencodingPlan } from './start/start-reencoding.ts';
 import { startRateLimits, withGatewayLimit } from './start/start-rate-limits.ts';
 import { startStorageConfig } from './start/start-storage-config.ts';
@@ -202,6 +203,7 @@ export class NodeServices {
       keyService,
       sites,
       webhooks: webhooks.admin,
+      oidc: createOidc({ config, metadata, clusterKey: authorities.clusterKey }, this.#runtime),
       changeFeed: new ChangeFeed({ ...this.#runtime, metadata, tokens: authorities.positionTokens }),
       adminReplication: replication.answer,
     };

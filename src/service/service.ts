@@ -15,6 +15,7 @@ import { minorSettingOperations } from './minor-settings/operations.ts';
 import { notificationOperations } from './notification/operations.ts';
 import { webhookOperations } from './notification/webhook-operations.ts';
 import { objectLockOperations } from './object-lock/operations.ts';
+import { oidcOperations } from './oidc/operations.ts';
 import { ownershipOperations } from './ownership/operations.ts';
 import { policyOperations } from './policy/operations.ts';
 import { publicAccessOperations } from './public-access/operations.ts';
@@ -55,6 +56,7 @@ export function createService(parts: ServiceParts): OperationTable {
     ...minorSettingOperations(parts),
     ...notificationOperations(parts),
     ...objectLockOperations(parts),
+    ...oidcOperations(parts),
     ...ownershipOperations(parts),
     ...policyOperations(parts),
     ...publicAccessOperations(parts),

@@ -27,6 +27,7 @@ import type { KeyService } from '../../service/handler.ts';
 import { logDelivery } from '../../service/logging/delivery.ts';
 import { withNoEffectWarnings } from '../../service/no-effect/warnings.ts';
 import type { WebhookSource } from '../../service/notification/webhook-operations.ts';
+import type { OidcSource } from '../../service/oidc/operations.ts';
 import { createService, type OperationTable, type ServiceParts } from '../../service/service.ts';
 import type { StsSource } from '../../service/sts/sts-parts.ts';
 import { tracedHandler } from '../../observability/tracing/traced-parts.ts';
@@ -37,6 +38,7 @@ import type { ChangeFeed } from '../../watch/change-feed.ts';
 import type { AccessLog } from './start-access-log.ts';
 import type { Identities } from './start-identities.ts';
 import type { Stores } from './start-objects.ts';
+import type { Oidc } from './start-oidc.ts';
 import { snapshotParts, withScheduler } from './start-snapshot-schedules.ts';
 import { stsParts } from './start-sts.ts';
 
@@ -65,6 +67,7 @@ export interface ServicePlan extends ServerPlan {
   readonly keyService: KeyService;
   readonly adminReplication: NonNullable<ServiceParts['adminReplication']>;
   readonly sites: NonNullable<ServiceParts['sites']>;
+  readonly oidc: Oidc;
   readonly webhooks: NonNullable<WebhookSource['webhooks']>;
   readonly changeFeed: ChangeFeed;
   readonly usage: NonNullable<ServiceParts['usage']>;
@@ -76,13 +79,15 @@ export async function startService(
   runtime: Runtime,
 ): Promise<Pick<OperationServer, 'direct' | 'stop'>> {
   const { config, stores } = plan;
-  const parts: ServiceParts & ClusterSource & StsSource & WebhookSource = {
+  const parts: ServiceParts & ClusterSource & OidcSource & StsSource & WebhookSource = {
     ...stores,
     snapshotBuckets: createSnapshotBuckets(plan.metadata, config.region),
     leases: plan.metadata.leases,
     identities: plan.identities.identities,
     sessions: plan.identities.sessions,
     sts: stsParts(plan, runtime),
+    oidc: plan.oidc,
+    verifyWebIdentity: plan.oidc.verifyWebIdentity,
     accounts: plan.identities.accounts,
     nowMs: () => runtime.clock.nowMs(),
     region: config.region,

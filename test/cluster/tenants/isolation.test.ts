@@ -46,6 +46,9 @@ const OF_STS = ['AssumeRole', 'AssumeRoleWithWebIdentity', 'GetCallerIdentity', 
 /** Operations without a bucket or without a route. Each has a test of its own below. */
 const TESTED_BY_NAME = ['ListBuckets', 'ListBucketUsage', 'OptionsObject', 'ResolveWebsite'];
 
+/** Anonymous by design; test/cluster/console/sign-in-api.test.ts covers them. */
+const SIGN_IN = ['ListSignInProviders', 'StartSignIn', 'FinishSignIn'];
+
 /** Each request names the owner's bucket, snapshot or schedule. `otherTenant` is what another account gets. */
 const SNAPSHOT_REQUESTS = {
   CreateSnapshot: { request: ({ Bucket }) => ({ Buckets: [Bucket] }), otherTenant: 'AccessDenied' },
@@ -108,6 +111,10 @@ const ADMIN_REQUESTS = {
   AdminSetQuota: ({ Bucket }) => ({ bucket: Bucket, quota_bytes: 1_000_000 }),
   AdminSetRateLimit: ({ Bucket }) => ({ bucket: Bucket, requests_per_second: 100_000 }),
   AdminSetSite: ({ site }) => ({ name: site, accounts: ['*'] }),
+  AdminAddOidcProvider: ({ site }) => providerRequest(`${site}-more`),
+  AdminSetOidcProvider: ({ site }) => ({ ...providerNamed(site), audiences: ['another'] }),
+  AdminTestOidcProvider: ({ site }) => providerNamed(site),
+  AdminRemoveOidcProvider: ({ site }) => providerNamed(site),
   AdminAddWebhook: ({ site }) => webhookRequest(`${site}-more`),
   AdminSetWebhook: ({ site }) => ({ name: site, accounts: ['*'] }),
   AdminTestWebhook: ({ site }) => ({ name: site }),
@@ -138,6 +145,8 @@ const roleRequest = (name) => ({
   buckets: ['*'],
   trust: { accounts: [OWNER.accountId] },
 });
+const providerNamed = (name) => ({ account: OWNER.accountId, issuer: `${sites.remote.endpoint(1)}/${name}` });
+const providerRequest = (name) => ({ ...providerNamed(name), audiences: ['predastore'] });
 
 const webhookRequest = (name) => ({ name, url: sites.remote.endpoint(1), accounts: [OWNER.accountId] });
 
@@ -177,9 +186,9 @@ afterAll(() => sites.close(), 60_000);
 test('every operation is generated or has a test of its own', () => {
   const admin = ADMIN_OPERATIONS.filter(({ name, readOnly }) => readOnly || name in ADMIN_REQUESTS);
   const covered = [...BUCKET_OPERATIONS, ...admin].map(({ name }) => name);
-  expect([...covered, ...TESTED_BY_NAME, ...OF_STS, ...Object.keys(SNAPSHOT_REQUESTS)].sort()).toEqual(
-    Object.keys(operations).sort(),
-  );
+  expect(
+    [...covered, ...TESTED_BY_NAME, ...SIGN_IN, ...OF_STS, ...Object.keys(SNAPSHOT_REQUESTS)].sort(),
+  ).toEqual(Object.keys(operations).sort());
 });
 
 test('every request member that can name the resource of another account has a row', () => {
@@ -224,6 +233,7 @@ describe('tenants are refused the admin operation', () => {
       operator.nats('AdminKms', {}),
       operator.nats('AdminRateLimits', {}),
       operator.nats('AdminListWebhooks', {}),
+      operator.nats('AdminListOidcProviders', {}),
       operator.nats('AdminListSites', {}),
       operator.nats('AdminListRoles', {}),
       owner.nats('ListBucketUsage', { BucketName: sharedVictim.Bucket }),
@@ -236,6 +246,7 @@ describe('tenants are refused the admin operation', () => {
         const key = await operator.nats('AdminCreateKey', { account: OWNER.accountId });
         const site = `${name}-${transport}`;
         if (name.includes('Site')) await operator.nats('AdminAddSite', siteRequest(site));
+        if (name.includes('Oidc')) await operator.nats('AdminAddOidcProvider', providerRequest(site));
         if (name.includes('Webhook')) await operator.nats('AdminAddWebhook', webhookRequest(site));
         if (name.includes('Role')) await operator.nats('AdminCreateRole', roleRequest(site));
         const target = { ...sharedVictim, accessKeyId: key.access_key_id, site };

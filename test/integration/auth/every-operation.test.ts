@@ -207,6 +207,8 @@ const ELSEWHERE: readonly OperationName[] = [
   'ResolveWebsite',
   // See test/integration/watch/change-feed.test.ts.
   'Watch',
+  // See test/cluster/console/sign-in-api.test.ts.
+  ...operationNames.filter((name) => name.includes('SignIn')),
   // See test/integration/sts/.
   ...operationNames.filter((name) => operations[name].action?.startsWith('sts:')),
   ...operationNames.filter((name) => name.startsWith('Admin')),
