@@ -52,7 +52,8 @@ export interface TrustStatement {
 export function parseTrustPolicy(text: string): readonly TrustStatement[] {
   if (isNestedTooDeeply(text)) throw new PolicyProblem('The policy is nested too deeply.');
   const { version, statements } = openDocument(text);
-  return statements.map((statement) => trustStatement(statement, version === VERSION_WITH_VARIABLES));
+  const providers = statements.flatMap((statement) => principalsOf(statement['Principal']).providers);
+  return statements.map((one) => trustStatement(one, version === VERSION_WITH_VARIABLES, providers));
 }
 
 /** The claim that a condition key in lower case names, if the key belongs to the provider with this ARN. */
@@ -64,7 +65,7 @@ export function claimOfKey(key: string, provider: string): string | undefined {
   return claim === '' || /^\d+[/:]/.test(claim) ? undefined : claim;
 }
 
-function trustStatement(statement: Json, variables: boolean): TrustStatement {
+function trustStatement(statement: Json, variables: boolean, allProviders: readonly string[]): TrustStatement {
   checkFields(statement);
   const prohibited = ['Resource', 'NotResource', 'NotPrincipal'].find((name) => name in statement);
   if (prohibited !== undefined)
@@ -74,10 +75,8 @@ function trustStatement(statement: Json, variables: boolean): TrustStatement {
   const actions = actionsOf(statement);
   const coversAnyProvider = effect === 'Deny' && named.principals?.includesEveryone === true;
   if (!coversAnyProvider) requireFittingActions(named, actions);
-  const isClaim = (key: string): boolean =>
-    coversAnyProvider
-      ? /^[^:/]*[.:].*:./.test(key) && !/^(aws|sts|s3|kms):/.test(key)
-      : named.providers.some((provider) => claimOfKey(key, provider) !== undefined);
+  const providers = coversAnyProvider ? allProviders : named.providers;
+  const isClaim = (key: string): boolean => providers.some((arn) => claimOfKey(key, arn) !== undefined);
   const conditions = conditionTexts(statement['Condition']).map((text) =>
     strictCondition(text, variables, isClaim),
   );
@@ -149,7 +148,7 @@ function strictCondition(
   const shown = text.key.slice(0, 300);
   if (!isClaim(key) && (ruleOfKey(key)?.supported !== true || VALUELESS_KEY.test(key))) {
     throw new PolicyProblem(
-      `The condition key ${shown} has no value in this statement. The key of a claim is the issuer of the statement's Federated principal without https://, a colon and the claim.`,
+      `The condition key ${shown} has no value in this statement. The key of a claim is the issuer of the statement's Federated principal without https:// and a last slash, then a colon and the claim.`,
     );
   }
   const condition = compileCondition(text, variables, () => true);

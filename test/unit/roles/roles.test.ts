@@ -215,6 +215,9 @@ describe('AssumeRoleWithWebIdentity', () => {
     const deny = { Effect: 'Deny', Principal: '*', Action: '*', Condition };
     await admin.set({ ...ROLE, trust_policy: document(federated(), deny) });
     expect([admits('x'), admits('banned')]).toEqual([true, false]);
+    const misspelled = { ...deny, Condition: { StringEquals: { 'cj.example.com:sub': 'banned' } } };
+    const change = admin.set({ ...ROLE, trust_policy: document(federated(), misspelled) });
+    await expect(change).rejects.toThrow('has no value');
   });
 
   test.each([
