@@ -27,7 +27,7 @@ export interface WarningSources {
 
 export function trustWarnings(role: RoleRecord, sources: WarningSources): readonly string[] {
   const statements = trustStatementsOf(role);
-  if (statements.length === 0) return ['This node cannot read the trust policy, so it admits nobody.'];
+  if (statements.length === 0) return ['This node cannot read the trust policy, so it admits no caller.'];
   const allowing = statements.filter(({ effect }) => effect === 'Allow');
   const warnings = [
     ...allowing.flatMap(openAccountWarnings),

@@ -65,7 +65,11 @@ export function claimOfKey(key: string, provider: string): string | undefined {
   return claim === '' || /^\d+[/:]/.test(claim) ? undefined : claim;
 }
 
-function trustStatement(statement: Json, variables: boolean, allProviders: readonly string[]): TrustStatement {
+function trustStatement(
+  statement: Json,
+  variables: boolean,
+  allProviders: readonly string[],
+): TrustStatement {
   checkFields(statement);
   const prohibited = ['Resource', 'NotResource', 'NotPrincipal'].find((name) => name in statement);
   if (prohibited !== undefined)
@@ -127,7 +131,7 @@ function actionsOf(statement: Json): readonly string[] {
   return ACTIONS.filter((action) => named.includes(action) !== inverted);
 }
 
-/** A statement that pairs a principal with the action of the other kind would apply to nobody. */
+/** A statement that pairs a principal with the action of the other kind would apply to no caller. */
 function requireFittingActions({ principals, providers }: Named, actions: readonly string[]): void {
   const [signed, federated] = [
     actions.includes(ASSUME_ROLE),

@@ -6,7 +6,7 @@
 // Source: https://docs.aws.amazon.com/STS/latest/APIReference/API_AssumeRole.html.
 //
 // Invariants:
-//   1. A trust policy that cannot be read admits nobody.
+//   1. A trust policy that cannot be read admits no caller.
 //   2. An Allow that names a key or role does not apply to a later one with the same ARN. A Deny does.
 //   3. Only a Federated principal admits a web identity. A Deny for `*` also applies to it.
 

@@ -1,4 +1,4 @@
-// Keeps in memory the notes that decide whether a session is valid: roles, providers, revocations and the epoch.
+// Keeps in memory the notes that sessions depend on: roles, providers, revocations and the epoch.
 
 import type { ProviderRecord, RoleRecord } from '../../contracts/roles.ts';
 import { decodeProvider, decodeRevocation, decodeRole, decodeSuccession } from '../records/record-codec.ts';

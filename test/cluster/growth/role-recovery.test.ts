@@ -35,13 +35,26 @@ async function createRole(name, flags) {
 
 async function assume(RoleArn, credentials = TEST_CREDENTIALS) {
   const requestHandler = { httpsAgent: new Agent({ ca: readFileSync(caFileOf(cluster)) }) };
-  const sts = new STSClient({ endpoint: cluster.endpoint(1), region: TEST_REGION, credentials, requestHandler });
+  const sts = new STSClient({
+    endpoint: cluster.endpoint(1),
+    region: TEST_REGION,
+    credentials,
+    requestHandler,
+  });
   const { Credentials } = await sts.send(new AssumeRoleCommand({ RoleArn, RoleSessionName: 'job' }));
-  const { AccessKeyId: accessKeyId, SecretAccessKey: secretAccessKey, SessionToken: sessionToken } = Credentials;
+  const {
+    AccessKeyId: accessKeyId,
+    SecretAccessKey: secretAccessKey,
+    SessionToken: sessionToken,
+  } = Credentials;
   return { accessKeyId, secretAccessKey, sessionToken };
 }
 
-const outcomeOf = (reply) => reply.then(() => 'ok', ({ name }) => name);
+const outcomeOf = (reply) =>
+  reply.then(
+    () => 'ok',
+    ({ name }) => name,
+  );
 const reads = (session) => outcomeOf(cluster.s3(1, 3, session).send(new ListObjectsV2Command({ Bucket })));
 const writes = (session) =>
   outcomeOf(cluster.s3(1, 3, session).send(new PutObjectCommand({ Bucket, Key: 'k', Body: 'x' })));

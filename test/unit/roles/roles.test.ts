@@ -52,7 +52,6 @@ beforeEach(() => {
     },
     arnOfKey: (id) =>
       id === 'CONFIGURED' ? userArn(id) : [...keys.keys()].find((arn) => arn.endsWith(`/${id}`)),
-    isDerivedKey: (id) => id === 'CREATED',
     isSpinifexRole: async ({ name }) => name === 'spinifex',
     missingSupport: () => undefined,
     clock: systemClock,
@@ -171,7 +170,7 @@ describe('AssumeRole', () => {
     const trustPolicy = document(signed(OWN), signed(OWN, { Effect: 'Deny', Later: true }));
     stored.set(`${OWN}/backup`, { ...stored.get(`${OWN}/backup`), trustPolicy });
     expect(assumes(userArn('ALICE'), { own: 'none' })).toBe(false);
-    expect((await admin.list(ROLE)).roles[0].warnings).toEqual([expect.stringContaining('admits nobody')]);
+    expect((await admin.list(ROLE)).roles[0].warnings).toEqual([expect.stringContaining('admits no caller')]);
   });
 });
 
