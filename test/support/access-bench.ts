@@ -4,6 +4,7 @@
 import { S3Client } from '@aws-sdk/client-s3';
 import { headers, type NatsConnection } from '@nats-io/transport-node';
 import type { IdentitySource } from '../../src/auth/identity.ts';
+import type { SessionTables } from '../../src/auth/sessions/sessions.ts';
 import { SignatureVerifier } from '../../src/auth/sigv4.ts';
 import { nodeId } from '../../src/core/ids.ts';
 import { BusCallers, type BusTrust } from '../../src/service/access/bus-callers.ts';
@@ -33,6 +34,7 @@ export interface AccessBenchOptions {
   readonly trust?: BusTrust;
   /** What principals may do, in place of what the configuration and Spinifex say. */
   readonly identities?: IdentitySource;
+  readonly sessionTables?: SessionTables;
   /** Other than 1 where two benches share a bus. */
   readonly node?: number;
 }
@@ -78,10 +80,11 @@ export class AccessBench {
     const bus = await fixture.bus('node');
     const runtime = { clock: systemClock, random: systemRandom, log: silentLogger };
     const config = { credentials, ...(iam === undefined ? {} : { iam }) };
-    const plan = { config, bus, clusterKey: CLUSTER_KEY, name: 'test' };
+    const plan = { config, bus, clusterKey: CLUSTER_KEY, name: 'test', ...(options.sessionTables && { sessionTables: options.sessionTables }) };
     const identities = await startIdentities(plan, runtime);
     const bench = await benchWithBucket({
       identities: options.identities ?? identities.identities,
+      sessions: identities.sessions,
       accounts: identities.accounts,
     });
     const verifier = new SignatureVerifier({
@@ -108,6 +111,10 @@ export class AccessBench {
     });
     const plain = await fixture.plain();
     return new AccessBench({ fixture, bench, gateway, bus, client, plain, identities });
+  }
+
+  get sessions(): Identities['sessions'] {
+    return this.#identities.sessions;
   }
 
   s3(keys: Keys): S3Client {

@@ -30,6 +30,7 @@ export interface Asked {
   readonly origin?: CallContext['origin'];
   readonly account?: string | undefined;
   readonly principalArn?: string;
+  readonly sessionToken?: string;
   readonly body?: IncomingBody | string;
 }
 
@@ -124,6 +125,7 @@ export class ServiceBench {
       requestId: 'request-1',
       ...(account === undefined ? {} : { accountId: account }),
       ...(asked.principalArn === undefined ? {} : { principalArn: asked.principalArn }),
+      ...(asked.sessionToken === undefined ? {} : { sessionToken: asked.sessionToken }),
       ...(asked.origin === undefined ? {} : { origin: asked.origin }),
     };
     const body = typeof asked.body === 'string' ? bodyOf(Buffer.from(asked.body)) : asked.body;

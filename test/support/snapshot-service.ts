@@ -2,6 +2,8 @@
 // clocks, and step the schedulers.
 
 import { parseIdentityPolicy } from '../../src/auth/policy/document.ts';
+import { SessionTokens } from '../../src/auth/sessions/session-tokens.ts';
+import { Sessions } from '../../src/auth/sessions/sessions.ts';
 import { createBucketStore } from '../../src/buckets/stored-buckets.ts';
 import { snapshotParts } from '../../src/host/start/start-snapshot-schedules.ts';
 import { systemClock } from '../../src/platform/clock.ts';
@@ -46,7 +48,11 @@ export class SnapshotService {
       historyProblem: () => undefined,
       streamTimeMs: async () => this.nowMs,
     };
+    const clock = { nowMs: () => this.nowMs };
+    const tokens = new SessionTokens(Buffer.alloc(32), clock);
+    node.sessions = new Sessions({ tokens, tables: plane, clock, random: systemRandom, log: silentLogger });
     const parts = {
+      sessions: node.sessions,
       buckets: createBucketStore({ metadata: plane, clock: systemClock, random: systemRandom }),
       view: plane.buckets,
       snapshots: node.snapshots,

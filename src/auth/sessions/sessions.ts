@@ -171,7 +171,7 @@ export class Sessions {
   }
 
   #remember(session: OpenedSession, source: Derived['source'], derived: Identity): Identity {
-    const identity = { session: session.claims, ...derived };
+    const identity = { ...derived, session: session.claims };
     this.#derived.set(session, { source, identity });
     return identity;
   }

@@ -111,16 +111,17 @@ async function creatorOf(
   { call }: SnapshotCaller,
 ): Promise<ScheduleCreator | undefined> {
   if (call === undefined) return undefined;
-  const { session } = (await identityOf(parts, call.context)) ?? {};
+  const { context } = call;
+  const session = context.sessionToken === undefined ? undefined : (await identityOf(parts, context))?.session;
   if (session?.key?.policy !== undefined)
     throw new S3Error(
       'AccessDenied',
       'A schedule would not keep this session policy. Use the key or a role.',
     );
   return definedFields<ScheduleCreator>({
-    principalArn: call.context.principalArn,
+    principalArn: context.principalArn,
     role: session?.role,
-    origin: call.context.origin,
+    origin: context.origin,
   });
 }
 

@@ -7,6 +7,7 @@ import { PredastoreError } from '../../../src/core/errors.ts';
 import { decodeSchedule } from '../../../src/metadata/records/record-codec.ts';
 import { isOperatorNote, scheduleSubject } from '../../../src/metadata/subjects.ts';
 import { DAY_MS } from '../../../src/platform/clock.ts';
+import { assume, changeRole, putRole } from '../../support/session-fixtures.ts';
 import { allowing, outcomeOf, SnapshotService, START_MS } from '../../support/snapshot-service.ts';
 
 jest.setTimeout(60_000);
@@ -46,6 +47,22 @@ async function run(moreHours) {
   await service.tick();
   for (let hour = 0; hour < moreHours; hour += 1) await service.tick(HOUR_MS);
 }
+
+test('the schedule of a session outlasts it, and ends with all sessions of its role', async () => {
+  const [{ plane, sessions }] = service.nodes;
+  const role = await putRole(plane, tenant.account, allowing('s3:*'));
+  const policy = allowing('s3:*', `arn:aws:s3:::${tenant.a}`);
+  const { principalArn, sessionToken } = await assume(sessions, role, { policy });
+  const session = service.caller({ account: tenant.account, principalArn, sessionToken });
+  expect(await outcomeOf(put({ KeepCount: 10, Buckets: [tenant.b] }, session))).toBe('AccessDenied');
+  await put({ KeepCount: 10 }, session);
+  expect(JSON.stringify(plane.schedules.viewedAll())).not.toContain(sessionToken);
+  await run(1);
+  await changeRole(plane, role, { generation: 1 });
+  await service.tick(HOUR_MS);
+  expect(await hours()).toEqual([0, 1]);
+  expect(await listed()).toMatchObject({ ErrorCode: 'AccessDenied' });
+});
 
 test('two nodes take one snapshot in each interval, and one after downtime', async () => {
   await put({ KeepCount: 10 });

@@ -281,6 +281,8 @@ describe('a reply', () => {
     ['an access key', subjects.accessKeySubject('KEY'), 'GetObject', 'AccessDenied', true],
     ['an access key', subjects.accessKeySubject('KEY'), 'AdminRevokeKey', '', true],
     ['another access key', subjects.accessKeySubject('OTHER'), 'GetObject', '', false],
+    ['a role', subjects.roleSubject('111111111111', 'ci'), 'GetObject', 'AccessDenied', true],
+    ['a revocation', subjects.revokedSessionSubject('PDSS'), 'AdminRevokeKey', '', true],
     ['a KMS key', subjects.kmsKeySubject('id'), 'GetObject', 'KMS.DisabledException', true],
     ['a KMS key', subjects.kmsKeySubject('id'), 'GetObject', '', false],
   ])('after a change of %s (%s): %s %s', async (...row) => {

@@ -2,6 +2,7 @@
 
 import { describe, expect, test } from '@jest/globals';
 import { parseIdentityPolicy } from '../../../src/auth/policy/document.ts';
+import { roleIdentity } from '../../../src/auth/sessions/role-identity.ts';
 import { composeVersionId } from '../../../src/core/ids.ts';
 import { replicationRules } from '../../../src/objects/replication-rules.ts';
 import { silentLogger } from '../../../src/platform/log.ts';
@@ -451,4 +452,20 @@ describe('replica headers', () => {
     expect((await bench.ask('HeadObject', AT)).result.VersionId).toBe(written.VersionId);
     expect((await bench.ask('DeleteObject', AT)).result.DeleteMarker).toBe(true);
   });
+});
+
+test('a session installs a rule only if its role and its session policy both let it read everything', async () => {
+  const everything = policyOf([allow('s3:*')]);
+  const part = policyOf([allow('s3:PutReplicationConfiguration'), allow('s3:Get*', 'arn:aws:s3:::photos/a/*')]);
+  const installs = async (rolePolicy, policy) => {
+    const role = { account: ACCOUNT, name: 'ci', policy: rolePolicy };
+    const identityOf = () => roleIdentity(role, { name: 'ci', sessionName: 'ann', policy }, silentLogger);
+    const { install } = await start([FAR], { sessions: { identityOf } });
+    const passed = `arn:aws:iam::${ACCOUNT}:role/any`;
+    const rules = [ruleTo('far'), ruleTo('far', { Filter: { Prefix: 'a/' } })];
+    return Promise.all(rules.map((rule) => install('photos', rule, { sessionToken: 'token' }, passed)));
+  };
+  expect(await installs(everything, everything)).toEqual(['ok', 'ok']);
+  expect(await installs(everything, part)).toEqual(['AccessDenied', 'ok']);
+  expect(await installs(part, everything)).toEqual(['AccessDenied', 'ok']);
 });
