@@ -51,7 +51,7 @@ export interface AccessRequest {
   readonly access?: BucketAccess | undefined;
   readonly key?: string | undefined;
   /** ARN of what is no bucket's. */
-  readonly resource?: string;
+  readonly resource?: string | undefined;
   /** `new`: the request is about to make it. `unknown`: ask again with the object when the answer says so. */
   readonly object?: StoredObject | 'new' | 'unknown' | undefined;
   readonly values: RequestValues;
@@ -123,7 +123,9 @@ function authorizeCaller(question: AccessRequest): AccessVerdict {
   if (own && identity === undefined && access?.plain === true) return 'allow';
   const action = question.action.toLowerCase();
   if (owned === undefined || access === undefined) return ownerless(question, action);
-  return decide({ ...question, action, bucket: owned, access, own });
+  // Every request of a session comes here, and a spread would cost more than the policies do.
+  const { key, resource, object, values } = question;
+  return decide({ action, caller, identity, bucket: owned, access, key, resource, object, values, own });
 }
 
 /**
@@ -258,7 +260,8 @@ function bucketPolicyVerdict(decision: Decision): PolicyVerdict {
   const { policy } = decision.access;
   if (policy === undefined) return 'none';
   if (policy === 'unreadable') return 'deny';
-  return evaluate(policy, { ...decision, resource: resourceOf(decision, decision.action) });
+  const { action, caller, values } = decision;
+  return evaluate(policy, { action, resource: resourceOf(decision, action), caller, values });
 }
 
 /** `arn:aws:s3:::bucket`, `arn:aws:s3:::bucket/key`, or `*` where there is neither. */

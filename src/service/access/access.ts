@@ -393,7 +393,7 @@ async function firstRefusal(
   const actions = requiredActions(question.action, question.request);
   const creates = question.action === 's3:PutObject';
   for (const action of actions) {
-    const asked = { ...question, action };
+    const asked = action === question.action ? question : { ...question, action };
     // A condition on the object that a new one replaces is a question to the old one.
     const isNew = creates && action !== 's3:GetObject';
     const first = questionOf(parts, call, asked, isNew ? 'new' : 'unknown');
@@ -455,7 +455,8 @@ function questionOf(
   const sources = { identity, request, bucket, object: stored };
   return {
     action,
-    ...whoIs(identity),
+    caller: identity?.caller ?? ANONYMOUS,
+    identity: identity?.policies,
     bucket: bucket satisfies OwnedBucket,
     access: accessOf(parts, bucket),
     key: typeof key === 'string' ? key : undefined,
@@ -499,9 +500,11 @@ function valuesOf(
   sources: KnownValues,
 ): ReturnType<typeof requestValuesOf> {
   return requestValuesOf({
-    bucket: undefined,
-    object: undefined,
-    ...sources,
+    identity: sources.identity,
+    request: sources.request,
+    bucket: sources.bucket,
+    object: sources.object,
+    keyUse: sources.keyUse,
     context,
     operation,
     region: parts.region,

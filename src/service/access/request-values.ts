@@ -29,7 +29,7 @@ export interface ValueSources {
   readonly region: string;
   readonly nowMs: number;
   /** Set if the request is checked against a KMS key. */
-  readonly keyUse?: KeyUse;
+  readonly keyUse?: KeyUse | undefined;
   /** The ARN of the KMS key that would encrypt the write. */
   readonly writtenUnder?: () => string | undefined;
   /** Maps the name of a snapshot to that of its source bucket, which is the name that policies use. */
