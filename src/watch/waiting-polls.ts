@@ -80,8 +80,8 @@ export class WaitingPolls {
   }
 
   /**
-   * Ends the polls whose bucket or access key the message changes, so that they are authorized again. A change
-   * of a role or a revocation, which only operators make, ends all polls.
+   * Ends the polls whose bucket or access key the message changes, so that they are authorized again. A
+   * change of a role or a revocation, which only operators make, ends all polls.
    */
   endAuthorizedBy({ subject }: TailMessage): void {
     if (isSessionNote(subject)) this.wakeAll('end');
