@@ -80,7 +80,13 @@ export class AccessBench {
     const bus = await fixture.bus('node');
     const runtime = { clock: systemClock, random: systemRandom, log: silentLogger };
     const config = { credentials, ...(iam === undefined ? {} : { iam }) };
-    const plan = { config, bus, clusterKey: CLUSTER_KEY, name: 'test', ...(options.sessionTables && { sessionTables: options.sessionTables }) };
+    const plan = {
+      config,
+      bus,
+      clusterKey: CLUSTER_KEY,
+      name: 'test',
+      ...(options.sessionTables && { sessionTables: options.sessionTables }),
+    };
     const identities = await startIdentities(plan, runtime);
     const bench = await benchWithBucket({
       identities: options.identities ?? identities.identities,

@@ -112,7 +112,8 @@ async function creatorOf(
 ): Promise<ScheduleCreator | undefined> {
   if (call === undefined) return undefined;
   const { context } = call;
-  const session = context.sessionToken === undefined ? undefined : (await identityOf(parts, context))?.session;
+  const session =
+    context.sessionToken === undefined ? undefined : (await identityOf(parts, context))?.session;
   if (session?.key?.policy !== undefined)
     throw new S3Error(
       'AccessDenied',

@@ -49,7 +49,13 @@ async function newSession(name, actions = 's3:*', owner = account) {
 
 async function send(node, { AccessKeyId, SecretAccessKey, SessionToken }, request) {
   const keys = { accessKeyId: AccessKeyId, secretAccessKey: SecretAccessKey };
-  const wire = new S3Wire({ endpoint: cluster.endpoint(node), region: TEST_REGION, ca, silenceMs: 90_000, ...keys });
+  const wire = new S3Wire({
+    endpoint: cluster.endpoint(node),
+    region: TEST_REGION,
+    ca,
+    silenceMs: 90_000,
+    ...keys,
+  });
   try {
     return (await wire.send({ ...request, headers: { 'x-amz-security-token': SessionToken } })).status;
   } finally {
@@ -57,7 +63,10 @@ async function send(node, { AccessKeyId, SecretAccessKey, SessionToken }, reques
   }
 }
 
-async function askStatus(node, { AccessKeyId: accessKeyId, SecretAccessKey: secretAccessKey, SessionToken: sessionToken }) {
+async function askStatus(
+  node,
+  { AccessKeyId: accessKeyId, SecretAccessKey: secretAccessKey, SessionToken: sessionToken },
+) {
   const { protocol, host, hostname, port } = new URL(cluster.endpoint(node));
   const request = { method: 'POST', path: '/-/admin/AdminStatus', headers: { host }, body: '{}' };
   const identity = { region: TEST_REGION, accessKeyId, secretAccessKey, sessionToken };
@@ -67,7 +76,8 @@ async function askStatus(node, { AccessKeyId: accessKeyId, SecretAccessKey: secr
   return response.statusCode;
 }
 
-const hasPolls = async (count) => (await cluster.probe(3, '/-/metrics')).includes(`\npredastore_watch_polls ${count}\n`);
+const hasPolls = async (count) =>
+  (await cluster.probe(3, '/-/metrics')).includes(`\npredastore_watch_polls ${count}\n`);
 const GET = { method: 'GET', path: '/photos/cat' };
 const everywhere = (session, request = GET) => Promise.all(NODES.map((node) => send(node, session, request)));
 
@@ -79,11 +89,17 @@ test.each([
 ])('%s applies at once on every node, and to a waiting watcher', async (operation, requestOf) => {
   const session = await newSession(operation);
   expect(await everywhere(session)).toEqual([200, 200, 200]);
-  const watching = send(3, session, { method: 'GET', path: '/photos', query: { watch: '', 'wait-ms': '30000' } });
+  const watching = send(3, session, {
+    method: 'GET',
+    path: '/photos',
+    query: { watch: '', 'wait-ms': '30000' },
+  });
   await until(() => hasPolls(1));
   await cluster.ask(1, operation, requestOf(operation, session));
   expect(await everywhere(session)).toEqual([403, 403, 403]);
-  expect(await everywhere(session, { method: 'PUT', path: '/photos/new', body: Buffer.from('x') })).toEqual([403, 403, 403]);
+  expect(await everywhere(session, { method: 'PUT', path: '/photos/new', body: Buffer.from('x') })).toEqual([
+    403, 403, 403,
+  ]);
   await until(() => hasPolls(0), 20_000);
   expect(await watching).toBe(403);
 });
@@ -100,7 +116,10 @@ test('no log has a token or a secret', async () => {
   const session = await newSession('logged');
   await send(1, session, { ...GET, query: { 'X-Amz-Security-Token': session.SessionToken } });
   await until(async () => readFileSync(accessLog, 'utf8').includes('assumed-role/logged/'));
-  const logs = [readFileSync(accessLog, 'utf8'), ...(await Promise.all(NODES.map((node) => cluster.log(node))))];
+  const logs = [
+    readFileSync(accessLog, 'utf8'),
+    ...(await Promise.all(NODES.map((node) => cluster.log(node)))),
+  ];
   const secrets = issued.flatMap(({ SessionToken, SecretAccessKey }) => [SessionToken, SecretAccessKey]);
   expect(secrets.filter((secret) => logs.some((log) => log.includes(secret)))).toEqual([]);
 });

@@ -5,7 +5,12 @@ import { createHmac, hash, randomBytes } from 'node:crypto';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { CopyObjectCommand, GetObjectCommand, ListBucketsCommand, PutObjectCommand } from '@aws-sdk/client-s3';
+import {
+  CopyObjectCommand,
+  GetObjectCommand,
+  ListBucketsCommand,
+  PutObjectCommand,
+} from '@aws-sdk/client-s3';
 import { afterAll, afterEach, beforeAll, describe, expect, jest, test } from '@jest/globals';
 import { connect, headers } from '@nats-io/transport-node';
 import { Sessions } from '../../../src/auth/sessions/sessions.ts';
@@ -45,7 +50,12 @@ beforeAll(async () => {
   here = (await planes.open(nats.urls, 1)).plane;
   there = (await planes.open(nats.urls, 2)).plane;
   const credentials = [OWNER, OPERATOR, READER];
-  bench = await AccessBench.start({ urls: nats.urls, credentials, iam: { masterKeyFile }, sessionTables: here });
+  bench = await AccessBench.start({
+    urls: nats.urls,
+    credentials,
+    iam: { masterKeyFile },
+    sessionTables: here,
+  });
   await bench.bench.ask('PutObject', CAT, { body: 'meow' });
 }, 60_000);
 
@@ -72,7 +82,8 @@ const put = (keys, Key = 'new') =>
   outcomeOf(bench.s3({ ...keys }).send(new PutObjectCommand({ Bucket: 'photos', Key, Body: 'x' })));
 const setBucketPolicy = (...statements) =>
   bench.bench.ask('PutBucketPolicy', { Bucket: 'photos', Policy: policyOf(...statements) });
-const onObjects = (effect, AWS, more = {}) => effect('s3:*', 'arn:aws:s3:::photos/*', { Principal: { AWS }, ...more });
+const onObjects = (effect, AWS, more = {}) =>
+  effect('s3:*', 'arn:aws:s3:::photos/*', { Principal: { AWS }, ...more });
 const roleArnOf = ({ principalArn }) => principalArn.replace(/sts(.*)assumed-(role\/[^/]+).*/, 'iam$1$2');
 
 /** The status and the body of the reply. */
@@ -98,9 +109,18 @@ function presignedV2({ accessKeyId, secretAccessKey, sessionToken }) {
 }
 
 function posted({ accessKeyId: accessKey, secretAccessKey: secret, sessionToken }) {
-  const fields = signedFields({ accessKey, secret, region: REGION, fields: { 'x-amz-security-token': sessionToken } });
+  const fields = signedFields({
+    accessKey,
+    secret,
+    region: REGION,
+    fields: { 'x-amz-security-token': sessionToken },
+  });
   const type = { 'content-type': `multipart/form-data; boundary=${BOUNDARY}` };
-  return fetched('/photos', { method: 'POST', headers: type, body: formBody(fields, { bytes: Buffer.from('x') }) });
+  return fetched('/photos', {
+    method: 'POST',
+    headers: type,
+    body: formBody(fields, { bytes: Buffer.from('x') }),
+  });
 }
 
 /** An upload of one signed chunk. */
@@ -118,7 +138,14 @@ async function streamed(keys) {
   let [body, signature] = ['', signed.authorization.slice(-64)];
   for (const chunk of ['x', '']) {
     const scope = `${time.slice(0, 8)}/${REGION}/s3/aws4_request`;
-    const lines = ['AWS4-HMAC-SHA256-PAYLOAD', time, scope, signature, hash('sha256', ''), hash('sha256', chunk)];
+    const lines = [
+      'AWS4-HMAC-SHA256-PAYLOAD',
+      time,
+      scope,
+      signature,
+      hash('sha256', ''),
+      hash('sha256', chunk),
+    ];
     signature = await signer.sign(lines.join('\n'), { signingDate });
     body += `${chunk.length};chunk-signature=${signature}\r\n${chunk}\r\n`;
   }
@@ -128,13 +155,24 @@ async function streamed(keys) {
 async function overNats(sent) {
   const all = headers();
   for (const [name, value] of Object.entries(sent)) if (name !== 'host') all.set(name, value);
-  const reply = await bench.plain.request('s3.getobject', JSON.stringify(CAT), { headers: all, timeout: 10_000 });
+  const reply = await bench.plain.request('s3.getobject', JSON.stringify(CAT), {
+    headers: all,
+    timeout: 10_000,
+  });
   return reply.json().Code ?? 'ok';
 }
 
 async function signedOverNats(keys) {
-  const request = { method: 'POST', protocol: '', hostname: '', path: '/s3.getobject', body: JSON.stringify(CAT) };
-  return overNats((await awsSigner(keys, REGION).sign({ ...request, headers: { host: 'predastore' } })).headers);
+  const request = {
+    method: 'POST',
+    protocol: '',
+    hostname: '',
+    path: '/s3.getobject',
+    body: JSON.stringify(CAT),
+  };
+  return overNats(
+    (await awsSigner(keys, REGION).sign({ ...request, headers: { host: 'predastore' } })).headers,
+  );
 }
 
 describe('every kind of request', () => {
@@ -222,7 +260,10 @@ describe('the permissions of a session', () => {
     };
     const kms = policyOf(allow('kms:*'));
     expect(await mayDecrypt('alias/own', kms, kms)).toBe(true);
-    expect([await mayDecrypt('alias/own', ALL, kms), await mayDecrypt('alias/own', kms, ALL)]).toEqual([false, false]);
+    expect([await mayDecrypt('alias/own', ALL, kms), await mayDecrypt('alias/own', kms, ALL)]).toEqual([
+      false,
+      false,
+    ]);
     expect(await mayDecrypt('alias/aws/s3', ALL, ALL)).toBe(true);
     expect(await mayDecrypt('alias/aws/s3', ALL, policyOf(deny('kms:*')))).toBe(false);
   });
@@ -239,7 +280,14 @@ describe('the permissions of a session', () => {
   });
 
   test('can depend on the role, the session and its web identity', async () => {
-    const provider = { v: 1, id: 'p1', account: ACCOUNT, issuer: 'https://id.example:8443/Realm', audiences: [], created: '' };
+    const provider = {
+      v: 1,
+      id: 'p1',
+      account: ACCOUNT,
+      issuer: 'https://id.example:8443/Realm',
+      audiences: [],
+      created: '',
+    };
     const name = 'id.example:8443/Realm';
     await there.providers.change(ACCOUNT, name, () => provider);
     const home = allow('s3:PutObject', `arn:aws:s3:::photos/\${${name}:sub}/*`);

@@ -28,7 +28,9 @@ test('the golden tokens open to their claims and secrets', () => {
 
 test('a token is refused if any character is changed, added or missing', () => {
   const tokens = tokensAt();
-  const changed = [...TOKEN].map((one, at) => TOKEN.slice(0, at) + (one === 'A' ? 'B' : 'A') + TOKEN.slice(at + 1));
+  const changed = [...TOKEN].map(
+    (one, at) => TOKEN.slice(0, at) + (one === 'A' ? 'B' : 'A') + TOKEN.slice(at + 1),
+  );
   const cut = [...TOKEN].map((_, at) => TOKEN.slice(0, at));
   const longer = [`${TOKEN}=`, `${TOKEN} `, TOKEN.repeat(100)];
   expect(outcome(tokens, TOKEN)).toBe('ok');
