@@ -182,6 +182,7 @@ export class TestOidcProvider {
       sub,
       preferred_username: sub,
       email: `${sub}@example.org`,
+      realm_access: { roles: [`role of ${sub}`] },
       ...((groupsInIdToken || use === 'userinfo') && { groups: users[sub] ?? [] }),
     });
     const redirects = { redirect_uris: this.#redirectUris };
@@ -191,7 +192,7 @@ export class TestOidcProvider {
         { ...redirects, client_id: this.publicClientId, token_endpoint_auth_method: 'none' },
       ],
       jwks: { keys: this.#keys.map(({ kid, privateKey }) => jwkOf(kid, privateKey)) },
-      claims: { openid: ['sub'], profile: ['preferred_username', 'groups'], email: ['email'] },
+      claims: { openid: ['sub'], profile: ['preferred_username', 'groups', 'realm_access'], email: ['email'] },
       conformIdTokenClaims: false,
       findAccount: (_: unknown, accountId: string) => ({
         accountId,

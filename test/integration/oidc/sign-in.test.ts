@@ -63,6 +63,11 @@ test('groups that the ID token lacks come from userinfo', async () => {
   expect([roles, identity.claims.groups]).toEqual([['reader'], ['readers']]);
 });
 
+test('dots select a nested groups claim', async () => {
+  await change({ console: { groups_claim: 'realm_access.roles', roles: [{ group: 'role of bob', role: 'bobs' }] } });
+  expect((await bench.node.signIn.finish(await logIn('bob'))).roles).toEqual(['bobs']);
+});
+
 test('a client without a secret works, and so does a claim that is not a list', async () => {
   const roles = [{ group: 'bob@example.org', role: 'bobs' }];
   await change({

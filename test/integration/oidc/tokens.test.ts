@@ -1,7 +1,10 @@
 // The verification of tokens, against a real provider.
 
 import { generateKeyPairSync } from 'node:crypto';
-import { afterAll, beforeAll, beforeEach, describe, expect, test } from '@jest/globals';
+import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, beforeAll, beforeEach, describe, expect, jest, test } from '@jest/globals';
 import { SignJWT, UnsecuredJWT, decodeJwt } from 'jose';
 import { COOLDOWN_MS, FRESH_MS, STALE_MS } from '../../../src/oidc/cached-document.ts';
 import { PROVIDER_TIMEOUT_MS } from '../../../src/oidc/provider-http.ts';
@@ -195,6 +198,21 @@ describe('a bad answer of the provider admits nobody, and the test says why', ()
     expect(checks).toContainEqual({ name: 'keys', ok: false, detail: expect.stringContaining(reason) });
     expect(other.requests).toEqual([]);
   });
+});
+
+test('without a CA of its own, a provider needs a certificate that the system trusts', async () => {
+  await change({ unset: ['ca'] });
+  expect(await outcomeOf(provider.sign())).toBe('IDPCommunicationError');
+  const folder = await mkdtemp(join(tmpdir(), 'predastore-oidc-'));
+  const environment = jest.replaceProperty(process, 'env', { SSL_CERT_FILE: join(folder, 'ca.pem') });
+  try {
+    await writeFile(join(folder, 'ca.pem'), provider.ca);
+    bench.advance(COOLDOWN_MS);
+    expect(await outcomeOf(provider.sign())).toBe('accepted');
+  } finally {
+    environment.restore();
+    await rm(folder, { recursive: true });
+  }
 });
 
 test('a JWKS URL replaces discovery', async () => {
