@@ -53,7 +53,7 @@ export async function createOAuthClient(provider: SignInProvider, parts: Parts):
   return { library, configuration };
 }
 
-/** Providers disagree about the encoding of Basic credentials, so the form is preferred where it is offered. */
+/** Providers disagree about the encoding of Basic credentials, so the form is used where it is offered. */
 function authenticationOf(
   library: typeof Library,
   provider: SignInProvider,

@@ -1,4 +1,4 @@
-// Runs the checks of `predastore oidc test`. They bypass the caches, and report what the provider answers now.
+// Runs the checks of `predastore oidc test`. They bypass the caches and report what the provider answers.
 
 import { trustStatementsOf } from '../auth/policy/trust.ts';
 import type { SecretCipher } from '../auth/secret-cipher.ts';

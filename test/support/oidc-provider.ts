@@ -192,7 +192,11 @@ export class TestOidcProvider {
         { ...redirects, client_id: this.publicClientId, token_endpoint_auth_method: 'none' },
       ],
       jwks: { keys: this.#keys.map(({ kid, privateKey }) => jwkOf(kid, privateKey)) },
-      claims: { openid: ['sub'], profile: ['preferred_username', 'groups', 'realm_access'], email: ['email'] },
+      claims: {
+        openid: ['sub'],
+        profile: ['preferred_username', 'groups', 'realm_access'],
+        email: ['email'],
+      },
       conformIdTokenClaims: false,
       findAccount: (_: unknown, accountId: string) => ({
         accountId,

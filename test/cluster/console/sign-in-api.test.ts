@@ -23,9 +23,16 @@ let plainPort;
 let options;
 let cluster;
 
-const oidc = (action, ...flags) => cluster.predastore('oidc', action, provider.issuer, '--account', ACCOUNT, ...flags);
+const oidc = (action, ...flags) =>
+  cluster.predastore('oidc', action, provider.issuer, '--account', ACCOUNT, ...flags);
 const post = async (operation, request = {}) =>
-  JSON.parse(await httpText(cluster, undefined, { method: 'POST', path: `/-/sign-in/${operation}`, body: JSON.stringify(request) }));
+  JSON.parse(
+    await httpText(cluster, undefined, {
+      method: 'POST',
+      path: `/-/sign-in/${operation}`,
+      body: JSON.stringify(request),
+    }),
+  );
 
 function addProvider() {
   const roles = ['readers=reader', 'writers=writer', 'readers=untrusting', 'readers=missing'];
@@ -46,9 +53,19 @@ async function signIn(user) {
   return reply;
 }
 
-function listBuckets({ access_key_id: accessKeyId, secret_access_key: secretAccessKey, session_token: sessionToken }) {
+function listBuckets({
+  access_key_id: accessKeyId,
+  secret_access_key: secretAccessKey,
+  session_token: sessionToken,
+}) {
   const credentials = { accessKeyId, secretAccessKey, sessionToken };
-  return cluster.s3(1, 1, credentials).send(new ListBucketsCommand({})).then(() => 'ok', ({ name }) => name);
+  return cluster
+    .s3(1, 1, credentials)
+    .send(new ListBucketsCommand({}))
+    .then(
+      () => 'ok',
+      ({ name }) => name,
+    );
 }
 
 beforeAll(async () => {
@@ -57,12 +74,26 @@ beforeAll(async () => {
   await writeFile(join(folder, 'secret'), provider.clientSecret, { mode: 0o600 });
   const config = `[access_log]\nfile = "${join(folder, 'access.log')}"`;
   plainPort = await freePort();
-  options = { nodes: 1, dataShards: 1, parityShards: 0, s3: `http_port = ${plainPort}`, config, logLevel: 'debug' };
+  options = {
+    nodes: 1,
+    dataShards: 1,
+    parityShards: 0,
+    s3: `http_port = ${plainPort}`,
+    config,
+    logLevel: 'debug',
+  };
   [cluster] = await Promise.all([TestCluster.start(options), provider.start()]);
   provider.allowRedirect(`${cluster.endpoint(1)}/-/console/sign-in/example-corp`);
-  expect(await addProvider()).toEqual({ code: 0, text: expect.stringContaining('/-/console/sign-in/example-corp') });
+  expect(await addProvider()).toEqual({
+    code: 0,
+    text: expect.stringContaining('/-/console/sign-in/example-corp'),
+  });
   const groups = { provider: provider.issuer, groups: ['readers'] };
-  const trusts = { reader: groups, writer: { provider: provider.issuer, subjects: ['alice'] }, untrusting: { accounts: [ACCOUNT] } };
+  const trusts = {
+    reader: groups,
+    writer: { provider: provider.issuer, subjects: ['alice'] },
+    untrusting: { accounts: [ACCOUNT] },
+  };
   for (const [name, trust] of Object.entries(trusts))
     await cluster.ask(1, 'AdminCreateRole', { account: ACCOUNT, name, buckets: ['*'], trust });
 }, 120_000);
@@ -82,7 +113,10 @@ test('a user gets a working session for each mapped role that trusts the sign-in
 });
 
 test('the test names the roles that cannot work, and passes once the mapping is corrected', async () => {
-  expect(await oidc('test')).toEqual({ code: 1, text: expect.stringMatching(/FAILED +roles .*untrusting, missing/) });
+  expect(await oidc('test')).toEqual({
+    code: 1,
+    text: expect.stringMatching(/FAILED +roles .*untrusting, missing/),
+  });
   expect((await oidc('set', '--group-role', 'readers=reader')).code).toBe(0);
   expect(await oidc('test')).toEqual({ code: 0, text: expect.stringMatching(/ok +client/) });
   const { text } = await cluster.predastore('oidc', 'list');
@@ -92,15 +126,21 @@ test('the test names the roles that cannot work, and passes once the mapping is 
 
 test('the body cannot choose the redirect URI, and bad bodies are refused', async () => {
   const { url } = await post('StartSignIn', { provider: NAME, console_origin: 'https://127.0.0.2' });
-  expect(new URL(url).searchParams.get('redirect_uri')).toBe(`${cluster.endpoint(1)}/-/console/sign-in/example-corp`);
+  expect(new URL(url).searchParams.get('redirect_uri')).toBe(
+    `${cluster.endpoint(1)}/-/console/sign-in/example-corp`,
+  );
   expect(await outcomeOf(post('StartSignIn', { provider: 'Unknown' }))).toBe('InvalidRequest');
-  expect(await outcomeOf(post('StartSignIn', { provider: 'x'.repeat(70_000) }))).toBe('MaxMessageLengthExceeded');
+  expect(await outcomeOf(post('StartSignIn', { provider: 'x'.repeat(70_000) }))).toBe(
+    'MaxMessageLengthExceeded',
+  );
   expect(await outcomeOf(post('FinishSignIn', { provider: NAME }))).toBe('ValidationError');
   expect(await outcomeOf(post('AdminListOidcProviders'))).toBe('MethodNotAllowed');
 });
 
 test('sign-in is refused over plain HTTP and over NATS', async () => {
-  const plain = await fetch(`http://127.0.0.1:${plainPort}/-/sign-in/ListSignInProviders`, { method: 'POST' });
+  const plain = await fetch(`http://127.0.0.1:${plainPort}/-/sign-in/ListSignInProviders`, {
+    method: 'POST',
+  });
   expect(await plain.text()).toContain('over HTTPS only');
   await expect(cluster.ask(1, 'ListSignInProviders')).rejects.toThrow('Only the console');
 });

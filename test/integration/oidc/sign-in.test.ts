@@ -64,7 +64,9 @@ test('groups that the ID token lacks come from userinfo', async () => {
 });
 
 test('dots select a nested groups claim', async () => {
-  await change({ console: { groups_claim: 'realm_access.roles', roles: [{ group: 'role of bob', role: 'bobs' }] } });
+  await change({
+    console: { groups_claim: 'realm_access.roles', roles: [{ group: 'role of bob', role: 'bobs' }] },
+  });
   expect((await bench.node.signIn.finish(await logIn('bob'))).roles).toEqual(['bobs']);
 });
 
