@@ -217,12 +217,11 @@ export class NodeServices {
     if (node.gateway !== undefined) {
       const direct = config.s3.directCalls ? { direct: directObjects(service) } : {};
       const client = createClient({ bus, node: self, originSigner: identities.originSigner, ...direct });
-      const { buckets } = stores;
       await this.#startGateway({
         client,
         identities,
         readiness,
-        buckets,
+        buckets: stores.buckets,
         accessLog,
         join: enrollment.endpoint,
       });
