@@ -67,7 +67,8 @@ export async function assumeRole(
   } = request;
   const policy = sessionPolicyOf(request);
   if (arn === undefined) {
-    if (externalId !== undefined) throw invalid('ExternalId needs a RoleArn.');
+    if ((externalId ?? request.RoleSessionName) !== undefined)
+      throw invalid('ExternalId and RoleSessionName need a RoleArn.');
     return keySession(parts, call, { durationSeconds, policy });
   }
   const named = roleNamedBy(arn);

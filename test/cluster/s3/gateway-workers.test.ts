@@ -16,6 +16,7 @@ import {
   PutBucketPolicyCommand,
   PutObjectCommand,
 } from '@aws-sdk/client-s3';
+import { GetCallerIdentityCommand, GetSessionTokenCommand, STSClient } from '@aws-sdk/client-sts';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { nativeCore } from '../../../src/native/addon.ts';
 import { ensureCertificates } from '../../../src/pki/certificates.ts';
@@ -25,6 +26,7 @@ import { loadMasterKey } from '../../../src/platform/master-key.ts';
 import { systemRandom } from '../../../src/platform/random.ts';
 import { TestCluster } from '../../support/cluster.ts';
 import type { S3Wire, WireRequest } from '../../support/faults/s3-wire.ts';
+import { keysOf } from '../../support/sts-bench.ts';
 import { until } from '../../support/until.ts';
 
 const Bucket = 'photos';
@@ -226,6 +228,18 @@ if (nativeCore === null) {
       own.close();
       expect(new Set(threads)).toEqual(new Set([1, 2]));
     }, 60_000);
+
+    test('a worker issues a session and accepts it', async () => {
+      const { requestHandler, credentials: key } = cluster.s3(1).config;
+      const options = { endpoint: cluster.endpoint(1), region: 'us-east-1', requestHandler };
+      const reply = await new STSClient({ ...options, credentials: key }).send(new GetSessionTokenCommand({}));
+      const session = new STSClient({ ...options, credentials: keysOf(reply) });
+      const { Arn, $metadata } = await session.send(new GetCallerIdentityCommand({}));
+      expect(Arn).toMatch(/:user\//);
+      const entry = new RegExp(`^.*"${$metadata.requestId}".*"S3 request"}$`, 'm');
+      await until(async () => entry.test(await cluster.log(1)));
+      expect(JSON.parse(entry.exec(await cluster.log(1))[0])).toHaveProperty('worker');
+    });
 
     test('workers that crash release their memory, are reported and come back; the port stays open', async () => {
       const { download, upload, response } = await stalledTransfers();

@@ -36,7 +36,7 @@ afterEach(() => Object.assign(bench.hooks, { onBarrier: () => {}, missingSupport
 afterAll(() => bench.close());
 
 const assume = (keys, RoleArn, more = {}) =>
-  bench.sts(keys).send(new AssumeRoleCommand({ RoleArn, RoleSessionName: 'job', ...more }));
+  bench.sts(keys).send(new AssumeRoleCommand({ RoleArn, RoleSessionName: RoleArn && 'job', ...more }));
 const exchange = (RoleArn, more = {}) =>
   bench.sts().send(new AssumeRoleWithWebIdentityCommand({ RoleArn, WebIdentityToken: WEB_TOKEN, ...more }));
 const sessionToken = (keys, input = {}) => bench.sts(keys).send(new GetSessionTokenCommand(input));
@@ -112,7 +112,7 @@ describe('AssumeRole', () => {
   });
 
   test("without a role, as MinIO's SDKs call it, it restricts the caller's key", async () => {
-    const reply = await assume(OWNER, undefined, { RoleSessionName: undefined, PolicyArns: [READ_ONLY] });
+    const reply = await assume(OWNER, undefined, { PolicyArns: [READ_ONLY] });
     expect(await rightsOf(reply)).toEqual({ reads: 'ok', writes: DENIED });
   });
 
@@ -121,6 +121,7 @@ describe('AssumeRole', () => {
     [{ RoleSessionName: 'a/b' }, INVALID],
     [{ RoleSessionName: 'a' }, INVALID],
     [{ RoleArn: 'arn:xxx:xxx:xxx:xxxx' }, INVALID],
+    [{ RoleArn: undefined }, INVALID],
     [{ Tags: [{ Key: 'team', Value: 'a' }] }, INVALID],
     [{ SerialNumber: 'GAHT12345678', TokenCode: '123456' }, INVALID],
     [{ SourceIdentity: 'alice' }, INVALID],
@@ -183,7 +184,8 @@ test("a user that is not the cluster's own learns who it is, and gets no session
   const Arn = `arn:aws:iam::${ACCOUNT}:user/${GUEST.accessKeyId}`;
   expect(await identityOf(GUEST)).toMatchObject({ Arn });
   expect(await outcomeOf(sessionToken(GUEST))).toBe(DENIED);
-  expect(await outcomeOf(assume(GUEST, bench.roles.add({ Principal: { AWS: '*' } })))).toBe(DENIED);
+  const arn = bench.roles.add({ Principal: { AWS: Arn } }, { trustedIds: { [Arn]: '' } });
+  expect(await outcomeOf(assume(GUEST, arn))).toBe(DENIED);
 });
 
 test('no session is issued while a node of an earlier release would ignore its limits', async () => {
