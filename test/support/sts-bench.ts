@@ -1,7 +1,7 @@
 // One node that issues sessions: a gateway and the service on a real nats-server, with roles in memory.
 
 import { STSClient } from '@aws-sdk/client-sts';
-import { ConfiguredCredentials } from '../../src/auth/credentials.ts';
+import { ConfiguredCredentials, IdentityChain } from '../../src/auth/credentials.ts';
 import { SignatureVerifier } from '../../src/auth/sigv4.ts';
 import { operationNames } from '../../src/contracts/operations.ts';
 import { S3Error } from '../../src/contracts/s3-errors.ts';
@@ -59,10 +59,10 @@ function memoryRoles() {
 }
 
 /** `hooks` are read at every request, so a test can replace them. */
-function serviceParts({ identities, roles, hooks, audit }) {
+function serviceParts({ identities, guests, roles, hooks, audit }) {
   const { sessions, ownKeys, accounts } = identities;
   return {
-    identities: identities.identities,
+    identities: new IdentityChain([guests, identities.identities]),
     accounts,
     sessions,
     verifyWebIdentity,
@@ -94,7 +94,7 @@ export async function startStsBench() {
   const credentials = { find: (id, token) => guests.find(id, token) ?? identities.credentials.find(id, token) };
   const hooks = { onBarrier: () => {}, missingSupport: undefined };
   const audit = new SessionAudit({ clock: systemClock, log, metrics });
-  const service = await benchWithBucket(serviceParts({ identities, roles, hooks, audit }));
+  const service = await benchWithBucket(serviceParts({ identities, guests, roles, hooks, audit }));
   await service.ask('PutBucketTagging', { Bucket: 'photos', Tagging: { TagSet: [{ Key: 'a', Value: 'b' }] } });
   const store = { enter: () => Promise.reject(new Error('a reply reached the idempotency store')) };
   const table = withIdempotency(service.table, store);

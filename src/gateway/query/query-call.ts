@@ -3,9 +3,9 @@
 //
 // Invariants:
 //   1. At most FORM_BYTES_MAX are read before the caller is known.
-//   2. The signature is scoped to the action's own service and covers every parameter, in the URL or the body.
-//   3. Nothing is served through a VPC endpoint. Its policy is about S3, and credentials that a guest obtained
-//      there would also work where the policy does not apply.
+//   2. The signature is scoped to the action's own service and covers both the URL and the body.
+//   3. Nothing is served through a VPC endpoint. Its policy is about S3, and credentials that a guest
+//      obtained there would also work where the policy does not apply.
 
 import { hash } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
