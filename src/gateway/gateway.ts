@@ -184,7 +184,6 @@ class RequestHandler {
       sender,
       response,
       site,
-      protocol: site === undefined && hostBucket === undefined ? protocolOf(request) : undefined,
       isSandboxed: this.#couldPassForConsole(request, hostBucket, site),
       clock,
       idleTimeoutMs: this.#idleTimeoutMs,
@@ -199,9 +198,8 @@ class RequestHandler {
       },
     };
     try {
-      if (site !== undefined) await this.#answerSite(site, exchange, entry, body);
-      else if (exchange.protocol !== undefined) await this.#answerQuery(exchange, entry, body);
-      else await this.#answer(exchange, entry, body, hostBucket);
+      if (site === undefined) await this.#answer(exchange, entry, body, hostBucket);
+      else await this.#answerSite(site, exchange, entry, body);
     } catch (error) {
       await this.#answerError(exchange, entry, error);
     } finally {
@@ -230,6 +228,8 @@ class RequestHandler {
     hostBucket?: string,
   ): Promise<void> {
     const { request, response } = exchange;
+    exchange.protocol = protocolOf(request, hostBucket);
+    if (exchange.protocol !== undefined) return this.#answerQuery(exchange, entry, body);
     const url = request.url ?? '/';
     // Operators are answered under pressure too: they may have come because of it.
     if (!isAdminCall(url, hostBucket)) this.#refuseUnderPressure(response);

@@ -15,7 +15,7 @@ export interface HttpExchange {
   /** What the listener serves in place of the S3 API. */
   readonly site?: Site | undefined;
   /** Set if the request is for another AWS service than S3. */
-  readonly protocol?: QueryProtocol | undefined;
+  protocol?: QueryProtocol | undefined;
   /** The reply could pass for the console, so a browser must not run it (object-sandbox.ts). */
   readonly isSandboxed: boolean;
   readonly clock: Clock;

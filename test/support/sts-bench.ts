@@ -52,7 +52,14 @@ function memoryRoles() {
       const name = `role-${records.size}`;
       const trustPolicy = policyOf({ Effect: 'Allow', Action: 'sts:AssumeRole', ...trusted });
       const usual = { policy: policyOf(allow('*')), maxSessionSeconds: 7200, generation: 0, trustedIds: {} };
-      records.set(`${ACCOUNT}/${name}`, { id: `ID-${name}`, account: ACCOUNT, name, trustPolicy, ...usual, ...more });
+      records.set(`${ACCOUNT}/${name}`, {
+        id: `ID-${name}`,
+        account: ACCOUNT,
+        name,
+        trustPolicy,
+        ...usual,
+        ...more,
+      });
       return `arn:aws:iam::${ACCOUNT}:role/${name}`;
     },
   };
@@ -91,11 +98,16 @@ export async function startStsBench() {
     { clock: systemClock, random: systemRandom, log: silentLogger },
   );
   const guests = new ConfiguredCredentials([{ ...GUEST, accountId: ACCOUNT }]);
-  const credentials = { find: (id, token) => guests.find(id, token) ?? identities.credentials.find(id, token) };
+  const credentials = {
+    find: (id, token) => guests.find(id, token) ?? identities.credentials.find(id, token),
+  };
   const hooks = { onBarrier: () => {}, missingSupport: undefined };
   const audit = new SessionAudit({ clock: systemClock, log, metrics });
   const service = await benchWithBucket(serviceParts({ identities, guests, roles, hooks, audit }));
-  await service.ask('PutBucketTagging', { Bucket: 'photos', Tagging: { TagSet: [{ Key: 'a', Value: 'b' }] } });
+  await service.ask('PutBucketTagging', {
+    Bucket: 'photos',
+    Tagging: { TagSet: [{ Key: 'a', Value: 'b' }] },
+  });
   const store = { enter: () => Promise.reject(new Error('a reply reached the idempotency store')) };
   const table = withIdempotency(service.table, store);
   const { originSigner } = identities;

@@ -19,10 +19,13 @@ const ROOT = /^(?:\/|https?:\/\/[^/?]*\/?)(?:\?(.*))?$/i;
 const FORM_TYPE = /^application\/x-www-form-urlencoded\s*(?:;|$)/i;
 const CREDENTIAL = /Credential=([^,]*)/;
 
-/** Undefined for an S3 request. The caller has checked that the host names no bucket. */
-export function protocolOf({ method, url = '/', headers }: IncomingMessage): QueryProtocol | undefined {
+/** Undefined for an S3 request. Under the host name of a bucket, every request is one. */
+export function protocolOf(
+  { method, url = '/', headers }: IncomingMessage,
+  hostBucket: string | undefined,
+): QueryProtocol | undefined {
   const root = method === 'GET' || method === 'POST' ? ROOT.exec(url) : null;
-  if (root === null) return undefined;
+  if (root === null || hostBucket !== undefined) return undefined;
   const query = new URLSearchParams(root[1]);
   if ([...query.keys()].some(isServiceSubResource)) return undefined;
   const signedFor = signedServiceOf(headers, query);

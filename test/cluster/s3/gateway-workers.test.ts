@@ -232,7 +232,9 @@ if (nativeCore === null) {
     test('a worker issues a session and accepts it', async () => {
       const { requestHandler, credentials: key } = cluster.s3(1).config;
       const options = { endpoint: cluster.endpoint(1), region: 'us-east-1', requestHandler };
-      const reply = await new STSClient({ ...options, credentials: key }).send(new GetSessionTokenCommand({}));
+      const reply = await new STSClient({ ...options, credentials: key }).send(
+        new GetSessionTokenCommand({}),
+      );
       const session = new STSClient({ ...options, credentials: keysOf(reply) });
       const { Arn, $metadata } = await session.send(new GetCallerIdentityCommand({}));
       expect(Arn).toMatch(/:user\//);

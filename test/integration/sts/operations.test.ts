@@ -18,7 +18,16 @@ import { noMetrics } from '../../../src/platform/metrics.ts';
 import { SessionAudit } from '../../../src/service/sts/session-audit.ts';
 import { outcomeOf } from '../../support/access-bench.ts';
 import { ACCOUNT, OTHER_ACCOUNT, REGION } from '../../support/service-bench.ts';
-import { allow, FOREIGNER, GUEST, keysOf, OWNER, policyOf, startStsBench, WEB_TOKEN } from '../../support/sts-bench.ts';
+import {
+  allow,
+  FOREIGNER,
+  GUEST,
+  keysOf,
+  OWNER,
+  policyOf,
+  startStsBench,
+  WEB_TOKEN,
+} from '../../support/sts-bench.ts';
 
 const OWN_ACCOUNT = { Principal: { AWS: ACCOUNT } };
 const PROVIDER_ARN = `arn:aws:iam::${ACCOUNT}:oidc-provider/id.example.org`;
@@ -59,7 +68,11 @@ describe('AssumeRole', () => {
     expect(reply.AssumedRoleUser).toEqual(user);
     expect(minutesOf(reply)).toBe(60);
     expect(await rightsOf(reply)).toEqual({ reads: 'ok', writes: 'ok' });
-    expect(await identityOf(keysOf(reply))).toMatchObject({ Account: ACCOUNT, Arn: user.Arn, UserId: user.AssumedRoleId });
+    expect(await identityOf(keysOf(reply))).toMatchObject({
+      Account: ACCOUNT,
+      Arn: user.Arn,
+      UserId: user.AssumedRoleId,
+    });
   });
 
   test('inline and managed session policies add up, and never exceed the role', async () => {
@@ -137,7 +150,8 @@ describe('AssumeRole', () => {
     const arn = bench.roles.add(OWN_ACCOUNT);
     const key = `${ACCOUNT}/${arn.split('/')[1]}`;
     const trustPolicy = policyOf({ Effect: 'Deny', Action: 'sts:AssumeRole', Principal: '*' });
-    bench.hooks.onBarrier = () => bench.roles.records.set(key, { ...bench.roles.records.get(key), trustPolicy });
+    bench.hooks.onBarrier = () =>
+      bench.roles.records.set(key, { ...bench.roles.records.get(key), trustPolicy });
     expect(await outcomeOf(assume(OWNER, arn))).toBe(DENIED);
   });
 });
@@ -163,7 +177,9 @@ describe('AssumeRoleWithWebIdentity', () => {
     const arn = bench.roles.add(OWN_ACCOUNT);
     for (const role of [arn, `${arn}-missing`]) {
       expect(await outcomeOf(exchange(role))).toBe(DENIED);
-      expect(await outcomeOf(exchange(role, { WebIdentityToken: 'other' }))).toBe('400 InvalidIdentityTokenException');
+      expect(await outcomeOf(exchange(role, { WebIdentityToken: 'other' }))).toBe(
+        '400 InvalidIdentityTokenException',
+      );
     }
   });
 
@@ -190,7 +206,11 @@ test("a user that is not the cluster's own learns who it is, and gets no session
 
 test('no session is issued while a node of an earlier release would ignore its limits', async () => {
   bench.hooks.missingSupport = 'Upgrade every node.';
-  const requests = [sessionToken(OWNER), assume(OWNER, bench.roles.add(OWN_ACCOUNT)), exchange(bench.roles.add(FEDERATED))];
+  const requests = [
+    sessionToken(OWNER),
+    assume(OWNER, bench.roles.add(OWN_ACCOUNT)),
+    exchange(bench.roles.add(FEDERATED)),
+  ];
   const messages = await Promise.all(requests.map((request) => request.catch(({ message }) => message)));
   expect(messages).toEqual(Array(3).fill('Upgrade every node.'));
 });
@@ -201,18 +221,29 @@ describe('over NATS', () => {
     const digest = createHash('sha256').update(body).digest('hex');
     const unsigned = { ...named, host: SIGNED_HOST, 'x-amz-content-sha256': digest };
     const request = { method: 'POST', path: `/${subject}`, headers: unsigned };
-    const sent = keys === undefined ? named : await signHeaders(request, { ...keys, region: REGION }, Date.now());
+    const sent =
+      keys === undefined ? named : await signHeaders(request, { ...keys, region: REGION }, Date.now());
     const message = headers();
     for (const [name, value] of Object.entries(sent)) message.set(name, value);
     return (await bench.nats.request(subject, body, { headers: message, timeout: 10_000 })).json();
   }
 
   test('trusted headers get no session, and a signature does, without a stored reply', async () => {
-    const named = { 'x-account-id': ACCOUNT, 'x-principal-arn': OWNER_ARN, 'spinifex-idempotency-key': 'one' };
+    const named = {
+      'x-account-id': ACCOUNT,
+      'x-principal-arn': OWNER_ARN,
+      'spinifex-idempotency-key': 'one',
+    };
     const role = { RoleArn: bench.roles.add(OWN_ACCOUNT) };
-    for (const [subject, parameters] of [['s3.assumerole', role], ['s3.getsessiontoken', {}]]) {
+    for (const [subject, parameters] of [
+      ['s3.assumerole', role],
+      ['s3.getsessiontoken', {}],
+    ]) {
       expect(await ask(subject, parameters, named)).toMatchObject({ Code: 'AccessDenied' });
-      expect(await rightsOf(await ask(subject, parameters, named, OWNER))).toEqual({ reads: 'ok', writes: 'ok' });
+      expect(await rightsOf(await ask(subject, parameters, named, OWNER))).toEqual({
+        reads: 'ok',
+        writes: 'ok',
+      });
     }
   });
 
@@ -236,7 +267,12 @@ describe('logs and metrics', () => {
       { message: 'refused a session', code: 'AccessDenied', caller: expect.stringContaining(OTHER_ACCOUNT) },
     ]);
     expect(bench.accesses).toContainEqual(
-      expect.objectContaining({ operation: 'AssumeRole', account: OTHER_ACCOUNT, status: 403, error: 'AccessDenied' }),
+      expect.objectContaining({
+        operation: 'AssumeRole',
+        account: OTHER_ACCOUNT,
+        status: 403,
+        error: 'AccessDenied',
+      }),
     );
     const written = JSON.stringify([bench.lines, bench.accesses]);
     for (const secret of [WEB_TOKEN, Credentials.SessionToken, Credentials.SecretAccessKey])
@@ -251,7 +287,8 @@ describe('logs and metrics', () => {
     let nowMs = 0;
     const log = { ...silentLogger, info: (_message, fields) => lines.push(fields) };
     const audit = new SessionAudit({ clock: { monotonicMs: () => nowMs }, log, metrics: noMetrics });
-    const refuse = () => audit.refused({ operation: 'AssumeRole', context: {}, parameters: {} }, new S3Error('AccessDenied'));
+    const refuse = () =>
+      audit.refused({ operation: 'AssumeRole', context: {}, parameters: {} }, new S3Error('AccessDenied'));
     for (let count = 0; count < 1000; count += 1) refuse();
     nowMs = 1000;
     refuse();

@@ -3,7 +3,11 @@
 import { once } from 'node:events';
 import { createServer } from 'node:net';
 import { CreateUserCommand, IAMClient } from '@aws-sdk/client-iam';
-import { GetCallerIdentityCommand, GetFederationTokenCommand, GetSessionTokenCommand } from '@aws-sdk/client-sts';
+import {
+  GetCallerIdentityCommand,
+  GetFederationTokenCommand,
+  GetSessionTokenCommand,
+} from '@aws-sdk/client-sts';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { SignatureV4 } from '@smithy/signature-v4';
 import { redacted } from '../../../src/access-log/redact.ts';
@@ -66,13 +70,16 @@ describe('a signature', () => {
     expect(await summaryOf(signed('sts', { headers: FORM, body: WHO }, region))).toBe(OK);
   });
 
-  test.each(['GET', 'POST'])('may be in the URL of a %s, and then covers that URL and no body', async (method) => {
-    const url = await signerFor('sts').presign(requestOf({ method, query: WHO_QUERY }));
-    expect(await summaryOf(url)).toBe(OK);
-    const mismatch = '403 ErrorResponse SignatureDoesNotMatch';
-    expect(await summaryOf({ ...url, query: { ...url.query, Action: 'GetSessionToken' } })).toBe(mismatch);
-    expect(await summaryOf({ ...url, body: 'DurationSeconds=900' })).toBe(mismatch);
-  });
+  test.each(['GET', 'POST'])(
+    'may be in the URL of a %s, and then covers that URL and no body',
+    async (method) => {
+      const url = await signerFor('sts').presign(requestOf({ method, query: WHO_QUERY }));
+      expect(await summaryOf(url)).toBe(OK);
+      const mismatch = '403 ErrorResponse SignatureDoesNotMatch';
+      expect(await summaryOf({ ...url, query: { ...url.query, Action: 'GetSessionToken' } })).toBe(mismatch);
+      expect(await summaryOf({ ...url, body: 'DurationSeconds=900' })).toBe(mismatch);
+    },
+  );
 
   test('covers the body, even if a header says that it does not', async () => {
     const other = 'Action=GetSessionToken&Version=2011-06-15';
@@ -85,27 +92,39 @@ describe('a signature', () => {
   test('covers a body that is sent in chunks', async () => {
     const request = await signed('sts', { headers: FORM, body: WHO });
     const headers = { ...request.headers, 'transfer-encoding': 'chunked' };
-    expect(await summaryOf({ ...request, headers, body: `${WHO.length.toString(16)}\r\n${WHO}\r\n0\r\n\r\n` })).toBe(OK);
+    expect(
+      await summaryOf({ ...request, headers, body: `${WHO.length.toString(16)}\r\n${WHO}\r\n0\r\n\r\n` }),
+    ).toBe(OK);
   });
 
   test('is valid for one service only', async () => {
     for (const service of ['s3', 'iam'])
-      expect(await summaryOf(signed(service, { headers: FORM, body: WHO }))).toBe('400 ErrorResponse IncompleteSignature');
+      expect(await summaryOf(signed(service, { headers: FORM, body: WHO }))).toBe(
+        '400 ErrorResponse IncompleteSignature',
+      );
     for (const path of ['/', '/photos'])
-      expect(await summaryOf(signed('sts', { method: 'GET', path }))).toBe('400 Error AuthorizationHeaderMalformed');
+      expect(await summaryOf(signed('sts', { method: 'GET', path }))).toBe(
+        '400 Error AuthorizationHeaderMalformed',
+      );
   });
 
   test("that is missing or wrong gets AWS's error", async () => {
-    expect(await summaryOf(requestOf({ headers: FORM, body: WHO }))).toBe('403 ErrorResponse MissingAuthenticationToken');
+    expect(await summaryOf(requestOf({ headers: FORM, body: WHO }))).toBe(
+      '403 ErrorResponse MissingAuthenticationToken',
+    );
     expect(await outcomeOf(whoAmI({ ...OWNER, secretAccessKey: 'other' }))).toBe('403 SignatureDoesNotMatch');
     expect(await outcomeOf(whoAmI({ ...OWNER, accessKeyId: 'AKIANOBODY' }))).toBe('403 InvalidClientTokenId');
     const session = keysOf(await bench.sts(OWNER).send(new GetSessionTokenCommand({})));
-    expect(await outcomeOf(whoAmI({ ...session, sessionToken: 'PDS1.AAAA' }))).toBe('403 InvalidClientTokenId');
+    expect(await outcomeOf(whoAmI({ ...session, sessionToken: 'PDS1.AAAA' }))).toBe(
+      '403 InvalidClientTokenId',
+    );
   });
 });
 
 test('S3 requests keep their meaning', async () => {
-  expect(await summaryOf(signed('s3', { method: 'GET', query: WHO_QUERY }))).toBe('200 ListAllMyBucketsResult');
+  expect(await summaryOf(signed('s3', { method: 'GET', query: WHO_QUERY }))).toBe(
+    '200 ListAllMyBucketsResult',
+  );
   const form = { headers: FORM, body: WHO };
   const others = [
     requestOf({ ...form, query: { snapshots: '' } }),
@@ -119,7 +138,9 @@ describe('other calls get an error that SDKs parse', () => {
   test('STS and IAM', async () => {
     const federation = bench.sts(OWNER).send(new GetFederationTokenCommand({ Name: 'bob' }));
     expect(await outcomeOf(federation)).toBe('400 InvalidAction');
-    await expect(bench.sdk(IAMClient, OWNER).send(new CreateUserCommand({ UserName: 'bob' }))).rejects.toMatchObject({
+    await expect(
+      bench.sdk(IAMClient, OWNER).send(new CreateUserCommand({ UserName: 'bob' })),
+    ).rejects.toMatchObject({
       name: 'InvalidAction',
       message: expect.stringContaining('CreateUser'),
       $metadata: { httpStatusCode: 400, requestId: expect.stringMatching(/^[0-9A-F]{16}$/) },
@@ -152,7 +173,10 @@ test.each([
   ['bad percent-encoding', { body: `${WHO}&a=%ff` }],
   ['too many parameters', { body: WHO + '&'.repeat(300) }],
   ['a large body, before it is sent', { headers: { ...FORM, 'content-length': 2 ** 30 } }],
-  ['a large chunked body', { headers: { ...FORM, 'transfer-encoding': 'chunked' }, body: `20000\r\n${'x'.repeat(0x20000)}` }],
+  [
+    'a large chunked body',
+    { headers: { ...FORM, 'transfer-encoding': 'chunked' }, body: `20000\r\n${'x'.repeat(0x20000)}` },
+  ],
 ])('%s is refused', async (_what, request) => {
   expect(await summaryOf(requestOf({ headers: FORM, ...request }))).toBe('400 ErrorResponse ValidationError');
 });
