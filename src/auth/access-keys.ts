@@ -1,29 +1,48 @@
 // Resolves access keys that were created at run time to a credential and an identity. Other modules store and
 // change their records.
 //
+// A key that a tenant created signs under its own ARN, and resolves to the identity of its user: that of the
+// user's first key, or of a role (docs/decisions/0049-user-keys.md).
+//
 // Invariants:
 //   1. A key that is no longer valid, cannot be read, or was encrypted for another cluster is treated as
 //      unknown.
 //   2. A change to a record takes effect as soon as this node sees it. Nothing derived from a record is
 //      cached beyond that record.
+//   3. A credential depends only on the key's own record, so that a gateway needs no other. Only the identity
+//      shows whether the key's user still exists.
 
+import { isFirstKeyOf, type KeyDerivation } from '../contracts/key-derivation.ts';
 import type { AccessKeyRecord } from '../contracts/records.ts';
+import type { AssumedRole } from '../contracts/sessions.ts';
+import { whenResolved, type MaybePromise } from '../core/maybe-promise.ts';
 import type { Logger } from '../platform/log.ts';
-import { principalArnOf, type Credential, type CredentialSource } from './credentials.ts';
-import { isRootArn, type Identity, type IdentitySource } from './identity.ts';
+import { hasConfiguredUser } from './configured-user.ts';
+import {
+  principalArnOf,
+  type ConfiguredCredentials,
+  type Credential,
+  type CredentialSource,
+} from './credentials.ts';
+import { isRootArn, type Identity, type IdentitySource, type ResolvedIdentity } from './identity.ts';
 import { parseIdentityPolicy, type Policy } from './policy/document.ts';
 import { accountCaller } from './policy/principal.ts';
 import type { SecretCipher } from './secret-cipher.ts';
 
 /** Where records come from. */
 export interface AccessKeyRecords {
-  /** At once where it is known here. */
-  find(id: string): AccessKeyRecord | undefined | Promise<AccessKeyRecord | undefined>;
+  /** At once if the key is known here to be active. */
+  find(id: string): MaybePromise<AccessKeyRecord | undefined>;
+  /** The record of a user's first key. At once if it is known here, whatever its status. */
+  findUser(id: string): MaybePromise<AccessKeyRecord | undefined>;
   hasAccount(account: string): boolean;
 }
 
 export interface AccessKeysOptions {
   readonly records: AccessKeyRecords;
+  readonly configured: ConfiguredCredentials;
+  /** Undefined if the role has ended its sessions of that time. */
+  readonly roleIdentity: (account: string, role: AssumedRole) => MaybePromise<Identity | undefined>;
   readonly cipher: SecretCipher;
   readonly nowMs: () => number;
   readonly log: Logger;
@@ -33,75 +52,105 @@ const PRINCIPAL = /^arn:aws:iam::(\d{12}):user\/([^/]+)$/;
 /** Of a policy that cannot be read: it may have been a refusal. */
 const NOTHING: readonly Policy[] = [];
 
-interface Known {
-  readonly credential: Credential;
-  readonly identity: Identity;
+/** The id of the key that signs under this ARN; undefined if the ARN has another form. */
+export function keyIdOfArn(principalArn: string | undefined): string | undefined {
+  return PRINCIPAL.exec(principalArn ?? '')?.[2];
 }
 
 export class AccessKeys implements CredentialSource, IdentitySource {
   readonly #options: AccessKeysOptions;
-  readonly #known = new WeakMap<AccessKeyRecord, Known | 'unreadable'>();
+  readonly #credentials = new WeakMap<AccessKeyRecord, Credential | 'unreadable'>();
+  /** The identities of the users that these records, or entries of the configuration, define. */
+  readonly #users = new WeakMap<AccessKeyRecord, Identity | 'removed'>();
+  /** By the identity of the user. */
+  readonly #derived = new WeakMap<Identity, Identity>();
 
   constructor(options: AccessKeysOptions) {
     this.#options = options;
   }
 
   /** These keys are permanent: one that comes with a session token is not ours. */
-  find(id: string, sessionToken?: string): Credential | undefined | Promise<Credential | undefined> {
+  find(id: string, sessionToken?: string): MaybePromise<Credential | undefined> {
     if (sessionToken !== undefined) return undefined;
-    return whenThere(this.#options.records.find(id), (record) => this.#valid(record)?.credential);
+    return whenResolved(this.#options.records.find(id), (record) => record && this.#credential(record));
   }
 
-  identityOf(
-    account: string,
-    principalArn: string | undefined,
-  ): Identity | undefined | Promise<Identity | undefined> {
+  identityOf(account: string, principalArn: string | undefined): MaybePromise<ResolvedIdentity | undefined> {
     const { records } = this.#options;
     if (principalArn === undefined || isRootArn(principalArn))
       return records.hasAccount(account) ? { caller: accountCaller(account) } : undefined;
     const [, named, id] = PRINCIPAL.exec(principalArn) ?? [];
     if (named !== account || id === undefined) return undefined;
-    return whenThere(records.find(id), (record) =>
-      record.account === account ? this.#valid(record)?.identity : undefined,
+    return whenResolved(records.find(id), (record) =>
+      record?.account === account ? this.#identity(record) : undefined,
     );
   }
 
-  #valid(record: AccessKeyRecord): Known | undefined {
-    const { expires } = record;
-    if (expires !== undefined && Date.parse(expires) <= this.#options.nowMs()) return undefined;
-    let known = this.#known.get(record);
-    if (known === undefined) {
-      known = this.#read(record);
-      this.#known.set(record, known);
-    }
-    return known === 'unreadable' ? undefined : known;
+  #identity(record: AccessKeyRecord): MaybePromise<ResolvedIdentity | undefined> {
+    if (record.status !== undefined) return 'suspended';
+    if (this.#credential(record) === undefined) return undefined;
+    if (record.derived === undefined) return this.#user(record);
+    return whenResolved(this.#userOf(record, record.derived), (user) => {
+      if (user === undefined) return 'suspended';
+      const identity = this.#derived.get(user) ?? { ...user, neverOperator: true };
+      this.#derived.set(user, identity);
+      return identity;
+    });
   }
 
-  #read(record: AccessKeyRecord): Known | 'unreadable' {
-    const { id, account, policy } = record;
-    const secretAccessKey = this.#options.cipher.decrypt(id, record.secret);
+  #userOf(record: AccessKeyRecord, derived: KeyDerivation): MaybePromise<Identity | undefined> {
+    const { records, roleIdentity } = this.#options;
+    if (derived.role !== undefined) return roleIdentity(record.account, derived.role);
+    if (derived.userCreated === undefined) return this.#user(record);
+    return whenResolved(records.findUser(derived.user), (first) =>
+      isFirstKeyOf(record, first) && !this.#hasExpired(first) ? this.#user(first) : undefined,
+    );
+  }
+
+  #user(record: AccessKeyRecord): Identity | undefined {
+    let user = this.#users.get(record);
+    if (user === undefined) {
+      user = this.#readUser(record) ?? 'removed';
+      this.#users.set(record, user);
+    }
+    return user === 'removed' ? undefined : user;
+  }
+
+  #readUser(record: AccessKeyRecord): Identity | undefined {
+    const { id, account, policy, derived } = record;
+    if (derived !== undefined) {
+      if (!hasConfiguredUser(record, this.#options)) return undefined;
+      return this.#options.configured.identityOf(account, principalArnOf(account, derived.user));
+    }
+    const arns = [principalArnOf(account, id)];
+    const caller = { accountId: account, arns, actsAsAccount: policy === undefined };
+    const user = { caller, userName: id, userId: id };
+    return policy === undefined ? user : { ...user, policies: this.#policies(id, policy) };
+  }
+
+  #hasExpired({ expires }: AccessKeyRecord): boolean {
+    return expires !== undefined && Date.parse(expires) <= this.#options.nowMs();
+  }
+
+  #credential(record: AccessKeyRecord): Credential | undefined {
+    if (record.status !== undefined || this.#hasExpired(record)) return undefined;
+    let credential = this.#credentials.get(record);
+    if (credential === undefined) {
+      credential = this.#readCredential(record);
+      this.#credentials.set(record, credential);
+    }
+    return credential === 'unreadable' ? undefined : credential;
+  }
+
+  #readCredential({ id, account, secret }: AccessKeyRecord): Credential | 'unreadable' {
+    const { cipher, log } = this.#options;
+    const secretAccessKey = cipher.decrypt(id, secret);
     if (secretAccessKey === undefined) {
-      this.#options.log.error(
-        'access key rejected: its secret is corrupt or was encrypted for another cluster',
-        {
-          id,
-        },
-      );
+      log.error('access key rejected: its secret is corrupt or was encrypted for another cluster', { id });
       return 'unreadable';
     }
     const principalArn = principalArnOf(account, id);
-    const caller = { accountId: account, arns: [principalArn], actsAsAccount: policy === undefined };
-    const user = { caller, userName: id, userId: id };
-    return {
-      credential: {
-        accessKeyId: id,
-        secretAccessKey,
-        accountId: account,
-        principalArn,
-        displayName: account,
-      },
-      identity: policy === undefined ? user : { ...user, policies: this.#policies(id, policy) },
-    };
+    return { accessKeyId: id, secretAccessKey, accountId: account, principalArn, displayName: account };
   }
 
   #policies(id: string, text: string): readonly Policy[] {
@@ -126,15 +175,6 @@ export function revokedKeys(idPrefix: string): CredentialSource & IdentitySource
   return {
     find: () => undefined,
     identityOf: (_account, principalArn) =>
-      PRINCIPAL.exec(principalArn ?? '')?.[2]?.startsWith(idPrefix) === true ? 'suspended' : undefined,
+      keyIdOfArn(principalArn)?.startsWith(idPrefix) === true ? 'suspended' : undefined,
   };
-}
-
-/** Without a turn of the event loop where the record is here. */
-function whenThere<T>(
-  record: AccessKeyRecord | undefined | Promise<AccessKeyRecord | undefined>,
-  read: (record: AccessKeyRecord) => T | undefined,
-): T | undefined | Promise<T | undefined> {
-  if (record instanceof Promise) return record.then((found) => found && read(found));
-  return record && read(record);
 }

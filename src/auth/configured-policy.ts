@@ -51,7 +51,20 @@ class BucketMatcher implements TextMatcher {
 }
 
 export function policyOfGrants(grants: readonly ConfiguredGrant[]): Policy {
-  return { statements: grants.map(statementOf), needsStoredObject: false };
+  return {
+    statements: [...grants.map(statementOf), ...grants.flatMap(iamStatementsOf)],
+    needsStoredObject: false,
+  };
+}
+
+/** IAM actions concern no bucket. An entry must name them: `*` does not include them. */
+function iamStatementsOf({ bucket, actions }: ConfiguredGrant): readonly Statement[] {
+  const named = actions.filter((action) => action.startsWith('iam:'));
+  if (named.length === 0) return [];
+  const everything = new Pattern('*', { wildcards: true, variables: false });
+  return [
+    { ...statementOf({ bucket, actions: named }), resources: { inverted: false, entries: [everything] } },
+  ];
 }
 
 function statementOf({ bucket, actions }: ConfiguredGrant): Statement {

@@ -9,13 +9,19 @@ import type { AccessKeyTable } from '../metadata/metadata-store.ts';
 import { decodeAccessKey } from '../metadata/records/record-codec.ts';
 import { encodeName } from '../metadata/subjects.ts';
 import type { Clock } from '../platform/clock.ts';
-import { ACCESS_KEY_PREFIX } from './access-key-changes.ts';
+import { ACCESS_KEY_PREFIX } from './key-lineage.ts';
 
 export function recordsOfView(keys: AccessKeyTable): AccessKeyRecords {
   return {
     // A key that was made at another node a moment ago may not have come here yet. Ids of any other form are
     // not worth a question.
-    find: (id) => keys.get(id) ?? (id.startsWith(ACCESS_KEY_PREFIX) ? keys.current(id) : undefined),
+    find: (id) => {
+      const viewed = keys.get(id);
+      if (viewed === undefined) return id.startsWith(ACCESS_KEY_PREFIX) ? keys.current(id) : undefined;
+      // An inactive key may have been activated a moment ago.
+      return viewed.status === undefined ? viewed : keys.current(id);
+    },
+    findUser: (id) => keys.get(id) ?? keys.current(id),
     hasAccount: (account) => keys.hasAccount(account),
   };
 }
@@ -42,13 +48,22 @@ export class RemoteAccessKeys implements AccessKeyRecords {
   }
 
   find(id: string): AccessKeyRecord | Promise<AccessKeyRecord | undefined> {
-    const found = this.#found.get(id);
-    return found !== undefined && found.untilMs > this.#clock.monotonicMs() ? found.record : this.#read(id);
+    const record = this.#cached(id);
+    return record !== undefined && record.status === undefined ? record : this.#read(id);
+  }
+
+  findUser(id: string): AccessKeyRecord | Promise<AccessKeyRecord | undefined> {
+    return this.#cached(id) ?? this.#read(id);
   }
 
   /** Accounts are asked for where requests are judged. */
   hasAccount(): boolean {
     return false;
+  }
+
+  #cached(id: string): AccessKeyRecord | undefined {
+    const found = this.#found.get(id);
+    return found !== undefined && found.untilMs > this.#clock.monotonicMs() ? found.record : undefined;
   }
 
   async #read(id: string): Promise<AccessKeyRecord | undefined> {

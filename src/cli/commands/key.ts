@@ -18,6 +18,8 @@ type Limits = Partial<KeyScope> & { readonly policy?: string; readonly expires?:
 
 export function key(input: Input<'key'>): Promise<number> {
   const { flags, subcommand, args } = input;
+  if (flags['keep-created'] === true && subcommand !== 'revoke')
+    throw misuse('--keep-created applies only to key revoke');
   return withCalls(input, async (calls, access) => {
     const account = flags.account ?? access.config?.credentials[0]?.accountId;
     await { list, create, show, limit, revoke }[subcommand](calls, { flags, id: args[0] ?? '', account });
@@ -121,8 +123,11 @@ function policyFor(before: string, change: Partial<KeyScope>): string {
 }
 
 async function revoke(calls: NodeCalls, { flags, id }: Asked): Promise<void> {
-  const ended = await calls.askAny('AdminRevokeKey', { access_key_id: id });
-  report(flags, ended, [`${id}  is revoked (${describe(ended)})`]);
+  const keeping = flags['keep-created'] === true && { keep_created: true };
+  const ended = await calls.askAny('AdminRevokeKey', { access_key_id: id, ...keeping });
+  const created = (ended.also_revoked ?? []).map((other) => `${other}  is revoked with its creator`);
+  const what = ended.created === '' ? 'was deleted earlier' : `is revoked (${describe(ended)})`;
+  report(flags, ended, [`${id}  ${what}`, ...created]);
 }
 
 function limitsIn(flags: Flags): Limits {
@@ -174,14 +179,29 @@ function endOf(text: string): string {
   return new Date(endMs).toISOString();
 }
 
-function describe({ account, name, expires, limited, scope }: Omit<Key, 'policy'>): string {
+const STATUS_TEXTS = {
+  inactive: 'inactive',
+  deleted: "deleted, but its limits apply to its user's other keys",
+  ended: 'ended with its user or role',
+};
+
+function describe(key: Omit<Key, 'policy'>): string {
+  const { account, status, user, subject, created_by: creator = '' } = key;
+  const person = subject === undefined ? '' : ` (subject ${JSON.stringify(subject)})`;
   return [
     `account ${account}`,
+    ...(status === undefined ? [] : [STATUS_TEXTS[status]]),
+    ...(user === undefined ? describeLimits(key) : [`created by ${creator}`, `acts as ${user}${person}`]),
+  ].join(', ');
+}
+
+function describeLimits({ name, expires, limited, scope }: Omit<Key, 'policy'>): string[] {
+  return [
     ...(name === '' ? [] : [JSON.stringify(name)]),
     limited ? 'limited by a policy' : 'may do what its account may',
     ...(scope === undefined ? [] : [describeScope(scope)]),
     expires === '' ? 'does not end' : `ends ${expires}`,
-  ].join(', ');
+  ];
 }
 
 function describeScope({ buckets, read_only: readOnly, replication }: KeyScope): string {

@@ -31,6 +31,7 @@ const ACCESS_KEY_ID = {
 } as const;
 const BUCKET_PATTERN = /^[a-z0-9.*?-]{1,63}$/;
 export const S3_ACTION = /^(\*|s3:[A-Za-z*?]+)$/;
+const GRANT_ACTION = /^(\*|(s3|iam):[A-Za-z*?]+)$/;
 const VAULT_ADDRESS = /^https?:\/\/[^\s/@?#]+(?:\/[^\s?#]*)?$/;
 const HOURS = /^([01]\d|2[0-3]):([0-5]\d)-([01]\d|2[0-3]):([0-5]\d)$/;
 /** The account under which Spinifex's services keep their state. */
@@ -64,9 +65,9 @@ const GRANT = table('Permissions of the key. Without a policy, it has those of i
         ? [`"${name}" is the name of a snapshot`, 'Name its source bucket, which includes its snapshots.']
         : matching(BUCKET_PATTERN, 'a bucket name or a pattern with "*"')(name),
   }),
-  actions: list('Allowed actions, such as "s3:GetObject", "s3:Get*" or "*".', {
+  actions: list('Allowed actions, such as "s3:GetObject", "s3:Get*" or "*". "iam:" actions must be named.', {
     default: [],
-    check: each(S3_ACTION, 'an S3 action', 'Write it like "s3:GetObject".'),
+    check: each(GRANT_ACTION, 'an S3 action', 'Write it like "s3:GetObject".'),
   }),
 });
 

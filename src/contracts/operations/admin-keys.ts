@@ -35,6 +35,16 @@ const accessKey = {
     { buckets: keyBuckets, read_only: keyReadOnly, replication: keyReplication },
     'What its policy was built from. Absent for a custom policy or none. In a list of all keys, also absent if the policy names many buckets.',
   ).optional(),
+  status: oneOf(
+    ['inactive', 'deleted', 'ended'],
+    "Absent: active. `deleted`: it still holds the policy and expiry of its user's other keys. `ended`: its user or role is gone, or the role's sessions were revoked.",
+  ).optional(),
+  created_by: text(128, 'For a key that a tenant created: the key or session that did.').optional(),
+  user: text(
+    512,
+    'For a key that a tenant created: whose permissions and expiry it has. The id of a key, or the ARN of a role session.',
+  ).optional(),
+  subject: text(1024, 'For the key of a role: the subject of the web identity that created it.').optional(),
 };
 
 export const adminCreateKey = operation('AdminCreateKey', {
@@ -169,9 +179,19 @@ export const adminLimitKey = operation('AdminLimitKey', {
 });
 
 export const adminRevokeKey = operation('AdminRevokeKey', {
-  about: 'Permanently revokes an access key on every node at once.',
+  about: 'Permanently revokes an access key, and the keys that it created, on every node at once.',
   subject: 's3.admin.revokekey',
   errors: ['InsufficientStorage', 'InvalidRequest', 'ServiceUnavailable'],
-  request: { access_key_id: accessKeyId },
-  reply: accessKey,
+  request: {
+    access_key_id: accessKeyId,
+    keep_created: flag('The keys that it created keep working.').optional(),
+  },
+  reply: {
+    ...accessKey,
+    also_revoked: list(
+      ACCESS_KEYS_PER_PAGE_MAX,
+      accessKeyId,
+      'The keys that it created, directly or not; the list may be truncated. Absent: none.',
+    ).optional(),
+  },
 });

@@ -1,7 +1,9 @@
 // Starts the access keys and the KMS keys that are created while the cluster runs.
 
+import { ConfiguredCredentials } from '../../auth/credentials.ts';
 import type { Bus } from '../../bus/connection.ts';
 import { natsNodes, storageNodes, type Config } from '../../config/config.ts';
+import { missingSupport } from '../../contracts/capabilities.ts';
 import type { NodeId } from '../../core/ids.ts';
 import { KeyErasure } from '../../kms/erasure/key-erasure.ts';
 import { KmsKeys } from '../../kms/kms-keys.ts';
@@ -9,6 +11,7 @@ import { PeerClocks } from '../../kms/peer-clocks.ts';
 import { VaultTransit } from '../../kms/vault-transit.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import { AccessKeyChanges } from '../../cluster/access-key-changes.ts';
+import { UserKeys } from '../../cluster/user-keys.ts';
 import type { DataDirectory } from '../../data-directory/data-directory.ts';
 import { natsStoreOf } from '../../nats-server/nats-conf.ts';
 import type { NodeSettings, Runtime } from '../../config/node-settings.ts';
@@ -18,6 +21,7 @@ import { accessKeyCipher, kmsKeyCipher } from './start-identities.ts';
 
 export interface ClusterKeys {
   readonly adminKeys: AccessKeyChanges;
+  readonly userKeys: UserKeys;
   readonly keyService: KmsKeys;
   readonly vault: Pick<VaultTransit, 'problem'> | undefined;
   readonly positionTokens: PositionTokens;
@@ -33,18 +37,30 @@ interface KeysPlan {
 }
 
 export function startKeys(
-  metadata: Pick<MetadataPlane, 'accessKeys' | 'kmsKeys' | 'keyErasure' | 'usage'>,
+  metadata: MetadataPlane,
   { config, node, bus, clusterKey, directory }: KeysPlan,
   { clock, random, log, metrics }: Runtime,
 ): ClusterKeys {
-  const configured = new Set(config.credentials.map(({ accessKeyId }) => accessKeyId));
-  const adminKeys = new AccessKeyChanges({
+  const nodes = (): readonly NodeId[] => storageNodes(config).map(({ id }) => id);
+  const configured = new ConfiguredCredentials(config.credentials);
+  const cipher = accessKeyCipher(clusterKey);
+  const common = {
     keys: metadata.accessKeys,
-    cipher: accessKeyCipher(clusterKey),
-    isConfigured: (id) => configured.has(id),
+    cipher,
     clock,
     random,
     log: log.child({ part: 'access keys' }),
+  };
+  const userKeys = new UserKeys({
+    ...common,
+    configured,
+    roleTables: metadata,
+    missingSupport: () => missingSupport('sessions', metadata.members.list(), nodes()),
+  });
+  const adminKeys = new AccessKeyChanges({
+    ...common,
+    isConfigured: (id) => configured.find(id) !== undefined,
+    hasEnded: userKeys.hasEnded,
   });
   const runtime = { clock, random, metrics, log: log.child({ part: 'key service' }) };
   const vault = config.vault && new VaultTransit(config.vault, runtime);
@@ -56,7 +72,6 @@ export function startKeys(
     hasOtherNatsServers: () =>
       config.nats.urls.length > 0 || natsNodes(config).some(({ storage }) => storage === undefined),
   });
-  const nodes = (): readonly NodeId[] => storageNodes(config).map(({ id }) => id);
   const peerClocks = new PeerClocks({ connection: bus.control, self: node.id, nodes, clock });
   const keyService = new KmsKeys({
     ...runtime,
@@ -75,5 +90,5 @@ export function startKeys(
     await Promise.all([keyService.stop(), erasure.stop()]);
   };
   const positionTokens = new PositionTokens(deriveSecret(clusterKey, 'watch positions v1'));
-  return { adminKeys, keyService, vault, positionTokens, stop };
+  return { adminKeys, userKeys, keyService, vault, positionTokens, stop };
 }

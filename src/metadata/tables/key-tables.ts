@@ -25,16 +25,22 @@ export function accessKeyTable(parts: TableParts, holds: Pick<ChangeHolds, 'wait
   const records = writtenRecords(parts, accessKeySubject, decodeAccessKey);
   return {
     ...records,
-    /** As of now. The gateway refuses a revoked key itself, so the wait for read leases is here. */
+    /** As of now. The gateway refuses a revoked or inactive key itself, so this waits for read leases. */
     current: async (id: string): Promise<AccessKeyRecord | undefined> => {
       const record = await records.current(id);
-      if (record === undefined) await holds.wait({ accessKeyId: id });
+      if (record === undefined || record.status !== undefined) await holds.wait({ accessKeyId: id });
       return record;
     },
     /** As of the local view, without waiting. */
     get: (id: string): AccessKeyRecord | undefined => accessKeys.get(id)?.record,
     /** Whether the view has a key of this account. */
     hasAccount: (account: string): boolean => accessKeys.hasNamed(account),
+    /** From the view, in the order of their last changes, which is the same on every node. */
+    ofAccount: (account: string): readonly AccessKeyRecord[] =>
+      [...accessKeys.allNamed(account)].sort((a, b) => a.revision - b.revision).map(({ record }) => record),
+    count: (): number => accessKeys.size,
+    /** Resolves when the view has every change that was acknowledged before the call. */
+    catchUp: (): Promise<void> => parts.catchUp(),
     /** By id, from the view. */
     list: (): readonly AccessKeyRecord[] => [...accessKeys.records().values()],
   };

@@ -37,6 +37,14 @@ export class DecodedRows<Kept> {
     return id === undefined ? undefined : this.#byId.get(id);
   }
 
+  allNamed(name: string): readonly Versioned<Kept>[] {
+    return [...(this.#ids.get(name) ?? [])].flatMap((id) => this.#byId.get(id) ?? []);
+  }
+
+  get size(): number {
+    return this.#byId.size;
+  }
+
   /** In any order. */
   values(): Iterable<Versioned<Kept>> {
     return this.#byId.values();

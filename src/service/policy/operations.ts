@@ -50,10 +50,11 @@ function requireReadableEverywhere({ snapshots }: ServiceParts, { statements }: 
     );
 }
 
-function readPolicy({ accounts }: ServiceParts, text: string, bucket: string): Policy {
+function readPolicy({ accounts, userKeys }: ServiceParts, text: string, bucket: string): Policy {
   if (isNestedTooDeeply(text)) throw new S3Error('MalformedPolicy', 'The policy is nested too deeply.');
   try {
     refuseDerivedNames(text);
+    userKeys?.refuseAsPrincipals(text);
     return parseBucketPolicy(text, { bucket, aliases: (name) => accounts.principalOf(name) });
   } catch (error) {
     if (error instanceof PolicyProblem) throw new S3Error('MalformedPolicy', error.message, {}, error);

@@ -282,6 +282,20 @@ describe('a poll that waits', () => {
     expect(await poll).toBe('AccessDenied');
   });
 
+  test("ends when the first key of its key's user changes", async () => {
+    const { Bucket } = await newBucket();
+    const first = { v: 1, id: 'FIRST', account: ACCOUNT, name: '', secret: '', created: 'then' };
+    const derived = { user: 'FIRST', root: 'FIRST', creators: ['FIRST'], omitted: 0, userCreated: 'then' };
+    for (const key of [first, { ...first, v: 2, id: 'SECOND', derived }]) await plane.accessKeys.add(key);
+    const principalArn = `arn:aws:iam::${ACCOUNT}:user/SECOND`;
+    node.bench.policies.set(principalArn, [{ bucket: Bucket, actions: ['s3:*'] }]);
+    const poll = node.bench.refusalCode('Watch', { Bucket, WaitMs }, { principalArn });
+    await untilPolls(1);
+    node.bench.policies.delete(principalArn);
+    await plane.accessKeys.change('FIRST', () => undefined);
+    expect(await poll).toBe('AccessDenied');
+  }, 20_000);
+
   test('ends when its bucket is deleted, and its position does not fit a new bucket of that name', async () => {
     const { Bucket, Since } = await newBucket();
     const poll = node.bench.ask('Watch', { Bucket, Since, WaitMs }).then(

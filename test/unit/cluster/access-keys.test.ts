@@ -22,6 +22,8 @@ class MemoryKeys {
   get = (id) => this.records.get(id);
   current = async (id) => this.records.get(id) ?? this.behind.get(id);
   hasAccount = (account) => this.list().some((record) => record.account === account);
+  count = () => this.records.size;
+  catchUp = async () => {};
   list = () => [...this.records.values()].sort((a, b) => (a.id < b.id ? -1 : 1));
   add = async (record) => !this.records.has(record.id) && this.records.set(record.id, record) !== undefined;
   change = async (id, changed) => {
@@ -47,6 +49,7 @@ beforeEach(() => {
     keys: table,
     cipher,
     isConfigured,
+    hasEnded: () => false,
     clock,
     random: systemRandom,
     log: silentLogger,

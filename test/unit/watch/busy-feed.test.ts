@@ -27,7 +27,7 @@ function startFeed(last, options = {}) {
   };
   const history = { problem: () => undefined, completeFrom: () => 1 };
   const feed = new ChangeFeed({
-    metadata: { messages, history, buckets: { accessState: () => '' } },
+    metadata: { messages, history, buckets: { accessState: () => '' }, accessKeys: new Map() },
     ...{ tokens: new PositionTokens(Buffer.alloc(32)), clock: systemClock, metrics: noMetrics, ...options },
   });
   const positionAt = (sequence) => feed.positionOf(bucket, pointAt(sequence));

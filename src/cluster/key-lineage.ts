@@ -1,0 +1,64 @@
+// Generates access key ids, and tracks which key created which.
+//
+// A record names its last CREATORS_MAX creators, so it stays small however often a key is rotated. The first
+// half of its id is a digest of the first creator. That finds the chain of any key, even of one that was
+// deleted and is no longer named in a record.
+
+import { hash } from 'node:crypto';
+import type { KeyDerivation } from '../contracts/key-derivation.ts';
+import type { AccessKeyRecord } from '../contracts/records.ts';
+import type { Random } from '../platform/random.ts';
+
+/** It tells the keys of this store from those of other sources. */
+export const ACCESS_KEY_PREFIX = 'PDSK';
+const ID_ALPHABET = 'ABCDEFGHIJKLMNOPQRSTUVWXYZ234567';
+const ID_CHARACTERS = 16;
+const ROOT_CHARACTERS = 8;
+/** 40 characters, as programs expect of a secret. */
+const SECRET_BYTES = 30;
+const CREATORS_MAX = 32;
+
+export type Lineage = Pick<KeyDerivation, 'root' | 'creators' | 'omitted'>;
+
+/** `root` is set for a key that a tenant creates. */
+export function newKeyId(random: Random, root?: string): string {
+  if (root === undefined) return ACCESS_KEY_PREFIX + idText(random.bytes(ID_CHARACTERS));
+  return idPrefixOf(root) + idText(random.bytes(ID_CHARACTERS - ROOT_CHARACTERS));
+}
+
+export function newSecret(random: Random): string {
+  return random.bytes(SECRET_BYTES).toString('base64url');
+}
+
+/** The lineage of what `creator` creates. `before` is the creator's own, if it has one. */
+export function lineageAfter(creator: string, before: Lineage | undefined): Lineage {
+  const all = [...(before?.creators ?? []), creator];
+  const creators = all.slice(-CREATORS_MAX);
+  const omitted = (before?.omitted ?? 0) + all.length - creators.length;
+  return { root: before?.root ?? creator, creators, omitted };
+}
+
+/**
+ * The keys that a key or session created, directly or not. `own` is its record, if it still has one. A key
+ * whose record omits creators is included if `id` could be one of them.
+ */
+export function descendantsOf(
+  keys: readonly AccessKeyRecord[],
+  id: string,
+  own: AccessKeyRecord | undefined,
+): readonly AccessKeyRecord[] {
+  const depth = (own?.derived?.omitted ?? 0) + (own?.derived?.creators.length ?? 0);
+  return keys.filter(({ derived }) => {
+    if (derived === undefined) return false;
+    if (derived.root === id || derived.creators.includes(id)) return true;
+    return depth < derived.omitted && id.startsWith(idPrefixOf(derived.root));
+  });
+}
+
+function idPrefixOf(root: string): string {
+  return ACCESS_KEY_PREFIX + idText(hash('sha256', root, 'buffer').subarray(0, ROOT_CHARACTERS));
+}
+
+function idText(bytes: Uint8Array): string {
+  return Array.from(bytes, (byte) => ID_ALPHABET[byte % ID_ALPHABET.length]).join('');
+}

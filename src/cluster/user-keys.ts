@@ -1,0 +1,270 @@
+// Stores the access keys that tenants create, and finds a user's keys (docs/decisions/0049-user-keys.md).
+//
+// Invariants:
+//   1. A new key copies no permissions. It refers to its user: a key's record, a configured key or a role.
+//   2. A secret is returned only if the creator is still valid, and the limits still hold, after the key was
+//      stored. So neither a revocation nor a limit loses a race.
+
+import { hash } from 'node:crypto';
+import { keyIdOfArn } from '../auth/access-keys.ts';
+import { encryptUserSecret, hasConfiguredUser } from '../auth/configured-user.ts';
+import { principalArnOf, type ConfiguredCredentials } from '../auth/credentials.ts';
+import { PolicyProblem } from '../auth/policy/document.ts';
+import type { SecretCipher } from '../auth/secret-cipher.ts';
+import { assumedRecord, type RoleTables } from '../auth/sessions/role-identity.ts';
+import { isFirstKeyOf, type KeyDerivation } from '../contracts/key-derivation.ts';
+import type { AccessKeyRecord } from '../contracts/records.ts';
+import { S3Error } from '../contracts/s3-errors.ts';
+import { SESSION_ID_PREFIX, type AssumedRole } from '../contracts/sessions.ts';
+import { ACCESS_KEYS_MAX } from '../core/limits.ts';
+import type { AccessKeyTable } from '../metadata/metadata-store.ts';
+import type { Clock } from '../platform/clock.ts';
+import type { Logger } from '../platform/log.ts';
+import type { Random } from '../platform/random.ts';
+import type { KeyCaller, KeysOfUser, UserKey, UserKeyStore } from '../service/user-keys/user-key-store.ts';
+import { ACCESS_KEY_PREFIX, descendantsOf, lineageAfter, newKeyId, newSecret } from './key-lineage.ts';
+import { deleteKey, removeKeys, withStatus } from './key-removal.ts';
+
+/** These count only the keys that tenants have created. */
+const KEYS_PER_USER_MAX = 10;
+const KEYS_PER_ACCOUNT_MAX = 1000;
+/** Tenants create no keys once the cluster has this many of any kind, so that operators still can. */
+const CLUSTER_KEYS_MAX = ACCESS_KEYS_MAX * 0.9;
+/** Each creation removes at most this many records of keys that have ended. */
+const PURGED_KEYS_MAX = 64;
+const NAMED_KEYS = new RegExp(`(?<=:user/|")${ACCESS_KEY_PREFIX}[A-Z2-7]{16}(?=")`, 'g');
+
+export interface UserKeysParts {
+  readonly keys: AccessKeyTable;
+  readonly roleTables: RoleTables;
+  readonly configured: ConfiguredCredentials;
+  readonly cipher: SecretCipher;
+  /** Why the cluster cannot store these keys yet; undefined if it can. */
+  readonly missingSupport: () => string | undefined;
+  readonly clock: Pick<Clock, 'nowMs'>;
+  readonly random: Random;
+  readonly log: Logger;
+}
+
+interface User {
+  readonly account: string;
+  /** What a key that the caller creates is stored with. */
+  readonly derived: KeyDerivation;
+}
+
+export class UserKeys implements UserKeyStore {
+  readonly #parts: UserKeysParts;
+
+  constructor(parts: UserKeysParts) {
+    this.#parts = parts;
+  }
+
+  keysOf(caller: KeyCaller): KeysOfUser {
+    const user = this.#userOf(caller);
+    return {
+      userName: user.derived.role?.sessionName ?? user.derived.user,
+      list: () => this.#list(user),
+      create: (confirm) => this.#create(user, confirm),
+      setActive: (id, isActive) => this.#setActive(user, id, isActive),
+      delete: (id) => this.#delete(user, id),
+    };
+  }
+
+  successorOf(account: string, principalArn: string): string | undefined {
+    const { keys, configured } = this.#parts;
+    const id = keyIdOfArn(principalArn);
+    if (id === undefined || configured.find(id) !== undefined) return undefined;
+    const own = keys.get(id);
+    if (own !== undefined && own.status === undefined) return undefined;
+    const successor = descendantsOf(keys.ofAccount(account), id, own).find(
+      (key) => key.status === undefined && !this.hasEnded(key) && !isThroughRole(key, id),
+    );
+    return successor && principalArnOf(account, successor.id);
+  }
+
+  refuseAsPrincipals(policy: string): void {
+    for (const [id] of policy.matchAll(NAMED_KEYS)) {
+      if (this.#parts.keys.get(id)?.derived === undefined) continue;
+      throw new PolicyProblem(
+        `Invalid principal in policy: ${id} is an access key of a user or role. Name the ARN that GetCallerIdentity returns for it.`,
+      );
+    }
+  }
+
+  /** Whether a key that a tenant created has lost its user. */
+  readonly hasEnded = (record: AccessKeyRecord): boolean => {
+    const { keys, roleTables } = this.#parts;
+    const { account, derived } = record;
+    if (derived === undefined) return false;
+    if (derived.userSecret !== undefined) return !hasConfiguredUser(record, this.#parts);
+    if (derived.role === undefined) return !isFirstKeyOf(record, keys.get(derived.user));
+    return typeof assumedRecord(roleTables, account, derived.role) === 'string';
+  };
+
+  #userOf(caller: KeyCaller): User {
+    const { account } = caller;
+    const derived =
+      'role' in caller
+        ? this.#derivedFromSession(caller.sessionId, caller.role)
+        : this.#derivedFromKey(caller.keyId, account);
+    if (derived !== undefined) return { account, derived };
+    throw new S3Error(
+      'AccessDenied',
+      'Only an access key of this store, or a role session from such a key or from a web identity, can manage access keys.',
+    );
+  }
+
+  /** Undefined unless the key is an active one of this store, and of `account` if that is given. */
+  #derivedFromKey(id: string, account?: string): KeyDerivation | undefined {
+    const { keys, configured, cipher, random } = this.#parts;
+    const entry = configured.find(id);
+    const record = keys.get(id);
+    const owner = entry?.accountId ?? record?.account;
+    if (owner !== (account ?? owner)) return undefined;
+    const first = { user: id, ...lineageAfter(id, undefined) };
+    if (entry !== undefined) return { ...first, userSecret: encryptUserSecret(entry, cipher, random) };
+    if (record === undefined || record.status !== undefined || this.hasEnded(record)) return undefined;
+    if (record.derived === undefined) return { ...first, userCreated: record.created };
+    return { ...record.derived, ...lineageAfter(id, record.derived) };
+  }
+
+  /**
+   * Callers choose their session names, so a person is the subject of a web identity, or else a session name
+   * of the user who assumed the role. That user's key is a creator too, and must still be active.
+   */
+  #derivedFromSession(id: string, role: AssumedRole): KeyDerivation | undefined {
+    const { webIdentity, assumedBy, sessionName } = role;
+    if (webIdentity !== undefined) {
+      const user = personIn(role, ['web', webIdentity.providerId, webIdentity.subject]);
+      return { user, ...lineageAfter(id, undefined), role };
+    }
+    const source = this.#derivedFromKey(keyIdOfArn(assumedBy) ?? '');
+    if (source === undefined) return undefined;
+    return { user: personIn(role, ['key', source.user, sessionName]), ...lineageAfter(id, source), role };
+  }
+
+  #isOf({ account, derived }: User, record: AccessKeyRecord): boolean {
+    if (record.account !== account || record.status === 'deleted') return false;
+    if (record.derived === undefined)
+      return record.id === derived.user && record.created === derived.userCreated;
+    return record.derived.user === derived.user && !this.hasEnded(record);
+  }
+
+  #list(user: User): readonly UserKey[] {
+    const stored = this.#parts.keys
+      .ofAccount(user.account)
+      .filter((record) => this.#isOf(user, record))
+      .map(({ id, status, created }) => ({ id, isActive: status === undefined, created }));
+    const configured =
+      user.derived.userSecret === undefined ? [] : [{ id: user.derived.user, isActive: true }];
+    return [...stored, ...configured].sort((a, b) => (a.id < b.id ? -1 : 1));
+  }
+
+  async #create(user: User, confirm: () => Promise<unknown>): ReturnType<KeysOfUser['create']> {
+    const { keys, cipher, clock, random, log } = this.#parts;
+    const { account, derived } = user;
+    this.#requireSupport();
+    await this.#purgeEnded(account);
+    if (keys.count() >= CLUSTER_KEYS_MAX)
+      throw new S3Error('LimitExceeded', 'The cluster has too many access keys. Ask its operator.');
+    this.#requireRoom(user, keys.ofAccount(account));
+    const [id, secret] = [newKeyId(random, derived.root), newSecret(random)];
+    const created = new Date(clock.nowMs()).toISOString();
+    const encrypted = cipher.encrypt(id, secret, random);
+    if (!(await keys.add({ v: 2, id, account, name: '', secret: encrypted, created, derived })))
+      throw notStored();
+    try {
+      const all = keys.ofAccount(account);
+      const position = all.findIndex((record) => record.id === id);
+      if (position < 0) throw notStored();
+      this.#requireRoom(user, all.slice(0, position));
+      await confirm();
+    } catch (error) {
+      await deleteKey(keys, id);
+      throw error;
+    }
+    log.info('a tenant created an access key', { id, account, creator: derived.creators.at(-1) });
+    return { id, isActive: true, created, secret };
+  }
+
+  /** The keys of a configured user stay, because the file of this node may be the one that is outdated. */
+  async #purgeEnded(account: string): Promise<void> {
+    const { keys } = this.#parts;
+    const ended = keys
+      .ofAccount(account)
+      .filter((key) => key.derived?.userSecret === undefined && this.hasEnded(key));
+    await removeKeys(keys, ended.slice(0, PURGED_KEYS_MAX));
+  }
+
+  #requireRoom(user: User, others: readonly AccessKeyRecord[]): void {
+    const created = others.filter(({ derived }) => derived !== undefined);
+    if (created.filter((record) => this.#isOf(user, record)).length >= KEYS_PER_USER_MAX)
+      throw new S3Error(
+        'LimitExceeded',
+        `A user can create ${KEYS_PER_USER_MAX} access keys. Delete one first.`,
+      );
+    if (created.length >= KEYS_PER_ACCOUNT_MAX)
+      throw new S3Error(
+        'LimitExceeded',
+        `The users of an account can create ${KEYS_PER_ACCOUNT_MAX} access keys. Delete one first.`,
+      );
+  }
+
+  async #setActive(user: User, id: string, isActive: boolean): Promise<void> {
+    const { keys, log } = this.#parts;
+    if ((this.#changeable(user, id).status === undefined) === isActive) return;
+    const changed = await keys.change(id, (before) => {
+      if (!this.#isOf(user, before)) throw noSuchKey(id);
+      return withStatus(before, isActive ? undefined : 'inactive');
+    });
+    if (changed === undefined) throw noSuchKey(id);
+    const fields = { id, account: user.account, isActive, by: user.derived.creators.at(-1) };
+    log.info('a tenant changed the status of an access key', fields);
+  }
+
+  async #delete(user: User, id: string): Promise<void> {
+    const { keys, log } = this.#parts;
+    this.#changeable(user, id);
+    if ((await deleteKey(keys, id)) === undefined) throw noSuchKey(id);
+    log.info('a tenant deleted an access key', {
+      id,
+      account: user.account,
+      by: user.derived.creators.at(-1),
+    });
+  }
+
+  #changeable(user: User, id: string): AccessKeyRecord {
+    if (id === user.derived.user && user.derived.userSecret !== undefined)
+      throw new S3Error(
+        'UnmodifiableEntity',
+        `${id} is in the configuration file. Ask the operator to change it.`,
+      );
+    const record = this.#parts.keys.get(id);
+    if (record === undefined || !this.#isOf(user, record)) throw noSuchKey(id);
+    this.#requireSupport();
+    return record;
+  }
+
+  #requireSupport(): void {
+    const problem = this.#parts.missingSupport();
+    if (problem !== undefined) throw new S3Error('InvalidRequest', problem);
+  }
+}
+
+function personIn({ id, generation }: AssumedRole, person: readonly string[]): string {
+  return hash('sha256', JSON.stringify([id, generation, ...person]), 'base64url');
+}
+
+/** Whether `creator` assumed a role to create the key, which therefore has other permissions. */
+function isThroughRole({ derived }: AccessKeyRecord, creator: string): boolean {
+  const creators = derived?.creators ?? [];
+  return creators.slice(creators.indexOf(creator) + 1).some((id) => id.startsWith(SESSION_ID_PREFIX));
+}
+
+function notStored(): S3Error {
+  return new S3Error('ServiceUnavailable', 'The access key could not be stored. Try again.');
+}
+
+function noSuchKey(id: string): S3Error {
+  return new S3Error('NoSuchEntity', `The Access Key with id ${id} cannot be found.`);
+}

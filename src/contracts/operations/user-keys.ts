@@ -1,0 +1,79 @@
+// Declares the operations with which a user manages its own access keys. The names are those of AWS IAM.
+
+import { operation } from '../declaration.ts';
+import { flag, integer, list, object, oneOf, text } from '../shape.ts';
+
+const PAGE_MAX = 1000;
+
+const ownName = text([1, 128], "The caller's own user name, which is also the default.").optional();
+const accessKeyId = text([3, 128], 'The id of the key.', '^[A-Za-z0-9._@+-]+$');
+const status = oneOf(['Active', 'Inactive'], 'Requests that are signed with an inactive key are refused.');
+const accessKey = {
+  UserName: text([1, 128], "The id of the user's first key. For the key of a role, the session name."),
+  AccessKeyId: accessKeyId,
+  Status: status,
+};
+const created = text(64, 'ISO 8601.');
+const CHANGE_ERRORS = [
+  'InsufficientStorage',
+  'InvalidRequest',
+  'NoSuchEntity',
+  'ServiceUnavailable',
+  'UnmodifiableEntity',
+] as const;
+
+export const createAccessKey = operation('CreateAccessKey', {
+  about: "Creates another access key for the caller's user. It shares that user's permissions and expiry.",
+  support: { remark: 'IAM; at most 10 for a user, and only for the caller' },
+  action: 'iam:CreateAccessKey',
+  returnsSecret: true,
+  errors: ['InsufficientStorage', 'InvalidRequest', 'LimitExceeded', 'ServiceUnavailable'],
+  request: { UserName: ownName },
+  reply: {
+    AccessKey: object({
+      ...accessKey,
+      SecretAccessKey: text(128, 'Returned only in this reply.'),
+      CreateDate: created,
+    }),
+  },
+});
+
+export const listAccessKeys = operation('ListAccessKeys', {
+  about: "Lists the access keys of the caller's user, without their secrets.",
+  support: { remark: 'IAM; only the keys of the caller' },
+  action: 'iam:ListAccessKeys',
+  readOnly: true,
+  errors: ['ServiceUnavailable'],
+  request: {
+    UserName: ownName,
+    Marker: text([1, 320], 'Marker of the previous page.').optional(),
+    MaxItems: integer([1, PAGE_MAX], 'The most keys in the reply. Default: 100.').optional(),
+  },
+  reply: {
+    AccessKeyMetadata: list(
+      PAGE_MAX,
+      object({ ...accessKey, CreateDate: created.optional() }),
+      'By id. A key of the configuration file has no CreateDate.',
+    ),
+    IsTruncated: flag('There is another page.'),
+    Marker: text([1, 320], 'Where the next page begins.').optional(),
+  },
+});
+
+export const updateAccessKey = operation('UpdateAccessKey', {
+  about: "Activates or deactivates an access key of the caller's user, on every node at once.",
+  support: { remark: 'IAM; only the keys of the caller' },
+  action: 'iam:UpdateAccessKey',
+  errors: CHANGE_ERRORS,
+  request: { UserName: ownName, AccessKeyId: accessKeyId, Status: status },
+  reply: {},
+});
+
+export const deleteAccessKey = operation('DeleteAccessKey', {
+  about: "Deletes an access key of the caller's user. The user's other keys keep working.",
+  support: { remark: 'IAM; only the keys of the caller' },
+  action: 'iam:DeleteAccessKey',
+  errors: CHANGE_ERRORS,
+  request: { UserName: ownName, AccessKeyId: accessKeyId },
+  reply: {},
+});

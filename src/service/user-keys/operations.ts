@@ -1,0 +1,110 @@
+// Handles the IAM operations with which a user manages its own access keys.
+//
+// Invariants:
+//   1. The caller has proved its identity with a long-lived key or a role session of this store.
+//   2. It sees and changes only the keys of its own user, even if it has no policy.
+
+import { keyIdOfArn } from '../../auth/access-keys.ts';
+import type { Identity } from '../../auth/identity.ts';
+import { evaluate } from '../../auth/policy/document.ts';
+import type { OperationCall } from '../../bus/rpc/operation.ts';
+import { S3Error } from '../../contracts/s3-errors.ts';
+import { accountOf, identityOf } from '../access/access.ts';
+import { isAuthenticated } from '../access/bus-callers.ts';
+import { requestValuesOf } from '../access/request-values.ts';
+import { resultHandlers, type ServiceParts } from '../handler.ts';
+import type { KeyCaller, KeysOfUser, UserKey } from './user-key-store.ts';
+
+const DEFAULT_PAGE_KEYS = 100;
+
+export const userKeyOperations = (parts: ServiceParts) =>
+  resultHandlers({
+    CreateAccessKey: async ({ UserName }, call) => {
+      const keys = await authorizedKeys(parts, call, UserName);
+      const key = await keys.create(() => authorizedKeys(parts, call, UserName));
+      return { AccessKey: { ...described(keys, key), SecretAccessKey: key.secret, CreateDate: key.created } };
+    },
+    ListAccessKeys: async ({ UserName, Marker = '', MaxItems = DEFAULT_PAGE_KEYS }, call) => {
+      // A read is answered before its barrier, and is not repeated for a change of the user's other keys.
+      await parts.view?.barrier().pass();
+      const keys = await authorizedKeys(parts, call, UserName);
+      const rest = keys.list().filter(({ id }) => id > Marker);
+      const page = rest.slice(0, MaxItems);
+      const last = rest.length > page.length ? page.at(-1) : undefined;
+      return {
+        AccessKeyMetadata: page.map((key) => described(keys, key)),
+        IsTruncated: last !== undefined,
+        ...(last && { Marker: last.id }),
+      };
+    },
+    UpdateAccessKey: async ({ UserName, AccessKeyId, Status }, call) => {
+      await (await authorizedKeys(parts, call, UserName)).setActive(AccessKeyId, Status === 'Active');
+      return {};
+    },
+    DeleteAccessKey: async ({ UserName, AccessKeyId }, call) => {
+      await (await authorizedKeys(parts, call, UserName)).delete(AccessKeyId);
+      return {};
+    },
+  });
+
+function described({ userName }: KeysOfUser, { id, isActive, created }: UserKey) {
+  const Status = isActive ? ('Active' as const) : ('Inactive' as const);
+  return {
+    UserName: userName,
+    AccessKeyId: id,
+    Status,
+    ...(created !== undefined && { CreateDate: created }),
+  };
+}
+
+async function authorizedKeys(
+  parts: ServiceParts,
+  call: OperationCall,
+  userName: string | undefined,
+): Promise<KeysOfUser> {
+  const { context } = call;
+  if (context.origin?.endpoint !== undefined) throw denied('IAM is not available through a VPC endpoint.');
+  if (!isAuthenticated(context)) throw denied('Sign the request with an access key to manage access keys.');
+  const [account, identity] = [accountOf(context), await identityOf(parts, context)];
+  if (account === undefined || identity === undefined || parts.userKeys === undefined)
+    throw new S3Error('AccessDenied');
+  const keys = parts.userKeys.keysOf(callerOf(call, account, identity));
+  if (userName !== undefined && userName !== keys.userName)
+    throw denied(`A caller manages only its own access keys. Omit UserName, or send ${keys.userName}.`);
+  // The role is part of the path, so that a session cannot pass for a user by its name.
+  const role = identity.assumedRole?.name;
+  const path = role === undefined ? keys.userName : `${role}/${keys.userName}`;
+  requireAllowed(parts, call, identity, `arn:aws:iam::${account}:user/${path}`);
+  return keys;
+}
+
+function callerOf({ context }: OperationCall, account: string, { session }: Identity): KeyCaller {
+  if (context.sessionToken === undefined) return { account, keyId: keyIdOfArn(context.principalArn) ?? '' };
+  if (session?.role !== undefined) return { account, sessionId: session.id, role: session.role };
+  throw denied('The session of an access key cannot manage access keys. Sign with the key itself.');
+}
+
+function requireAllowed(
+  parts: ServiceParts,
+  call: OperationCall,
+  identity: Identity,
+  resource: string,
+): void {
+  const { caller, policies } = identity;
+  if (policies === undefined) return;
+  const { context, operation } = call;
+  const nothing = { request: {}, bucket: undefined, object: undefined };
+  const { region, nowMs } = parts;
+  const values = requestValuesOf({ context, operation, identity, ...nothing, region, nowMs: nowMs() });
+  const action = `iam:${operation}`;
+  const question = { action: action.toLowerCase(), resource, caller, values };
+  const verdicts = policies.map((policy) => evaluate(policy, question));
+  if (verdicts.includes('allow') && !verdicts.includes('deny')) return;
+  throw denied(
+    `User: ${caller.arns[0] ?? ''} is not authorized to perform: ${action} on resource: ${resource}`,
+  );
+}
+
+function denied(message: string): S3Error {
+  return new S3Error('AccessDenied', message);
+}

@@ -1,0 +1,35 @@
+// Declares what the service needs from the store of the keys that tenants manage (cluster/user-keys.ts).
+
+import type { AssumedRole } from '../../contracts/sessions.ts';
+
+/** What signed a request: a long-lived key, or the session of a role. */
+export type KeyCaller = { readonly account: string } & (
+  { readonly keyId: string } | { readonly sessionId: string; readonly role: AssumedRole }
+);
+
+export interface UserKey {
+  readonly id: string;
+  readonly isActive: boolean;
+  /** Absent for a key of the configuration file. */
+  readonly created?: string;
+}
+
+/** The keys of one user. A key of another user is `NoSuchEntity`. */
+export interface KeysOfUser {
+  readonly userName: string;
+  /** By id, from the view. */
+  list(): readonly UserKey[];
+  /** `confirm` runs after the key is stored. If it throws, the key is removed again. */
+  create(confirm: () => Promise<unknown>): Promise<Required<UserKey> & { readonly secret: string }>;
+  setActive(id: string, isActive: boolean): Promise<void>;
+  delete(id: string): Promise<void>;
+}
+
+export interface UserKeyStore {
+  /** Throws `AccessDenied` for a caller that cannot have keys here. */
+  keysOf(caller: KeyCaller): KeysOfUser;
+  /** For the ARN of a key that no longer works: that of a key which replaced it in a rotation, if any. */
+  successorOf(account: string, principalArn: string): string | undefined;
+  /** Throws `PolicyProblem` if a policy names a key that a tenant created: only its user is a principal. */
+  refuseAsPrincipals(policy: string): void;
+}

@@ -1,0 +1,121 @@
+// A tenant rotates its access key with the AWS SDK, and an operator revokes what a key has created.
+
+import { IAM } from '@aws-sdk/client-iam';
+import { CreateBucketCommand, ListObjectsV2Command } from '@aws-sdk/client-s3';
+import { STS } from '@aws-sdk/client-sts';
+import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
+import { TEST_CREDENTIALS, TEST_REGION, TestCluster } from '../../support/cluster.ts';
+
+jest.setTimeout(60_000);
+const ACCOUNT = '111122223333';
+const Bucket = 'rotated';
+let cluster;
+
+beforeAll(async () => {
+  cluster = await TestCluster.start({ nodes: 1, dataShards: 1, parityShards: 0, logLevel: 'debug' });
+  await cluster.s3(1, 1, await firstKey()).send(new CreateBucketCommand({ Bucket }));
+});
+afterAll(() => cluster.close());
+
+const optionsOf = (credentials) => ({
+  endpoint: cluster.endpoint(1),
+  region: TEST_REGION,
+  credentials,
+  maxAttempts: 1,
+  requestHandler: cluster.s3(1).config.requestHandler,
+});
+const iam = (credentials) => new IAM(optionsOf(credentials));
+const credentialsOf = (key) => ({
+  accessKeyId: key.AccessKeyId,
+  secretAccessKey: key.SecretAccessKey,
+  sessionToken: key.SessionToken,
+});
+const outcome = (answer) =>
+  answer.then(
+    () => 'OK',
+    (error) => error.name,
+  );
+const reads = (key) => outcome(cluster.s3(1, 1, key).send(new ListObjectsV2Command({ Bucket })));
+const create = async (key) => credentialsOf((await iam(key).createAccessKey({})).AccessKey);
+
+async function firstKey(account = ACCOUNT) {
+  const key = await cluster.ask(1, 'AdminCreateKey', { account });
+  return { accessKeyId: key.access_key_id, secretAccessKey: key.secret_access_key };
+}
+
+test('a tenant creates a key, switches to it, and deactivates and deletes the first', async () => {
+  const first = await firstKey();
+  const second = await create(first);
+  const { accessKeyId: AccessKeyId } = first;
+  await iam(second).updateAccessKey({ AccessKeyId, Status: 'Inactive' });
+  expect((await iam(second).listAccessKeys({})).AccessKeyMetadata).toContainEqual({
+    UserName: AccessKeyId,
+    AccessKeyId,
+    Status: 'Inactive',
+    CreateDate: expect.any(Date),
+  });
+  expect(await reads(first)).toBe('InvalidAccessKeyId');
+  await iam(second).deleteAccessKey({ AccessKeyId });
+  expect([await reads(first), await reads(second)]).toEqual(['InvalidAccessKeyId', 'OK']);
+  const { Arn } = await new STS(optionsOf(second)).getCallerIdentity({});
+  expect(Arn).toBe(`arn:aws:iam::${ACCOUNT}:user/${AccessKeyId}`);
+  expect(await cluster.log(1)).not.toContain(second.secretAccessKey);
+});
+
+test("another tenant neither sees nor changes a user's keys", async () => {
+  const [{ accessKeyId: AccessKeyId }, other] = [await firstKey(), iam(await firstKey('444455556666'))];
+  expect(await outcome(other.createAccessKey({ UserName: AccessKeyId }))).toBe('AccessDenied');
+  expect(await outcome(other.listAccessKeys({ UserName: AccessKeyId }))).toBe('AccessDenied');
+  expect(await outcome(other.updateAccessKey({ AccessKeyId, Status: 'Inactive' }))).toBe(
+    'NoSuchEntityException',
+  );
+  expect(await outcome(other.deleteAccessKey({ AccessKeyId }))).toBe('NoSuchEntityException');
+});
+
+test('key list shows who created a key, and key revoke ends it with its creator', async () => {
+  const stolen = await create(TEST_CREDENTIALS);
+  const created = await create(stolen);
+  expect((await cluster.predastore('key', 'list')).text).toContain(
+    `${created.accessKeyId}  account ${TEST_CREDENTIALS.accountId}, created by ${stolen.accessKeyId}, acts as ${TEST_CREDENTIALS.accessKeyId}`,
+  );
+  const { text } = await cluster.predastore('key', 'revoke', stolen.accessKeyId);
+  expect(text).toContain(`${created.accessKeyId}  is revoked with its creator`);
+  expect(await reads(created)).toBe('InvalidAccessKeyId');
+});
+
+test('a trust policy cannot name a created key, which it would never match', async () => {
+  const first = await firstKey();
+  const trusting = ({ accessKeyId }) =>
+    cluster.predastore(
+      'role',
+      'create',
+      'trusting',
+      '--account',
+      ACCOUNT,
+      '--bucket',
+      Bucket,
+      '--trust-key',
+      accessKeyId,
+    );
+  expect((await trusting(await create(first))).text).toContain('to trust');
+  expect(await trusting(first)).toMatchObject({ code: 0 });
+});
+
+test('revoking the session of a role ends the key that it created', async () => {
+  const policyOf = (Statement) => JSON.stringify({ Version: '2012-10-17', Statement });
+  await cluster.ask(1, 'AdminCreateRole', {
+    account: ACCOUNT,
+    name: 'staff',
+    trust_policy: policyOf({ Effect: 'Allow', Principal: { AWS: ACCOUNT }, Action: 'sts:AssumeRole' }),
+    policy: policyOf({ Effect: 'Allow', Action: ['s3:*', 'iam:CreateAccessKey'], Resource: '*' }),
+  });
+  const RoleArn = `arn:aws:iam::${ACCOUNT}:role/staff`;
+  const { Credentials } = await new STS(optionsOf(await firstKey())).assumeRole({
+    RoleArn,
+    RoleSessionName: 'alice',
+  });
+  const key = await create(credentialsOf(Credentials));
+  expect(await reads(key)).toBe('OK');
+  await cluster.ask(1, 'AdminRevokeSession', { access_key_id: Credentials.AccessKeyId });
+  expect(await reads(key)).toBe('InvalidAccessKeyId');
+});
