@@ -8,22 +8,20 @@ import { policyWithScope, scopeOf } from '../auth/policy/key-scope.ts';
 import { refuseDerivedNames } from '../auth/policy/snapshot-names.ts';
 import { isNestedTooDeeply } from '../contracts/document-limits.ts';
 import type { SecretCipher } from '../auth/secret-cipher.ts';
+import type { KeyDerivation } from '../contracts/key-derivation.ts';
 import type { ReplyOf, RequestOf } from '../contracts/operations.ts';
 import type { AccessKeyRecord } from '../contracts/records.ts';
 import { S3Error } from '../contracts/s3-errors.ts';
+import { assumedRoleArn } from '../contracts/sessions.ts';
 import { ACCESS_KEYS_MAX, ACCESS_KEYS_PER_PAGE_MAX, BUCKET_POLICY_BYTES_MAX } from '../core/limits.ts';
 import type { AccessKeyTable } from '../metadata/metadata-store.ts';
 import type { Clock } from '../platform/clock.ts';
 import type { Logger } from '../platform/log.ts';
 import type { Random } from '../platform/random.ts';
 import type { AdminKeys } from '../service/handler.ts';
+import { descendantsOf, newKeyId, newSecret } from './key-lineage.ts';
+import { deleteKey, removeUnusedUser, revokeDescendants } from './key-removal.ts';
 
-/** Keys of ours are told by it from those of other sources. */
-export const ACCESS_KEY_PREFIX = 'PDSK';
-const ID_ALPHABET = 'ABCDEFGHIJKLMNOPQRSTUVWXYZ234567';
-const ID_CHARACTERS = 16;
-/** 40 characters, as programs expect of a secret. */
-const SECRET_BYTES = 30;
 /** A list omits the scope of a longer policy, so that a page of keys fits into one message. */
 const LISTED_POLICY_CHARACTERS_MAX = 1000;
 
@@ -32,12 +30,14 @@ export interface AccessKeyChangesParts {
   readonly cipher: SecretCipher;
   /** Whether a key of the configuration has this id: it would win. */
   readonly isConfigured: (id: string) => boolean;
+  /** Whether the user or role of a key that a tenant created is gone. */
+  readonly hasEnded: (record: AccessKeyRecord) => boolean;
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Logger;
 }
 
-type Description = ReplyOf<'AdminRevokeKey'>;
+type Description = ReplyOf<'AdminLimitKey'>;
 type Limits = Omit<RequestOf<'AdminLimitKey'>, 'access_key_id'>;
 
 export class AccessKeyChanges implements AdminKeys {
@@ -49,12 +49,12 @@ export class AccessKeyChanges implements AdminKeys {
 
   readonly create = async (request: RequestOf<'AdminCreateKey'>): Promise<ReplyOf<'AdminCreateKey'>> => {
     const { keys, cipher, isConfigured, clock, random, log } = this.#parts;
-    if (keys.list().length >= ACCESS_KEYS_MAX) throw refusal(`there are ${ACCESS_KEYS_MAX} keys already`);
-    const { access_key_id: id = newId(random), name = '', account } = request;
+    if (keys.count() >= ACCESS_KEYS_MAX) throw refusal(`there are ${ACCESS_KEYS_MAX} keys already`);
+    const { access_key_id: id = newKeyId(random), name = '', account } = request;
     if ((request.access_key_id === undefined) !== (request.secret_access_key === undefined))
       throw refusal('importing an existing key needs its id and its secret');
     if (isConfigured(id)) throw refusal(`${id} is already defined in the configuration file`);
-    const secret = request.secret_access_key ?? random.bytes(SECRET_BYTES).toString('base64url');
+    const secret = request.secret_access_key ?? newSecret(random);
     const record: AccessKeyRecord = {
       v: 1,
       id,
@@ -72,22 +72,28 @@ export class AccessKeyChanges implements AdminKeys {
   readonly list = (request: RequestOf<'AdminListKeys'>): Promise<ReplyOf<'AdminListKeys'>> => {
     const { access_key_id: id, after = '' } = request;
     const all = this.#parts.keys.list();
+    const ended = (record: AccessKeyRecord): Pick<Description, 'status'> =>
+      this.#parts.hasEnded(record) ? { status: 'ended' } : {};
     if (id !== undefined) {
       const found = all.filter((record) => record.id === id);
       return Promise.resolve({
-        keys: found.map((record) => ({ ...describe(record), policy: record.policy ?? '' })),
+        keys: found.map((record) => ({ ...describe(record), ...ended(record), policy: record.policy ?? '' })),
         next: '',
       });
     }
     const rest = all.filter((record) => record.id > after);
     const page = rest.slice(0, ACCESS_KEYS_PER_PAGE_MAX);
     const next = rest.length > page.length ? (page.at(-1)?.id ?? '') : '';
-    return Promise.resolve({ keys: page.map(describeInList), next });
+    return Promise.resolve({
+      keys: page.map((record) => ({ ...describeInList(record), ...ended(record) })),
+      next,
+    });
   };
 
   readonly limit = async (request: RequestOf<'AdminLimitKey'>): Promise<Description> => {
     const { access_key_id: id } = request;
     const changed = await this.#parts.keys.change(id, (before) => {
+      refuseDerived(before);
       const { policy: _policy, expires: _expires, ...rest } = before;
       return { ...rest, ...this.#limits(request, before) };
     });
@@ -96,12 +102,38 @@ export class AccessKeyChanges implements AdminKeys {
     return describe(changed);
   };
 
-  readonly revoke = async ({ access_key_id: id }: RequestOf<'AdminRevokeKey'>): Promise<Description> => {
-    const removed = await this.#parts.keys.change(id, () => undefined);
-    if (removed === undefined) throw noSuchKey(id);
-    this.#parts.log.warn('an access key was revoked', { id, account: removed.account });
-    return describe(removed);
+  readonly revoke = async (request: RequestOf<'AdminRevokeKey'>): Promise<ReplyOf<'AdminRevokeKey'>> => {
+    const { keys, isConfigured, log } = this.#parts;
+    const { access_key_id: id, keep_created: keepsCreated = false } = request;
+    const removed = await (keepsCreated ? deleteKey(keys, id) : keys.change(id, () => undefined));
+    if (removed !== undefined) log.warn('an access key was revoked', { id, account: removed.account });
+    // A thief may have deleted the key after creating others with it.
+    const created = keepsCreated ? [] : await this.#revokeDescendants(id, removed);
+    const also_revoked = created.slice(0, ACCESS_KEYS_PER_PAGE_MAX).map((record) => record.id);
+    if (removed !== undefined) {
+      await removeUnusedUser(keys, removed);
+      return { ...describe(removed), ...(created.length > 0 && { also_revoked }) };
+    }
+    if (isConfigured(id)) throw configuredKey(id, created.length);
+    const account = created[0]?.account;
+    if (account === undefined) throw noSuchKey(id);
+    const unknown = { name: '', created: '', expires: '', limited: false };
+    return { access_key_id: id, account, ...unknown, status: 'deleted', also_revoked };
   };
+
+  readonly revokeCreatedBy = async (id: string): Promise<readonly string[]> =>
+    (await this.#revokeDescendants(id, undefined)).map((record) => record.id);
+
+  async #revokeDescendants(
+    id: string,
+    own: AccessKeyRecord | undefined,
+  ): Promise<readonly AccessKeyRecord[]> {
+    const { keys, log } = this.#parts;
+    const revoked = await revokeDescendants(keys, () => descendantsOf(keys.list(), id, own));
+    for (const { id: key, account } of revoked)
+      log.warn('an access key was revoked with its creator', { id: key, account, creator: id });
+    return revoked;
+  }
 
   /** The limits of a record after a request. An absent field keeps its limit, and an empty text lifts it. */
   #limits(
@@ -155,13 +187,38 @@ function describeInList(record: AccessKeyRecord): Description {
   return (record.policy ?? '').length > LISTED_POLICY_CHARACTERS_MAX ? summarize(record) : describe(record);
 }
 
-function summarize({ id, account, name, created, expires = '', policy }: AccessKeyRecord): Description {
-  return { access_key_id: id, account, name, created, expires, limited: policy !== undefined };
+function summarize(record: AccessKeyRecord): Description {
+  const { id, account, name, created, expires = '', policy, status, derived } = record;
+  const own = { access_key_id: id, account, name, created, expires, limited: policy !== undefined };
+  return { ...own, ...(status && { status }), ...(derived && originOf(account, derived)) };
 }
 
-function newId(random: Random): string {
-  const characters = [...random.bytes(ID_CHARACTERS)].map((byte) => ID_ALPHABET[byte % ID_ALPHABET.length]);
-  return ACCESS_KEY_PREFIX + characters.join('');
+function originOf(account: string, { user, creators, role }: KeyDerivation): Partial<Description> {
+  const subject = role?.webIdentity?.subject;
+  return {
+    created_by: creators.at(-1) ?? user,
+    user: role === undefined ? user : assumedRoleArn(account, role),
+    ...(subject !== undefined && { subject }),
+  };
+}
+
+/** A limit on one key would have no effect: its holder could use or create another key of the user. */
+function refuseDerived({ id, derived }: AccessKeyRecord): void {
+  if (derived === undefined) return;
+  const role = derived.role?.name;
+  if (role !== undefined) throw refusal(`${id} has the permissions of the role ${role}. Change that role.`);
+  const remedy =
+    derived.userCreated === undefined ? 'Change its entry in the configuration file' : 'Limit that key';
+  throw refusal(
+    `${id} has the permissions and expiry of ${derived.user}. ${remedy}, which limits all keys of the user.`,
+  );
+}
+
+function configuredKey(id: string, revoked: number): S3Error {
+  const done = revoked === 0 ? '' : ` The keys that it created (${revoked}) were revoked.`;
+  return refusal(
+    `${id} is defined in the configuration file and keeps working until you remove it there.${done}`,
+  );
 }
 
 function noSuchKey(id: string): S3Error {

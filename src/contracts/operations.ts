@@ -37,6 +37,7 @@ import * as snapshotRestore from './operations/snapshot-restore.ts';
 import * as snapshots from './operations/snapshots.ts';
 import * as sts from './operations/sts.ts';
 import * as tagging from './operations/tagging.ts';
+import * as userKeys from './operations/user-keys.ts';
 import * as versioning from './operations/versioning.ts';
 import * as webhooks from './operations/webhooks.ts';
 import * as watch from './operations/watch.ts';
@@ -79,6 +80,7 @@ const declared = [
   ...Object.values(snapshots),
   ...Object.values(sts),
   ...Object.values(tagging),
+  ...Object.values(userKeys),
   ...Object.values(versioning),
   ...Object.values(webhooks),
   ...Object.values(watch),

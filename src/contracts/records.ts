@@ -8,6 +8,7 @@ import type { NodeId, WriteId } from '../core/ids.ts';
 import type { AclRecord } from './acl-record.ts';
 import type { BucketSettings, Quota, RateLimit } from './bucket-settings.ts';
 import type { ForkRecord } from './forks.ts';
+import type { KeyDerivation } from './key-derivation.ts';
 
 export type { AclRecord } from './acl-record.ts';
 
@@ -216,7 +217,8 @@ export interface NodeRecord {
 
 /** A key to the S3 API that was made while the cluster ran; those of the configuration have no record. */
 export interface AccessKeyRecord {
-  readonly v: 1;
+  /** 2 if it has `status` or `derived`, which earlier releases would ignore. */
+  readonly v: 1 | 2;
   readonly id: string;
   /** Twelve digits. */
   readonly account: string;
@@ -230,6 +232,10 @@ export interface AccessKeyRecord {
   readonly expires?: string;
   /** What it may do, as IAM writes policies of users: JSON. Absent: whatever its account may do. */
   readonly policy?: string;
+  /** Absent: active. A `deleted` key has no secret; the record holds the limits of its user's other keys. */
+  readonly status?: 'inactive' | 'deleted';
+  /** Set if a tenant created the key. It then has no `policy` or `expires` of its own. */
+  readonly derived?: KeyDerivation;
 }
 
 /** A key of the cluster's key service, under which objects are encrypted. */

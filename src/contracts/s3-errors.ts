@@ -115,6 +115,7 @@ export const S3_ERRORS = {
   'KMS.KMSInvalidStateException': { status: 400, message: 'The KMS key is pending deletion.' },
   'KMS.NotFoundException': { status: 400, message: 'The KMS key does not exist.' },
   KeyTooLongError: { status: 400, message: 'Your key is too long.' },
+  LimitExceeded: { status: 409, message: 'The request would exceed a limit of the user or the account.' },
   MalformedACLError: {
     status: 400,
     message: 'The XML you provided was not well-formed or did not validate against our published schema.',
@@ -153,6 +154,7 @@ export const S3_ERRORS = {
   NoSuchCORSConfiguration: { status: 404, message: 'The CORS configuration does not exist' },
   NoSuchConfiguration: { status: 404, message: 'The specified configuration does not exist.' },
   NoSuchDisk: { status: 404, message: 'The node has no such disk.' },
+  NoSuchEntity: { status: 404, message: 'The access key does not exist.' },
   NoSuchKey: { status: 404, message: 'The specified key does not exist.' },
   NoSuchLifecycleConfiguration: { status: 404, message: 'The lifecycle configuration does not exist.' },
   NoSuchObjectLockConfiguration: {
@@ -243,6 +245,7 @@ export const S3_ERRORS = {
     status: 400,
     message: 'The provided request is signed with an unsupported signature version.',
   },
+  UnmodifiableEntity: { status: 400, message: 'The access key cannot be changed at run time.' },
   ValidationError: { status: 400, message: 'The request does not match its schema.' },
   XAmzContentSHA256Mismatch: {
     status: 400,

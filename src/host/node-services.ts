@@ -200,6 +200,7 @@ export class NodeServices {
     const webhooks = await this.#startWebhooks(planes, authorities);
     const made = {
       adminKeys,
+      userKeys: authorities.userKeys,
       keyService,
       sites,
       webhooks: webhooks.admin,

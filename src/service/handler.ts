@@ -19,6 +19,7 @@ import type { RateLimiter } from '../rate-limits/rate-limiter.ts';
 import type { ChangeFeed } from '../watch/change-feed.ts';
 import { S3Error } from '../contracts/s3-errors.ts';
 import type { SnapshotParts } from './snapshots/snapshot-parts.ts';
+import type { UserKeyStore } from './user-keys/user-key-store.ts';
 
 type AdminAnswer<Name extends OperationName> = (request: RequestOf<Name>) => Promise<ReplyOf<Name>>;
 
@@ -27,6 +28,8 @@ export interface AdminKeys {
   readonly list: AdminAnswer<'AdminListKeys'>;
   readonly limit: AdminAnswer<'AdminLimitKey'>;
   readonly revoke: AdminAnswer<'AdminRevokeKey'>;
+  /** Revokes the keys that a key or a session has created, directly or not, and returns their ids. */
+  readonly revokeCreatedBy: (id: string) => Promise<readonly string[]>;
 }
 
 export interface AdminReplication {
@@ -152,6 +155,8 @@ export interface ServiceParts {
   readonly rateLimits?: RateLimiter;
   /** Access keys that are made while the cluster runs, for `s3.admin.createkey` and the others. */
   readonly adminKeys: AdminKeys;
+  /** Absent: tenants cannot manage their keys. */
+  readonly userKeys?: UserKeyStore;
   /** Copying to other sites; absent: there is none. */
   readonly adminReplication?: AdminReplication;
   /** Absent: nothing is encrypted under keys of the cluster. */

@@ -26,6 +26,7 @@ import { replicationStatusOperations } from './replication-status/operations.ts'
 import { snapshotOperations } from './snapshots/operations.ts';
 import { stsOperations } from './sts/operations.ts';
 import { taggingOperations } from './tagging/operations.ts';
+import { userKeyOperations } from './user-keys/operations.ts';
 import { versioningOperations } from './versioning/operations.ts';
 import { watchOperations } from './watch/operations.ts';
 import { websiteOperations } from './website/operations.ts';
@@ -67,6 +68,7 @@ export function createService(parts: ServiceParts): OperationTable {
     ...snapshotOperations(parts),
     ...stsOperations(parts),
     ...taggingOperations(parts),
+    ...userKeyOperations(parts),
     ...versioningOperations(parts),
     ...webhookOperations(parts),
     ...watchOperations(parts),

@@ -44,7 +44,7 @@ const TOO_OLD = 'The cluster no longer has the changes after this position.';
 const OTHER_HISTORY = 'The position is from before a restore of the metadata.';
 
 export interface ChangeFeedParts {
-  readonly metadata: Pick<MetadataPlane, 'messages' | 'history' | 'buckets'>;
+  readonly metadata: Pick<MetadataPlane, 'messages' | 'history' | 'buckets' | 'accessKeys'>;
   readonly tokens: PositionTokens;
   readonly clock: Clock;
   readonly metrics: Metrics;
@@ -206,7 +206,8 @@ export class ChangeFeed {
         resolve({ reason, seen: this.#seen });
       };
       const end = (): void => wake('end');
-      const remove = this.#waiting.add({ bucket, prefix, accessKeyId, wake });
+      const userKeyId = this.#parts.metadata.accessKeys.get(accessKeyId)?.derived?.user;
+      const remove = this.#waiting.add({ bucket, prefix, accessKeyId, userKeyId, wake });
       const timer = this.#parts.clock.after(waitMs, end);
       signal.addEventListener('abort', end);
     });

@@ -15,6 +15,8 @@ export interface WaitingPoll {
   readonly prefix: string;
   /** Empty if the caller has no access key. */
   readonly accessKeyId: string;
+  /** The first key of its user, if a tenant created the key. */
+  readonly userKeyId?: string | undefined;
   /** It must remove the poll from the index. */
   readonly wake: (reason: WakeReason) => void;
 }
@@ -54,9 +56,10 @@ export class WaitingPolls {
 
   /** Returns a function that removes the poll. */
   add(poll: WaitingPoll): () => void {
-    const { bucket, prefix, accessKeyId } = poll;
+    const { bucket, prefix, accessKeyId, userKeyId } = poll;
     const subjects = [bucketSubject(bucket.name)];
     if (ACCESS_KEY_ID.test(accessKeyId)) subjects.push(accessKeySubject(accessKeyId));
+    if (userKeyId !== undefined) subjects.push(accessKeySubject(userKeyId));
     const lengths = this.#byPrefix.get(bucket.id) ?? new Map<number, PollsByName>();
     const polls = lengths.get(prefix.length) ?? new PollsByName();
     this.#byPrefix.set(bucket.id, lengths.set(prefix.length, polls));

@@ -18,6 +18,8 @@ import { REGION, ServiceBench } from './service-bench.ts';
 export const START_MS = Date.parse('2030-01-01T00:00:00Z');
 
 export class SnapshotService {
+  /** For the ARN of a rotated key, that of the key which replaced it. */
+  readonly successors = new Map();
   nodes = [];
   /** The time of the stream's leader, and of every node without `skewMs`. */
   nowMs = START_MS;
@@ -53,6 +55,10 @@ export class SnapshotService {
     node.sessions = new Sessions({ tokens, tables: plane, clock, random: systemRandom, log: silentLogger });
     const parts = {
       sessions: node.sessions,
+      userKeys: {
+        successorOf: (_account, arn) => this.successors.get(arn),
+        refuseAsPrincipals: () => undefined,
+      },
       buckets: createBucketStore({ metadata: plane, clock: systemClock, random: systemRandom }),
       view: plane.buckets,
       snapshots: node.snapshots,

@@ -3,7 +3,7 @@
 // Invariant: the policy of the role and the session policy are boundaries. Each must allow a request,
 // whatever a bucket policy or an ACL grants.
 
-import { roleArn, type RoleRecord } from '../../contracts/roles.ts';
+import { roleArn, type ProviderTable, type RoleRecord, type RoleTable } from '../../contracts/roles.ts';
 import { assumedRoleArn, assumedRoleId, type AssumedRole } from '../../contracts/sessions.ts';
 import type { Logger } from '../../platform/log.ts';
 import type { Identity } from '../identity.ts';
@@ -11,6 +11,26 @@ import { parseIdentityPolicy, type Boundary, type Policy } from '../policy/docum
 
 /** The view holds one record for each role until it changes. */
 const rolePolicies = new WeakMap<RoleRecord, Policy>();
+
+export interface RoleTables {
+  readonly roles: Pick<RoleTable, 'get'>;
+  readonly providers: Pick<ProviderTable, 'get'>;
+}
+
+/** The record of a role that a caller has assumed, or the reason for which the caller has lost the role. */
+export function assumedRecord(
+  { roles, providers }: RoleTables,
+  account: string,
+  role: AssumedRole,
+): RoleRecord | string {
+  const record = roles.get(account, role.name);
+  if (record?.id !== role.id) return 'its role was deleted';
+  if (record.generation !== role.generation) return 'the sessions of its role were revoked';
+  const { webIdentity } = role;
+  if (webIdentity && providers.get(account, webIdentity.provider)?.id !== webIdentity.providerId)
+    return 'its OIDC provider was removed';
+  return record;
+}
 
 /** It does not check that `assumedRole` has the id and the generation of `record`. */
 export function roleIdentity(record: RoleRecord, assumedRole: AssumedRole, log: Logger): Identity {

@@ -23,7 +23,7 @@ import type { Random } from '../../platform/random.ts';
 import type { Credential, CredentialSource } from '../credentials.ts';
 import type { Identity, IdentitySource } from '../identity.ts';
 import type { OpenedSession, SessionTokens } from './session-tokens.ts';
-import { roleIdentity, withSessionPolicy } from './role-identity.ts';
+import { assumedRecord, roleIdentity, withSessionPolicy } from './role-identity.ts';
 
 /** The records on which the validity of a session depends. */
 export interface SessionTables {
@@ -67,7 +67,7 @@ const KEY_ENDED = 'its access key is no longer valid';
 
 export class Sessions {
   readonly #options: SessionsOptions;
-  readonly #derived = new WeakMap<OpenedSession, Derived>();
+  readonly #derived = new WeakMap<OpenedSession | AssumedRole, Derived>();
 
   constructor(options: SessionsOptions) {
     this.#options = options;
@@ -105,6 +105,18 @@ export class Sessions {
     });
   }
 
+  /** The identity of an access key that a session of the role created; undefined if it has lost the role. */
+  identityOfRoleKey(account: string, role: AssumedRole): MaybePromise<Identity | undefined> {
+    const { tables, spinifex, log } = this.#options;
+    const record = assumedRecord(tables, account, role);
+    if (typeof record === 'string') return undefined;
+    const known = this.#derived.get(role);
+    const identity = known?.source === record ? known.identity : roleIdentity(record, role, log);
+    if (identity !== known?.identity) this.#derived.set(role, { source: record, identity });
+    const ofSpinifex = spinifex?.identityOf(account, identity.caller.arns[0]);
+    return whenResolved(ofSpinifex, (theirs) => (theirs === undefined ? identity : undefined));
+  }
+
   async #keyClaim(
     account: string,
     { accessKeyId: id, policy }: KeySessionRequest,
@@ -120,18 +132,14 @@ export class Sessions {
 
   /** A string is the reason for which the session has ended, according to the view. */
   #resolve(session: OpenedSession): MaybePromise<Identity> | string {
-    const { roles, providers, revokedSessions } = this.#options.tables;
+    const { tables } = this.#options;
+    const { revokedSessions } = tables;
     const { id, account, epoch, role } = session.claims;
     if (revokedSessions.has(id)) return 'it was revoked';
     if (revokedSessions.epoch() !== epoch) return 'the metadata was restored after it was issued';
     if (role === undefined) return this.#ofKey(session);
-    const record = roles.get(account, role.name);
-    if (record?.id !== role.id) return 'its role was deleted';
-    if (record.generation !== role.generation) return 'the sessions of its role were revoked';
-    const { webIdentity } = role;
-    if (webIdentity && providers.get(account, webIdentity.provider)?.id !== webIdentity.providerId)
-      return 'its OIDC provider was removed';
-    return this.#ofRole(session, role, record);
+    const record = assumedRecord(tables, account, role);
+    return typeof record === 'string' ? record : this.#ofRole(session, role, record);
   }
 
   #ofRole(session: OpenedSession, role: AssumedRole, record: RoleRecord): MaybePromise<Identity> {

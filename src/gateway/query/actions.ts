@@ -35,5 +35,5 @@ export const IAM: QueryService = {
   name: 'iam',
   version: '2010-05-08',
   namespace: 'https://iam.amazonaws.com/doc/2010-05-08/',
-  actions: {},
+  actions: { CreateAccessKey: {}, DeleteAccessKey: {}, ListAccessKeys: {}, UpdateAccessKey: {} },
 };

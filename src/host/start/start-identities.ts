@@ -24,7 +24,7 @@ import type { Config, IamConfig } from '../../config/config.ts';
 import type { AccessKeyTable } from '../../metadata/metadata-store.ts';
 import { deriveSecret, loadSharedKey } from '../../platform/master-key.ts';
 import { supervise } from '../../platform/supervise.ts';
-import { ACCESS_KEY_PREFIX } from '../../cluster/access-key-changes.ts';
+import { ACCESS_KEY_PREFIX } from '../../cluster/key-lineage.ts';
 import { RemoteAccessKeys, recordsOfView } from '../../cluster/access-key-records.ts';
 import type { Runtime } from '../../config/node-settings.ts';
 import { loginOf } from '../../nats-server/start-bus.ts';
@@ -67,8 +67,10 @@ export async function startIdentities(
   const configured = new ConfiguredCredentials(config.credentials);
   const log = runtime.log.child({ part: 'identities' });
   const reader = new KvReader({ ...runtime, connection: bus.control, log });
-  const made = new AccessKeys({
+  const made: AccessKeys = new AccessKeys({
     records: accessKeys === undefined ? new RemoteAccessKeys(reader, clock) : recordsOfView(accessKeys),
+    configured,
+    roleIdentity: (account, role) => sessions?.identityOfRoleKey(account, role),
     cipher: accessKeyCipher(clusterKey),
     nowMs: () => clock.nowMs(),
     log,
@@ -122,7 +124,8 @@ export function kmsKeyCipher(clusterKey: Uint8Array): SecretCipher {
 function withMadeKeys(configured: AccountDirectory, made: AccessKeyTable): AccountDirectory {
   return {
     principalOf: (id) => {
-      const account = made.get(id)?.account;
+      const key = made.get(id);
+      const account = key?.derived === undefined ? key?.account : undefined;
       return configured.principalOf(id) ?? (account && principalArnOf(account, id));
     },
     accountOf: (name) =>

@@ -64,6 +64,7 @@ export interface ServicePlan extends ServerPlan {
   readonly adminMembership: ServiceParts['adminMembership'];
   readonly adminTraffic: ServiceParts['adminTraffic'];
   readonly adminKeys: ServiceParts['adminKeys'];
+  readonly userKeys: NonNullable<ServiceParts['userKeys']>;
   readonly keyService: KeyService;
   readonly adminReplication: NonNullable<ServiceParts['adminReplication']>;
   readonly sites: NonNullable<ServiceParts['sites']>;
@@ -108,6 +109,7 @@ export async function startService(
     adminMembership: plan.adminMembership,
     adminTraffic: plan.adminTraffic,
     adminKeys: plan.adminKeys,
+    userKeys: plan.userKeys,
     keyService: plan.keyService,
     adminReplication: plan.adminReplication,
     sites: plan.sites,

@@ -61,7 +61,10 @@ export class ChangeHolds {
 
   /** Resolves when the present holds on `revealed` have ended. Returns undefined if there are none. */
   wait(revealed: Revealed): Promise<void> | undefined {
-    const endMs = this.#holds.endFor(revealed);
+    // A key that a tenant created also reveals the state of its user's first key.
+    const user = this.#parts.view.decoded.accessKeys.get(revealed.accessKeyId ?? '')?.record.derived?.user;
+    const userEndMs = user === undefined ? -Infinity : this.#holds.endFor({ accessKeyId: user });
+    const endMs = Math.max(this.#holds.endFor(revealed), userEndMs);
     if (endMs <= this.#parts.clock.monotonicMs()) return undefined;
     this.#waits.add(1);
     return this.#sleepUntil(endMs);

@@ -11,6 +11,7 @@ import { withFormatVersion } from '../../contracts/blob-origin.ts';
 import { quota, rateLimit, settings } from '../../contracts/bucket-settings.ts';
 import { clusterFields, machineFields, type ClusterRecord } from '../../contracts/cluster-record.ts';
 import { forkFields } from '../../contracts/forks.ts';
+import { keyDerivationFields } from '../../contracts/key-derivation.ts';
 import type {
   AccessKeyRecord,
   BlobRecord,
@@ -212,7 +213,7 @@ const kmsKey = fields(
 );
 const accessKey = fields(
   { id: text, account: text, name: text, secret: text, created: text },
-  { expires: text, policy: text },
+  { expires: text, policy: text, status: oneOf('inactive', 'deleted'), derived: keyDerivationFields },
 );
 const weight = is((value) => typeof value === 'number' && value > 0);
 const ringMember = fields(
@@ -261,7 +262,10 @@ export const decodeBucket = (bytes: Uint8Array) => decode('bucket', bucket, byte
 export const decodeNode = (bytes: Uint8Array) => decode('node', member, bytes) as NodeRecord;
 export const decodeKmsKey = (bytes: Uint8Array) => decode('encryption key', kmsKey, bytes) as KmsKeyRecord;
 export const decodeAccessKey = (bytes: Uint8Array) =>
-  decode('access key', accessKey, bytes) as AccessKeyRecord;
+  parse('access key', bytes, (record) => {
+    if (record['v'] !== 2) requireFirstVersion(record);
+    return checked(accessKey, record, 'access key');
+  }) as AccessKeyRecord;
 export const decodeRing = (bytes: Uint8Array) => decode('ring', ring, bytes) as RingRecord;
 export const decodeCluster = (bytes: Uint8Array) => decode('cluster', clusterFields, bytes) as ClusterRecord;
 export const decodeLifecycle = (bytes: Uint8Array) =>

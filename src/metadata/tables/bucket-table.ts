@@ -35,11 +35,15 @@ export function bucketTable(parts: BucketTableParts) {
     barrier: (): RequestBarrier => log.barrier(),
 
     /**
-     * A text that changes when the bucket, the access key, or any role, provider or revocation changes in the
-     * local view.
+     * A text that changes when the bucket, the access key, its user, or any role, provider or revocation
+     * changes in the local view.
      */
-    accessState: (name: string, accessKeyId: string): string =>
-      `${view.decoded.buckets.get(name)?.revision ?? 0} ${view.decoded.accessKeys.get(accessKeyId)?.revision ?? 0} ${view.decoded.sessions.revision}`,
+    accessState: (name: string, accessKeyId: string): string => {
+      const { buckets, accessKeys, sessions } = view.decoded;
+      const key = accessKeys.get(accessKeyId);
+      const user = key?.record.derived && accessKeys.get(key.record.derived.user);
+      return `${buckets.get(name)?.revision ?? 0} ${key?.revision ?? 0} ${user?.revision ?? 0} ${sessions.revision}`;
+    },
 
     /**
      * Once this resolves, no write that was decided on a bucket record older than `revision` can be

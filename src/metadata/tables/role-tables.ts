@@ -23,7 +23,8 @@ export function roleTable(parts: TableParts, catchUp: RoleTable['catchUp']): Rol
       if (kind !== 'user') return get(account, name)?.id;
       // An operator can import a key under the id of a revoked one.
       const key = accessKeys.get(name)?.record;
-      return key?.account === account ? key.created : undefined;
+      // A key that a tenant created is no principal: its user is.
+      return key?.account === account && key.derived === undefined ? key.created : undefined;
     },
   };
 }

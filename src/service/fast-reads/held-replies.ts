@@ -28,6 +28,12 @@ const LISTINGS: ReadonlySet<string> = new Set<OperationName>([
  * (objects/commit/bucket-condition.ts), and UploadPart changes no object.
  */
 const ALREADY_NOTED: ReadonlySet<string> = new Set<OperationName>(['PutObject', 'UploadPart']);
+/** They reveal the state of other access keys than the caller's. */
+const KEY_OPERATIONS: ReadonlySet<string> = new Set<OperationName>([
+  'DeleteAccessKey',
+  'ListAccessKeys',
+  'UpdateAccessKey',
+]);
 
 export function withHeldReplies(
   parts: Pick<ServiceParts, 'leases' | 'snapshotBuckets'>,
@@ -84,7 +90,7 @@ function isAboutKmsKey(error: unknown): boolean {
 
 function revealedBy(call: OperationCall, kmsKeys: boolean): readonly Revealed[] {
   const { operation, parameters } = call;
-  if (operation.startsWith('Admin')) return [{ settings: true }];
+  if (operation.startsWith('Admin') || KEY_OPERATIONS.has(operation)) return [{ settings: true }];
   const target = {
     accessKeyId: accessKeyIdOf(call),
     // Keys may be bound to a role too.

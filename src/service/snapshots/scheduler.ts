@@ -187,7 +187,9 @@ export class SnapshotScheduler {
       role &&
       (await this.#parts.sessions?.issueSession({ account, role, durationSeconds: RUN_SESSION_SECONDS }));
     const token = session && { sessionToken: session.credential.sessionToken };
-    const context = { requestId: `schedule ${name}`, accountId: account, ...caller, ...token };
+    const successor = this.#parts.userKeys?.successorOf(account, caller.principalArn ?? '');
+    const rotated = successor !== undefined && { principalArn: successor };
+    const context = { requestId: `schedule ${name}`, accountId: account, ...caller, ...token, ...rotated };
     const call = { operation: 'CreateSnapshot', context, parameters: {}, signal: this.#stopping.signal };
     return tenantCaller(this.#parts, call);
   }

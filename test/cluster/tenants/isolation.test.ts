@@ -43,6 +43,8 @@ const TRANSPORTS = ['http', 'nats'];
 const ADMIN_OPERATIONS = Object.values(operations).filter(({ subject }) => subject.startsWith('s3.admin.'));
 /** They name no bucket. test/integration/sts/ has the callers of other accounts. */
 const OF_STS = ['AssumeRole', 'AssumeRoleWithWebIdentity', 'GetCallerIdentity', 'GetSessionToken'];
+/** They name no bucket either. user-keys.test.ts has the callers of other accounts. */
+const OF_IAM = ['CreateAccessKey', 'DeleteAccessKey', 'ListAccessKeys', 'UpdateAccessKey'];
 /** Operations without a bucket or without a route. Each has a test of its own below. */
 const TESTED_BY_NAME = ['ListBuckets', 'ListBucketUsage', 'OptionsObject', 'ResolveWebsite'];
 
@@ -187,7 +189,14 @@ test('every operation is generated or has a test of its own', () => {
   const admin = ADMIN_OPERATIONS.filter(({ name, readOnly }) => readOnly || name in ADMIN_REQUESTS);
   const covered = [...BUCKET_OPERATIONS, ...admin].map(({ name }) => name);
   expect(
-    [...covered, ...TESTED_BY_NAME, ...SIGN_IN, ...OF_STS, ...Object.keys(SNAPSHOT_REQUESTS)].sort(),
+    [
+      ...covered,
+      ...TESTED_BY_NAME,
+      ...SIGN_IN,
+      ...OF_STS,
+      ...OF_IAM,
+      ...Object.keys(SNAPSHOT_REQUESTS),
+    ].sort(),
   ).toEqual(Object.keys(operations).sort());
 });
 

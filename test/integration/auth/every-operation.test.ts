@@ -211,6 +211,8 @@ const ELSEWHERE: readonly OperationName[] = [
   ...operationNames.filter((name) => name.includes('SignIn')),
   // See test/integration/sts/.
   ...operationNames.filter((name) => operations[name].action?.startsWith('sts:')),
+  // See test/simulation/writers/user-keys.test.ts.
+  ...operationNames.filter((name) => operations[name].action?.startsWith('iam:')),
   ...operationNames.filter((name) => name.startsWith('Admin')),
   // AWS has none of these. See test/integration/snapshots/operations.test.ts.
   ...operationNames.filter((name) =>

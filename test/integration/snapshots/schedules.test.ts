@@ -236,6 +236,15 @@ test('a run has the permissions that its creator has at that time', async () => 
   ]);
 });
 
+test("a schedule outlives the rotation of its creator's key", async () => {
+  const [creator, successor] = [tenant.key(allowing('s3:*')), tenant.key(allowing('s3:*'))];
+  await put({ KeepCount: 1 }, creator);
+  service.policies.delete(creator.principalArn);
+  service.successors.set(creator.principalArn, successor.principalArn);
+  await run(1);
+  expect([await hours(), service.failures]).toEqual([[1], []]);
+});
+
 test('a key for named buckets cannot schedule all buckets, even if it has all that exist', async () => {
   const limited = tenant.key(policyWithScope('', { buckets: [tenant.a, tenant.b] }));
   expect(await outcomeOf(put({ AllBuckets: true, KeepCount: 1 }, limited))).toBe('AccessDenied');

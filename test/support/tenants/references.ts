@@ -23,6 +23,7 @@ export function referringMembers() {
 
 /** Members that need no row in REFERENCES, and why. */
 export const MEMBERS_WITHOUT_ROW = {
+  AccessKeyId: 'tested with the IAM operations (user-keys.test.ts)',
   Account: 'of a replication destination: the other site authorizes each replica',
   LambdaFunctionArn: 'nothing is delivered to functions',
   ObjectLockEnabledForBucket: 'a flag',

@@ -180,6 +180,16 @@ describe('a hold', () => {
     expect([isKeyHeld('chunks/2'), isKeyHeld('chunks/3')]).toEqual([true, true]);
   });
 
+  test("on a user's first key covers the user's other keys, and no others", async () => {
+    const first = { v: 1, id: 'FIRST', account: '111111111111', name: '', secret: '', created: 'then' };
+    const derived = { user: 'FIRST', root: 'FIRST', creators: ['FIRST'], omitted: 0, userCreated: 'then' };
+    const keys = [first, { ...first, v: 2, id: 'SECOND', derived }, { ...first, id: 'OTHER' }];
+    deliver(keys.map((key) => [subjects.accessKeySubject(key.id), encodeRecord(key)]));
+    await clock.advance(HOLD_MS);
+    deliver([[subjects.accessKeySubject('FIRST')]]);
+    expect([isHeld({ accessKeyId: 'SECOND' }), isHeld({ accessKeyId: 'OTHER' })]).toEqual([true, false]);
+  });
+
   test('covers everything after a start, unless no bucket has the setting', () => {
     const start = () => new ChangeHolds({ view, feed, log, clock, metrics: noMetrics });
     expect(start().wait({ accessKeyId: 'ANY' })).toBeDefined();
