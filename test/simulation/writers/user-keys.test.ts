@@ -252,13 +252,17 @@ describe('revoking a key', () => {
 
   story('leaves no key that it was creating at that moment', async () => {
     const first = await firstKey();
-    for (let delayMs = 0; delayMs < 12; delayMs += 1) {
-      const stolen = await create(first);
-      const creation = cluster.time.sleep(delayMs / 2).then(() => outcome(create(stolen, lagging)));
-      await Promise.all([creation, cluster.time.sleep(3).then(() => revoke(stolen))]);
-      await node.metadata.accessKeys.catchUp();
-      expect(stored()).toEqual([first]);
-    }
+    const stolen = await create(first);
+    const { accessKeys } = lagging.metadata;
+    const { add } = accessKeys;
+    accessKeys.add = async (record) => {
+      accessKeys.add = add;
+      await revoke(stolen);
+      return add(record);
+    };
+    expect(await outcome(create(stolen, lagging))).toBe('AccessDenied');
+    await node.metadata.accessKeys.catchUp();
+    expect(stored()).toEqual([first]);
   });
 
   story('keeps what it created on request, with the same limits', async () => {
