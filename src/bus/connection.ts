@@ -17,18 +17,24 @@ import {
   type Authenticator,
   type Msg,
   type NatsConnection,
-  type NodeConnectionOptions,
   type RequestOptions,
   type Status,
   type Subscription,
 } from '@nats-io/transport-node';
 
-import { PredastoreError, messageOf, systemCodeOf } from '../core/errors.ts';
+import { PredastoreError, isPredastoreError, messageOf, systemCodeOf } from '../core/errors.ts';
 import { within, type Clock } from '../platform/clock.ts';
 import type { Logger } from '../platform/log.ts';
 import { backoffMs, type Random } from '../platform/random.ts';
 import { supervise } from '../platform/supervise.ts';
-import { connectWired, type ChunkWire } from './body/chunk-wire.ts';
+import { connectWired, type ChunkWire, type WiredOptions } from './body/chunk-wire.ts';
+import {
+  isEmbeddedServer,
+  loginOptions,
+  REFUSAL_CAUSES,
+  type AccessKeyLogin,
+} from './logins/access-key-login.ts';
+import { inboxPrefixOf, loginOf } from './logins/login-subjects.ts';
 import { signChallenge } from './nkey.ts';
 import { Outbox } from './outbox.ts';
 
@@ -38,7 +44,9 @@ export type BusAuth =
   /** `seed` as `nk` prints it: SU… */
   | { readonly kind: 'nkey'; readonly seed: string }
   /** The text of a `.creds` file. */
-  | { readonly kind: 'creds'; readonly creds: string };
+  | { readonly kind: 'creds'; readonly creds: string }
+  /** Only the embedded servers accept it. */
+  | ({ readonly kind: 'access-key' } & AccessKeyLogin);
 
 export interface BusTls {
   readonly caFile?: string;
@@ -58,6 +66,8 @@ export interface BusOptions {
   /** Shown by `nats server report connections`. */
   readonly name: string;
   readonly auth?: BusAuth;
+  /** Used without `auth`, and only if the server turns out to be an embedded one. */
+  readonly fallbackLogin?: AccessKeyLogin;
   readonly tls?: BusTls;
   /** Reply subjects start with it; permission templates give every role its own. */
   readonly inboxPrefix?: string;
@@ -79,6 +89,8 @@ type LostListener = (reason: PredastoreError) => void;
 const CONNECT_TIMEOUT_MS = 60_000;
 const DIAL_TIMEOUT_MS = 5_000;
 const RECONNECT_WAIT_MS = 250;
+/** A revoked login never stops trying, and each attempt costs a node an auth callout. */
+const LOGIN_RECONNECT_WAIT_MS = 2_000;
 const RECONNECT_JITTER_MS = 250;
 const RETRY_MAX_MS = 5_000;
 /** A server that answers no ping for two of these is taken for dead. */
@@ -94,6 +106,8 @@ const LOST_EVENTS: ReadonlySet<Status['type']> = new Set(['disconnect', 'staleCo
 export class BusConnection {
   readonly nats: NatsConnection;
   readonly inboxPrefix: string;
+  /** Set if the connection has logged in with an access key or a session. */
+  readonly login: AccessKeyLogin | undefined;
   /** For small messages of many requests. */
   readonly outbox = new Outbox();
   /** Resolves when the connection is closed for good; with an error when `close` was not called. */
@@ -108,7 +122,9 @@ export class BusConnection {
 
   constructor(nats: NatsConnection, options: BusOptions) {
     this.nats = nats;
-    this.inboxPrefix = options.inboxPrefix ?? '_INBOX';
+    this.login = isEmbeddedServer(nats.info) ? accessKeyOf(options) : undefined;
+    const ownPrefix = this.login && inboxPrefixOf(loginOf(this.login.accessKeyId));
+    this.inboxPrefix = options.inboxPrefix ?? ownPrefix ?? '_INBOX';
     this.#log = options.log;
     this.#clock = options.clock;
     this.#maxPayloadBytes = nats.info?.max_payload ?? DEFAULT_MAX_PAYLOAD_BYTES;
@@ -329,8 +345,14 @@ async function openConnection(options: BusOptions, wire?: ChunkWire): Promise<Bu
       return new BusConnection(await connectWired(connectionOptions(options), wire), options);
     } catch (error) {
       const reason = messageOf(error);
+      if (isPredastoreError(error) && error.code === 'invalid-config') throw error;
       if (isRefusal(error)) {
-        throw new PredastoreError('invalid-config', `NATS rejected the credentials: ${reason}`, error);
+        const causes = accessKeyOf(options) === undefined ? '' : `. ${REFUSAL_CAUSES}`;
+        throw new PredastoreError(
+          'invalid-config',
+          `NATS rejected the credentials: ${reason}${causes}`,
+          error,
+        );
       }
       const waitMs = RECONNECT_WAIT_MS / 2 + backoffMs(random, attempt, RECONNECT_WAIT_MS, RETRY_MAX_MS);
       if (clock.monotonicMs() + waitMs > deadlineMs) {
@@ -350,15 +372,21 @@ function isRefusal(error: unknown): boolean {
   return isAboutLogin && !/timeout/i.test(messageOf(error));
 }
 
-function connectionOptions(options: BusOptions): NodeConnectionOptions {
+function accessKeyOf({ auth, fallbackLogin }: BusOptions): AccessKeyLogin | undefined {
+  if (auth === undefined) return fallbackLogin;
+  return auth.kind === 'access-key' ? auth : undefined;
+}
+
+function connectionOptions(options: BusOptions): WiredOptions {
   const { auth, tls, inboxPrefix } = options;
+  const login = accessKeyOf(options);
   return {
     servers: [...options.servers],
     noRandomize: options.inOrder === true,
     name: options.name,
     timeout: DIAL_TIMEOUT_MS,
     maxReconnectAttempts: -1,
-    reconnectTimeWait: RECONNECT_WAIT_MS,
+    reconnectTimeWait: login === undefined ? RECONNECT_WAIT_MS : LOGIN_RECONNECT_WAIT_MS,
     reconnectJitter: RECONNECT_JITTER_MS,
     reconnectJitterTLS: RECONNECT_JITTER_MS,
     // Credentials may be refused for a moment while a server reloads; giving up then would be for ever.
@@ -366,13 +394,14 @@ function connectionOptions(options: BusOptions): NodeConnectionOptions {
     pingInterval: PING_INTERVAL_MS,
     maxPingOut: PINGS_OUT_MAX,
     noAsyncTraces: true,
-    ...(auth === undefined ? {} : { authenticator: authenticatorOf(auth) }),
+    ...(auth === undefined || auth.kind === 'access-key' ? {} : { authenticator: authenticatorOf(auth) }),
+    ...(login && loginOptions(login, auth === undefined)),
     ...(tls === undefined ? {} : { tls }),
     ...(inboxPrefix === undefined ? {} : { inboxPrefix }),
   };
 }
 
-function authenticatorOf(auth: BusAuth): Authenticator {
+function authenticatorOf(auth: Exclude<BusAuth, AccessKeyLogin>): Authenticator {
   switch (auth.kind) {
     case 'token':
       return tokenAuthenticator(auth.token);

@@ -45,7 +45,7 @@ export function signChallenge(seed: string, nonce = ''): { readonly nkey: string
   return { nkey: publicNkeyOf(prefix, key), sig };
 }
 
-function publicNkeyOf(prefix: Prefix, key: KeyObject): string {
+export function publicNkeyOf(prefix: Prefix, key: KeyObject): string {
   const { x = '' } = createPublicKey(key).export({ format: 'jwk' });
   return Buffer.from(Codec.encode(prefix, new Uint8Array(Buffer.from(x, 'base64url')))).toString('ascii');
 }

@@ -23,7 +23,8 @@ export const STORE = {
     '-q, --quiet': 'suppress messages and progress bars',
   },
   details: `Object commands connect over NATS only. \`predastore client-key FILE\` writes a key and prints these
-variables. --sign needs AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_REGION.
+variables. Without such a login, AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN log
+in to the embedded servers. --sign needs the same variables and AWS_REGION.
 Exit codes: 0 success, 1 failure, 2 usage error, 3 not found, 4 access denied, 5 unavailable.`,
 } as const;
 

@@ -1,6 +1,7 @@
 // Creates a client with its own NATS connection, for programs that run outside a node.
 
 import { type BusAuth, type BusTls, connectBus } from '../bus/connection.ts';
+import type { AccessKeyLogin } from '../bus/logins/access-key-login.ts';
 import { type Client, createClient } from './client.ts';
 import { QuicBodyClient } from './quic-body-client.ts';
 import type { SigningOptions } from './request-signer.ts';
@@ -54,6 +55,11 @@ export interface ConnectOptions {
   /** Shown in the server's list of connections. */
   readonly name?: string;
   readonly auth?: BusAuth;
+  /**
+   * The access key to log in with if there is no `auth` and the server is an embedded one. An external server
+   * never receives it.
+   */
+  readonly fallbackLogin?: AccessKeyLogin;
   readonly tls?: BusTls;
   readonly inboxPrefix?: string;
   /** How long the first connection may take; 60 s. */

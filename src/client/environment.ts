@@ -1,8 +1,9 @@
 // Reads connection options from the environment variables that `predastore client-key` prints. The NATS
 // variables have the same names as in the NATS tools. Key and credentials files must be readable only by
-// their owner.
+// their owner. Without a NATS login, the variables of AWS tools supply one for the embedded servers.
 
 import type { BusAuth } from '../bus/connection.ts';
+import type { AccessKeyLogin } from '../bus/logins/access-key-login.ts';
 import { PredastoreError } from '../core/errors.ts';
 import { readPrivateText } from '../platform/text-file.ts';
 import type { ConnectOptions } from './connect-client.ts';
@@ -37,7 +38,7 @@ export function optionsFrom(environment: Environment): FoundOptions {
   return {
     servers: servers.split(',').map((server) => server.trim()),
     ...(accountId === undefined ? {} : { accountId }),
-    ...(auth === undefined ? {} : { auth }),
+    ...(auth === undefined ? fallbackOf(given) : { auth }),
     ...(signing === undefined ? {} : { signing }),
     ...(caFile === undefined ? {} : { tls: { caFile } }),
     ...(inboxPrefix === undefined ? {} : { inboxPrefix }),
@@ -64,21 +65,31 @@ function authOf(given: Given): BusAuth | undefined {
   return undefined;
 }
 
+function fallbackOf(given: Given): Pick<ConnectOptions, 'fallbackLogin'> {
+  const fallbackLogin = accessKeyOf(given);
+  return fallbackLogin === undefined ? {} : { fallbackLogin };
+}
+
+function accessKeyOf(given: Given): AccessKeyLogin | undefined {
+  const accessKeyId = given('AWS_ACCESS_KEY_ID');
+  const secretAccessKey = given('AWS_SECRET_ACCESS_KEY');
+  const sessionToken = given('AWS_SESSION_TOKEN');
+  if (accessKeyId === undefined || secretAccessKey === undefined) return undefined;
+  return { accessKeyId, secretAccessKey, ...(sessionToken !== undefined && { sessionToken }) };
+}
+
 /**
  * The key comes by the names that every AWS tool knows, and only when it is asked for: keys of another store
  * may lie around.
  */
 function signingOf(given: Given): SigningOptions {
-  const accessKeyId = given('AWS_ACCESS_KEY_ID');
-  const secretAccessKey = given('AWS_SECRET_ACCESS_KEY');
-  const sessionToken = given('AWS_SESSION_TOKEN');
+  const credentials = accessKeyOf(given);
   const region = given('AWS_REGION') ?? given('AWS_DEFAULT_REGION');
-  if (accessKeyId === undefined || secretAccessKey === undefined || region === undefined)
+  if (credentials === undefined || region === undefined)
     throw misuse(
       'PREDASTORE_SIGN=1 or --sign needs AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_REGION in the environment',
     );
-  const session = sessionToken === undefined ? {} : { sessionToken };
-  return { region, credentials: { accessKeyId, secretAccessKey, ...session } };
+  return { region, credentials };
 }
 
 function misuse(message: string): PredastoreError {

@@ -27,6 +27,7 @@ export type { CallOptions, CallReply } from './call.ts';
 export type { ConnectOptions } from './connect-client.ts';
 export type { Credentials, SigningOptions } from './request-signer.ts';
 export type { BusAuth, BusTls } from '../bus/connection.ts';
+export type { AccessKeyLogin } from '../bus/logins/access-key-login.ts';
 export type { CallContext } from '../bus/rpc/operation.ts';
 export type { IncomingBody, OutgoingBody } from '../core/body.ts';
 export { bodyOf } from '../core/body.ts';

@@ -74,7 +74,11 @@ export function natsNodes(config: Pick<Config, 'nodes' | 'nats'>): readonly Nats
 /** Where clients of the control plane connect. */
 export function natsUrls(config: Pick<Config, 'nodes' | 'nats'>): readonly string[] {
   if (config.nats.urls.length > 0) return config.nats.urls;
-  return natsNodes(config).map(({ natsServer }) => `nats://${natsServer.host}:${natsServer.port}`);
+  return natsNodes(config).map(natsUrlOf);
+}
+
+export function natsUrlOf({ natsServer }: NatsNode): string {
+  return `nats://${natsServer.host}:${natsServer.port}`;
 }
 
 /** Whether connections to embedded servers, and between them, are encrypted. */

@@ -2,6 +2,7 @@
 //
 // Format: https://docs.aws.amazon.com/AmazonS3/latest/userguide/notification-content-structure.html
 
+import { accountEventsOf } from '../bus/logins/login-subjects.ts';
 import type { ObjectEvent } from '../contracts/messages.ts';
 import type { BucketRecord, ObjectRecord } from '../contracts/records.ts';
 import type { EventNote } from '../metadata/log/event-note.ts';
@@ -48,8 +49,16 @@ function expiryNameOf(record: ObjectRecord | undefined, version: string | undefi
 
 /** `s3.events.photos.created`: a dot in the name of a bucket would begin another token; `_` is in no name. */
 export function eventSubject(bucket: string, name: EventName): string {
-  const kind = name.startsWith('ObjectCreated') ? 'created' : 'removed';
-  return `s3.events.${bucket.replaceAll('.', '_')}.${kind}`;
+  return `s3.events.${bucket.replaceAll('.', '_')}.${kindOf(name)}`;
+}
+
+/** Where the access keys and sessions of the bucket's account receive the event. */
+export function accountEventSubject(bucket: BucketRecord, name: EventName): string {
+  return `${accountEventsOf(bucket.account, bucket.name)}.${kindOf(name)}`;
+}
+
+function kindOf(name: EventName): string {
+  return name.startsWith('ObjectCreated') ? 'created' : 'removed';
 }
 
 export function eventDocument(change: ObjectChange, name: EventName, configurationId: string): ObjectEvent {

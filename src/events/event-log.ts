@@ -2,6 +2,8 @@
 //
 // JetStream deduplicates by message id within the duplicate window. A full stream discards its oldest events,
 // so a consumer that falls too far behind loses events but never blocks writes.
+//
+// Logins cannot read the stream. Each event is published again for them, and that copy is not stored.
 
 import type { BusConnection } from '../bus/connection.ts';
 import { StreamAdmin, type StreamSettings } from '../bus/jetstream/stream-admin.ts';
@@ -19,6 +21,7 @@ const EVENT_BYTES_MAX = 16 * 1024;
 
 export interface OutgoingEvent {
   readonly subject: string;
+  readonly accountSubject: string;
   readonly messageId: string;
   readonly document: object;
 }
@@ -27,20 +30,25 @@ export class EventLog {
   readonly #connection: BusConnection;
   readonly #replicas: number;
   readonly #client: StreamClient;
+  readonly #hasLogins: boolean;
   #opened = false;
 
-  constructor(connection: BusConnection, replicas: number) {
+  constructor(connection: BusConnection, replicas: number, hasLogins = false) {
+    this.#hasLogins = hasLogins;
     this.#connection = connection;
     this.#replicas = replicas;
     this.#client = new StreamClient(connection, EVENT_STREAM);
   }
 
   /** On a quorum of disks when it resolves; rejects when that is not known. */
-  async publish({ subject, messageId, document }: OutgoingEvent): Promise<void> {
+  async publish({ subject, accountSubject, messageId, document }: OutgoingEvent): Promise<void> {
     await this.#open();
     const payload = Buffer.from(JSON.stringify(document));
     const outcome = await this.#client.append({ subject, messageId, payload }, METADATA_REQUEST_TIMEOUT_MS);
-    if (outcome.kind === 'stored') return;
+    if (outcome.kind === 'stored') {
+      if (this.#hasLogins) this.#connection.publish(accountSubject, payload);
+      return;
+    }
     const reason = outcome.kind === 'unanswered' ? outcome.reason : outcome.kind;
     throw new PredastoreError('metadata-unavailable', `an event was not stored: ${reason}`);
   }

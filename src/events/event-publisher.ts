@@ -36,7 +36,13 @@ import type { CounterMetric, Metrics } from '../platform/metrics.ts';
 import type { Random } from '../platform/random.ts';
 import { supervise } from '../platform/supervise.ts';
 import { notifiedAt, wasNotifiedAfter } from './bucket-history.ts';
-import { eventDocument, eventNameOf, eventSubject, type ObjectChange } from './event-document.ts';
+import {
+  accountEventSubject,
+  eventDocument,
+  eventNameOf,
+  eventSubject,
+  type ObjectChange,
+} from './event-document.ts';
 import type { EventLog, OutgoingEvent } from './event-log.ts';
 import { deliveriesOf, NotifiedBuckets } from './event-targets.ts';
 import { LEASE_RENEW_MS, type EventPosition, type LeaderLease } from './leader-lease.ts';
@@ -360,7 +366,15 @@ function outgoing(change: ObjectChange): OrderedEvent[] {
     // The ids are the same from every publisher and in every attempt, so the streams drop repetitions.
     if (webhook === undefined) {
       const messageId = digestOf([bucket.id, id, sequence]);
-      return { subject: eventSubject(bucket.name, name), messageId, orderedBy, change, document };
+      const accountSubject = accountEventSubject(bucket, name);
+      return {
+        subject: eventSubject(bucket.name, name),
+        accountSubject,
+        messageId,
+        orderedBy,
+        change,
+        document,
+      };
     }
     // A receiver may remember ids for ever, and a metadata stream that is restored from a backup reuses
     // sequences.

@@ -10,6 +10,7 @@ import { join } from 'node:path';
 import { natsNodes, type NatsNode } from '../config/config.ts';
 import type { NodeSettings, Runtime } from '../config/node-settings.ts';
 import { ifExists } from '../platform/if-exists.ts';
+import { startLoginResponder, type LoginResponder } from './logins/login-responder.ts';
 import { natsServerName, natsStoreOf } from './nats-conf.ts';
 import { natsConfFile, stopLeftoverServer, type NatsSupervisor } from './nats-supervisor.ts';
 import { isSingleServerStore } from './single-server-store.ts';
@@ -17,6 +18,7 @@ import { natsConfOf, startNatsServer } from './start-nats-server.ts';
 
 interface Running {
   readonly supervisor: NatsSupervisor;
+  readonly logins: LoginResponder;
   readonly name: string;
   readonly isSingle: boolean;
 }
@@ -59,7 +61,12 @@ export class LocalServer {
     // A missing nats.conf does not show that the store is that of an earlier server.
     if (node.natsServer.incarnation !== undefined && ((await this.#previousName()) ?? name) !== name)
       await this.retire();
-    this.#running = { supervisor: await startNatsServer(settings, plan, this.#runtime), name, isSingle };
+    const supervisor = await startNatsServer(settings, plan, this.#runtime);
+    const logins = await startLoginResponder(
+      { config: this.#settings.config, node, masterKey },
+      this.#runtime,
+    );
+    this.#running = { supervisor, logins, name, isSingle };
   }
 
   /**
@@ -77,6 +84,7 @@ export class LocalServer {
   }
 
   async stop(): Promise<void> {
+    await this.#running?.logins.stop();
     await this.#running?.supervisor.stop();
     this.#running = undefined;
   }

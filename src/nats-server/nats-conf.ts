@@ -1,8 +1,9 @@
 // Generates `nats.conf` for a node's embedded NATS server.
 //
 // Invariants:
-//   1. Authentication fails closed: a client needs a derived NKEY to connect, and a server needs the derived
-//      route password to join the cluster.
+//   1. Authentication fails closed: a client needs a derived NKEY or the consent of the auth callout
+//      (logins/login-responder.ts), and a server needs the derived route password to join the cluster. The
+//      derived NKEYs bypass the callout, so they work while nothing answers it.
 //   2. The file contains only public NKEYs. Its one secret is the route password, so it is written with mode
 //      0600.
 //   3. If TLS is enabled, client and route connections require it, and routes use mutual TLS with
@@ -11,6 +12,7 @@
 //      write only after its fsync.
 
 import { isIPv6 } from 'node:net';
+import { deriveCalloutKeys } from '../bus/logins/callout-keys.ts';
 import { deriveNkey, type NatsRole } from '../bus/nkey.ts';
 import { natsNodes, type Config, type NatsNode, type NodeConfig } from '../config/config.ts';
 import { STREAM_CHUNK_BYTES_MAX } from '../core/limits.ts';
@@ -24,6 +26,10 @@ import { spreadOf } from './stream-replicas.ts';
 const MAX_PAYLOAD_BYTES = 1024 * 1024;
 /** A connection with more unsent bytes than this is cut off. */
 const MAX_PENDING_BYTES = 64 * 1024 * 1024;
+/** CONNECT must fit a session token, because the server logs the start of a line that is too long. */
+const MAX_CONTROL_LINE_BYTES = 16 * 1024;
+/** For each connection. Logins have a lower limit, but that is checked only every few seconds. */
+const MAX_SUBSCRIPTIONS = 64 * 1024;
 const LOG_FILE_BYTES_MAX = 32 * 1024 * 1024;
 const LOG_FILES_MAX = 4;
 /**
@@ -82,6 +88,8 @@ server_name: ${natsServerName(node)}
 ${tags(input)}listen: ${address(natsServer.host, natsServer.port)}
 ${monitor}max_payload: ${MAX_PAYLOAD_BYTES}
 max_pending: ${MAX_PENDING_BYTES}
+max_control_line: ${MAX_CONTROL_LINE_BYTES}
+max_subscriptions: ${MAX_SUBSCRIPTIONS}
 write_deadline: "10s"
 logtime: true
 log_file: ${quoted(`${directory}/nats.log`)}
@@ -113,6 +121,8 @@ function tlsFiles({ caFile, certFile, keyFile }: NatsTlsFiles): string {
 }
 
 function authorization(masterKey: Uint8Array): string {
+  const { issuer, xkey } = deriveCalloutKeys(masterKey);
+  const nkeys = (['node', 'system', ...LIMITED_ROLES] as const).map((role) => deriveNkey(masterKey, role));
   return `
 authorization {
   timeout: ${HANDSHAKE_TIMEOUT_S}
@@ -120,6 +130,12 @@ authorization {
     { nkey: ${deriveNkey(masterKey, 'node').publicKey} }
 ${LIMITED_ROLES.map((role) => limited(masterKey, role)).join('\n')}
   ]
+  auth_callout {
+    account: "$SYS"
+    issuer: ${issuer.publicKey}
+    xkey: ${xkey.publicKey}
+    auth_users: [ ${nkeys.map(({ publicKey }) => publicKey).join(', ')} ]
+  }
 }
 accounts { "$SYS": { users: [ { nkey: ${deriveNkey(masterKey, 'system').publicKey} } ] } }
 `;

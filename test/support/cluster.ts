@@ -287,6 +287,11 @@ export class TestCluster {
     return answer.result;
   }
 
+  /** The key from which the NKEYs of all roles are derived. */
+  masterKey(): Promise<Uint8Array> {
+    return loadMasterKey(this.#cluster.encryptionKeyFile);
+  }
+
   /** A connection with all permissions, as nodes have it. The test closes it. */
   nodeBus(): Promise<Bus> {
     return nodeBusOf(this.#cluster);

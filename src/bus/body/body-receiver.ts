@@ -36,6 +36,8 @@ export interface ReceiverOptions {
   readonly link: BulkLink;
   /** Ack base of the sender. */
   readonly ack: string;
+  /** The sender, if it is a login. */
+  readonly login?: string | undefined;
   readonly lengthBytes: number;
   readonly shape: WindowShape;
   /** True for requests: the owner sends the final reply with `finish`. For replies the receiver sends it. */
@@ -85,7 +87,7 @@ export class BodyReceiver implements LinkedStream, AsyncIterable<Uint8Array>, As
     this.#ackEvery = Math.max(1, Math.floor(options.shape.windowChunks / 4));
     this.#openedMs = this.#link.clock.monotonicMs();
     this.#quietSinceMs = this.#openedMs;
-    this.subject = this.#link.add(this);
+    this.subject = this.#link.add(this, options.login);
   }
 
   /** What the sender claimed of the body; complete when the iteration has ended. */

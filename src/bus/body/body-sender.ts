@@ -26,7 +26,6 @@ import {
   PROBE_AFTER_MS,
   agreeShape,
   isNoResponders,
-  isReplySubject,
   type LinkedStream,
   type WindowShape,
 } from './body-stream.ts';
@@ -86,21 +85,26 @@ export class BodySender implements LinkedStream {
 
   /**
    * `starter` says who starts the stream: the receiver, within a timeout, or the owner of this sender. The
-   * receiver may reduce `shape`.
+   * receiver may reduce `shape`. `login` is the receiver, if it is one.
    */
-  constructor(link: BulkLink, body: OutgoingStream, starter: 'receiver' | 'owner', shape = link.shape) {
+  constructor(
+    link: BulkLink,
+    body: OutgoingStream,
+    starter: 'receiver' | 'owner',
+    { shape = link.shape, login }: { readonly shape?: WindowShape; readonly login?: string | undefined } = {},
+  ) {
     this.#link = link;
     this.#body = body;
     this.#starter = starter;
     this.#shape = shape;
     this.#lastSignMs = link.clock.monotonicMs();
     this.#progressMs = this.#lastSignMs;
-    this.ack = link.add(this);
+    this.ack = link.add(this, login);
   }
 
   /** Begins at once, towards a receiver that granted the stream. */
   start(to: string, shape: { chunk: unknown; window: unknown }): void {
-    if (!isReplySubject(to))
+    if (!this.#link.isPeerSubject(this.ack, to))
       throw new PredastoreError('peer-protocol', 'the data subject of the body stream is not allowed');
     this.#shape = agreeShape(this.#shape, shape.chunk, shape.window);
     this.#to = to;
@@ -114,7 +118,7 @@ export class BodySender implements LinkedStream {
    */
   takePipe(pipe: BytePipe, to: string | undefined): boolean {
     const isFree = this.#to === undefined && this.#failure === undefined && this.#finalReply === undefined;
-    if (!isFree || to === undefined) return false;
+    if (!isFree || !this.#link.isPeerSubject(this.ack, to)) return false;
     this.#pipe = pipe;
     this.#to = to;
     this.#noteLife();
@@ -330,7 +334,7 @@ export class BodySender implements LinkedStream {
   }
 
   #startAsked(msg: Msg): void {
-    if (this.#to !== undefined || !isReplySubject(msg.reply)) return;
+    if (this.#to !== undefined || !this.#link.isPeerSubject(this.ack, msg.reply)) return;
     const wishes = msg.data.length === 0 ? undefined : parseObject(textOf(msg.data));
     this.start(msg.reply, { chunk: wishes?.['chunk'], window: wishes?.['window'] });
   }

@@ -24,6 +24,7 @@ import type { Msg } from '@nats-io/transport-node';
 
 import { STREAM_CHUNK_BYTES_MAX, STREAM_WINDOW_CHUNKS } from '../../core/limits.ts';
 import type { PredastoreError } from '../../core/errors.ts';
+import { inboxPrefixOf, LOGIN_STREAMS } from '../logins/login-subjects.ts';
 import type { ChunkPiece } from './chunk-filter.ts';
 
 /** A stream as its link sees it. */
@@ -83,12 +84,21 @@ export function isNoResponders(msg: Msg): boolean {
 /**
  * Whether a peer may have us publish to `subject`. We publish with our own permissions, so a caller must not
  * be able to aim a reply at JetStream's API (`$JS.API.STREAM.DELETE.…`), at a system subject or at an
- * operation of ours.
+ * operation of ours. A peer that is a `login` may name only its own inbox, and no other peer may name that.
  */
-export function isReplySubject(subject: string | undefined): subject is string {
-  if (subject === undefined || subject === '' || subject.length > SUBJECT_CHARS_MAX) return false;
-  if (subject.startsWith('$') || !SUBJECT_PATTERN.test(subject)) return false;
-  return !subject.startsWith('s3.') || subject.startsWith('s3.io.');
+export function isReplySubject(subject: string | undefined, login?: string): subject is string {
+  if (!isLiteral(subject)) return false;
+  if (login !== undefined) return subject.startsWith(`${inboxPrefixOf(login)}.`);
+  return !subject.startsWith('$') && (!subject.startsWith('s3.') || subject.startsWith('s3.io.'));
+}
+
+/** Whether `subject` is a node's end of a stream with a login. */
+export function isLoginStreamSubject(subject: string | undefined): subject is string {
+  return isLiteral(subject) && subject.startsWith(`${LOGIN_STREAMS}.`);
+}
+
+function isLiteral(subject: string | undefined): subject is string {
+  return subject !== undefined && subject.length <= SUBJECT_CHARS_MAX && SUBJECT_PATTERN.test(subject);
 }
 
 /** Subjects go into NATS's control line of 4096 bytes, two of them with sizes. */

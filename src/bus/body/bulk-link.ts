@@ -8,6 +8,8 @@
 //       for another.
 //   K2. A message for an unknown stream is answered with an abort, which stops replays and late chunks.
 //   K3. When the connection is lost, every stream on it fails.
+//   K4. On a node's link for logins, the id of a stream begins with its login, which alone may publish there.
+//       Such a stream accepts only subjects in the inbox of that login.
 
 import type { Msg, MsgHdrs } from '@nats-io/transport-node';
 
@@ -17,7 +19,14 @@ import { lagFree, type TimeoutClock } from '../../platform/clock.ts';
 import type { ChunkPiece } from './chunk-filter.ts';
 import { ChunkWire } from './chunk-wire.ts';
 import type { BusConnection, Bus } from '../connection.ts';
-import { isReplySubject, shapeFor, type LinkedStream, type WindowShape } from './body-stream.ts';
+import {
+  isLoginStreamSubject,
+  isReplySubject,
+  shapeFor,
+  type LinkedStream,
+  type WindowShape,
+} from './body-stream.ts';
+import { LOGIN_STREAMS } from '../logins/login-subjects.ts';
 import { HEADER, errorPayload, singleHeader } from '../rpc/envelope.ts';
 import { StreamWindows } from './stream-windows.ts';
 import { Sweep } from '../sweep.ts';
@@ -55,7 +64,7 @@ export class BulkLink {
   /** Opens a connection whose streams live under `<prefix>.<random>.`. */
   static async open(bus: Bus, prefix: string): Promise<BulkLink> {
     const base = `${prefix}.${bus.random.bytes(12).toString('hex')}.`;
-    const wire = new ChunkWire(base);
+    const wire = new ChunkWire(base, base.startsWith(`${LOGIN_STREAMS}.`) ? 2 : 1);
     const connection = await bus.openBulk(wire);
     const link = new BulkLink(connection, wire, lagFree(bus.clock));
     connection.subscribe(`${base}>`, {
@@ -91,14 +100,21 @@ export class BulkLink {
   }
 
   /** Takes a stream in; the returned subject is its own. */
-  add(stream: LinkedStream): string {
+  add(stream: LinkedStream, login?: string): string {
     if (this.#subscriptionError !== undefined) throw this.#subscriptionError;
     if (!this.#connection.connected) throw new PredastoreError('peer-unreachable', 'not connected to NATS');
     this.#lastId += 1;
-    const id = this.#lastId.toString(36);
+    const id = (login === undefined ? '' : `${login}.`) + this.#lastId.toString(36);
     this.#streams.set(id, stream);
     this.#sweep.start();
     return this.#base + id;
+  }
+
+  /** Whether the peer that writes to our subject `own` may have us publish to `subject`. */
+  isPeerSubject(own: string, subject: string | undefined): subject is string {
+    if (this.#connection.login !== undefined) return isLoginStreamSubject(subject);
+    const isForLogins = this.#wire.idTokens > 1;
+    return isReplySubject(subject, isForLogins ? own.slice(this.#base.length).split('.', 1)[0] : undefined);
   }
 
   remove(subject: string): void {
@@ -129,7 +145,7 @@ export class BulkLink {
 
   #dispatch(msg: Msg): void {
     const path = msg.subject.slice(this.#base.length);
-    const dot = path.indexOf('.');
+    const dot = path.indexOf('.', this.#wire.idTokens > 1 ? path.indexOf('.') + 1 : 0);
     const id = dot < 0 ? path : path.slice(0, dot);
     const tail = dot < 0 ? undefined : path.slice(dot + 1);
     const stream = this.#streams.get(id);
@@ -143,9 +159,12 @@ export class BulkLink {
     else if (piece.isFirst) this.#refuse(piece, undefined);
   }
 
-  #refuse(msg: { readonly reply?: string | undefined }, tail: string | undefined): void {
+  #refuse(
+    msg: { readonly subject: string; readonly reply?: string | undefined },
+    tail: string | undefined,
+  ): void {
     const { reply } = msg;
-    if (!isReplySubject(reply)) return;
+    if (!this.isPeerSubject(msg.subject, reply)) return;
     const payload = errorPayload(UNKNOWN_STREAM);
     if (tail === undefined) {
       // A sender: its reply subject is `<ack>.<something>`.

@@ -10,6 +10,7 @@
 //   admission      one byte, ADMITTED; the node rejects a ticket by aborting the stream
 
 import { PredastoreError } from '../../core/errors.ts';
+import { ownerOf } from '../logins/login-subjects.ts';
 import { isReplySubject } from './body-stream.ts';
 import { PROTOCOL_VERSION } from '../rpc/envelope.ts';
 
@@ -110,7 +111,7 @@ export async function readTicketFrame(reader: PipeReader): Promise<PresentedTick
     throw new PredastoreError('peer-protocol', 'the ticket frame is malformed or has an unsupported version');
   }
   const to = (await reader.exactly(subjectBytes)).toString('latin1');
-  if (to !== '' && !isReplySubject(to)) {
+  if (to !== '' && !isReplySubject(to, ownerOf(to))) {
     throw new PredastoreError('peer-protocol', 'the data subject in the ticket frame is not allowed');
   }
   return { ticket: head.subarray(1, 1 + TICKET_BYTES), to: to === '' ? undefined : to };

@@ -32,8 +32,10 @@ export interface ChunkPiece {
 }
 
 export interface ChunkFilterOptions {
-  /** Data subjects are `<base><id>`, the id without a dot. */
+  /** Data subjects are `<base><id>`. */
   readonly base: string;
+  /** The tokens of an id. Default: 1. */
+  readonly idTokens?: number;
   /** Larger messages are the library's. */
   readonly chunkBytesMax: number;
   readonly pass: (bytes: Uint8Array) => void;
@@ -121,9 +123,9 @@ export class ChunkFilter {
   }
 
   #isChunk(subject: string, sizeBytes: number): boolean {
-    const { base, chunkBytesMax } = this.#options;
+    const { base, idTokens = 1, chunkBytesMax } = this.#options;
     if (sizeBytes === 0 || sizeBytes > chunkBytesMax || !subject.startsWith(base)) return false;
-    return !subject.includes('.', base.length);
+    return subject.slice(base.length).split('.').length === idTokens;
   }
 
   /** Keeps the beginning of a line for the next read. */

@@ -19,6 +19,7 @@ import {
   setTransportFactory,
   type NatsConnection,
   type NodeConnectionOptions,
+  type ServerInfo,
 } from '@nats-io/transport-node';
 import { NodeTransport, nodeResolveHost } from '@nats-io/transport-node/lib/node_transport.js';
 
@@ -31,13 +32,15 @@ const LINE_END = Buffer.from('\r\n');
 /** One for each bulk connection; it outlives the sockets of that connection. */
 export class ChunkWire {
   readonly base: string;
-  /** Hears every chunk whose subject is `base` and one more token, in pieces. It must not throw. */
+  readonly idTokens: number;
+  /** Hears every chunk whose subject is `base` and `idTokens` more tokens, in pieces. It must not throw. */
   onPiece: (piece: ChunkPiece) => void = () => undefined;
   #socket: Socket | undefined;
   #isCorked = false;
 
-  constructor(base: string) {
+  constructor(base: string, idTokens = 1) {
     this.base = base;
+    this.idTokens = idTokens;
   }
 
   /**
@@ -63,17 +66,36 @@ export class ChunkWire {
   /** A connection was made (again): what it gives is filtered, the rest is handed to `pass`. */
   attach(socket: Socket, pass: (bytes: Uint8Array) => void): void {
     const piece = (arrived: ChunkPiece): void => this.onPiece(arrived);
-    const filter = new ChunkFilter({ base: this.base, chunkBytesMax: STREAM_CHUNK_BYTES_MAX, pass, piece });
+    const { base, idTokens } = this;
+    const filter = new ChunkFilter({ base, idTokens, chunkBytesMax: STREAM_CHUNK_BYTES_MAX, pass, piece });
     this.#socket = socket;
     this.#isCorked = false;
     socket.on('data', (frame: Buffer) => filter.take(frame));
   }
 }
 
+/** A server that has introduced itself, and has not been sent any credentials yet. */
+export interface DialedServer {
+  readonly info: ServerInfo | undefined;
+  readonly isEncrypted: boolean;
+  readonly address: string;
+}
+
 /** Options of the library, which hands unknown ones through to the transport. */
-type WiredOptions = NodeConnectionOptions & { chunkWire?: ChunkWire };
+export type WiredOptions = NodeConnectionOptions & {
+  chunkWire?: ChunkWire;
+  /** Called at every attempt to connect. It throws to end the attempt. */
+  checkServer?: (server: DialedServer) => void;
+};
 
 class WiredTransport extends NodeTransport {
+  #info: ServerInfo | undefined;
+
+  override async peekInfo(): Promise<ServerInfo> {
+    this.#info = await super.peekInfo();
+    return this.#info;
+  }
+
   /**
    * The library asks for certificates only where its options speak of TLS, and refuses servers without it
    * where they do.
@@ -95,7 +117,12 @@ class WiredTransport extends NodeTransport {
 
   override setupHandlers(): void {
     super.setupHandlers();
-    const { chunkWire } = this.options as WiredOptions;
+    const { chunkWire, checkServer } = this.options as WiredOptions;
+    checkServer?.({
+      info: this.#info,
+      isEncrypted: this.isEncrypted(),
+      address: this.socket.remoteAddress ?? '',
+    });
     if (chunkWire === undefined) return;
     this.socket.removeAllListeners('data');
     chunkWire.attach(this.socket, (bytes) => {
@@ -106,7 +133,7 @@ class WiredTransport extends NodeTransport {
 }
 
 /** `connect` of the library, with a chunk wire where one is given. */
-export function connectWired(options: NodeConnectionOptions, wire?: ChunkWire): Promise<NatsConnection> {
+export function connectWired(options: WiredOptions, wire?: ChunkWire): Promise<NatsConnection> {
   setTransportFactory({ factory: () => new WiredTransport(), dnsResolveFn: nodeResolveHost });
   const wired: WiredOptions = wire === undefined ? options : { ...options, chunkWire: wire };
   return NatsConnectionImpl.connect(wired);

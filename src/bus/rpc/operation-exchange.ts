@@ -9,6 +9,7 @@
 import { headers as newHeaders, type Msg, type MsgHdrs } from '@nats-io/transport-node';
 
 import { bodyOf, collect, once, type IncomingBody, type OutgoingBody } from '../../core/body.ts';
+import { present } from '../../core/assert.ts';
 import { errorOf, PredastoreError } from '../../core/errors.ts';
 import { INLINE_BODY_BYTES_MAX, RESULT_BYTES_MAX } from '../../core/limits.ts';
 import { s3ErrorOf } from '../../contracts/s3-error-of.ts';
@@ -31,6 +32,8 @@ import {
   type HeaderMap,
 } from './envelope.ts';
 import type { AcceptHeader, BodyHeader, GrantHeader } from '../../contracts/messages.ts';
+import type { BulkLink } from '../body/bulk-link.ts';
+import { ownerOf } from '../logins/login-subjects.ts';
 import { LazyBytes } from '../body/lazy-bytes.ts';
 import type { CallContext, OperationCall, OperationReply } from './operation.ts';
 import {
@@ -59,6 +62,8 @@ export class OperationExchange {
   readonly #operation: ServedOperation;
   readonly #msg: Msg;
   readonly #replyTo: string;
+  /** Set if the request arrived on the subjects of a login. */
+  readonly #login: string | undefined;
   #headers: HeaderMap = new Map();
   #context: CallContext;
   #accept: AcceptHeader = { v: PROTOCOL_VERSION };
@@ -73,6 +78,7 @@ export class OperationExchange {
     this.#operation = operation;
     this.#msg = msg;
     this.#replyTo = replyTo;
+    this.#login = ownerOf(msg.subject);
     this.#context = { requestId: '' };
     this.#saidAliveMs = parts.clock.monotonicMs();
   }
@@ -117,12 +123,19 @@ export class OperationExchange {
   }
 
   async #checkCaller(): Promise<void> {
-    const { callers } = this.#parts;
-    if (callers === undefined) return;
+    const { callers, logins } = this.#parts;
     const { name, subject } = this.#operation.description;
     const unchecked = { operation: name, subject, headers: this.#headers, payload: this.#msg.data };
-    const checked = callers.check({ ...unchecked, context: this.#context });
+    const call = { ...unchecked, context: this.#context };
+    const checked =
+      this.#login === undefined
+        ? (callers?.check(call) ?? this.#context)
+        : present(logins, 'the check of logins').callerOf(this.#login, call);
     this.#context = checked instanceof Promise ? await checked : checked;
+  }
+
+  #link(): Promise<BulkLink> {
+    return (this.#login === undefined ? this.#parts.bulk : this.#parts.loginBulk).get();
   }
 
   async #readCall({ admission }: Permit): Promise<OperationCall> {
@@ -176,7 +189,7 @@ export class OperationExchange {
 
   /** Creates the receiver for the request body and sends the grant to the caller. */
   async #grant(body: RequestBody & { kind: 'stream' }): Promise<BodyReceiver> {
-    const link = await this.#parts.bulk.get();
+    const link = await this.#link();
     const { shape, release } = link.receiving.take(this.#context.accountId, link.shape);
     let receiver: BodyReceiver;
     const ticket = this.#ticketFor({
@@ -187,6 +200,7 @@ export class OperationExchange {
       receiver = new BodyReceiver({
         link,
         ack: body.ack,
+        login: this.#login,
         lengthBytes: body.lengthBytes,
         shape,
         ownerFinishes: true,
@@ -273,9 +287,9 @@ export class OperationExchange {
     let window: StreamWindow | undefined;
     let ticket: GrantedTicket | undefined;
     try {
-      const link = await this.#parts.bulk.get();
+      const link = await this.#link();
       window = link.offering.take(this.#context.accountId, link.shape);
-      sender = new BodySender(link, body, 'receiver', window.shape);
+      sender = new BodySender(link, body, 'receiver', { shape: window.shape, login: this.#login });
       const taker = sender;
       ticket = this.#ticketFor({ node: 'sends', take: (pipe, _reader, to) => taker.takePipe(pipe, to) });
       const header: BodyHeader = {

@@ -21,7 +21,7 @@ export interface ServedOperation {
 
 const OPERATORS = 's3.admin.';
 
-export function isAdminOperation({ description }: ServedOperation): boolean {
+export function isAdminOperation({ description }: Pick<ServedOperation, 'description'>): boolean {
   return description.subject.startsWith(OPERATORS);
 }
 
@@ -53,10 +53,13 @@ export interface ServerParts {
   /** Bounds the checks of callers, which come before admission because admission needs the account. */
   readonly callerChecks: Limiter;
   readonly bulk: LazyBulkLink;
+  /** For the body streams of logins. */
+  readonly loginBulk: LazyBulkLink;
   /** Undefined if direct transfers over QUIC are disabled. */
   readonly tickets: TicketRegistry | undefined;
   /** Absent: callers are who their headers say. */
   readonly callers: CallerCheck | undefined;
+  readonly logins: LoginCallers | undefined;
   maxPayloadBytes(): number;
   newRequestId(): string;
   /** Publishes on the control connection; a reply that cannot be sent is logged, not thrown. */
@@ -71,6 +74,11 @@ export interface UncheckedCall {
   readonly headers: HeaderMap;
   readonly payload: Uint8Array;
   readonly context: CallContext;
+}
+
+/** Returns the caller of a request on the subjects of a login; throws an S3Error if it is invalid. */
+export interface LoginCallers {
+  callerOf(login: string, call: UncheckedCall): Promise<CallContext>;
 }
 
 /** Returns the caller; throws an S3Error for an identity that is not proven. */

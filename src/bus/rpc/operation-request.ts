@@ -11,6 +11,7 @@ import type { OperationDescription } from '../../contracts/operations.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
 import { nextTurn } from '../../platform/clock.ts';
 import { isReplySubject } from '../body/body-stream.ts';
+import { ownerOf } from '../logins/login-subjects.ts';
 import {
   HEADER,
   NAME,
@@ -120,10 +121,10 @@ function decodeSent(msg: Msg, headers: HeaderMap, header: string, takesBody: boo
         body: rawBody(msg.data, announced, readClaims(send['claims'])),
       };
     case 'stream':
-      if (isDocument) return { parameters: undefined, body: streamBody(send, announced) };
+      if (isDocument) return { parameters: undefined, body: streamBody(msg, send, announced) };
       return {
         parameters: params === undefined ? parsePayload(msg.data) : parseDocument(params),
-        body: streamBody(send, announced),
+        body: streamBody(msg, send, announced),
       };
     case 'local':
       // Earlier versions passed bodies by token within one process. No token is valid any more.
@@ -148,6 +149,7 @@ function rawBody(
 }
 
 function streamBody(
+  msg: Msg,
   send: Readonly<Record<string, unknown>>,
   announced: readonly DigestAlgorithm[],
 ): RequestBody {
@@ -156,7 +158,7 @@ function streamBody(
     throw invalid(`${HEADER.send} of kind stream needs the length of the body`);
   }
   if (length > PUT_BYTES_MAX) throw new S3Error('EntityTooLarge');
-  if (typeof ack !== 'string' || !isReplySubject(ack)) {
+  if (typeof ack !== 'string' || !isReplySubject(ack, ownerOf(msg.subject))) {
     throw invalid(`${HEADER.send} of kind stream needs ack, an inbox subject`);
   }
   return { kind: 'stream', lengthBytes: length, ack, announced };

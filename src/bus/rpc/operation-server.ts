@@ -12,6 +12,7 @@
 //   O6. While `cannotServe` returns a reason, the node leaves the queue groups of user operations, so NATS
 //       routes those requests to other nodes. It still serves admin operations and its node-specific
 //       subjects.
+//   O7. The subjects of logins are served only with `logins`, and only for user operations.
 
 import type { Msg, MsgHdrs, Subscription } from '@nats-io/transport-node';
 
@@ -37,10 +38,12 @@ import { LazyBulkLink } from '../body/bulk-link.ts';
 import {
   type CallerCheck,
   isAdminOperation,
+  type LoginCallers,
   type ServedOperation,
   type ServerParts,
 } from './operation-parts.ts';
 import type { Bus } from '../connection.ts';
+import { LOGIN_STREAMS, ownerOf, requestSubjectOf } from '../logins/login-subjects.ts';
 import { callDirectly, type DirectCalls, type DirectOptions, type DirectReply } from './direct-call.ts';
 import { MicroService, type EndpointStats } from './micro-service.ts';
 import { OperationExchange } from './operation-exchange.ts';
@@ -57,6 +60,8 @@ export interface OperationServerOptions {
   readonly tickets?: TicketRegistry | undefined;
   /** Authenticates callers. Without it their headers are trusted, and requests have no origin. */
   readonly callers?: CallerCheck;
+  /** Only for embedded servers: no other server is known to reserve a login's subjects for it. */
+  readonly logins?: LoginCallers | undefined;
   /** In place of the operations' own queue group. */
   readonly queueGroup?: string;
   /** Semantic version, for `nats micro`. */
@@ -105,8 +110,10 @@ export class OperationServer implements DirectCalls {
       operators: new Limiter(ADMIN_OPERATIONS_RUNNING_MAX, ADMIN_OPERATIONS_WAITING_MAX, wait),
       callerChecks: new Limiter(OPERATIONS_RUNNING_MAX, CALLS_PENDING_MAX, wait),
       bulk: new LazyBulkLink(bus, `s3.io.${node}`),
+      loginBulk: new LazyBulkLink(bus, `${LOGIN_STREAMS}.${node}`),
       tickets: options.tickets,
       callers: options.callers,
+      logins: options.logins,
       maxPayloadBytes: () => bus.control.maxPayloadBytes,
       newRequestId: () => bus.random.bytes(8).toString('hex').toUpperCase(),
       publish: (subject, payload, headers) => this.#publish(subject, payload, headers),
@@ -195,8 +202,8 @@ export class OperationServer implements DirectCalls {
     await settledWithin(clock, rest(), drained);
     this.#options.endLongPolls?.();
     await settledWithin(clock, rest(), this.#idle());
-    const link = this.#parts.bulk.opened;
-    if (link !== undefined) {
+    for (const { opened: link } of [this.#parts.bulk, this.#parts.loginBulk]) {
+      if (link === undefined) continue;
       await settledWithin(clock, rest(), link.idle());
       link.abortAll(new PredastoreError('store-closed', 'the node is shutting down'));
     }
@@ -249,7 +256,9 @@ export class OperationServer implements DirectCalls {
   #subscribeGeneral(listening: Listening): readonly Subscription[] {
     const { subject, aliases } = listening.operation.description;
     const queue = this.#queueGroupOf(listening.operation);
-    return [subject, ...aliases].map((name) => this.#subscribe(name, queue, listening));
+    const servesLogins = this.#options.logins !== undefined && isShared(listening.operation);
+    const ofLogins = servesLogins ? [requestSubjectOf('*', subject)] : [];
+    return [subject, ...aliases, ...ofLogins].map((name) => this.#subscribe(name, queue, listening));
   }
 
   #subscribe(subject: string, queue: string | undefined, listening: Listening): Subscription {
@@ -261,7 +270,7 @@ export class OperationServer implements DirectCalls {
   }
 
   #receive(listening: Listening, msg: Msg): void {
-    if (!isReplySubject(msg.reply)) {
+    if (!isReplySubject(msg.reply, ownerOf(msg.subject))) {
       this.#parts.log.debug('a request without a usable reply subject was dropped', { subject: msg.subject });
       return;
     }

@@ -58,7 +58,7 @@ export function startEvents(
     holds: plan.metadata.leases.holds,
     localSequence: () => plan.metadata.localSequence,
     lease: new LeaderLease({ values, clock, holder }),
-    events: new EventLog(connection, replicas),
+    events: new EventLog(connection, replicas, plan.config.nats.urls.length === 0),
     webhooks,
     clock,
     random,

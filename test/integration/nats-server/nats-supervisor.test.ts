@@ -11,6 +11,7 @@ import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/gl
 import { deriveNkey, type NatsRole } from '../../../src/bus/nkey.ts';
 import { parseConfig } from '../../../src/config/load-config.ts';
 import { natsNodes, type Config } from '../../../src/config/config.ts';
+import { startLoginResponder } from '../../../src/nats-server/logins/login-responder.ts';
 import { natsServerName, renderNatsConf } from '../../../src/nats-server/nats-conf.ts';
 import { INBOX_PREFIX } from '../../../src/nats-server/nats-permissions.ts';
 import { NatsSupervisor, natsRecordFile } from '../../../src/nats-server/nats-supervisor.ts';
@@ -207,9 +208,17 @@ describe('the derived credentials', () => {
   test('of another cluster, or none, open nothing', async () => {
     config = await configOf(1);
     await start(0);
-    await expect(login('node', Buffer.alloc(32, 1))).rejects.toThrow(/authorization/i);
-    const { host, port } = natsNodes(config)[0]!.natsServer;
-    await expect(connect({ servers: `${host}:${port}`, reconnect: false })).rejects.toThrow(/authorization/i);
+    const node = natsNodes(config)[0]!;
+    const runtime = { clock: systemClock, random: systemRandom, log: silentLogger };
+    const responder = await startLoginResponder({ config, node, masterKey: master }, runtime);
+    await responder.listening;
+    try {
+      await expect(login('node', Buffer.alloc(32, 1))).rejects.toThrow(/authorization/i);
+      const servers = `${node.natsServer.host}:${node.natsServer.port}`;
+      await expect(connect({ servers, reconnect: false })).rejects.toThrow(/authorization/i);
+    } finally {
+      await responder.stop();
+    }
   });
 
   test('never put a seed or the master key into nats.conf, which only the owner reads', async () => {

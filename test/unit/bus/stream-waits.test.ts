@@ -27,6 +27,7 @@ beforeEach(() => {
     clock,
     shape: SHAPE,
     add: () => '_INBOX.stream',
+    isPeerSubject: () => true,
     remove() {},
     publish: (subject: string) => sentTo.push(subject),
     sendChunk: (_: string, reply: string) => sentTo.push(reply),

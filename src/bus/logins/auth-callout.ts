@@ -1,0 +1,126 @@
+// Speaks the auth callout protocol of NATS (ADR-26) with the one server that a system connection is attached
+// to, and lists and closes that server's connections.
+
+import { sign } from 'node:crypto';
+import type { AuthorizationRequest, ClaimsData, KeyPair } from '@nats-io/jwt';
+import { fromCurveSeed } from '@nats-io/nkeys';
+import { PredastoreError } from '../../core/errors.ts';
+import type { BusConnection } from '../connection.ts';
+import { parseObject, textOf } from '../rpc/envelope.ts';
+import type { CalloutKeys } from './callout-keys.ts';
+import type { LoginPermissions } from './login-subjects.ts';
+
+const CALLOUT_SUBJECT = '$SYS.REQ.USER.AUTH';
+const XKEY_HEADER = 'Nats-Server-Xkey';
+/** The default account, which has the nodes and their streams. */
+const ACCOUNT = '$G';
+const REQUEST_TIMEOUT_MS = 2_000;
+/** NATS's limit of connections. */
+const LISTED_MAX = 64 * 1024;
+
+/** A server numbers its connections from 1 at every start, and has a new id then. */
+export interface ConnectionId {
+  readonly server: string;
+  readonly cid: number;
+}
+
+/** A client that waits to be admitted. */
+export interface LoginAttempt {
+  readonly connection: ConnectionId;
+  readonly user: string | undefined;
+  readonly password: string | undefined;
+  readonly isEncrypted: boolean;
+  accept(permissions: LoginPermissions, expiresMs: number | undefined): Promise<void>;
+  /** The server logs the reason, and does not tell it to the client. */
+  refuse(reason: string): Promise<void>;
+}
+
+export class AuthCallout {
+  readonly #system: BusConnection;
+  readonly #xkey: KeyPair;
+  readonly #issuer: KeyPair;
+
+  constructor(system: BusConnection, { issuer, xkey }: CalloutKeys) {
+    this.#system = system;
+    this.#xkey = fromCurveSeed(xkey.seed);
+    // `encode` needs only these two methods. The library's own take a hundred times as long.
+    const signer: Pick<KeyPair, 'getPublicKey' | 'sign'> = {
+      getPublicKey: () => issuer.publicKey,
+      sign: (bytes) => sign(undefined, bytes, issuer.privateKey),
+    };
+    this.#issuer = signer as KeyPair;
+  }
+
+  /** `open` decrypts the request, which is the expensive step. Requests of other servers are ignored. */
+  async listen(onAttempt: (open: () => LoginAttempt) => void): Promise<void> {
+    this.#system.subscribe(CALLOUT_SUBJECT, {
+      onMessage: ({ headers, reply, data }) => {
+        const sender = headers?.get(XKEY_HEADER);
+        const own = this.#system.nats.info as { readonly xkey?: string } | undefined;
+        if (sender === undefined || sender !== own?.xkey || reply === undefined) return;
+        onAttempt(() => this.#attemptOf(this.#decrypt(data, sender), reply));
+      },
+    });
+    await this.#system.nats.flush();
+  }
+
+  /** Returns a lookup of a connection's number of subscriptions, which is undefined if it is closed. */
+  async listConnections(): Promise<(connection: ConnectionId) => number | undefined> {
+    const own = this.#system.nats.info?.server_id ?? '';
+    const { connections } = (await this.#ask(own, 'CONNZ', { limit: LISTED_MAX })) as {
+      readonly connections: readonly { readonly cid: number; readonly subscriptions: number }[];
+    };
+    const counts = new Map(connections.map(({ cid, subscriptions }) => [cid, subscriptions]));
+    return ({ server, cid }) => (server === own ? counts.get(cid) : undefined);
+  }
+
+  /** The next `listConnections` shows whether it has worked. */
+  disconnect({ server, cid }: ConnectionId): void {
+    if (!this.#system.connected) return;
+    // The server ignores a request without a reply subject.
+    const reply = `${this.#system.inboxPrefix}.unused`;
+    this.#system.nats.publish(`$SYS.REQ.SERVER.${server}.KICK`, JSON.stringify({ cid }), { reply });
+  }
+
+  async #ask(server: string, verb: string, request: object): Promise<unknown> {
+    const subject = `$SYS.REQ.SERVER.${server}.${verb}`;
+    const reply = await this.#system.ask(subject, JSON.stringify(request), REQUEST_TIMEOUT_MS);
+    const data = parseObject(textOf(reply))?.['data'];
+    if (data === undefined) throw new PredastoreError('peer-protocol', `NATS refused ${subject}`);
+    return data;
+  }
+
+  /** The encryption authenticates the server, so the signature of its JWT is not verified as well. */
+  #decrypt(sealed: Uint8Array, sender: string): AuthorizationRequest {
+    const [, claims = ''] = textOf(this.#xkey.open(sealed, sender) ?? new Uint8Array(0)).split('.');
+    const request = parseObject(Buffer.from(claims, 'base64url').toString())?.['nats'];
+    if (request === undefined)
+      throw new PredastoreError('peer-protocol', 'an auth callout request cannot be decrypted');
+    return request as AuthorizationRequest;
+  }
+
+  #attemptOf(request: AuthorizationRequest, reply: string): LoginAttempt {
+    const { server_id: server, user_nkey: sub, client_info: client, connect_opts: options } = request;
+    const respond = async (outcome: object): Promise<void> => {
+      const nats = { type: 'authorization_response', ...outcome };
+      this.#system.publish(reply, await this.#encode({ sub, aud: server.id, nats }));
+    };
+    return {
+      connection: { server: server.id, cid: client.id ?? 0 },
+      user: options.user,
+      password: options.pass,
+      isEncrypted: request.client_tls !== undefined,
+      accept: async (permissions, expiresMs) => {
+        const exp = expiresMs === undefined ? undefined : Math.floor(expiresMs / 1000);
+        const nats = { type: 'user', ...permissions };
+        await respond({ jwt: await this.#encode({ sub, aud: ACCOUNT, name: options.user, exp, nats }) });
+      },
+      refuse: (error) => respond({ error }),
+    };
+  }
+
+  async #encode(claims: object): Promise<string> {
+    const { encode, Algorithms } = await import('@nats-io/jwt');
+    return encode(Algorithms.v2, claims as ClaimsData<unknown>, this.#issuer);
+  }
+}

@@ -1,0 +1,46 @@
+// Lets a storage node check the access keys and sessions that log in to the embedded NATS servers.
+
+import type { Bus } from '../../bus/connection.ts';
+import { answerLoginChecks } from '../../bus/logins/login-checks.ts';
+import type { OperationServer } from '../../bus/rpc/operation-server.ts';
+import type { Config } from '../../config/config.ts';
+import { missingSupport } from '../../contracts/capabilities.ts';
+import type { MetadataPlane } from '../../metadata/metadata-store.ts';
+import { NatsLogins } from '../../service/access/nats-logins.ts';
+import type { ServiceParts } from '../../service/handler.ts';
+import type { Identities } from './start-identities.ts';
+
+type Service = Pick<OperationServer, 'direct' | 'stop'>;
+
+interface NatsLoginsPlan {
+  readonly config: Config;
+  readonly metadata: MetadataPlane;
+  readonly identities: Identities;
+}
+
+/** Undefined with external servers, where anyone might publish to the subjects of a login. */
+export function natsLoginsOf(
+  { config, metadata, identities }: NatsLoginsPlan,
+  parts: ServiceParts,
+): NatsLogins | undefined {
+  if (config.nats.urls.length > 0) return undefined;
+  return new NatsLogins({
+    parts,
+    credentials: identities.ownCredentials,
+    currentBuckets: () => metadata.buckets.list(),
+    missingSupport: () => missingSupport('sessions', metadata.members.list()),
+  });
+}
+
+/** Answers the checks of logins until the service stops. */
+export function withLoginChecks(service: Service, bus: Bus, logins: NatsLogins | undefined): Service {
+  if (logins === undefined) return service;
+  const stopAnswering = answerLoginChecks(bus.control, (checks) => logins.judge(checks), bus.log);
+  return {
+    direct: (name, parameters, options) => service.direct(name, parameters, options),
+    stop: (graceMs) => {
+      stopAnswering();
+      return service.stop(graceMs);
+    },
+  };
+}

@@ -1,0 +1,142 @@
+// Answers the auth callouts of this node's NATS server: every client that presents none of the cluster's
+// NKEYs. It runs whenever the server does, so a wrong NKEY is refused at once even while no node serves
+// requests. Whether an access key is valid is decided by a storage node (bus/logins/login-checks.ts).
+//
+// Invariants:
+//   1. A client is admitted only on the verdict of a storage node.
+//   2. If no node answers, or too many clients wait, the callout gets no answer. The client times out and
+//      tries again, whereas a refusal would tell it that its credentials are wrong.
+//   3. At most one callout is decrypted every ATTEMPT_SPACING_MS, which bounds the cost of failed logins.
+
+import { connectBus, type Bus, type BusOptions } from '../../bus/connection.ts';
+import { AuthCallout, type LoginAttempt } from '../../bus/logins/auth-callout.ts';
+import { deriveCalloutKeys, type CalloutKeys } from '../../bus/logins/callout-keys.ts';
+import { askNodes, type LoginCheck, type LoginVerdict } from '../../bus/logins/login-checks.ts';
+import { LOGIN_ID, loginOf, permissionsOf } from '../../bus/logins/login-subjects.ts';
+import { isLoopback } from '../../config/address.ts';
+import { natsNodes, natsUrlOf, type Config, type NatsNode } from '../../config/config.ts';
+import type { Runtime } from '../../config/node-settings.ts';
+import { messageOf } from '../../core/errors.ts';
+import { settledWithin } from '../../platform/clock.ts';
+import { Limiter } from '../../platform/limiter.ts';
+import { supervise } from '../../platform/supervise.ts';
+import { busOptionsOf } from '../start-bus.ts';
+import { ConnectedLogins } from './connected-logins.ts';
+
+const ATTEMPT_SPACING_MS = 10;
+/** More would wait longer than clients do. */
+const ATTEMPTS_WAITING_MAX = 400;
+const CONNECT_RETRY_MS = 250;
+const START_WAIT_MS = 2_000;
+
+export interface LoginResponderPlan {
+  /** Its nodes are read at every login. */
+  readonly config: Config;
+  readonly node: NatsNode;
+  readonly masterKey: Uint8Array;
+}
+
+interface LoginResponderParts {
+  readonly config: Config;
+  readonly keys: CalloutKeys;
+  readonly system: BusOptions;
+  readonly node: BusOptions;
+}
+
+/** Resolves when the responder listens. With a slow server it resolves earlier, and keeps trying. */
+export async function startLoginResponder(
+  { config, node, masterKey }: LoginResponderPlan,
+  { clock, random, log }: Pick<Runtime, 'clock' | 'random' | 'log'>,
+): Promise<LoginResponder> {
+  const runtime = { clock, random, log: log.child({ part: 'nats logins' }) };
+  const name = `predastore-${node.id} logins`;
+  const plan = { config, masterKey, name, servers: () => [natsUrlOf(node)], connectTimeoutMs: 0 };
+  const responder = new LoginResponder({
+    config,
+    keys: deriveCalloutKeys(masterKey),
+    system: await busOptionsOf({ ...plan, role: 'system' }, runtime),
+    node: await busOptionsOf({ ...plan, role: 'node' }, runtime),
+  });
+  await settledWithin(clock, START_WAIT_MS, responder.listening);
+  return responder;
+}
+
+export class LoginResponder {
+  readonly listening: Promise<void>;
+  readonly #parts: LoginResponderParts;
+  readonly #stopping = new AbortController();
+  readonly #pace = new Limiter(1, ATTEMPTS_WAITING_MAX);
+  readonly #system: Promise<Bus | undefined>;
+  /** Opened by the first login. */
+  #nodeBus: Promise<Bus | undefined> | undefined;
+  #logins: ConnectedLogins | undefined;
+
+  constructor(parts: LoginResponderParts) {
+    this.#parts = parts;
+    this.#system = this.#connect(parts.system);
+    this.listening = this.#listen();
+    supervise(this.listening, parts.system.log, 'listening for NATS logins');
+  }
+
+  async stop(): Promise<void> {
+    this.#stopping.abort();
+    this.#logins?.stop();
+    await Promise.all([this.#system, this.#nodeBus].map(async (bus) => (await bus)?.close()));
+  }
+
+  /** Undefined if the responder is stopped first. */
+  async #connect(options: BusOptions): Promise<Bus | undefined> {
+    const { signal } = this.#stopping;
+    while (!signal.aborted) {
+      try {
+        return await connectBus(options);
+      } catch (error) {
+        options.log.debug('cannot connect to the local NATS server yet', { reason: messageOf(error) });
+        await options.clock.sleep(CONNECT_RETRY_MS, signal);
+      }
+    }
+    return undefined;
+  }
+
+  async #listen(): Promise<void> {
+    const system = await this.#system;
+    if (system === undefined || this.#stopping.signal.aborted) return;
+    const { clock, log } = system;
+    const server = new AuthCallout(system.control, this.#parts.keys);
+    const logins = new ConnectedLogins({ server, check: (checks) => this.#check(checks), clock, log });
+    this.#logins = logins;
+    await server.listen((open) => {
+      this.#answer(open, logins).catch((error: unknown) => {
+        log.debug('a NATS login got no answer', { reason: messageOf(error) });
+      });
+    });
+  }
+
+  async #answer(open: () => LoginAttempt, logins: ConnectedLogins): Promise<void> {
+    this.#parts.system.clock.after(ATTEMPT_SPACING_MS, await this.#pace.acquire());
+    const attempt = open();
+    const { user = '', password } = attempt;
+    if (password === undefined || !LOGIN_ID.test(user))
+      return attempt.refuse('the client presented neither an NKEY of this cluster nor an access key');
+    // The password also crosses the routes, so one exposed server is enough.
+    const isExposed = natsNodes(this.#parts.config).some(({ natsServer }) => !isLoopback(natsServer.host));
+    if (isExposed && !attempt.isEncrypted)
+      return attempt.refuse(
+        'access keys cannot log in, because NATS is reachable from the network without TLS',
+      );
+    const [verdict] = await this.#check([{ user, password }]);
+    if (verdict === undefined) return undefined;
+    if ('refusal' in verdict) return attempt.refuse(verdict.refusal);
+    const { account, events, expiresMs } = verdict;
+    const refusal = logins.add(attempt.connection, account, { user, password, events });
+    if (refusal !== undefined) return attempt.refuse(refusal);
+    return attempt.accept(permissionsOf(loginOf(user), account, events), expiresMs);
+  }
+
+  /** No verdicts once the responder is stopped. */
+  async #check(logins: readonly LoginCheck[]): Promise<readonly LoginVerdict[]> {
+    this.#nodeBus ??= this.#connect(this.#parts.node);
+    const bus = await this.#nodeBus;
+    return bus === undefined ? [] : askNodes(bus.control, logins);
+  }
+}
