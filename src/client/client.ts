@@ -17,6 +17,9 @@ import type { NodeId } from '../core/ids.ts';
 import { CALL_ALIVE_INTERVAL_MS, CALL_SILENCE_TIMEOUT_MS, LONG_POLL_ALIVE_MS } from '../core/limits.ts';
 import { LazyBulkLink } from '../bus/body/bulk-link.ts';
 import type { Bus } from '../bus/connection.ts';
+import type { AccessKeyLogin } from '../bus/logins/access-key-login.ts';
+import { loginOf, requestSubjectOf } from '../bus/logins/login-subjects.ts';
+import { isAdminOperation } from '../bus/rpc/operation-parts.ts';
 import {
   HEADER,
   MALFORMED_ACCOUNT,
@@ -27,7 +30,8 @@ import {
 import type { AcceptHeader } from '../contracts/messages.ts';
 import type { DirectCalls } from '../bus/rpc/direct-call.ts';
 import type { OriginSigner } from '../bus/rpc/origin-signature.ts';
-import { ReplyInbox } from '../bus/rpc/reply-inbox.ts';
+import type { CallContext } from '../bus/rpc/operation.ts';
+import { ReplyInbox, type BusHeaders } from '../bus/rpc/reply-inbox.ts';
 import { operations, subjectAtNode, type OperationName } from '../contracts/operations.ts';
 import { s3ErrorOf } from '../contracts/s3-error-of.ts';
 import { S3Error } from '../contracts/s3-errors.ts';
@@ -60,6 +64,7 @@ export class Client {
   readonly #direct: DirectCalls | undefined;
   readonly #originSigner: OriginSigner | undefined;
   readonly #signing: SigningOptions | undefined;
+  readonly #login: AccessKeyLogin | undefined;
   readonly #accept: string;
   readonly #longPoll: { readonly accept: string; readonly silenceTimeoutMs: number };
   readonly #subjects = new Map<OperationName, string>();
@@ -70,7 +75,9 @@ export class Client {
     this.#node = node;
     this.#direct = options.direct;
     this.#originSigner = options.originSigner;
-    this.#signing = options.signing;
+    this.#login = bus.control.login;
+    // The connection of a login already proves what a signature would.
+    this.#signing = this.#login === undefined ? options.signing : undefined;
     this.#parts = {
       bus,
       inbox: new ReplyInbox(bus.control, bus.clock, bus.random, silenceTimeoutMs),
@@ -91,9 +98,9 @@ export class Client {
     };
   }
 
-  /** Whether requests say whose they are by their signature. */
+  /** Whether requests say whose they are by their signature or their connection. */
   get signs(): boolean {
-    return this.#signing !== undefined;
+    return this.#signing !== undefined || this.#login !== undefined;
   }
 
   /** Resolves when the server lets us read our replies; rejects with the reason why it does not. */
@@ -128,17 +135,12 @@ export class Client {
     const { context, body, signal, node } = options;
     const direct = node === undefined ? this.#direct?.direct(operation, parameters, options) : undefined;
     if (direct !== undefined) return direct;
-    const headers = contextHeaders(context);
+    const headers = this.#headersOf(operation, context);
     const longPoll = operations[operation].longPoll === true ? this.#longPoll : undefined;
     headers.append(HEADER.accept, longPoll?.accept ?? this.#accept);
-    if (this.#originSigner !== undefined && context.origin !== undefined) {
-      headers.append(HEADER.origin, this.#originSigner.sign(operation, context, context.origin));
-      if (context.sessionToken !== undefined) headers.append(HEADER.sessionToken, context.sessionToken);
-    }
     const sign =
       this.#signing && messageSigner(this.#signing, this.#parts.bus.clock, operations[operation].subject);
-    const subject =
-      node === undefined ? this.#subjectOf(operation) : subjectAtNode(operations[operation], node);
+    const subject = node === undefined ? this.#subjectOf(operation) : this.#subjectAt(operation, node);
     const silenceTimeoutMs = longPoll?.silenceTimeoutMs;
     const exchange = new PendingExchange(this.#parts.inbox, subject, headers, {
       signal,
@@ -153,13 +155,35 @@ export class Client {
     }
   }
 
+  #headersOf(operation: OperationName, context: CallContext): BusHeaders {
+    const headers = contextHeaders(context);
+    if (this.#originSigner !== undefined && context.origin !== undefined) {
+      headers.append(HEADER.origin, this.#originSigner.sign(operation, context, context.origin));
+      if (context.sessionToken !== undefined) headers.append(HEADER.sessionToken, context.sessionToken);
+    }
+    if (this.#login?.sessionToken !== undefined) headers.set(HEADER.sessionToken, this.#login.sessionToken);
+    return headers;
+  }
+
   #subjectOf(operation: OperationName): string {
     const known = this.#subjects.get(operation);
     if (known !== undefined) return known;
-    const description = operations[operation];
-    const subject = this.#node === undefined ? description.subject : subjectAtNode(description, this.#node);
+    const subject = this.#subjectAt(operation, this.#node);
     this.#subjects.set(operation, subject);
     return subject;
+  }
+
+  #subjectAt(operation: OperationName, node: NodeId | undefined): string {
+    const description = operations[operation];
+    if (this.#login === undefined)
+      return node === undefined ? description.subject : subjectAtNode(description, node);
+    // NATS would drop the request, and the call would time out.
+    if (node !== undefined || isAdminOperation({ description })) {
+      const message =
+        'On NATS, an access key cannot call admin operations or a chosen node. Use an operator key.';
+      throw new S3Error('AccessDenied', message);
+    }
+    return requestSubjectOf(loginOf(this.#login.accessKeyId), description.subject);
   }
 }
 

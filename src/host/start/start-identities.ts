@@ -36,6 +36,8 @@ export interface Identities {
   readonly credentials: CredentialSource;
   /** The keys of the configuration and those created at run time, but not Spinifex's. */
   readonly ownKeys: CredentialSource;
+  /** Those keys, and the sessions of this cluster. */
+  readonly ownCredentials: CredentialSource;
   readonly identities: IdentitySource;
   readonly accounts: AccountDirectory;
   /** Absent where a node has no view of the metadata. */
@@ -100,6 +102,7 @@ export async function startIdentities(
     ...(sessions && { sessions }),
     sessionKey,
     ownKeys,
+    ownCredentials: { find: (id, token) => tokens.find(id, token) ?? ownKeys.find(id, token) },
     identities: chain,
     accounts: accessKeys === undefined ? configured : withMadeKeys(configured, accessKeys),
     originSigner,

@@ -10,6 +10,7 @@ import { serveOperations, type OperationServer } from '../../bus/rpc/operation-s
 import type { TicketRegistry } from '../../bus/body/ticket-registry.ts';
 import type { ClusterLayout } from '../../cluster/layout/cluster-layout.ts';
 import type { Config } from '../../config/config.ts';
+import type { LoginCallers } from '../../bus/rpc/operation-parts.ts';
 import type { OperationHandler } from '../../bus/rpc/operation.ts';
 import { membersWithout } from '../../contracts/capabilities.ts';
 import { operationNames, operations, type ReplyOf } from '../../contracts/operations.ts';
@@ -37,6 +38,7 @@ import { predastoreVersion } from '../../platform/version.ts';
 import type { ChangeFeed } from '../../watch/change-feed.ts';
 import type { AccessLog } from './start-access-log.ts';
 import type { Identities } from './start-identities.ts';
+import { withLoginChecks, natsLoginsOf } from './start-nats-logins.ts';
 import type { Stores } from './start-objects.ts';
 import type { Oidc } from './start-oidc.ts';
 import { snapshotParts, withScheduler } from './start-snapshot-schedules.ts';
@@ -51,6 +53,7 @@ interface ServerPlan {
   readonly identities: Identities;
   readonly admission: Admission;
   readonly tickets?: TicketRegistry;
+  readonly logins?: LoginCallers | undefined;
   readonly changeFeed?: ChangeFeed;
   readonly adminHealth: ClusterAdmin['AdminHealth'];
   readonly adminStatus: () => Promise<ReplyOf<'AdminStatus'>>;
@@ -131,7 +134,9 @@ export async function startService(
   plan.accessLog.deliverWith(logDelivery(checked.PutObject));
   // What was done while there was room is answered again without any.
   const answered = withIdempotency(checked, startAnswerBook(plan, runtime), parts.sessions);
-  return withScheduler(await serve(plan, withAccessLog(answered, plan.accessLog), runtime), parts, runtime);
+  const logins = natsLoginsOf(plan, parts);
+  const server = await serve({ ...plan, logins }, withAccessLog(answered, plan.accessLog), runtime);
+  return withLoginChecks(withScheduler(server, parts, runtime), plan.bus, logins);
 }
 
 /**
@@ -164,6 +169,7 @@ function serve(plan: ServerPlan, handlers: OperationTable, runtime: Runtime): Pr
     })),
     tickets: plan.tickets,
     callers: callersOf(plan, runtime),
+    logins: plan.logins,
     queueGroup: config.nats.queueGroup,
     version: predastoreVersion(),
     metrics: runtime.metrics,
