@@ -1,65 +1,39 @@
-// The entry point of the console: the sign-in form, the tabs, and routing between them.
+// The entry point of the console: the start and end of a session, the tabs, and routing between them.
 
 import { partsOf, type App } from './app.ts';
 import { bucketsView } from './buckets-view.ts';
 import { clusterView } from './cluster/cluster-view.ts';
 import { ClusterWatch } from './cluster/cluster-watch.ts';
 import { fill, button, h } from './dom.ts';
-import { keysView } from './keys-view.ts';
+import { clockText, nameText } from './format.ts';
+import { keysView } from './identities/keys-view.ts';
+import { ownKeysView } from './identities/own-keys-view.ts';
+import { providersView } from './identities/providers-view.ts';
+import { rolesView } from './identities/roles-view.ts';
 import { ObjectsView } from './objects/objects-view.ts';
 import { listBuckets } from './s3.ts';
-import { isRefusal, Session, describeFailure } from './session.ts';
+import { isRefusal, Session, type Login } from './session.ts';
 import { settingsView } from './settings/settings-view.ts';
+import { showSignIn } from './sign-in/sign-in-view.ts';
 import { snapshotsView, snapshotView } from './snapshots/snapshots-view.ts';
 import { UploadTray } from './objects/upload-tray.ts';
 
 const REGION_FILE = '/-/console/endpoint.json';
+/** A single timer would be late after the computer has slept. */
+const EXPIRY_CHECK_MS = 1000;
+const TENANT_TABS = ['buckets', 'snapshots', 'keys'];
+const OPERATOR_TABS = ['cluster', ...TENANT_TABS, 'roles', 'providers'];
 
-function showSignIn(): void {
-  document.title = 'Predastore';
-  const id = h('input', { name: 'username', autocomplete: 'username', required: true, spellcheck: 'false' });
-  const secret = h('input', {
-    name: 'password',
-    type: 'password',
-    autocomplete: 'current-password',
-    required: true,
-  });
-  const problem = h('p', { class: 'problem', role: 'alert', hidden: true });
-  const enter = h('button', { class: 'primary' }, 'Sign in');
-  const submit = (event: Event): void => {
-    event.preventDefault();
-    enter.disabled = true;
-    signIn(id.value.trim(), secret.value.trim())
-      .then(show, (error: unknown) => {
-        problem.hidden = false;
-        problem.textContent = describeFailure(error);
-      })
-      .finally(() => (enter.disabled = false));
-  };
-  const form = h(
-    'form',
-    { class: 'card sign-in', submit },
-    h('h1', {}, 'Predastore'),
-    h('label', {}, 'Access key', id),
-    h('label', {}, 'Secret', secret),
-    problem,
-    enter,
-    h('small', {}, 'The key is kept only in this tab, until you close or reload it.'),
-  );
-  fill(document.body, h('main', { class: 'center' }, form));
-  id.focus();
-}
-
-async function signIn(accessKeyId: string, secretAccessKey: string): Promise<App> {
+async function signIn(login: Login): Promise<void> {
   const answer = await fetch(REGION_FILE);
   const { region } = (await answer.json()) as { readonly region: string };
   const behindMs = Date.parse(answer.headers.get('date') ?? '') - Date.now();
-  const session = new Session({ accessKeyId, secretAccessKey }, region, behindMs || 0);
+  const session = new Session(login, region, behindMs || 0);
   // A key that may not list buckets is a good key all the same.
   await listBuckets(session).catch((error: unknown) => {
     if (!isRefusal(error, 'AccessDenied')) throw error;
   });
-  return { session, uploads: new UploadTray(session), cluster: await watchOf(session) };
+  show({ session, uploads: new UploadTray(session), cluster: await watchOf(session) });
 }
 
 /**
@@ -78,8 +52,7 @@ function show(app: App): void {
   const { session, uploads, cluster } = app;
   const place = h('main', {});
   const tabs = h('nav', { 'aria-label': 'Sections' });
-  const names =
-    cluster === undefined ? ['buckets', 'snapshots'] : ['cluster', 'buckets', 'snapshots', 'keys'];
+  const names = cluster === undefined ? TENANT_TABS : OPERATOR_TABS;
   const links = names.map((name) => h('a', { href: `#${name}` }, titled(name)));
   fill(tabs, links);
   const turn = (): void => {
@@ -98,23 +71,35 @@ function show(app: App): void {
   tabs.addEventListener('click', ({ target }) => {
     if (target instanceof HTMLAnchorElement && target.hash === location.hash) turn();
   });
-  const signOut = (): void => {
+  const signOut = (notice?: string): void => {
+    clearInterval(expiryCheck);
+    session.onEnded = () => undefined;
     removeEventListener('hashchange', turn);
     cluster?.stop();
     uploads.close();
-    showSignIn();
+    showSignIn(signIn, notice);
   };
-  const who = h('span', { class: 'who', title: 'Your access key' }, session.keys.accessKeyId);
+  const expiryCheck = setInterval(() => {
+    if (session.nowMs >= session.expiresMs) signOut('Your session has expired. Sign in again.');
+  }, EXPIRY_CHECK_MS);
+  session.onEnded = () => signOut('Your session has expired or was revoked. Sign in again.');
+  const leave = button('Sign out', () => signOut(), { class: 'quiet' });
   const brand = h('strong', { class: 'brand' }, 'Predastore');
   fill(
     document.body,
-    h('header', { class: 'top' }, brand, tabs, who, button('Sign out', signOut, { class: 'quiet' })),
+    h('header', { class: 'top' }, brand, tabs, identityOf(session), leave),
     place,
     uploads.element,
   );
   addEventListener('hashchange', turn);
   cluster?.start();
   turn();
+}
+
+function identityOf({ keys, role }: Session): HTMLElement {
+  if (role === undefined) return h('span', { class: 'who', title: 'Your access key' }, keys.accessKeyId);
+  const text = `${nameText(role.user)} as ${role.name}, until ${clockText(role.expiresMs)}`;
+  return h('span', { class: 'who', title: text }, text);
 }
 
 function titled(name: string): string {
@@ -140,6 +125,12 @@ const TENANT_VIEWS = new Map<string, (app: App, first: string, second: string) =
   ['settings', settingsView],
   ['snapshots', (app, bucket) => snapshotsView(app, bucket || undefined)],
   ['snapshot', snapshotView],
+  ['keys', (app) => (app.cluster === undefined ? ownKeysView(app) : keysView(app))],
+]);
+
+const OPERATOR_VIEWS = new Map([
+  ['roles', rolesView],
+  ['providers', providersView],
 ]);
 
 function viewOf(app: App, [name = '', ...rest]: readonly string[]): HTMLElement {
@@ -148,7 +139,7 @@ function viewOf(app: App, [name = '', ...rest]: readonly string[]): HTMLElement 
   if (view !== undefined) return view(app, first, second);
   if (app.cluster === undefined)
     return h('p', { class: 'empty' }, 'This page requires an operator key and HTTPS.');
-  return name === 'keys' ? keysView(app) : clusterView(app, app.cluster);
+  return OPERATOR_VIEWS.get(name)?.(app) ?? clusterView(app, app.cluster);
 }
 
 /**
@@ -161,4 +152,4 @@ function keepPage(event: DragEvent): void {
 
 addEventListener('dragover', keepPage);
 addEventListener('drop', keepPage);
-showSignIn();
+showSignIn(signIn);

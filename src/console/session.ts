@@ -15,7 +15,7 @@ import {
   type Keys,
   type Signer,
 } from './sign.ts';
-import { parseXml, textIn } from './xml.ts';
+import { elements, parseXml, textIn, type Xml } from './xml.ts';
 
 /** A file or a part of one, with its SHA-256. The browser streams it from the disk. */
 export interface FileBody {
@@ -66,14 +66,33 @@ export class Refusal extends Error {
 
 export type S3Caller = Pick<Session, 's3'>;
 
+export interface Login {
+  readonly keys: Keys;
+  /** Present after a single sign-on. */
+  readonly role?: { readonly user: string; readonly name: string; readonly expiresMs: number };
+}
+
+/** A revoked session gets `AccessDenied`, as at AWS. Only the message differs from a missing permission. */
+function isEndOfSession(error: unknown): boolean {
+  if (!(error instanceof Refusal)) return false;
+  return (
+    ['ExpiredToken', 'InvalidToken'].includes(error.code) ||
+    error.message.startsWith('The session is not valid')
+  );
+}
+
 export class Session {
   readonly keys: Keys;
+  readonly role: Login['role'];
   readonly region: string;
+  /** Called when the server no longer accepts the session of a role. */
+  onEnded: () => void = () => undefined;
   /** How far the clock of this computer is behind that of the store. */
   readonly #behindMs: number;
 
-  constructor(keys: Keys, region: string, behindMs: number) {
+  constructor({ keys, role }: Login, region: string, behindMs: number) {
     this.keys = keys;
+    this.role = role;
     this.region = region;
     this.#behindMs = behindMs;
   }
@@ -81,6 +100,11 @@ export class Session {
   /** The time of the store. */
   get nowMs(): number {
     return Date.now() + this.#behindMs;
+  }
+
+  /** When the credentials and the links that they signed stop working; Infinity for an access key. */
+  get expiresMs(): number {
+    return this.role?.expiresMs ?? Infinity;
   }
 
   async s3(call: Call): Promise<Answer> {
@@ -101,6 +125,13 @@ export class Session {
     return JSON.parse(text) as ReplyOf<Name>;
   }
 
+  /** Calls an action of AWS's IAM API, and returns its reply. */
+  async iam(action: string, parameters: Readonly<Record<string, string>> = {}): Promise<Xml> {
+    const body = queryText({ Action: action, Version: '2010-05-08', ...parameters });
+    const headers = { 'content-type': 'application/x-www-form-urlencoded' };
+    return parseXml((await this.#send('/', { method: 'POST', headers, body }, 'iam')).text);
+  }
+
   /** A link to an object that needs no key. */
   linkTo(bucket: string, key: string, lifeS: number, query: Readonly<Record<string, string>> = {}): string {
     const request = { method: 'GET', path: pathOf(bucket, key), query };
@@ -112,7 +143,7 @@ export class Session {
     return { keys, region, host: location.host, nowMs };
   }
 
-  async #send(path: string, call: Call): Promise<Answer> {
+  async #send(path: string, call: Call, service?: 'iam'): Promise<Answer> {
     const { body, digest } = await payloadOf(call.body);
     const checksum =
       body === undefined || call.sumsObject === true ? {} : { 'x-amz-checksum-sha256': base64(digest) };
@@ -120,8 +151,24 @@ export class Session {
     const target = Object.keys(query).length === 0 ? path : `${path}?${queryText(query)}`;
     const headers = { ...call.headers, ...checksum };
     const unsigned = { method: call.method, path, query, headers, payload: bytesToHex(digest) };
-    return exchange(target, signedHeaders(unsigned, this.#signer), { ...call, body });
+    try {
+      return await exchange(target, signedHeaders(unsigned, { ...this.#signer, service }), { ...call, body });
+    } catch (error) {
+      if (this.role !== undefined && isEndOfSession(error)) this.onEnded();
+      throw error;
+    }
   }
+}
+
+/** Calls an operation of the single sign-on. These requests are not signed. */
+export async function callSignIn<Name extends 'ListSignInProviders' | 'StartSignIn' | 'FinishSignIn'>(
+  operation: Name,
+  request: RequestOf<Name>,
+): Promise<ReplyOf<Name>> {
+  const call = { method: 'POST', body: new TextEncoder().encode(JSON.stringify(request)) };
+  const { text } = await exchange(`/-/sign-in/${operation}`, { 'content-type': 'application/json' }, call);
+  // The store has checked its reply against the declaration of this type.
+  return JSON.parse(text) as ReplyOf<Name>;
 }
 
 type Sending = Omit<Call, 'body'> & { readonly body: Blob | Uint8Array<ArrayBuffer> | undefined };
@@ -195,7 +242,9 @@ function withWords(value: string): string {
 const CODES: Readonly<Record<number, string>> = { 403: 'AccessDenied', 404: 'NoSuchKey' };
 
 function refusalIn(status: number, text: string): Refusal {
-  const error = text.includes('<Error') ? parseXml(text) : undefined;
+  const root = text.includes('<Error') ? parseXml(text) : undefined;
+  // IAM wraps the element in `ErrorResponse`.
+  const error = root?.name === 'ErrorResponse' ? elements(root, 'Error')[0] : root;
   // Replies to HEAD have a status and no words.
   const code = error === undefined ? (CODES[status] ?? '') : textIn(error, 'Code');
   const message = error === undefined ? '' : textIn(error, 'Message');
@@ -203,7 +252,7 @@ function refusalIn(status: number, text: string): Refusal {
 }
 
 const PLAIN_WORDS: Readonly<Record<string, string>> = {
-  AccessDenied: 'Access denied: this access key does not have the permission.',
+  AccessDenied: 'Access denied: your access key or role does not have the permission.',
   InvalidAccessKeyId: 'There is no such access key.',
   SignatureDoesNotMatch: 'The secret key does not match this access key.',
   RequestTimeTooSkewed: 'The clock of this computer was changed. Reload the page.',

@@ -10,6 +10,8 @@ import { bytesToHex as hex, utf8ToBytes as bytesOf } from '@noble/hashes/utils.j
 export interface Keys {
   readonly accessKeyId: string;
   readonly secretAccessKey: string;
+  /** Only temporary credentials have one. */
+  readonly sessionToken?: string;
 }
 
 export interface Unsigned {
@@ -28,6 +30,8 @@ export interface Signer {
   /** `host:port` as the browser sends it. */
   readonly host: string;
   readonly nowMs: number;
+  /** The default is `s3`. */
+  readonly service?: 's3' | 'iam' | undefined;
 }
 
 const ALGORITHM = 'AWS4-HMAC-SHA256';
@@ -35,7 +39,13 @@ const ALGORITHM = 'AWS4-HMAC-SHA256';
 /** The headers of a signed request. Their names are lower case. */
 export function signedHeaders(request: Unsigned, signer: Signer): Readonly<Record<string, string>> {
   const { time, scope } = scopeOf(signer);
-  const headers = { ...request.headers, 'x-amz-content-sha256': request.payload, 'x-amz-date': time };
+  const { sessionToken } = signer.keys;
+  const headers = {
+    ...request.headers,
+    'x-amz-content-sha256': request.payload,
+    'x-amz-date': time,
+    ...(sessionToken !== undefined && { 'x-amz-security-token': sessionToken }),
+  };
   const all = { ...headers, host: signer.host };
   const names = Object.keys(all).sort().join(';');
   const signature = signatureOf({ ...request, headers: all }, signer);
@@ -51,8 +61,10 @@ export function presigned(
   lifeS: number,
 ): string {
   const { time, scope } = scopeOf(signer);
+  const { sessionToken } = signer.keys;
   const query = {
     ...request.query,
+    ...(sessionToken !== undefined && { 'X-Amz-Security-Token': sessionToken }),
     'X-Amz-Algorithm': ALGORITHM,
     'X-Amz-Credential': `${signer.keys.accessKeyId}/${scope}`,
     'X-Amz-Date': time,
@@ -102,14 +114,14 @@ function signatureOf({ method, path, query, headers, payload }: Unsigned, signer
   const canonical = [method, path, queryText(query), lines, names.join(';'), payload].join('\n');
   const { time, day, scope } = scopeOf(signer);
   const text = `${ALGORITHM}\n${time}\n${scope}\n${hex(sha256(bytesOf(canonical)))}`;
-  const { keys, region } = signer;
+  const { keys, region, service = 's3' } = signer;
   const start = bytesOf(`AWS4${keys.secretAccessKey}`);
-  const steps = [day, region, 's3', 'aws4_request', text];
+  const steps = [day, region, service, 'aws4_request', text];
   return hex(steps.reduce<Uint8Array>((key, step) => hmac(sha256, key, bytesOf(step)), start));
 }
 
-function scopeOf({ nowMs, region }: Signer): { time: string; day: string; scope: string } {
+function scopeOf({ nowMs, region, service = 's3' }: Signer): { time: string; day: string; scope: string } {
   const time = new Date(nowMs).toISOString().replace(/[-:]|\.\d+/g, '');
   const day = time.slice(0, 8);
-  return { time, day, scope: `${day}/${region}/s3/aws4_request` };
+  return { time, day, scope: `${day}/${region}/${service}/aws4_request` };
 }

@@ -8,6 +8,7 @@ import { ask, attempt, copyable, later, note, openDialog, type Dialog } from '..
 import { button, fill, h, type Child } from '../dom.ts';
 import { bytesText, nameText, timeText } from '../format.ts';
 import { deleteObjects, listVersions, snapshotNumberOf, type Entry } from '../s3.ts';
+import type { Session } from '../session.ts';
 import { settingEditor } from '../settings/setting-editor.ts';
 import { TAGS_FORM } from '../settings/tags-form.ts';
 import { headObject } from './copy-object.ts';
@@ -84,14 +85,14 @@ function present(opened: Opened): Child {
             button('Delete', remove, { class: 'harmful' }),
           ],
     ),
-    shareForm((lifeS) => session.linkTo(bucket, entry.key, lifeS)),
+    shareForm(session, (lifeS) => session.linkTo(bucket, entry.key, lifeS)),
     isReadOnly
       ? undefined
       : h('details', {}, h('summary', {}, 'Tags'), settingEditor(TAGS_FORM, { session, owner: place })),
   ];
 }
 
-function shareForm(linkFor: (lifeS: number) => string): HTMLElement {
+function shareForm(session: Session, linkFor: (lifeS: number) => string): HTMLElement {
   const life = h(
     'select',
     {},
@@ -100,8 +101,10 @@ function shareForm(linkFor: (lifeS: number) => string): HTMLElement {
   const place = h('div');
   const share = (event: Event): void => {
     event.preventDefault();
-    const untilMs = Date.now() + Number(life.value) * 1000;
-    const words = `Anyone with this link can read the object until ${timeText(new Date(untilMs).toISOString())}.`;
+    const wantedMs = session.nowMs + Number(life.value) * 1000;
+    const until = timeText(new Date(Math.min(wantedMs, session.expiresMs)).toISOString());
+    const reason = wantedMs > session.expiresMs ? ', when your session ends' : '';
+    const words = `Anyone with this link can read the object until ${until}${reason}.`;
     fill(place, copyable('Link', linkFor(Number(life.value))), h('small', {}, words));
   };
   const label = h('label', {}, 'Share for', life);

@@ -294,16 +294,16 @@ account_id = "000000000000"`;
       await cluster.s3().send(new CreateBucketCommand({ Bucket: 'counted' }));
       await cluster.s3().send(new PutObjectCommand({ Bucket: 'counted', Key: 'k', Body: 'hello' }));
       await signIn();
-      expect(await tabs.allTextContents()).toEqual(['Buckets', 'Snapshots']);
+      expect(await tabs.allTextContents()).toEqual(['Buckets', 'Snapshots', 'Keys']);
       await page.getByRole('row', { name: /^counted 1 5 bytes/ }).waitFor();
       const { stdout } = await run(process.execPath, [PREDASTORE, 'du', '--own'], {
         env: { ...TEST_KEYS, AWS_ENDPOINT_URL: cluster.endpoint(2), AWS_CA_BUNDLE: authority() },
       });
       expect(stdout).toMatch(/^counted +5 B +1$/m);
-      await signIn(TEST_CREDENTIALS, '#keys');
+      await signIn(TEST_CREDENTIALS, '#roles');
       await page.getByText('This page requires an operator key and HTTPS.').waitFor();
       await signIn(OPERATOR, '#cluster');
-      expect(await tabs.allTextContents()).toEqual(['Cluster', 'Buckets', 'Snapshots', 'Keys']);
+      expect((await tabs.allTextContents()).join(' ')).toBe('Cluster Buckets Snapshots Keys Roles Providers');
       const { hostname } = new URL(cluster.endpoint(3));
       await page
         .getByRole('row', { name: new RegExp(`Node 3 ${hostname}:\\d+ .*(leader|member)`) })

@@ -1,7 +1,7 @@
 // The numbers and choices that the console derives from replies.
 
 import { expect, test } from '@jest/globals';
-import { accountChoiceOf } from '../../../src/console/account-field.ts';
+import { accountChoiceOf } from '../../../src/console/identities/account-field.ts';
 import { axisTop } from '../../../src/console/cluster/chart-axis.ts';
 import { metadataRoleOf, reencodingText, spaceOf } from '../../../src/console/cluster/cluster-overview.ts';
 import { LISTING_ORDER, nextOrder, sortedEntries } from '../../../src/console/objects/sorting.ts';

@@ -63,6 +63,18 @@ describe('signatures of the console', () => {
     );
   });
 
+  test('a request to IAM with a session token', async () => {
+    const session = { ...keys, sessionToken: 'PDS1.a-b_c' };
+    const request = { method: 'POST', path: '/', query: {} };
+    const signer = { keys: session, region, host, nowMs, service: 'iam' as const };
+    const ours = signedHeaders({ ...request, headers: {}, payload }, signer);
+    const theirs = await awsSigner(session, region).sign(
+      { ...request, protocol: 'https:', hostname: 'store.example', headers: { host } },
+      { signingDate, signingService: 'iam' },
+    );
+    expect(ours['authorization']).toBe(theirs.headers['authorization']);
+  });
+
   test('browsers leave a key with dots as it is', () => {
     const path = pathOf('bucket', 'a/../b');
     expect(new URL(path, 'https://store.example').pathname).toBe(path);

@@ -1,33 +1,33 @@
-// The Keys tab, which manages the access keys that are created at run time.
+// The Keys tab of an operator, which manages the access keys that are created at run time.
 
-import type { ReplyOf, RequestOf } from '../contracts/operations.ts';
+import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
+import type { App } from '../app.ts';
+import { ask, attempt, note, openDialog } from '../dialog.ts';
+import { button, fill, h, type Child } from '../dom.ts';
+import { dayText, indentedJson } from '../format.ts';
+import { listKeys } from '../s3.ts';
+import type { Session } from '../session.ts';
+import { stackedTable } from '../table.ts';
 import { accountField, OPERATOR_ACCOUNT } from './account-field.ts';
-import type { App } from './app.ts';
-import { ask, attempt, copyable, later, note, openDialog } from './dialog.ts';
-import { button, fill, h, type Child } from './dom.ts';
-import { dayText, indentedJson } from './format.ts';
-import { listKeys } from './s3.ts';
-import type { Session } from './session.ts';
-import { stackedTable } from './table.ts';
+import { listPage, newSecret } from './list-page.ts';
 
 type Key = ReplyOf<'AdminListKeys'>['keys'][number];
 type Rights = Pick<RequestOf<'AdminLimitKey'>, 'policy' | 'buckets' | 'read_only'>;
 
+const STATUS_TEXTS = {
+  inactive: 'deactivated by its user',
+  deleted: "deleted; holds the limits of its user's keys",
+  ended: 'ended with its user or role',
+};
+
 export function keysView({ session }: App): HTMLElement {
-  const place = h('div');
-  const reload = (): void => fill(place, later(keyTable(session, reload)));
-  const make = button('New key', () => attempt(() => openForm(session, undefined, reload)), {
-    class: 'primary',
+  return listPage({
+    title: 'Access keys',
+    about: 'Keys in the configuration of the nodes are not shown here.',
+    action: 'New key',
+    create: (reload) => openForm(session, undefined, reload),
+    list: (reload) => keyTable(session, reload),
   });
-  reload();
-  const about = 'Keys in the configuration of the nodes are not shown here.';
-  return h(
-    'section',
-    {},
-    h('div', { class: 'row' }, h('h1', {}, 'Access keys'), make),
-    h('p', { class: 'muted' }, about),
-    place,
-  );
 }
 
 async function keyTable(session: Session, reload: () => void): Promise<Child> {
@@ -36,21 +36,29 @@ async function keyTable(session: Session, reload: () => void): Promise<Child> {
   const names = ['Name', 'Key', 'Account', 'Permissions', 'Expires', ''];
   const rows = keys.map((key): readonly Child[] => [
     key.name === '' ? '–' : key.name,
-    h('code', {}, key.access_key_id),
+    h('div', {}, h('code', {}, key.access_key_id), key.status && h('small', {}, STATUS_TEXTS[key.status])),
     key.account,
-    key.limited ? 'as defined by its policy' : 'all permissions of its account',
+    permissionsOf(key),
     key.expires === '' ? 'never' : dayText(key.expires),
     [
-      button('Change', () => attempt(() => openForm(session, key, reload)), { class: 'link' }),
+      key.user === undefined
+        ? button('Change', () => attempt(() => openForm(session, key, reload)), { class: 'link' })
+        : undefined,
       button('Revoke', () => revoke(session, key, reload), { class: 'link' }),
     ],
   ]);
   return h('div', { class: 'card' }, stackedTable(names, rows));
 }
 
+/** A key that a tenant created has no limits of its own. */
+function permissionsOf({ user, limited }: Key): string {
+  if (user !== undefined) return `those of ${user}`;
+  return limited ? 'as defined by its policy' : 'all permissions of its account';
+}
+
 function revoke(session: Session, { access_key_id: id, name }: Key, reload: () => void): void {
   attempt(async () => {
-    const text = `Every node refuses ${name === '' ? id : name} from now on. This cannot be undone.`;
+    const text = `Every node refuses ${name === '' ? id : name}, and the keys that it created, from now on. This cannot be undone.`;
     if (!(await ask({ title: 'Revoke the key?', text, action: 'Revoke', isHarmful: true }))) return;
     await session.admin('AdminRevokeKey', { access_key_id: id });
     note('The key was revoked.');
@@ -81,7 +89,8 @@ async function openForm(session: Session, key: Key | undefined, reload: () => vo
         note('The key was updated on every node.');
       } else {
         const request = { account: account?.value() ?? '', name: name.value, ...rights, expires };
-        fill(form, secretOf(await session.admin('AdminCreateKey', request), dialog.close));
+        const made = await session.admin('AdminCreateKey', request);
+        fill(form, newSecret(made.access_key_id, made.secret_access_key, dialog.close));
       }
       reload();
     });
@@ -144,13 +153,4 @@ function rightsOf(names: string, readOnly: boolean, policyBefore: string): Right
   const buckets = names.split(/[\s,]+/).filter(Boolean);
   const staysUnlimited = policyBefore === '' && buckets.length === 0 && !readOnly;
   return staysUnlimited ? { policy: '' } : { buckets, read_only: readOnly };
-}
-
-function secretOf(made: ReplyOf<'AdminCreateKey'>, close: () => void): Child {
-  return [
-    h('p', {}, 'The secret key is shown only once. Save it now.'),
-    copyable('Access key', made.access_key_id),
-    copyable('Secret', made.secret_access_key),
-    h('footer', {}, button('Done', close, { class: 'primary' })),
-  ];
 }

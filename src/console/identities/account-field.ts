@@ -1,11 +1,11 @@
-// The choice of an account in the form for a new access key.
+// The choice of an account in the forms for a new access key, role or provider.
 //
 // The cluster has no list of accounts. An account is offered if it owns a bucket or a key, or is the user's.
 
-import { h, type Child } from './dom.ts';
-import { countText } from './format.ts';
-import { listAllUsage, listBuckets, listKeys } from './s3.ts';
-import { isRefusal, type Session } from './session.ts';
+import { h, type Child } from '../dom.ts';
+import { countText } from '../format.ts';
+import { listAllUsage, listBuckets, listKeys } from '../s3.ts';
+import { isRefusal, type Session } from '../session.ts';
 
 export const OPERATOR_ACCOUNT = '000000000000';
 const ACCOUNT = /^[0-9]{12}$/;

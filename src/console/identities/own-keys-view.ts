@@ -1,0 +1,74 @@
+// The Keys tab of a tenant, which manages the user's own access keys through the IAM API.
+
+import type { App } from '../app.ts';
+import { ask, attempt, note, openDialog } from '../dialog.ts';
+import { button, h, type Child } from '../dom.ts';
+import { dayText } from '../format.ts';
+import type { Session } from '../session.ts';
+import { stackedTable } from '../table.ts';
+import { elements, textIn, type Xml } from '../xml.ts';
+import { listPage, newSecret } from './list-page.ts';
+
+export function ownKeysView({ session }: App): HTMLElement {
+  return listPage({
+    title: 'Your access keys',
+    about:
+      session.role === undefined
+        ? 'A new key has the same permissions and expiry as the key that you signed in with.'
+        : `A new key has the permissions of the role ${session.role.name}, and outlasts this session.`,
+    action: 'New key',
+    create: (reload) => create(session, reload),
+    list: (reload) => keyTable(session, reload),
+  });
+}
+
+async function keyTable(session: Session, reload: () => void): Promise<Child> {
+  // The keys of a user fit into one page.
+  const reply = await session.iam('ListAccessKeys');
+  const keys = elements(reply, 'ListAccessKeysResult/AccessKeyMetadata/member');
+  if (keys.length === 0) return h('p', { class: 'empty' }, 'You have no access keys yet.');
+  const rows = keys.map((key) => rowOf(session, key, reload));
+  return h('div', { class: 'card' }, stackedTable(['Key', 'Status', 'Created', ''], rows));
+}
+
+function rowOf(session: Session, key: Xml, reload: () => void): readonly Child[] {
+  const id = textIn(key, 'AccessKeyId');
+  const created = textIn(key, 'CreateDate');
+  const isActive = textIn(key, 'Status') === 'Active';
+  const isInUse = id === session.keys.accessKeyId;
+  const confirm = (action: string, effect: string): Promise<boolean> => {
+    const warning = isInUse ? ' You are signed in with this key, so this page will stop working.' : '';
+    const text = `Every node refuses ${id} ${effect}.${warning}`;
+    return ask({ title: `${action} the key?`, text, action, isHarmful: true });
+  };
+  const toggle = async (): Promise<void> => {
+    if (isActive && !(await confirm('Deactivate', 'until it is activated again'))) return;
+    await session.iam('UpdateAccessKey', { AccessKeyId: id, Status: isActive ? 'Inactive' : 'Active' });
+    note(isActive ? 'The key was deactivated.' : 'The key was activated.');
+    reload();
+  };
+  const remove = async (): Promise<void> => {
+    if (!(await confirm('Delete', 'from now on. This cannot be undone'))) return;
+    await session.iam('DeleteAccessKey', { AccessKeyId: id });
+    note('The key was deleted.');
+    reload();
+  };
+  const actions = [
+    button(isActive ? 'Deactivate' : 'Activate', () => attempt(toggle), { class: 'link' }),
+    button('Delete', () => attempt(remove), { class: 'link' }),
+  ];
+  return [
+    [h('code', {}, id), isInUse ? h('small', {}, ' (in use here)') : undefined],
+    h('span', { class: `state ${isActive ? 'good' : 'careful'}` }, isActive ? 'active' : 'inactive'),
+    created === '' ? 'in the configuration file' : dayText(created),
+    created === '' ? undefined : actions,
+  ];
+}
+
+async function create(session: Session, reload: () => void): Promise<void> {
+  const reply = await session.iam('CreateAccessKey');
+  const member = (name: string): string => textIn(reply, `CreateAccessKeyResult/AccessKey/${name}`);
+  const content = newSecret(member('AccessKeyId'), member('SecretAccessKey'), () => dialog.close());
+  const dialog = openDialog('New access key', [content], 'small');
+  reload();
+}
