@@ -132,7 +132,8 @@ account_id = "000000000000"`;
       await click(page, 'Create link');
       await page.getByText('when your session ends').waitFor();
       const link = await page.getByRole('textbox', { name: 'Link' }).inputValue();
-      const follow = () => page.evaluate(async (url) => (await fetch(url, { cache: 'no-store' })).text(), link);
+      const follow = () =>
+        page.evaluate(async (url) => (await fetch(url, { cache: 'no-store' })).text(), link);
       expect(await follow()).toBe('from alice');
 
       await click(operator.getByRole('row', { name: 'writer' }), 'Revoke sessions');
