@@ -56,6 +56,21 @@ test('chunks come and go beside other messages, in order, also after the server 
   expect(wire.send(`${BASE}a`, 'r.3', Buffer.from('late'))).toBe(false);
 });
 
+test('a chunk goes to exactly the subject that was checked, also if that is not ASCII', async () => {
+  const connection = await connectWired({ servers: [...nats.urls] }, wire);
+  try {
+    const heard: string[] = [];
+    connection.subscribe('peer.>', { callback: (_, msg) => void heard.push(msg.subject) });
+    await connection.flush();
+    // The low byte of U+012E is a dot, and that of other letters is a space or a line end.
+    wire.send('peer.a\u012eb', 'r.1', Buffer.from('chunk'));
+    await eventually(() => heard.length === 1);
+    expect(heard).toEqual(['peer.a\u012eb']);
+  } finally {
+    await connection.close();
+  }
+});
+
 test('body streams that the server does not let us hear are an error at once, not a wait', async () => {
   const user = 'user: a, password: b, permissions: { subscribe: { deny: "deaf.>" } }';
   const strict = await startNats({ config: `authorization { users: [{ ${user} }] }` });
