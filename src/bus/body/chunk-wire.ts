@@ -57,7 +57,8 @@ export class ChunkWire {
         socket.uncork();
       });
     }
-    socket.write(`PUB ${subject} ${reply} ${bytes.length}\r\n`, 'latin1');
+    // A peer chooses `subject`. Latin-1 would truncate some of its letters to spaces and line ends.
+    socket.write(`PUB ${subject} ${reply} ${bytes.length}\r\n`, 'utf8');
     socket.write(bytes);
     socket.write(LINE_END);
     return true;
