@@ -2,8 +2,12 @@
 //
 // Nothing is stored between the two steps: the browser keeps the state, the nonce and the code verifier, so
 // any node can finish a sign-in. The tokens of the provider never leave this module.
+//
+// The authorization URL has only a digest of the nonce. The caller states the nonce in the second step, so a
+// stolen code and that URL would otherwise give a session at a provider that ignores PKCE.
 
 import { createHash } from 'node:crypto';
+import { claimsAt } from '../auth/policy/claims.ts';
 import type { SecretCipher } from '../auth/secret-cipher.ts';
 import type { ReplyOf, RequestOf } from '../contracts/operations.ts';
 import { providerArn, type ProviderTable } from '../contracts/roles.ts';
@@ -22,7 +26,6 @@ import {
   type SignInProvider,
 } from './oauth-client.ts';
 import type { ProviderConnections } from './provider-connections.ts';
-import { isJsonObject, type JsonObject } from './provider-http.ts';
 import { invalid, redirectPathOf } from './provider-settings.ts';
 import type { TokenVerifier } from './token-verifier.ts';
 
@@ -65,8 +68,8 @@ export class ConsoleSignIn {
         redirect_uri: redirectUri,
         scope: provider.console.scopes.join(' '),
         state,
-        nonce,
-        code_challenge: createHash('sha256').update(verifier).digest('base64url'),
+        nonce: digestOf(nonce),
+        code_challenge: digestOf(verifier),
         code_challenge_method: 'S256',
       }),
     );
@@ -84,7 +87,9 @@ export class ConsoleSignIn {
     // An operator may have changed the provider during the exchange.
     const current = this.#find(request.provider);
     if (current.id !== provider.id) throw invalid('The provider was replaced meanwhile. Sign in again.');
-    const groups = [claimAt(identity.claims, current.console.groupsClaim)].flat();
+    // Of several claims with this path, a user may control one.
+    const [claim, ...others] = claimsAt(identity.claims, current.console.groupsClaim);
+    const groups = others.length === 0 ? [claim].flat() : [];
     const roles = current.console.roles.filter(({ group }) => groups.includes(group)).map(({ role }) => role);
     return { identity, name: displayNameOf(identity), roles: [...new Set(roles)].sort() };
   }
@@ -96,12 +101,13 @@ export class ConsoleSignIn {
     { state, nonce, code_verifier: pkceCodeVerifier }: RequestOf<'FinishSignIn'>,
   ): Promise<WebIdentity> {
     const { clientId, groupsClaim } = provider.console;
-    const checks = { expectedState: state, expectedNonce: nonce, pkceCodeVerifier, idTokenExpected: true };
+    const expectedNonce = digestOf(nonce);
+    const checks = { expectedState: state, expectedNonce, pkceCodeVerifier, idTokenExpected: true };
     const tokens = await library.authorizationCodeGrant(configuration, callback, checks);
     // The library checks the claims of the ID token, but not its signature.
     const identity = await this.#parts.verifier.verifyIdToken(tokens.id_token ?? '', provider, clientId);
     const hasUserInfo = configuration.serverMetadata().userinfo_endpoint !== undefined;
-    if (claimAt(identity.claims, groupsClaim) !== undefined || !hasUserInfo) return identity;
+    if (claimsAt(identity.claims, groupsClaim).length > 0 || !hasUserInfo) return identity;
     const userInfo = await library.fetchUserInfo(configuration, tokens.access_token, identity.subject);
     return { ...identity, claims: { ...userInfo, ...identity.claims } };
   }
@@ -147,11 +153,8 @@ function callbackOf({ callback, state }: RequestOf<'FinishSignIn'>, redirectUri:
   throw new S3Error('InvalidRequest', 'The response belongs to another sign-in or provider. Sign in again.');
 }
 
-/** A claim whose name contains dots, such as a URL, takes precedence over a nested claim. */
-function claimAt(claims: JsonObject, path: string): unknown {
-  const member = (value: unknown, name: string): unknown =>
-    isJsonObject(value) && Object.hasOwn(value, name) ? value[name] : undefined;
-  return member(claims, path) ?? path.split('.').reduce(member, claims);
+function digestOf(secret: string): string {
+  return createHash('sha256').update(secret).digest('base64url');
 }
 
 function displayNameOf({ claims, subject }: WebIdentity): string {

@@ -13,7 +13,11 @@ export const UNREADABLE = Symbol('unreadable claim');
  * The values at a path such as `realm_access.roles`. A name may itself contain dots, as `kubernetes.io` does,
  * so several claims can have one path.
  */
-export function claimsAt(value: unknown, path: string, normalize = (name: string): string => name): unknown[] {
+export function claimsAt(
+  value: unknown,
+  path: string,
+  normalize = (name: string): string => name,
+): unknown[] {
   if (!isObject(value)) return [];
   return Object.entries(value).flatMap(([written, member]) => {
     const name = normalize(written);
@@ -33,7 +37,9 @@ export function conditionValueOf(claims: Claims, path: string): RequestValue | t
 
 /** OpenID Connect Core, 5.6.2. Microsoft Entra ID sends such a reference for a user with many groups. */
 function isDistributed({ _claim_names: names }: Claims, path: string): boolean {
-  return isObject(names) && Object.keys(names).some((name) => `${path}.`.startsWith(`${name.toLowerCase()}.`));
+  return (
+    isObject(names) && Object.keys(names).some((name) => `${path}.`.startsWith(`${name.toLowerCase()}.`))
+  );
 }
 
 function isScalar(value: unknown): value is string | number | boolean {

@@ -3,7 +3,8 @@
 //
 // Invariants:
 //   1. Sign-in is accepted only from gateways, which apply `[s3] console` and the rule about HTTPS.
-//   2. A sign-in gives its request slot back first. The limits of its provider bound it instead.
+//   2. A step that may wait for a provider gives its request slot back first. The limits of that provider
+//      bound it instead. The list of providers waits for the metadata, so it keeps its slot.
 //   3. A group only proposes a role. The role's trust policy decides, as for AssumeRoleWithWebIdentity.
 
 import type { OperationCall } from '../../bus/rpc/operation.ts';
@@ -46,7 +47,7 @@ export const oidcOperations = (parts: Parts) =>
     AdminListOidcProviders: (request) => serviceOf(parts).admin.list(request),
     AdminRemoveOidcProvider: (request) => serviceOf(parts).admin.remove(request),
     AdminTestOidcProvider: (request) => serviceOf(parts).admin.test(request),
-    ListSignInProviders: (_request, call) => admitSignIn(parts, call).list(),
+    ListSignInProviders: (_request, call) => signInOf(parts, call).list(),
     StartSignIn: (request, call) => admitSignIn(parts, call).start(request),
     FinishSignIn: async (request, call) => {
       const user = await admitSignIn(parts, call)
@@ -58,11 +59,16 @@ export const oidcOperations = (parts: Parts) =>
     },
   });
 
-function admitSignIn(parts: Parts, { context, admission }: OperationCall): OidcService['signIn'] {
+function signInOf(parts: Parts, { context }: OperationCall): OidcService['signIn'] {
   if (context.origin === undefined)
     throw new S3Error('AccessDenied', 'Only the console signs in this way. Use AssumeRoleWithWebIdentity.');
-  admission?.yieldSlot();
   return serviceOf(parts).signIn;
+}
+
+function admitSignIn(parts: Parts, call: OperationCall): OidcService['signIn'] {
+  const signIn = signInOf(parts, call);
+  call.admission?.yieldSlot();
+  return signIn;
 }
 
 /** Undefined if the role does not exist or does not trust the user. */

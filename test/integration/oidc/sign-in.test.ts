@@ -97,6 +97,16 @@ test.each([
     expect(written).not.toContain(secret);
 });
 
+test('the two URLs of a sign-in do not suffice to finish it at a provider that ignores PKCE', async () => {
+  const request = { provider: 'Example Corp', console_origin: ORIGIN };
+  const { url, ...attempt } = await bench.node.signIn.start(request);
+  const { pathname, search } = await provider.login(url, 'alice');
+  // This provider enforces PKCE, so the right verifier stands in for one that is not checked.
+  const nonce = new URL(url).searchParams.get('nonce');
+  const finishing = bench.node.signIn.finish({ ...request, ...attempt, nonce, callback: pathname + search });
+  await expect(finishing).rejects.toMatchObject({ code: 'InvalidIdentityToken' });
+});
+
 test('a code works once', async () => {
   const request = await logIn('alice');
   await bench.node.signIn.finish(request);
