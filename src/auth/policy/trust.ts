@@ -9,10 +9,12 @@
 //   1. A trust policy that cannot be read admits no caller.
 //   2. An Allow that names a key or role does not apply to a later one with the same ARN. A Deny does.
 //   3. Only a Federated principal admits a web identity. A Deny for `*` also applies to it.
+//   4. A condition on a claim that cannot be read is false in an Allow and true in a Deny.
 
 import { providerArn, roleArn, type ProviderRecord, type RoleRecord } from '../../contracts/roles.ts';
 import type { Identity } from '../identity.ts';
-import { evaluate, evaluateStatements, isObject, PolicyProblem, type PolicyVerdict } from './document.ts';
+import { conditionValueOf, UNREADABLE } from './claims.ts';
+import { evaluate, evaluateStatements, PolicyProblem, type PolicyVerdict } from './document.ts';
 import type { RequestValue, RequestValues } from './pattern.ts';
 import type { Reach } from './principal.ts';
 import type { PolicyRequest } from './statement.ts';
@@ -23,6 +25,9 @@ import {
   parseTrustPolicy,
   type TrustStatement,
 } from './trust-policy.ts';
+
+type TrustValue = RequestValue | typeof UNREADABLE;
+type TrustValues = (key: string) => TrustValue;
 
 interface TrustRequest {
   readonly sessionName: string;
@@ -80,7 +85,7 @@ function ownVerdicts({ policies = [], assumedRole }: Identity, question: PolicyR
 export function mayAssumeRoleWithWebIdentity(role: RoleRecord, request: WebIdentityRequest): boolean {
   if (request.provider.account !== role.account) return false;
   const arn = providerArn(request.provider);
-  const values: RequestValues = (key) => {
+  const values: TrustValues = (key) => {
     const claim = claimOfKey(key, arn);
     return claim === undefined ? commonValue(request, key) : claimValue(request, claim);
   };
@@ -109,40 +114,35 @@ export function trustStatementsOf(role: RoleRecord): readonly TrustStatement[] {
 function verdictOf(
   role: RoleRecord,
   action: string,
-  values: RequestValues,
+  values: TrustValues,
   reachOf: (statement: TrustStatement) => Reach | undefined,
 ): PolicyVerdict {
   let verdict: PolicyVerdict = 'none';
   for (const statement of trustStatementsOf(role)) {
     const reach = statement.actions.includes(action) ? (reachOf(statement) ?? 'none') : 'none';
-    if (reach === 'none' || !statement.conditions.every((condition) => condition.holds(values))) continue;
+    if (reach === 'none' || !conditionsHold(statement, values)) continue;
     if (statement.effect === 'Deny') return 'deny';
     if (verdict !== 'allow') verdict = reach === 'principal' ? 'allow' : 'allow-account';
   }
   return verdict;
 }
 
+function conditionsHold({ effect, conditions }: TrustStatement, values: TrustValues): boolean {
+  const readable: RequestValues = (key) => {
+    const value = values(key);
+    return value === UNREADABLE ? undefined : value;
+  };
+  return conditions.every((one) =>
+    values(one.key) === UNREADABLE ? effect === 'Deny' : one.holds(readable),
+  );
+}
+
 function commonValue({ sessionName, values }: TrustRequest, key: string): RequestValue {
   return key === 'sts:rolesessionname' ? sessionName : values(key);
 }
 
-/** A nested claim is written with dots, such as `realm_access.roles`. */
-function claimValue({ subject, audience, claims }: WebIdentityRequest, claim: string): RequestValue {
+function claimValue({ subject, audience, claims }: WebIdentityRequest, claim: string): TrustValue {
   if (claim === 'sub') return subject;
   if (claim === 'aud' || claim === 'app_id') return audience;
-  const path = claim === 'oaud' ? 'aud' : claim;
-  const value = memberOf(claims, path) ?? path.split('.').reduce(memberOf, claims);
-  if (Array.isArray(value)) return value.filter(isScalar).map(String);
-  return isScalar(value) ? String(value) : undefined;
-}
-
-/** Condition keys ignore case. A member that is itself in lower case takes precedence. */
-function memberOf(value: unknown, name: string): unknown {
-  if (!isObject(value)) return undefined;
-  if (Object.hasOwn(value, name)) return value[name];
-  return Object.entries(value).find(([other]) => other.toLowerCase() === name)?.[1];
-}
-
-function isScalar(value: unknown): value is string | number | boolean {
-  return typeof value === 'string' || typeof value === 'number' || typeof value === 'boolean';
+  return conditionValueOf(claims, claim === 'oaud' ? 'aud' : claim);
 }

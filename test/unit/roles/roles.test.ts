@@ -207,6 +207,30 @@ describe('AssumeRoleWithWebIdentity', () => {
       expect([change, admits('x', { ...claims, ...change })]).toEqual([change, false]);
   });
 
+  test('a condition reads a claim inside one whose name has dots', async () => {
+    await trusting(federated({ StringNotEquals: { [`${ISSUER}:kubernetes.io.namespace`]: 'guests' } }));
+    const admitted = ['jobs', 'guests'].filter((namespace) =>
+      admits('x', { 'kubernetes.io': { namespace } }),
+    );
+    expect(admitted).toEqual(['jobs']);
+  });
+
+  test.each([
+    ['names that differ in case', { org: { groups: 'staff' }, Org: { groups: 'guests' } }],
+    ['a nested claim and a name with dots', { 'org.groups': 'staff', org: { groups: 'guests' } }],
+    ['an object', { org: { groups: { guests: true } } }],
+    ['a list of objects', { org: { groups: [{ name: 'guests' }] } }],
+    ['a reference to another server', { _claim_names: { org: 'src1' } }],
+  ])('a claim with %s passes neither a negated condition nor a Deny', async (_title, claims) => {
+    const guests = { [`${ISSUER}:org.groups`]: 'guests' };
+    const outcomes = () => [admits('x', { org: { groups: ['staff'] } }), admits('x', claims)];
+    await trusting(federated({ StringNotEquals: guests }));
+    expect(outcomes()).toEqual([true, false]);
+    const deny = federated({ StringEquals: guests }, { Effect: 'Deny' });
+    await admin.set({ ...ROLE, trust_policy: document(federated(), deny) });
+    expect(outcomes()).toEqual([true, false]);
+  });
+
   test('"*" admits no web identity, but a Deny for "*" applies to one', async () => {
     await trusting(signed('*', { Action: 'sts:*' }));
     expect(admits('x')).toBe(false);
