@@ -79,8 +79,8 @@ function generalFields(role: Role | undefined): Fields<Change> {
 }
 
 /**
- * An unchanged policy is not sent. Setting a trust policy again would make it admit a new key or role that has
- * the name of a deleted one.
+ * An unchanged policy is not sent. Setting a trust policy again would make it admit a new key or role that
+ * has the name of a deleted one.
  */
 function policyField(label: string, member: 'policy' | 'trust_policy', stored: string): Fields<Change> {
   const text = h('textarea', { ...PLAIN, rows: '12', required: true }, indentedJson(stored));
