@@ -224,7 +224,8 @@ export class RoleAdmin {
 
   #summarize(role: RoleRecord): Summary {
     const { id, account, name, description, created, generation } = role;
-    const warnings = trustWarnings(role, { providers: this.#parts.providers, idOf: this.#idOf });
+    const { roles, providers } = this.#parts;
+    const warnings = trustWarnings(role, { roles, providers, idOf: this.#idOf });
     return {
       arn: roleArn(role),
       id,

@@ -1,11 +1,12 @@
-// Explains to operators which statements of a trust policy admit far more than one party, or no longer admit
+// Explains to operators which statements of a trust policy admit far more than one party, or do not admit
 // the one they name.
 
 import type { Condition } from '../auth/policy/condition.ts';
+import { parseIdentityPolicy, PolicyProblem } from '../auth/policy/document.ts';
 import { ASSUME_ROLE, ASSUME_ROLE_WITH_WEB_IDENTITY, claimOfKey } from '../auth/policy/trust-policy.ts';
 import type { TrustStatement } from '../auth/policy/trust-policy.ts';
 import { trustStatementsOf } from '../auth/policy/trust.ts';
-import { parseProviderArn, type ProviderTable, type RoleRecord } from '../contracts/roles.ts';
+import { parseProviderArn, type ProviderTable, type RoleRecord, type RoleTable } from '../contracts/roles.ts';
 
 /** The claims of common providers that say who a subject is. Others, such as a branch, anyone can choose. */
 const IDENTIFYING_CLAIMS: ReadonlySet<string> = new Set([
@@ -18,8 +19,10 @@ const IDENTIFYING_KEYS = /^(aws:(principalarn|principalaccount|userid|username)|
 const REQUIRING_OPERATOR = /^(ForAnyValue:)?(StringEquals(IgnoreCase)?|StringLike|ArnEquals|ArnLike)$/;
 /** How every subject of GitHub, GitLab and Kubernetes begins. */
 const COMMON_STARTS = ['repo:', 'project_path:', 'system:serviceaccount:'];
+const ROLE_OF_ARN = /^arn:aws:\w+::(\d{12}):(?:assumed-)?role\/([^/]+)/;
 
 export interface WarningSources {
+  readonly roles: Pick<RoleTable, 'get'>;
   readonly providers: Pick<ProviderTable, 'get'>;
   /** Undefined if no key or role has the ARN. */
   readonly idOf: (arn: string) => string | undefined;
@@ -33,6 +36,7 @@ export function trustWarnings(role: RoleRecord, sources: WarningSources): readon
     ...allowing.flatMap(openAccountWarnings),
     ...allowing.flatMap((statement) => providerWarnings(statement, sources)),
     ...allowing.flatMap(({ namedArns }) => namedArns.flatMap((arn) => staleWarnings(role, arn, sources))),
+    ...allowing.flatMap(({ namedArns }) => namedArns.flatMap((arn) => chainingWarnings(arn, sources))),
   ];
   return [...new Set(warnings)];
 }
@@ -74,6 +78,26 @@ function staleWarnings(role: RoleRecord, arn: string, { idOf }: WarningSources):
   if (id === undefined) return [`The trusted principal ${arn} was deleted.`];
   if (id === role.trustedIds[arn]) return [];
   return [`The trusted principal ${arn} was replaced. Set the trust policy again to trust the new one.`];
+}
+
+function chainingWarnings(arn: string, { roles }: WarningSources): readonly string[] {
+  const [, account, name] = ROLE_OF_ARN.exec(arn) ?? [];
+  const trusted = account === undefined || name === undefined ? undefined : roles.get(account, name);
+  if (trusted === undefined || mayAllowAssumeRole(trusted.policy)) return [];
+  return [`The policy of the trusted ${arn} does not allow sts:AssumeRole. Add it with role set --policy.`];
+}
+
+function mayAllowAssumeRole(policy: string): boolean {
+  try {
+    return parseIdentityPolicy(policy).statements.some(
+      ({ effect, actions: { entries, inverted } }) =>
+        effect === 'Allow' &&
+        entries.some((entry) => entry.matches(ASSUME_ROLE, () => undefined)) !== inverted,
+    );
+  } catch (error) {
+    if (error instanceof PolicyProblem) return false;
+    throw error;
+  }
 }
 
 function requiresValue({ operator, wanted }: Condition, isOpen: (pattern: string) => boolean): boolean {

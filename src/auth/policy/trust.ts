@@ -2,7 +2,8 @@
 //
 // As at AWS, an explicit Deny in any policy wins, and the trust policy must allow the caller. The caller's
 // own policy must also allow `sts:AssumeRole`, unless the caller is in the role's account and the trust
-// policy names it directly. A session policy must always allow it.
+// policy names it directly. Unlike at AWS, a session has no such exception: the policy of its role and its
+// session policy must always allow the call.
 // Source: https://docs.aws.amazon.com/STS/latest/APIReference/API_AssumeRole.html.
 //
 // Invariants:
@@ -14,10 +15,9 @@
 import { providerArn, roleArn, type ProviderRecord, type RoleRecord } from '../../contracts/roles.ts';
 import type { Identity } from '../identity.ts';
 import { conditionValueOf, UNREADABLE } from './claims.ts';
-import { evaluate, evaluateStatements, PolicyProblem, type PolicyVerdict } from './document.ts';
+import { evaluate, PolicyProblem, type PolicyVerdict } from './document.ts';
 import type { RequestValue, RequestValues } from './pattern.ts';
 import type { Reach } from './principal.ts';
-import type { PolicyRequest } from './statement.ts';
 import {
   ASSUME_ROLE,
   ASSUME_ROLE_WITH_WEB_IDENTITY,
@@ -66,20 +66,9 @@ export function mayAssumeRole(role: RoleRecord, request: AssumeRoleRequest): boo
   );
   if (trust === 'deny' || trust === 'none') return false;
   const question = { action: ASSUME_ROLE, resource: roleArn(role), caller, values };
-  const own = ownVerdicts(identity, question);
+  const own = (identity.policies ?? []).map((policy) => evaluate(policy, question));
   if (own.includes('deny')) return false;
   return !own.includes('none') || (trust === 'allow' && caller.accountId === role.account);
-}
-
-/**
- * The policy of the caller's role, which comes first, is no boundary here: only operators write trust
- * policies. It has no statements if it cannot be read.
- */
-function ownVerdicts({ policies = [], assumedRole }: Identity, question: PolicyRequest): PolicyVerdict[] {
-  return policies.map((policy, index) => {
-    const isRolePolicy = assumedRole !== undefined && index === 0 && policy.statements.length > 0;
-    return isRolePolicy ? evaluateStatements(policy, question) : evaluate(policy, question);
-  });
 }
 
 export function mayAssumeRoleWithWebIdentity(role: RoleRecord, request: WebIdentityRequest): boolean {

@@ -8,7 +8,7 @@ const SETTINGS = {
   '--read-write': 'the default with --bucket; with role set, lets a read-only role write',
   '--policy FILE': 'an IAM policy, instead of the three flags above',
   '--trust-key ID...': 'this access key may assume the role',
-  '--trust-role NAME...': 'sessions of this role (a name or an ARN) may assume it',
+  '--trust-role NAME...': 'sessions of this role (a name or an ARN) may assume it, if its policy allows that',
   '--trust-account DIGITS...': 'callers of this account may assume it, if their own policy allows that',
   '--external-id TEXT': 'what these three must send as ExternalId',
   '--provider ISSUER': 'an OIDC provider of the account; needs --subject or --group',

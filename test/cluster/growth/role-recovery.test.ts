@@ -75,9 +75,16 @@ test('the commands change, revoke and delete a role, with effect on its sessions
   expect([await reads(second), await reads(third)]).toEqual(['AccessDenied', 'ok']);
 
   const chained = await createRole('chained', '--trust-role job');
+  expect(await outcomeOf(assume(chained, third))).toBe('AccessDenied');
+  const Statement = { Effect: 'Allow', Action: ['s3:*', 'sts:AssumeRole'], Resource: '*' };
+  const policy = JSON.stringify({ Version: '2012-10-17', Statement });
+  const allowChaining = () =>
+    cluster.ask(1, 'AdminSetRole', { account: arn.split(':')[4], name: 'job', policy });
+  await allowChaining();
   expect(await reads(await assume(chained, third))).toBe('ok');
   await run('predastore role delete job');
   await createRole('job', `--trust-key ${TEST_CREDENTIALS.accessKeyId}`);
+  await allowChaining();
   expect(await reads(third)).toBe('AccessDenied');
   expect(await outcomeOf(assume(chained, await assume(arn)))).toBe('AccessDenied');
   expect(await run('predastore role list')).toContain(`warning: The trusted principal ${arn} was replaced`);

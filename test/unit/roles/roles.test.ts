@@ -113,17 +113,28 @@ describe('AssumeRole', () => {
     expect(assumes(userArn('ALICE'), { identity: { policies: [] } })).toBe(false);
   });
 
-  test('a role that is named needs no permission of its own, but its session policy must allow the call', async () => {
-    const { arn } = await create({ name: 'source', trust: { accounts: [OWN] } });
-    const assumesWith = (own) => {
-      const policy = own && document(OWN_POLICIES[own]);
-      const assumed = { name: 'source', sessionName: 'job', policy };
-      return assumes(arn, { identity: roleIdentity(stored.get(`${OWN}/source`), assumed, silentLogger) });
-    };
-    await create({ trust: { roles: ['source'] } });
-    expect([undefined, 'allows', 'silent'].map(assumesWith)).toEqual([true, true, false]);
-    await admin.set({ ...ROLE, trust: { accounts: [OWN] } });
-    expect([undefined, 'allows'].map(assumesWith)).toEqual([false, false]);
+  test.each([{ roles: ['source'] }, { accounts: [OWN] }])(
+    'a session that is trusted by %j needs the permission of its role and of its session policy',
+    async (trust) => {
+      const { arn } = await create({ name: 'source', trust: { accounts: [OWN] } });
+      await create({ trust });
+      const assumesWith = (own) => {
+        const policy = own && document(OWN_POLICIES[own]);
+        const assumed = { name: 'source', sessionName: 'job', policy };
+        return assumes(arn, { identity: roleIdentity(stored.get(`${OWN}/source`), assumed, silentLogger) });
+      };
+      expect([undefined, 'allows', 'silent'].map(assumesWith)).toEqual([false, false, false]);
+      await admin.set({ account: OWN, name: 'source', policy: document(OWN_POLICIES.allows) });
+      expect([undefined, 'allows', 'silent'].map(assumesWith)).toEqual([true, true, false]);
+    },
+  );
+
+  test('a trusted role is reported until its policy allows sts:AssumeRole', async () => {
+    await create({ name: 'source', trust: { accounts: [OWN] } });
+    const { warnings } = await create({ trust: { roles: ['source'] } });
+    expect(warnings).toEqual([expect.stringContaining('role/source does not allow sts:AssumeRole')]);
+    await admin.set({ account: OWN, name: 'source', policy: document(OWN_POLICIES.allows) });
+    expect((await admin.list(ROLE)).roles[0].warnings).toEqual([]);
   });
 
   test('conditions and a Deny apply', async () => {
