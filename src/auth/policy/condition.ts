@@ -23,6 +23,8 @@ export interface Condition {
   /** The operator as written, for those who judge policies. */
   readonly operator: string;
   readonly wanted: readonly string[];
+  /** The names of the variables in `wanted`, in lower case. */
+  readonly variables: readonly string[];
   holds(values: RequestValues): boolean;
 }
 
@@ -165,7 +167,10 @@ export function compileCondition(
 ): Condition {
   const name = parseOperator(text.operator);
   const key = text.key.toLowerCase();
-  const described = { key, operator: text.operator, wanted: text.wanted };
+  const names = text.wanted
+    .filter((wanted) => wanted.includes('${'))
+    .flatMap((wanted) => new Pattern(wanted, { wildcards: false, variables }).variables);
+  const described = { key, operator: text.operator, wanted: text.wanted, variables: names };
   const unsupported = { ...described, unsupported: true, holds: () => false };
   if (name === undefined || !isSupported(key)) return unsupported;
   const { operator } = name;
