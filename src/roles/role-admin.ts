@@ -5,6 +5,7 @@
 // member.
 
 import { PolicyProblem } from '../auth/policy/document.ts';
+import { openEnforceable } from '../auth/policy/enforceable.ts';
 import { scopeOf } from '../auth/policy/key-scope.ts';
 import { parseTrustPolicy, type TrustStatement } from '../auth/policy/trust-policy.ts';
 import { policyAfter } from '../cluster/access-key-changes.ts';
@@ -247,7 +248,18 @@ function rolePolicyAfter(request: Settings, before: string): string {
       'The role has a custom policy, and replacing it may grant more. Send a new policy, or name both the buckets and whether the role is read-only or read-write.',
     );
   }
-  return policyAfter(request, before);
+  const policy = policyAfter(request, before);
+  if (request.policy !== undefined) requireEnforceable(policy);
+  return policy;
+}
+
+function requireEnforceable(policy: string): void {
+  try {
+    openEnforceable(policy);
+  } catch (error) {
+    if (error instanceof PolicyProblem) throw invalidRequest(`Invalid policy: ${error.message}`);
+    throw error;
+  }
 }
 
 function statementsIn(trustPolicy: string): readonly TrustStatement[] {

@@ -276,6 +276,12 @@ describe('a role is refused', () => {
   test.each([
     ['needs a trust policy', {}],
     ['needs a policy', { trust, buckets: undefined }],
+    ['Statement 1', { trust, buckets: undefined, policy: document(signed('*', { Resource: '*' })) }],
+    ['Statement 1', { trust, buckets: undefined, policy: document({ Effect: 'Allow', Action: 's3:*' }) }],
+    [
+      'Invalid effect',
+      { trust, buckets: undefined, policy: document({ ...OWN_POLICIES.silent, Effect: 'allow' }) },
+    ],
     ['not both', { trust, ...policy(signed(OWN)) }],
     ['Spinifex has a role', { trust, name: 'spinifex' }],
     ['Name a key', { trust: {} }],
