@@ -20,6 +20,8 @@ export interface PolicyRequest {
 
 /** Something that a text of the request is compared with. */
 export interface TextMatcher {
+  /** The names of its variables, in lower case. */
+  readonly variables?: readonly string[];
   matches(text: string, values: RequestValues): boolean;
   /** Whether the request has a value for each of its variables. */
   isKnown(values: RequestValues): boolean;
@@ -54,7 +56,7 @@ export function reachOfStatement(statement: Statement, question: PolicyRequest):
   if (reach === 'none') return 'none';
   const speaks =
     includes(statement, 'actions', question) &&
-    includes(statement, 'resources', question) &&
+    includesResource(statement, question) &&
     statement.conditions.every((condition) => holds(condition, statement, question));
   return speaks ? reach : 'none';
 }
@@ -74,8 +76,22 @@ export function namesAction(
   });
 }
 
+/** For Spinifex's principals, a variable that is an attribute of a session is unsupported. */
+function includesResource(statement: Statement, question: PolicyRequest): boolean {
+  if (question.caller.ofSpinifex !== true) return includes(statement, 'resources', question);
+  const { inverted, entries } = statement.resources;
+  const known = entries.filter(({ variables = [] }) => !variables.some(isSessionKey));
+  if (known.length === entries.length) return includes(statement, 'resources', question);
+  if (statement.effect === 'Allow') return false;
+  return (
+    !inverted || includes({ ...statement, resources: { inverted, entries: known } }, 'resources', question)
+  );
+}
+
 function holds(condition: Condition, { effect }: Statement, { caller, values }: PolicyRequest): boolean {
-  const isUnknown = condition.unsupported || (caller.ofSpinifex === true && isSessionKey(condition.key));
+  const isUnknown =
+    condition.unsupported ||
+    (caller.ofSpinifex === true && (isSessionKey(condition.key) || condition.variables.some(isSessionKey)));
   return isUnknown ? effect === 'Deny' : condition.holds(values);
 }
 

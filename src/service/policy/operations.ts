@@ -2,7 +2,7 @@
 // the policy, which is returned exactly as it was set.
 
 import { isOnlyOfSnapshots } from '../../auth/policy/actions.ts';
-import { IS_SNAPSHOT_KEY } from '../../auth/policy/condition-keys.ts';
+import { IS_SNAPSHOT_KEY, isSessionKey, TOKEN_ISSUE_TIME_KEY } from '../../auth/policy/condition-keys.ts';
 import { parseBucketPolicy, PolicyProblem, type Policy } from '../../auth/policy/document.ts';
 import { isPublicPolicy } from '../../auth/policy/public-policy.ts';
 import { refuseDerivedNames } from '../../auth/policy/snapshot-names.ts';
@@ -11,8 +11,12 @@ import { S3Error } from '../../contracts/s3-errors.ts';
 import { accessOf, authorizeOwnBucket } from '../access/access.ts';
 import { notConfigured, onBucket, storeSetting, requiredSetting } from '../bucket-settings.ts';
 import { invalidRequest, type ServiceParts } from '../handler.ts';
+import type { StsSource } from '../sts/sts-parts.ts';
 
-export const policyOperations = (parts: ServiceParts) => ({
+/** The names of variables that releases without sessions can parse. */
+const EARLIER_VARIABLE = /^[a-z0-9]+:[^~]+$/;
+
+export const policyOperations = (parts: ServiceParts & StsSource) => ({
   ...onBucket(
     parts,
     {
@@ -22,6 +26,7 @@ export const policyOperations = (parts: ServiceParts) => ({
         if (accessOf(parts, bucket).block.BlockPublicPolicy && isPublicPolicy(policy))
           throw new S3Error('AccessDenied');
         requireReadableEverywhere(parts, policy);
+        requireProviderKeysEverywhere(parts, policy);
         return storeSetting(parts, bucket, 'policy', request.Policy);
       },
       DeleteBucketPolicy: (bucket) => storeSetting(parts, bucket, 'policy', undefined),
@@ -48,6 +53,20 @@ function requireReadableEverywhere({ snapshots }: ServiceParts, { statements }: 
       'MalformedPolicy',
       `The condition key predastore:IsSnapshot is not available yet. ${problem}`,
     );
+}
+
+/** Releases without sessions cannot read the condition keys and variables of OIDC providers either. */
+function requireProviderKeysEverywhere({ sts }: StsSource, { statements }: Policy): void {
+  const [name] = statements.flatMap(({ conditions, resources }) => [
+    ...conditions.map(({ key }) => key).filter((key) => isSessionKey(key) && key !== TOKEN_ISSUE_TIME_KEY),
+    ...resources.entries
+      .flatMap(({ variables = [] }) => variables)
+      .filter((one) => !EARLIER_VARIABLE.test(one)),
+  ]);
+  if (name === undefined) return;
+  const problem = sts?.missingSupport();
+  if (problem !== undefined)
+    throw new S3Error('MalformedPolicy', `The key ${name.slice(0, 300)} is not available yet. ${problem}`);
 }
 
 function readPolicy({ accounts, userKeys }: ServiceParts, text: string, bucket: string): Policy {

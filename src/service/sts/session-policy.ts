@@ -4,14 +4,8 @@
 // its role allow.
 
 import { managedStatement } from '../../auth/iam/grants.ts';
-import {
-  openDocument,
-  parseIdentityPolicy,
-  PolicyProblem,
-  strictEffect,
-  VERSION_WITH_VARIABLES,
-} from '../../auth/policy/document.ts';
-import { isNestedTooDeeply } from '../../contracts/document-limits.ts';
+import { PolicyProblem, VERSION_WITH_VARIABLES } from '../../auth/policy/document.ts';
+import { openEnforceable } from '../../auth/policy/enforceable.ts';
 import type { RequestOf } from '../../contracts/operations.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
 
@@ -28,16 +22,9 @@ export function sessionPolicyOf({
 }
 
 /** A statement that cannot be enforced as it is written is refused now, instead of denying requests later. */
-function inlinePolicyOf(text: string): ReturnType<typeof openDocument> {
+function inlinePolicyOf(text: string): ReturnType<typeof openEnforceable> {
   try {
-    if (isNestedTooDeeply(text)) throw new PolicyProblem('The policy is nested too deeply.');
-    const document = openDocument(text);
-    for (const statement of document.statements) strictEffect(statement);
-    const index = parseIdentityPolicy(text).statements.findIndex(({ unsupported }) => unsupported);
-    if (index < 0) return document;
-    throw new PolicyProblem(
-      `Statement ${index + 1} lacks an Action or a Resource, or has an unsupported element, condition or variable.`,
-    );
+    return openEnforceable(text);
   } catch (error) {
     if (error instanceof PolicyProblem)
       throw new S3Error('MalformedPolicyDocument', error.message, {}, error);
