@@ -24,6 +24,8 @@ export const assumedRoleFields = fields(
     webIdentity: fields({ provider: text, providerId: text, subject: text, audience: text }, {}),
     /** The principal ARN of the caller of AssumeRole. */
     assumedBy: text,
+    /** The id of that caller, if it was a session. The session of a key has the ARN of the key. */
+    assumedBySession: text,
   },
 );
 export type AssumedRole = TypeOf<typeof assumedRoleFields>;
