@@ -9,6 +9,7 @@ import { hash } from 'node:crypto';
 import { keyIdOfArn } from '../auth/access-keys.ts';
 import { encryptUserSecret, hasConfiguredUser } from '../auth/configured-user.ts';
 import { principalArnOf, type ConfiguredCredentials } from '../auth/credentials.ts';
+import { mayBeOperatorKey } from '../auth/operator-keys.ts';
 import { PolicyProblem } from '../auth/policy/document.ts';
 import type { SecretCipher } from '../auth/secret-cipher.ts';
 import { assumedRecord, type RoleTables } from '../auth/sessions/role-identity.ts';
@@ -110,7 +111,7 @@ export class UserKeys implements UserKeyStore {
     if (derived !== undefined) return { account, derived };
     throw new S3Error(
       'AccessDenied',
-      'Only an access key of this store, or a role session from such a key or from a web identity, can manage access keys.',
+      "Only an access key of this store, or a role session that a user's valid key or a web identity assumed directly, can manage access keys.",
     );
   }
 
@@ -130,7 +131,8 @@ export class UserKeys implements UserKeyStore {
 
   /**
    * Callers choose their session names, so a person is the subject of a web identity, or else a session name
-   * of the user who assumed the role. That user's key is a creator too, and must still be active.
+   * of the user who assumed the role. That user's key is a creator too, and must still be valid. A chain
+   * of roles or sessions has no keys, because they would survive the revocation of its earlier links.
    */
   #derivedFromSession(id: string, role: AssumedRole): KeyDerivation | undefined {
     const { webIdentity, assumedBy, sessionName } = role;
@@ -138,9 +140,16 @@ export class UserKeys implements UserKeyStore {
       const user = personIn(role, ['web', webIdentity.providerId, webIdentity.subject]);
       return { user, ...lineageAfter(id, undefined), role };
     }
+    if (role.assumedBySession !== undefined) return undefined;
     const source = this.#derivedFromKey(keyIdOfArn(assumedBy) ?? '');
-    if (source === undefined) return undefined;
+    if (source === undefined || source.role !== undefined || this.#hasExpired(source)) return undefined;
     return { user: personIn(role, ['key', source.user, sessionName]), ...lineageAfter(id, source), role };
+  }
+
+  #hasExpired({ user, userCreated }: KeyDerivation): boolean {
+    const { keys, clock } = this.#parts;
+    const expires = userCreated === undefined ? undefined : keys.get(user)?.expires;
+    return expires !== undefined && Date.parse(expires) <= clock.nowMs();
   }
 
   #isOf({ account, derived }: User, record: AccessKeyRecord): boolean {
@@ -215,6 +224,7 @@ export class UserKeys implements UserKeyStore {
     if ((this.#changeable(user, id).status === undefined) === isActive) return;
     const changed = await keys.change(id, (before) => {
       if (!this.#isOf(user, before)) throw noSuchKey(id);
+      if (!isActive) refuseOperatorKey(before);
       return withStatus(before, isActive ? undefined : 'inactive');
     });
     if (changed === undefined) throw noSuchKey(id);
@@ -224,7 +234,7 @@ export class UserKeys implements UserKeyStore {
 
   async #delete(user: User, id: string): Promise<void> {
     const { keys, log } = this.#parts;
-    this.#changeable(user, id);
+    refuseOperatorKey(this.#changeable(user, id));
     if ((await deleteKey(keys, id)) === undefined) throw noSuchKey(id);
     log.info('a tenant deleted an access key', {
       id,
@@ -259,6 +269,15 @@ function personIn({ id, generation }: AssumedRole, person: readonly string[]): s
 function isThroughRole({ derived }: AccessKeyRecord, creator: string): boolean {
   const creators = derived?.creators ?? [];
   return creators.slice(creators.indexOf(creator) + 1).some((id) => id.startsWith(SESSION_ID_PREFIX));
+}
+
+/** A created key never has the admin API, so a rotation of this key could lock the operator out. */
+function refuseOperatorKey(record: AccessKeyRecord): void {
+  if (!mayBeOperatorKey(record)) return;
+  throw new S3Error(
+    'UnmodifiableEntity',
+    `${record.id} has the admin API, which keys from CreateAccessKey lack. Replace it with predastore key create and key revoke.`,
+  );
 }
 
 function notStored(): S3Error {

@@ -92,6 +92,7 @@ export async function assumeRole(
   return roleSession(sts, role, durationSeconds, {
     sessionName,
     assumedBy: principalArn,
+    ...(identity.session !== undefined && { assumedBySession: identity.session.id }),
     ...(policy !== undefined && { policy }),
   });
 }

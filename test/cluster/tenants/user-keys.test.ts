@@ -101,6 +101,22 @@ test('a trust policy cannot name a created key, which it would never match', asy
   expect(await trusting(first)).toMatchObject({ code: 0 });
 });
 
+test('the session of a key cannot get a long-lived key through a role', async () => {
+  const policyOf = (Statement) => JSON.stringify({ Version: '2012-10-17', Statement });
+  await cluster.ask(1, 'AdminCreateRole', {
+    account: ACCOUNT,
+    name: 'chained',
+    trust_policy: policyOf({ Effect: 'Allow', Principal: { AWS: ACCOUNT }, Action: 'sts:AssumeRole' }),
+    policy: policyOf({ Effect: 'Allow', Action: 'iam:CreateAccessKey', Resource: '*' }),
+  });
+  const ofKey = await new STS(optionsOf(await firstKey())).getSessionToken({});
+  const { Credentials } = await new STS(optionsOf(credentialsOf(ofKey.Credentials))).assumeRole({
+    RoleArn: `arn:aws:iam::${ACCOUNT}:role/chained`,
+    RoleSessionName: 'alice',
+  });
+  expect(await outcome(create(credentialsOf(Credentials)))).toBe('AccessDenied');
+});
+
 test('revoking the session of a role ends the key that it created', async () => {
   const policyOf = (Statement) => JSON.stringify({ Version: '2012-10-17', Statement });
   await cluster.ask(1, 'AdminCreateRole', {

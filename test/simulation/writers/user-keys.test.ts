@@ -289,6 +289,22 @@ story('concurrent requests on two nodes create ten keys, which are listed in pag
   );
 });
 
+story('a key with the admin API is neither deleted nor deactivated through IAM', async () => {
+  account = '000000000000';
+  const withActions = (...actions) => firstKey({ policy: policyOf(allow(['iam:*', ...actions])) });
+  for (const admin of [await firstKey(), await withActions('predastore:Admin')]) {
+    const second = await create(admin);
+    for (const caller of [admin, second]) {
+      expect(await outcome(update(caller, admin, 'Inactive'))).toBe('UnmodifiableEntity');
+      expect(await outcome(remove(caller, admin))).toBe('UnmodifiableEntity');
+    }
+    expect(await isOperator(node.parts, contextOf(admin), 'AdminListKeys')).toBe(true);
+    expect(await outcome(remove(admin, second))).toBe('OK');
+  }
+  const ordinary = await withActions('s3:*');
+  expect(await outcome(remove(ordinary, ordinary))).toBe('OK');
+});
+
 story('nothing is changed while a node runs an earlier release', async () => {
   const first = await firstKey();
   const mixed = await nodeOf(1, { missingSupport: () => 'Upgrade every node.' });
@@ -404,6 +420,19 @@ describe('a session of a role', () => {
       expect(await reads(key)).toBe('AccessDenied');
     });
   }
+
+  story('creates no key if the key of a role assumed it', async () => {
+    const session = await sessionOf({ assumedBy: arnOf(await create(await person('alice'))) });
+    expect(await outcome(create(session))).toBe('AccessDenied');
+  });
+
+  story('creates no key after the key that assumed the role has expired', async () => {
+    const expires = new Date(node.parts.nowMs() + 5_000).toISOString();
+    const session = await sessionOf({ assumedBy: arnOf(await firstKey({ expires })) });
+    expect(await outcome(create(session))).toBe('OK');
+    await cluster.time.sleep(5_000);
+    expect(await outcome(create(session))).toBe('AccessDenied');
+  });
 
   story('loses its keys, and creates no more, when the key that assumed the role is revoked', async () => {
     const stolen = await firstKey();
