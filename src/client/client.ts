@@ -58,6 +58,12 @@ export interface ClientOptions {
   readonly silenceTimeoutMs?: number;
 }
 
+/** The `S3-Accept` header of a call, and the timeout that matches its heartbeat interval. */
+interface Liveness {
+  readonly accept: string;
+  readonly silenceTimeoutMs: number;
+}
+
 export class Client {
   readonly #parts: ClientParts;
   readonly #node: NodeId | undefined;
@@ -65,8 +71,8 @@ export class Client {
   readonly #originSigner: OriginSigner | undefined;
   readonly #signing: SigningOptions | undefined;
   readonly #login: AccessKeyLogin | undefined;
-  readonly #accept: string;
-  readonly #longPoll: { readonly accept: string; readonly silenceTimeoutMs: number };
+  readonly #usual: Liveness;
+  readonly #longPoll: Liveness;
   readonly #subjects = new Map<OperationName, string>();
 
   constructor(options: ClientOptions) {
@@ -90,7 +96,7 @@ export class Client {
       alive: Math.min(CALL_ALIVE_INTERVAL_MS, Math.ceil(silenceTimeoutMs / 4)),
       ...(options.quic === undefined ? {} : { quic: options.quic.self }),
     };
-    this.#accept = headerJson(accept);
+    this.#usual = { accept: headerJson(accept), silenceTimeoutMs };
     // Heartbeats at the usual interval would cost a node more than the polls that wait.
     this.#longPoll = {
       accept: headerJson({ ...accept, alive: LONG_POLL_ALIVE_MS }),
@@ -136,12 +142,12 @@ export class Client {
     const direct = node === undefined ? this.#direct?.direct(operation, parameters, options) : undefined;
     if (direct !== undefined) return direct;
     const headers = this.#headersOf(operation, context);
-    const longPoll = operations[operation].longPoll === true ? this.#longPoll : undefined;
-    headers.append(HEADER.accept, longPoll?.accept ?? this.#accept);
+    const { accept, silenceTimeoutMs } =
+      operations[operation].longPoll === true ? this.#longPoll : this.#usual;
+    headers.append(HEADER.accept, accept);
     const sign =
       this.#signing && messageSigner(this.#signing, this.#parts.bus.clock, operations[operation].subject);
     const subject = node === undefined ? this.#subjectOf(operation) : this.#subjectAt(operation, node);
-    const silenceTimeoutMs = longPoll?.silenceTimeoutMs;
     const exchange = new PendingExchange(this.#parts.inbox, subject, headers, {
       signal,
       sign,

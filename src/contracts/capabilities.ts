@@ -15,7 +15,7 @@ const FEATURES = {
   'complete-history': 'the change feed and snapshots',
   /** The node's event publisher appends events to the backlog of webhooks. */
   webhooks: 'webhooks',
-  /** The node enforces the policies and revocations of sessions, and the limits of keys that tenants create. */
+  /** The node enforces the limits of sessions and of the keys that tenants create. */
   sessions: 'roles, sessions and keys that tenants create',
 } as const;
 

@@ -323,7 +323,7 @@ export const TICKET_DIAL_MS = 1_500;
 export const TICKET_REDIAL_DELAY_MS = 60_000;
 /** The interval of the heartbeats for a running call, if the caller requests them. */
 export const CALL_ALIVE_INTERVAL_MS = 2_000;
-/** The heartbeat interval of a long poll. A watcher notices a failed node this much later than other callers. */
+/** The heartbeat interval of a long poll. A watcher notices a failed node this much later. */
 export const LONG_POLL_ALIVE_MS = 20_000;
 /** A caller abandons a call after this long without a message: five missed heartbeats. */
 export const CALL_SILENCE_TIMEOUT_MS = 10_000;

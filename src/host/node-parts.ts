@@ -86,13 +86,7 @@ export class NodeParts {
       traffic,
     });
     if (storage === undefined) {
-      if (gateway !== undefined)
-        await services.startGatewayOnly(
-          bus,
-          await this.#startIdentities({ bus, clusterKey: keys.clusterKey }),
-        );
-      const leader = observeThroughPeers(this.#settings.config, bus);
-      await this.#answerProbes(leader, { checks: checksThroughPeers({ layout: this.#layout, leader }, bus) });
+      await this.#startWithoutStorage(services, bus, keys);
       return undefined;
     }
     const metadata = await this.#withClusterKeyCheck(keys, () => this.#startMetadata(bus, keys.clusterKey));
@@ -101,13 +95,8 @@ export class NodeParts {
       () => this.#layout.follow(metadata.members),
       () => this.#layout.stop(),
     );
-    const { accessKeys } = metadata;
-    const identities = await this.#startIdentities({
-      bus,
-      clusterKey: keys.clusterKey,
-      accessKeys,
-      sessionTables: metadata,
-    });
+    const tables = { accessKeys: metadata.accessKeys, sessionTables: metadata };
+    const identities = await this.#startIdentities({ bus, clusterKey: keys.clusterKey, ...tables });
     if ((await metadata.status()).fenced) {
       this.isFenced = true;
       await services.startFenced(bus, metadata, identities);
@@ -149,6 +138,13 @@ export class NodeParts {
         this.#settings.config.maintenance.repair.enabled ? services.maintenance?.report.repair : undefined,
     });
     return planes.disks.store;
+  }
+
+  async #startWithoutStorage(services: NodeServices, bus: Bus, { clusterKey }: NodeKeys): Promise<void> {
+    if (this.#settings.node.gateway !== undefined)
+      await services.startGatewayOnly(bus, await this.#startIdentities({ bus, clusterKey }));
+    const leader = observeThroughPeers(this.#settings.config, bus);
+    await this.#answerProbes(leader, { checks: checksThroughPeers({ layout: this.#layout, leader }, bus) });
   }
 
   async #answerProbes(observer: LeaderObserver, host: HostObserver): Promise<void> {

@@ -218,14 +218,8 @@ export class NodeServices {
     if (node.gateway !== undefined) {
       const direct = config.s3.directCalls ? { direct: directObjects(service) } : {};
       const client = createClient({ bus, node: self, originSigner: identities.originSigner, ...direct });
-      await this.#startGateway({
-        client,
-        identities,
-        readiness,
-        buckets: stores.buckets,
-        accessLog,
-        join: enrollment.endpoint,
-      });
+      const local = { readiness, buckets: stores.buckets, accessLog, join: enrollment.endpoint };
+      await this.#startGateway({ client, identities, ...local });
     }
     await this.#parts.start(
       'storage config',

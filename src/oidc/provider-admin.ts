@@ -67,14 +67,13 @@ export class ProviderAdmin {
   }
 
   /** Sessions name the id of their provider, so they end with the record. */
-  async remove(name: Name): Promise<ReplyOf<'AdminRemoveOidcProvider'>> {
+  async remove(name: Name): Promise<void> {
     const { providers, log } = this.#parts;
     const { id, account, issuer } = await this.#find(name);
     await providers.change(account, providerName(issuer), (before) =>
       before?.id === id ? undefined : before,
     );
     log.info('an OIDC provider was removed', { provider: providerArn(name) });
-    return {};
   }
 
   async test(name: Name): Promise<ReplyOf<'AdminTestOidcProvider'>> {

@@ -56,10 +56,11 @@ export class RateLimiter {
   #mayApply({ context: { accountId = '', origin }, parameters }: OperationCall): boolean {
     if (isInternal(origin)) return false;
     const { table } = this.#parts;
-    const { Bucket: name, CopySource: source } = parameters;
+    const { Bucket: given, CopySource: source } = parameters;
+    const name = typeof given === 'string' ? given : '';
     // The limits of a snapshot are those of its source, which is known only after the name is resolved.
-    if (typeof name === 'string' && isSnapshotBucketName(name)) return true;
-    const bucket = typeof name === 'string' ? table.bucket(name) : undefined;
+    if (isSnapshotBucketName(name)) return true;
+    const bucket = table.bucket(name);
     // The bucket of a copy's source is known only after parsing.
     if (bucket?.settings?.rateLimit !== undefined || source !== undefined) return true;
     return table.ofAccount(accountId === '' ? (bucket?.account ?? '') : accountId) !== undefined;

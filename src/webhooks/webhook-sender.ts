@@ -198,12 +198,13 @@ export class WebhookSender {
     const outages = this.#outages;
     const message = await this.#load(account, attempt.event);
     if (signal.aborted) return;
-    if (message !== undefined && 'kind' in message) return this.#fail(attempt, message, outages);
+    if (message !== undefined && 'kind' in message) this.#fail(attempt, message, outages);
     // The dispatcher stops the sender of a removed webhook, but a view that is being replaced lacks it too.
-    if (!this.#isCurrent() && !this.dispatch()) return attempt.retry(RETRY_FIRST_MS);
-    if (attempt.isDropped()) return attempt.finish();
-    if (message?.sequence !== attempt.event.sequence) return this.#parts.onMissingEvent();
-    return this.#send(attempt, message, { outages, signal });
+    else if (!this.#isCurrent() && !this.dispatch()) attempt.retry(RETRY_FIRST_MS);
+    else if (attempt.isDropped()) attempt.finish();
+    else if (message?.sequence === attempt.event.sequence)
+      await this.#send(attempt, message, { outages, signal });
+    else this.#parts.onMissingEvent();
   }
 
   #isCurrent(): boolean {
@@ -230,8 +231,10 @@ export class WebhookSender {
   ): Promise<void> {
     const { clock, metrics } = this.#parts;
     const outcome = await this.#endpoint.post({ id, body: payload.toString('utf8') }, signal);
-    if (outcome.kind !== 'delivered')
-      return signal.aborted ? undefined : this.#fail(attempt, outcome, outages);
+    if (outcome.kind !== 'delivered') {
+      if (!signal.aborted) this.#fail(attempt, outcome, outages);
+      return;
+    }
     this.#endOutage();
     this.#status = { ...this.#status, lastDeliveryMs: clock.nowMs() };
     metrics.delivered.add(1, { webhook: this.#record.name });
@@ -243,7 +246,8 @@ export class WebhookSender {
     const { backlog, clock } = this.#parts;
     do {
       try {
-        return await backlog.remove(sequence);
+        await backlog.remove(sequence);
+        return;
       } catch (error) {
         this.#warn('a delivered event cannot be removed from the backlog yet', { reason: messageOf(error) });
         await clock.sleep(RETRY_FIRST_MS, signal);

@@ -52,7 +52,8 @@ export class SnapshotReadBench {
     return Bucket;
   }
 
-  put(Bucket, Key, body, more = {}, asked = {}) {
+  /** `asked` has the caller; the other fields are parameters of the request. */
+  put(Bucket, Key, body, { asked = {}, ...more } = {}) {
     return this.ask('PutObject', { Bucket, Key, ...more }, { body, ...asked });
   }
 

@@ -5,7 +5,7 @@
 //   1. At most FORM_BYTES_MAX are read before the caller is known.
 //   2. The signature is scoped to the action's own service and covers both the URL and the body.
 //   3. Nothing is served through a VPC endpoint. Its policy is about S3, and credentials that a guest
-//      obtained there would also work where the policy does not apply.
+//      got there would also work where the policy does not apply.
 
 import { hash } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
@@ -87,7 +87,7 @@ function actionOf(parameters: ReadonlyMap<string, string>, signedFor: QueryServi
   const version = parameters.get('Version');
   if (isOperationName(name)) {
     const service = [STS, IAM].find(({ actions }) => name in actions);
-    if (service !== undefined && (version ?? service.version) === service.version) return { service, name };
+    if (service !== undefined && [undefined, service.version].includes(version)) return { service, name };
   }
   const problem =
     name === ''

@@ -33,7 +33,7 @@ export async function listSnapshot(
   { metadata }: ObjectContext,
   bucket: SnapshotBucketRecord,
   { prefix, delimiter, after, limit }: Omit<ListQuery, 'bucketId'>,
-): Promise<ListOutcome<ListPage>> {
+): Promise<ListOutcome> {
   const query = { bucketId: bucket.id, prefix, delimiter, after, limit };
   const page = await metadata.snapshots.listObjects(bucket.snapshot, query);
   return page === 'gone' ? { kind: 'no-such-bucket' } : { kind: 'page', page };

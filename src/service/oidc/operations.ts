@@ -25,7 +25,7 @@ interface OidcService {
     readonly add: Answer<'AdminAddOidcProvider'>;
     readonly set: Answer<'AdminSetOidcProvider'>;
     readonly list: Answer<'AdminListOidcProviders'>;
-    readonly remove: Answer<'AdminRemoveOidcProvider'>;
+    readonly remove: (request: RequestOf<'AdminRemoveOidcProvider'>) => Promise<void>;
     readonly test: Answer<'AdminTestOidcProvider'>;
   };
   readonly signIn: {
@@ -45,7 +45,10 @@ export const oidcOperations = (parts: Parts) =>
     AdminAddOidcProvider: (request) => serviceOf(parts).admin.add(request),
     AdminSetOidcProvider: (request) => serviceOf(parts).admin.set(request),
     AdminListOidcProviders: (request) => serviceOf(parts).admin.list(request),
-    AdminRemoveOidcProvider: (request) => serviceOf(parts).admin.remove(request),
+    AdminRemoveOidcProvider: async (request) => {
+      await serviceOf(parts).admin.remove(request);
+      return {};
+    },
     AdminTestOidcProvider: (request) => serviceOf(parts).admin.test(request),
     ListSignInProviders: (_request, call) => signInOf(parts, call).list(),
     StartSignIn: (request, call) => admitSignIn(parts, call).start(request),

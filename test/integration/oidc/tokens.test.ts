@@ -190,7 +190,7 @@ describe('a bad answer of the provider admits nobody, and the test says why', ()
       () => answerWith(DISCOVERY, 200, discovery({ jwks_uri: other.issuer.replace('s:', ':') })),
     ],
     ['certificate', () => change({ ca: other.ca })],
-  ])('%s', async (reason, arrange) => {
+  ])('%s', async (reason, arrange: () => unknown) => {
     await arrange();
     expect(await outcomeOf(provider.sign())).toBe('IDPCommunicationError');
     const { ok, checks } = await bench.node.admin.test({ account: ACCOUNT, issuer: provider.issuer });

@@ -65,21 +65,21 @@ test.each([
     const setQuota = () => bench.ask('AdminSetQuota', { account, quota_bytes: 100 });
     const Bucket = await bench.newBucket({}, owner);
     if (when === 'before') await setQuota();
-    await bench.put(Bucket, 'key', bytes(60), {}, owner);
+    await bench.put(Bucket, 'key', bytes(60), { asked: owner });
     const { alias, release } = await bench.snapshot(Bucket);
     await bench.ask('DeleteObject', { Bucket, Key: 'key' }, owner);
     await bench.ask('DeleteBucket', { Bucket }, owner);
     await bench.ask('CreateBucket', { Bucket }, owner);
     if (when === 'after') await setQuota();
 
-    await expect(bench.put(Bucket, 'key', bytes(41), {}, owner)).rejects.toThrow(HELD);
+    await expect(bench.put(Bucket, 'key', bytes(41), { asked: owner })).rejects.toThrow(HELD);
     expect((await bench.ask('ListBucketUsage', { BucketName: Bucket }, owner)).Buckets).toMatchObject([
       { Name: Bucket, Bytes: 0 },
       { Name: alias, DeletedBucket: Bucket, SnapshotBytes: 60 },
     ]);
     expect((await bench.ask('ListBucketUsage', { BucketName: Bucket })).Buckets).toEqual([]);
     await release();
-    await bench.put(Bucket, 'key', bytes(100), {}, owner);
+    await bench.put(Bucket, 'key', bytes(100), { asked: owner });
     expect((await bench.ask('AdminUsage', { account })).buckets).toMatchObject([
       { bucket: Bucket, bytes: 100 },
     ]);

@@ -303,7 +303,7 @@ describe('access to a snapshot', () => {
     await bench.ask('DeleteObject', { Bucket, Key: 'key' });
     await bench.ask('DeleteBucket', { Bucket });
     await bench.ask('CreateBucket', { Bucket }, OTHER);
-    await bench.put(Bucket, 'theirs', 'theirs', {}, OTHER);
+    await bench.put(Bucket, 'theirs', 'theirs', { asked: OTHER });
     expect(await keysOf(alias)).toEqual(['key']);
     expect([await bench.read(alias, 'key'), await bench.read(alias, 'theirs')]).toEqual([
       'mine',
@@ -333,7 +333,7 @@ describe('access to a snapshot', () => {
     const replicate = ({ Key, VersionId, LastModified, ETag }, caller = {}) => {
       const replica = { ReplicaVersionId: VersionId, ReplicaModified: LastModified };
       const more = { ...replica, ReplicaETag: ETag.slice(1, -1), ACL: 'public-read' };
-      return bench.put(Bucket, Key, 'x'.repeat(texts[Key].length), more, caller);
+      return bench.put(Bucket, Key, 'x'.repeat(texts[Key].length), { ...more, asked: caller });
     };
     const full = Versions.find(({ Key }) => Key === 'full');
     await remove(full);

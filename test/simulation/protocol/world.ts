@@ -11,7 +11,6 @@
 
 import { BodyScheduler } from '../../../src/objects/body-scheduler.ts';
 import { CommitQueue } from '../../../src/objects/commit/commit-queue.ts';
-import { createHash } from 'node:crypto';
 import { bodyOf, collect } from '../../../src/core/body.ts';
 import { nodeId } from '../../../src/core/ids.ts';
 import type { BucketRecord } from '../../../src/contracts/records.ts';
@@ -40,6 +39,8 @@ import {
 } from '../../support/consistency/register-history.ts';
 import { someBucket } from '../../support/metadata-planes.ts';
 import { SeededChance } from '../../support/seeded-chance.ts';
+import { BODY_BYTES_LIMIT, bodyBytes, md5 } from './bodies.ts';
+import { SnapshotClient } from './snapshot-client.ts';
 import { Inventory, K, M } from './inventory.ts';
 import { Nemesis, type TroubledWorld } from './misfortunes.ts';
 import { EngineDisk } from './sim-engine.ts';
@@ -58,7 +59,6 @@ const OPERATION_LIMIT_MS = 120_000;
 const HISTORY_LIMIT_MS = 30 * 60_000;
 const RECLAIM_INTERVAL_MS = 5_000;
 const GRACE_MS = 10_000;
-const BODY_BYTES_LIMIT = 1 << 24;
 /** A connection to a machine that is gone ends by itself: the idle timeout of QUIC. */
 const SILENCE_MS = 30_000;
 const ALONE_PATIENCE_MS = 5_000;
@@ -154,7 +154,7 @@ export class World implements PlantedWorld, TroubledWorld {
     const chance = this.chance.fork('nemesis');
     const nemesis = new Nemesis(this, chance, this.#options.misfortunes).run(() => isQuiet);
     const everySecond = this.#everySecond(() => isQuiet);
-    const snapshots = this.#options.snapshots === true && this.#useSnapshots(() => isQuiet);
+    const snapshots = this.#options.snapshots === true && this.#snapshotClient().run(() => isQuiet);
     const over = { is: false };
     const story = (async () => {
       await Promise.all(clients);
@@ -165,7 +165,7 @@ export class World implements PlantedWorld, TroubledWorld {
       await this.time.sleep(SETTLE_MS);
       this.violations.push(...this.inventory.judgeRest());
       await this.#audit();
-      await this.#auditSnapshots();
+      await this.#snapshotClient().audit();
       await everySecond;
     })();
     void story
@@ -503,41 +503,18 @@ export class World implements PlantedWorld, TroubledWorld {
     }
   }
 
-  async #useSnapshots(isQuiet: () => boolean): Promise<void> {
-    const chance = this.chance.fork('snapshots');
-    const { snapshots, truth } = this.metadata;
-    while (!isQuiet()) {
-      await this.time.sleep(chance.integer(100, 1_500));
-      await this.#gate;
-      const { numbers } = snapshots;
-      const node = this.#processes.get(chance.pick(this.ids))?.ready;
-      if (numbers.length < 3) snapshots.take(truth);
-      else if (chance.chance(0.15)) this.metadata.deleteSnapshot(chance.pick(numbers));
-      else if (node !== undefined)
-        await this.#readSnapshot(node, chance.pick(numbers), `key ${chance.integer(1, 4)}`);
-    }
-  }
-
-  /** True when the answer was definite. */
-  #readSnapshot(node: Node, number: number, key: string): Promise<boolean> {
-    const wanted = this.metadata.snapshots.original(number, { bucketId: this.bucket.id, key })?.etag;
-    const get = async (): Promise<void> => {
-      const bucket = { ...this.bucket, snapshot: number };
-      const found = await node.objects.get({ bucket, key, conditions: {} });
-      const read =
-        found.kind === 'found' ? md5(await collect(found.body.bytes, BODY_BYTES_LIMIT)) : undefined;
-      if (read !== wanted) this.violations.push(`I1: snapshot ${number} has other bytes at ${key}`);
-    };
-    const action = { kind: 'read', value: undefined } as const;
-    return this.#record(node, { key: `${key}@${number}`, by: 'snapshots', action }, get, () => 'nothing');
-  }
-
-  async #auditSnapshots(): Promise<void> {
-    const node = this.#processes.get(1)!.ready!;
-    for (const number of this.metadata.snapshots.numbers)
-      for (const key of [1, 2, 3, 4].map((n) => `key ${n}`))
-        if (!(await this.#readSnapshot(node, number, key)))
-          this.violations.push(`I2: ${key} of snapshot ${number} cannot be read after all was healed`);
+  #snapshotClient(): SnapshotClient {
+    return new SnapshotClient(this, {
+      gate: () => this.#gate,
+      readyNode: (id) => this.#processes.get(id)?.ready,
+      record: (node, key, read) =>
+        this.#record(
+          node,
+          { key, by: 'snapshots', action: { kind: 'read', value: undefined } },
+          read,
+          () => 'nothing',
+        ),
+    });
   }
 
   // --- Judging --------------------------------------------------------------------------------------------------
@@ -591,15 +568,4 @@ interface Operation {
   readonly key: string;
   readonly chance: SeededChance;
   readonly by: string;
-}
-
-function bodyBytes(chance: SeededChance, most: number): Buffer {
-  const dice = chance.fraction();
-  const bytes = dice < 0.6 ? chance.integer(16, 300) : dice < 0.95 ? chance.integer(300, 20_000) : most;
-  // Only the head differs: what is expensive to make up proves nothing more.
-  return Buffer.concat([chance.bytes(16), Buffer.alloc(bytes - 16, chance.integer(0, 255))]);
-}
-
-function md5(bytes: Buffer): string {
-  return createHash('md5').update(bytes).digest('hex');
 }
