@@ -7,7 +7,6 @@ import type { ObjectRecord } from '../../contracts/records.ts';
 import type { SnapshotBucketRecord } from '../../contracts/snapshot-buckets.ts';
 import type {
   ListedFields,
-  ListPage,
   ListQuery,
   UploadPage,
   Versioned,

@@ -34,16 +34,22 @@ export function restorePermissions(
   change: ChangedKey,
 ): Pick<RestoreKeyRequest, 'permittedAcl' | 'permitWrite' | 'permitRemoval'> {
   const { key } = change;
-  const require = async (operation: 'PutObject' | 'DeleteObject', fields: Fields = {}): Promise<void> => {
+  const requireAllowed = async (
+    operation: 'PutObject' | 'DeleteObject',
+    fields: Fields = {},
+  ): Promise<void> => {
     const request = { ...fields, action: `s3:${operation}`, Key: key };
     if (call === undefined || (await isAllowedOnKey(parts, { ...call, operation }, bucket, request))) return;
     throw new S3Error('AccessDenied', `The caller's policies do not allow this ${operation} request.`);
   };
   return {
     permittedAcl: (acl) => permittedAcl(parts, bucket, acl),
-    permitRemoval: () => require('DeleteObject'),
+    permitRemoval: () => requireAllowed('DeleteObject'),
     permitWrite: async (record, isNew) => {
-      await require('PutObject', { ...putFieldsOf(record, bucket), IfNoneMatch: isNew ? '*' : undefined });
+      await requireAllowed('PutObject', {
+        ...putFieldsOf(record, bucket),
+        IfNoneMatch: isNew ? '*' : undefined,
+      });
       if (call !== undefined) await requireRetagging(parts, call, bucket, change);
       const { kms: use, customerKey } = record;
       if (use === undefined && customerKey !== undefined) requireCustomerKeysAllowed(bucket);
