@@ -53,11 +53,14 @@ ${keyLines(OWNER)}`;
 
   /** A connection to `home` with the NATS key of a role. */
   async connect(role) {
-    const connection = await connect({
-      servers: natsUrlOf(this.home),
+    return this.connectWith({
       authenticator: nkeyAuthenticator(Buffer.from(await seedOf(this.home, role))),
       inboxPrefix: INBOX_PREFIX[role],
     });
+  }
+
+  async connectWith(options) {
+    const connection = await connect({ servers: natsUrlOf(this.home), ...options });
     this.#connections.push(connection);
     return connection;
   }
