@@ -7,31 +7,23 @@
 // It starts two clusters of one node each. One never has a watcher, so it does not even keep recent messages.
 // The rounds alternate between the two. `--watchers 0` shows how much they differ by chance.
 
-import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { mkdtemp, readFile, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { deriveNkey } from '../../src/bus/nkey.ts';
-import { LocalCluster } from '../../src/cli/local/local-cluster.ts';
+import type { LocalCluster } from '../../src/cli/local/local-cluster.ts';
 import { CLIENT_INBOX_PREFIX } from '../../src/client/environment.ts';
 import { connectStore, type Store } from '../../src/client/index.ts';
 import { natsUrls } from '../../src/config/config.ts';
-import { loadConfig } from '../../src/config/load-config.ts';
 import { nodeId } from '../../src/core/ids.ts';
-import { ensureNatsServer } from '../../src/nats-server/nats-binary.ts';
-import { systemClock } from '../../src/platform/clock.ts';
-import { silentLogger } from '../../src/platform/log.ts';
 import { loadMasterKey } from '../../src/platform/master-key.ts';
-import { systemRandom } from '../../src/platform/random.ts';
-import { PROJECT_DIRECTORY } from '../../src/platform/version.ts';
 import { LoadConnection } from './load/connection.ts';
+import { ACCOUNT, clusterIn, IDENTITY } from './load/one-node.ts';
 import { signedHead } from './load/signer.ts';
 import { prepareLoad } from './load/workload.ts';
 
-const IDENTITY = { accessKeyId: 'AKIABENCHBENCHBENCH0', secretAccessKey: 'bench', region: 'ap-southeast-2' };
-const ACCOUNT = '111111111111';
 const BUCKET = 'bench';
 const NODE = nodeId(1);
 const BODY = Buffer.alloc(4096, 1);
@@ -62,28 +54,6 @@ interface Target {
 type Poller = (prefix: string, waitMs: number) => Promise<unknown>;
 
 const connections: LoadConnection[] = [];
-
-async function clusterIn(directory: string, host: string): Promise<LocalCluster> {
-  const file = join(directory, 'cluster.toml');
-  const place = `id = 1\nhost = "${host}"`;
-  await mkdir(directory);
-  await writeFile(
-    file,
-    `version = 1\nregion = "${IDENTITY.region}"\n[rs]\ndata = 1\nparity = 0\n[s3]\nport = 8443
-[[auth]]\naccess_key_id = "${IDENTITY.accessKeyId}"\nsecret_access_key = "${IDENTITY.secretAccessKey}"
-account_id = "${ACCOUNT}"\n[[db]]\n${place}\nport = 4222\ncluster_port = 6222\n[[storage]]\n${place}\nport = 9991\n`,
-  );
-  const cacheDirectory = join(PROJECT_DIRECTORY, '.cache');
-  const natsServer = await ensureNatsServer({ cacheDirectory, log: silentLogger });
-  return new LocalCluster({
-    config: loadConfig(file),
-    directory,
-    entry: fileURLToPath(new URL('../../src/bin/s3d.js', import.meta.url)),
-    environment: { ...process.env, NATS_SERVER_BIN: natsServer },
-    clock: systemClock,
-    random: systemRandom,
-  });
-}
 
 async function start(cluster: LocalCluster): Promise<Target> {
   await cluster.prepare();

@@ -15,7 +15,10 @@ import { caFileOf, outcomeOf, overHttp } from '../../support/tenants/callers.ts'
 jest.setTimeout(120_000);
 
 const account = TEST_CREDENTIALS.accountId;
-const OWNER = { AccessKeyId: TEST_CREDENTIALS.accessKeyId, SecretAccessKey: TEST_CREDENTIALS.secretAccessKey };
+const OWNER = {
+  AccessKeyId: TEST_CREDENTIALS.accessKeyId,
+  SecretAccessKey: TEST_CREDENTIALS.secretAccessKey,
+};
 const Bucket = 'reports';
 const REPORT = { Bucket, Key: 'shared/report' };
 const PRIVATE = { Bucket, Key: 'private/report' };
@@ -67,8 +70,16 @@ function remember({ AccessKeyId, SecretAccessKey, SessionToken } = {}) {
 /** The outcome of a read at each node. It uses the SDK in this process, which is quicker than the CLI. */
 function readsWith({ AccessKeyId, SecretAccessKey, SessionToken }) {
   const keys = { accessKeyId: AccessKeyId, secretAccessKey: SecretAccessKey, sessionToken: SessionToken };
-  const read = async (node) => (await cluster.s3(node, 1, keys).send(new GetObjectCommand(REPORT))).Body.toArray();
-  return Promise.all(cluster.nodeIds.map((node) => read(node).then(() => 'ok', ({ name }) => name)));
+  const read = async (node) =>
+    (await cluster.s3(node, 1, keys).send(new GetObjectCommand(REPORT))).Body.toArray();
+  return Promise.all(
+    cluster.nodeIds.map((node) =>
+      read(node).then(
+        () => 'ok',
+        ({ name }) => name,
+      ),
+    ),
+  );
 }
 const everywhere = (outcome) => [outcome, outcome, outcome];
 
@@ -153,12 +164,17 @@ describe.each(CLIENTS.filter(({ isPresent }) => isPresent))('with $name', ({ sta
     expect(await readsWith(Credentials)).toEqual(everywhere('ok'));
     const identities = [OWNER, Credentials].map((keys) => signedAt(2, keys)('sts:GetCallerIdentity'));
     for (const identity of await Promise.all(identities))
-      expect(identity).toMatchObject({ Account: account, Arn: `arn:aws:iam::${account}:user/${OWNER.AccessKeyId}` });
+      expect(identity).toMatchObject({
+        Account: account,
+        Arn: `arn:aws:iam::${account}:user/${OWNER.AccessKeyId}`,
+      });
   });
 
   test('a revocation ends one session, or all of a role, on every node at once', async () => {
     const role = await createRole({ keys: [OWNER.AccessKeyId] });
-    const [first, second] = (await Promise.all([assume(role), assume(role)])).map((reply) => reply.Credentials);
+    const [first, second] = (await Promise.all([assume(role), assume(role)])).map(
+      (reply) => reply.Credentials,
+    );
     const { Url } = await signedAt(3, second)('s3:Presign', REPORT);
     expect(await readsWith(first)).toEqual(everywhere('ok'));
 
@@ -243,7 +259,9 @@ test('no token or secret is in a node, NATS or access log', async () => {
   // The presigned URLs went to this node.
   await cluster.stop(3);
   const { Contents } = await owner('ListObjectsV2', { Bucket: LOG_BUCKET });
-  const delivered = Contents.map(async ({ Key }) => (await owner('GetObject', { Bucket: LOG_BUCKET, Key })).Body);
+  const delivered = Contents.map(
+    async ({ Key }) => (await owner('GetObject', { Bucket: LOG_BUCKET, Key })).Body,
+  );
   const names = await readdir(cluster.directory, { recursive: true });
   const natsLogs = names.filter((name) => name.endsWith('nats.log'));
   const logs = {

@@ -63,7 +63,10 @@ export const javaScriptSdk = (cluster) =>
 
 /** A process that answers each line of its input with one line, in order. */
 function lineClient([command, ...args], extra) {
-  const child = spawn(command, args, { env: { ...process.env, ...extra }, stdio: ['pipe', 'pipe', 'inherit'] });
+  const child = spawn(command, args, {
+    env: { ...process.env, ...extra },
+    stdio: ['pipe', 'pipe', 'inherit'],
+  });
   const lines = createInterface({ input: child.stdout })[Symbol.asyncIterator]();
   const call = async (request) => {
     child.stdin.write(`${JSON.stringify(request)}\n`);

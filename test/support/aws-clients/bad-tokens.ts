@@ -44,5 +44,9 @@ export const BAD_TOKENS = [
     },
   ],
   ['is oversized', 'ValidationError', (provider) => provider.sign({ padding: 'x'.repeat(20_000) })],
-  ['is valid for a subject that the role does not trust', 'AccessDenied', (provider) => provider.idToken('bob')],
+  [
+    'is valid for a subject that the role does not trust',
+    'AccessDenied',
+    (provider) => provider.idToken('bob'),
+  ],
 ];

@@ -1,0 +1,42 @@
+// Creates the cluster of one node that a benchmark measures.
+
+import { mkdir, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { LocalCluster } from '../../../src/cli/local/local-cluster.ts';
+import { loadConfig } from '../../../src/config/load-config.ts';
+import { ensureNatsServer } from '../../../src/nats-server/nats-binary.ts';
+import { systemClock } from '../../../src/platform/clock.ts';
+import { silentLogger } from '../../../src/platform/log.ts';
+import { systemRandom } from '../../../src/platform/random.ts';
+import { PROJECT_DIRECTORY } from '../../../src/platform/version.ts';
+
+export const IDENTITY = {
+  accessKeyId: 'AKIABENCHBENCHBENCH0',
+  secretAccessKey: 'bench',
+  region: 'ap-southeast-2',
+};
+export const ACCOUNT = '111111111111';
+
+/** Creates `directory` with the configuration. The caller starts the node. */
+export async function clusterIn(directory: string, host: string): Promise<LocalCluster> {
+  const file = join(directory, 'cluster.toml');
+  const place = `id = 1\nhost = "${host}"`;
+  await mkdir(directory);
+  await writeFile(
+    file,
+    `version = 1\nregion = "${IDENTITY.region}"\n[rs]\ndata = 1\nparity = 0\n[s3]\nport = 8443
+[[auth]]\naccess_key_id = "${IDENTITY.accessKeyId}"\nsecret_access_key = "${IDENTITY.secretAccessKey}"
+account_id = "${ACCOUNT}"\n[[db]]\n${place}\nport = 4222\ncluster_port = 6222\n[[storage]]\n${place}\nport = 9991\n`,
+  );
+  const cacheDirectory = join(PROJECT_DIRECTORY, '.cache');
+  const natsServer = await ensureNatsServer({ cacheDirectory, log: silentLogger });
+  return new LocalCluster({
+    config: loadConfig(file),
+    directory,
+    entry: fileURLToPath(new URL('../../../src/bin/s3d.js', import.meta.url)),
+    environment: { ...process.env, NATS_SERVER_BIN: natsServer },
+    clock: systemClock,
+    random: systemRandom,
+  });
+}
