@@ -14,6 +14,11 @@ import { TEST_REGION } from '../../support/cluster.ts';
 import { caFileOf, httpText, outcomeOf, overHttp, overNats } from '../../support/tenants/callers.ts';
 import { MEMBERS_WITHOUT_ROW, REFERENCES, referringMembers } from '../../support/tenants/references.ts';
 import {
+  LOGINS,
+  SESSIONS_AND_LOGINS,
+  sessionsAndLoginsOf,
+} from '../../support/tenants/sessions-and-logins.ts';
+import {
   METRICS_TOKEN,
   OPERATOR,
   OWNER,
@@ -40,6 +45,7 @@ import { BOUNDARY, formBody, signedFields } from '../../support/upload-form.ts';
 jest.setTimeout(90_000);
 
 const TRANSPORTS = ['http', 'nats'];
+const TENANT_TRANSPORTS = [...TRANSPORTS, ...SESSIONS_AND_LOGINS];
 const ADMIN_OPERATIONS = Object.values(operations).filter(({ subject }) => subject.startsWith('s3.admin.'));
 /** They name no bucket. test/integration/sts/ has the callers of other accounts. */
 const OF_STS = ['AssumeRole', 'AssumeRoleWithWebIdentity', 'GetCallerIdentity', 'GetSessionToken'];
@@ -163,10 +169,9 @@ const siteRequest = (name, accounts = [OTHER_TENANT.accountId]) => ({
 });
 
 /** Runs `attempt(transport)` on every transport, and expects the same outcome from all. */
-async function expectEverywhere(attempt, outcome) {
-  const outcomes = {};
-  for (const transport of TRANSPORTS) outcomes[transport] = await outcomeOf(attempt(transport));
-  expect(outcomes).toEqual({ http: outcome, nats: outcome });
+async function expectEverywhere(attempt, outcome, transports = TENANT_TRANSPORTS) {
+  for (const transport of transports)
+    expect([transport, await outcomeOf(attempt(transport))]).toEqual([transport, outcome]);
 }
 
 beforeAll(async () => {
@@ -177,6 +182,10 @@ beforeAll(async () => {
     nats: overNats(connection, keys),
   });
   [owner, otherTenant, anonymous] = [callers(OWNER), callers(OTHER_TENANT), callers(undefined)];
+  Object.assign(owner, await sessionsAndLoginsOf(sites, OWNER));
+  Object.assign(otherTenant, await sessionsAndLoginsOf(sites, OTHER_TENANT));
+  // Nobody has a session or a login without a key.
+  Object.assign(anonymous, { session: anonymous.http, keyLogin: anonymous.nats });
   operator = callers(OPERATOR, await sites.connect('operator'));
   const creation = { action: 'create', account: OWNER.accountId, alias: 'reports' };
   [kmsKey] = (await operator.nats('AdminKms', creation)).keys;
@@ -224,14 +233,16 @@ describe('a foreign tenant and an anonymous client are refused', () => {
     const before = readOnly ? undefined : await stateOf(owner.nats, victim, operation);
 
     await expectEverywhere((transport) => otherTenant[transport](name, request), expected.otherTenant);
-    await expectEverywhere((transport) => anonymous[transport](name, request), 'AccessDenied');
+    await expectEverywhere((transport) => anonymous[transport](name, request), 'AccessDenied', TRANSPORTS);
     for (const alias of aliases)
       expect(await outcomeOf(otherTenant.nats(name, request, alias))).toBe(expected.otherTenant);
     if (!readOnly) expect(await stateOf(owner.nats, victim, operation)).toEqual(before);
 
-    // The first control may use up its victim, so the second one gets a twin.
-    const controls = { http: request, nats: (await prepare()).request };
-    await expectEverywhere((transport) => owner[transport](name, controls[transport]), expected.owner);
+    // The first control may use up its victim, so the second one gets a twin. Twins take time, so sessions
+    // and logins have their controls for writes only in the tests below.
+    const twin = (await prepare()).request;
+    const control = (transport) => owner[transport](name, transport === 'http' ? request : twin);
+    await expectEverywhere(control, expected.owner, readOnly ? TENANT_TRANSPORTS : TRANSPORTS);
   });
 });
 
@@ -272,6 +283,12 @@ describe('tenants are refused the admin operation', () => {
               refusal,
             ]);
         }
+        for (const caller of [otherTenant, owner])
+          await expectEverywhere(
+            (way) => caller[way](name, request),
+            refusal,
+            transport === 'http' ? ['session'] : LOGINS,
+          );
         expect(await adminState()).toEqual(before);
 
         // An operator without the cluster key is authorized, but cannot create a join token.
@@ -296,11 +313,10 @@ describe("a tenant's request in its own bucket cannot reach", () => {
       expect([await versions(), await parts()]).toEqual(before);
 
       // The first control may end the upload.
-      const victims = { http: victim, nats: members.includes('UploadId') ? await newVictim() : victim };
-      await expectEverywhere(
-        (transport) => attempt(owner[transport], victims[transport].Bucket, victims[transport]),
-        'ok',
-      );
+      await expectEverywhere(async (transport) => {
+        const target = transport !== 'http' && members.includes('UploadId') ? await newVictim() : victim;
+        return attempt(owner[transport], target.Bucket, target);
+      }, 'ok');
     },
   );
 });
@@ -355,7 +371,7 @@ test("a site that a tenant may use does not let it into another account's bucket
   expect((await ownerThere('GetObject', { Bucket: foreign, Key })).Body).toEqual(BODY);
 });
 
-describe.each(TRANSPORTS)('over %s', (transport) => {
+describe.each([...TRANSPORTS, 'session', 'keyLogin'])('over %s', (transport) => {
   test('ListBuckets shows the buckets of the caller only', async () => {
     const listed = async (caller, request) => JSON.stringify(await caller[transport]('ListBuckets', request));
     const named = { OwnerAccountId: OWNER.accountId };
@@ -368,13 +384,11 @@ describe.each(TRANSPORTS)('over %s', (transport) => {
   test('ListBucketUsage leaves out foreign buckets, even those that the caller may list', async () => {
     const { Bucket } = await newVictim();
     await allowOtherTenant(Bucket, 's3:*');
-    const usage = async (keys) =>
-      transport === 'http'
-        ? httpText(sites.home, keys, { path: '/', query: `bucket=${Bucket}&usage=` })
-        : JSON.stringify(await overNats(clientConnection, keys)('ListBucketUsage', { BucketName: Bucket }));
-    expect(await usage(OTHER_TENANT)).not.toContain(Bucket);
-    expect(await outcomeOf(usage(undefined))).toBe('AccessDenied');
-    expect(await usage(OWNER)).toContain(Bucket);
+    const usage = async (caller) =>
+      JSON.stringify(await caller[transport]('ListBucketUsage', { BucketName: Bucket }));
+    expect(await usage(otherTenant)).not.toContain(Bucket);
+    expect(await outcomeOf(usage(anonymous))).toBe('AccessDenied');
+    expect(await usage(owner)).toContain(Bucket);
   });
 
   test.each(Object.keys(SNAPSHOT_REQUESTS))(
