@@ -117,7 +117,7 @@ function decodeMessage(input: Buffer): void {
   ]);
   if (send !== '') headers.set(NAME.send, send);
   if (params !== '') headers.set(NAME.params, params);
-  const msg = { data: Buffer.from(data) } as unknown as Msg;
+  const msg = { subject: 's3.putobject', data: Buffer.from(data) } as unknown as Msg;
   const attempts: (() => unknown)[] = [
     () => decodeRequest(msg, headers, true).parameters,
     () => decodeRequest(msg, headers, false).parameters,
