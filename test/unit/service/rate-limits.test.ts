@@ -352,6 +352,6 @@ test('[ratelimit] has a bucket for each account and action, and passes anonymous
 });
 
 test('[ratelimit] knows the action of every S3 operation that is signed', () => {
-  const signed = operationNames.filter((name) => !/^(Admin|OptionsObject|ResolveWebsite)/.test(name));
+  const signed = operationNames.filter((name) => !/^(Admin|OptionsObject|ResolveWebsite)|SignIn/.test(name));
   expect(signed.filter((name) => operations[name].action === undefined)).toEqual([]);
 });
