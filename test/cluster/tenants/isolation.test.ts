@@ -259,16 +259,21 @@ describe('tenants are refused the admin operation', () => {
       owner.nats('ListBucketUsage', { BucketName: sharedVictim.Bucket }),
     ]);
 
+  /** Creates the site, provider, webhook or role that the admin operation acts on. */
+  async function createTargetOf(name, id) {
+    if (name.includes('Site')) await operator.nats('AdminAddSite', siteRequest(id));
+    if (name.includes('Oidc')) await operator.nats('AdminAddOidcProvider', providerRequest(id));
+    if (name.includes('Webhook')) await operator.nats('AdminAddWebhook', webhookRequest(id));
+    if (name.includes('Role')) await operator.nats('AdminCreateRole', roleRequest(id));
+  }
+
   test.each(ADMIN_OPERATIONS.map((operation) => [operation.name, operation]))(
     '%s',
     async (name, operation) => {
       for (const transport of TRANSPORTS) {
         const key = await operator.nats('AdminCreateKey', { account: OWNER.accountId });
         const site = `${name}-${transport}`;
-        if (name.includes('Site')) await operator.nats('AdminAddSite', siteRequest(site));
-        if (name.includes('Oidc')) await operator.nats('AdminAddOidcProvider', providerRequest(site));
-        if (name.includes('Webhook')) await operator.nats('AdminAddWebhook', webhookRequest(site));
-        if (name.includes('Role')) await operator.nats('AdminCreateRole', roleRequest(site));
+        await createTargetOf(name, site);
         const target = { ...sharedVictim, accessKeyId: key.access_key_id, site };
         const request = ADMIN_REQUESTS[name]?.(target) ?? exampleOf(operation);
         const before = await adminState();
