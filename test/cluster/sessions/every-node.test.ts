@@ -81,6 +81,17 @@ const hasPolls = async (count) =>
 const GET = { method: 'GET', path: '/photos/cat' };
 const everywhere = (session, request = GET) => Promise.all(NODES.map((node) => send(node, session, request)));
 
+/** The first answers to a GET and a PUT, apart from those that ask the client to retry. */
+function statusesAt(node, session) {
+  const requests = [GET, { method: 'PUT', path: '/photos/new', body: Buffer.from('x') }];
+  const statusOf = async (request) => {
+    let status;
+    await until(async () => (status = await send(node, session, request)) < 500);
+    return status;
+  };
+  return Promise.all(requests.map(statusOf));
+}
+
 test.each([
   ['AdminRevokeSession', (_, session) => ({ access_key_id: session.AccessKeyId })],
   ['AdminRevokeRoleSessions', (name) => ({ account, name })],
@@ -102,6 +113,25 @@ test.each([
   ]);
   await until(() => hasPolls(0), 20_000);
   expect(await watching).toBe(403);
+});
+
+test('a node that was paused refuses a session that ended meanwhile, and accepts a new one', async () => {
+  const revoked = await newSession('revoked-during-pause');
+  expect(await everywhere(revoked)).toEqual([200, 200, 200]);
+  await cluster.pause(3);
+  let requests;
+  try {
+    // The paused node may have been the leader, so requests can fail until the election is over.
+    const request = { access_key_id: revoked.AccessKeyId };
+    await until(() => cluster.ask(1, 'AdminRevokeSession', request));
+    const fresh = await newSession('issued-during-pause');
+    requests = [revoked, fresh].map((session) => statusesAt(3, session));
+  } finally {
+    await cluster.resume(3);
+  }
+  const [ofRevoked, ofFresh] = await Promise.all(requests);
+  expect(ofRevoked).toEqual([403, 403]);
+  expect(ofFresh).toEqual([200, 200]);
 });
 
 test("only a role of the operator's account that names predastore:Admin uses the admin API", async () => {
