@@ -18,6 +18,7 @@ import {
   SESSIONS_AND_LOGINS,
   sessionsAndLoginsOf,
 } from '../../support/tenants/sessions-and-logins.ts';
+import { scheduleOf, SNAPSHOT_REQUESTS } from '../../support/tenants/snapshot-requests.ts';
 import {
   METRICS_TOKEN,
   OPERATOR,
@@ -56,36 +57,6 @@ const TESTED_BY_NAME = ['ListBuckets', 'ListBucketUsage', 'OptionsObject', 'Reso
 
 /** Anonymous by design; test/cluster/console/sign-in-api.test.ts covers them. */
 const SIGN_IN = ['ListSignInProviders', 'StartSignIn', 'FinishSignIn'];
-
-/** Each request names the owner's bucket, snapshot or schedule. `otherTenant` is what another account gets. */
-const SNAPSHOT_REQUESTS = {
-  CreateSnapshot: { request: ({ Bucket }) => ({ Buckets: [Bucket] }), otherTenant: 'AccessDenied' },
-  ListSnapshots: { request: ({ Snapshot }) => ({ Snapshot }), otherTenant: 'NoSuchSnapshot' },
-  DeleteSnapshot: { request: ({ Snapshot }) => ({ Snapshot }), otherTenant: 'NoSuchSnapshot' },
-  LockSnapshot: {
-    request: ({ Snapshot }) => ({ Snapshot, LockedUntil: new Date(Date.now() + 3_600_000).toISOString() }),
-    otherTenant: 'NoSuchSnapshot',
-  },
-  DiffSnapshots: {
-    request: ({ Bucket, Snapshot }) => ({ BucketName: Bucket, From: Snapshot }),
-    otherTenant: 'NoSuchSnapshot',
-  },
-  RestoreSnapshot: {
-    request: ({ Bucket, Snapshot }) => ({ Bucket, Snapshot }),
-    otherTenant: 'NoSuchSnapshot',
-  },
-  ForkBucket: {
-    request: ({ Bucket, Snapshot }) => ({ Bucket: `${Bucket}-fork`, SourceBucket: Bucket, Snapshot }),
-    otherTenant: 'NoSuchSnapshot',
-  },
-  PutSnapshotSchedule: { request: ({ Bucket }) => scheduleOf(Bucket), otherTenant: 'AccessDenied' },
-  ListSnapshotSchedules: { request: () => ({}), otherTenant: 'ok' },
-  DeleteSnapshotSchedule: {
-    request: ({ Bucket }) => ({ Name: Bucket }),
-    otherTenant: 'NoSuchSnapshotSchedule',
-  },
-};
-const scheduleOf = (Bucket) => ({ Name: Bucket, Buckets: [Bucket], IntervalSeconds: 86_400, KeepCount: 1 });
 
 /** Where the foreign tenant is not told AccessDenied, or the owner gets an error that follows authorization. */
 const OUTCOMES = {

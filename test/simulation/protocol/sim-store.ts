@@ -6,7 +6,7 @@
 import { createHash } from 'node:crypto';
 import type { ByteRange } from '../../../src/core/body.ts';
 import { PredastoreError } from '../../../src/core/errors.ts';
-import type { Notes } from '../../../src/maintenance/maintenance-state.ts';
+import type { MaintenanceState, Notes } from '../../../src/maintenance/maintenance-state.ts';
 import { shardKeyText, type ShardKey } from '../../../src/core/shard-key.ts';
 import type {
   AppendRequest,
@@ -275,4 +275,17 @@ export class SimStore implements SimulatedStore {
 
 export function digestOf(bytes: Uint8Array): string {
   return createHash('sha256').update(bytes).digest('hex');
+}
+
+/** The maintenance state of a node, stored on its simulated disk. */
+export function maintenanceStateOn(disk: NodeDisk): MaintenanceState {
+  const state = {
+    get notes(): Notes {
+      return disk.notes;
+    },
+    update: async (change: Partial<Notes>): Promise<void> => {
+      disk.notes = { ...disk.notes, ...change };
+    },
+  };
+  return state as unknown as MaintenanceState;
 }

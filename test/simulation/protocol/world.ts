@@ -16,7 +16,7 @@ import { nodeId } from '../../../src/core/ids.ts';
 import type { BucketRecord } from '../../../src/contracts/records.ts';
 import { shardKeyText } from '../../../src/core/shard-key.ts';
 import { Maintenance, type MaintenancePlan } from '../../../src/maintenance/maintenance.ts';
-import type { MaintenanceState, Notes } from '../../../src/maintenance/maintenance-state.ts';
+import type { MaintenanceState } from '../../../src/maintenance/maintenance-state.ts';
 import { Throttle } from '../../../src/platform/throttle.ts';
 import { startReclaimer } from '../../../src/maintenance/reclaimer.ts';
 import type { MetadataPlane } from '../../../src/metadata/metadata-store.ts';
@@ -48,7 +48,7 @@ import type { HistoryReport, PlantedWorld, WorldOptions } from './world-options.
 import { SimMetadata } from './sim-metadata.ts';
 import { SimNetwork } from './sim-network.ts';
 import { firstRing, SimRing } from './sim-ring.ts';
-import { digestOf, SimDisk, type HeldShard, type NodeDisk } from './sim-store.ts';
+import { digestOf, maintenanceStateOn, SimDisk, type HeldShard, type NodeDisk } from './sim-store.ts';
 import { Incarnation, SimTime } from './sim-time.ts';
 
 /** Long enough for two sweeps, a pass of scrubbing, and two looks at orphans a grace apart, whose clocks were wrong before. */
@@ -550,18 +550,6 @@ export class World implements PlantedWorld, TroubledWorld {
       if (verdict.kind === 'violation') this.violations.push(`${key}: ${verdict.explanation}`);
     }
   }
-}
-
-function maintenanceStateOn(disk: NodeDisk): MaintenanceState {
-  const state = {
-    get notes(): Notes {
-      return disk.notes;
-    },
-    update: async (change: Partial<Notes>): Promise<void> => {
-      disk.notes = { ...disk.notes, ...change };
-    },
-  };
-  return state as unknown as MaintenanceState;
 }
 
 interface Operation {
