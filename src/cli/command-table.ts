@@ -428,7 +428,10 @@ For a [[site]] of the configuration file, site set changes only accounts and buc
   ca: {
     ...OPERATOR,
     summary: 'print the CA certificate of the S3 endpoints (for AWS_CA_BUNDLE)',
-    options: JSON_OPTION,
+    options: {
+      '--with-nats': 'also print the CA certificate of the NATS servers (for NATS_CA)',
+      ...JSON_OPTION,
+    },
     details: 'Nodes that have no configured certificate generate one, signed by this CA.',
     load: async () => (await import('./commands/credentials.ts')).ca,
   },

@@ -23,7 +23,8 @@ export async function clientKey(input: Input<'client-key'>): Promise<number> {
   const access = clusterAccess(input);
   const seed = await access.withClusterKey((key) => deriveNkey(key, role).seed);
   await replaceFile(file, `${seed}\n`, PRIVATE_MODE);
-  if (access.natsEncrypted || role === 'operator') await writeAuthorities(access, caFileOf(file));
+  if (access.natsEncrypted || role === 'operator')
+    await replaceFile(caFileOf(file), await caBundle(access), PUBLIC_MODE);
   const environment = {
     ...natsVariables(access, file, role),
     ...(role === 'operator' && operatorVariables(access, file)),
@@ -60,8 +61,8 @@ function caFileOf(keyFile: string): string {
   return `${keyFile}.ca.pem`;
 }
 
-/** Whom to trust, in one file: NATS servers and S3 endpoints have an authority each. */
-async function writeAuthorities(access: ClusterAccess, caFile: string): Promise<void> {
+/** The CA certificates of the NATS servers and of the S3 endpoints, in PEM format. */
+async function caBundle(access: ClusterAccess): Promise<string> {
   const { natsAuthorityPem } = await import('../../pki/nats-certificates.ts');
   const { s3AuthorityPem } = await import('../../pki/s3-authority.ts');
   const ours = await access.withClusterKey(async (key) => [
@@ -70,7 +71,7 @@ async function writeAuthorities(access: ClusterAccess, caFile: string): Promise<
   ]);
   const foreign = access.config?.nats.tls?.caFile;
   const theirs = foreign === undefined ? [] : [await readFile(foreign, 'utf8')];
-  await replaceFile(caFile, [...ours, ...theirs].join(''), PUBLIC_MODE);
+  return [...ours, ...theirs].join('');
 }
 
 function roleOf(name: string): NatsRole {
@@ -111,7 +112,10 @@ export async function natsUsers(input: Input<'nats-users'>): Promise<number> {
 
 export async function ca(input: Input<'ca'>): Promise<number> {
   const { s3AuthorityPem } = await import('../../pki/s3-authority.ts');
-  const pem = await clusterAccess(input).withClusterKey(s3AuthorityPem);
+  const access = clusterAccess(input);
+  const pem = await (input.flags['with-nats'] === true
+    ? caBundle(access)
+    : access.withClusterKey(s3AuthorityPem));
   report(input.flags, { pem }, [pem.trimEnd()]);
   return 0;
 }

@@ -87,6 +87,12 @@ test('ca prints the same certificate as text and as JSON', async () => {
   expect([(await run('ca')).stdout, await json('ca')]).toEqual([pem, { pem }]);
 }, 60_000);
 
+test('ca --with-nats adds the CA certificate of the NATS servers', async () => {
+  const { stdout } = await run('ca --with-nats');
+  expect(stdout).toContain(await readFile(pathOf('certs/ca.pem'), 'utf8'));
+  expect(new Set(stdout.match(/-----BEGIN CERTIFICATE-----[^-]+/g)).size).toBe(2);
+}, 60_000);
+
 test('changes of a key are reported as JSON', async () => {
   const { access_key_id: id } = await json('key create');
   expect(await json(`key limit ${id} --read-only`)).toMatchObject({ scope: { read_only: true } });
