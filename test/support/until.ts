@@ -1,14 +1,19 @@
-// Waiting for what a cluster does in its own time.
+// Polls for a state that a cluster reaches asynchronously.
 
 import { systemClock } from '../../src/platform/clock.ts';
 
-const LOOK_AGAIN_MS = 100;
+const POLL_INTERVAL_MS = 100;
 
-/** Resolves when `condition` holds; a look that fails counts as "not yet". Rejects after `limitMs`. */
+/** Resolves when `condition` holds; a check that rejects is repeated. Rejects after `limitMs`. */
 export async function until(condition: () => Promise<boolean>, limitMs = 60_000): Promise<void> {
   const deadline = Date.now() + limitMs;
-  while (!(await condition().catch(() => false))) {
-    if (Date.now() > deadline) throw new Error('it did not happen in time');
-    await systemClock.sleep(LOOK_AGAIN_MS);
+  let lastFailure = '';
+  const remember = (error: unknown): boolean => {
+    lastFailure = ` The last failed check: ${String(error)}`;
+    return false;
+  };
+  while (!(await condition().catch(remember))) {
+    if (Date.now() > deadline) throw new Error(`The condition did not hold in ${limitMs} ms.${lastFailure}`);
+    await systemClock.sleep(POLL_INTERVAL_MS);
   }
 }
