@@ -10,6 +10,7 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { flag, integer, list, object, oneOf, text, type Shape } from '../contracts/shape.ts';
+import type { Check } from '../contracts/stored-fields.ts';
 import { validate } from '../contracts/validators.ts';
 import { PredastoreError, messageOf } from '../core/errors.ts';
 import type { DataDirectory } from '../data-directory/data-directory.ts';
@@ -95,14 +96,26 @@ export function foreignOwner(label: DiskLabel, owner: DiskOwner): string | undef
   return label.node === owner.node ? undefined : `node ${label.node}`;
 }
 
-function write(file: string, record: object): Promise<void> {
-  const content = { v: VERSION, ...record };
-  const json = JSON.stringify({ ...content, crc32: crc32(JSON.stringify(content)) }, undefined, 2);
-  return replaceFile(file, `${json}\n`, PRIVATE_MODE);
+export function isDiskList(value: unknown): boolean {
+  return typeof value === 'object' && validate(LIST, { ...value, v: VERSION }) === undefined;
 }
 
-/** The record, or what is wrong with it. */
+function write(file: string, record: object): Promise<void> {
+  return replaceFile(file, recordText(record), PRIVATE_MODE);
+}
+
+/** The content of a file with this record, its version and its checksum. */
+export function recordText(record: object): string {
+  const content = { v: VERSION, ...record };
+  return `${JSON.stringify({ ...content, crc32: crc32(JSON.stringify(content)) }, undefined, 2)}\n`;
+}
+
 function parse<T extends object>(shape: Shape<T>, content: string): T | string {
+  return parseRecord<T>((record) => validate(shape, record), content);
+}
+
+/** The record in the result of `recordText`, or what is wrong with it. */
+export function parseRecord<T extends object>(check: Check<T>, content: string): T | string {
   let value: unknown;
   try {
     value = JSON.parse(content);
@@ -115,5 +128,5 @@ function parse<T extends object>(shape: Shape<T>, content: string): T | string {
   if (typeof found === 'number' && found > VERSION) return `a newer release wrote it (version ${found})`;
   // A flipped bit in the id of a store would otherwise make a working disk look like another one.
   if (checksum !== crc32(JSON.stringify(record))) return 'it fails its checksum';
-  return validate(shape, record) ?? (record as T);
+  return check(record) ?? (record as T);
 }
