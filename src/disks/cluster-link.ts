@@ -17,6 +17,7 @@ export interface ClusterLinkParts {
   readonly ring: { readonly members: ReadonlyMap<NodeId, RingMember> };
   /** Discards the results of earlier repair sweeps, and starts a new one. */
   readonly coverage: { invalidate(event: string): void };
+  readonly maintenance: Pick<ClusterLink, 'whileAddingShards'>;
 }
 
 export function clusterLink(
@@ -24,7 +25,7 @@ export function clusterLink(
   node: Pick<NodeDisks, 'all'>,
   clock: Clock,
 ): ClusterLink {
-  const { config, self, metadata, ring, coverage } = parts;
+  const { config, self, metadata, ring, coverage, maintenance } = parts;
   const watchLateLosses = lateLossWatch({
     self,
     changes: metadata.blobs.changes,
@@ -58,5 +59,6 @@ export function clusterLink(
       watchLateLosses();
       coverage.invalidate(event);
     },
+    whileAddingShards: (add) => maintenance.whileAddingShards(add),
   };
 }

@@ -225,7 +225,9 @@ export class DiskAdmin {
       if (added.condition !== 'ok')
         throw new S3Error('InvalidRequest', `${added.path} cannot be used: ${added.problem ?? ''}`);
       const fields = { nextId: Math.max(node.fields.nextId, entry.id + 1) };
-      await node.exchange({ added, fields, ...(removed && { removed }) });
+      const add = (): Promise<void> => node.exchange({ added, fields, ...(removed && { removed }) });
+      const isUnknown = candidate.store !== undefined && candidate.store !== removed?.entry.store;
+      await (isUnknown && node.cluster !== undefined ? node.cluster.whileAddingShards(add) : add());
     } catch (error) {
       if (!node.all.includes(added)) await added.stop();
       if (removed !== undefined) removed.isBeingReplaced = false;

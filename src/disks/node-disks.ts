@@ -46,6 +46,8 @@ export interface ClusterLink {
   whyTooFew(disks: number): string | undefined;
   /** A disk has failed, returned or left, so the node may have other shards than before. */
   onShardsChanged(event: string): void;
+  /** Runs `add`, which takes in a disk that holds shards already. They may belong to other metadata. */
+  whileAddingShards(add: () => Promise<void>): Promise<void>;
 }
 
 type ListFields = Omit<DiskList, 'disks'>;

@@ -267,7 +267,7 @@ export class NodeServices {
     const self = node.id;
     const upkeep = { ...data, metadata, store: disks.store };
     const { maintenance, sweeps } = await this.#startMaintenance({ bus, membership }, upkeep);
-    disks.connect({ config, self, metadata, ring, coverage: sweeps.coverage });
+    disks.connect({ config, self, metadata, ring, maintenance, coverage: sweeps.coverage });
     const sources = { config, layout, self, metadata, membership, disks, sweeps, certificate, statusPort };
     const reencoding = await this.#startReencoding({ bus, maintenance, ...upkeep });
     const reports = await this.#startReports(bus, ring, { ...sources, vault, reencoding: reencoding.status });

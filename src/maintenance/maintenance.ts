@@ -124,6 +124,12 @@ export class Maintenance {
     this.#tasks[task].ask();
   }
 
+  /** Runs `add`, which takes a disk with shards into the store, and then checks where they come from. */
+  async whileAddingShards(add: () => Promise<void>): Promise<void> {
+    await this.#orphans.whileAddingShards(add);
+    this.ask('orphans');
+  }
+
   noteNewBlob(blob: BlobRecord): void {
     this.#sweep.noteNewBlob(blob);
   }

@@ -12,6 +12,7 @@
 //   2. Nothing is deleted while the view cannot prove that a record is absent (it is fenced, has unreadable
 //      records, or follows another stream than the shards were written under), or while there are more
 //      orphans than crashes or downtime explain. The collector then logs and reports the reason.
+//      A disk that is added with shards on it may come from another stream, so the check is then repeated.
 //   3. Shards in the reclaim queue are left alone.
 //   4. A quorum of views confirms that a shard is unreferenced before it is deleted.
 
@@ -84,6 +85,8 @@ export class Orphans {
   #suspects = new Map<string, Suspect>();
   /** The operator has looked at what is held and says that it may go. */
   #accepted = false;
+  /** Counts the beginnings and ends of `whileAddingShards`, so it is odd while a disk is being added. */
+  #additions = 0;
   #report: OrphanReport = { running: false, shards: 0, suspects: 0, collected: 0, held: '', completedMs: 0 };
 
   constructor(
@@ -115,6 +118,23 @@ export class Orphans {
     this.#accepted = true;
   }
 
+  /**
+   * Runs `add`, which brings shards of an unknown history into the store. What was established or accepted
+   * about the stream does not cover them. Calls must not overlap.
+   */
+  async whileAddingShards(add: () => Promise<void>): Promise<void> {
+    const { metadata, state } = this.#context;
+    this.#additions += 1;
+    this.#accepted = false;
+    try {
+      if ([metadata.blobs.stream, NEXT_STREAM].includes(state.notes.stream))
+        await state.update({ stream: '' });
+      await add();
+    } finally {
+      this.#additions += 1;
+    }
+  }
+
   /** Somebody waits for the next pass. */
   hurry(): void {
     this.#throttle.hurry();
@@ -122,6 +142,8 @@ export class Orphans {
 
   async pass(): Promise<void> {
     const { clock, metadata, state } = this.#context;
+    const additions = this.#additions;
+    if (additions % 2 === 1) return;
     this.#report = { ...this.#report, running: true, shards: 0 };
     try {
       const held = await this.#reasonToHold();
@@ -133,6 +155,7 @@ export class Orphans {
       if (this.#stopping.aborted) return;
       const { suspects } = look;
       const reason = this.#accepted ? '' : await this.#whyImplausible(look);
+      if (additions !== this.#additions) return;
       if (reason === '' && state.notes.stream === '') await state.update({ stream });
       this.#hold(reason);
       this.#suspects = suspects;

@@ -91,6 +91,7 @@ export class DiskNode {
     this.disks = await NodeDisks.open(plan, RUNTIME);
     this.admin = new DiskAdmin(this.disks, RUNTIME);
     this.disks.attach({
+      whileAddingShards: (add) => add(),
       isLeftover: (key) => this.link.isLeftover?.(key) ?? Promise.resolve(false),
       reportDamage: (key) => Promise.resolve(void this.damaged.push(key)),
       whyTooFew: (disks) => this.link.whyTooFew?.(disks),

@@ -156,6 +156,21 @@ test('without a state file, a stream that references all older shards is adopted
   expect(context.state.notes.stream).toBe(plane.blobs.stream);
 });
 
+test('the shards of a disk that is added later wait for the operator, however few they are', async () => {
+  const orphans = new Orphans(context, { graceMs: GRACE_MS, stopping });
+  orphans.accept();
+  await orphans.whileAddingShards(async () => {
+    // A pass that comes before the disk is visible must not confirm the stream again.
+    await orphans.pass();
+    await storeShard(store, oldWrite());
+  });
+  await looks(orphans);
+  expect(orphans.report).toMatchObject({ held: expect.stringContaining('older than'), collected: 0 });
+  orphans.accept();
+  await looks(orphans);
+  expect(orphans.report).toMatchObject({ held: '', collected: 1 });
+});
+
 test('a stream that the records were carried over to is adopted without the operator', async () => {
   await context.state.update({ stream: NEXT_STREAM });
   await storeShard(store, oldWrite());
