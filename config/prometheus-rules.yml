@@ -28,13 +28,13 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: 'Node {{ $labels.instance }} is fenced and rejects requests: its metadata stream lost acknowledged records.'
-          action: 'Follow docs/operate.md, "Restore lost metadata". Do not remove anything first.'
+          action: 'Follow docs/recovery.md, "Restore lost metadata". Do not remove anything first.'
       - alert: PredastoreMetadataViewRotten
         expr: max by (instance) (predastore_metadata_view_rotten) == 1
         labels: { severity: warning }
         annotations:
           summary: 'The metadata view of node {{ $labels.instance }} is corrupt or differs from the majority.'
-          action: 'Check that disk. If the alert stays, follow docs/operate.md, "Replace a view".'
+          action: 'Check that disk. If the alert stays, follow docs/recovery.md, "Replace a view".'
       - alert: PredastoreMetadataViewsDiffer
         # The series appears with its first increment, which increase() does not see.
         expr: >-

@@ -87,7 +87,7 @@ test('a machine that lost its data directory returns under its id', async () => 
 });
 
 test('lost metadata is restored from a view', async () => {
-  const [verify, moveAside, apply] = documentedCommands('operate.md', 'Restore lost metadata', 4);
+  const [verify, moveAside, apply] = documentedCommands('recovery.md', 'Restore lost metadata', 4);
   await Promise.all([first.stop(), second.stop()]);
   for (const machine of machines.all) await runInDataDirectory(machine, `${verify}\n${moveAside}`);
   // The killed machine has the oldest view. The other two may differ by their last bookkeeping records.

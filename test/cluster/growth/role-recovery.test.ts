@@ -132,7 +132,7 @@ test('a restore from a backup keeps a role, and revives no session that was revo
   await run(`predastore session revoke ${session.accessKeyId}`);
 
   await cluster.stop(1);
-  const [moveAside, , , apply] = documentedCommands('operate.md', 'Restore from a copy', 4);
+  const [moveAside, , , apply] = documentedCommands('recovery.md', 'Restore from a copy', 4);
   await run(moveAside);
   await run(apply);
   await cluster.restart(1);

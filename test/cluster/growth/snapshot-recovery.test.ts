@@ -68,7 +68,7 @@ test('a restore from a backup keeps a snapshot, its lock and a schedule', async 
 
   await cluster.stop(1);
   expect(await run('s3d rebuild-metadata')).toMatch(/3 snapshotObjects.* \d snapshot/);
-  const [moveAside, , , apply] = documentedCommands('operate.md', 'Restore from a copy', 4);
+  const [moveAside, , , apply] = documentedCommands('recovery.md', 'Restore from a copy', 4);
   await run(moveAside);
   expect(await run(apply)).toMatch(/Snapshots restored from the copy: \d\.\n(?!Snapshots with)/);
   await cluster.restart(1);

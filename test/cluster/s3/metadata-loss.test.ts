@@ -112,7 +112,7 @@ async function expectOperatorSettings(): Promise<void> {
 
 /** Steps 1 to 3 of "Restore from a copy". Returns the commands of steps 4 and 5. */
 async function gatherRecords(): Promise<string[]> {
-  const [moveAside, exportRecords, ...rest] = documentedCommands('operate.md', 'Restore from a copy', 4);
+  const [moveAside, exportRecords, ...rest] = documentedCommands('recovery.md', 'Restore from a copy', 4);
   await stopAll();
   await runOnAll(moveAside);
   for (const node of [2, 3]) {
@@ -192,7 +192,7 @@ test('"Restore lost metadata" brings back everything: plain, in parts, copied, o
 
   // The first pass records which stream the shards belong to.
   await orphansOf({ start: 'orphans' });
-  const [look, moveAside, apply, accept] = documentedCommands('operate.md', 'Restore lost metadata', 4);
+  const [look, moveAside, apply, accept] = documentedCommands('recovery.md', 'Restore lost metadata', 4);
   await stopAll();
   const looked = await cluster.predastore('rebuild-metadata');
   expect(looked).toMatchObject({ code: 0 });
@@ -221,7 +221,7 @@ test('"Restore lost metadata" brings back everything: plain, in parts, copied, o
 }, 240_000);
 
 test('"Replace a disk or a machine" refills an empty node', async () => {
-  const [accept, waitForRepair] = documentedCommands('operate.md', 'Replace a disk or a machine', 2);
+  const [accept, waitForRepair] = documentedCommands('recovery.md', 'Replace a disk or a machine', 2);
   await cluster.stop(2);
   await rm(pathOf(2), { recursive: true });
   await run(1, accept);
@@ -233,8 +233,8 @@ test('"Replace a disk or a machine" refills an empty node', async () => {
 }, 240_000);
 
 test('"Rebuild a damaged index" and "Replace a view" bring back a node with both files overwritten', async () => {
-  const [rebuildIndex] = documentedCommands('operate.md', 'Rebuild a damaged index', 1);
-  const [replaceView] = documentedCommands('operate.md', 'Replace a view', 1);
+  const [rebuildIndex] = documentedCommands('recovery.md', 'Rebuild a damaged index', 1);
+  const [replaceView] = documentedCommands('recovery.md', 'Replace a view', 1);
   const view = (await readdir(pathOf(3, 'view'))).find((name) => /^view-\d+\.lmdb$/.test(name))!;
   for (const file of [pathOf(3, 'segments', 'index', 'data.mdb'), pathOf(3, 'view', view)])
     await writeFile(file, (await readFile(file)).fill(0xa5));
@@ -247,8 +247,8 @@ test('"Rebuild a damaged index" and "Replace a view" bring back a node with both
 }, 240_000);
 
 test('"Back up the data directories" restores the cluster; a view that survived is fenced until "Replace a view"', async () => {
-  const commands = documentedCommands('deploy.md', 'Back up the data directories', 2);
-  const [replaceView] = documentedCommands('operate.md', 'Replace a view', 1);
+  const commands = documentedCommands('recovery.md', 'Back up the data directories', 2);
+  const [replaceView] = documentedCommands('recovery.md', 'Replace a view', 1);
   const [backUp, restore] = commands.map((text) => async () => {
     // The nodes share a base path here, so each one has it to itself for a moment.
     for (const node of NODES) {
@@ -394,7 +394,7 @@ test('a stream that is lost and remade while nodes run is answered with 503, ala
 }, 120_000);
 
 test('"Restore from the shards alone" brings back the objects that have bytes of their own', async () => {
-  const [commands] = documentedCommands('operate.md', 'Restore from the shards alone', 1);
+  const [commands] = documentedCommands('recovery.md', 'Restore from the shards alone', 1);
   await gatherRecords();
   // On one machine the other program finds the shards by itself, and refuses to read a node twice.
   const twice = await cluster.predastore('rebuild-metadata', '--from-shards');
