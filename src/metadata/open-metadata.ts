@@ -7,6 +7,7 @@ import { newerPatchOf, requireSuitableServer } from '../bus/server-version.ts';
 import { StreamAdmin } from '../bus/jetstream/stream-admin.ts';
 import { StreamClient } from '../bus/jetstream/stream-client.ts';
 import { WorkQueue } from '../bus/jetstream/work-queue.ts';
+import { requireKnownVersion } from '../contracts/cluster-version.ts';
 import { STREAM_MESSAGES_DEFAULT } from '../core/limits.ts';
 import type { SpaceStat } from '../platform/files.ts';
 import type { Logger } from '../platform/log.ts';
@@ -70,6 +71,7 @@ export async function openMetadata(options: MetadataOptions): Promise<StreamMeta
   const view = await View.open(options);
   const upkeep = new ViewMaintenance({ ...options, view });
   try {
+    requireKnownVersion(view.decoded.version?.record, `the metadata in ${options.directory}`);
     await upkeep.checkAtStart();
     await openStreams(options, admin, view);
   } catch (error) {
@@ -114,7 +116,17 @@ export async function openMetadata(options: MetadataOptions): Promise<StreamMeta
     }),
   });
   if (!trust.fenced) await plane.completed();
+  if (!trust.fenced) await openVersion(plane);
   return plane;
+}
+
+async function openVersion(plane: StreamMetadata): Promise<void> {
+  try {
+    await plane.version.open();
+  } catch (error) {
+    await plane.close();
+    throw error;
+  }
 }
 
 function openRoom(

@@ -31,6 +31,7 @@ import { CompleteHistory } from './log/complete-history.ts';
 import type { MetadataLog } from './log/metadata-log.ts';
 import { StreamMessages } from './log/stream-messages.ts';
 import type { StreamTrust } from './log/stream-trust.ts';
+import { VersionKeeper } from './log/version-keeper.ts';
 import type { ViewFeed } from './log/view-feed.ts';
 import { ViewFollower } from './log/view-follower.ts';
 import { QuotaGate } from './quota/quota-gate.ts';
@@ -144,6 +145,7 @@ export class StreamMetadata {
   readonly uploads: UploadTable;
   readonly members: MemberTable;
   readonly history: CompleteHistory;
+  readonly version: VersionKeeper;
   readonly joinTokens: JoinTokenTable;
   readonly accessKeys: AccessKeyTable;
   readonly kmsKeys: KmsKeyTable;
@@ -191,6 +193,7 @@ export class StreamMetadata {
     this.versions = versionTable(tables);
     this.members = memberTable(tables);
     this.history = new CompleteHistory({ ...parts, members: this.members.list, catchUp: tables.catchUp });
+    this.version = new VersionKeeper({ ...parts, ...tables });
     this.leases = this.#openLeases();
     const { holds } = this.leases;
     this.buckets = bucketTable({ log, view, holds, catchUp: () => this.#catchUp() });
@@ -284,6 +287,7 @@ export class StreamMetadata {
       truncation.run(signal),
       new SnapshotCollector({ ...this.#parts, catchUp: () => this.#catchUpWritten() }, signal).run(),
       this.history.run(signal),
+      this.version.run(signal),
       this.revokedSessions.run(signal),
     ]);
     supervise(running, logger, 'feeding the metadata view');

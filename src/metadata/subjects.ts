@@ -7,7 +7,7 @@
 //   p.<bucket id>.<upload id>.<part number>      _g.<node id>.<number> (guards)
 //   s.<bucket id>.<snapshot number>.<key>        _m.snapshot.<number>, _m.snapshot-counter
 //   _x.<write id> (orphan marks)                 _w.<store id> (earlier versions only)
-//   _m.floor, _m.succession, _m.truncation, _m.lifecycle, _m.cluster
+//   _m.floor, _m.succession, _m.truncation, _m.lifecycle, _m.cluster, _m.version
 //   _m.quota.<account>, _m.rate.<account>, _m.site.<name>, _m.schedule.<account>.<name>, _m.webhook.<name>
 //   _m.role.<account>.<name>, _m.oidc.<account>.<issuer>, _m.revoked.<access key id>, _m.revocation-clock
 //
@@ -49,6 +49,8 @@ export const REVOCATION_CLOCK_SUBJECT = '$KV.s3._m.revocation-clock';
 export const RING_SUBJECT = '$KV.s3.c.ring';
 /** The cluster record. It is a note because older views keep notes and drop unknown subjects. */
 export const CLUSTER_SUBJECT = '$KV.s3._m.cluster';
+/** The cluster version (contracts/cluster-version.ts). */
+export const VERSION_SUBJECT = '$KV.s3._m.version';
 export const REPAIR_STREAM = 'S3_REPAIR';
 export const REPAIR_SUBJECTS = 's3.journal.repair.>';
 
@@ -317,6 +319,7 @@ function nameAfter(start: string, subject: string): string | undefined {
 /** Notes that an operator has set. Unlike the others, they belong in backups. */
 export const isOperatorNote = (subject: string): boolean =>
   subject === CLUSTER_SUBJECT ||
+  subject === VERSION_SUBJECT ||
   subject === SNAPSHOT_COUNTER_SUBJECT ||
   [QUOTAS, RATE_LIMITS, SITES, SCHEDULES, SNAPSHOTS, WEBHOOKS, ROLES, PROVIDERS].some((start) =>
     subject.startsWith(start),

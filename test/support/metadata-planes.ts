@@ -4,7 +4,11 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
+import { jetstreamManager } from '@nats-io/jetstream';
+import { Kvm } from '@nats-io/kv';
+
 import { connectBus, type Bus } from '../../src/bus/connection.ts';
+import { unlimitedHistory } from '../../src/bus/jetstream/history-limits.ts';
 import type {
   BlobRecord,
   BucketRecord,
@@ -15,12 +19,14 @@ import type {
 import { composeWriteId, nodeId } from '../../src/core/ids.ts';
 import type { MetadataPlane } from '../../src/metadata/metadata-store.ts';
 import { openMetadata, type MetadataOptions } from '../../src/metadata/open-metadata.ts';
+import { METADATA_STREAM } from '../../src/metadata/subjects.ts';
 import { systemClock } from '../../src/platform/clock.ts';
 import { silentLogger } from '../../src/platform/log.ts';
 import { noMetrics } from '../../src/platform/metrics.ts';
 import { systemRandom } from '../../src/platform/random.ts';
 
 import { SYSTEM_USER } from './nats-server.ts';
+import { until } from './until.ts';
 
 export interface TestPlane {
   readonly plane: MetadataPlane;
@@ -115,6 +121,13 @@ export class MetadataPlanes {
     await Promise.all([...this.#open].map((opened) => this.close(opened)));
     await Promise.all(this.#directories.splice(0).map((path) => rm(path, { recursive: true, force: true })));
   }
+}
+
+/** Makes a new cluster look as if release 0.3 had created it: without a cluster version. */
+export async function removeClusterVersion({ plane, bus }: Pick<TestPlane, 'plane' | 'bus'>): Promise<void> {
+  await (await new Kvm(bus.control.nats).open('s3')).delete('_m.version');
+  await until(() => Promise.resolve(!plane.members.isFinalized));
+  await (await jetstreamManager(bus.control.nats)).streams.update(METADATA_STREAM, unlimitedHistory(1));
 }
 
 export function someBlob(overrides: Partial<BlobRecord> = {}): BlobRecord {

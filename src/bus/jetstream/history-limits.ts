@@ -2,11 +2,15 @@
 //
 // The sequence from which the stream has done so is stored in its `metadata` setting. JetStream replaces all
 // settings in one update, so an update from an outdated copy reverts that sequence together with the limits.
+// The same holds for the cluster version.
 
 import type { StreamConfig } from '@nats-io/jetstream';
 
 /** Go KV clients refuse a bucket whose `max_msgs_per_subject` is below 1, so -1 cannot be used. */
 export const NEVER_REACHED = Number.MAX_SAFE_INTEGER;
+/** Release 0.3 (4a6b62f) does not know the cluster version, but it refuses a stream with this `max_msgs`. */
+export const FINALIZED_MESSAGES_MAX = NEVER_REACHED - 1;
+const VERSION = 'predastore.cluster_version';
 const COMPLETE_FROM = 'predastore.history_complete_from';
 
 type HistoryLimits = Pick<StreamConfig, 'max_msgs_per_subject' | 'max_msgs' | 'metadata'>;
@@ -22,13 +26,27 @@ export function unlimitedHistory(
   const { [COMPLETE_FROM]: _outdated, ...others } = metadata;
   return {
     max_msgs_per_subject: NEVER_REACHED,
-    max_msgs: NEVER_REACHED,
+    max_msgs: VERSION in others ? FINALIZED_MESSAGES_MAX : NEVER_REACHED,
     metadata: { ...others, ...(completeFrom !== undefined && { [COMPLETE_FROM]: String(completeFrom) }) },
   };
 }
 
 export function hasUnlimitedHistory(config: HistoryLimits): boolean {
-  return config.max_msgs_per_subject >= NEVER_REACHED && config.max_msgs >= NEVER_REACHED;
+  return config.max_msgs_per_subject >= NEVER_REACHED && config.max_msgs >= FINALIZED_MESSAGES_MAX;
+}
+
+/** The settings that make releases before `version` refuse the stream. */
+export function withClusterVersion(
+  version: number,
+  metadata: HistoryLimits['metadata'] = {},
+): Pick<HistoryLimits, 'max_msgs' | 'metadata'> {
+  return { max_msgs: FINALIZED_MESSAGES_MAX, metadata: { ...metadata, [VERSION]: String(version) } };
+}
+
+/** Undefined if the settings do not keep earlier releases out. */
+export function clusterVersionOf(config: HistoryLimits): number | undefined {
+  const version = Number(config.metadata?.[VERSION]);
+  return config.max_msgs === FINALIZED_MESSAGES_MAX && Number.isSafeInteger(version) ? version : undefined;
 }
 
 /** Undefined if the stream may drop the older messages of a subject, or has only just stopped doing so. */

@@ -16,11 +16,19 @@ import {
   type Placement,
   type StreamInfo,
 } from '@nats-io/jetstream';
+import { requireKnownVersion } from '../../contracts/cluster-version.ts';
 import { PredastoreError, wrapError } from '../../core/errors.ts';
 import { METADATA_REQUEST_TIMEOUT_MS } from '../../core/limits.ts';
 import type { Clock } from '../../platform/clock.ts';
 import type { BusConnection } from '../connection.ts';
-import { completeFromOf, hasUnlimitedHistory, NEVER_REACHED, unlimitedHistory } from './history-limits.ts';
+import {
+  clusterVersionOf,
+  completeFromOf,
+  FINALIZED_MESSAGES_MAX,
+  hasUnlimitedHistory,
+  unlimitedHistory,
+  withClusterVersion,
+} from './history-limits.ts';
 import { StreamClient, type InfoOutcome } from './stream-client.ts';
 
 /** Where this many servers have joined, a stream is never created with fewer replicas. */
@@ -75,6 +83,8 @@ export interface StreamState {
   readonly startSequence?: number;
   /** Present if the stream keeps every message of a subject: the sequence from which it has done so. */
   readonly completeFrom?: number;
+  /** Present if releases before this cluster version refuse the stream. */
+  readonly clusterVersion?: number;
   readonly leader: string;
   readonly replicas: { readonly configured: number; readonly following: number };
   /** Names of the servers that have a copy. */
@@ -160,6 +170,7 @@ export class StreamAdmin {
   async verify(settings: StreamSettings): Promise<StreamState | undefined> {
     const info = await this.#info(settings.name);
     if (info === undefined) return undefined;
+    requireKnownVersion(clusterVersionOf(info.config), `the stream ${settings.name}`);
     requireCompatibleConfig(settings, info.config);
     if (settings.purpose === 'key-value' && info.config.allow_atomic !== true) {
       await this.#manager.streams.update(settings.name, { ...info.config, allow_atomic: true });
@@ -287,6 +298,14 @@ export class StreamAdmin {
       await this.#manager.streams.update(stream, unlimitedHistory(sequence, config.metadata));
   }
 
+  /** Makes releases before `version` refuse the stream. It never lowers the version. */
+  async recordClusterVersion(stream: string, version: number): Promise<void> {
+    const info = await this.#manager.streams.info(stream);
+    const isRecorded = (clusterVersionOf(info.config) ?? 0) >= version;
+    const settings = withClusterVersion(version, info.config.metadata);
+    this.#observe(stream, isRecorded ? info : await this.#manager.streams.update(stream, settings));
+  }
+
   /**
    * What all streams of our account have in files, every replica counted, and what they may have; Infinity:
    * no limit.
@@ -380,12 +399,14 @@ function stateOf(info: StreamInfo): StreamState {
   const bytesMax = limitOf(info.config.max_bytes);
   const { leader = '', replicas = [] } = info.cluster ?? {};
   const completeFrom = completeFromOf(info.config);
+  const clusterVersion = clusterVersionOf(info.config);
   return {
     created: info.created,
     firstSequence: info.state.first_seq,
     lastSequence: info.state.last_seq,
     ...(info.config.first_seq > 0 && { startSequence: info.config.first_seq }),
     ...(completeFrom !== undefined && { completeFrom }),
+    ...(clusterVersion !== undefined && { clusterVersion }),
     leader,
     servers: [leader, ...replicas.map(({ name }) => name)],
     behind: replicas.filter((peer) => !follows(peer)).map(({ name }) => name),
@@ -457,7 +478,7 @@ function requireCompatibleConfig(settings: StreamSettings, config: StreamConfig)
   if (ageMaxMs === 0) expect(config.max_age === 0, 'max_age must be 0: records must not expire');
   else expect(config.max_age >= ageMaxMs * NANOS_PER_MS, `max_age must be ${ageMaxMs} ms or more`);
   if (settings.messagesMax === undefined)
-    expect(limitOf(config.max_msgs) >= NEVER_REACHED, 'max_msgs must be unlimited');
+    expect(limitOf(config.max_msgs) >= FINALIZED_MESSAGES_MAX, 'max_msgs must be unlimited');
   if (settings.whenFull !== 'forget')
     expect(
       config.discard === DiscardPolicy.New,

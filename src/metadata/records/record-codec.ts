@@ -10,6 +10,7 @@
 import { withFormatVersion } from '../../contracts/blob-origin.ts';
 import { quota, rateLimit, settings } from '../../contracts/bucket-settings.ts';
 import { clusterFields, machineFields, type ClusterRecord } from '../../contracts/cluster-record.ts';
+import type { VersionRecord } from '../../contracts/cluster-version.ts';
 import { forkFields } from '../../contracts/forks.ts';
 import { keyDerivationFields } from '../../contracts/key-derivation.ts';
 import type {
@@ -90,6 +91,7 @@ export function encodeRecord(
     | SuccessionRecord
     | TruncationRecord
     | UploadRecord
+    | VersionRecord
     | WebhookRecord,
 ): Buffer {
   return bounded(Buffer.from(JSON.stringify('blobs' in record ? withFormatVersion(record) : record)));
@@ -278,6 +280,8 @@ export const decodeSuccession = (bytes: Uint8Array) =>
   }) as SuccessionRecord;
 export const decodeTruncation = (bytes: Uint8Array) =>
   (decode('truncation', fields({ upTo: count }, {}), bytes) as TruncationRecord).upTo;
+export const decodeVersion = (bytes: Uint8Array) =>
+  (decode('cluster version', fields({ version: count }, {}), bytes) as VersionRecord).version;
 export const decodeFloor = (bytes: Uint8Array) =>
   (decode('floor', fields({ floor: count }, {}), bytes) as FloorRecord).floor;
 export const decodeQuota = (bytes: Uint8Array) =>

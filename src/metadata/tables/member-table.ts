@@ -52,6 +52,11 @@ export function memberTable(parts: TableParts) {
     /** By id, from the local view. */
     list: (): readonly NodeRecord[] => view.decoded.nodes(),
 
+    /** Whether the formats of this release may be written, as of the local view. `onChange` reports it. */
+    get isFinalized(): boolean {
+      return view.decoded.isFinalized;
+    },
+
     /** Which nodes take new shards, as of the local view; undefined until it was ever changed. */
     get ring(): Versioned<RingRecord> | undefined {
       return view.decoded.ring;

@@ -6,6 +6,7 @@ import { LRUCache } from 'lru-cache';
 import type { TailBatch } from '../../bus/jetstream/stream-tail.ts';
 import type { Quota, RateLimit } from '../../contracts/bucket-settings.ts';
 import type { ClusterRecord } from '../../contracts/cluster-record.ts';
+import { CLUSTER_VERSION } from '../../contracts/cluster-version.ts';
 import type {
   AccessKeyRecord,
   BucketRecord,
@@ -29,6 +30,7 @@ import {
   siteNameOf,
   snapshotNumberOf,
   TRUNCATION_SUBJECT,
+  VERSION_SUBJECT,
   webhookIn,
   type RecordName,
 } from '../subjects.ts';
@@ -64,6 +66,7 @@ export class DecodedTables {
   readonly #nodes: DecodedRows<NodeRecord>;
   readonly #rings: DecodedRows<RingRecord>;
   readonly #cluster: DecodedRows<ClusterRecord>;
+  readonly #version: DecodedRows<number>;
   readonly #truncation: DecodedRows<number>;
   readonly #tables: { clear(): void }[] = [];
   /** The revisions at which recent uploads ended. Parts in flight are checked against them. */
@@ -94,6 +97,7 @@ export class DecodedTables {
     this.#nodes = table({ decode: codec.decodeNode });
     this.#rings = table({ decode: codec.decodeRing, keepsLastOnDamage: true });
     this.#cluster = table({ decode: codec.decodeCluster, keepsLastOnDamage: true });
+    this.#version = table({ decode: codec.decodeVersion, keepsLastOnDamage: true });
     this.#truncation = table({ decode: codec.decodeTruncation });
   }
 
@@ -108,6 +112,16 @@ export class DecodedTables {
 
   get cluster(): Versioned<ClusterRecord> | undefined {
     return this.#cluster.get(CLUSTER_SUBJECT);
+  }
+
+  /** The cluster version. Undefined if no upgrade was finalized and an earlier release created the cluster. */
+  get version(): Versioned<number> | undefined {
+    return this.#version.get(VERSION_SUBJECT);
+  }
+
+  /** Whether the formats of this release may be written. */
+  get isFinalized(): boolean {
+    return (this.version?.record ?? 0) >= CLUSTER_VERSION;
   }
 
   /** The sequence up to which records may have left the stream. */
@@ -141,7 +155,8 @@ export class DecodedTables {
       const name = parseSubject(subject);
       if (name.kind === 'upload' && payload.length === 0) this.#endedUploads.set(name.uploadId, sequence);
       if (smallTableLocation(name, subject) !== undefined) this.#take(name, subject, rowOf(message));
-      if (name.kind === 'node' || name.kind === 'ring' || subject === CLUSTER_SUBJECT) membersChanged = true;
+      const isOfCluster = subject === CLUSTER_SUBJECT || subject === VERSION_SUBJECT;
+      if (name.kind === 'node' || name.kind === 'ring' || isOfCluster) membersChanged = true;
     }
     return membersChanged;
   }
@@ -150,6 +165,7 @@ export class DecodedTables {
   takeNote(subject: string, row: Buffer | undefined): void {
     if (subject === TRUNCATION_SUBJECT) this.#truncation.take(subject, row);
     if (subject === CLUSTER_SUBJECT) this.#cluster.take(subject, row);
+    if (subject === VERSION_SUBJECT) this.#version.take(subject, row);
     const account = quotaAccount(subject);
     if (account !== undefined) this.quotas.take(account, row);
     const limited = rateLimitAccount(subject);

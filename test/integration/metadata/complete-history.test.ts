@@ -7,7 +7,7 @@ import { CAPABILITIES } from '../../../src/contracts/capabilities.ts';
 import { nodeId } from '../../../src/core/ids.ts';
 import { METADATA_STREAM, objectSubject } from '../../../src/metadata/subjects.ts';
 import { systemClock } from '../../../src/platform/clock.ts';
-import { MetadataPlanes, someObject } from '../../support/metadata-planes.ts';
+import { MetadataPlanes, removeClusterVersion, someObject } from '../../support/metadata-planes.ts';
 import { startNats } from '../../support/nats-server.ts';
 import { until } from '../../support/until.ts';
 
@@ -75,6 +75,7 @@ test('the stream of an earlier release keeps its limit until the last member is 
   nats = await startNats({ servers: 3 });
   const first = await open(1);
   await first.register(2, undefined);
+  await removeClusterVersion(first);
   await first.streams.update(METADATA_STREAM, EARLIER_RELEASE);
   await planes.close(first.opened);
   let looks = 0;

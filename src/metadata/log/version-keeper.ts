@@ -1,0 +1,95 @@
+// Stores the cluster version (contracts/cluster-version.ts), and repeats it in the settings of the stream.
+//
+// The record decides what nodes write, and it is part of views and backups. The settings make a node of
+// another release refuse the stream before it reads a message.
+//
+// Invariants:
+//   V1. The version never decreases.
+//   V2. A cluster is new while its stream is the first one and has no member and no bucket. Nodes register
+//       after `open`, so a first start that was interrupted is still recognized.
+//   V3. The record is written before the settings. Settings that lack the version, as those of a restored
+//       stream do, get it again.
+
+import type { StreamAdmin } from '../../bus/jetstream/stream-admin.ts';
+import { CLUSTER_VERSION, requireKnownVersion } from '../../contracts/cluster-version.ts';
+import { messageOf, PredastoreError } from '../../core/errors.ts';
+import { untilTickMs, type Clock } from '../../platform/clock.ts';
+import type { Logger } from '../../platform/log.ts';
+import { encodeRecord } from '../records/record-codec.ts';
+import { METADATA_STREAM, VERSION_SUBJECT } from '../subjects.ts';
+import { commitAndAwaitView, type TableParts } from '../tables/table-parts.ts';
+
+const INTERVAL_MS = 10_000;
+
+interface KeeperParts extends Pick<TableParts, 'log' | 'view' | 'delivered' | 'catchUp'> {
+  readonly admin: Pick<StreamAdmin, 'lastState' | 'recordClusterVersion'>;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+export class VersionKeeper {
+  readonly #parts: KeeperParts;
+  /** Why the last attempt to change the settings failed. */
+  #failure: string | undefined;
+
+  constructor(parts: KeeperParts) {
+    this.#parts = parts;
+  }
+
+  /** Finalizes a new cluster, and refuses one of a later release. The view must have caught up. */
+  async open(): Promise<void> {
+    const { decoded } = this.#parts.view;
+    requireKnownVersion(decoded.version?.record, 'the metadata');
+    const isFirstStream = this.#parts.admin.lastState(METADATA_STREAM)?.startSequence === undefined;
+    const isEmpty = decoded.nodes().length === 0 && decoded.buckets.list().length === 0;
+    if (isFirstStream && isEmpty && !decoded.isFinalized) await this.#store();
+    await this.#keepSettings();
+  }
+
+  /** The caller has checked that every node runs this release. It can be repeated. */
+  async finalize(): Promise<void> {
+    const { view, admin } = this.#parts;
+    if (!view.decoded.isFinalized) await this.#store();
+    await admin.recordClusterVersion(METADATA_STREAM, CLUSTER_VERSION);
+  }
+
+  /** Keeps V3 until `signal` fires. It sends no request while the settings are right. */
+  async run(signal: AbortSignal): Promise<void> {
+    const { clock } = this.#parts;
+    for (;;) {
+      await clock.sleep(untilTickMs(clock, INTERVAL_MS), signal);
+      if (signal.aborted) return;
+      await this.#keepSettings();
+    }
+  }
+
+  async #store(): Promise<void> {
+    const { view, catchUp } = this.#parts;
+    const stored = view.decoded.version;
+    await commitAndAwaitView(this.#parts, {
+      subject: VERSION_SUBJECT,
+      record: encodeRecord({ v: 1, version: CLUSTER_VERSION }),
+      expected: stored === undefined ? 'absent' : { revision: stored.revision },
+    });
+    // After a conflict, another node has stored it.
+    if (!view.decoded.isFinalized) await catchUp();
+    if (!view.decoded.isFinalized)
+      throw new PredastoreError('metadata-unavailable', 'the cluster version could not be stored');
+  }
+
+  async #keepSettings(): Promise<void> {
+    const { view, admin, catchUp, logger } = this.#parts;
+    const inSettings = admin.lastState(METADATA_STREAM)?.clusterVersion ?? 0;
+    if (!view.decoded.isFinalized || view.fence !== '' || inSettings >= CLUSTER_VERSION) return;
+    try {
+      await catchUp();
+      await admin.recordClusterVersion(METADATA_STREAM, CLUSTER_VERSION);
+      this.#failure = undefined;
+    } catch (error) {
+      const reason = messageOf(error);
+      if (reason !== this.#failure)
+        logger.warn('cannot store the cluster version in the settings of the metadata stream', { reason });
+      this.#failure = reason;
+    }
+  }
+}

@@ -1,0 +1,94 @@
+// The cluster version in the metadata and in the settings of the stream. Over a real nats-server.
+
+import { readFileSync } from 'node:fs';
+import { afterEach, beforeEach, expect, test } from '@jest/globals';
+import { jetstreamManager } from '@nats-io/jetstream';
+import { Kvm } from '@nats-io/kv';
+import { withClusterVersion } from '../../../src/bus/jetstream/history-limits.ts';
+import { nodeId } from '../../../src/core/ids.ts';
+import { METADATA_STREAM, VERSION_SUBJECT } from '../../../src/metadata/subjects.ts';
+import { MetadataPlanes, removeClusterVersion } from '../../support/metadata-planes.ts';
+import { startNats } from '../../support/nats-server.ts';
+
+const planes = new MetadataPlanes();
+let nats;
+
+beforeEach(async () => {
+  nats = await startNats({ syncs: false });
+});
+
+afterEach(async () => {
+  await planes.closeAll();
+  await nats.stop();
+});
+
+const streamsOf = async ({ bus }) => (await jetstreamManager(bus.control.nats)).streams;
+
+/** The check of release 0.3. */
+async function isRefusedByEarlierRelease(opened) {
+  const { max_msgs: limit } = (await (await streamsOf(opened)).info(METADATA_STREAM)).config;
+  return limit > 0 && limit < Number.MAX_SAFE_INTEGER;
+}
+
+async function clusterOfEarlierRelease() {
+  const opened = await planes.open(nats.urls, 1);
+  const member = { v: 1, id: nodeId(1), host: '127.0.0.1', port: 1, peerId: 'p', startedAt: 'now' } as const;
+  await opened.plane.members.register(member);
+  await removeClusterVersion(opened);
+  return opened;
+}
+
+async function restored(opened) {
+  await opened.plane.close();
+  await (await streamsOf(opened)).delete(METADATA_STREAM);
+  return planes.open(nats.urls, 1, opened.directory, { restores: true });
+}
+
+test('a new cluster is finalized when it opens, and its backups hold the version', async () => {
+  const opened = await planes.open(nats.urls, 1);
+  expect(opened.plane.members.isFinalized).toBe(true);
+  expect(await isRefusedByEarlierRelease(opened)).toBe(true);
+  const snapshot = await opened.plane.snapshot();
+  const record = [...snapshot.records()].find(({ subject }) => subject === VERSION_SUBJECT);
+  snapshot.close();
+  expect(record?.payload).toEqual(readFileSync('test/golden/upgrade/version-v1.json'));
+});
+
+test('a first start that ended before it stored the version is completed by the next one', async () => {
+  const first = await planes.open(nats.urls, 1);
+  await removeClusterVersion(first);
+  await planes.close(first);
+  expect((await planes.open(nats.urls, 1, first.directory)).plane.members.isFinalized).toBe(true);
+});
+
+test('the cluster of an earlier release is not finalized by a start, a new node or a restore', async () => {
+  const first = await clusterOfEarlierRelease();
+  const second = await planes.open(nats.urls, 2);
+  expect(second.plane.members.isFinalized).toBe(false);
+  await planes.close(second);
+  await first.plane.members.forget(nodeId(1));
+  const again = await restored(first);
+  expect([again.plane.members.isFinalized, await isRefusedByEarlierRelease(again)]).toEqual([false, false]);
+});
+
+test('finalizing tells the listeners, can be repeated, and survives a restore', async () => {
+  const opened = await clusterOfEarlierRelease();
+  const seen: boolean[] = [];
+  opened.plane.members.onChange(() => seen.push(opened.plane.members.isFinalized));
+  await Promise.all([opened.plane.version.finalize(), opened.plane.version.finalize()]);
+  await opened.plane.version.finalize();
+  expect([seen, await isRefusedByEarlierRelease(opened)]).toEqual([[true], true]);
+  const again = await restored(opened);
+  expect([again.plane.members.isFinalized, await isRefusedByEarlierRelease(again)]).toEqual([true, true]);
+  expect(again.plane.history.completeFrom()).toBeDefined();
+});
+
+test('the version of a later release is refused in the record, in the view and in the settings', async () => {
+  const opened = await planes.open(nats.urls, 1);
+  await (await new Kvm(opened.bus.control.nats).open('s3')).put('_m.version', '{"v":1,"version":5}');
+  const directory = await planes.directory();
+  await expect(planes.open(nats.urls, 2, directory)).rejects.toThrow('the metadata has cluster version 5');
+  await expect(planes.open(nats.urls, 2, directory)).rejects.toThrow(`${directory} has cluster version 5`);
+  await (await streamsOf(opened)).update(METADATA_STREAM, withClusterVersion(5));
+  await expect(planes.open(nats.urls, 3)).rejects.toThrow('KV_s3 has cluster version 5');
+});
