@@ -7,7 +7,6 @@ import { createServer, type RequestListener, type Server, type ServerOptions } f
 import { createServer as createTlsServer, Server as TlsServer } from 'node:https';
 import { Server as NetServer, type AddressInfo, type Socket } from 'node:net';
 import type { Duplex } from 'node:stream';
-import { type S3ErrorCode, S3_ERRORS } from '../contracts/s3-errors.ts';
 import { assert } from '../core/assert.ts';
 import { systemCodeOf } from '../core/errors.ts';
 import { HTTP_HEAD_BYTES_MAX, REQUEST_BUFFER_BYTES_MAX } from '../core/limits.ts';
@@ -22,10 +21,10 @@ import {
   type HandshakeFailure,
   type TlsFront,
 } from '../platform/tls-front.ts';
-import { escapeXml } from './xml.ts';
 import { Connection } from './connection.ts';
 import type { MessageClasses } from './express-messages.ts';
 import type { HandshakeFailures } from './handshake-failures.ts';
+import { PLAIN_REFUSAL, UnparsedRequests, watchHandshakes } from './unparsed-requests.ts';
 
 export interface TlsOptions {
   /** PEM. */
@@ -62,7 +61,6 @@ export interface ListenerContext {
 
 /** A client that has not sent its headers by then is cut off. */
 const HEADERS_TIMEOUT_MS = 10_000;
-const TLS_HANDSHAKE_TIMEOUT_MS = 10_000;
 /**
  * Longer than the 60 s after which load balancers usually drop idle connections, so that they are the ones to
  * close.
@@ -102,7 +100,7 @@ export class Listener {
     const onRefused = (failure: HandshakeFailure): void =>
       context.handshakeFailures?.record(failure, options.tls?.minVersion !== 'TLSv1.3');
     const front = await frontFor(options, connectionsMax, context.logger, onRefused);
-    const server = serverFor(front === undefined ? options.tls : undefined, context.messages);
+    const server = serverFor(front === undefined ? options.tls : undefined, context);
     server.maxConnections = connectionsMax;
     // Otherwise Node.js drops the reply when a client closes its sending half.
     Object.assign(server, { httpAllowHalfOpen: true });
@@ -116,11 +114,12 @@ export class Listener {
     // AWS does.
     server.on('checkContinue', serve);
     server.on('checkExpectation', serve);
-    server.on('clientError', (error: Error, socket: Duplex) => {
+    const unparsed = new UnparsedRequests(context.logger, context.clock);
+    server.on('clientError', (error: Error, socket: Socket) => {
       const connection = sockets.connectionOf(socket);
       if (connection?.isHeld === true && systemCodeOf(error) === 'ERR_HTTP_REQUEST_TIMEOUT') return;
       if (connection?.isBusy === true) socket.destroy();
-      else refuseUnparsed(error, socket);
+      else unparsed.refuse(error, socket);
     });
     server.on('drop', (client?: { readonly remoteAddress?: string }) => {
       context.handshakeFailures?.recordConnectionLimit(client?.remoteAddress);
@@ -250,7 +249,7 @@ function listen(server: Server, { host, port }: ListenOptions): Promise<void> {
   });
 }
 
-function serverFor(tls: TlsOptions | undefined, messages?: MessageClasses): Server {
+function serverFor(tls: TlsOptions | undefined, { messages, clock }: ListenerContext): Server {
   const options: ServerOptions = {
     ...messages,
     maxHeaderSize: HTTP_HEAD_BYTES_MAX,
@@ -264,70 +263,15 @@ function serverFor(tls: TlsOptions | undefined, messages?: MessageClasses): Serv
     requireHostHeader: false,
   };
   if (tls === undefined) return createServer(options);
-  const handshakeTimeout = TLS_HANDSHAKE_TIMEOUT_MS;
   const server = createTlsServer({
     ...options,
     ...secureContextOf(withVersion(tls)),
-    handshakeTimeout,
     ALPNProtocols: ALPN_PROTOCOLS,
   });
-  answerPlainRequests(server);
+  watchHandshakes(server, clock);
   return server;
 }
 
 function withVersion({ key, cert, minVersion = 'TLSv1.2' }: TlsOptions): Required<TlsOptions> {
   return { key, cert, minVersion };
-}
-
-/** Answers what could not even be parsed as a request, and hangs up. */
-function refuseUnparsed(error: Error, socket: Duplex): void {
-  if (!socket.writable || systemCodeOf(error) === 'ECONNRESET') {
-    socket.destroy();
-    return;
-  }
-  socket.end(rawRefusal(refusalCode(systemCodeOf(error))), () => socket.destroy());
-}
-
-function refusalCode(reason: string | undefined): S3ErrorCode {
-  if (reason === 'HPE_HEADER_OVERFLOW') return 'RequestHeaderSectionTooLarge';
-  return reason === 'ERR_HTTP_REQUEST_TIMEOUT' ? 'RequestTimeout' : 'InvalidRequest';
-}
-
-/** What OpenSSL makes of a first byte that is not TLS; only some methods of HTTP are known to it by name. */
-const NOT_TLS: readonly string[] = ['ERR_SSL_HTTP_REQUEST', 'ERR_SSL_WRONG_VERSION_NUMBER'];
-/** A whole HTTP reply for a socket of which no request could be made; the connection ends after it. */
-function rawRefusal(code: S3ErrorCode, message: string = S3_ERRORS[code].message): string {
-  const body = `<?xml version="1.0" encoding="UTF-8"?>\n<Error><Code>${code}</Code><Message>${escapeXml(message)}</Message></Error>`;
-  const headers = `Content-Type: application/xml\r\nContent-Length: ${Buffer.byteLength(body)}\r\nConnection: close`;
-  return `HTTP/1.1 ${S3_ERRORS[code].status} Bad Request\r\n${headers}\r\n\r\n${body}`;
-}
-
-const PLAIN_REFUSAL = rawRefusal(
-  'InvalidRequest',
-  'This endpoint speaks HTTPS, and the request came as plain HTTP. Write https:// in the address of the endpoint.',
-);
-
-/**
- * Answers a plain HTTP request on a TLS port with an error that explains the mistake. Without it, curl would
- * report an empty reply and the AWS CLI would retry silently.
- *
- * The socket under a failed handshake takes one more write: Node closes it only afterwards.
- */
-function answerPlainRequests(server: TlsServer): void {
-  const handshaking = new Map<string, Socket>();
-  server.on('connection', (socket: Socket) => {
-    const peer = peerOf(socket);
-    handshaking.set(peer, socket);
-    socket.once('close', () => handshaking.delete(peer));
-    // The client may hang up before the answer; nothing else is written to this socket.
-    socket.on('error', () => handshaking.delete(peer));
-  });
-  server.on('secureConnection', (socket) => handshaking.delete(peerOf(socket)));
-  server.on('tlsClientError', (error, socket) => {
-    if (NOT_TLS.includes(systemCodeOf(error) ?? '')) handshaking.get(peerOf(socket))?.end(PLAIN_REFUSAL);
-  });
-}
-
-function peerOf(socket: Socket): string {
-  return `${socket.remoteAddress ?? ''} ${socket.remotePort ?? ''}`;
 }
