@@ -9,7 +9,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { mkdir, mkdtemp, open, readFile, rm } from 'node:fs/promises';
 import { Agent } from 'node:https';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { S3Client } from '@aws-sdk/client-s3';
 import { endpointOf } from '../../src/cli/local/endpoint-probe.ts';
@@ -83,6 +83,8 @@ export class Machine {
   readonly directory: string;
   readonly configDir: string;
   readonly dataDir: string;
+  /** A built checkout of another release, whose programs the machine runs from now on. */
+  release: string | undefined;
   readonly #options: Required<MachineOptions>;
   readonly #clients: S3Client[] = [];
 
@@ -111,7 +113,10 @@ export class Machine {
   }
 
   tryJoin(token: string, ...flags: readonly string[]): Promise<Outcome> {
-    return this.run([process.execPath, PREDASTORE, 'join', '-', ...this.setupFlags, ...flags], token);
+    return this.run(
+      [process.execPath, this.#program(PREDASTORE), 'join', '-', ...this.setupFlags, ...flags],
+      token,
+    );
   }
 
   get setupFlags(): readonly string[] {
@@ -120,7 +125,7 @@ export class Machine {
 
   /** Runs a command on this machine, whatever its exit code. */
   predastore(...args: readonly string[]): Promise<Outcome> {
-    return this.run([process.execPath, PREDASTORE, ...args]);
+    return this.run([process.execPath, this.#program(PREDASTORE), ...args]);
   }
 
   /** Runs a command with `--json`. Throws unless it exits with 0. */
@@ -191,7 +196,7 @@ export class Machine {
   async launch(): Promise<() => boolean> {
     await mkdir(this.dataDir, { recursive: true });
     const log = await open(join(this.dataDir, 's3d.log'), 'a');
-    const [program = '', ...args] = [...this.#options.prefix, process.execPath, ENTRY];
+    const [program = '', ...args] = [...this.#options.prefix, process.execPath, this.#program(ENTRY)];
     const child = spawn(program, args, {
       env: this.#environment,
       stdio: ['ignore', log.fd, log.fd],
@@ -246,6 +251,10 @@ export class Machine {
     if (existsSync(join(this.configDir, 'environment'))) await this.kill();
   }
 
+  #program(path: string): string {
+    return this.release === undefined ? path : join(this.release, relative(ROOT, path));
+  }
+
   async #pids(): Promise<number[]> {
     const nats = await runningProcess(natsRecordFile(join(this.nodeDir, 'nats')));
     return [await this.pid(), nats?.pid].filter((pid) => pid !== undefined);
@@ -255,7 +264,7 @@ export class Machine {
     const inherited = Object.entries(process.env).filter(([name]) => !/^(PREDA|NATS_)/.test(name));
     return {
       ...Object.fromEntries(inherited),
-      PATH: `${join(ROOT, 'bin')}:${process.env['PATH'] ?? ''}`,
+      PATH: `${join(this.release ?? ROOT, 'bin')}:${process.env['PATH'] ?? ''}`,
       PREDASTORE_CONFIG_DIR: this.configDir,
       ...this.#options.environment,
     };
