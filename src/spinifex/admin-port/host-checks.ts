@@ -3,16 +3,14 @@
 
 import type { Bus } from '../../bus/connection.ts';
 import { storageNodes, type Config } from '../../config/config.ts';
-import { parseWriteId, type NodeId } from '../../core/ids.ts';
+import type { NodeId } from '../../core/ids.ts';
 import { askOverBus } from '../../health/observe.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import { slotsOf } from '../../shards/placement.ts';
 import type { ShardClient } from '../../shards/shard-client.ts';
+import { UNUSED_SHARD } from '../../shards/shard-presence.ts';
 import type { LeaderObserver } from '../node-status/leader-check.ts';
 import type { HostChecks } from './readiness-checks.ts';
-
-/** No write has this id. A node that says so has looked into its store. */
-const ABSENT_SHARD = { writeId: parseWriteId('0'.repeat(32)), index: 0 };
 
 interface Host {
   /** The configuration in force, and as the file has it. Only the file knows the ids of the blob nodes. */
@@ -28,7 +26,7 @@ export function checksOfStorageNode(
   return () =>
     checksOf(
       host,
-      async (id) => (await shards.stat(id, [ABSENT_SHARD])).length === 1,
+      async (id) => (await shards.stat(id, [UNUSED_SHARD])).length === 1,
       (id) => slotsOf(metadata.members.ring?.record.nodes.find((member) => member.id === id)),
     );
 }
