@@ -55,6 +55,13 @@ export class ClusterRing implements MoveRing {
     return this.#inForce.ring.order(hash);
   }
 
+  /** Without a ring in the metadata, a node that this node's file lacks may well be in the other files. */
+  hasLeft(id: NodeId): boolean {
+    const { ring } = this.#members;
+    if (ring === undefined) return this.#members.cluster?.record.removed.includes(id) === true;
+    return !ring.record.nodes.some((node) => node.id === id);
+  }
+
   #current(): RingRecord {
     return this.#members.ring?.record ?? this.#configured;
   }

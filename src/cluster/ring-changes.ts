@@ -9,13 +9,15 @@
 //      (maintenance/shard-repairer.ts).
 //   4. A node enters the cluster record before the ring, and leaves it after the ring. An interrupted request
 //      can be repeated.
+//   5. Once a removal is acknowledged, no commit counts a shard on that node (objects/commit/removed-nodes.ts).
+//      An upload can still commit between the count and the removal, so the node is counted again afterwards.
 
 import { natsNodes } from '../config/config.ts';
 import { messageOf } from '../core/errors.ts';
 import { nodeId, type NodeId } from '../core/ids.ts';
 import { S3Error } from '../contracts/s3-errors.ts';
 import type { ReplyOf, RequestOf } from '../contracts/operations.ts';
-import type { BlobRecord, NodeRecord, RingRecord } from '../contracts/records.ts';
+import type { BlobRecord, NodeRecord, RingMember, RingRecord } from '../contracts/records.ts';
 import type { AskNode } from '../health/observe.ts';
 import { Barrier } from '../metadata/log/barrier.ts';
 import type { MetadataPlane } from '../metadata/metadata-store.ts';
@@ -141,9 +143,13 @@ export class RingChanges {
       // A refusal must come before the metadata role moves.
       without(ring.record, this.#departure(id, force));
       await members.release(id, { force });
+      const member = memberOf(ring.record, id);
       await this.#updateFrom(epoch, (record) => without(record, this.#departure(id, force)));
+      await metadata.members.enforceRing();
+      if (!force) await this.#requireStillEmpty(member);
     } else {
       // The file of another node, or an earlier ring, may have placed shards on a node outside this ring.
+      await metadata.members.enforceRing();
       if (!force) await this.#requireEmpty(id);
       await members.release(id, { force });
     }
@@ -182,6 +188,19 @@ export class RingChanges {
     await metadata.members.enforceRing();
     await this.#requireEmpty(id);
     return epoch;
+  }
+
+  /** Takes a node that has just left the ring back if it received shards, so that its drain continues. */
+  async #requireStillEmpty(member: RingMember): Promise<void> {
+    const { id } = member;
+    const named = (await this.#count(undefined)).get(id) ?? 0;
+    if (named === 0) return;
+    await this.#update((record) => {
+      const isSettled = this.#parts.layout.record?.removed.includes(id) === true;
+      if (isSettled || record.nodes.some((node) => node.id === id)) return record;
+      return { ...record, nodes: [...record.nodes, member].sort((a, b) => a.id - b.id) };
+    });
+    throw refusal(`${named} shards arrived on node ${id} during its removal: ${REMEDIES.draining}`);
   }
 
   async #requireEmpty(id: NodeId): Promise<void> {

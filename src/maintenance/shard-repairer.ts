@@ -8,7 +8,8 @@
 //   3. A record stops listing a shard as missing only after the shard was read back from this disk.
 //   4. At most one rebuild of a shard runs at a time.
 //   5. A move is not recorded if the orphan collector marked the copied shard for deletion in the meantime.
-//   6. A move is recorded only while this node is active in the ring. The removal of a node relies on that.
+//   6. A move is recorded only while this node is active in the ring, and a rebuilt shard only while the node
+//      has not left it. The removal of a node relies on that.
 
 import { PredastoreError, messageOf } from '../core/errors.ts';
 import type { WriteId } from '../core/ids.ts';
@@ -148,10 +149,11 @@ export class ShardRepairer {
     return staged.outcome;
   }
 
-  /** Why a move must not be recorded; undefined if it may be, or if the repair is not a move. */
-  #obstacleTo({ adoption }: StagedRepair): string | undefined {
-    if (adoption === undefined) return undefined;
-    const { ring, self } = this.#context;
+  /** Why a repair must not be recorded; undefined if it may be. */
+  #obstacleTo({ adoption, correct }: StagedRepair): string | undefined {
+    const { objects, ring, self } = this.#context;
+    if (correct === undefined) return undefined;
+    if (adoption === undefined) return objects.ring().hasLeft?.(self) ? 'this node was removed' : undefined;
     if (ring.members.get(self)?.state !== 'active') return 'this node was drained or removed';
     return adoption.watch.isMarkedOrphan() ? 'the copied shard was collected' : undefined;
   }
@@ -163,10 +165,9 @@ export class ShardRepairer {
     for (const repair of staged) byWrite.set(repair.write, [...(byWrite.get(repair.write) ?? []), repair]);
     const change = (blob: BlobRecord): BlobRecord =>
       (byWrite.get(blob.write) ?? []).reduce((result, { correct }) => correct?.(result) ?? result, blob);
-    const hasMoves = staged.some(({ adoption }) => adoption !== undefined);
     const obstacle = (): string | undefined =>
       staged.map((repair) => this.#obstacleTo(repair)).find((reason) => reason !== undefined);
-    const condition = hasMoves ? () => obstacle() === undefined : undefined;
+    const condition = (): boolean => obstacle() === undefined;
     const { blobs } = this.#context.metadata;
     const { revised, contended } = await blobs.revise(new Set(byWrite.keys()), change, condition);
     if (contended === 0) return revised;

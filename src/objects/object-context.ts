@@ -37,6 +37,8 @@ export interface PlacementRing {
   readonly members?: ReadonlyMap<NodeId, RingMember>;
   /** Every node once, in this object's order of preference. */
   order(objectHash: Uint8Array): readonly NodeId[];
+  /** Whether the local view shows that a node was removed. Absent: the ring never changes. */
+  hasLeft?(node: NodeId): boolean;
 }
 
 export interface BlobContext {

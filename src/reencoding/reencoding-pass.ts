@@ -21,6 +21,7 @@ import { ScanThrottle } from '../maintenance/scan-throttle.ts';
 import type { Replacement } from '../metadata/blobs/blob-replacement.ts';
 import type { ScannedRecord } from '../metadata/blobs/record-scan.ts';
 import type { MetadataPlane, WriteWatch } from '../metadata/metadata-store.ts';
+import { countsRemovedNode } from '../objects/commit/removed-nodes.ts';
 import type { BlobContext } from '../objects/object-context.ts';
 import { dropBlobs } from '../objects/write/after-write.ts';
 import { Limiter } from '../platform/limiter.ts';
@@ -178,7 +179,8 @@ export class ReencodingPass {
             writeId,
             targetOf(this.#plan.code, fullCopy ?? source.fullCopy),
           );
-          batch.push({ replaces, blob, isIntact: () => !watch.isMarkedOrphan() });
+          const isIntact = (): boolean => !watch.isMarkedOrphan() && !countsRemovedNode(objects, [blob]);
+          batch.push({ replaces, blob, isIntact });
         } catch (error) {
           await this.#noteFailure(replaces, error);
         }

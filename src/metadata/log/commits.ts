@@ -1,5 +1,6 @@
 // Declares the types that all metadata tables share: revisions, commits, their conditions and their outcomes.
 
+import type { WriteId } from '../../core/ids.ts';
 import type { EventNote } from './event-note.ts';
 
 export interface Versioned<T> {
@@ -26,6 +27,12 @@ export type Expectation = { readonly revision: number } | 'absent' | 'any';
  * try is sent with a guard (guards.ts). If it is false, the outcome is `conflict`.
  */
 export type ViewCondition = () => boolean;
+
+/**
+ * No write has this id. Its orphan mark refuses every write that has stored shards and not committed them
+ * yet. A node sets it when it gives up a disk, because it cannot tell which of those writes were on it.
+ */
+export const EVERY_PENDING_WRITE = '0'.repeat(32) as WriteId;
 
 /** Watches for the mark that the orphan collector puts on a write before it deletes its shards. */
 export interface WriteWatch {

@@ -32,7 +32,13 @@ import type { CounterMetric, Metrics } from '../../platform/metrics.ts';
 import type { Random } from '../../platform/random.ts';
 import { Attempt } from './attempt.ts';
 import { encodeNote } from './event-note.ts';
-import type { Commit, CommitOutcome, RequestBarrier, WriteWatch } from './commits.ts';
+import {
+  EVERY_PENDING_WRITE,
+  type Commit,
+  type CommitOutcome,
+  type RequestBarrier,
+  type WriteWatch,
+} from './commits.ts';
 import { Guards, type Guard } from './guards.ts';
 import { newSequenceOf, SharedBarriers } from './shared-barriers.ts';
 import type { MetadataCapacity } from '../space/metadata-capacity.ts';
@@ -43,6 +49,7 @@ import type { CommitWatch, ViewFeed } from './view-feed.ts';
 
 const NO_PAYLOAD = new Uint8Array(0);
 const GUARD = Buffer.from('.');
+const EVERY_WRITE_MARK = orphanMarkSubject(EVERY_PENDING_WRITE);
 const CONFLICT = { kind: 'conflict' } as const;
 
 export interface LogOptions extends Omit<ExtentOptions, 'client' | 'trust'> {
@@ -129,7 +136,7 @@ export class MetadataLog {
     const { feed } = this.#options;
     assert(feed !== undefined, 'a node that writes shards has a view');
     this.#refuse();
-    const watch = feed.watch([orphanMarkSubject(write)], this.#instance);
+    const watch = feed.watch([orphanMarkSubject(write), EVERY_WRITE_MARK], this.#instance);
     this.#guards.prepare();
     return { isMarkedOrphan: () => watch.others > 0, end: watch.end };
   }

@@ -7,14 +7,15 @@
 //
 // A writer can be paused for any time before its commit. Every commit therefore has a condition that the
 // stream enforces (metadata/log/guards.ts): the bucket settings are those that it was decided on
-// (bucket-condition.ts), and the shards that it names cannot have been deleted (`CommitTarget.condition`).
-// Otherwise the result is `raced`.
+// (bucket-condition.ts), the shards that it names cannot have been deleted (`CommitTarget.condition`), and
+// their nodes are still in the ring (removed-nodes.ts). Otherwise the result is `raced`.
 
 import { bucketSurvivedCommit, bucketUnchanged, enforceVersioning } from './bucket-condition.ts';
 import { evaluateWriteConditions, unconditional, type WriteVerdict } from '../conditions.ts';
 import { addressOf, lookUpVersion } from '../read/find-record.ts';
 import { isLive, nextVersion, versioningOf, type NextVersion } from './next-version.ts';
 import { repairPartialBatch, withdrawVersion } from './withdraw-version.ts';
+import { countsRemovedNode, withoutRemovedNodes } from './removed-nodes.ts';
 import { retryCommit } from './retry-commit.ts';
 import { appliedVersioning, commitObjectWithinQuota, type QuotaTarget } from './within-quota.ts';
 import { versionName } from '../../metadata/subjects.ts';
@@ -75,13 +76,17 @@ export function evaluateCommit(
     : { kind: 'go', expected: { revision: current.revision }, current };
 }
 
-/** Rejects with `quota-exceeded` if the record does not fit; nothing was written then. */
+/**
+ * Fails with `quota-exceeded` if the record does not fit, and with `shards-unavailable` if too many of its
+ * shards are on removed nodes. Nothing was written then.
+ */
 export function commitOnce(
   context: ObjectContext,
   target: CommitTarget,
-  record: ObjectRecord,
+  proposed: ObjectRecord,
   basis: CommitBasis,
 ): Promise<CommitResult> {
+  const record = withoutRemovedNodes(context, proposed);
   const { completes } = target;
   const commit = (): Promise<CommitResult> => commitRecord(context, target, record, basis);
   if (completes === undefined) return commitObjectWithinQuota(context, target, record, commit);
@@ -101,7 +106,8 @@ async function commitRecord(
 ): Promise<CommitResult> {
   const { metadata } = context;
   const address = addressOf(target);
-  const condition = bucketUnchanged(metadata, target.bucket, target.condition);
+  const isUnchanged = bucketUnchanged(metadata, target.bucket, target.condition);
+  const condition = (): boolean => isUnchanged() && !countsRemovedNode(context, record.blobs);
   const versioning = appliedVersioning(context, target);
   if (versioning !== undefined && basis.asOf !== undefined) return { kind: 'raced' };
   if (versioning !== undefined)

@@ -6,6 +6,7 @@
 
 import { assert } from '../../core/assert.ts';
 import { PredastoreError } from '../../core/errors.ts';
+import { countsRemovedNode, withoutRemovedNodes } from '../commit/removed-nodes.ts';
 import { replaceRecord } from '../commit/revise-object.ts';
 import { retryCommit } from '../commit/retry-commit.ts';
 import { isKeyRefusal, newKeyRecord, replacedKeyRecord, unlock, unlockObject } from '../customer-key.ts';
@@ -67,7 +68,9 @@ async function reencrypt(
     // Another body took the place of the one that was read.
     if (writesOf(found.record) !== rewritten.source) return { kind: 'conflict' };
     work.pending.requireIntact();
-    return commit(context, request, found, { change: rewritten.change, condition: work.pending.isIntact });
+    const change = withoutRemovedNodes(context, rewritten.change);
+    const condition = (): boolean => work.pending.isIntact() && !countsRemovedNode(context, change.blobs);
+    return commit(context, request, found, { change, condition });
   });
   if (rewritten === undefined) return outcome;
   const { blobs } = rewritten.change;

@@ -3,6 +3,7 @@
 // The metadata stream orders the part against the end of its upload, and every view queues a late part for
 // reclamation. The writer never deletes the shards of a part that it committed.
 
+import { countsRemovedNode, withoutRemovedNodes } from '../commit/removed-nodes.ts';
 import { isQuotaRefusal, withRoomForPart } from '../commit/within-quota.ts';
 import { dropBlobs, journalMissing, missingShardsOf } from '../write/after-write.ts';
 import { isKeyRefusal, unlockObject, type ObjectCipher } from '../customer-key.ts';
@@ -21,6 +22,7 @@ import type {
   UploadPartRequest,
 } from './multipart-store.ts';
 import type { ObjectContext } from '../object-context.ts';
+import { PredastoreError } from '../../core/errors.ts';
 import { PART_BYTES_MAX } from '../../core/limits.ts';
 import { letGo, openSource } from '../read/read-source.ts';
 
@@ -108,18 +110,26 @@ function store(
 async function commit(
   context: ObjectContext,
   { request, upload }: PartToStore,
-  { record, nearFull }: StoredBody<PartRecord>,
+  stored: StoredBody<PartRecord>,
   pending: PendingWrite,
 ): Promise<StoredPart> {
   const { uploads } = context.metadata;
   const address = uploadAddressOf(request);
-  const outcome = await uploads.putPart(address, record, pending.isIntact);
-  if (outcome.kind === 'conflict') pending.requireIntact();
-  if (outcome.kind === 'committed' && (await uploads.wasOpenAt(address, outcome.revision))) {
-    journalMissing(context, request, record.blobs);
+  const record = withoutRemovedNodes(context, stored.record);
+  const condition = (): boolean => pending.isIntact() && !countsRemovedNode(context, record.blobs);
+  const outcome = await uploads.putPart(address, record, condition);
+  if (outcome.kind === 'conflict') {
+    pending.requireIntact();
+    throw new PredastoreError(
+      'shards-unavailable',
+      'a node left the cluster during the upload; upload again',
+    );
+  }
+  if (await uploads.wasOpenAt(address, outcome.revision)) {
+    journalMissing(context, request, stored.record.blobs);
     const { kms } = upload;
     const missingShards = missingShardsOf(record.blobs);
-    return { kind: 'stored', part: record, ...(kms && { kms }), missingShards, nearFull };
+    return { kind: 'stored', part: record, ...(kms && { kms }), missingShards, nearFull: stored.nearFull };
   }
   return { kind: 'no-such-upload' };
 }

@@ -29,7 +29,7 @@ export class PendingWrite {
     if (this.isIntact()) return;
     throw new PredastoreError(
       'shards-unavailable',
-      'the commit came too late: its shards may have been collected as orphans. Nothing was changed; write again',
+      'the commit came too late: its shards may have been collected as orphans, or removed with a disk. Nothing was changed; write again',
     );
   }
 

@@ -51,7 +51,7 @@ export async function putObject(
       return {
         kind: 'stored',
         record: outcome.record,
-        missingShards: missingShardsOf(record.blobs),
+        missingShards: missingShardsOf(outcome.record.blobs),
         nearFull,
       };
     }),

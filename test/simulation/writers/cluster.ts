@@ -4,6 +4,7 @@
 import { existsSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { ClusterRing } from '../../../src/cluster/cluster-ring.ts';
 import { nodeId } from '../../../src/core/ids.ts';
 import { shardKeyText } from '../../../src/core/shard-key.ts';
 import { createStores } from '../../../src/host/start/start-objects.ts';
@@ -35,6 +36,8 @@ const RING = {
   members: new Map([1, 2, 3].map((id) => [id, { state: 'active' }])),
   order: () => [nodeId(2), nodeId(3)],
 };
+
+const CONFIG = { ringEpoch: 1, nodes: [1, 2, 3].map((id) => ({ id, storage: { weight: 1 } })) };
 
 export const SECRET = { bytes: Buffer.alloc(32, 7) };
 
@@ -105,10 +108,12 @@ export class Cluster {
       logger: silentLogger,
       metrics: noMetrics,
     };
+    const inForce = new ClusterRing(CONFIG, metadata.members);
+    const ring = { ...RING, hasLeft: (node) => inForce.hasLeft(node) };
     const context = {
       ...common,
       coding: { k: 1, m: 1, floor: 2 },
-      ring: () => RING,
+      ring: () => ring,
       turns: new CommitQueue(),
       bodyTurns: new BodyScheduler(clock),
       erasureCode: createErasureCode,

@@ -64,7 +64,7 @@ test('those who ask during a count share the next one', async () => {
 
 async function remove(node) {
   const removal = ask({ action: 'remove', node });
-  await clock.advance(3 * PAGES);
+  await clock.advance(4 * PAGES);
   return removal;
 }
 
@@ -72,6 +72,21 @@ test.each([2, 3])('node %i is left draining if a delayed move has put shards on 
   namedAfterRevocation = [1, node];
   expect((await remove(node)).message).toContain(`shards are on node ${node}`);
   expect(ring.members.get(node).state).toBe('draining');
+});
+
+test('a node keeps draining if an upload commits between its count and its removal', async () => {
+  const removal = ask({ action: 'remove', node: 3 });
+  await clock.advance(5);
+  namedAfterRevocation = [1, 3];
+  await clock.advance(3 * PAGES);
+  expect((await removal).message).toContain('shards arrived on node 3 during its removal');
+  expect(ring.members.get(3).state).toBe('draining');
+});
+
+test('a forced removal refuses the commits that were decided before it', async () => {
+  namedAfterRevocation = [2];
+  await ask({ action: 'remove', node: 3, force: true });
+  expect(named).toEqual([2]);
 });
 
 test('an active node is removed if it is empty, and left active if it is not', async () => {

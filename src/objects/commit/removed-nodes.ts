@@ -1,0 +1,57 @@
+// Keeps a commit from counting shards on nodes that have left the ring.
+//
+// An upload can outlast the removal of a node that receives one of its shards, and a copy or a completed
+// upload can name blobs that were on a node that was removed by force. Such shards count as missing, and the
+// write floor applies again. The stream enforces the check however long the writer pauses, because a removal
+// revokes all guards (cluster/ring-changes.ts).
+
+import type { BlobRecord } from '../../contracts/records.ts';
+import { PredastoreError } from '../../core/errors.ts';
+import { shardBytes } from '../layout.ts';
+import type { BlobContext } from '../object-context.ts';
+import { shapeOf } from '../read/read-plan.ts';
+
+type Context = Pick<BlobContext, 'coding' | 'ring'>;
+
+/** A commit that names these blobs must have the condition that this is false. */
+export function countsRemovedNode(context: Context, blobs: readonly BlobRecord[]): boolean {
+  return blobs.some((blob) => shardsOnRemovedNodes(context, blob).length > 0);
+}
+
+/**
+ * Returns the record with its shards on removed nodes listed as missing. Throws `shards-unavailable` if a
+ * blob then falls below the write floor.
+ */
+export function withoutRemovedNodes<Named extends { readonly blobs: readonly BlobRecord[] }>(
+  context: Context,
+  record: Named,
+): Named {
+  if (!countsRemovedNode(context, record.blobs)) return record;
+  return { ...record, blobs: record.blobs.map((blob) => recounted(context, blob)) };
+}
+
+function recounted(context: Context, blob: BlobRecord): BlobRecord {
+  const removed = shardsOnRemovedNodes(context, blob);
+  if (removed.length === 0) return blob;
+  const missing = [...(blob.missing ?? []), ...removed].sort((a, b) => a - b);
+  // A blob of another code needs as many shards to spare as a new one, if it has that many.
+  const floor = blob.k + Math.min(blob.m, context.coding.floor - context.coding.k);
+  const left = blob.nodes.length - missing.length;
+  if (left >= floor) return { ...blob, missing };
+  const nodes = [...new Set(removed.map((index) => blob.nodes[index]))].join(', ');
+  throw new PredastoreError(
+    'shards-unavailable',
+    `node ${nodes} left the cluster with shards of this data: ${left} of ${blob.nodes.length} remain, and ${floor} are needed. ` +
+      'Nothing was changed; upload the data again, or wait for repair',
+  );
+}
+
+/** The indices of the shards that hold bytes and are not listed as missing yet. */
+function shardsOnRemovedNodes(context: Context, blob: BlobRecord): readonly number[] {
+  const ring = context.ring();
+  if (!blob.nodes.some((node) => ring.hasLeft?.(node))) return [];
+  return blob.nodes.flatMap((node, index) => {
+    const isCounted = blob.missing?.includes(index) !== true && shardBytes(shapeOf(blob), index) > 0;
+    return isCounted && ring.hasLeft?.(node) === true ? [index] : [];
+  });
+}
