@@ -84,6 +84,7 @@ const REVOKED_SESSIONS = `${NOTES}revoked.`;
 export const ALL_NOTES: readonly string[] = [`${WITNESSES}>`, `${NOTES}>`];
 
 export const ANY_BUCKET = `${BUCKETS}>`;
+export const ANY_NODE = `${NODES}>`;
 
 /** Finds the last record of any access key. */
 export const ANY_ACCESS_KEY = `${ACCESS_KEYS}>`;

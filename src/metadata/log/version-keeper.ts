@@ -5,8 +5,9 @@
 //
 // Invariants:
 //   V1. The version never decreases.
-//   V2. A cluster is new while its stream is the first one and has no member and no bucket. Nodes register
-//       after `open`, so a first start that was interrupted is still recognized.
+//   V2. A cluster is new while its stream has had no member, no bucket and no truncation; a restore
+//       counts as one. Nodes register after `open`, so an interrupted first start is still recognized. The
+//       view is no evidence, because it is also empty while it is being rebuilt.
 //   V3. The record is written before the settings. Settings that lack the version, as those of a restored
 //       stream do, get it again.
 
@@ -16,7 +17,7 @@ import { messageOf, PredastoreError } from '../../core/errors.ts';
 import { untilTickMs, type Clock } from '../../platform/clock.ts';
 import type { Logger } from '../../platform/log.ts';
 import { encodeRecord } from '../records/record-codec.ts';
-import { METADATA_STREAM, VERSION_SUBJECT } from '../subjects.ts';
+import { ANY_BUCKET, ANY_NODE, METADATA_STREAM, TRUNCATION_SUBJECT, VERSION_SUBJECT } from '../subjects.ts';
 import { commitAndAwaitView, type TableParts } from '../tables/table-parts.ts';
 
 const INTERVAL_MS = 10_000;
@@ -40,9 +41,7 @@ export class VersionKeeper {
   async open(): Promise<void> {
     const { decoded } = this.#parts.view;
     requireKnownVersion(decoded.version?.record, 'the metadata');
-    const isFirstStream = this.#parts.admin.lastState(METADATA_STREAM)?.startSequence === undefined;
-    const isEmpty = decoded.nodes().length === 0 && decoded.buckets.list().length === 0;
-    if (isFirstStream && isEmpty && !decoded.isFinalized) await this.#store();
+    if (!decoded.isFinalized && (await this.#isNew())) await this.#store();
     await this.#keepSettings();
   }
 
@@ -61,6 +60,15 @@ export class VersionKeeper {
       if (signal.aborted) return;
       await this.#keepSettings();
     }
+  }
+
+  async #isNew(): Promise<boolean> {
+    const { log } = this.#parts;
+    if (((await log.last(VERSION_SUBJECT))?.payload.length ?? 0) > 0) return false;
+    // The truncation note comes last: it is written before the other records leave the stream.
+    for (const subject of [ANY_NODE, ANY_BUCKET, TRUNCATION_SUBJECT])
+      if ((await log.last(subject)) !== undefined) return false;
+    return true;
   }
 
   async #store(): Promise<void> {

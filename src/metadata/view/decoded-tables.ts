@@ -97,7 +97,8 @@ export class DecodedTables {
     this.#nodes = table({ decode: codec.decodeNode });
     this.#rings = table({ decode: codec.decodeRing, keepsLastOnDamage: true });
     this.#cluster = table({ decode: codec.decodeCluster, keepsLastOnDamage: true });
-    this.#version = table({ decode: codec.decodeVersion, keepsLastOnDamage: true });
+    // It is not cleared, so the version does not decrease while the view is being rebuilt.
+    this.#version = new DecodedRows({ onDamage, decode: codec.decodeVersion, keepsLastOnDamage: true });
     this.#truncation = table({ decode: codec.decodeTruncation });
   }
 

@@ -7,8 +7,10 @@ import { Kvm } from '@nats-io/kv';
 import { withClusterVersion } from '../../../src/bus/jetstream/history-limits.ts';
 import { nodeId } from '../../../src/core/ids.ts';
 import { METADATA_STREAM, VERSION_SUBJECT } from '../../../src/metadata/subjects.ts';
+import { downgradeView } from '../../support/legacy-view.ts';
 import { MetadataPlanes, removeClusterVersion } from '../../support/metadata-planes.ts';
 import { startNats } from '../../support/nats-server.ts';
+import { until } from '../../support/until.ts';
 
 const planes = new MetadataPlanes();
 let nats;
@@ -68,6 +70,19 @@ test('the cluster of an earlier release is not finalized by a start, a new node 
   await planes.close(second);
   await first.plane.members.forget(nodeId(1));
   const again = await restored(first);
+  expect([again.plane.members.isFinalized, await isRefusedByEarlierRelease(again)]).toEqual([false, false]);
+});
+
+test('a view of an earlier release that has to be rebuilt is not taken for a new cluster', async () => {
+  const first = await clusterOfEarlierRelease();
+  await first.plane.accessKeys.add({ v: 1, id: 'K', account: '1', name: '', secret: '', created: 'now' });
+  await planes.close(first);
+  await downgradeView(first.directory, {
+    state: { knowsAccessKeys: undefined },
+    without: ['accessKeys', 'nodes'],
+  });
+  const again = await planes.open(nats.urls, 1, first.directory);
+  await until(async () => again.plane.accessKeys.get('K') !== undefined);
   expect([again.plane.members.isFinalized, await isRefusedByEarlierRelease(again)]).toEqual([false, false]);
 });
 
