@@ -1,8 +1,12 @@
 // Declares how admin operations report a disk.
 
-import { integer, object, oneOf, text } from './shape.ts';
+import { integer, list, object, oneOf, text } from './shape.ts';
 
 const bytes = (about: string) => integer(Number.MAX_SAFE_INTEGER, about);
+
+/** What an operator can do about shards of another history. */
+export const HOLD_REMEDY =
+  'Stop the node and run "predastore recover" to restore that data, or give it up with "predastore orphans start --accept"';
 
 export const diskStatus = object({
   disk: integer([1, 65_535], 'Id of the disk within its node.'),
@@ -12,8 +16,27 @@ export const diskStatus = object({
     'Only an `active` disk takes new shards. The shards of a `failed` disk are rebuilt.',
   ),
   problem: text(1024, 'What is wrong with the disk; absent if nothing is.').optional(),
+  held: text(
+    1024,
+    'Why it may hold data that the metadata does not know. Nothing is deleted from it until that is accepted.',
+  ).optional(),
   capacity_bytes: bytes('Size of its file system; 0 if the disk has failed.'),
   used_bytes: bytes('Bytes of its shards, including deleted ones that await compaction.'),
   free_bytes: bytes('Free bytes of its file system.'),
   shards: bytes('Shards on the disk.'),
 });
+
+export const mirrorsStatus = object(
+  {
+    state: oneOf(
+      ['current', 'writing', 'failed', 'awaits-finalize'],
+      '`current` if every mirror that the node needs has all changes but those of the last moment.',
+    ),
+    disks: list(65_535, integer([1, 65_535]), 'The disks whose mirror is current.'),
+    separate: integer(65_535, 'On how many file systems they are, other than that of the view.'),
+    problem: text(1024, 'Why a mirror cannot be written.').optional(),
+  },
+  'Its metadata mirrors; absent if it needs none, or has no disk for one.',
+);
+
+export type MirrorsStatus = typeof mirrorsStatus.fitting;

@@ -7,6 +7,7 @@
 
 import { resolve } from 'node:path';
 import { bytesText, sumOf } from '../core/amounts.ts';
+import { HOLD_REMEDY } from '../contracts/disk-status.ts';
 import type { ReplyOf, RequestOf } from '../contracts/operations.ts';
 import { S3Error } from '../contracts/s3-errors.ts';
 import { within, type Clock } from '../platform/clock.ts';
@@ -128,6 +129,8 @@ export class DiskAdmin {
       const remedy = `Run \`predastore disk replace ${disk.id}\`, or \`predastore disk remove ${disk.id} --force\``;
       throw refusal(`disk ${disk.id} has failed, so its shards cannot be copied`, remedy);
     }
+    if (disk.holdReason !== undefined)
+      throw refusal(`disk ${disk.id} is held: ${disk.holdReason}`, HOLD_REMEDY);
     if (disk.entry.state === 'draining') return { disk: disk.id, warnings: [] };
     this.#requireEnoughWithout(disk);
     const others = all.filter((other) => other !== disk && other.takesShards);

@@ -120,7 +120,7 @@ export class DiskMover {
   }
 
   #hasWork(disk: Disk): boolean {
-    if (disk.store === undefined) return false;
+    if (disk.store === undefined || disk.isHeld) return false;
     if (!isLeaving(disk)) return disk.entry.hasDuplicates;
     return this.#parts.disks().length > 1 && this.#progress.get(disk)?.isComplete !== true;
   }

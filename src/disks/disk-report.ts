@@ -40,6 +40,7 @@ function statusOf(disk: Disk, node: NodeDisks): DiskStatus {
     path: disk.path,
     state: stateOf(disk, node),
     ...(problem !== undefined && { problem }),
+    ...(disk.holdReason !== undefined && { held: disk.holdReason.slice(0, TEXT_LENGTH_MAX) }),
     capacity_bytes: capacityBytes([disk]),
     used_bytes: totals === undefined ? 0 : totals.liveBytes + totals.deadBytes,
     free_bytes: freeBytes([disk]),

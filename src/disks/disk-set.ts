@@ -50,6 +50,10 @@ export function holds(disk: Disk, key: ShardKey): boolean {
   return disk.lookUp((store) => store.holds(key)) === true;
 }
 
+function allowsDeletion({ condition, isHeld }: Disk): boolean {
+  return condition === 'ok' && !isHeld;
+}
+
 export class DiskSet implements ShardStore {
   readonly #parts: DiskSetParts;
   #closing: Promise<void> | undefined;
@@ -112,18 +116,18 @@ export class DiskSet implements ShardStore {
     return (await this.#diskOf(key)?.use((store) => store.verify(key))) ?? { kind: 'absent' };
   }
 
-  /** Shards on a disk that cannot be written stay there. The orphan collector deletes them later. */
+  /** Shards on a disk that is held or cannot be written stay there. The orphan collector deletes them later. */
   async delete(keys: readonly ShardKey[]): Promise<number> {
     const disks = this.#disks();
     const [only] = disks;
     if (only === undefined || disks.length > 1)
       return this.#parts.locks.run(keys, () => this.#deleteOnAll(keys));
-    return only.condition === 'ok' ? only.use((store) => store.delete(keys)) : 0;
+    return allowsDeletion(only) ? only.use((store) => store.delete(keys)) : 0;
   }
 
   async #deleteOnAll(keys: readonly ShardKey[]): Promise<number> {
     const found = new Set<string>();
-    const writable = this.#disks().filter(({ condition }) => condition === 'ok');
+    const writable = this.#disks().filter(allowsDeletion);
     const deletions = writable.map(async (disk) => {
       const own = keys.filter((key) => holds(disk, key));
       for (const key of own) found.add(shardKeyText(key));

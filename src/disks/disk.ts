@@ -59,6 +59,8 @@ export interface DiskParts {
   readonly isAlone: () => boolean;
   /** The device of the data directory, which has a space reserve of its own. */
   readonly homeDevice: string;
+  /** Whether a disk is held until its history has been checked (history/disk-histories.ts). */
+  readonly checksHistory: boolean;
   readonly onChange: (disk: Disk) => void;
 }
 
@@ -73,6 +75,8 @@ export class Disk {
   openError: unknown;
   /** While another Disk is being opened in its place, this one does not try to open the directory. */
   isBeingReplaced = false;
+  /** The result of the history check. It is valid for one opening of the store. */
+  checked: { readonly store: DiskStore; readonly holdReason: string | undefined } | undefined;
   readonly #parts: DiskParts;
   readonly #logger: Logger;
   readonly #baseFiles: Files;
@@ -133,6 +137,22 @@ export class Disk {
   get device(): string | undefined {
     const { identity } = this.#files;
     return this.store === undefined || identity === undefined ? undefined : deviceOf(identity);
+  }
+
+  /** For the files of the disk that are not part of its store. */
+  get files(): DiskFiles {
+    return this.#files;
+  }
+
+  /** Why the disk may hold data that the metadata does not know, as a clause. */
+  get holdReason(): string | undefined {
+    return this.checked?.holdReason;
+  }
+
+  /** No shard is deleted or moved from the disk. It still serves reads and takes new shards. */
+  get isHeld(): boolean {
+    const isUnchecked = this.#parts.checksHistory && this.checked?.store !== this.#opened?.store;
+    return isUnchecked || this.holdReason !== undefined;
   }
 
   get takesShards(): boolean {

@@ -32,6 +32,8 @@ export interface NodeDisksPlan extends InitialPlan {
   readonly bytesPerSecondMax: number;
   /** Tells the cluster what the node offers. Failed disks count, so that a failure moves no shards. */
   readonly publish: (offer: { readonly capacityBytes: number; readonly disks: number }) => void;
+  /** Whether the caller runs `startDiskMetadata`, which releases the disks. Default false. */
+  readonly checksHistory?: boolean;
   /** Tests shorten the interval of the probes, and substitute the files. */
   readonly tickMs?: number;
   readonly createFiles?: () => Files;
@@ -98,6 +100,7 @@ export class NodeDisks {
     const isAlone = (): boolean => this.#all.length === 1;
     this.#diskParts = {
       ...{ owner, storeOptions, createFiles, clock, logger, tickMs, homeDevice, isAlone },
+      checksHistory: plan.checksHistory === true,
       threadsMax: () => (isAlone() ? Math.max(3, POOL_THREADS >> 1) : Math.max(2, POOL_THREADS >> 2)),
       onChange: (disk) => this.#onChange(disk),
     };

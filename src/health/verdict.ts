@@ -7,6 +7,12 @@
 
 import type { ReplyOf } from '../contracts/operations.ts';
 import { capacityOf } from './capacity.ts';
+import {
+  diskFailureLimits,
+  mirrorLimits,
+  protectionFaultsOf,
+  unfinishedMirrorsOf,
+} from './disk-protection.ts';
 import { counted, nodeList } from './phrases.ts';
 import { shardStateOf, type NodeObservation, type ShardState } from './shard-state.ts';
 
@@ -50,7 +56,7 @@ export function healthOf(observed: Observations): Health {
   const tolerated = outage === undefined ? toleratedBy(aspects) : 0;
   const caughtUp = outage === undefined && faults.length + unknowns.length === 0;
   // A failed disk needs an operator even after its shards were rebuilt, but it does not delay a restart.
-  const diskFaults = holders.flatMap(diskFaultsOf);
+  const diskFaults = [...holders.flatMap(diskFaultsOf), ...holders.flatMap(protectionFaultsOf)];
   const state = stateOf({ outage, tolerated, isWhole: caughtUp && diskFaults.length === 0 });
   const reasons = [...diskFaults, ...faults, ...unknowns, ...aspects.flatMap(({ limits }) => limits)];
   return {
@@ -151,11 +157,16 @@ function assessShards(
   return {
     margin: nodes === undefined ? undefined : nodes - failed,
     best: nodes,
-    faults: [...sentencesOf(states, 'faults'), ...(unplaced === 0 ? [] : [unplacedSentence(unplaced)])],
+    faults: [
+      ...sentencesOf(states, 'faults'),
+      ...holders.flatMap(unfinishedMirrorsOf),
+      ...(unplaced === 0 ? [] : [unplacedSentence(unplaced)]),
+    ],
     unknowns: [...unlisted, ...sentencesOf(states, 'unknowns')],
     limits: [
       ...parityLimits(parity, statuses),
       ...sharedNodeLimits(holders, parity, nodes),
+      ...mirrorLimits(holders),
       ...writeLimits(nodes, statuses),
     ],
   };
@@ -168,8 +179,7 @@ function sharedNodeLimits(holders: readonly NodeObservation[], parity = 0, nodes
     const where = nodeList(sharing.map(({ id }) => id));
     return [`Disks of ${where} share a file system, so its failure can cost several shards of an object.`];
   }
-  const survived = `${counted(parity, 'failed disk')} but ${counted(nodes, 'failed node')}`;
-  return [`Some nodes hold several shards of an object on separate disks, so objects survive ${survived}.`];
+  return diskFailureLimits(holders, parity, nodes);
 }
 
 /** A node counts each file system once in its capacity. */

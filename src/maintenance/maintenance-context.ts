@@ -19,6 +19,12 @@ export interface MaintenanceContext {
   readonly metadata: MetadataPlane;
   /** The shards of this node. */
   readonly store: ShardStore;
+  /** The disks that may hold data of another history. Default: none. */
+  readonly heldDisks?: {
+    /** Names them with their reasons; empty if there are none. */
+    reason(): string;
+    accept(): void;
+  };
   /** For rebuilding: reads from every node, writes to this one. */
   readonly objects: BlobContext;
   /** The ring in force: who should have what. */

@@ -13,11 +13,12 @@
 //      records, or follows another stream than the shards were written under), or while there are more
 //      orphans than crashes or downtime explain. The collector then logs and reports the reason.
 //      A disk that is added with shards on it may come from another stream, so the check is then repeated.
+//      Nothing is deleted either while a disk is held (disks/history/).
 //   3. Shards in the reclaim queue are left alone.
 //   4. A quorum of views confirms that a shard is unreferenced before it is deleted.
 
 import { type ShardKey, shardKeyText } from '../core/shard-key.ts';
-import { messageOf } from '../core/errors.ts';
+import { messageOf, PredastoreError } from '../core/errors.ts';
 import { writeTimeMs, type WriteId } from '../core/ids.ts';
 import type { ReferencedBlob, BlobWalk } from '../metadata/blobs/blob-walk.ts';
 import type { CounterMetric, GaugeMetric } from '../platform/metrics.ts';
@@ -25,6 +26,7 @@ import { SHARD_KEYS_PER_REQUEST_MAX, SHARDS_MAX } from '../core/limits.ts';
 import { shardBytes } from '../objects/layout.ts';
 import { shapeOf } from '../objects/read/read-plan.ts';
 import { decodeEmbeddedRecord } from '../objects/write/embedded-record.ts';
+import { presencesOf } from '../shards/shard-presence.ts';
 import type { MaintenanceContext } from './maintenance-context.ts';
 import { rowStateOf } from './shard-state.ts';
 import { ScanThrottle } from './scan-throttle.ts';
@@ -43,6 +45,9 @@ const CANDIDATES_MAX = 2_000;
  */
 const HOLD_SHARDS = 1000;
 const HOLD_FRACTION = 0.25;
+
+export const OLDER_THAN_STREAM =
+  'unreferenced shards are older than the metadata stream, so they were written under another one';
 
 export interface OrphanReport {
   readonly running: boolean;
@@ -113,9 +118,10 @@ export class Orphans {
     return this.#report;
   }
 
-  /** Has the next pass collect what was held for its number or for the identity of the stream. */
+  /** Has the next pass collect what was held for its number or for its history. */
   accept(): void {
     this.#accepted = true;
+    this.#context.heldDisks?.accept();
   }
 
   /**
@@ -174,10 +180,12 @@ export class Orphans {
    * Returns why collection must be suspended, or ''. A different stream needs the operator's confirmation.
    */
   async #reasonToHold(): Promise<string> {
-    const { metadata, state } = this.#context;
+    const { metadata, state, heldDisks } = this.#context;
     const { stream, complete } = metadata.blobs;
     if (!complete) return 'the metadata is fenced or has a record that cannot be read';
     if (stream === '') return 'the metadata stream has not been seen yet';
+    const ofDisks = heldDisks?.reason() ?? '';
+    if (ofDisks !== '') return ofDisks;
     const known = state.notes.stream;
     if (known === stream || known === '') return '';
     if (known !== NEXT_STREAM && !this.#accepted) {
@@ -189,8 +197,7 @@ export class Orphans {
 
   /** Returns why the orphans are implausible, or '' if they are plausible. */
   async #whyImplausible({ unnamed, shards, predatesStream }: Look): Promise<string> {
-    if (predatesStream)
-      return 'unreferenced shards are older than the metadata stream, so they were written under another one';
+    if (predatesStream) return OLDER_THAN_STREAM;
     const usualMax = Math.max(HOLD_SHARDS, shards * HOLD_FRACTION);
     if (unnamed.count <= usualMax) return '';
     const finding = `${unnamed.count} of ${shards} shards are referenced by no record`;
@@ -373,7 +380,7 @@ class UnreferencedWrites {
     this.#stride *= 2;
   }
 
-  /** About how many of them may be of living objects. Rejects when a node does not answer. */
+  /** About how many of them may be of living objects. Rejects when a node cannot tell. */
   async keptElsewhere(context: MaintenanceContext): Promise<number> {
     const { self, ring, objects } = context;
     const others = [...ring.members.keys()].filter((node) => node !== self);
@@ -384,10 +391,18 @@ class UnreferencedWrites {
       const keys = writes.flatMap(({ writeId }) =>
         Array.from({ length: SHARDS_MAX }, (_, index) => ({ writeId, index })),
       );
-      const answers = await Promise.all(others.map((node) => objects.shards.stat(node, keys)));
+      const answers = await Promise.all(others.map((node) => presencesOf(objects.shards, node, keys)));
+      const unsure = others.find((_node, one) => answers[one]?.includes('unknown'));
+      if (unsure !== undefined)
+        throw new PredastoreError(
+          'peer-unreachable',
+          `node ${unsure} does not answer, or cannot read a disk`,
+        );
       for (const [position, key] of writes.entries()) {
         const first = position * SHARDS_MAX;
-        const shards = answers.flatMap((held) => held.slice(first, first + SHARDS_MAX)).filter(Boolean);
+        const shards = answers
+          .flatMap((held) => held.slice(first, first + SHARDS_MAX))
+          .filter((presence) => presence !== 'absent');
         if (shards.length >= (await shardsOfLivingBlob(context, key))) kept += 1;
       }
     }

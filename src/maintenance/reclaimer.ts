@@ -21,6 +21,8 @@ export interface ReclaimerOptions {
   readonly graceMs: number;
   /** Pause between two looks at the queue. */
   readonly intervalMs: number;
+  /** True while a metadata mirror that is catching up may still name the blobs. Default: never. */
+  readonly isPaused?: () => boolean;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly metrics: Metrics;
@@ -60,6 +62,7 @@ export function startReclaimer(options: ReclaimerOptions): Reclaimer {
 
 /** True when the batch was full and the next one should follow at once. */
 async function reclaimBatch(options: ReclaimerOptions, count: (shards: number) => void): Promise<boolean> {
+  if (options.isPaused?.() === true) return false;
   const entries = await options.metadata.reclaimable(options.graceMs, BATCH_ENTRIES);
   if (entries.length === 0) return false;
   // A shard that is not confirmed leaves the queue too. If it is unused after all, it is collected as an

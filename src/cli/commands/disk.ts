@@ -114,6 +114,7 @@ function describeNode(reply: Reply): readonly string[] {
       [`  disk ${one.disk}  ${one.state}`, one.path, ...figures].join('  |  '),
       ...(move === undefined ? [] : [`    ${describeMove(move)}`]),
       ...(one.problem === undefined ? [] : [`    ${one.problem}`]),
+      ...(one.held === undefined ? [] : [`    Held: ${one.held}.`]),
     ];
   });
   return [`node ${reply.node_id}  ${describeSpace(reply)}`, ...lines];

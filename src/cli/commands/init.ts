@@ -59,7 +59,7 @@ function describe({ credentials }: Config, directory: string): Description {
       ['Secret key', secretAccessKey],
     ],
     advice: [
-      `Keep a copy of ${join(directory, NODE_FILES.encryptionKey)} elsewhere: the data cannot be read without it.`,
+      `Keep a copy of ${directory} off this machine: the data cannot be read without ${join(directory, NODE_FILES.encryptionKey)}.`,
       'Objects have no redundancy until you add disks or machines and run `predastore rs set`.',
       'To add a machine: predastore token create',
     ],

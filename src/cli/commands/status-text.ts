@@ -141,6 +141,7 @@ function diskLine(disk: Disk): string {
     `disk ${disk.disk}`,
     disk.path,
     state === 'failed' || state === 'read-only' ? state.toUpperCase() : state,
+    ...(disk.held === undefined ? [] : ['HELD']),
     ...(capacity === 0 ? [] : [`${bytesText(used)} used, ${bytesText(free)} free of ${bytesText(capacity)}`]),
     ...(problem === undefined ? [] : [problem]),
   ].join('  ');

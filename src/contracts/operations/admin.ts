@@ -2,7 +2,7 @@
 
 import { operation } from '../declaration.ts';
 import { SHARDS_MAX, TRAFFIC_SAMPLES_MAX } from '../../core/limits.ts';
-import { diskStatus } from '../disk-status.ts';
+import { diskStatus, mirrorsStatus } from '../disk-status.ts';
 import { reencodingStatus } from '../reencoding-status.ts';
 import { text, oneOf, integer, number, flag, list, object } from '../shape.ts';
 
@@ -101,6 +101,8 @@ export const adminStatus = operation('AdminStatus', {
     used_bytes: counter('Bytes of its shards, including deleted ones that await compaction.').optional(),
     free_bytes: counter('Free bytes of those file systems.').optional(),
     disks: list(65_535, diskStatus, 'Its disks.').optional(),
+    metadata_mirrors: mirrorsStatus.optional(),
+    foreign_shards: flag('It keeps unreferenced shards that are older than the metadata stream.').optional(),
     certificate_expires: text(
       64,
       'Expiry of the S3 endpoint certificate, ISO 8601; absent without one.',

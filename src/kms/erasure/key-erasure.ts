@@ -29,6 +29,8 @@ const REPORTED_CHARACTERS_MAX = 1024;
 export interface KeyErasureParts {
   readonly steps: KeyErasureSteps;
   readonly directories: ErasedDirectories;
+  /** The metadata mirrors that were begun before the view was last rewritten, as full sentences. */
+  readonly outdatedMirrors?: () => readonly string[];
   /** True for a single storage node that makes metadata backups. */
   readonly needsBackup: () => boolean;
   /** True if some NATS server does not belong to a storage node, so that no node can search its files. */
@@ -142,6 +144,7 @@ export class KeyErasure {
       ...view,
       ...(await this.#attempt('The data directory', () => this.#files.erase(deleted))),
       ...(await this.#attempt('The metadata stream', () => this.#stream.erase(deleted))),
+      ...(this.#parts.outdatedMirrors?.() ?? []).map((text) => ({ text })),
     ];
     this.#record({ ids: new Set(records.map(({ id }) => id)), fingerprint, viewGeneration, remainders });
   }

@@ -42,6 +42,12 @@ export interface FeedListener {
   readonly onReplaced: () => void;
 }
 
+/** The same for whole batches, which any number of followers may receive. */
+export interface BatchFollower {
+  readonly onBatch: (batch: TailBatch) => void;
+  readonly onReplaced: () => void;
+}
+
 export interface FeedParts {
   readonly view: View;
   readonly clock: Clock;
@@ -55,6 +61,7 @@ export class ViewFeed {
   /** For what was written: objects can be listed. */
   readonly written: RevisionWaiters;
   listener: FeedListener | undefined;
+  readonly followers = new Set<BatchFollower>();
   readonly #view: View;
   /** By upload id: the last revision of one of its parts. */
   readonly #partChanges = new Map<string, number>();
@@ -207,6 +214,7 @@ export class ViewFeed {
     if (!isWhole) this.#miss(0);
     const added = this.#writer.add(batch);
     this.listener?.onMessages(batch.messages);
+    for (const follower of this.followers) follower.onBatch(batch);
     this.delivered.advance(batch.safe);
     await added;
   }
@@ -222,6 +230,7 @@ export class ViewFeed {
       this.#forgetPartChanges(this.position);
       this.#miss(Infinity);
       this.listener?.onReplaced();
+      for (const follower of this.followers) follower.onReplaced();
       this.delivered.advance(this.#view.position.safe);
       this.written.advance(this.#view.position.safe);
     });
