@@ -65,7 +65,7 @@ export class RequestGate {
     if (this.#holds === 0 || PROBE_URL.test(request.url ?? '')) return this.#run(request, serve);
     if (!this.#hasExpired)
       return new Promise((resolve) => this.#held.push({ request, response, serve, resolve }));
-    refuse(response);
+    refuseAsWaiting(response);
     return Promise.resolve();
   }
 
@@ -103,7 +103,7 @@ export class RequestGate {
   refuseHeld(): void {
     this.#endLongPolls();
     for (const { response, resolve } of this.#held.splice(0)) {
-      refuse(response);
+      refuseAsWaiting(response);
       resolve(undefined);
     }
   }
@@ -146,7 +146,7 @@ function drainingController(): AbortController {
   return controller;
 }
 
-function refuse(response: ServerResponse): void {
+export function refuseAsWaiting(response: ServerResponse): void {
   const headers = {
     'Content-Type': 'application/xml',
     'Content-Length': REFUSAL.length,

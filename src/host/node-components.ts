@@ -53,8 +53,10 @@ export class NodeComponents implements Components {
     }
   }
 
-  async stopForRestart(): Promise<void> {
-    this.#ground.endpoint.isRestarting = true;
+  async stopForRestart(notReady?: string): Promise<void> {
+    const { endpoint, certificate } = this.#ground;
+    if (notReady !== undefined) await endpoint.showWaiting(notReady, { ...this.#settings, certificate });
+    endpoint.isRestarting = true;
     this.store = undefined;
     await this.#parts?.stopCompletely(DRAIN_LIMIT_MS);
   }

@@ -30,6 +30,7 @@ import { MetadataMembers } from '../cluster/members/metadata-members.ts';
 import { hasPublishedEvents } from './start/start-events.ts';
 import { startIdentities, type Identities, type IdentityPlan } from './start/start-identities.ts';
 import { startKeys } from './start/start-keys.ts';
+import { keepRollbackEvidence, rollbackPlanOf } from './start/start-rollback-check.ts';
 import { startMetadata } from './start/start-metadata.ts';
 import { natsServers } from '../nats-server/stream-replicas.ts';
 import { startTransport } from './start/start-storage.ts';
@@ -103,6 +104,11 @@ export class NodeParts {
       return undefined;
     }
     await this.#parts.start(
+      'rollback evidence',
+      () => keepRollbackEvidence(this.#ground, this.#runtime),
+      (stop) => stop(),
+    );
+    await this.#parts.start(
       'usage gauges',
       () => startUsageGauges(metadata.usage, this.#runtime),
       (gauges) => gauges.stop(),
@@ -174,9 +180,13 @@ export class NodeParts {
     const holdsShards = await mayHoldShards(this.#directory);
     const [layout, runtime] = [this.#layout, this.#runtime];
     const plan = { config, layout, self: node.id, bus, system, directory: view, holdsShards, restoreMarker };
+    const { endpoint, certificate } = this.#ground;
+    const showWaiting = (reason: string): Promise<void> =>
+      endpoint.showWaiting(reason, { config, node, certificate });
+    const rollback = await rollbackPlanOf({ ...this.#ground, showWaiting });
     const metadata = await this.#parts.start(
       'metadata',
-      () => startMetadata({ ...plan, natsServer: nats, lines: this.#lines }, runtime),
+      () => startMetadata({ ...plan, natsServer: nats, lines: this.#lines, rollback }, runtime),
       (plane) => plane.close(),
     );
     const links = { connection: bus.control, system: system?.control, participant: this.#role.participant };

@@ -16,7 +16,7 @@ import { RepairJournal } from './blobs/repair-journal.ts';
 import { MetadataLog } from './log/metadata-log.ts';
 import { StreamTrust } from './log/stream-trust.ts';
 import { ViewFeed } from './log/view-feed.ts';
-import { openStreams, replicasOf, type StreamsOptions } from './open-streams.ts';
+import { isWorthReopening, openStreams, replicasOf, type StreamsOptions } from './open-streams.ts';
 import { DeletionQuorum } from './quorum/deletion-quorum.ts';
 import { ViewComparison } from './quorum/view-comparison.ts';
 import type { ViewTransport } from './recovery/view-transfer.ts';
@@ -102,6 +102,7 @@ export async function openMetadata(options: MetadataOptions): Promise<StreamMeta
     room,
     disks,
     upkeep,
+    isWorthReopening: () => isWorthReopening(options, admin, view),
     comparison,
     deletions: new DeletionQuorum({ ...options, view, feed, log }),
     truncation: new StreamTruncation({

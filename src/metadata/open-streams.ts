@@ -3,7 +3,7 @@
 // The node creates the streams if the cluster is new, and verifies them otherwise. If the metadata stream was
 // lost, the node restores it on the operator's request, or follows the stream that another node has restored
 // (recovery/stream-succession.ts). It does not create an empty stream in place of a lost one, because that
-// would hide the loss.
+// would hide the loss. It does not use a stream that went back in time (recovery/rollback-check.ts).
 
 import type { BusConnection } from '../bus/connection.ts';
 import {
@@ -16,12 +16,7 @@ import {
 import { StreamClient } from '../bus/jetstream/stream-client.ts';
 import { isPredastoreError, PredastoreError, wrapError } from '../core/errors.ts';
 import type { NodeId } from '../core/ids.ts';
-import {
-  METADATA_CONSUMERS_MAX,
-  METADATA_HISTORY,
-  METADATA_RECORD_BYTES_MAX,
-  METADATA_REQUEST_TIMEOUT_MS,
-} from '../core/limits.ts';
+import { METADATA_CONSUMERS_MAX, METADATA_HISTORY, METADATA_RECORD_BYTES_MAX } from '../core/limits.ts';
 import type { Clock } from '../platform/clock.ts';
 import type { Logger } from '../platform/log.ts';
 import { noMetrics } from '../platform/metrics.ts';
@@ -30,18 +25,24 @@ import { withStartupRetry, classifyStartupFailure } from '../platform/startup-re
 import { supervise } from '../platform/supervise.ts';
 import { repairStreamSettings } from './blobs/repair-journal.ts';
 import { MetadataLog } from './log/metadata-log.ts';
+import { answerPeers, askPeer, type StoredData } from './recovery/peer-views.ts';
 import {
+  hasReturned,
+  RECONNECT_WAIT_MS,
+  RollbackCheck,
+  type RollbackPlan,
+} from './recovery/rollback-check.ts';
+import {
+  canFollow,
   follow,
   isBeingRestored,
   originOf,
   restore,
   type Standing,
   type SuccessionParts,
-  type ViewOrigin,
 } from './recovery/stream-succession.ts';
 import { METADATA_STREAM, METADATA_SUBJECTS } from './subjects.ts';
 import type { View } from './view/view.ts';
-import { checked, count, fields, flag, text } from '../contracts/stored-fields.ts';
 
 /**
  * Longer than any operation goes on trying (METADATA_RETRY_TIMEOUT_MS); the server keeps the ids of this long
@@ -56,9 +57,9 @@ const LOOKS_PER_NOTICE = 50;
  * loss.
  */
 const EMPTY_STREAM_MS = 3_000;
-/** A running node without a NATS server needs a moment to connect to one that has just started. */
-const RECONNECT_WAIT_MS = 3_000;
 const RECONNECT_LOOK_MS = 100;
+/** Pause between two questions to the peers, once the node has had to wait for them. */
+const WAITING_LOOK_MS = 500;
 /** A restore waits this long for a third server. The stream then starts with two replicas. */
 const THIRD_SERVER_MS = 6_000;
 const JOURNAL_OPEN_WAIT_MS = 100;
@@ -75,7 +76,8 @@ export interface StreamsOptions {
   /** How long metadata may seem to be lost before that is believed. */
   readonly startTimeoutMs?: number;
   /**
-   * Restores the lost stream from this node's view. An operator requests this for one start. Default false.
+   * Restores the lost stream from this node's view. An operator requests this for one start, and may do so
+   * while the node waits. Default false.
    */
   readonly restores?: boolean;
   /** The metadata of a single server is being carried over into a cluster, by this node or by another. */
@@ -84,6 +86,8 @@ export interface StreamsOptions {
   readonly onRestore?: (upTo: number) => Promise<void>;
   /** The other nodes. They are asked what they have stored before a stream is created. Default: none. */
   readonly peers?: readonly Peer[];
+  /** Absent: the stream is not compared with the views of the other nodes. */
+  readonly rollback?: RollbackPlan;
   /**
    * This node has shards. A cluster without metadata has then lost it, and no new stream is created.
    * Default false.
@@ -96,15 +100,55 @@ export interface StreamsOptions {
 
 /** Afterwards the streams are there, and the view is of them, or fenced, or empty. */
 export async function openStreams(options: StreamsOptions, admin: StreamAdmin, view: View): Promise<void> {
-  const { connection, self, peers, holdsShards = false } = options;
-  if (peers !== undefined)
-    answerPeers(connection, self, () => ({
-      ...originOf(view),
-      holdsShards,
-      isDamaged: view.damage !== undefined,
-    }));
-  await succeed(options, admin, view);
+  const { connection, self, peers, holdsShards = false, rollback: plan, clock, logger } = options;
+  const parts = { log: unjudgedLog(options), view, logger };
+  const replicas = replicasOf(options);
+  const check = plan && new RollbackCheck({ ...parts, plan, connection, admin, replicas, clock });
+  if (peers !== undefined) answerPeers(connection, self, () => storedDataOf(view, holdsShards, check));
+  try {
+    // The stream may be replaced while the node waits for its peers.
+    for (;;) {
+      const isCurrent = (await succeed(options, admin, parts)) || options.isForming === true;
+      if (check === undefined || (await withRetries(options, () => check.look({ isCurrent })))) break;
+      await clock.sleep(check.hasWaited ? WAITING_LOOK_MS : RECONNECT_LOOK_MS);
+    }
+  } finally {
+    parts.log.close();
+  }
   await prepareStreams(options, admin, view);
+}
+
+/** Whether a new start would restore the stream, or would lift the fence because the records are back. */
+export async function isWorthReopening(
+  options: StreamsOptions,
+  admin: StreamAdmin,
+  view: View,
+): Promise<boolean> {
+  if (options.restores === true && ((await admin.state(METADATA_STREAM))?.messages ?? 0) === 0) return true;
+  if (view.fence === '') return false;
+  const state = await admin.look(METADATA_STREAM);
+  if (typeof state === 'string') return false;
+  if (state.created === view.stream) return hasReturned(options.connection, view, state);
+  const log = unjudgedLog(options);
+  return canFollow({ log, view, logger: options.logger }).finally(() => log.close());
+}
+
+function storedDataOf(view: View, holdsShards: boolean, check: RollbackCheck | undefined): StoredData {
+  const { appliedMs } = view;
+  const state = view.fence === '' ? check?.state : 'fenced';
+  return {
+    ...originOf(view),
+    holdsShards,
+    isDamaged: view.damage !== undefined,
+    ...(appliedMs !== undefined && { appliedMs }),
+    ...(state !== undefined && { state }),
+    ...(check && { isOriginal: check.isOriginal }),
+  };
+}
+
+function unjudgedLog(options: StreamsOptions): MetadataLog {
+  const client = new StreamClient(options.connection, METADATA_STREAM);
+  return new MetadataLog({ ...options, trust: UNJUDGED, room: ANY_ROOM, client, metrics: noMetrics });
 }
 
 export function replicasOf({ servers, replicas }: Pick<StreamsOptions, 'servers' | 'replicas'>): number {
@@ -158,41 +202,37 @@ function ensureJournalInBackground(options: StreamsOptions, admin: StreamAdmin):
 
 /**
  * If the stream that the view follows was lost: restores it, or waits for the node that does, and follows the
- * new one.
+ * new one. True if the stream cannot have gone back in time: the cluster is new, or this node has restored it.
  */
-async function succeed(options: StreamsOptions, admin: StreamAdmin, view: View): Promise<void> {
-  const { clock, logger, connection } = options;
+async function succeed(
+  options: StreamsOptions,
+  admin: StreamAdmin,
+  parts: SuccessionParts,
+): Promise<boolean> {
+  const { clock, logger } = options;
+  const { view } = parts;
   const settings = streamSettings(replicasOf(options));
-  const client = new StreamClient(connection, METADATA_STREAM);
-  const trusted = { trust: UNJUDGED, room: ANY_ROOM };
-  const log = new MetadataLog({ ...options, ...trusted, client, metrics: noMetrics });
-  const parts = { log, view, logger };
-  try {
-    const sinceMs = clock.monotonicMs();
-    const emptyUntilMs = sinceMs + EMPTY_STREAM_MS;
-    for (let looks = 0; ; looks += 1) {
-      const standing = await withRetries<Standing>(options, async () => {
-        const state = await admin.verify(settings);
-        const seen = await judge(options, parts, state);
-        if (seen !== 'lost') return seen;
-        if (options.restores === true) {
-          await requireBestView(options, view);
-          const mayStartWithTwo =
-            options.isForming === true && clock.monotonicMs() > sinceMs + THIRD_SERVER_MS;
-          const { onRestore, isForming } = options;
-          const restoring = { ...parts, admin, onRestore, isForming };
-          await restore({ ...restoring, settings: { ...settings, mayStartWithTwo } }, state);
-          return 'followed';
-        }
-        return state?.messages === 0 && clock.monotonicMs() < emptyUntilMs ? 'underway' : 'unrelated';
-      });
-      if (standing !== 'underway') return;
-      if (looks % LOOKS_PER_NOTICE === 0)
-        logger.warn('the metadata stream is being restored: waiting for that');
-      await clock.sleep(RESTORATION_LOOK_MS);
-    }
-  } finally {
-    log.close();
+  const sinceMs = clock.monotonicMs();
+  const emptyUntilMs = sinceMs + EMPTY_STREAM_MS;
+  for (let looks = 0; ; looks += 1) {
+    const standing = await withRetries<Standing | 'new'>(options, async () => {
+      const state = await admin.verify(settings);
+      const seen = await judge(options, parts, state);
+      if (seen !== 'lost') return seen;
+      if (options.restores === true) {
+        await requireBestView(options, view);
+        const mayStartWithTwo = options.isForming === true && clock.monotonicMs() > sinceMs + THIRD_SERVER_MS;
+        const { onRestore, isForming } = options;
+        const restoring = { ...parts, admin, onRestore, isForming };
+        await restore({ ...restoring, settings: { ...settings, mayStartWithTwo } }, state);
+        return 'new';
+      }
+      return state?.messages === 0 && clock.monotonicMs() < emptyUntilMs ? 'underway' : 'unrelated';
+    });
+    if (standing !== 'underway') return standing === 'new';
+    if (looks % LOOKS_PER_NOTICE === 0)
+      logger.warn('the metadata stream is being restored: waiting for that');
+    await clock.sleep(RESTORATION_LOOK_MS);
   }
 }
 
@@ -200,7 +240,7 @@ async function judge(
   options: StreamsOptions,
   parts: SuccessionParts,
   state: StreamState | undefined,
-): Promise<Standing | 'lost'> {
+): Promise<Standing | 'new' | 'lost'> {
   const { view } = parts;
   if (view.stream === '') return begin(options, parts, state);
   if (state === undefined && options.restores !== true) return awaitCarryOver(options);
@@ -222,12 +262,12 @@ async function begin(
   options: StreamsOptions,
   parts: SuccessionParts,
   state: StreamState | undefined,
-): Promise<Standing> {
+): Promise<Standing | 'new'> {
   if (state !== undefined && (await isBeingRestored(parts, state))) return 'underway';
   if (state !== undefined && state.messages > 0) return 'unrelated';
   if (options.holdsShards === true) throw lostMetadata();
   await requireEmptyPeers(options);
-  return 'unrelated';
+  return 'new';
 }
 
 /**
@@ -335,19 +375,10 @@ async function withRetries<T>(options: StreamsOptions, work: () => Promise<T>): 
   }
 }
 
-const storedData = fields({ stream: text, applied: count, holdsShards: flag, isDamaged: flag }, {});
-const subjectOf = (node: NodeId): string => `s3.stored.${node}`;
-
 export interface Peer {
   readonly id: NodeId;
   /** A new cluster is not created before this node has answered. */
   readonly isRequired: boolean;
-}
-
-interface StoredData extends ViewOrigin {
-  readonly holdsShards: boolean;
-  /** Corruption was found in its view, so no other node can fetch that view. */
-  readonly isDamaged: boolean;
 }
 
 interface PeerAnswer extends Peer {
@@ -355,28 +386,6 @@ interface PeerAnswer extends Peer {
   readonly stored: StoredData | undefined;
 }
 
-/**
- * Lets a node ask the other nodes what they have stored before it creates the metadata stream.
- *
- * A missing stream does not prove that a cluster is new. Every node answers on `s3.stored.<node id>` from the
- * moment its view is open until its connection closes, also while it waits for the stream.
- */
-function answerPeers(connection: BusConnection, self: NodeId, stored: () => StoredData): void {
-  connection.subscribe(subjectOf(self), {
-    onMessage: (message) => message.respond(JSON.stringify(stored())),
-  });
-}
-
 function askPeers(connection: BusConnection, peers: readonly Peer[]): Promise<readonly PeerAnswer[]> {
   return Promise.all(peers.map(async (peer) => ({ ...peer, stored: await askPeer(connection, peer.id) })));
-}
-
-async function askPeer(connection: BusConnection, node: NodeId): Promise<StoredData | undefined> {
-  try {
-    const answer = await connection.ask(subjectOf(node), '', METADATA_REQUEST_TIMEOUT_MS);
-    return checked(storedData, JSON.parse(answer.toString('utf8')), `answer of node ${node}`);
-  } catch (error) {
-    if (isPredastoreError(error) && error.code === 'peer-unreachable') return undefined;
-    throw error;
-  }
 }

@@ -136,6 +136,7 @@ export interface PlaneParts {
   readonly logger: Logger;
   readonly metrics: Metrics;
   readonly durability: Durability;
+  readonly isWorthReopening: () => Promise<boolean>;
 }
 
 export class StreamMetadata {
@@ -328,6 +329,11 @@ export class StreamMetadata {
       return 'The metadata view is outdated and is being fetched from another node.';
     const { stall } = feed;
     return stall && `The metadata view cannot be written (${stall}). Check the disk and its free space.`;
+  }
+
+  /** Whether the metadata, opened again, would restore its lost stream or follow a restored one. */
+  isWorthReopening(): Promise<boolean> {
+    return this.#parts.isWorthReopening();
   }
 
   get #isStalled(): boolean {

@@ -18,7 +18,9 @@ const DOMAIN_PATTERN = /^\P{C}{1,255}$/u;
 const COUNTED_OBJECTS_MAX = 100_000;
 
 export async function node(input: Input<'node'>): Promise<number> {
-  const request = requestOf(input);
+  const { subcommand } = input;
+  if (subcommand === 'start-alone') return (await import('./start-alone.ts')).startAlone(input);
+  const request = requestOf({ ...input, subcommand });
   return withCalls(input, async (calls, access) => {
     const { ids: nodes, membership } = await calls.members();
     if (request.action !== undefined)
@@ -70,7 +72,13 @@ async function isSoonCounted(calls: NodeCalls, nodes: readonly NodeId[]): Promis
   return true;
 }
 
-function requestOf({ subcommand, flags, args: [id = ''] }: Input<'node'>): RequestOf<'AdminMembership'> {
+function requestOf({
+  subcommand,
+  flags,
+  args: [id = ''],
+}: Input<'node'> & {
+  readonly subcommand: Exclude<Input<'node'>['subcommand'], 'start-alone'>;
+}): RequestOf<'AdminMembership'> {
   if (subcommand === 'list') return {};
   if (!/^[1-9]\d{0,4}$/.test(id) || Number(id) > NODE_ID_MAX)
     throw misuse(`invalid node ID. Usage: predastore node ${subcommand} ID [CLUSTER]`);

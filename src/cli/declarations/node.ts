@@ -25,6 +25,13 @@ export const NODE = {
       options: { '--force': 'remove a lost node and rebuild its shards elsewhere' },
     },
     accept: { args: 'ID', summary: 'accept a new key from a node whose node.key was lost' },
+    'start-alone': {
+      summary: 'let the node on this machine serve without its peers, for one start',
+      options: {
+        '--node ID': 'the node, if this machine has several (PREDASTORE_NODE)',
+        '--base-path DIR': 'its base path, if it was started without init or join (PREDASTORE_BASE_PATH)',
+      },
+    },
   },
   options: { ...JSON_OPTION, '--count': 'count the shards of each node even in a large cluster' },
   load: async () => (await import('../commands/node.ts')).node,

@@ -14,6 +14,8 @@
 //
 // Only step 2 decides anything. A node that is killed at any point does the rest at its next start, and the
 // others wait for it for a limited time.
+//
+// A node also restarts its components when the metadata stream that it has lost is restored, or is to be.
 
 import type { Bus } from '../../bus/connection.ts';
 import { natsNodes } from '../../config/config.ts';
@@ -48,8 +50,8 @@ const RESTART_RETRY_MS = 2_000;
 /** Everything of a node that talks to the cluster. */
 export interface Components {
   start(): Promise<void>;
-  /** Leaves the S3 listeners open. */
-  stopForRestart(): Promise<void>;
+  /** Leaves the S3 listeners open. With `notReady`, health checks fail for that reason until the start. */
+  stopForRestart(notReady?: string): Promise<void>;
 }
 
 export interface RoleParts {
@@ -104,19 +106,23 @@ export class LocalRole {
     return bus;
   }
 
-  /** Resolves when the components have started. They are restarted if the single server becomes a cluster. */
+  /** Resolves when the components have started. They are restarted when the metadata has another stream. */
   async run(components: Components): Promise<void> {
-    if (!this.#isEmbedded) return components.start();
+    if (this.#isEmbedded) await this.#followMembers();
+    await this.#startComponents(components, { mayFail: true });
+    this.#repeat('restarting the components', async () => {
+      if (this.#startedSingle !== this.#isSingle) await this.#restart(components);
+      else if (await this.participant.metadata?.isWorthReopening()) await this.#reopen(components);
+      return LOOK_INTERVAL_MS;
+    });
+  }
+
+  async #followMembers(): Promise<void> {
     await this.#called;
     this.#followRecord();
     this.#repeat('asking for the cluster record', () => this.#askIfInDoubt());
     this.#repeat('calling on the first node', () => this.#callFirstNode());
     supervise(this.#reportBlockedRoutes(), this.#parts.runtime.log, 'checking the NATS routes');
-    await this.#startComponents(components, { mayFail: true });
-    this.#repeat('restarting the components', async () => {
-      if (this.#startedSingle !== this.#isSingle) await this.#restart(components);
-      return LOOK_INTERVAL_MS;
-    });
   }
 
   /** Ends the background work, so that nothing starts while the node shuts down. */
@@ -157,14 +163,14 @@ export class LocalRole {
       this.participant.phase = 'starting';
       this.#startedSingle = this.#isSingle;
       try {
-        await this.#untilServersRun();
+        if (this.#isEmbedded) await this.#untilServersRun();
         await components.start();
         this.participant.phase = 'serving';
         return;
       } catch (error) {
         if (mayFail && this.#startedSingle === this.#isSingle) throw error;
         if (this.#isStopping()) return;
-        log.error('the components failed to start after a change of the metadata members: retrying', {
+        log.error('the components failed to start after a change of the metadata: retrying', {
           error,
         });
         await components.stopForRestart();
@@ -190,6 +196,20 @@ export class LocalRole {
       await this.#startComponents(components, { mayFail: false });
     });
     log.info('serving again', { tookMs: Math.round(clock.monotonicMs() - beganMs) });
+  }
+
+  async #reopen(components: Components): Promise<void> {
+    const { gate, runtime } = this.#parts;
+    runtime.log.warn('the metadata stream is restored, or is to be restored from this node: restarting');
+    this.participant.phase = 'starting';
+    const release = gate.hold();
+    try {
+      await components.stopForRestart('restarting on the restored metadata');
+      await this.#startComponents(components, { mayFail: false });
+    } finally {
+      release();
+    }
+    runtime.log.info('serving again');
   }
 
   #followRecord(): void {

@@ -16,6 +16,7 @@ import { createGateway, type Gateway, type GatewayOptions } from '../../gateway/
 import { CONNECTIONS_MAX, type Listener, type ListenOptions } from '../../gateway/listener.ts';
 import type { Readiness } from '../../gateway/node-routes.ts';
 import type { RequestGate } from '../../gateway/request-gate.ts';
+import { listenWhileWaiting } from '../../gateway/waiting-listener.ts';
 import type { S3Client } from '../../gateway/s3-client.ts';
 import type { Site } from '../../gateway/operation.ts';
 import type { WorkerPool } from '../../gateway-workers/worker-pool.ts';
@@ -78,13 +79,31 @@ export class S3Endpoint {
   isRestarting = false;
   #open: (RunningGateway & { readonly gateway: Gateway }) | undefined;
   #workers: WorkerPool | undefined;
+  #waiting: string | undefined;
+  #closeWaitingListener: (() => Promise<void>) | undefined;
 
   constructor(gate: RequestGate) {
     this.gate = gate;
   }
 
+  /** Until the next `serve`, the node is not ready for this reason. */
+  async showWaiting(
+    reason: string,
+    { config, node: { gateway: at }, certificate }: Pick<GatewayPlan, 'config' | 'node' | 'certificate'>,
+  ): Promise<void> {
+    this.#waiting = reason;
+    if (this.#open !== undefined || at === undefined) return;
+    const tls = certificate && { ...certificate.current, minVersion: config.s3.minTlsVersion };
+    this.#closeWaitingListener ??= await listenWhileWaiting({
+      ...at,
+      tls,
+      reason: () => this.#waiting ?? reason,
+    });
+  }
+
   /** Opens the listeners, or connects the open ones to the components of `plan`. */
   async serve(plan: GatewayPlan, runtime: Runtime): Promise<RunningGateway> {
+    await this.#endWaiting();
     const readiness = async (): Promise<Readiness> => this.#readinessWhileHeld() ?? plan.readiness();
     this.#workers ??= createGatewayWorkers(plan, { gate: this.gate, consoleDirectory: PAGES }, runtime);
     const own = gatewayOptionsOf({ ...plan, readiness }, runtime);
@@ -100,11 +119,18 @@ export class S3Endpoint {
     const open = this.#open;
     this.#open = this.#workers = undefined;
     this.gate.refuseHeld();
-    await open?.stop();
+    await Promise.all([open?.stop(), this.#endWaiting()]);
+  }
+
+  async #endWaiting(): Promise<void> {
+    const close = this.#closeWaitingListener;
+    this.#waiting = this.#closeWaitingListener = undefined;
+    await close?.();
   }
 
   /** All nodes hold requests at the same time, so a load balancer must not take them out. */
   #readinessWhileHeld(): Readiness | undefined {
+    if (this.#waiting !== undefined) return { ready: false, reason: this.#waiting };
     const { state } = this.gate;
     if (state === 'open') return undefined;
     return { ready: state === 'holding', reason: 'requests wait while the metadata members change' };

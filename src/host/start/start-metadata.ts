@@ -14,6 +14,7 @@ import { publishedSequence, resumePublisherAt } from '../../events/leader-lease.
 import type { Durability, MetadataPlane } from '../../metadata/metadata-store.ts';
 import { openMetadata } from '../../metadata/open-metadata.ts';
 import type { Peer } from '../../metadata/open-streams.ts';
+import type { RollbackPlan } from '../../metadata/recovery/rollback-check.ts';
 import type { ViewTransport } from '../../metadata/recovery/view-transfer.ts';
 import { systemFiles } from '../../platform/files.ts';
 import type { Logger } from '../../platform/log.ts';
@@ -47,16 +48,20 @@ export interface MetadataPlan {
   readonly natsServer: string;
   /** Where it is (`s3d rebuild-metadata --apply`), a lost stream is restored from the view of this node. */
   readonly restoreMarker: string;
+  readonly rollback: RollbackPlan;
 }
 
 export async function startMetadata(plan: MetadataPlan, runtime: Runtime): Promise<MetadataPlane> {
   const { config, self, bus, system, directory, holdsShards, natsServer, restoreMarker } = plan;
   for (const notice of replicaNotices(config)) runtime.log.warn(notice);
-  const restores = existsSync(restoreMarker);
+  let restores = false as boolean;
   const leases = leaseBucket(plan, runtime);
   const plane = await openMetadata({
     viewReserveBytes: VIEW_RESERVE_BYTES,
-    restores,
+    get restores() {
+      return (restores = existsSync(restoreMarker));
+    },
+    rollback: plan.rollback,
     isForming: plan.layout.record?.metadata?.change?.forming === true,
     onRestore: async (upTo) => {
       await restoreCarriedStreams({ connection: bus.control, directory: natsServer }, runtime);

@@ -2,8 +2,8 @@
 //
 // A stream that was recreated, or that assigns a sequence which the view has already passed, has lost
 // acknowledged records. Its answers must not decide anything: a PUT could overwrite the last trace of an
-// object, and "absent" could permit a deletion. The fence is stored in the view and survives restarts. An
-// operator lifts it by restoring the stream or replacing the view (docs/operate.md).
+// object, and "absent" could permit a deletion. The fence is stored in the view and survives restarts. It is
+// lifted when the stream is restored or put back, or the view is replaced (docs/operate.md).
 
 import type { StreamState } from '../../bus/jetstream/stream-admin.ts';
 import { PredastoreError } from '../../core/errors.ts';
@@ -43,10 +43,11 @@ export class StreamTrust {
 
   /** After an append: a new message cannot have a sequence that the view had passed before it was sent. */
   async check(sequence: number, appliedBefore: number): Promise<void> {
-    if (sequence > appliedBefore) return;
-    await this.fence(
-      `the stream went backwards: it assigned sequence ${sequence}, but the view is at ${appliedBefore}`,
-    );
+    if (sequence <= appliedBefore)
+      await this.fence(
+        `the stream went backwards: it assigned sequence ${sequence}, but the view is at ${appliedBefore}`,
+      );
+    // An append that was sent at the same time may have found that.
     this.throwIfFenced();
   }
 

@@ -220,7 +220,9 @@ export class ViewFollower implements TailFollower {
   }
 
   async apply(batch: TailBatch): Promise<void> {
-    const { view, feed, holds, room, onMembers } = this.#parts;
+    const { view, feed, holds, room, trust, onMembers } = this.#parts;
+    // A session may outlast the fence, and would then mix two histories in the view.
+    trust.throwIfFenced();
     const membersChanged = view.decoded.anticipate(batch);
     holds.noteBatch(batch);
     // Callers that wait for the batch find its records already decoded.

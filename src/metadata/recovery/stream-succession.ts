@@ -91,6 +91,13 @@ export async function follow(parts: SuccessionParts, state: StreamState | undefi
   return 'followed';
 }
 
+/** Whether the stream is a complete successor that has everything of the view. */
+export async function canFollow(parts: SuccessionParts): Promise<boolean> {
+  const found = await successionIn(parts);
+  if (found === undefined || (found.v === 1 && !found.done)) return false;
+  return continuesView(found, parts.view) && originOf(parts.view).applied <= found.applied;
+}
+
 /**
  * A restored stream that someone has created again with the same settings begins within the view, not after
  * it.
@@ -186,7 +193,11 @@ async function clearWay(parts: RestoreParts, state: StreamState, startSequence: 
   }
 }
 
-async function successionIn({ log }: SuccessionParts): Promise<SuccessionRecord | undefined> {
+export async function successionIn({
+  log,
+}: {
+  readonly log: Pick<MetadataLog, 'last'>;
+}): Promise<SuccessionRecord | undefined> {
   const last = await log.last(SUCCESSION_SUBJECT);
   return last === undefined || last.payload.length === 0 ? undefined : decodeSuccession(last.payload);
 }

@@ -1,0 +1,72 @@
+// `predastore node start-alone` lets the node on this machine serve although peers that may have newer
+// metadata do not answer. It leaves a marker in the data directory, which the node removes when it reads it.
+
+import { existsSync } from 'node:fs';
+import { rm } from 'node:fs/promises';
+import { processNodes } from '../../config/config.ts';
+import type { NodeId } from '../../core/ids.ts';
+import { dataDirectoryOf, runningNode, type DataDirectory } from '../../data-directory/data-directory.ts';
+import { startAloneMarker } from '../../data-directory/rollback-evidence.ts';
+import { PRIVATE_MODE, replaceFile } from '../../platform/atomic-file.ts';
+import { systemClock } from '../../platform/clock.ts';
+import type { Input } from '../command-table.ts';
+import { CommandError, EXIT, misuse, report } from '../command.ts';
+import { clusterAccess, variable } from './cluster-access.ts';
+
+/** A waiting node looks for the marker twice a second, unless a peer lets a request time out. */
+const PICKUP_MS = 15_000;
+const POLL_MS = 100;
+const RISK = [
+  'If its data directory came from a backup or a snapshot, it lacks what was written since: those objects get 404',
+  'or their old content, and deleted ones return. When the peers come back, either their newer writes or the',
+  'writes made from now on are lost. If it was not restored, nothing is lost.',
+  'It still does not serve while a peer that answers has newer metadata.',
+  'Remove a machine that is gone for good with "predastore node remove ID --force".',
+];
+
+export async function startAlone(input: Input<'node'>): Promise<number> {
+  const { id, directory } = localNode(input);
+  const marker = startAloneMarker(directory);
+  await replaceFile(marker, '', PRIVATE_MODE);
+  const isRunning = (await runningNode(directory)) !== undefined;
+  if (isRunning) await requirePickup(id, marker);
+  const when = isRunning ? 'now, until it stops' : 'at its next start, and only then';
+  report(input.flags, { node: id, running: isRunning }, [
+    `Node ${id} may serve without its peers ${when}.`,
+    ...RISK,
+  ]);
+  return 0;
+}
+
+/** A marker that a running node does not take would apply to a later start. */
+async function requirePickup(id: NodeId, marker: string): Promise<void> {
+  const deadlineMs = systemClock.monotonicMs() + PICKUP_MS;
+  while (existsSync(marker) && systemClock.monotonicMs() < deadlineMs) await systemClock.sleep(POLL_MS);
+  if (!existsSync(marker)) return;
+  await rm(marker, { force: true });
+  throw new CommandError(
+    EXIT.failed,
+    `node ${id} runs, but is not waiting for its peers; nothing was changed. This command cannot replace a majority of the metadata members. See "predastore status".`,
+  );
+}
+
+function localNode(input: Input<'node'>): { readonly id: NodeId; readonly directory: DataDirectory } {
+  const { flags } = input;
+  const { local, node } = clusterAccess(input);
+  if (local === undefined) throw misuse('run this on the machine of the node, without --nats.');
+  const named = flags.node ?? variable('node') ?? node?.id?.toString();
+  const basePath = flags['base-path'] ?? variable('base-path');
+  const [found, second] = processNodes(local.config)
+    .filter(({ id }) => named === undefined || String(id) === named)
+    .map(({ id, locations }) => ({
+      id,
+      directory: dataDirectoryOf(basePath ?? locations.dataDirectory ?? local.directory, id),
+    }))
+    .filter(({ directory }) => existsSync(directory.path));
+  if (found === undefined)
+    throw misuse(
+      `${basePath ?? local.directory} has no data directory of ${named === undefined ? 'a node' : `node ${named}`}. Check --node and --base-path.`,
+    );
+  if (second !== undefined) throw misuse('this machine has several nodes. Name one with --node ID.');
+  return found;
+}

@@ -1,0 +1,42 @@
+// Answers on the S3 port while the node waits for its peers and has no gateway yet, so that `/-/readyz` and
+// `predastore status` can say why. S3 requests get 503, which clients retry.
+
+import { once } from 'node:events';
+import { createServer, type RequestListener, type Server } from 'node:http';
+import { createServer as createSecureServer, type ServerOptions } from 'node:https';
+import { refuseAsWaiting } from './request-gate.ts';
+
+/** Every connection carries one request. */
+const CONNECTIONS_MAX = 256;
+const IDLE_TIMEOUT_MS = 5_000;
+
+export interface WaitingListenerOptions {
+  readonly host: string;
+  readonly port: number;
+  /** Absent: plain HTTP. */
+  readonly tls: Pick<ServerOptions, 'cert' | 'key' | 'minVersion'> | undefined;
+  readonly reason: () => string;
+}
+
+/** Resolves with the function that closes the listener. */
+export async function listenWhileWaiting(options: WaitingListenerOptions): Promise<() => Promise<void>> {
+  const { host, port, tls, reason } = options;
+  const answer: RequestListener = ({ url }, response) => {
+    const headers = { 'Content-Type': 'text/plain', Connection: 'close' };
+    if (url === '/-/healthz') response.writeHead(200, headers).end('ok\n');
+    else if (url === '/-/readyz') response.writeHead(503, headers).end(`${reason()}\n`);
+    else refuseAsWaiting(response);
+  };
+  const server: Server =
+    tls === undefined
+      ? createServer(answer)
+      : createSecureServer({ ...tls, handshakeTimeout: IDLE_TIMEOUT_MS }, answer);
+  server.maxConnections = CONNECTIONS_MAX;
+  server.timeout = IDLE_TIMEOUT_MS;
+  await once(server.listen({ host, port, exclusive: true }), 'listening');
+  return async () => {
+    const closed = once(server.close(), 'close');
+    server.closeAllConnections();
+    await closed;
+  };
+}

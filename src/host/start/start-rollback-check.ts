@@ -1,0 +1,103 @@
+// Gives the rollback check of the metadata what it needs from the node: its peers, the evidence in its
+// directories, and a way to tell the operator why it waits.
+
+import { existsSync } from 'node:fs';
+import { rm } from 'node:fs/promises';
+import type { ClusterLayout } from '../../cluster/layout/cluster-layout.ts';
+import { natsNodes, storageNodes } from '../../config/config.ts';
+import type { Runtime } from '../../config/node-settings.ts';
+import { messageOf, PredastoreError } from '../../core/errors.ts';
+import { NODE_ID_MAX, nodeId, type NodeId } from '../../core/ids.ts';
+import type { DataDirectory } from '../../data-directory/data-directory.ts';
+import {
+  isOriginal,
+  notedPeers,
+  notePeers,
+  stampAsOriginal,
+  startAloneMarker,
+} from '../../data-directory/rollback-evidence.ts';
+import type { RollbackPlan } from '../../metadata/recovery/rollback-check.ts';
+import type { KnownPeer } from '../../metadata/recovery/rollback-rules.ts';
+
+/** Machines join with consecutive ids, so a restored node also asks this many ids above those it knows. */
+const LATER_IDS = 4;
+
+export interface RollbackSources {
+  readonly layout: ClusterLayout;
+  readonly directory: DataDirectory;
+  readonly showWaiting: (reason: string) => Promise<void>;
+}
+
+export async function rollbackPlanOf({
+  layout,
+  directory,
+  showWaiting,
+}: RollbackSources): Promise<RollbackPlan> {
+  const isSingle = (): boolean => natsNodes(layout.config).length === 1;
+  const wasSingle = isSingle();
+  const isMember = layout.node.natsServer !== undefined;
+  const original = await isOriginal(directory);
+  const known = knownPeers(layout);
+  let isAlone = false;
+  return {
+    peers: isMember && wasSingle && !original ? await withLaterPeers(known, layout, directory) : known,
+    isMember,
+    isOriginal: original,
+    startsAlone: async () => {
+      isAlone ||= existsSync(startAloneMarker(directory));
+      if (isAlone) await rm(startAloneMarker(directory), { force: true });
+      return isAlone;
+    },
+    onWaiting: async (reason) => {
+      if (isSingle() !== wasSingle)
+        throw new PredastoreError('server-unsuitable', 'the metadata has moved to other NATS servers');
+      await showWaiting(reason);
+    },
+  };
+}
+
+/** External NATS servers do not go back in time with a node, so no peer is awaited there. */
+function knownPeers({ config, self }: ClusterLayout): readonly KnownPeer[] {
+  const members = natsNodes(config).map(({ id }) => id);
+  const others = storageNodes(config).filter(({ id }) => id !== self);
+  return others.map(({ id }) => ({ id, isMember: members.includes(id), isAwaited: members.length > 0 }));
+}
+
+/** Adds the machines that may have joined after a backup of the first node was made. */
+async function withLaterPeers(
+  known: readonly KnownPeer[],
+  { record, self }: ClusterLayout,
+  directory: DataDirectory,
+): Promise<readonly KnownPeer[]> {
+  const listed = [self, ...known.map(({ id }) => id), ...(record?.removed ?? [])];
+  const noted = (await notedPeers(directory)).filter((id) => !listed.includes(id));
+  const highest = Math.max(...listed, ...noted);
+  const later = Array.from({ length: Math.min(LATER_IDS, NODE_ID_MAX - highest) }, (_, n) => highest + n + 1);
+  return [
+    ...known,
+    ...noted.map((id) => ({ id, isMember: false, isAwaited: true })),
+    ...later.map((id) => ({ id: nodeId(id), isMember: false, isAwaited: false })),
+  ];
+}
+
+/** Call it once the node serves. It keeps the evidence current until the returned function is called. */
+export async function keepRollbackEvidence(
+  { layout, directory }: Pick<RollbackSources, 'layout' | 'directory'>,
+  { clock, log }: Runtime,
+): Promise<() => Promise<void>> {
+  const warn = (error: unknown): void =>
+    log.warn('cannot write the files by which this node would notice a restore', {
+      reason: messageOf(error),
+    });
+  // Without a record the configuration file names the peers, and a restore does not replace that.
+  const peers = (): readonly NodeId[] => (layout.record ? knownPeers(layout).map(({ id }) => id) : []);
+  let writing = stampAsOriginal(directory, clock).catch(warn);
+  const update = (): void => void (writing = writing.then(() => notePeers(directory, peers())).catch(warn));
+  update();
+  const unsubscribe = layout.onChange(update);
+  await writing;
+  return () => {
+    unsubscribe();
+    return writing;
+  };
+}

@@ -1,0 +1,60 @@
+// Lets a starting node ask the other nodes what they have stored.
+//
+// A missing stream does not prove that a cluster is new, and an existing one may come from a backup. Every
+// node answers on `s3.stored.<node id>` from the moment its view is open until its connection closes, also
+// while it waits or is fenced.
+
+import type { BusConnection } from '../../bus/connection.ts';
+import { checked, count, fields, flag, text, type TypeOf } from '../../contracts/stored-fields.ts';
+import { isPredastoreError } from '../../core/errors.ts';
+import type { NodeId } from '../../core/ids.ts';
+import { METADATA_REQUEST_TIMEOUT_MS } from '../../core/limits.ts';
+
+const storedFields = fields(
+  {
+    stream: text,
+    applied: count,
+    holdsShards: flag,
+    /** Corruption was found in its view, so no other node can fetch that view. */
+    isDamaged: flag,
+  },
+  // Release 0.1.0 sends none of these.
+  {
+    /** When the stream stored the change `applied`. */
+    appliedMs: count,
+    /** A `NodeState`. It is text so that a later release can add states. */
+    state: text,
+    /** Its data directory is the one that it last served from, and not a copy. */
+    isOriginal: flag,
+  },
+);
+
+export type StoredData = TypeOf<typeof storedFields>;
+
+/** `serving`: the node has passed the check of rollback-check.ts. `behind` and `waiting`: it has not. */
+export type NodeState = 'starting' | 'waiting' | 'behind' | 'serving' | 'fenced';
+
+export function answerPeers(
+  connection: BusConnection,
+  self: NodeId,
+  stored: () => StoredData,
+): ReturnType<BusConnection['subscribe']> {
+  return connection.subscribe(subjectOf(self), {
+    onMessage: (message) => message.respond(JSON.stringify(stored())),
+  });
+}
+
+/** Undefined if the node does not answer. */
+export async function askPeer(connection: BusConnection, node: NodeId): Promise<StoredData | undefined> {
+  try {
+    const answer = await connection.ask(subjectOf(node), '', METADATA_REQUEST_TIMEOUT_MS);
+    return checked(storedFields, JSON.parse(answer.toString('utf8')), `answer of node ${node}`);
+  } catch (error) {
+    if (isPredastoreError(error) && error.code === 'peer-unreachable') return undefined;
+    throw error;
+  }
+}
+
+function subjectOf(node: NodeId): string {
+  return `s3.stored.${node}`;
+}

@@ -1,0 +1,227 @@
+// Keeps a starting node from serving a metadata stream that went back in time.
+//
+// A node that was restored from a backup has a stream and a view that agree with each other, so only the
+// views of its peers show what is missing. rollback-rules.ts decides which peers have to answer.
+//
+// Invariants:
+//   1. The node commits nothing until the check has passed, so the two histories do not diverge.
+//   2. No result is final, and none is stored. The node serves as soon as the cause is gone.
+//   3. `start-alone` excuses peers that do not answer. It never overrules a peer that is ahead.
+
+import type { BusConnection } from '../../bus/connection.ts';
+import type { StreamAdmin, StreamState } from '../../bus/jetstream/stream-admin.ts';
+import { StreamClient } from '../../bus/jetstream/stream-client.ts';
+import { PredastoreError } from '../../core/errors.ts';
+import { METADATA_REQUEST_TIMEOUT_MS } from '../../core/limits.ts';
+import type { Clock } from '../../platform/clock.ts';
+import type { Logger } from '../../platform/log.ts';
+import type { MetadataLog } from '../log/metadata-log.ts';
+import { METADATA_STREAM, METADATA_SUBJECTS } from '../subjects.ts';
+import type { View } from '../view/view.ts';
+import { askPeer, type NodeState, type StoredData } from './peer-views.ts';
+import {
+  awaitedPeers,
+  behindText,
+  isSufficient,
+  waitingText,
+  type KnownPeer,
+  type PeerReport,
+} from './rollback-rules.ts';
+import { successionIn } from './stream-succession.ts';
+
+/** A running node without a NATS server needs a moment to connect to one that has just started. */
+export const RECONNECT_WAIT_MS = 3_000;
+const NOTICE_INTERVAL_MS = 30_000;
+
+/** What the node knows of its place in the cluster, and how it deals with the operator while it waits. */
+export interface RollbackPlan {
+  readonly peers: readonly KnownPeer[];
+  readonly isMember: boolean;
+  /** The data directory is the one that the node last served from, and not a copy. */
+  readonly isOriginal: boolean;
+  /** Whether the operator has run `predastore node start-alone` for this start. */
+  readonly startsAlone: () => Promise<boolean>;
+  /** Called repeatedly while the node waits. It may throw to end the start. */
+  readonly onWaiting: (reason: string) => Promise<void>;
+}
+
+export interface RollbackParts {
+  readonly plan: RollbackPlan;
+  readonly connection: BusConnection;
+  readonly admin: Pick<StreamAdmin, 'state'>;
+  /** It must not compare sequences with the position of the view. */
+  readonly log: Pick<MetadataLog, 'last' | 'mark'>;
+  readonly view: View;
+  readonly replicas: number;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+type Position = Pick<StoredData, 'stream' | 'applied' | 'appliedMs' | 'state'>;
+
+export class RollbackCheck {
+  state: NodeState = 'starting';
+  readonly #parts: RollbackParts;
+  #sinceMs: number | undefined;
+  #notice = { reason: '', atMs: 0 };
+
+  constructor(parts: RollbackParts) {
+    this.#parts = parts;
+  }
+
+  /** Whether every running peer has had the time to connect. */
+  get hasWaited(): boolean {
+    const nowMs = this.#parts.clock.monotonicMs();
+    return nowMs - (this.#sinceMs ?? nowMs) >= RECONNECT_WAIT_MS;
+  }
+
+  get isOriginal(): boolean {
+    return this.#parts.plan.isOriginal;
+  }
+
+  /**
+   * True if the start may go on: to serve, or to be fenced. `isCurrent`: the stream is being created just now.
+   */
+  async look({ isCurrent }: { readonly isCurrent: boolean }): Promise<boolean> {
+    const { plan, connection, admin, view, logger } = this.#parts;
+    const isAlone = await plan.startsAlone();
+    if (view.fence !== '') {
+      if (!(await hasReturned(connection, view, await admin.state(METADATA_STREAM)))) return true;
+      logger.warn('the metadata stream has the records of this node again: the fence is lifted');
+      await view.adopt(view.stream);
+    }
+    return isCurrent ? this.#pass() : this.#askPeers(isAlone);
+  }
+
+  async #askPeers(isAlone: boolean): Promise<boolean> {
+    const { connection, admin, view, replicas, clock } = this.#parts;
+    const asked = this.#peers().map(async (peer) => ({
+      ...peer,
+      stored: await askPeer(connection, peer.id),
+    }));
+    const sufficient = await firstMatch(asked, (peer) => isSufficient(peer, replicas));
+    // The stream is read after the answers, so it must have everything that they report.
+    const stream = await admin.state(METADATA_STREAM);
+    if (stream === undefined) return false;
+    this.#sinceMs ??= clock.monotonicMs();
+    if (view.stream !== '' && view.stream !== stream.created) return true;
+    if (sufficient?.stored !== undefined && (await this.#lackOf(sufficient.stored, stream)) === undefined)
+      return this.#pass();
+    if (await this.#fenceIfAhead(stream)) return true;
+    const peers = await Promise.all(asked);
+    const objection = await this.#objectionOf(peers, (await admin.state(METADATA_STREAM)) ?? stream);
+    return objection === undefined ? this.#requireAnswers(peers, isAlone) : this.#wait('behind', objection);
+  }
+
+  #requireAnswers(peers: readonly PeerReport[], isAlone: boolean): boolean | Promise<boolean> {
+    const { plan, replicas } = this.#parts;
+    const awaited = awaitedPeers({ ...plan, replicas, hasWaited: this.hasWaited }, peers);
+    if (awaited === undefined) return this.#pass();
+    if (!this.hasWaited) return false;
+    if (!isAlone) return this.#wait('waiting', waitingText(awaited));
+    this.#parts.logger.warn('serving without the answer of these nodes, as the operator requested', {
+      awaited,
+    });
+    return this.#pass();
+  }
+
+  /** A node that has never registered has no view. Only a view that was not restored can tell that. */
+  #peers(): readonly KnownPeer[] {
+    const { plan, view } = this.#parts;
+    const registered = view.decoded.nodes().map(({ id }) => id);
+    if (!plan.isOriginal || registered.length === 0) return plan.peers;
+    return plan.peers.map((peer) => (registered.includes(peer.id) ? peer : { ...peer, isAwaited: false }));
+  }
+
+  #pass(): true {
+    this.state = 'serving';
+    return true;
+  }
+
+  /** Says nothing at first, because every start of a whole cluster waits for a moment. */
+  async #wait(state: 'waiting' | 'behind', reason: string): Promise<false> {
+    const { plan, clock, logger } = this.#parts;
+    if (!this.hasWaited) return false;
+    this.state = state;
+    const nowMs = clock.monotonicMs();
+    if (reason !== this.#notice.reason || nowMs - this.#notice.atMs >= NOTICE_INTERVAL_MS) {
+      this.#notice = { reason, atMs: nowMs };
+      logger[state === 'behind' ? 'error' : 'warn']('this node does not serve', { reason });
+    }
+    await plan.onWaiting(reason);
+    return false;
+  }
+
+  /** A node whose own view is ahead of the stream needs no peer to know that. */
+  async #fenceIfAhead(stream: StreamState): Promise<boolean> {
+    const { view, log, logger } = this.#parts;
+    const { applied } = view.position;
+    const own = {
+      stream: view.stream,
+      applied,
+      ...(view.appliedMs !== undefined && { appliedMs: view.appliedMs }),
+    };
+    const lack = await this.#lackOf(own, stream);
+    if (lack === undefined) return false;
+    // A new leader may report less than it has. An append is decided by a quorum.
+    if (stream.lastSequence < applied && (await log.mark()) > applied) return false;
+    const reason = `the stream ${stream.lastSequence < applied ? 'went backwards' : 'has another history'}: ${lack}`;
+    logger.error('metadata is fenced: acknowledged records are missing from the stream', { reason });
+    await view.raiseFence(reason);
+    return true;
+  }
+
+  async #objectionOf(peers: readonly PeerReport[], stream: StreamState): Promise<string | undefined> {
+    for (const { id, stored } of peers) {
+      const lack = stored && (await this.#lackOf(stored, stream));
+      if (lack !== undefined) return behindText(id, lack);
+    }
+    return undefined;
+  }
+
+  /** What shows that the stream lacks changes of a view at this position; undefined if nothing does. */
+  async #lackOf(position: Position, stream: StreamState): Promise<string | undefined> {
+    const { applied, appliedMs, state } = position;
+    if (applied === 0) return undefined;
+    if (position.stream !== stream.created) {
+      const isLater =
+        position.stream > stream.created && (await successionIn(this.#parts))?.from !== position.stream;
+      return isLater ? `the view follows a later stream, created at ${position.stream}` : undefined;
+    }
+    if (applied > stream.lastSequence)
+      return `the view is at change ${applied}, beyond the end of the stream`;
+    const storedMs = appliedMs === undefined ? undefined : await storedMsOf(this.#parts.connection, applied);
+    if (storedMs === undefined)
+      return state === 'fenced' ? `the view is fenced at change ${applied}` : undefined;
+    return storedMs === appliedMs ? undefined : `the view has another change ${applied} than the stream`;
+  }
+}
+
+/** Whether the stream that a fenced view has lost is back: it has the last change of the view. */
+export async function hasReturned(
+  connection: BusConnection,
+  view: View,
+  stream: StreamState | undefined,
+): Promise<boolean> {
+  if (stream?.created !== view.stream || view.appliedMs === undefined) return false;
+  return (await storedMsOf(connection, view.position.applied)) === view.appliedMs;
+}
+
+/** Undefined if the stream does not have that message. */
+async function storedMsOf(connection: BusConnection, sequence: number): Promise<number | undefined> {
+  const client = new StreamClient(connection, METADATA_STREAM);
+  const outcome = await client.next(METADATA_SUBJECTS, sequence, METADATA_REQUEST_TIMEOUT_MS);
+  if (outcome.kind === 'unanswered') throw new PredastoreError('metadata-unavailable', outcome.reason);
+  return outcome.kind !== 'none' && outcome.message.sequence === sequence
+    ? outcome.message.storedMs
+    : undefined;
+}
+
+/** Does not wait for slower results once one matches. */
+function firstMatch<T>(
+  results: readonly Promise<T>[],
+  matches: (result: T) => boolean,
+): Promise<T | undefined> {
+  const all = Promise.all(results).then((settled) => settled.find(matches));
+  return Promise.race([all, ...results.map((result) => result.then((one) => (matches(one) ? one : all)))]);
+}

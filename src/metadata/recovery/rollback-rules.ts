@@ -1,0 +1,79 @@
+// Decides whose answers a starting node needs before it trusts the metadata stream, and words what it tells
+// the operator meanwhile. All functions are pure. docs/cluster.md gives the reasons.
+
+import type { NodeId } from '../../core/ids.ts';
+import type { StoredData } from './peer-views.ts';
+
+export interface KnownPeer {
+  readonly id: NodeId;
+  /** It runs one of the NATS servers. */
+  readonly isMember: boolean;
+  /** The node waits for it. Other peers are asked too, but may not exist. */
+  readonly isAwaited: boolean;
+}
+
+export interface PeerReport extends KnownPeer {
+  /** Undefined if the node did not answer. */
+  readonly stored: StoredData | undefined;
+}
+
+export interface StartingNode {
+  readonly isMember: boolean;
+  /** Its data directory is the one that it last served from, and not a copy. */
+  readonly isOriginal: boolean;
+  /** Replicas of the metadata stream. */
+  readonly replicas: number;
+  /** Every running peer has had the time to connect. */
+  readonly hasWaited: boolean;
+}
+
+/** Whether the answer of this peer alone is enough, if the stream has everything that the peer has. */
+export function isSufficient({ isMember, stored }: PeerReport, replicas: number): boolean {
+  return stored?.state === 'serving' && (replicas > 1 || isMember);
+}
+
+/**
+ * The peers that the node still has to wait for, given that no peer that answered is ahead of the stream.
+ * Undefined if it may serve.
+ */
+export function awaitedPeers(
+  self: StartingNode,
+  peers: readonly PeerReport[],
+): readonly NodeId[] | undefined {
+  // Release 0.1.0 reports no state, and serves without this check.
+  const serving = peers.filter(
+    ({ stored }) => stored !== undefined && (stored.state ?? 'serving') === 'serving',
+  );
+  if (serving.some(({ isMember }) => isMember || self.replicas > 1)) return undefined;
+  const silent = peers
+    .filter(({ isAwaited, stored }) => isAwaited && stored === undefined)
+    .map(({ id }) => id);
+  if (self.replicas > 1) return silent.length === 0 || hasOriginalMajority(self, peers) ? undefined : silent;
+  // The only member may know peers that this node does not.
+  const members = peers.filter(({ isMember, isAwaited }) => isMember && isAwaited).map(({ id }) => id);
+  if (!self.isMember && members.length > 0) return members;
+  if (silent.length > 0) return self.hasWaited && self.isOriginal && serving.length > 0 ? undefined : silent;
+  const mayHaveUnknownPeers = !self.isOriginal && peers.some(({ isAwaited }) => !isAwaited);
+  return mayHaveUnknownPeers && !self.hasWaited ? [] : undefined;
+}
+
+/** Every acknowledged record is on a majority of the replicas, so a minority may be absent or restored. */
+function hasOriginalMajority(self: StartingNode, peers: readonly PeerReport[]): boolean {
+  const doubtful = peers.filter(({ isMember, stored }) => isMember && stored?.isOriginal !== true).length;
+  return self.hasWaited && doubtful + (self.isMember && !self.isOriginal ? 1 : 0) < self.replicas / 2;
+}
+
+export function waitingText(ids: readonly NodeId[]): string {
+  const [nodes, them] = ids.length === 1 ? ['node', 'it'] : ['nodes', 'them'];
+  return (
+    `waiting for ${nodes} ${ids.join(', ')}, which may have newer metadata. Start ${them}. ` +
+    `To serve without ${them}, run "predastore node start-alone" on this machine`
+  );
+}
+
+export function behindText(id: NodeId, lack: string): string {
+  return (
+    `the metadata went back in time, and node ${id} has newer metadata (${lack}). ` +
+    'Run "predastore recover" on the node that was restored'
+  );
+}

@@ -1,0 +1,69 @@
+// Whose answers a starting node needs before it trusts the metadata stream.
+
+import { expect, test } from '@jest/globals';
+import { nodeId } from '../../../src/core/ids.ts';
+import { awaitedPeers, isSufficient } from '../../../src/metadata/recovery/rollback-rules.ts';
+
+const ANSWERS = {
+  silent: undefined,
+  serving: { state: 'serving', isOriginal: false },
+  original: { state: 'waiting', isOriginal: true },
+  copy: { state: 'waiting', isOriginal: false },
+  fenced: { state: 'fenced', isOriginal: false },
+  'earlier-release': {},
+};
+
+/** Peers get the ids from 2 on. `member:` marks a member, and `guess:` an id that may not exist. */
+function peersOf(text: string) {
+  return text.split(' ').map((word, index) => {
+    const answer = ANSWERS[word.replace(/.*:/, '') as keyof typeof ANSWERS];
+    return {
+      id: nodeId(index + 2),
+      isMember: word.startsWith('member:'),
+      isAwaited: !word.startsWith('guess:'),
+      stored: answer && { stream: 's', applied: 1, holdsShards: true, isDamaged: false, ...answer },
+    };
+  });
+}
+
+test.each([
+  [1, 'original member', 'silent', [2]],
+  [1, 'restored member', 'copy', undefined],
+  [1, 'original member', 'earlier-release', undefined],
+  [1, 'original member', 'original silent', [3]],
+  [1, 'original member', 'serving silent', undefined],
+  [1, 'restored member', 'serving silent', [3]],
+  [1, 'restored member', 'guess:silent', undefined],
+  [1, 'original node', 'member:copy', [2]],
+  [1, 'restored node', 'member:serving silent', undefined],
+  [1, 'restored node', 'member:earlier-release silent', undefined],
+  [3, 'restored member', 'member:serving member:silent silent', undefined],
+  [3, 'restored member', 'member:copy member:copy', undefined],
+  [3, 'restored member', 'member:copy member:silent', [3]],
+  [3, 'restored member', 'member:original member:silent', [3]],
+  [3, 'original member', 'member:copy member:silent', [3]],
+  [3, 'original member', 'member:fenced member:silent', [3]],
+  [3, 'original member', 'member:original member:silent silent', undefined],
+  [3, 'restored member', 'member:copy member:copy silent', [4]],
+  [5, 'original member', 'member:original member:original member:copy member:silent', undefined],
+  [5, 'original member', 'member:original member:copy member:copy member:silent', [5]],
+])('with %i replicas, the %s with the peers "%s" waits for %j', (replicas, self, peers, awaited) => {
+  const node = { replicas, isMember: self.endsWith('member'), isOriginal: self.startsWith('original') };
+  expect(awaitedPeers({ ...node, hasWaited: true }, peersOf(peers))).toEqual(awaited);
+});
+
+test('a silent peer is not passed over before it has had the time to connect', () => {
+  const self = { isMember: true, isOriginal: true, hasWaited: false };
+  expect(awaitedPeers({ ...self, replicas: 3 }, peersOf('member:original member:silent'))).toEqual([3]);
+  expect(awaitedPeers({ ...self, replicas: 1 }, peersOf('serving silent'))).toEqual([3]);
+  expect(awaitedPeers({ ...self, replicas: 1, isOriginal: false }, peersOf('guess:silent'))).toEqual([]);
+});
+
+test('one serving peer spares a member of three the other answers, but not the only member', () => {
+  const [serving, waiting] = peersOf('serving member:original');
+  expect([isSufficient(serving!, 3), isSufficient(waiting!, 3), isSufficient(serving!, 1)]).toEqual([
+    true,
+    false,
+    false,
+  ]);
+});
