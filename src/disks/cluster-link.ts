@@ -3,6 +3,7 @@
 import type { Config } from '../config/config.ts';
 import type { RingMember } from '../contracts/records.ts';
 import type { NodeId } from '../core/ids.ts';
+import { EVERY_PENDING_WRITE } from '../metadata/log/commits.ts';
 import type { MetadataPlane } from '../metadata/metadata-store.ts';
 import type { Clock } from '../platform/clock.ts';
 import { shardSlots } from '../shards/placement.ts';
@@ -59,6 +60,7 @@ export function clusterLink(
       watchLateLosses();
       coverage.invalidate(event);
     },
+    refusePendingWrites: () => metadata.blobs.markOrphans([EVERY_PENDING_WRITE]),
     whileAddingShards: (add) => maintenance.whileAddingShards(add),
   };
 }

@@ -10,6 +10,7 @@ import { bytesText, sumOf } from '../core/amounts.ts';
 import { HOLD_REMEDY } from '../contracts/disk-status.ts';
 import type { ReplyOf, RequestOf } from '../contracts/operations.ts';
 import { S3Error } from '../contracts/s3-errors.ts';
+import { errorCodeOf } from '../core/errors.ts';
 import { within, type Clock } from '../platform/clock.ts';
 import { Limiter } from '../platform/limiter.ts';
 import type { Logger } from '../platform/log.ts';
@@ -159,7 +160,7 @@ export class DiskAdmin {
       disk.entry = { ...disk.entry, state };
       throw error;
     }
-    return { disk: disk.id, warnings: isEmpty ? [] : [lossWarning(disk)] };
+    return { disk: disk.id, warnings: isEmpty ? [] : await this.#afterLoss(disk) };
   }
 
   async #replace(disk: Disk, path: string, force: boolean): Promise<Outcome> {
@@ -182,7 +183,20 @@ export class DiskAdmin {
     if (!isEmpty && disk.store !== undefined)
       throw refusal(`disk ${disk.id} has returned`, 'It needs no replacement');
     const outcome = await this.#install(this.#entry(disk.id, path, candidate), candidate, disk);
-    return isEmpty ? outcome : { ...outcome, warnings: [...outcome.warnings, lossWarning(disk)] };
+    return isEmpty
+      ? outcome
+      : { ...outcome, warnings: [...outcome.warnings, ...(await this.#afterLoss(disk))] };
+  }
+
+  /** A paused writer must not count a shard that was given up with the disk. Resolves with warnings. */
+  async #afterLoss(disk: Disk): Promise<string[]> {
+    try {
+      await this.#node.cluster?.refusePendingWrites();
+      return [lossWarning(disk)];
+    } catch (error) {
+      const risk = `Uploads in progress may still count shards of disk ${disk.id}, because the metadata did not answer (${errorCodeOf(error)}).`;
+      return [lossWarning(disk), risk];
+    }
   }
 
   /** A bare mount point is on the root file system, or on the one of the data directory. */

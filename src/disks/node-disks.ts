@@ -48,6 +48,8 @@ export interface ClusterLink {
   whyTooFew(disks: number): string | undefined;
   /** A disk has failed, returned or left, so the node may have other shards than before. */
   onShardsChanged(event: string): void;
+  /** Once this resolves, no write whose shards were stored before the call can be committed any more. */
+  refusePendingWrites(): Promise<void>;
   /** Runs `add`, which takes in a disk that holds shards already. They may belong to other metadata. */
   whileAddingShards(add: () => Promise<void>): Promise<void>;
 }

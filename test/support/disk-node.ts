@@ -95,6 +95,7 @@ export class DiskNode {
       isLeftover: (key) => this.link.isLeftover?.(key) ?? Promise.resolve(false),
       reportDamage: (key) => Promise.resolve(void this.damaged.push(key)),
       whyTooFew: (disks) => this.link.whyTooFew?.(disks),
+      refusePendingWrites: async () => this.link.refusePendingWrites?.(),
       onShardsChanged: (event) => this.events.push(event),
     });
     for (let id = this.disks.all.length + 1; id <= count; id += 1) await this.add(id);

@@ -52,7 +52,11 @@ const act = (scenario, place, pause) =>
 async function blobsOf({ other: { metadata }, bucket, uploadId = '' }) {
   const { entries } = await metadata.versions.list({ bucketId: bucket.id, ...EVERYTHING });
   const { parts } = await metadata.uploads.parts({ bucketId: bucket.id, key: 'key', uploadId }, 0, 10);
-  return [...entries.map(({ version }) => version), ...parts].flatMap(({ record }) => record.blobs);
+  const held = (holder, { record }) => record.blobs.map((blob) => ({ holder, ...blob }));
+  return [
+    ...entries.flatMap(({ version }) => held('key', version)),
+    ...parts.flatMap((one) => held('part', one)),
+  ];
 }
 
 /** Resolves with the blobs that a bucket names more often than when `remove` had finished. */
@@ -72,7 +76,8 @@ async function committedAfter(scenario, remove) {
   resume();
   expect(await outcomes).toEqual(expect.arrayContaining(['done', 'shards-unavailable']));
   const after = await Promise.all(places.map(blobsOf));
-  const count = (blobs, { write }) => blobs.filter((blob) => blob.write === write).length;
+  const count = (blobs, { write, holder }) =>
+    blobs.filter((blob) => blob.write === write && blob.holder === holder).length;
   return after.flatMap((blobs, at) => blobs.filter((blob) => count(blobs, blob) > count(before[at], blob)));
 }
 
