@@ -3,17 +3,22 @@
 // Invariant: the only addresses that are probed are those of the cluster's own nodes. External NATS servers,
 // Vault and other sites are not probed, and no caller can add an address.
 
-import { isIPv6 } from 'node:net';
 import { isWildcard } from '../config/address.ts';
-import { natsNodes, type Config, type NodeConfig } from '../config/config.ts';
+import { natsNodes, type NodeConfig } from '../config/config.ts';
+import { natsPortsOf, shardPortOf, type PortsConfig } from '../config/node-ports.ts';
+import { PORT_SERVICE_NAMES } from '../contracts/peer-ports.ts';
 import type { NodeId } from '../core/ids.ts';
 import { Limiter } from '../platform/limiter.ts';
+import {
+  portText,
+  probePort,
+  type Port,
+  type ProbeResult,
+  type ProbeRuntime,
+} from '../platform/port-probe.ts';
 import { failed, ok, unknown, warning, type Check } from './check.ts';
-import { probePort, type Port, type ProbeResult, type ProbeRuntime } from './port-probe.ts';
 
 const NODES_AT_ONCE = 32;
-
-export type PortsConfig = Pick<Config, 'nodes' | 'nats' | 'transport'>;
 
 interface Target extends Port {
   readonly service: 'NATS' | 'NATS routes' | 'shards' | 'S3';
@@ -42,22 +47,13 @@ export async function checkPorts(
 }
 
 function targetsOf(config: PortsConfig, node: NodeConfig, self: NodeId | undefined): readonly Target[] {
-  const protocol = config.transport === 'quic' ? 'udp' : 'tcp';
   const storesShards = config.nodes.some(({ id, storage }) => id === self && storage !== undefined);
-  const shards: Target[] =
-    storesShards && node.storage !== undefined
-      ? [{ service: 'shards', protocol, host: node.storage.host, port: node.storage.port }]
-      : [];
-  return [...natsTargets(config, node.id, self), ...shards, ...s3Targets(node, self)];
-}
-
-function natsTargets(config: PortsConfig, id: NodeId, self: NodeId | undefined): readonly Target[] {
-  const servers = natsNodes(config);
-  const server = servers.find((node) => node.id === id)?.natsServer;
-  if (server === undefined) return [];
-  const clients: Target = { service: 'NATS', protocol: 'tcp', host: server.host, port: server.port };
-  const usesRoute = id !== self && servers.some((node) => node.id === self);
-  return usesRoute ? [clients, { ...clients, service: 'NATS routes', port: server.clusterPort }] : [clients];
+  const shards =
+    storesShards && node.storage !== undefined ? [shardPortOf(config, node.id, node.storage)] : [];
+  const usesRoutes = node.id !== self && natsNodes(config).some(({ id }) => id === self);
+  const needed = [...natsPortsOf(config, node.id, usesRoutes), ...shards];
+  const named = needed.map((port) => ({ ...port, service: PORT_SERVICE_NAMES[port.service] }));
+  return [...named, ...s3Targets(node, self)];
 }
 
 function s3Targets({ id, host, gateway }: NodeConfig, self: NodeId | undefined): readonly Target[] {
@@ -102,6 +98,6 @@ function explain(kind: ProbeResult['kind'], id: NodeId, isPartial: boolean): rea
   return ['does not answer at', `${cause} ${allow}.`];
 }
 
-function describe({ service, protocol, host, port }: Target): string {
-  return `${isIPv6(host) ? `[${host}]` : host}:${port}/${protocol} (${service})`;
+function describe(target: Target): string {
+  return `${portText(target)} (${target.service})`;
 }

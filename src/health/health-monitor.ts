@@ -38,6 +38,7 @@ export class HealthMonitor {
   readonly #tolerated: GaugeMetric;
   readonly #toleratedMax: GaugeMetric;
   readonly #caughtUp: GaugeMetric;
+  readonly #unreachable: GaugeMetric;
   readonly #running: Promise<void>;
   readonly #stopRefreshing: (() => void) | undefined;
   #scrapedMs = -Infinity;
@@ -58,6 +59,10 @@ export class HealthMonitor {
     this.#caughtUp = metrics.gauge(
       'predastore_cluster_caught_up',
       '1 while all nodes are ready, have all their shards, and all metadata replicas are up to date',
+    );
+    this.#unreachable = metrics.gauge(
+      'predastore_cluster_unreachable_nodes',
+      'Running nodes that count as failed because a shard or NATS port is blocked to or from them',
     );
     this.#publish({ caught_up: false });
     this.#stopRefreshing = metrics.beforeRender?.(() => this.#noteScrape());
@@ -113,9 +118,10 @@ export class HealthMonitor {
     return health;
   }
 
-  #publish(health: Pick<Health, 'caught_up' | 'failures_tolerated' | 'failures_tolerated_max'>): void {
+  #publish(health: Partial<Health>): void {
     this.#tolerated.set(health.failures_tolerated ?? UNKNOWN);
     this.#toleratedMax.set(health.failures_tolerated_max ?? UNKNOWN);
-    this.#caughtUp.set(health.caught_up ? 1 : 0);
+    this.#caughtUp.set(health.caught_up === true ? 1 : 0);
+    this.#unreachable.set(health.unreachable_nodes?.length ?? 0);
   }
 }

@@ -3,7 +3,7 @@
 //
 // A failure is tolerated if every stored object stays readable and the metadata keeps its quorum. The
 // result is a lower bound: a node that lacks any shard counts as failed, because the reports do not say
-// which objects are affected.
+// which objects are affected. So does a node whose connections to other nodes are blocked (reachability.ts).
 
 import type { ReplyOf } from '../contracts/operations.ts';
 import { capacityOf } from './capacity.ts';
@@ -14,6 +14,7 @@ import {
   unfinishedMirrorsOf,
 } from './disk-protection.ts';
 import { counted, nodeList } from './phrases.ts';
+import { reachabilityOf, type Reachability } from './reachability.ts';
 import { shardStateOf, type NodeObservation, type ShardState } from './shard-state.ts';
 
 export type Health = ReplyOf<'AdminHealth'>;
@@ -48,11 +49,16 @@ export function healthOf(observed: Observations): Health {
   const statuses = observed.nodes.flatMap(({ status }) => status ?? []);
   const holders = observed.nodes.filter(({ id }) => mayHoldShards(id, observed.membership));
   const replicas = replicasOf(statuses);
-  const aspects = [assessShards(holders, observed.membership, statuses), assessQuorum(replicas, observed)];
+  const reach = reachabilityOf(observed.nodes, holders);
+  const aspects = [
+    assessShards(holders, observed.membership, statuses),
+    assessQuorum(replicas, observed),
+    assessReach(reach, observed, statuses),
+  ];
   const faults = aspects.flatMap((aspect) => aspect.faults);
   const unknowns = aspects.flatMap((aspect) => aspect.unknowns);
   const best = lowestOfAll(aspects.map((aspect) => aspect.best));
-  const outage = outageOf(statuses, holders, aspects[0]?.best);
+  const outage = outageOf(statuses, holders, aspects[0]?.best, reach);
   const tolerated = outage === undefined ? toleratedBy(aspects) : 0;
   const caughtUp = outage === undefined && faults.length + unknowns.length === 0;
   // A failed disk needs an operator even after its shards were rebuilt, but it does not delay a restart.
@@ -68,6 +74,7 @@ export function healthOf(observed: Observations): Health {
     summary: outage ?? summaryOf(state, tolerated),
     reasons: reasons.slice(0, REASONS_MAX),
     ...storageOf(holders),
+    ...reach.fields,
     ...(replicas && { metadata_servers: [...replicas.servers], metadata_nodes: [...replicas.nodes] }),
   };
 }
@@ -111,6 +118,7 @@ function outageOf(
   statuses: readonly Status[],
   holders: readonly NodeObservation[],
   parity: number | undefined,
+  { withoutShards }: Reachability,
 ): string | undefined {
   if (statuses.length === 0) return 'Unavailable: no node reports its status.';
   if (statuses.every(({ state }) => state === 'Fenced'))
@@ -118,8 +126,9 @@ function outageOf(
   if (statuses.every(({ state }) => state === 'Fenced' || state === 'Unavailable'))
     return 'Unavailable: the metadata has no leader. More than half of its replicas must be running.';
   const silent = holders.filter(({ status }) => status === undefined).length;
-  if (parity === undefined || silent <= parity) return undefined;
-  return `Unavailable: some objects may be unreadable with ${counted(silent, 'node')} down.`;
+  if (parity === undefined || silent + withoutShards <= parity) return undefined;
+  const away = `${counted(silent + withoutShards, 'node')} ${withoutShards === 0 ? 'down' : 'down or unreachable'}`;
+  return `Unavailable: some objects may be unreadable with ${away}.`;
 }
 
 function stateOf(verdict: {
@@ -169,6 +178,30 @@ function assessShards(
       ...mirrorLimits(holders),
       ...writeLimits(nodes, statuses),
     ],
+  };
+}
+
+/** Its margin is that of the shards and the quorum if the blamed nodes were down. */
+function assessReach(
+  { blamed, faults, unknowns, limits }: Reachability,
+  { nodes: all, membership }: Observations,
+  statuses: readonly Status[],
+): Assessment {
+  const nodes = [
+    ...all.filter(({ id }) => !blamed.includes(id)),
+    ...blamed.map((id) => ({ id, status: undefined })),
+  ];
+  const holders = nodes.filter(({ id }) => mayHoldShards(id, membership));
+  const margins = [
+    assessShards(holders, membership, statuses).margin,
+    assessQuorum(replicasOf(statuses), { nodes, membership }).margin,
+  ];
+  return {
+    margin: blamed.length === 0 ? Infinity : lowest(margins),
+    best: Infinity,
+    faults,
+    unknowns,
+    limits,
   };
 }
 

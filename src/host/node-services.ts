@@ -28,6 +28,7 @@ import { askOverBus } from '../health/observe.ts';
 import type { ClusterLayout } from '../cluster/layout/cluster-layout.ts';
 import { ClusterMembership } from '../cluster/membership.ts';
 import { adminStatusOf, gatewayReadiness, readinessOf, type StatusSources } from '../cluster/node-status.ts';
+import { readinessWithReach, statusWithReach, type ReachSources } from '../cluster/peer-reach.ts';
 import type { NodeSettings, Runtime } from '../config/node-settings.ts';
 import type { ServedCertificate } from '../pki/served-certificate.ts';
 import type { LocalRole } from '../cluster/members/local-role.ts';
@@ -40,7 +41,12 @@ import {
   type FastReadsPlan,
 } from './start/start-fast-reads.ts';
 import type { GatewayPlan, S3Endpoint } from './start/start-gateway.ts';
-import { startHealthMonitor, startSweepCoverage } from './start/start-health.ts';
+import {
+  startHealthMonitor,
+  startPeerWatch,
+  startSweepCoverage,
+  type PeerWatchPlan,
+} from './start/start-health.ts';
 import type { Identities } from './start/start-identities.ts';
 import type { ClusterKeys } from './start/start-keys.ts';
 import { maintenanceHandler, startMaintenance, type MaintenanceParts } from './start/start-maintenance.ts';
@@ -256,7 +262,7 @@ export class NodeServices {
 
   /** Starts the background tasks, and returns the handlers of the operations that report and control them. */
   async #startAdministration(
-    { bus, metadata, membership, disks, members }: Planes,
+    { bus, metadata, membership, disks, members, shards }: Planes,
     { vault, enrollment, identities }: Authorities,
     data: Pick<MaintenanceParts, 'objects'> & { readonly stores: Stores; readonly ring: ClusterRing },
   ): Promise<{ admin: AdminHandlers; readiness: () => Promise<Readiness> }> {
@@ -271,6 +277,7 @@ export class NodeServices {
     const sources = { config, layout, self, metadata, membership, disks, sweeps, certificate, statusPort };
     const reencoding = await this.#startReencoding({ bus, maintenance, ...upkeep });
     const reports = await this.#startReports(bus, ring, { ...sources, vault, reencoding: reencoding.status });
+    const reach = await this.#startPeerWatch({ layout, ring, membership, shards });
     const logger = log.child({ part: 'ring' });
     const changes = new RingChanges({ members, metadata, ring, layout, ask: askOverBus(bus), clock, logger });
     this.maintenance = maintenance;
@@ -279,6 +286,7 @@ export class NodeServices {
     const fastReads = fastReadsParts({ config, metadata, ring, ...data.stores }, this.#runtime);
     const admin: AdminHandlers = {
       ...reports,
+      adminStatus: () => statusWithReach(reach, reports.adminStatus()),
       adminMaintenance: maintenanceHandler(self, maintenance),
       adminMembership: (request) => changes.answer(request),
       adminTraffic: () => this.#traffic.answer(),
@@ -293,7 +301,16 @@ export class NodeServices {
         AdminDoctor: doctorHandler(examined, this.#runtime),
       },
     };
-    return { admin, readiness: () => readinessOf(sources) };
+    return { admin, readiness: async () => readinessWithReach(reach, await readinessOf(sources)) };
+  }
+
+  async #startPeerWatch(plan: PeerWatchPlan): Promise<ReachSources> {
+    const peers = await this.#parts.start(
+      'peer watch',
+      () => startPeerWatch(plan, this.#runtime),
+      (started) => Promise.resolve(started.stop()),
+    );
+    return { config: this.#settings.config, ring: plan.ring, peers };
   }
 
   /** Where the configuration asks for it, bodies of NATS clients may go past NATS. */

@@ -3,6 +3,7 @@
 import { operation } from '../declaration.ts';
 import { SHARDS_MAX, TRAFFIC_SAMPLES_MAX } from '../../core/limits.ts';
 import { diskStatus, mirrorsStatus } from '../disk-status.ts';
+import { blockedPorts, unreachableNodes, unreachablePorts } from '../peer-ports.ts';
 import { reencodingStatus } from '../reencoding-status.ts';
 import { text, oneOf, integer, number, flag, list, object } from '../shape.ts';
 
@@ -128,6 +129,7 @@ export const adminStatus = operation('AdminStatus', {
       'Nodes that run an embedded NATS server, also those that are joining or leaving.',
     ).optional(),
     metadata_changing: flag('A change of the metadata members is in progress; absent if none is.').optional(),
+    unreachable_ports: unreachablePorts.optional(),
     view_problem: text(1024, 'Why the node cannot read from its metadata view; absent if it can.').optional(),
     config_conflicts: list(
       100,
@@ -214,6 +216,8 @@ export const adminHealth = operation('AdminHealth', {
       },
       'Disk space; absent if no node reports it.',
     ).optional(),
+    unreachable_nodes: unreachableNodes.optional(),
+    blocked_ports: blockedPorts.optional(),
     summary: text(1024, 'Human-readable summary.'),
     reasons: list(100, text(2048), 'What is missing, what is not known yet, and what limits the layout.'),
     metadata_servers: metadataServers,

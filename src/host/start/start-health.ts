@@ -1,14 +1,19 @@
 // Connects the health verdict to the parts of this node.
 
 import type { Bus } from '../../bus/connection.ts';
-import { storageNodes, type Config } from '../../config/config.ts';
+import { natsNodes, storageNodes, type Config } from '../../config/config.ts';
+import { natsPortsOf, shardPortOf, type NodePort } from '../../config/node-ports.ts';
 import { HealthMonitor } from '../../health/health-monitor.ts';
 import { askOverBus } from '../../health/observe.ts';
+import { PeerWatch } from '../../health/peer-watch.ts';
 import { lateWriteWatcher } from '../../maintenance/late-writes.ts';
 import type { Maintenance } from '../../maintenance/maintenance.ts';
 import { SweepCoverage } from '../../maintenance/repair-coverage.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import type { BlobContext } from '../../objects/object-context.ts';
+import { probePort } from '../../platform/port-probe.ts';
+import type { ShardClient } from '../../shards/shard-client.ts';
+import type { ClusterLayout } from '../../cluster/layout/cluster-layout.ts';
 import type { ClusterRing } from '../../cluster/cluster-ring.ts';
 import type { ClusterMembership } from '../../cluster/membership.ts';
 import { describeMembers } from '../../cluster/layout/describe-members.ts';
@@ -25,6 +30,38 @@ interface CoveragePlan extends HealthPlan {
   readonly objects: Pick<BlobContext, 'self'>;
   readonly maintenance: Maintenance;
   readonly membership: ClusterMembership;
+}
+
+export interface PeerWatchPlan {
+  readonly layout: ClusterLayout;
+  readonly ring: ClusterRing;
+  readonly membership: ClusterMembership;
+  readonly shards: ShardClient;
+}
+
+export function startPeerWatch(plan: PeerWatchPlan, { clock, random, log }: Runtime): PeerWatch {
+  return new PeerWatch({
+    ports: () => neededPorts(plan),
+    probe: (port) => probePort(port, { clock, random }),
+    isDown: (node) => plan.shards.condition(node) === 'down',
+    onReturn: plan.membership.onReturn,
+    clock,
+    logger: log.child({ part: 'health' }),
+  });
+}
+
+/** Nodes do not use each other's S3 ports, so a firewall may close those. */
+function neededPorts({ layout, ring, membership }: PeerWatchPlan): readonly NodePort[] {
+  const { config, self, record } = layout;
+  const shardPorts = ring.record.nodes.flatMap(({ id }) => {
+    const location = membership.locate(id);
+    return location === undefined ? [] : [shardPortOf(config, id, location.address)];
+  });
+  // Servers start and stop while the metadata members change, and the verdict reports that change.
+  const servers = record?.metadata?.change === undefined ? natsNodes(config) : [];
+  const usesRoutes = servers.some(({ id }) => id === self);
+  const natsPorts = servers.flatMap(({ id }) => natsPortsOf(config, id, usesRoutes));
+  return [...shardPorts, ...natsPorts].filter(({ node }) => node !== self);
 }
 
 export function startHealthMonitor(plan: HealthPlan, { clock, log, metrics }: Runtime): HealthMonitor {

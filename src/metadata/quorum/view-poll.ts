@@ -118,7 +118,10 @@ export class ViewPoll<Question extends object, Answer> {
       const reply = await connection.ask(`${subject}.${node}`, payload, POLL_TIMEOUT_MS);
       return checked(fields({}, { answer }), JSON.parse(reply.toString('utf8')), 'answer').answer;
     } catch (error) {
-      logger.debug('A node did not answer a question about its view', { node, reason: messageOf(error) });
+      logger.debug('A node did not answer a question about its view', {
+        member: node,
+        reason: messageOf(error),
+      });
       return undefined;
     }
   }

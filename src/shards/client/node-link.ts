@@ -55,7 +55,7 @@ export class NodeLink {
     this.node = settings.node;
     this.clock = settings.clock;
     this.#random = settings.random;
-    this.#logger = settings.logger.child({ node: settings.node });
+    this.#logger = settings.logger.child({ member: settings.node });
     this.#breaker = new CircuitBreaker((condition) => {
       this.#logger.warn(`node is ${condition}`);
       settings.onCondition(condition);

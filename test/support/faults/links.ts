@@ -35,7 +35,7 @@ const TCP_BUFFER_BYTES = 256 * 1024;
 /** Bytes a router holds for UDP before it drops what comes. */
 const UDP_QUEUE_BYTES = 256 * 1024;
 const RETRANSMISSION_MS = 220;
-const UDP_PEERS_MAX = 512;
+const UDP_PEERS_MAX = 128;
 
 /** One direction between two nodes. */
 export class Lane {
@@ -106,7 +106,9 @@ export interface LinksOptions {
 export class Links {
   readonly #options: LinksOptions;
   readonly #lanes = new Map<string, Lane>();
-  readonly #servers: Server[] = [];
+  /** By `from>to:port`. */
+  readonly #servers = new Map<string, Server>();
+  readonly #blocked = new Set<string>();
   readonly #udp: UdpSocket[] = [];
   readonly #sockets = new Map<Socket, Cable>();
 
@@ -118,12 +120,28 @@ export class Links {
 
   async open(): Promise<void> {
     for (const [from, to] of this.#pairs()) {
-      const cable = { there: this.#lane(from, to), back: this.#lane(to, from) };
-      const near = this.#options.proxyOf(from, to);
-      const far = this.#options.hostOf(to);
-      for (const port of this.#options.ports.tcp) await this.#carryTcp(cable, { near, far, port });
-      for (const port of this.#options.ports.udp) await this.#carryUdp(cable, { near, far, port });
+      for (const port of this.#options.ports.tcp) await this.#carryTcp(from, to, port);
+      for (const port of this.#options.ports.udp) await this.#carryUdp(from, to, port);
     }
+  }
+
+  /** Blocks one port of `to` for `from`, as a firewall does. UDP is dropped, and TCP is refused. */
+  async block(from: number, to: number, port: number): Promise<void> {
+    const name = `${from}>${to}:${port}`;
+    this.#blocked.add(name);
+    const server = this.#servers.get(name);
+    if (server === undefined) return;
+    this.#servers.delete(name);
+    const closed = new Promise((resolve) => server.close(resolve));
+    const near = this.#options.proxyOf(from, to);
+    for (const socket of this.#sockets.keys())
+      if (socket.localAddress === near && socket.localPort === port) socket.destroy();
+    await closed;
+  }
+
+  async unblock(from: number, to: number, port: number): Promise<void> {
+    const wasBlocked = this.#blocked.delete(`${from}>${to}:${port}`);
+    if (wasBlocked && this.#options.ports.tcp.includes(port)) await this.#carryTcp(from, to, port);
   }
 
   /** Cuts what `from` sends to `to`; the other direction stays as it is. */
@@ -163,7 +181,9 @@ export class Links {
     this.heal();
     for (const socket of this.#sockets.keys()) socket.destroy();
     for (const socket of this.#udp) socket.close();
-    await Promise.all(this.#servers.map((server) => new Promise((resolve) => server.close(resolve))));
+    await Promise.all(
+      [...this.#servers.values()].map((server) => new Promise((resolve) => server.close(resolve))),
+    );
   }
 
   *#pairs(): Generator<readonly [number, number]> {
@@ -175,12 +195,19 @@ export class Links {
     return this.#lanes.get(`${from}>${to}`)!;
   }
 
-  async #carryTcp(cable: Cable, route: Route): Promise<void> {
-    this.#servers.push(await carryTcp(cable, route, this.#sockets));
+  #wayOf(from: number, to: number, port: number): [Cable, Route] {
+    const { proxyOf, hostOf } = this.#options;
+    const isBlocked = (): boolean => this.#blocked.has(`${from}>${to}:${port}`);
+    const cable = { there: this.#lane(from, to), back: this.#lane(to, from) };
+    return [cable, { near: proxyOf(from, to), far: hostOf(to), port, isBlocked }];
   }
 
-  async #carryUdp(cable: Cable, route: Route): Promise<void> {
-    await carryUdp(cable, route, this.#udp);
+  async #carryTcp(from: number, to: number, port: number): Promise<void> {
+    this.#servers.set(`${from}>${to}:${port}`, await carryTcp(...this.#wayOf(from, to, port), this.#sockets));
+  }
+
+  async #carryUdp(from: number, to: number, port: number): Promise<void> {
+    await carryUdp(...this.#wayOf(from, to, port), this.#udp);
   }
 }
 
@@ -190,6 +217,8 @@ export interface Route {
   readonly port: number;
   /** Where it is another one. */
   readonly farPort?: number;
+  /** Whether packets to the port are dropped. */
+  readonly isBlocked?: () => boolean;
 }
 
 /** Carries what comes to the near end; `sockets` has the connections of the moment. */
@@ -227,10 +256,18 @@ export async function carryUdp(cable: Cable, route: Route, sockets: UdpSocket[])
   const front = createSocket({ type: 'udp4', recvBufferSize: 1 << 20 });
   const behind = new Map<string, UdpSocket>();
   front.on('message', (packet, from) => {
+    if (route.isBlocked?.() === true) return;
     const name = `${from.address}:${from.port}`;
     let upstream = behind.get(name);
+    behind.delete(name);
     if (upstream === undefined) {
-      if (behind.size >= UDP_PEERS_MAX) return;
+      // Every probe of a port comes from a new address, so the one that was idle longest is forgotten.
+      for (const [oldest, socket] of behind) {
+        if (behind.size < UDP_PEERS_MAX) break;
+        behind.delete(oldest);
+        sockets.splice(sockets.indexOf(socket), 1);
+        socket.close();
+      }
       upstream = createSocket({ type: 'udp4', recvBufferSize: 1 << 20 });
       upstream.on('error', () => undefined);
       upstream.on('message', (reply) =>
@@ -238,8 +275,8 @@ export async function carryUdp(cable: Cable, route: Route, sockets: UdpSocket[])
       );
       upstream.bind();
       sockets.push(upstream);
-      behind.set(name, upstream);
     }
+    behind.set(name, upstream);
     const to = upstream;
     carryPacket(cable.there, packet, (bytes) => to.send(bytes, route.farPort ?? port, route.far));
   });

@@ -15,7 +15,13 @@ const EARLIER_STATUS = {
   repairs_owed: 0,
   caught_up: true,
 };
-const ADDED_FIELDS = { shards_missing: 0, lowest_parity: 1, ring_epoch: 2, metadata_nodes: [1, 2, 3] };
+const ADDED_FIELDS = {
+  shards_missing: 0,
+  lowest_parity: 1,
+  ring_epoch: 2,
+  metadata_nodes: [1, 2, 3],
+  unreachable_ports: [],
+};
 const WIDE = { parity_shards: 2, lowest_parity: 2, metadata_replicas: 5, metadata_replicas_following: 5 };
 const FIVE = [1, 2, 3, 4, 5];
 

@@ -1,12 +1,13 @@
 // Finds out whether a TCP or QUIC port answers. A probe needs no credentials, so it works while the cluster
 // is down. It shows that packets travel both ways, and does not prove who answers.
 
-import { createSocket } from 'node:dgram';
+import { createSocket, type Socket } from 'node:dgram';
+import { once } from 'node:events';
 import { lookup } from 'node:dns/promises';
-import { connect } from 'node:net';
+import { connect, createServer, isIPv6 } from 'node:net';
 import { messageOf, systemCodeOf } from '../core/errors.ts';
-import { lagFree, type Clock, type Timer } from '../platform/clock.ts';
-import type { Random } from '../platform/random.ts';
+import { lagFree, type Clock, type Timer } from './clock.ts';
+import type { Random } from './random.ts';
 
 const PROBE_TIMEOUT_MS = 3_000;
 const RESEND_MS = 500;
@@ -38,6 +39,10 @@ export interface ProbeRuntime {
 }
 
 type Finish = (result: ProbeResult) => void;
+
+export function portText({ host, port, protocol }: Port): string {
+  return `${isIPv6(host) ? `[${host}]` : host}:${port}/${protocol}`;
+}
 
 export function probePort(target: Port, runtime: ProbeRuntime): Promise<ProbeResult> {
   return new Promise((resolve) => {
@@ -93,6 +98,40 @@ function probeQuic(
     resend?.cancel();
     socket.close();
   };
+}
+
+/** Answers probes in the place of a server that does not run yet. Undefined if the port cannot be bound. */
+export async function answerProbes({
+  host,
+  port,
+  protocol,
+}: Port): Promise<{ close(): Promise<void> } | undefined> {
+  const listener =
+    protocol === 'tcp'
+      ? createServer((socket) => socket.destroy()).listen({ host, port, exclusive: true })
+      : quicResponder(host, port);
+  const close = (): Promise<void> => new Promise((resolve) => listener.close(() => resolve()));
+  const [bound] = await Promise.allSettled([once(listener, 'listening')]);
+  if (bound.status === 'fulfilled') return { close };
+  await close();
+  return undefined;
+}
+
+/** Returns the connection ids of a probe in a Version Negotiation packet, which is shorter than the probe. */
+function quicResponder(address: string, port: number): Socket {
+  const socket = createSocket(isIPv6(address) ? 'udp6' : 'udp4');
+  socket.on('message', (packet, from) => {
+    if (packet.length < QUIC_DATAGRAM_BYTES || from.port === 0) return;
+    const ids = packet.subarray(5, 7 + 2 * CONNECTION_ID_BYTES);
+    // A reply that cannot be sent leaves the probe unanswered, which is the correct result.
+    socket.send(
+      Buffer.from([0x80, 0, 0, 0, 0, ...ids, 0, 0, 0, 1]),
+      from.port,
+      from.address,
+      () => undefined,
+    );
+  });
+  return socket.bind({ address, port, exclusive: true });
 }
 
 function resultOf(error: unknown): ProbeResult {

@@ -1,0 +1,47 @@
+// Adds what a node observes of other nodes' ports (health/peer-watch.ts) to its status and its readiness.
+//
+// Only confirmed failures affect readiness, and a node opens its shard port before it is ready. No node
+// therefore waits for the readiness of another one.
+
+import type { Config } from '../config/config.ts';
+import type { ReplyOf } from '../contracts/operations.ts';
+import { sumOf } from '../core/amounts.ts';
+import type { Readiness } from '../gateway/node-routes.ts';
+import type { PeerWatch } from '../health/peer-watch.ts';
+import { nodeList } from '../health/phrases.ts';
+import { slotsOf } from '../shards/placement.ts';
+import type { ClusterRing } from './cluster-ring.ts';
+
+/** Begins the reason of a node that runs, and lacks only other nodes. */
+export const TOO_FEW_SHARDS = 'too few shards are reachable';
+
+type Status = ReplyOf<'AdminStatus'>;
+
+export interface ReachSources {
+  readonly config: Pick<Config, 'erasure'>;
+  readonly ring: Pick<ClusterRing, 'record'>;
+  readonly peers: Pick<PeerWatch, 'report' | 'unreachableNodes'>;
+}
+
+export async function statusWithReach(sources: ReachSources, own: Promise<Status>): Promise<Status> {
+  const [status, ports] = await Promise.all([own, sources.peers.report()]);
+  const { ready, reason = '' } = readinessWithReach(sources, { ready: true });
+  const unready = status.ready === true && !ready && { ready, not_ready: reason };
+  return { ...status, unreachable_ports: [...ports], ...unready };
+}
+
+/** A node that reaches enough shards for a read stays ready, even if writes fail. */
+export function readinessWithReach({ config, ring, peers }: ReachSources, own: Readiness): Readiness {
+  const { dataShards, writeFloor } = config.erasure;
+  const unreachable = peers.unreachableNodes();
+  const { nodes } = ring.record;
+  const away = nodes.filter(({ id }) => unreachable.includes(id));
+  const slots = sumOf(nodes, slotsOf) - sumOf(away, slotsOf);
+  if (!own.ready || away.length === 0 || slots >= writeFloor) return own;
+  const cause = `no answer from the shard port of ${nodeList(away.map(({ id }) => id))}`.slice(0, 512);
+  if (slots >= dataShards) return { ready: true, reason: `${own.reason ?? 'ready'}; writes fail: ${cause}` };
+  return {
+    ready: false,
+    reason: `${TOO_FEW_SHARDS}, ${slots} of the ${dataShards} that a read needs: ${cause}`,
+  };
+}
