@@ -4,14 +4,16 @@
 //      The machine compares the CA with the fingerprint in its token. This authenticates the endpoint before
 //      any secret is sent, even if it serves a certificate of the operator.
 //   2. POST with `step: "check"` validates the request and lists the addresses that the node will listen on.
-//      It changes nothing and returns no secret.
-//   3. POST with `step: "join"` uses up the token, and returns the node id, the files and the cluster record.
+//      It also lists the ports to test. It changes nothing and returns no secret.
+//   3. POST with `step: "probe"`, to every node, has that node probe the machine's ports. It changes nothing.
+//   4. POST with `step: "join"` uses up the token, and returns the node id, the files and the cluster record.
 
 import { createHash, verify, webcrypto, X509Certificate } from 'node:crypto';
 import { clusterFields } from '../contracts/cluster-record.ts';
 import {
   count,
   fields,
+  flag,
   is,
   list,
   oneOf,
@@ -46,7 +48,7 @@ export const endorsementFields = fields({ v: version, ca: text, signature: text 
 export const joinRequestFields = fields(
   {
     v: version,
-    step: oneOf('check', 'join'),
+    step: oneOf('check', 'probe', 'join'),
     secret: hex(24),
     peerId: hex(32),
     /** Known only to the machine. It proves that a repeated request comes from the same one. */
@@ -56,13 +58,46 @@ export const joinRequestFields = fields(
   { s3Port: port, shardPort: port, domain: text, weight },
 );
 
+const testedPort = {
+  service: oneOf('shards', 'nats', 'nats-routes'),
+  host: text,
+  port,
+  protocol: oneOf('tcp', 'udp'),
+};
+
+const portPlanFields = fields(
+  {
+    /** The ports of the machine that the nodes need. */
+    own: list(fields(testedPort, {})),
+    /** The ports of each node that the machine needs, and where to ask a running node for its probes. */
+    peers: list(
+      fields(
+        { node: nodeId, ports: list(fields({ ...testedPort, isListening: flag }, {})) },
+        { endpoint: fields({ host: text, port }, {}) },
+      ),
+    ),
+  },
+  {},
+);
+
+/** There are no results if the request did not come from the machine's own address. */
+export const probeReplyFields = fields(
+  {
+    results: list(
+      fields({ ...testedPort, result: oneOf('open', 'refused', 'silent', 'unresolved', 'error') }, {}),
+    ),
+  },
+  {},
+);
+
 export const checkReplyFields = fields(
   {
     listeners: list(fields({ host: text, port, protocol: oneOf('tcp', 'udp'), what: text }, {})),
     /** The embedded NATS servers. The machine must reach one of them. */
     natsServers: list(fields({ host: text, port }, {})),
   },
-  {},
+  // Earlier releases test no ports.
+  { ports: portPlanFields },
 );
 
 export const joinReplyFields = fields(
@@ -80,6 +115,8 @@ export const joinReplyFields = fields(
 export type Endorsement = TypeOf<typeof endorsementFields>;
 export type JoinRequest = TypeOf<typeof joinRequestFields>;
 export type CheckReply = TypeOf<typeof checkReplyFields>;
+export type PortPlan = TypeOf<typeof portPlanFields>;
+export type ProbeReply = TypeOf<typeof probeReplyFields>;
 export type JoinReply = TypeOf<typeof joinReplyFields>;
 
 export function sha256Of(bytes: Uint8Array | string): string {

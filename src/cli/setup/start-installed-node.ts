@@ -5,6 +5,7 @@ import { spawn } from 'node:child_process';
 import { constants, open, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { TOO_FEW_SHARDS } from '../../cluster/peer-reach.ts';
 import { runningNode, type DataDirectory } from '../../data-directory/data-directory.ts';
 import { isActivationPending } from '../../enrollment/activation.ts';
 import type { InstalledNode, Variables } from '../../enrollment/installed-node.ts';
@@ -60,9 +61,14 @@ export async function startInstalledNode(plan: StartPlan): Promise<void> {
     const outcome = await probeEndpoint(probe);
     // The operator may have configured a certificate of another CA, which hides the answer from this probe.
     const isServing = outcome.kind === 'unproven' || (outcome.kind === 'answer' && outcome.status === 200);
+    // A machine may join in order to replace nodes that are lost, and waiting would not bring those back.
+    const lacksPeers = outcome.kind === 'answer' && outcome.body.startsWith(TOO_FEW_SHARDS);
     if (!(await started.isRunning()))
       throw await failure('has ended', 'Remove the cause and repeat this command');
-    if (isServing && !isActivationPending(directory)) return;
+    if ((isServing || lacksPeers) && !isActivationPending(directory)) {
+      if (lacksPeers) onProgress(`the node runs, but ${outcome.body.trim()}`);
+      return;
+    }
     const nowMs = systemClock.monotonicMs();
     if (nowMs - sinceMs > WAIT_MS_MAX)
       throw await failure('is still starting', 'Repeat this command to wait longer');

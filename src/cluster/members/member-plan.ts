@@ -13,7 +13,7 @@ import type { NodeId } from '../../core/ids.ts';
 import { nodeList } from '../../health/phrases.ts';
 import { invalidRequest } from '../../service/handler.ts';
 
-const MEMBERS_MIN = 3;
+export const MEMBERS_MIN = 3;
 /** JetStream keeps at most five replicas of a stream. */
 const MEMBERS_MAX = 5;
 const INITIAL_STATE: MemberState = { excluded: [], departures: 0 };

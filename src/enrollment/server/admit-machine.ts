@@ -24,17 +24,26 @@ import { present } from '../../core/assert.ts';
 import { isPredastoreError } from '../../core/errors.ts';
 import { nodeId } from '../../core/ids.ts';
 import { NODE_FILES } from '../installed-node.ts';
-import { sha256Of, type CheckReply, type JoinReply, type JoinRequest } from '../join-protocol.ts';
+import {
+  sha256Of,
+  type CheckReply,
+  type JoinReply,
+  type JoinRequest,
+  type ProbeReply,
+} from '../join-protocol.ts';
 import { digestOf, endpointText } from '../tokens/join-token.ts';
 import { CREATE_ANOTHER, refusal, withClaim, type ClusterFacts } from '../tokens/token-rules.ts';
 import type { EnrollmentParts } from './enrollment-parts.ts';
 import { collectNodeFiles, encodedFile } from './node-files.ts';
+import { portPlanOf, probeMachine } from './port-tests.ts';
 
+/** `sender` is the address that the request came from. */
 export async function admitMachine(
   parts: EnrollmentParts,
   tokenId: string,
   request: JoinRequest,
-): Promise<CheckReply | JoinReply> {
+  sender: string | undefined,
+): Promise<CheckReply | ProbeReply | JoinReply> {
   const { layout, tokens, log } = parts;
   requireSecret(parts, tokenId, request.secret);
   const cluster = await layout.change((record) => record);
@@ -46,6 +55,7 @@ export async function admitMachine(
     present(record.tokens.find(({ id }) => id === tokenId)?.claim, 'the claim of the token').node;
   const draft = ownNodeOf(parts, request, { clusterId: cluster.id, id: idIn(claim(await tokens.read())) });
   requireUsableAddress(layout.config, draft);
+  if (request.step === 'probe') return probeMachine(parts, draft, sender);
   const { shared, files } = await collectNodeFiles(parts);
   const config = validated(shared, draft);
   if (request.step === 'check') {
@@ -53,7 +63,8 @@ export async function admitMachine(
       host: natsServer.host,
       port: natsServer.port,
     }));
-    return { listeners: listenAddressesOf({ config, node: nodeOf(config, draft.id) }), natsServers };
+    const listeners = listenAddressesOf({ config, node: nodeOf(config, draft.id) });
+    return { listeners, natsServers, ports: await portPlanOf(parts, draft) };
   }
   const node = nodeId(idIn(await tokens.change(claim)));
   const current = await layout.change(withAutomaticMembers);

@@ -6,9 +6,9 @@ import type { NodeSettings, Runtime } from '../../config/node-settings.ts';
 import type { MemberTable } from '../../metadata/metadata-store.ts';
 import type { JoinTokenTable } from '../../metadata/tables/join-token-table.ts';
 
-export interface EnrollmentParts extends Pick<Runtime, 'clock' | 'log'> {
+export interface EnrollmentParts extends Pick<Runtime, 'clock' | 'random' | 'log'> {
   readonly settings: Pick<NodeSettings, 'encryptionKeyFile' | 'clusterKeyFile' | 'tls'>;
-  readonly layout: Pick<ClusterLayout, 'self' | 'file' | 'config' | 'node' | 'change'>;
+  readonly layout: Pick<ClusterLayout, 'self' | 'file' | 'config' | 'node' | 'record' | 'change'>;
   readonly members: Pick<MemberTable, 'list' | 'ring'>;
   readonly tokens: JoinTokenTable;
   /** Derived from the cluster key with which the node started. */

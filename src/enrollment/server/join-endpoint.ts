@@ -66,7 +66,7 @@ export class JoinEndpoint {
       readRequest(request),
       () => new PredastoreError('body-stalled', 'the request did not arrive in time'),
     );
-    return admitMachine(parts, tokenId, body);
+    return admitMachine(parts, tokenId, body, request.socket.remoteAddress);
   }
 
   #sendError(response: JoinHttpResponse, error: unknown, from: string | undefined): void {

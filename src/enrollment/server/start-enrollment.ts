@@ -44,7 +44,7 @@ export async function startEnrollment(plan: EnrollmentPlan, runtime: Runtime): P
     tokenKey: tokenKeyOf(clusterKey),
     authority: { pem: pemOf(ca.certificate), key: ca.key },
   };
-  const parts: EnrollmentParts = { settings, layout, members, tokens, clock, log, ...secrets };
+  const parts: EnrollmentParts = { settings, layout, members, tokens, clock, random, log, ...secrets };
   const stopping = new AbortController();
   const tasks = [removeOldTokens(parts, stopping.signal)];
   const { self } = layout;

@@ -20,10 +20,12 @@ import {
   JOIN_PATH,
   JOIN_REPLY_BYTES_MAX,
   joinReplyFields,
+  probeReplyFields,
   sha256Of,
   type CheckReply,
   type JoinReply,
   type JoinRequest,
+  type ProbeReply,
 } from '../join-protocol.ts';
 import { endpointText, type Endpoint, type JoinToken } from '../tokens/join-token.ts';
 import { CREATE_ANOTHER, timeText } from '../tokens/token-rules.ts';
@@ -65,6 +67,11 @@ export class JoinClient {
     return this.#atAnyEndpoint((verified) =>
       this.#post(verified, { ...machine, step: 'check' }, checkReplyFields),
     );
+  }
+
+  /** Has the node at `endpoint` probe this machine. It probes only the address that asks, so `from` must be that. */
+  async probe(endpoint: Endpoint, machine: Machine, from: string): Promise<ProbeReply> {
+    return this.#post(await this.#verify(endpoint), { ...machine, step: 'probe' }, probeReplyFields, from);
   }
 
   /** Uses up the token. The same machine may repeat the request. */
@@ -134,9 +141,10 @@ export class JoinClient {
     { endpoint, certificateSha256 }: VerifiedEndpoint,
     request: Omit<JoinRequest, 'v' | 'secret'>,
     check: Check<T>,
+    localAddress?: string,
   ): Promise<T> {
     const name = endpointText(endpoint);
-    const socket = await openConnection(endpoint);
+    const socket = await openConnection(endpoint, localAddress);
     if (certificateSha256Of(socket) !== certificateSha256) {
       socket.destroy();
       throw new PredastoreError('peer-protocol', `${name}: the certificate changed between two connections`);
@@ -167,11 +175,19 @@ export class JoinClient {
   }
 }
 
-function openConnection(endpoint: Endpoint): Promise<TLSSocket> {
+function openConnection(endpoint: Endpoint, localAddress?: string): Promise<TLSSocket> {
   const { host, port } = endpoint;
   return new Promise((resolve, reject) => {
     const name = isIP(host) === 0 ? { servername: host } : {};
-    const socket = connect({ host, port, ...name, rejectUnauthorized: false, timeout: CONNECT_TIMEOUT_MS });
+    const from = localAddress === undefined ? {} : { localAddress };
+    const socket = connect({
+      host,
+      port,
+      ...name,
+      ...from,
+      rejectUnauthorized: false,
+      timeout: CONNECT_TIMEOUT_MS,
+    });
     socket.on('timeout', () => socket.destroy(new Error('no answer in time')));
     socket.on('error', (error) => {
       reject(

@@ -7,10 +7,12 @@
 
 import { existsSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
-import { connect } from 'node:net';
 import { withoutUndefined } from '../../config/schema.ts';
 import { PredastoreError } from '../../core/errors.ts';
 import { PRIVATE_MODE, replaceFile } from '../../platform/atomic-file.ts';
+import { systemClock } from '../../platform/clock.ts';
+import { probePort } from '../../platform/port-probe.ts';
+import { systemRandom } from '../../platform/random.ts';
 import { generateNodeKey, loadNodeKey } from '../../transport/node-key.ts';
 import { NODE_FILES } from '../installed-node.ts';
 import { fingerprintOf, sha256Of } from '../join-protocol.ts';
@@ -18,8 +20,7 @@ import { endpointText, type Endpoint, type JoinToken } from '../tokens/join-toke
 import { requireFreeListeners } from './first-node.ts';
 import { JoinClient, type JoinClock } from './join-client.ts';
 import type { NodeSetup } from './node-setup.ts';
-
-const CONNECT_TIMEOUT_MS = 10_000;
+import { requireOpenPorts } from './port-check.ts';
 
 /** The cluster chooses what is undefined. */
 export interface JoiningNode {
@@ -44,8 +45,9 @@ export async function setUpJoiningNode(
   const retrySecret = sha256Of(`predastore join retry v1\n${nodeKeyPem}`);
   const host = wanted.host ?? (await client.localAddress());
   const machine = { ...withoutUndefined(wanted), host, peerId, retrySecret };
-  const { listeners, natsServers } = await client.check(machine);
+  const { listeners, natsServers, ports } = await client.check(machine);
   await requireFreeListeners(listeners);
+  const untested = await requireOpenPorts(client, machine, ports);
   await requireNats(natsServers);
   await setup.begin();
   await replaceFile(keyFile, nodeKeyPem, PRIVATE_MODE);
@@ -56,7 +58,7 @@ export async function setUpJoiningNode(
     cluster: { v: 1, ...reply.cluster },
     joining: { nodeKeyPem, placement: withoutUndefined({ weight: wanted.weight, domain: wanted.domain }) },
   });
-  return reply.notices;
+  return [...reply.notices, ...untested];
 }
 
 /** Throws `invalid-config` if an interrupted run has written a node of another cluster than the token's. */
@@ -70,22 +72,13 @@ export async function requireSameCluster(setup: NodeSetup, { caSha256 }: JoinTok
 
 /** Without this check, a firewall would leave the new node waiting with a used token. */
 async function requireNats(servers: readonly Endpoint[]): Promise<void> {
-  if (servers.length === 0 || (await Promise.all(servers.map(isReachable))).includes(true)) return;
+  const runtime = { clock: systemClock, random: systemRandom };
+  const results = await Promise.all(
+    servers.map((server) => probePort({ ...server, protocol: 'tcp' }, runtime)),
+  );
+  if (servers.length === 0 || results.some(({ kind }) => kind === 'open')) return;
   throw new PredastoreError(
     'peer-unreachable',
     `this machine reaches no NATS server of the cluster (${servers.map(endpointText).join(', ')}). Allow that TCP port in the firewall, then repeat the command.`,
   );
-}
-
-function isReachable({ host, port }: Endpoint): Promise<boolean> {
-  return new Promise((resolve) => {
-    const socket = connect({ host, port, timeout: CONNECT_TIMEOUT_MS });
-    const end = (isOpen: boolean): void => {
-      socket.destroy();
-      resolve(isOpen);
-    };
-    socket.once('connect', () => end(true));
-    socket.once('timeout', () => end(false));
-    socket.once('error', () => end(false));
-  });
 }
