@@ -2,20 +2,25 @@
 // data of the Go version can stay next to them.
 
 import { existsSync } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import type { NodeConfig } from '../config/config.ts';
 import { PredastoreError } from '../core/errors.ts';
 import type { DataDirectory } from '../data-directory/data-directory.ts';
 import { systemFiles } from '../platform/files.ts';
 import { readDiskList } from './disk-records.ts';
 
-/** The directory of that disk, if the node has one. It is created only when it is first configured. */
-export async function configuredDiskPath(
-  { id, locations: { shardDirectory } }: Pick<NodeConfig, 'id' | 'locations'>,
-  directory: DataDirectory,
-): Promise<string | undefined> {
-  if (shardDirectory === undefined) return undefined;
-  const path = join(shardDirectory, `shards-${id}`);
+type Node = Pick<NodeConfig, 'id' | 'locations'>;
+
+/** The directory of that disk, if the node has one. */
+export function configuredPathOf({ id, locations: { shardDirectory } }: Node): string | undefined {
+  return shardDirectory === undefined ? undefined : join(shardDirectory, `shards-${id}`);
+}
+
+/** The same, and creates the directory when it is first configured. */
+export async function configuredDiskPath(node: Node, directory: DataDirectory): Promise<string | undefined> {
+  const path = configuredPathOf(node);
+  if (path === undefined) return undefined;
+  const shardDirectory = dirname(path);
   const list = await readDiskList(directory);
   if (list?.configuredPath === path || list?.disks.some((disk) => disk.path === path) === true) return path;
   if (!existsSync(shardDirectory)) {

@@ -34,7 +34,7 @@ import { keepRollbackEvidence, rollbackPlanOf } from './start/start-rollback-che
 import { startMetadata } from './start/start-metadata.ts';
 import { natsServers } from '../nats-server/stream-replicas.ts';
 import { startTransport } from './start/start-storage.ts';
-import { startDisks } from './start/start-disks.ts';
+import { earlierDataSearch, startDisks } from './start/start-disks.ts';
 import { TrafficExchange } from '../observability/traffic/traffic-exchange.ts';
 import { tracedShards } from '../observability/tracing/traced-parts.ts';
 import { startSites } from './start/start-replication.ts';
@@ -114,7 +114,14 @@ export class NodeParts {
       (gauges) => gauges.stop(),
     );
     const planes = await this.#startPlanes({ bus, metadata, keys, own: { ...this.#settings.node, storage } });
-    const keysPlan = { ...this.#settings, bus, clusterKey: keys.clusterKey, directory: this.#directory };
+    const { outdatedMirrors } = planes.disks;
+    const keysPlan = {
+      ...this.#settings,
+      bus,
+      clusterKey: keys.clusterKey,
+      directory: this.#directory,
+      outdatedMirrors,
+    };
     const made = await this.#parts.start(
       'keys',
       () => startKeys(metadata, keysPlan, this.#runtime),
@@ -184,9 +191,10 @@ export class NodeParts {
     const showWaiting = (reason: string): Promise<void> =>
       endpoint.showWaiting(reason, { config, node, certificate });
     const rollback = await rollbackPlanOf({ ...this.#ground, showWaiting });
+    const earlierData = earlierDataSearch({ node, layout, directory: this.#directory }, clusterKey);
     const metadata = await this.#parts.start(
       'metadata',
-      () => startMetadata({ ...plan, natsServer: nats, lines: this.#lines, rollback }, runtime),
+      () => startMetadata({ ...plan, natsServer: nats, lines: this.#lines, rollback, earlierData }, runtime),
       (plane) => plane.close(),
     );
     const links = { connection: bus.control, system: system?.control, participant: this.#role.participant };
@@ -248,7 +256,14 @@ export class NodeParts {
       'segments',
       () =>
         startDisks(
-          { ...this.#settings, directory: this.#directory, keys, weights: this.#weights },
+          {
+            ...this.#settings,
+            directory: this.#directory,
+            keys,
+            weights: this.#weights,
+            metadata,
+            layout: this.#layout,
+          },
           this.#runtime,
         ),
       (started) => started.stop(),

@@ -237,7 +237,7 @@ export class NodeServices {
       () => startEvents({ config, self, bus, metadata }, webhooks.backlog, this.#runtime),
       (events) => events.stop(),
     );
-    await this.#startReclaimer({ metadata, shards });
+    await this.#startReclaimer(planes);
     await this.#startViperblockPreset({ config, metadata, ring, buckets: stores.buckets });
     enrollment.enterRing(admin.adminMembership);
   }
@@ -271,7 +271,7 @@ export class NodeServices {
     const { clock, log } = this.#runtime;
     const { ring } = data;
     const self = node.id;
-    const upkeep = { ...data, metadata, store: disks.store };
+    const upkeep = { ...data, metadata, store: disks.store, heldDisks: disks.held };
     const { maintenance, sweeps } = await this.#startMaintenance({ bus, membership }, upkeep);
     disks.connect({ config, self, metadata, ring, maintenance, coverage: sweeps.coverage });
     const sources = { config, layout, self, metadata, membership, disks, sweeps, certificate, statusPort };
@@ -339,16 +339,16 @@ export class NodeServices {
     return limiter;
   }
 
-  async #startReclaimer({ metadata, shards }: Pick<Planes, 'metadata' | 'shards'>): Promise<void> {
+  async #startReclaimer({ metadata, shards, disks }: Planes): Promise<void> {
     const { config, node } = this.#settings;
     const { clock, log, metrics } = this.#runtime;
     const self = node.id;
     const logger = log.child({ part: 'reclaimer' });
     const { graceMs } = config.reclaim;
-    const intervalMs = RECLAIM_INTERVAL_MS;
+    const timing = { graceMs, intervalMs: RECLAIM_INTERVAL_MS, isPaused: disks.isMirrorCatchingUp };
     await this.#parts.start(
       'reclaimer',
-      () => startReclaimer({ self, metadata, shards, graceMs, intervalMs, clock, logger, metrics }),
+      () => startReclaimer({ self, metadata, shards, ...timing, clock, logger, metrics }),
       (reclaimer) => reclaimer.stop(),
     );
   }

@@ -93,6 +93,8 @@ export interface StreamsOptions {
    * Default false.
    */
   readonly holdsShards?: boolean;
+  /** Other evidence that this node has stored data before, as a clause. It has the same effect. */
+  readonly earlierData?: () => Promise<string | undefined>;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
@@ -266,8 +268,20 @@ async function begin(
   if (state !== undefined && (await isBeingRestored(parts, state))) return 'underway';
   if (state !== undefined && state.messages > 0) return 'unrelated';
   if (options.holdsShards === true) throw lostMetadata();
+  await requireNoEarlierData(options);
   await requireEmptyPeers(options);
   return 'new';
+}
+
+async function requireNoEarlierData({ earlierData, peers = [] }: StreamsOptions): Promise<void> {
+  const evidence = await earlierData?.();
+  if (evidence === undefined) return;
+  const cause = `this node has no metadata, but ${evidence}`;
+  // Another node may be about to restore the metadata.
+  if (peers.length > 0) throw new MetadataLoss(cause);
+  const remedy =
+    'Mount the disk with the metadata, or run "predastore recover" if it is lost (docs/recovery.md)';
+  throw new PredastoreError('invalid-config', `${cause}. It does not start as an empty store. ${remedy}.`);
 }
 
 /**

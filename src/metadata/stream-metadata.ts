@@ -37,6 +37,8 @@ import { ViewFollower } from './log/view-follower.ts';
 import { QuotaGate } from './quota/quota-gate.ts';
 import type { DeletionQuorum } from './quorum/deletion-quorum.ts';
 import type { ViewComparison } from './quorum/view-comparison.ts';
+import { StreamLineage } from './recovery/stream-lineage.ts';
+import { ViewExport } from './recovery/view-export.ts';
 import { healView, type HealerParts } from './recovery/view-healer.ts';
 import { ViewSender, type ViewTransport } from './recovery/view-transfer.ts';
 import { SnapshotCollector } from './snapshots/snapshot-collector.ts';
@@ -164,6 +166,8 @@ export class StreamMetadata {
   readonly revokedSessions: RevokedSessions;
   readonly blobs: BlobLedger;
   readonly messages: StreamMessages;
+  readonly lineage: StreamLineage;
+  readonly viewExport: ViewExport;
   readonly leases: { readonly records: LeasedRecords; readonly holds: ChangeHolds };
   /** Whether there is room for more metadata: asked before a body is taken. */
   readonly room: MetadataCapacity;
@@ -216,6 +220,8 @@ export class StreamMetadata {
     this.revokedSessions = new RevokedSessions({ ...parts, ...tables });
     this.blobs = new BlobLedger({ ...parts, ...tables });
     this.messages = this.#openMessages();
+    this.lineage = new StreamLineage({ ...parts, ...tables });
+    this.viewExport = new ViewExport({ ...parts, ...tables });
     this.#reclaimClock = new ReclaimClock(clock, parts.logger);
     const following = {
       ...parts,

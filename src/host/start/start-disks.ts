@@ -1,17 +1,24 @@
 // Opens the disks of this node, and later connects them to repair, the ring and the admin API.
 
 import type { Capacity, CapacityPublisher } from '../../cluster/layout/capacity-publisher.ts';
+import type { ClusterLayout } from '../../cluster/layout/cluster-layout.ts';
 import type { NodeSettings, Runtime } from '../../config/node-settings.ts';
+import type { ReplyOf } from '../../contracts/operations.ts';
 import { wrapError } from '../../core/errors.ts';
 import type { DataDirectory } from '../../data-directory/data-directory.ts';
 import type { NodeKeys } from '../../data-directory/node-keys.ts';
 import { clusterLink, type ClusterLinkParts } from '../../disks/cluster-link.ts';
-import { configuredDiskPath } from '../../disks/configured-disk.ts';
+import { configuredDiskPath, configuredPathOf } from '../../disks/configured-disk.ts';
 import { DiskAdmin } from '../../disks/disk-admin.ts';
 import { startDiskGauges } from '../../disks/disk-gauges.ts';
+import { startDiskMetadata, type DiskMetadata, type DiskMetadataPlan } from '../../disks/disk-metadata.ts';
 import { clusterFingerprint } from '../../disks/disk-records.ts';
 import { disksStatus, type DisksStatus } from '../../disks/disk-report.ts';
+import { earlierDataOf } from '../../disks/history/earlier-data.ts';
 import { NodeDisks } from '../../disks/node-disks.ts';
+import type { Maintenance } from '../../maintenance/maintenance.ts';
+import { OLDER_THAN_STREAM } from '../../maintenance/orphans.ts';
+import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import { startStoreGauges } from '../../observability/store-gauges.ts';
 import { cpuUtilization, memoryLimitBytes } from '../../platform/process-usage.ts';
 import type { ShardStore } from '../../segments/shard-store.ts';
@@ -23,14 +30,29 @@ export interface DisksPlan extends Pick<NodeSettings, 'config' | 'node'> {
   readonly directory: DataDirectory;
   readonly keys: NodeKeys;
   readonly weights: CapacityPublisher;
+  readonly metadata: MetadataPlane;
+  readonly layout: ClusterLayout;
 }
 
 export interface RunningDisks {
   readonly store: ShardStore;
-  readonly status: () => DisksStatus;
+  readonly status: () => DisksStatus & Pick<ReplyOf<'AdminStatus'>, 'metadata_mirrors' | 'foreign_shards'>;
+  readonly held: DiskMetadata['histories'];
+  readonly outdatedMirrors: () => readonly string[];
+  readonly isMirrorCatchingUp: () => boolean;
   readonly answer: DiskAdmin['answer'];
-  connect(parts: ClusterLinkParts): void;
+  connect(parts: ClusterLinkParts & { readonly maintenance: Maintenance }): void;
   stop(): Promise<void>;
+}
+
+/** For a node that is about to create a new store. */
+export function earlierDataSearch(
+  { node, directory, layout }: Pick<DisksPlan, 'node' | 'directory' | 'layout'>,
+  clusterKey: Uint8Array,
+): () => Promise<string | undefined> {
+  const owner = { cluster: clusterFingerprint(clusterKey), node: node.id };
+  const configuredPath = configuredPathOf(node);
+  return () => earlierDataOf({ directory, owner, configuredPath, layoutEpoch: layout.record?.epoch });
 }
 
 export async function startDisks(plan: DisksPlan, runtime: Runtime): Promise<RunningDisks> {
@@ -49,7 +71,7 @@ export async function startDisks(plan: DisksPlan, runtime: Runtime): Promise<Run
   const publish = (capacity: Capacity): void => void plan.weights.publishCapacity(capacity);
   const configuredPath = await configuredDiskPath(node, directory);
   const disks = await NodeDisks.open(
-    { directory, owner, keys, storeOptions, bytesPerSecondMax, publish, configuredPath },
+    { directory, owner, keys, storeOptions, bytesPerSecondMax, publish, configuredPath, checksHistory: true },
     own,
   );
   const admin = new DiskAdmin(disks, own);
@@ -59,16 +81,45 @@ export async function startDisks(plan: DisksPlan, runtime: Runtime): Promise<Run
     await disks.store.close();
     throw wrapError('invalid-config', 'the data_dir of the blob node cannot be used', error);
   }
+  const carried = await startCarriedMetadata(plan, disks, own).catch(async (error: unknown) => {
+    await disks.store.close();
+    throw error;
+  });
+  const { histories, mirrors } = carried;
+  let maintenance: Maintenance | undefined;
   const [storeGauges, diskGauges] = [startStoreGauges(disks.store, runtime), startDiskGauges(disks, runtime)];
   return {
     store: disks.store,
-    status: () => disksStatus(disks),
+    status: () => ({
+      ...disksStatus(disks),
+      ...(mirrors.status && { metadata_mirrors: mirrors.status }),
+      ...(maintenance?.report.orphans.held === OLDER_THAN_STREAM && { foreign_shards: true }),
+    }),
+    held: histories,
+    outdatedMirrors: () => mirrors.outdated(),
+    isMirrorCatchingUp: () => mirrors.status?.state === 'writing',
     answer: (request) => admin.answer(request),
-    connect: (parts) => disks.attach(clusterLink(parts, disks, runtime.clock)),
+    connect: (parts) => {
+      ({ maintenance } = parts);
+      disks.attach(clusterLink(parts, disks, runtime.clock));
+    },
     stop: async () => {
       diskGauges.stop();
       await storeGauges.stop();
+      await carried.stop();
       await disks.store.close();
     },
   };
+}
+
+function startCarriedMetadata(plan: DisksPlan, disks: NodeDisks, runtime: Runtime): Promise<DiskMetadata> {
+  const { config, node, keys, metadata, layout } = plan;
+  const cluster: DiskMetadataPlan['cluster'] = () => ({
+    layout: layout.record,
+    // A node registers only when its view is complete.
+    nodes: 1 + metadata.members.list().filter(({ id }) => id !== node.id).length,
+    parity: config.erasure.parityShards,
+    isFinalized: metadata.members.isFinalized,
+  });
+  return startDiskMetadata({ node: disks, metadata, clusterKey: keys.clusterKey, cluster }, runtime);
 }

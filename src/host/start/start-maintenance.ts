@@ -6,6 +6,7 @@ import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import type { NodeId } from '../../core/ids.ts';
 import { Maintenance, type MaintenanceReport } from '../../maintenance/maintenance.ts';
 import { MetadataBackups, type BackupReport } from '../../maintenance/metadata-backups.ts';
+import type { MaintenanceContext } from '../../maintenance/maintenance-context.ts';
 import { MaintenanceState } from '../../maintenance/maintenance-state.ts';
 import { Throttle } from '../../platform/throttle.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
@@ -24,6 +25,7 @@ export interface MaintenanceParts {
   readonly copiesDirectory: string;
   readonly metadata: MetadataPlane;
   readonly store: ShardStore;
+  readonly heldDisks: NonNullable<MaintenanceContext['heldDisks']>;
   readonly objects: BlobContext;
   readonly ring: MoveRing;
   /** What lifecycle rules end things through. */
@@ -38,6 +40,7 @@ export async function startMaintenance(parts: MaintenanceParts, runtime: Runtime
     self: objects.self,
     metadata,
     store,
+    heldDisks: parts.heldDisks,
     objects,
     ring,
     state: await MaintenanceState.open(parts.stateFile, logger),

@@ -44,6 +44,7 @@ export interface MetadataPlan {
   readonly directory: string;
   /** Whether a disk of this node has shards, or may have some. */
   readonly holdsShards: boolean;
+  readonly earlierData: () => Promise<string | undefined>;
   /** Where the NATS server of this node writes, when it has one. */
   readonly natsServer: string;
   /** Where it is (`s3d rebuild-metadata --apply`), a lost stream is restored from the view of this node. */
@@ -69,6 +70,7 @@ export async function startMetadata(plan: MetadataPlan, runtime: Runtime): Promi
     },
     peers: peersOf(config, self),
     holdsShards,
+    earlierData: plan.earlierData,
     connection: bus.control,
     ...(system !== undefined && { system: system.control }),
     believesLeader: config.nats.believesLeader,

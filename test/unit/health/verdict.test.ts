@@ -213,6 +213,35 @@ describe('with several disks', () => {
     expect(health.reasons).toContainEqual(expect.stringContaining('2 failed disks but 0 failed nodes'));
   });
 
+  test.each([
+    [undefined, 'the metadata is on one disk only', 'healthy', true],
+    [{ state: 'awaits-finalize', separate: 0 }, 'upgrade finalize', 'healthy', true],
+    [{ state: 'current', separate: 0 }, 'the metadata is on one disk only', 'healthy', true],
+    [{ state: 'writing', separate: 0 }, 'not up to date yet', 'degraded', false],
+    [
+      { state: 'failed', separate: 0, problem: 'full' },
+      'cannot mirror its metadata (full)',
+      'degraded',
+      true,
+    ],
+    [{ state: 'current', separate: 1 }, 'objects survive 1 failed disk', 'healthy', true],
+  ])('a single machine with the mirrors %j: %s', (mirrors, sentence, state, isCaughtUp) => {
+    const health = verdict([up(1, { ...alone, node_failures_tolerated: 0, metadata_mirrors: mirrors })]);
+    const reasons = health.reasons.join(' ');
+    expect(reasons).toContain(sentence);
+    expect(reasons.includes('objects survive')).toBe(mirrors?.separate === 1);
+    expect(brief(health)).toEqual([state, 0, isCaughtUp]);
+  });
+
+  test.each([{ disks: [{ disk: 2, state: 'active', held: 'it is ahead' }] }, { foreign_shards: true }])(
+    'shards of another history are not healthy: %j',
+    (status) => {
+      const health = verdict([up(1, { ...alone, ...status })]);
+      expect([health.state, health.caught_up]).toEqual(['degraded', true]);
+      expect(health.reasons[0]).toContain('predastore recover');
+    },
+  );
+
   test('directories on one file system are not said to survive the failure of a disk', () => {
     const disks = [{ capacity_bytes: 100 }, { capacity_bytes: 100 }];
     const status = { ...alone, node_failures_tolerated: 0, capacity_bytes: 100, disks };

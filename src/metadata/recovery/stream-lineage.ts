@@ -1,0 +1,81 @@
+// Tells whether a position that was noted earlier belongs to the history of the current metadata.
+//
+// A stream that was restored from a backup keeps its identity, and soon grows past the position again. The
+// time at which the stream stored the message at that position tells the two histories apart.
+
+import type { BusConnection } from '../../bus/connection.ts';
+import { StreamClient } from '../../bus/jetstream/stream-client.ts';
+import { PredastoreError } from '../../core/errors.ts';
+import { METADATA_REQUEST_TIMEOUT_MS } from '../../core/limits.ts';
+import type { MetadataLog } from '../log/metadata-log.ts';
+import type { ViewFeed } from '../log/view-feed.ts';
+import { decodeSuccession } from '../records/record-codec.ts';
+import { METADATA_STREAM, METADATA_SUBJECTS, SUCCESSION_SUBJECT } from '../subjects.ts';
+import type { View } from '../view/view.ts';
+
+export interface HistoryPoint {
+  readonly stream: string;
+  readonly position: number;
+  /** When the stream stored the message at `position`, if that is known. */
+  readonly positionMs?: number;
+}
+
+export type Lineage =
+  /** The metadata has every change up to the point. */
+  | 'included'
+  /** The point is in this stream, which no longer has the message that would prove it. */
+  | 'unproven'
+  /** The point is in this stream, which ends before it or has another message there. */
+  | 'diverged'
+  /** The point is in a lost stream, and this one was restored up to it. Later changes may be missing. */
+  | 'restored'
+  /** The point is in another stream, or beyond what was restored of it. */
+  | 'foreign';
+
+interface LineageParts {
+  readonly view: View;
+  readonly feed: ViewFeed;
+  readonly log: Pick<MetadataLog, 'mark'>;
+  readonly connection: BusConnection;
+  readonly catchUp: () => Promise<void>;
+}
+
+export class StreamLineage {
+  readonly #parts: LineageParts;
+
+  constructor(parts: LineageParts) {
+    this.#parts = parts;
+  }
+
+  /** The last message that the view has written. */
+  get point(): HistoryPoint {
+    const { stream, position, appliedMs } = this.#parts.view;
+    return { stream, position: position.applied, ...(appliedMs !== undefined && { positionMs: appliedMs }) };
+  }
+
+  /** Rejects while the stream does not answer. */
+  async of(point: HistoryPoint): Promise<Lineage> {
+    const { view, feed, log, connection, catchUp } = this.#parts;
+    const { stream, position, positionMs } = point;
+    await catchUp();
+    if (stream !== view.stream) return this.#ofOtherStream(point);
+    // A new leader may report less than it has stored. An append is decided by a quorum.
+    if (position > feed.position && position >= (await log.mark())) return 'diverged';
+    const client = new StreamClient(connection, METADATA_STREAM);
+    const outcome = await client.next(METADATA_SUBJECTS, position, METADATA_REQUEST_TIMEOUT_MS);
+    if (outcome.kind === 'unanswered') throw new PredastoreError('metadata-unavailable', outcome.reason);
+    if (outcome.kind === 'none' || outcome.message.sequence !== position || positionMs === undefined)
+      return 'unproven';
+    return outcome.message.storedMs === positionMs ? 'included' : 'diverged';
+  }
+
+  #ofOtherStream({ stream, position }: HistoryPoint): Lineage {
+    const { view } = this.#parts;
+    const note = view.recordAt(SUCCESSION_SUBJECT);
+    const succession = note && decodeSuccession(note.record);
+    if (succession?.from !== stream || position > succession.applied) return 'foreign';
+    // Only a running server that hands all of its metadata over to a new cluster keeps the session epoch.
+    const { sessionEpoch = view.stream } = succession;
+    return sessionEpoch === view.stream ? 'restored' : 'included';
+  }
+}
