@@ -18,6 +18,8 @@ COPY package.json package-lock.json ./
 # Scripts of packages would only compile what comes compiled.
 RUN npm ci --ignore-scripts
 COPY . .
+# The build context has no .git. `make docker` passes the commit.
+ARG PREDASTORE_COMMIT
 RUN npm run build && scripts/make-launchers.sh
 RUN install "$(node dist/scripts/fetch-nats-server.js)" /usr/local/bin/nats-server
 # What only people and compilers read is a third of the packages.

@@ -88,7 +88,7 @@ test-package: package ## install both in a bare Debian root without a network, a
 	./scripts/test-package.sh dist/packages
 
 docker: ## build the image `predastore`
-	docker build --tag predastore .
+	docker build --build-arg PREDASTORE_COMMIT="$$(git rev-parse --short=7 HEAD)" --tag predastore .
 
 docker-up: ## run three nodes in containers, and print how to use them
 	docker compose up --detach --wait

@@ -5,6 +5,7 @@ cd "$(dirname "$0")/.."
 # typescript7 compiles, in a quarter of the time; `typescript` is the older one whose API eslint reads.
 tsc=node_modules/typescript7/bin/tsc
 "$tsc" -p tsconfig.build.json
+./scripts/record-commit.sh
 node dist/scripts/bundle-opentelemetry.js
 node dist/scripts/bundle-cli.js
 "$tsc" -p src/console

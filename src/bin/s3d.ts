@@ -9,7 +9,7 @@ import { EXIT, say } from '../cli/command.ts';
 import { commandHelp } from '../cli/help.ts';
 import { S3D_COMMANDS, parseS3dFlags, s3dHelp } from '../cli/s3d-flags.ts';
 import { messageOf, isPredastoreError } from '../core/errors.ts';
-import { predastoreVersion } from '../platform/version.ts';
+import { releaseText, RUNNING_RELEASE } from '../platform/version.ts';
 
 const MISUSES: readonly string[] = ['invalid-config', 'invalid-key-file'];
 
@@ -18,7 +18,7 @@ async function main(args: readonly string[]): Promise<number> {
   const flags = parseS3dFlags(args.slice(command === undefined ? 0 : 1), command?.options);
   const details = 'It also takes the options of s3d, which select the node; see s3d --help.';
   if (flags['help'] === true) say(command ? commandHelp(`s3d ${name}`, { ...command, details }) : s3dHelp());
-  else if (flags['version'] === true) say(`s3d ${predastoreVersion()}`);
+  else if (flags['version'] === true) say(`s3d ${releaseText(RUNNING_RELEASE)}`);
   else {
     const resolved = (await import('../cli/s3d-settings.ts')).resolveSettings(flags, process.env);
     if (command !== undefined) return (await command.load())(resolved.settings, flags);

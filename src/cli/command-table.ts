@@ -435,6 +435,11 @@ For a [[site]] of the configuration file, site set changes only accounts and buc
     details: 'Nodes that have no configured certificate generate one, signed by this CA.',
     load: async () => (await import('./commands/credentials.ts')).ca,
   },
+  version: {
+    summary: 'print the version and the commit of this program',
+    options: JSON_OPTION,
+    load: async () => (await import('./commands/version.ts')).version,
+  },
   completion: {
     args: 'SHELL',
     summary: 'print the completion script for bash, zsh or fish',

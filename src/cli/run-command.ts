@@ -1,7 +1,6 @@
 // Runs a `predastore` command line: finds the command in the table, checks the subcommand, options and
 // arguments against its declaration, and only then imports its handler.
 
-import { predastoreVersion } from '../platform/version.ts';
 import { COMMANDS, type Context, type Handlers, type Input } from './command-table.ts';
 import { EXIT, misuse, namesOf, optionsOf, parseOptions, say, suggest, type Command } from './command.ts';
 import { commandHelp, commandList } from './help.ts';
@@ -19,10 +18,7 @@ export async function runCommand(line: readonly string[], context: Context): Pro
     say(topic === undefined ? overview() : commandHelp(`predastore ${topic}`, commandNamed(topic)));
     return name === undefined ? EXIT.misused : EXIT.ok;
   }
-  if (name === '--version') {
-    say(`predastore ${predastoreVersion()}`);
-    return EXIT.ok;
-  }
+  if (name === '--version') return runCommand(['version'], context);
   if (args.some((arg) => HELP_FLAGS.includes(arg))) return runCommand(['help', name], context);
   const command = commandNamed(name);
   const input = { ...context, ...parseCommand(`predastore ${name}`, command, args) };

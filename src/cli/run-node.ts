@@ -10,7 +10,7 @@ import type { RunningNode } from '../host/node.ts';
 import { v8FlagsFor, warningsAboutNode } from '../platform/node-release.ts';
 import type { Runtime } from '../config/node-settings.ts';
 import { startTracing } from '../observability/tracing/start-tracing.ts';
-import { predastoreVersion } from '../platform/version.ts';
+import { RUNNING_RELEASE } from '../platform/version.ts';
 import { systemClock } from '../platform/clock.ts';
 import { createLogger } from '../platform/json-logger.ts';
 import type { Logger } from '../platform/log.ts';
@@ -55,7 +55,7 @@ export async function runNode(command: ResolvedSettings): Promise<void> {
     if (ready === undefined) hasOldFiles = true;
     else readAgain(ready);
   });
-  log.info('starting', { version: predastoreVersion(), pid: process.pid, config: settings.config.file });
+  log.info('starting', { ...RUNNING_RELEASE, pid: process.pid, config: settings.config.file });
   for (const warning of warningsAboutNode(process.versions.node, systemClock.nowMs())) log.warn(warning);
   for (const notice of command.notices) log.warn(notice);
   const node = await Promise.race([startNodes(settings, runtime), asked]);

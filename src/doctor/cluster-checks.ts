@@ -7,6 +7,7 @@
 import type { ReplyOf } from '../contracts/operations.ts';
 import type { NodeId } from '../core/ids.ts';
 import type { Clock } from '../platform/clock.ts';
+import { releaseText } from '../platform/version.ts';
 import { checkExpiry } from './certificates.ts';
 import { failed, ok, unknown, warning, type Check } from './check.ts';
 import { checkOffset, measureOffset, type ClockOffset } from './clocks.ts';
@@ -56,7 +57,7 @@ export async function checkCluster(
   };
   const all = await Promise.all(nodes.map(observe));
   const offsets = all.flatMap(({ offset }) => offset ?? []);
-  const versions = new Set(all.flatMap(({ status }) => status?.version ?? []));
+  const versions = new Set(all.flatMap(({ status }) => (status === undefined ? [] : releaseText(status))));
   return all.map(({ node, status, offset, answer }) => {
     const own = answer?.kind === 'answer' ? answer.result.checks : undefined;
     const checks = [
@@ -87,9 +88,9 @@ function silentNode(): Check {
   return failed('node', 'The node does not answer over NATS.', remedy);
 }
 
-function mixedVersions({ version }: Status, all: ReadonlySet<string>): Check {
-  const detail = `The node runs ${version ?? 'an unknown version'}, and the cluster has ${[...all].sort().join(', ')}.`;
-  return warning('versions', detail, 'Complete the rolling upgrade.');
+function mixedVersions(status: Status, all: ReadonlySet<string>): Check {
+  const detail = `The node runs ${releaseText(status)}, and the cluster has ${[...all].sort().join(', ')}.`;
+  return warning('versions', detail, 'Complete the rolling upgrade: see `predastore upgrade status`.');
 }
 
 function checkStatus(status: Status, isSelfChecked: boolean, nowMs: number): readonly Check[] {

@@ -10,7 +10,7 @@ import { present } from '../core/assert.ts';
 import type { MemberTable } from '../metadata/metadata-store.ts';
 import { systemFiles } from '../platform/files.ts';
 import { warningsAboutNode } from '../platform/node-release.ts';
-import { installedVersion, predastoreVersion } from '../platform/version.ts';
+import { installedRelease, releaseText, RUNNING_RELEASE } from '../platform/version.ts';
 import { attempt, ok, warning, worstFirst, type Check } from './check.ts';
 import { accountOf } from './file-access.ts';
 import { MachineChecks, type DoctorRuntime } from './machine-checks.ts';
@@ -65,7 +65,7 @@ function withAddedNodes(
 }
 
 function checkVersions(natsServer: string | undefined, nowMs: number): readonly Check[] {
-  const [running, installed] = [predastoreVersion(), installedVersion()];
+  const [running, installed] = [releaseText(RUNNING_RELEASE), releaseText(installedRelease())];
   const detail = `The node runs Predastore ${running} on Node.js ${process.versions.node}, and uses nats-server ${natsServer ?? '(not connected)'}.`;
   const patch = newerPatchOf(natsServer ?? '');
   const restart = 'Restart one node at a time, and wait for `predastore status --caught-up` in between.';
