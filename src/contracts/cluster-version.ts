@@ -1,12 +1,27 @@
 // Declares the cluster version, which decides what the nodes may write.
 //
 // A release writes only what its predecessor can read until `predastore upgrade finalize` stores its version
-// in the metadata. A new cluster stores it at its first start.
+// in the metadata. A new cluster stores it at its first start. A cluster without a stored version has that of
+// its oldest member: 3 for 4a6b62f, and 2 for the releases before it.
 
 import { PredastoreError } from '../core/errors.ts';
+import type { NodeId } from '../core/ids.ts';
+import type { NodeRecord } from './records.ts';
 
 /** The version of a cluster that was finalized with this release, 0.4. */
 export const CLUSTER_VERSION = 4;
+
+/**
+ * What a node of version 3 announces in its member record. 4a6b62f turns a feature off while a member lacks
+ * its name, so later releases announce them all as well.
+ */
+export const VERSION_3_CAPABILITIES: readonly string[] = [
+  'fast-reads',
+  'crc-etags',
+  'complete-history',
+  'webhooks',
+  'sessions',
+];
 
 export interface VersionRecord {
   readonly v: 1;
@@ -16,6 +31,38 @@ export interface VersionRecord {
 /** Why a command that needs a format of this release is refused. */
 export const NOT_FINALIZED =
   'The upgrade of this cluster is not finalized. Run "predastore upgrade status" for the next step.';
+
+interface Members {
+  readonly isFinalized: boolean;
+  list(): readonly Pick<NodeRecord, 'id' | 'capabilities'>[];
+}
+
+/**
+ * Returns why the cluster has not reached version 3, with the remedy, or undefined if it has. The nodes in
+ * `required` must have registered. Snapshots, the change feed, sessions, webhooks, fast reads, CRC ETags and
+ * re-encoding need that version.
+ */
+export function missingSupport(
+  members: Members,
+  required: readonly { readonly id: NodeId }[] = [],
+): string | undefined {
+  if (members.isFinalized) return undefined;
+  const removal = 'or remove a lost one with predastore node remove --force';
+  const registered = members.list();
+  const outdated = registered.filter(
+    ({ capabilities = [] }) => !VERSION_3_CAPABILITIES.every((name) => capabilities.includes(name)),
+  );
+  if (outdated.length > 0)
+    return `${releaseOn(outdated)} does not support this feature. Upgrade every node, ${removal}.`;
+  const unknown = required.filter((node) => !registered.some(({ id }) => id === node.id));
+  if (unknown.length === 0) return undefined;
+  return `${releaseOn(unknown)} is unknown. Start every node once, ${removal}.`;
+}
+
+function releaseOn(nodes: readonly { readonly id: NodeId }[]): string {
+  const ids = [...new Set(nodes.map(({ id }) => id))];
+  return `The release on ${ids.length === 1 ? 'node' : 'nodes'} ${ids.join(', ')}`;
+}
 
 /** Throws `server-unsuitable` if a later release has finalized `what`. */
 export function requireKnownVersion(version: number | undefined, what: string): void {

@@ -209,10 +209,8 @@ export interface NodeRecord {
   /** The total size and the number of its active disks, as last observed. */
   readonly capacityBytes?: number;
   readonly disks?: number;
-  /** The features that its release supports (capabilities.ts). Unknown names are ignored. */
+  /** Absent in the releases before 4a6b62f (cluster-version.ts). */
   readonly capabilities?: readonly string[];
-  /** Read in records without `capabilities`, where it stands for `fast-reads`. No longer written. */
-  readonly supportsFastReads?: boolean;
 }
 
 /** A key to the S3 API that was made while the cluster ran; those of the configuration have no record. */

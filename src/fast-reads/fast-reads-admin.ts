@@ -5,11 +5,8 @@
 
 import type { BucketStore } from '../buckets/bucket-store.ts';
 import type { FastReads } from '../contracts/bucket-settings.ts';
-import { missingSupport } from '../contracts/capabilities.ts';
 import type { ReplyOf, RequestOf } from '../contracts/operations.ts';
 import { FAST_READ_LIMITS } from '../contracts/fast-read-limits.ts';
-import type { NodeRecord } from '../contracts/records.ts';
-import type { NodeId } from '../core/ids.ts';
 import type { Logger } from '../platform/log.ts';
 import { currentBucket, storeSetting } from '../service/bucket-settings.ts';
 import { invalidRequest } from '../service/handler.ts';
@@ -19,10 +16,8 @@ type Reply = ReplyOf<'AdminFastReads'>;
 
 export interface FastReadsParts {
   readonly buckets: BucketStore;
-  /** The nodes of the configuration and of the ring, whether or not they have registered. */
-  readonly nodes: () => readonly NodeId[];
-  /** The nodes that have registered, as of the local view. */
-  readonly members: () => readonly NodeRecord[];
+  /** Why the cluster cannot use the options yet; undefined if it can. */
+  readonly missingSupport: () => string | undefined;
   readonly logger: Logger;
 }
 
@@ -30,8 +25,7 @@ export async function answerFastReads(parts: FastReadsParts, request: Request): 
   const setting = settingIn(request);
   const bucket = await currentBucket(parts, request.bucket);
   if (request.rules === undefined) return replyOf(bucket.name, bucket.settings?.fastReads);
-  const refusal =
-    setting === undefined ? undefined : missingSupport('fast-reads', parts.members(), parts.nodes());
+  const refusal = setting === undefined ? undefined : parts.missingSupport();
   if (refusal !== undefined) throw invalidRequest(refusal);
   await storeSetting(parts, bucket, 'fastReads', setting);
   parts.logger.info('an operator changed the fast-read options of a bucket', {

@@ -6,7 +6,6 @@
 // Invariant: a setting that the bucket already has is never changed.
 
 import type { FastReads } from '../contracts/bucket-settings.ts';
-import { missingSupport } from '../contracts/capabilities.ts';
 import { FAST_READ_LIMITS } from '../contracts/fast-read-limits.ts';
 import { messageOf } from '../core/errors.ts';
 import type { Clock } from '../platform/clock.ts';
@@ -51,7 +50,7 @@ async function tryToApply(parts: FastReadsParts): Promise<string | undefined> {
     reportStored(parts, stored);
     return undefined;
   }
-  const refusal = missingSupport('fast-reads', parts.members(), parts.nodes());
+  const refusal = parts.missingSupport();
   if (refusal !== undefined) return refusal;
   const outcome = await changeBucket(parts, bucket, (current) =>
     current.settings?.fastReads === undefined ? withSetting(current, 'fastReads', PRESET) : undefined,

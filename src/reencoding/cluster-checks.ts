@@ -24,6 +24,8 @@ export interface ObservedNode {
 export interface Observation {
   readonly nodes: readonly ObservedNode[];
   readonly watermark: Config['watermark'];
+  /** Why some node could not read re-encoded objects. */
+  readonly missingSupport?: string | undefined;
 }
 
 /** The nodes that share the work. */
@@ -43,7 +45,7 @@ export function refusalOf(observation: Observation, code: Code, growth: number):
   const down = nodes.filter((node) => node.member !== undefined && !isUp(node)).map(({ id }) => id);
   if (down.length > 0)
     return `No ready answer came from ${nodeList(down)}. Start every node, or remove a lost one with predastore node remove --force.`;
-  return outdatedNodes(nodes) ?? missingRoom(observation, code, growth);
+  return observation.missingSupport ?? missingRoom(observation, code, growth);
 }
 
 /** Why no blob should be re-encoded right now. */
@@ -58,7 +60,7 @@ export function obstacleOf(observation: Observation, code: Code): string | undef
     return `The new shards cannot be spread safely without ${nodeList(needed)}. Start every node, or remove a lost one with predastore node remove --force.`;
   const reserve = reserveOf(observation);
   const full = up.filter((node) => isActive(node) && (node.status?.free_fraction ?? 1) < reserve);
-  if (full.length === 0) return outdatedNodes(up);
+  if (full.length === 0) return observation.missingSupport;
   const cause = `Less than ${percent(reserve)} is free on ${nodeList(full.map(({ id }) => id))}`;
   return `${cause}. Re-encoding continues when the old shards have been reclaimed, or when space is added.`;
 }
@@ -72,12 +74,6 @@ function neededNodesDown(nodes: readonly ObservedNode[], width: number): readonl
   const members = active.flatMap(({ member }) => member ?? []);
   if (active.filter(isUp).length >= width && !hasSharedDomain(members)) return [];
   return active.filter((node) => !isUp(node)).map(({ id }) => id);
-}
-
-function outdatedNodes(nodes: readonly ObservedNode[]): string | undefined {
-  const ids = nodes.filter(({ status }) => status && status.supports_reencoding !== true).map(({ id }) => id);
-  if (ids.length === 0) return undefined;
-  return `The release on ${nodeList(ids)} cannot read re-encoded objects. Upgrade every node first.`;
 }
 
 /**

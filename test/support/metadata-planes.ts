@@ -123,7 +123,7 @@ export class MetadataPlanes {
   }
 }
 
-/** Makes a new cluster look as if release 0.3 had created it: without a cluster version. */
+/** Makes a new cluster look as if the release 4a6b62f had created it: without a cluster version. */
 export async function removeClusterVersion({ plane, bus }: Pick<TestPlane, 'plane' | 'bus'>): Promise<void> {
   await (await new Kvm(bus.control.nats).open('s3')).delete('_m.version');
   await until(() => Promise.resolve(!plane.members.isFinalized));

@@ -196,7 +196,7 @@ export class ReencodingBench {
     const nodes = this.nodes.map(({ context: { self: id } }) => ({
       id,
       member: { id, weight: 1, state: 'active', since: 1, disks: SHARD_NODES.length },
-      status: this.silent.has(id) ? undefined : { ready: true, supports_reencoding: true },
+      status: this.silent.has(id) ? undefined : { ready: true },
     }));
     return Promise.resolve({ nodes, watermark: { fullFraction: 0.05, nearFullFraction: 0.15 } });
   };

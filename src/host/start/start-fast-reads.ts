@@ -5,6 +5,7 @@ import type { Bus } from '../../bus/connection.ts';
 import type { ClusterRing } from '../../cluster/cluster-ring.ts';
 import { storageNodes, type Config } from '../../config/config.ts';
 import type { Runtime } from '../../config/node-settings.ts';
+import { missingSupport } from '../../contracts/cluster-version.ts';
 import type { FastReadsParts } from '../../fast-reads/fast-reads-admin.ts';
 import { FreeSpaceSurvey } from '../../fast-reads/free-space-survey.ts';
 import { applyViperblockPreset } from '../../fast-reads/viperblock-preset.ts';
@@ -23,11 +24,7 @@ export function fastReadsParts(plan: FastReadsPlan, { log }: Runtime): FastReads
   const { config, metadata, ring } = plan;
   return {
     buckets: plan.buckets,
-    nodes: () => {
-      const configured = storageNodes(config).map(({ id }) => id);
-      return [...new Set([...ring.members.keys(), ...configured])].sort((a, b) => a - b);
-    },
-    members: metadata.members.list,
+    missingSupport: () => missingSupport(metadata.members, [...ring.record.nodes, ...storageNodes(config)]),
     logger: log.child({ part: 'fast-reads' }),
   };
 }

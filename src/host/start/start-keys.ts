@@ -3,7 +3,7 @@
 import { ConfiguredCredentials } from '../../auth/credentials.ts';
 import type { Bus } from '../../bus/connection.ts';
 import { natsNodes, storageNodes, type Config } from '../../config/config.ts';
-import { missingSupport } from '../../contracts/capabilities.ts';
+import { missingSupport } from '../../contracts/cluster-version.ts';
 import type { NodeId } from '../../core/ids.ts';
 import { KeyErasure } from '../../kms/erasure/key-erasure.ts';
 import { KmsKeys } from '../../kms/kms-keys.ts';
@@ -55,7 +55,7 @@ export function startKeys(
     ...common,
     configured,
     roleTables: metadata,
-    missingSupport: () => missingSupport('sessions', metadata.members.list(), nodes()),
+    missingSupport: () => missingSupport(metadata.members, storageNodes(config)),
   });
   const adminKeys = new AccessKeyChanges({
     ...common,

@@ -4,7 +4,7 @@ import type { Bus } from '../../bus/connection.ts';
 import { answerLoginChecks } from '../../bus/logins/login-checks.ts';
 import type { OperationServer } from '../../bus/rpc/operation-server.ts';
 import type { Config } from '../../config/config.ts';
-import { missingSupport } from '../../contracts/capabilities.ts';
+import { missingSupport } from '../../contracts/cluster-version.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import { NatsLogins } from '../../service/access/nats-logins.ts';
 import type { ServiceParts } from '../../service/handler.ts';
@@ -28,7 +28,7 @@ export function natsLoginsOf(
     parts,
     credentials: identities.ownCredentials,
     currentBuckets: () => metadata.buckets.list(),
-    missingSupport: () => missingSupport('sessions', metadata.members.list()),
+    missingSupport: () => missingSupport(metadata.members),
   });
 }
 

@@ -3,9 +3,8 @@
 import { SecretCipher } from '../../auth/secret-cipher.ts';
 import { storageNodes, type Config } from '../../config/config.ts';
 import type { Runtime } from '../../config/node-settings.ts';
-import { missingSupport } from '../../contracts/capabilities.ts';
+import { missingSupport } from '../../contracts/cluster-version.ts';
 import type { VerifyWebIdentity } from '../../contracts/web-identity.ts';
-import type { NodeId } from '../../core/ids.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import { ConsoleSignIn } from '../../oidc/console-sign-in.ts';
 import { ProviderAdmin } from '../../oidc/provider-admin.ts';
@@ -32,14 +31,13 @@ export function createOidc({ config, metadata, clusterKey }: OidcPlan, runtime: 
   const common = { providers, cipher, clock, random, log: runtime.log.child({ part: 'oidc' }) };
   const connections = new ProviderConnections(common);
   const verifier = new TokenVerifier({ ...common, connections });
-  const required = (): NodeId[] => storageNodes(config).map(({ id }) => id);
   return {
     verifyWebIdentity: verifier.verifyWebIdentity,
     signIn: new ConsoleSignIn({ ...common, connections, verifier }),
     admin: new ProviderAdmin({
       ...common,
       roles,
-      missingSupport: () => missingSupport('sessions', members.list(), required()),
+      missingSupport: () => missingSupport(members, storageNodes(config)),
     }),
   };
 }

@@ -4,6 +4,7 @@ import type { Bus } from '../../bus/connection.ts';
 import type { ClusterRing } from '../../cluster/cluster-ring.ts';
 import type { ClusterLayout } from '../../cluster/layout/cluster-layout.ts';
 import type { Runtime } from '../../config/node-settings.ts';
+import { missingSupport } from '../../contracts/cluster-version.ts';
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import { askOverBus } from '../../health/observe.ts';
 import type { Maintenance } from '../../maintenance/maintenance.ts';
@@ -42,7 +43,11 @@ export function startReencoding(plan: ReencodingPlan, { clock, log, metrics }: R
     const nodes = [...ids]
       .sort((a, b) => a - b)
       .map(async (id) => ({ id, member: members.get(id), status: await ask(id, 'AdminStatus') }));
-    return { nodes: await Promise.all(nodes), watermark: layout.config.watermark };
+    return {
+      nodes: await Promise.all(nodes),
+      watermark: layout.config.watermark,
+      missingSupport: missingSupport(metadata.members, ring.record.nodes),
+    };
   };
   const reencoder = new Reencoder({
     // The copy keeps the code of this moment, but every pass passes its own.

@@ -2,8 +2,7 @@
 
 import { storageNodes, type Config } from '../../config/config.ts';
 import type { Runtime } from '../../config/node-settings.ts';
-import { missingSupport } from '../../contracts/capabilities.ts';
-import type { NodeId } from '../../core/ids.ts';
+import { missingSupport } from '../../contracts/cluster-version.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import { RoleAdmin } from '../../roles/role-admin.ts';
 import type { ClusterAdmin } from '../../service/admin/operations.ts';
@@ -22,7 +21,6 @@ export function roleHandlers(
   { clock, random, log }: Runtime,
 ): Pick<ClusterAdmin, RoleOperation> {
   const { roles, providers, revokedSessions, members } = metadata;
-  const required = (): NodeId[] => storageNodes(config).map(({ id }) => id);
   const admin = new RoleAdmin({
     roles,
     providers,
@@ -33,7 +31,7 @@ export function roleHandlers(
       const arn = `arn:aws:sts::${account}:assumed-role/${name}/any`;
       return (await identities.identities.identityOf(account, arn)) !== undefined;
     },
-    missingSupport: () => missingSupport('sessions', members.list(), required()),
+    missingSupport: () => missingSupport(members, storageNodes(config)),
     clock,
     random,
     log: log.child({ part: 'roles' }),

@@ -12,7 +12,7 @@ import type { ClusterLayout } from '../../cluster/layout/cluster-layout.ts';
 import type { Config } from '../../config/config.ts';
 import type { LoginCallers } from '../../bus/rpc/operation-parts.ts';
 import type { OperationHandler } from '../../bus/rpc/operation.ts';
-import { membersWithout } from '../../contracts/capabilities.ts';
+import { missingSupport } from '../../contracts/cluster-version.ts';
 import { operationNames, operations, type ReplyOf } from '../../contracts/operations.ts';
 import { validateRequest } from '../../contracts/validators.ts';
 import { PredastoreError } from '../../core/errors.ts';
@@ -95,7 +95,7 @@ export async function startService(
     accounts: plan.identities.accounts,
     nowMs: () => runtime.clock.nowMs(),
     region: config.region,
-    nodesKnowCrcEtags: () => membersWithout('crc-etags', plan.metadata.members.list()).length === 0,
+    nodesKnowCrcEtags: () => missingSupport(plan.metadata.members) === undefined,
     blockPublicAccess: config.s3.blockPublicAccess,
     blockCustomerKeys: config.s3.blockCustomerKeys,
     objectOwnership: config.s3.objectOwnership,

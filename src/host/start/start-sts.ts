@@ -2,9 +2,8 @@
 
 import { storageNodes, type Config } from '../../config/config.ts';
 import type { Runtime } from '../../config/node-settings.ts';
-import { missingSupport } from '../../contracts/capabilities.ts';
+import { missingSupport } from '../../contracts/cluster-version.ts';
 import { present } from '../../core/assert.ts';
-import type { NodeId } from '../../core/ids.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import { SessionAudit } from '../../service/sts/session-audit.ts';
 import type { StsParts } from '../../service/sts/sts-parts.ts';
@@ -17,12 +16,11 @@ interface StsPlan {
 }
 
 export function stsParts({ config, metadata, identities }: StsPlan, runtime: Runtime): StsParts {
-  const required = (): NodeId[] => storageNodes(config).map(({ id }) => id);
   return {
     sessions: present(identities.sessions, 'the sessions of a node with a view'),
     roles: metadata.roles,
     ownKeys: identities.ownKeys,
-    missingSupport: () => missingSupport('sessions', metadata.members.list(), required()),
+    missingSupport: () => missingSupport(metadata.members, storageNodes(config)),
     audit: new SessionAudit({ ...runtime, log: runtime.log.child({ part: 'sts' }) }),
   };
 }

@@ -4,7 +4,7 @@ import { SecretCipher } from '../../auth/secret-cipher.ts';
 import type { Bus } from '../../bus/connection.ts';
 import { storageNodes, type Config } from '../../config/config.ts';
 import type { Runtime } from '../../config/node-settings.ts';
-import { missingSupport } from '../../contracts/capabilities.ts';
+import { missingSupport } from '../../contracts/cluster-version.ts';
 import { WEBHOOK_BACKLOG_EVENTS_MAX } from '../../contracts/webhooks.ts';
 import type { NodeId } from '../../core/ids.ts';
 import { LeaderLease } from '../../events/leader-lease.ts';
@@ -55,10 +55,9 @@ export function startWebhooks(plan: WebhooksPlan, runtime: Runtime): Webhooks {
     bytesMax: config.nats.maxFileStoreBytes * METADATA_STORAGE_FRACTION,
   });
   dispatcher.start();
-  const required = (): NodeId[] => storageNodes(config).map(({ id }) => id);
   const admin = new WebhookAdmin({
     ...common,
-    missingSupport: () => missingSupport('webhooks', metadata.members.list(), required()),
+    missingSupport: () => missingSupport(metadata.members, storageNodes(config)),
   });
   return { admin, backlog, stop: () => dispatcher.stop() };
 }

@@ -1,7 +1,7 @@
 // Finds the records that this node may serve without a read barrier: the current versions of write-once keys,
 // while its read lease is unexpired (docs/decisions/0033-read-leases.md).
 
-import { membersWithout } from '../../contracts/capabilities.ts';
+import { missingSupport } from '../../contracts/cluster-version.ts';
 import { hasFastReadOption } from '../../contracts/fast-reads.ts';
 import type { ObjectRecord } from '../../contracts/records.ts';
 import type { CounterMetric, Metrics } from '../../platform/metrics.ts';
@@ -85,12 +85,12 @@ export class LeasedRecords {
   /** A node of an earlier release may have joined, or have been downgraded, since the setting was stored. */
   #checkMembers(): boolean {
     const { view, logger } = this.#parts;
-    const outdated = membersWithout('fast-reads', view.decoded.nodes());
-    if (outdated.length === 0) return true;
-    logger.warn('write-once keys are read with a quorum until these nodes are upgraded or removed', {
-      nodes: outdated,
+    const reason = missingSupport({
+      isFinalized: view.decoded.isFinalized,
+      list: () => view.decoded.nodes(),
     });
-    return false;
+    if (reason !== undefined) logger.warn('write-once keys are read with a quorum', { reason });
+    return reason === undefined;
   }
 }
 

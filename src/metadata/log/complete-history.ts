@@ -15,7 +15,7 @@
 //       a view instead.
 
 import type { StreamAdmin } from '../../bus/jetstream/stream-admin.ts';
-import { missingSupport } from '../../contracts/capabilities.ts';
+import { missingSupport } from '../../contracts/cluster-version.ts';
 import type { NodeRecord } from '../../contracts/records.ts';
 import { messageOf } from '../../core/errors.ts';
 import type { NodeId } from '../../core/ids.ts';
@@ -66,7 +66,7 @@ export class CompleteHistory {
 
   /** Why the change feed and snapshots cannot be used yet, with the remedy; undefined if they can. */
   problem(): string | undefined {
-    const outdated = missingSupport('complete-history', this.#parts.members());
+    const outdated = this.#missingSupport();
     if (outdated !== undefined || this.completeFrom() !== undefined) return outdated;
     const cause = this.#failure ?? 'The nodes are changing its settings. Try again in a few seconds.';
     return `The metadata stream does not keep every change yet. ${cause}`;
@@ -108,8 +108,12 @@ export class CompleteHistory {
   }
 
   #isSupported(): boolean {
-    const { self, members } = this.#parts;
-    return missingSupport('complete-history', members(), [self]) === undefined;
+    return this.#missingSupport([{ id: this.#parts.self }]) === undefined;
+  }
+
+  #missingSupport(required?: readonly { readonly id: NodeId }[]): string | undefined {
+    const { view, members } = this.#parts;
+    return missingSupport({ isFinalized: view.decoded.isFinalized, list: members }, required);
   }
 
   async #attempt(signal: AbortSignal): Promise<void> {

@@ -198,7 +198,6 @@ const member = fields(
     capacityBytes: count,
     disks: count,
     capabilities: list(text),
-    supportsFastReads: flag,
   },
 );
 const kmsKey = fields(

@@ -26,7 +26,7 @@ afterEach(async () => {
 
 const streamsOf = async ({ bus }) => (await jetstreamManager(bus.control.nats)).streams;
 
-/** The check of release 0.3. */
+/** The check of the release 4a6b62f. */
 async function isRefusedByEarlierRelease(opened) {
   const { max_msgs: limit } = (await (await streamsOf(opened)).info(METADATA_STREAM)).config;
   return limit > 0 && limit < Number.MAX_SAFE_INTEGER;

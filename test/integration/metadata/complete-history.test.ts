@@ -3,7 +3,7 @@
 import { afterEach, expect, test } from '@jest/globals';
 import { jetstreamManager } from '@nats-io/jetstream';
 import { Kvm } from '@nats-io/kv';
-import { CAPABILITIES } from '../../../src/contracts/capabilities.ts';
+import { VERSION_3_CAPABILITIES } from '../../../src/contracts/cluster-version.ts';
 import { nodeId } from '../../../src/core/ids.ts';
 import { METADATA_STREAM, objectSubject } from '../../../src/metadata/subjects.ts';
 import { systemClock } from '../../../src/platform/clock.ts';
@@ -82,7 +82,7 @@ test('the stream of an earlier release keeps its limit until the last member is 
   // Counts the pauses of the task that lifts the limit.
   const clock = hurriedClock((ms) => (looks += Number(ms === 1_000)));
   const { plane, streams, register, overwrite } = await open(1, { clock }, first.directory);
-  await register(1, CAPABILITIES);
+  await register(1, VERSION_3_CAPABILITIES);
   const looksBefore = looks;
   await until(async () => looks > looksBefore + 3);
   expect(await overwrite('before')).toBe(8);
@@ -91,7 +91,7 @@ test('the stream of an earlier release keeps its limit until the last member is 
   expect((await streams.info(METADATA_STREAM)).config.max_msgs).toBe(-1);
 
   const limitedTo = plane.localSequence;
-  await register(2, CAPABILITIES);
+  await register(2, VERSION_3_CAPABILITIES);
   await until(async () => plane.history.problem() === undefined);
   const completeFrom = plane.history.completeFrom();
   expect(completeFrom).toBeGreaterThan(limitedTo);
@@ -112,7 +112,7 @@ test('the stream of an earlier release keeps its limit until the last member is 
 test('nodes that join after the limit was lowered by hand do not outvote the contents of a snapshot', async () => {
   nats = await startNats({ syncs: false });
   const { plane, streams, register, overwrite } = await open(1, { clock: hurriedClock() });
-  await register(1, CAPABILITIES);
+  await register(1, VERSION_3_CAPABILITIES);
   await overwrite('key', someObject({ etag: 'kept' }), 1);
   const [account, created] = ['1', new Date(0).toISOString()];
   const buckets = [{ id: 'b', name: 'b', account }];
@@ -123,7 +123,7 @@ test('nodes that join after the limit was lowered by hand do not outvote the con
   await until(async () => plane.history.completeFrom() > 1);
   await until(async () => plane.messages.truncatedTo > 0);
 
-  for (const id of [2, 3]) await register(id, CAPABILITIES);
+  for (const id of [2, 3]) await register(id, VERSION_3_CAPABILITIES);
   for (const joined of [await open(2), await open(3)]) {
     const found = await joined.plane.snapshots.object({ snapshot: 1, bucketId: 'b', key: 'key' });
     expect(found?.record.etag).toBe('kept');
@@ -133,7 +133,7 @@ test('nodes that join after the limit was lowered by hand do not outvote the con
 test('truncation bounds the bytes of a key that is overwritten with large records, and keeps the history complete', async () => {
   nats = await startNats({ syncs: false });
   const { plane, streams, register, overwrite } = await open(1, { streamMessages: 1_000 });
-  await register(1, CAPABILITIES);
+  await register(1, VERSION_3_CAPABILITIES);
   await overwrite('large', someObject({ meta: { filler: 'x'.repeat(700_000) } }), 115);
   await until(async () => {
     await plane.truncate();

@@ -1,7 +1,7 @@
 // Snapshots over a real NATS server: numbering, repair of retained records, guards and the collector.
 
 import { afterEach, expect, jest, test } from '@jest/globals';
-import { CAPABILITIES } from '../../../src/contracts/capabilities.ts';
+import { VERSION_3_CAPABILITIES } from '../../../src/contracts/cluster-version.ts';
 import { View } from '../../../src/metadata/view/view.ts';
 import { systemClock } from '../../../src/platform/clock.ts';
 import { silentLogger } from '../../../src/platform/log.ts';
@@ -32,7 +32,7 @@ const register = ({ plane }, id) =>
     port: id,
     peerId: `p${id}`,
     startedAt: '2026-01-01T00:00:00.000Z',
-    capabilities: CAPABILITIES,
+    capabilities: VERSION_3_CAPABILITIES,
   });
 const at = (key) => ({ bucketId: 'b1', key });
 const put = (plane, key, record = someObject()) => plane.objects.put(at(key), record, 'any');

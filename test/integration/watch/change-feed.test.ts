@@ -5,7 +5,7 @@ import { StreamAdmin } from '../../../src/bus/jetstream/stream-admin.ts';
 import { createSnapshotBuckets } from '../../../src/buckets/snapshot-buckets.ts';
 import { createBucketStore } from '../../../src/buckets/stored-buckets.ts';
 import { watchMethods } from '../../../src/client/watch.ts';
-import { CAPABILITIES } from '../../../src/contracts/capabilities.ts';
+import { VERSION_3_CAPABILITIES } from '../../../src/contracts/cluster-version.ts';
 import { snapshotBucketName } from '../../../src/contracts/snapshots.ts';
 import { bodyOf } from '../../../src/core/body.ts';
 import { composeVersionId, nodeId } from '../../../src/core/ids.ts';
@@ -17,7 +17,7 @@ import { noMetrics } from '../../../src/platform/metrics.ts';
 import { ChangeFeed } from '../../../src/watch/change-feed.ts';
 import { PositionTokens } from '../../../src/watch/position-tokens.ts';
 import { ListingMirror } from '../../support/listing-mirror.ts';
-import { MetadataPlanes, someObject } from '../../support/metadata-planes.ts';
+import { MetadataPlanes, removeClusterVersion, someObject } from '../../support/metadata-planes.ts';
 import { startNats } from '../../support/nats-server.ts';
 import { ObjectBench } from '../../support/object-bench.ts';
 import { SeededChance } from '../../support/seeded-chance.ts';
@@ -62,7 +62,7 @@ const member = (id, capabilities) => ({
 beforeAll(async () => {
   nats = await startNats();
   ({ plane, bus } = await planes.open(nats.urls, 1, undefined, { streamMessages: 100_000 }));
-  await plane.members.register(member(1, CAPABILITIES));
+  await plane.members.register(member(1, VERSION_3_CAPABILITIES));
   startNode();
 });
 afterAll(async () => {
@@ -476,6 +476,7 @@ describe('the iterators of the client', () => {
 
 test('while a node is not upgraded, a poll is refused with the remedy', async () => {
   const { Bucket } = await newBucket();
+  await removeClusterVersion({ plane, bus });
   await plane.members.register(member(2, undefined));
   const { code, message } = await node.bench.refusal('Watch', { Bucket });
   expect([code, message]).toEqual(['ServiceUnavailable', expect.stringMatching(/upgrade/i)]);

@@ -2,7 +2,7 @@
 
 import { cpSync, mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { CAPABILITIES } from '../../../src/contracts/capabilities.ts';
+import { VERSION_3_CAPABILITIES } from '../../../src/contracts/cluster-version.ts';
 import { nodeId } from '../../../src/core/ids.ts';
 import type { MetadataPlane } from '../../../src/metadata/metadata-store.ts';
 import { openMetadata, type MetadataOptions } from '../../../src/metadata/open-metadata.ts';
@@ -123,7 +123,7 @@ export class SimNode {
       port: id,
       peerId: `p${id}`,
       startedAt,
-      capabilities: CAPABILITIES,
+      capabilities: VERSION_3_CAPABILITIES,
     });
     if (process.isAlive) this.plane = plane;
     this.#parts.time.note(`ready ${id}`);

@@ -1,5 +1,6 @@
 // When a node may read under its lease, and which replies wait for the leases of other nodes.
 
+import { VERSION_3_CAPABILITIES } from '../../../src/contracts/cluster-version.ts';
 import { beforeEach, describe, expect, jest, test } from '@jest/globals';
 import { S3Error } from '../../../src/contracts/s3-errors.ts';
 import { PredastoreError } from '../../../src/core/errors.ts';
@@ -128,10 +129,10 @@ describe('a read', () => {
   test('has no lease while a member runs a release that does not wait', async () => {
     const node = { v: 1, id: 4, host: 'h', port: 1, peerId: 'p', startedAt: '2026-01-02T03:04:05.678Z' };
     await takeLease();
-    for (const supportsFastReads of [undefined, true]) {
-      deliver([[subjects.nodeSubject(4), encodeRecord({ ...node, supportsFastReads })]]);
+    for (const capabilities of [undefined, VERSION_3_CAPABILITIES]) {
+      deliver([[subjects.nodeSubject(4), encodeRecord({ ...node, capabilities })]]);
       records.noteMemberChange();
-      expect(isLeased()).toBe(supportsFastReads === true);
+      expect(isLeased()).toBe(capabilities !== undefined);
     }
   });
 

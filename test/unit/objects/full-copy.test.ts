@@ -5,7 +5,6 @@ import { readFileSync } from 'node:fs';
 import { expect, test } from '@jest/globals';
 import { moveRingOf } from '../../../src/cluster/cluster-ring.ts';
 import { composeWriteId } from '../../../src/core/ids.ts';
-import { missingSupport } from '../../../src/contracts/capabilities.ts';
 import { FreeSpaceSurvey } from '../../../src/fast-reads/free-space-survey.ts';
 import { packBlobs, unpackBlobs } from '../../../src/metadata/records/blob-pack.ts';
 import { decodeBucket, decodeNode, decodeObject } from '../../../src/metadata/records/record-codec.ts';
@@ -126,16 +125,5 @@ test('the golden records are read, also after the view has packed them', () => {
     rules: [{ keys: '*/chunks/*', writeOnce: true, fullCopy: true }],
     leaseMs: 100,
   });
-  expect(decodeNode(read('node-v1')).supportsFastReads).toBe(true);
-});
-
-test('a node of an earlier or unknown release keeps the options from being set', () => {
-  const refusal = (...members) => missingSupport('fast-reads', members, [1, 2]);
-  const first = { id: 1, supportsFastReads: true };
-  const second = { id: 2, capabilities: ['fast-reads', 'from-a-later-release'] };
-  expect(refusal(first, { id: 2, capabilities: ['crc-etags'] })).toMatch(/node 2 does not support/);
-  expect(refusal(first, { id: 2 })).toMatch(/node 2 does not support.*Upgrade/);
-  expect(refusal(first, second, { id: 3 })).toMatch(/node 3 does not support/);
-  expect(refusal(first)).toMatch(/node 2 is unknown/);
-  expect(refusal(first, second)).toBeUndefined();
+  expect(decodeNode(read('node-v1')).id).toBe(1);
 });

@@ -11,7 +11,7 @@ function node(id: number, status = {}, member = {}) {
   return {
     id,
     member: member && { id, weight: 1, state: 'active', since: 1, ...member },
-    status: status && { ready: true, supports_reencoding: true, ...space, ...status },
+    status: status && { ready: true, ...space, ...status },
   };
 }
 
@@ -39,12 +39,7 @@ test.each([
   ['a failed disk', cluster(node(5, disks('active', 'failed'), { disks: 2 }), 5), /has 5 active/],
   ['a silent node', cluster(node(7, null), 7), /node 7.*remove --force/],
   ['a node that is not ready', cluster(node(6, { ready: false })), /node 6/],
-  ['an earlier release', cluster(node(6, { supports_reencoding: undefined })), /node 6 cannot read.*Upgrade/],
-  [
-    'one outside the ring',
-    cluster(node(7, { supports_reencoding: undefined }, null), 7),
-    /node 7 cannot read/,
-  ],
+  ['an earlier release', { ...cluster(node(6)), missingSupport: 'Upgrade node 6.' }, /Upgrade node 6/],
   ['unknown space', cluster(node(6, { capacity_bytes: undefined })), /Node 6 does not report/],
 ])('4+2 is refused with %s', (_name, observation, reason) => {
   expect(refusalOf(observation, WIDE, 1)).toMatch(reason);
@@ -98,5 +93,5 @@ test('re-encoding goes on without a spare node, and waits for a needed node, for
   expect([obstacleOf(withoutSpare, WIDE), workersOf(withoutSpare)]).toEqual([undefined, [1, 2, 3, 4, 5, 6]]);
   expect(obstacleOf(cluster(node(6, null)), WIDE)).toMatch(/only 5 can take shards/);
   expect(obstacleOf(cluster(node(6, { free_fraction: 0.09 })), WIDE)).toMatch(/10 % is free on node 6/);
-  expect(obstacleOf(cluster(node(6, { supports_reencoding: undefined })), WIDE)).toMatch(/Upgrade/);
+  expect(obstacleOf({ ...cluster(node(6)), missingSupport: 'Upgrade node 6.' }, WIDE)).toMatch(/Upgrade/);
 });
