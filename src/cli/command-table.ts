@@ -18,6 +18,7 @@ import { NODE } from './declarations/node.ts';
 import { ROLE, SESSION } from './declarations/role.ts';
 import { RS } from './declarations/rs.ts';
 import { SNAPSHOT } from './declarations/snapshot.ts';
+import { UPGRADE } from './declarations/upgrade.ts';
 import { OIDC } from './declarations/oidc.ts';
 import { WEBHOOK } from './declarations/webhook.ts';
 import { WATCH } from './declarations/watch.ts';
@@ -275,6 +276,7 @@ Without --requests, --bytes and --lift the command lists the limits.`,
   disk: DISK,
   metadata: METADATA,
   rs: RS,
+  upgrade: UPGRADE,
   key: {
     ...OPERATOR,
     summary: 'create, list, restrict or revoke S3 access keys',

@@ -2,6 +2,7 @@
 // of the status are a contract with Spinifex.
 
 import type { Bus } from '../bus/connection.ts';
+import { CLUSTER_VERSION } from '../contracts/cluster-version.ts';
 import type { ReplyOf } from '../contracts/operations.ts';
 import type { Config } from '../config/config.ts';
 import { natsNodes, storageNodes } from '../config/config.ts';
@@ -22,7 +23,7 @@ import { configConflicts } from './layout/config-conflicts.ts';
 import type { ClusterMembership } from './membership.ts';
 import { natsServerName } from '../nats-server/nats-conf.ts';
 import type { ServedCertificate } from '../pki/served-certificate.ts';
-import { predastoreVersion } from '../platform/version.ts';
+import { RUNNING_RELEASE } from '../platform/version.ts';
 
 export interface StatusSources {
   readonly config: Config;
@@ -70,7 +71,7 @@ export async function adminStatusOf(sources: StatusSources): Promise<ReplyOf<'Ad
     objects: status.objects,
     buckets: status.buckets,
     metadata_used_percent: percentOf(status.room),
-    version: predastoreVersion(),
+    ...releaseOf(sources),
     ...NATIVE_CORE,
     ready,
     ...(ready || reason === undefined ? {} : { not_ready: reason }),
@@ -99,6 +100,11 @@ const NATIVE_CORE: StatusFields = {
   native_core: nativeCoreState,
   ...(nativeCoreProblem !== undefined && { native_core_problem: nativeCoreProblem.slice(0, 1024) }),
 };
+
+function releaseOf({ metadata }: StatusSources): StatusFields {
+  const finalized = metadata.members.isFinalized && { cluster_version: CLUSTER_VERSION };
+  return { ...RUNNING_RELEASE, cluster_version_max: CLUSTER_VERSION, ...finalized };
+}
 
 function conflictsOf({ layout, metadata }: StatusSources): StatusFields {
   const conflicts = configConflicts(layout, metadata.members);

@@ -5,6 +5,7 @@ import type { NodeId } from '../core/ids.ts';
 import * as acl from './operations/acl.ts';
 import * as admin from './operations/admin.ts';
 import * as adminKeys from './operations/admin-keys.ts';
+import { adminFinalizeUpgrade } from './operations/upgrade.ts';
 import { adminMetadata } from './operations/metadata-members.ts';
 import * as buckets from './operations/buckets.ts';
 import * as cors from './operations/cors.ts';
@@ -49,6 +50,7 @@ const declared = [
   ...Object.values(admin),
   ...Object.values(adminKeys),
   adminMetadata,
+  adminFinalizeUpgrade,
   ...Object.values(buckets),
   ...Object.values(cors),
   ...Object.values(disks),

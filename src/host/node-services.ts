@@ -26,6 +26,7 @@ import type { Lifecycle } from './lifecycle.ts';
 import { ClusterRing } from '../cluster/cluster-ring.ts';
 import { askOverBus } from '../health/observe.ts';
 import type { ClusterLayout } from '../cluster/layout/cluster-layout.ts';
+import { finalizeUpgrade } from '../cluster/upgrade/finalize-upgrade.ts';
 import { ClusterMembership } from '../cluster/membership.ts';
 import { adminStatusOf, gatewayReadiness, readinessOf, type StatusSources } from '../cluster/node-status.ts';
 import { readinessWithReach, statusWithReach, type ReachSources } from '../cluster/peer-reach.ts';
@@ -295,6 +296,7 @@ export class NodeServices {
         ...roleHandlers({ config, metadata, identities }, this.#runtime),
         AdminDisks: disks.answer,
         AdminMetadata: members.answer,
+        AdminFinalizeUpgrade: () => finalizeUpgrade({ config, metadata, ask: askOverBus(bus), logger: log }),
         AdminErasure: reencoding.answer,
         AdminFastReads: (request) => answerFastReads(fastReads, request),
         AdminConvertBucket: reencoding.convert,

@@ -6,6 +6,7 @@ import { PredastoreError } from '../../core/errors.ts';
 import { NODE_ID_MAX, nodeId, type NodeId } from '../../core/ids.ts';
 import { RING_WEIGHT_MAX } from '../../core/limits.ts';
 import type { Membership } from '../../health/verdict.ts';
+import { releaseText } from '../../platform/version.ts';
 import type { Input } from '../command-table.ts';
 import { misuse, notFound, report } from '../command.ts';
 import { NodeCalls, withCalls, type NodeAnswer } from './node-calls.ts';
@@ -29,13 +30,14 @@ export async function node(input: Input<'node'>): Promise<number> {
     const count = input.flags.count === true || !process.stdout.isTTY || (await isSoonCounted(calls, nodes));
     const ring = await first(calls, nodes, { count });
     const ids = [...new Set([...nodes, ...ring.nodes.map((member) => nodeId(member.node))])];
-    const states = await Promise.all(
-      ids.map((id) => calls.ask<ReplyOf<'AdminMaintenance'>>(id, 'AdminMaintenance', {})),
-    );
+    const [states, releases] = await Promise.all([
+      Promise.all(ids.map((id) => calls.ask<ReplyOf<'AdminMaintenance'>>(id, 'AdminMaintenance', {}))),
+      releasesOf(calls, ids),
+    ]);
     const omitted =
       'Shard counts are omitted because counting this many objects is slow. Use --count to include them.';
-    report(input.flags, documentOf(ring, states), [
-      ...describeRing(ring, states),
+    report(input.flags, documentOf(ring, states, releases), [
+      ...describeRing(ring, states, releases),
       ...(count ? [] : [omitted]),
     ]);
     return 0;
@@ -126,15 +128,25 @@ async function first(
   throw new PredastoreError('peer-unreachable', `no node answers. ${reasons.join('; ')}`);
 }
 
+type Releases = ReadonlyMap<number, ReplyOf<'AdminStatus'> | undefined>;
+
+async function releasesOf(calls: NodeCalls, ids: readonly NodeId[]): Promise<Releases> {
+  return new Map(
+    await Promise.all(ids.map(async (id) => [id, await calls.report(id, 'AdminStatus')] as const)),
+  );
+}
+
 /** The reply of the cluster. A node that answers also has its `repair` report, which covers moved shards. */
 function documentOf(
   ring: ReplyOf<'AdminMembership'>,
   states: readonly NodeAnswer<ReplyOf<'AdminMaintenance'>>[],
+  releases: Releases,
 ): object {
   const nodes = ring.nodes.map((member) => {
     const state = states.find((answer) => Number(answer.node) === member.node);
     const repair = state?.kind === 'answer' ? state.result.repair : undefined;
-    return { ...member, answers: repair !== undefined, repair };
+    const { version, commit } = releases.get(member.node) ?? {};
+    return { ...member, answers: repair !== undefined, version, commit, repair };
   });
   return { ...ring, nodes };
 }
@@ -143,12 +155,14 @@ function documentOf(
 function describeRing(
   { epoch, source, changed, nodes }: ReplyOf<'AdminMembership'>,
   states: readonly NodeAnswer<ReplyOf<'AdminMaintenance'>>[],
+  releases: Releases,
 ): readonly string[] {
   const since = changed === '' ? '' : `, changed ${changed}`;
   return [
     `ring epoch ${epoch}, from the ${source}${since}`,
     ...nodes.map((member) => {
       const state = states.find((answer) => Number(answer.node) === member.node);
+      const release = releases.get(member.node);
       return [
         `node ${member.node}  ${member.state}`,
         `weight ${member.weight}${member.auto_weight === true ? ' (by capacity)' : ''}`,
@@ -156,6 +170,7 @@ function describeRing(
         ...(member.shards === undefined ? [] : [`${member.shards} shards`]),
         member.address === '' ? 'has not introduced itself' : member.address,
         state?.kind === 'answer' ? describeMoving(state.result) : 'silent',
+        ...(release === undefined ? [] : [`version ${releaseText(release)}`]),
       ].join('  |  ');
     }),
   ];

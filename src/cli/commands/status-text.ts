@@ -30,6 +30,7 @@ export function statusLines(findings: StatusFindings): readonly string[] {
     ...(health.unprotected_objects === true ? [UNPROTECTED] : []),
     ...conflictsOf(nodes),
     ...capacityOf(findings),
+    ...upgradeOf(nodes),
     ...rebalancingOf(findings),
     ...reencodingOf(nodes),
     ...webhookStatusLines(findings.webhooks),
@@ -75,6 +76,12 @@ function capacityOf({ health: { capacity }, nodes }: ClusterState): readonly str
   return [`Capacity${scope}: ${parts.join(', ')}.`];
 }
 
+function upgradeOf(nodes: readonly NodeState[]): readonly string[] {
+  const reports = nodes.flatMap(({ status }) => (status?.state === 'Fenced' ? [] : (status ?? [])));
+  const isOpen = reports.length > 0 && reports.every((status) => status.cluster_version === undefined);
+  return isOpen ? ['Upgrade: not finalized. "predastore upgrade status" shows the next step.'] : [];
+}
+
 function rebalancingOf({ health, membership }: ClusterState): readonly string[] {
   const draining = (membership?.nodes ?? [])
     .filter(({ state }) => state === 'draining')
@@ -107,13 +114,14 @@ function reencodingOf(nodes: readonly NodeState[]): readonly string[] {
 export function placeOf(
   { id, status, host }: NodeState,
   { health, membership }: ClusterState,
-): Readonly<Record<'address' | 'version' | 'domain' | 'metadata_role', string | undefined>> {
+): Readonly<Record<'address' | 'version' | 'commit' | 'domain' | 'metadata_role', string | undefined>> {
   const member = membership?.nodes.find(({ node }) => node === id);
   const isReplica = health.metadata_nodes?.includes(id);
   const role = isReplica === undefined ? undefined : isReplica ? 'replica' : 'none';
   return {
     address: host,
     version: status?.version,
+    commit: status?.commit,
     domain: domainOf(member),
     metadata_role: status?.is_leader === true ? 'leader' : role,
   };
@@ -125,7 +133,8 @@ function domainOf(member: Membership['nodes'][number] | undefined): string | und
 
 function detailsOf(node: NodeState, cluster: ClusterState): readonly string[] {
   const { disks = [], config_conflicts: conflicts = [] } = node.status ?? {};
-  const place = Object.entries(placeOf(node, cluster)).flatMap(([name, value]) =>
+  const commit = node.status && (node.status.commit ?? 'unknown');
+  const place = Object.entries({ ...placeOf(node, cluster), commit }).flatMap(([name, value]) =>
     value === undefined ? [] : `${name.replace('_', ' ')} ${value}`,
   );
   return [

@@ -90,6 +90,15 @@ export const adminStatus = operation('AdminStatus', {
       'Metadata store usage against its nearest limit; at 100, new objects are rejected.',
     ).optional(),
     version: text(255, 'Version of the software.').optional(),
+    commit: text(64, 'Commit that it was built from; absent if unknown, as before 0.4.0.').optional(),
+    cluster_version_max: integer(
+      65_535,
+      'Highest cluster version that it supports; absent before 0.4.0.',
+    ).optional(),
+    cluster_version: integer(
+      65_535,
+      'The cluster version; absent until the upgrade to 0.4.0 is finalized.',
+    ).optional(),
     native_core: text(
       64,
       '`loaded`, or why the native core is not: `disabled`, `missing`, `damaged` or `incompatible`.',

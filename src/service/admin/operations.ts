@@ -18,6 +18,7 @@ const CLUSTER_OPERATIONS = [
   'AdminFastReads',
   'AdminConvertBucket',
   'AdminMetadata',
+  'AdminFinalizeUpgrade',
   'AdminDoctor',
   'AdminCreateJoinToken',
   'AdminJoinTokens',

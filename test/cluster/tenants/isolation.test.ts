@@ -77,6 +77,7 @@ const ADMIN_REQUESTS = {
   AdminErasure: () => ({}),
   AdminFastReads: ({ Bucket }) => ({ bucket: Bucket, rules: [{ keys: '*', full_copy: true }] }),
   AdminMetadata: () => ({}),
+  AdminFinalizeUpgrade: () => ({}),
   AdminCreateJoinToken: () => exampleOf(operations.AdminCreateJoinToken),
   AdminRevokeJoinToken: () => exampleOf(operations.AdminRevokeJoinToken),
   AdminMaintenance: () => ({}),

@@ -1,0 +1,76 @@
+// Decides from the nodes' reports where an upgrade stands, and what the operator does next.
+//
+// Invariant: only the answer of a running node counts. A stopped node may have been given another release.
+
+import { CLUSTER_VERSION } from '../../contracts/cluster-version.ts';
+import type { ReplyOf } from '../../contracts/operations.ts';
+import type { NodeId } from '../../core/ids.ts';
+import { nodeList } from '../../health/phrases.ts';
+import { predastoreVersion } from '../../platform/version.ts';
+
+export interface NodeRelease {
+  readonly id: NodeId;
+  /** Undefined if the node does not answer. */
+  readonly status: ReplyOf<'AdminStatus'> | undefined;
+}
+
+export interface UpgradeState {
+  readonly state: 'finalized' | 'ready-to-finalize' | 'in-progress' | 'unknown' | 'later-release';
+  /** Undefined if the upgrade is not finalized and a node does not answer. */
+  readonly clusterVersion: number | undefined;
+  readonly summary: string;
+  /** Undefined if nothing is left to do. */
+  readonly nextStep: string | undefined;
+}
+
+const WAY_BACK = 'Until then any node can go back to 4a6b62f.';
+
+/** The highest cluster version that a node supports. Earlier releases do not report it. */
+export function supportedVersionOf(status: ReplyOf<'AdminStatus'>): number {
+  return status.cluster_version_max ?? (status.supports_reencoding === true ? 3 : 2);
+}
+
+export function upgradeStateOf(nodes: readonly NodeRelease[]): UpgradeState {
+  const idsOf = (matches: (version: number | undefined) => boolean): readonly NodeId[] =>
+    nodes.filter(({ status }) => matches(status && supportedVersionOf(status))).map(({ id }) => id);
+  const silent = idsOf((version) => version === undefined);
+  const earlier = idsOf((version = CLUSTER_VERSION) => version < CLUSTER_VERSION);
+  const later = idsOf((version = CLUSTER_VERSION) => version > CLUSTER_VERSION);
+  const reports = nodes.flatMap(({ status }) => status ?? []);
+  const stored = Math.max(0, ...reports.map((status) => status.cluster_version ?? 0));
+  const oldest = silent.length > 0 ? undefined : Math.min(3, ...reports.map(supportedVersionOf));
+  const clusterVersion = stored > 0 ? stored : oldest;
+  const release = `release ${predastoreVersion()}`;
+  const install = `Install ${release} on ${nodeList(earlier)}, one node at a time. Wait for "predastore status --caught-up" after each restart.`;
+  if (later.length > 0) {
+    const summary = `A release after ${predastoreVersion()} runs on ${nodeList(later)}.`;
+    const nextStep = 'Run "predastore upgrade status" of that release.';
+    return { state: 'later-release', clusterVersion, summary, nextStep };
+  }
+  if (stored >= CLUSTER_VERSION) {
+    const summary = 'The upgrade is finalized. Earlier releases refuse this cluster.';
+    return {
+      state: 'finalized',
+      clusterVersion,
+      summary,
+      nextStep: earlier.length > 0 ? install : undefined,
+    };
+  }
+  if (silent.length > 0) {
+    const summary = `The upgrade is not finalized, and the release on ${nodeList(silent)} is unknown because no answer came.`;
+    const nextStep = `Start ${nodeList(silent)}, or remove a lost node with "predastore node remove ID --force".`;
+    return { state: 'unknown', clusterVersion, summary, nextStep };
+  }
+  if (earlier.length > 0) {
+    const summary = `The upgrade is not finalized, and an earlier release runs on ${nodeList(earlier)}.`;
+    return { state: 'in-progress', clusterVersion, summary, nextStep: install };
+  }
+  const summary = `Every node runs ${release}, and the upgrade is not finalized.`;
+  const nextStep = `Run "predastore upgrade finalize" when you want to keep this release. ${WAY_BACK}`;
+  return { state: 'ready-to-finalize', clusterVersion, summary, nextStep };
+}
+
+/** Why the upgrade cannot be finalized, with the remedy; undefined if it can, or if it is finalized. */
+export function refusalToFinalize({ state, summary, nextStep = '' }: UpgradeState): string | undefined {
+  return state === 'ready-to-finalize' || state === 'finalized' ? undefined : `${summary} ${nextStep}`;
+}
