@@ -184,6 +184,11 @@ export class FaultCluster {
     this.#upgraded.set(node, ENTRY);
   }
 
+  /** Makes a node run its first build again from its next start on. */
+  rollBack(node: number): void {
+    this.#upgraded.delete(node);
+  }
+
   /** Runs `predastore ARGS` against this cluster, with the newest build that a node has. */
   predastore(...args: readonly string[]): Promise<CommandResult> {
     const entry = this.#upgraded.size > 0 ? ENTRY : this.#launch.entry;

@@ -1,8 +1,10 @@
-// The entry point of scripts/rolling-upgrade.sh: the procedure "Upgrade" of docs/deploy.md under load, from an older build to this one.
+// The entry point of scripts/rolling-upgrade.sh: the procedures of docs/upgrade.md under load, between an older build and this one.
 
+import { equal, match, ok } from 'node:assert/strict';
 import { existsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
+import { TEST_CREDENTIALS } from '../cluster.ts';
 import { md5 } from '../faults/bodies.ts';
 import { CallLog, pause, textOf } from '../faults/call-log.ts';
 import { ClientGroup, LIGHT_LOAD, PATIENCE_MS, USUAL_LOAD } from '../faults/client-group.ts';
@@ -10,6 +12,7 @@ import { FaultCluster } from '../faults/fault-cluster.ts';
 import { field } from '../faults/inventory.ts';
 import { GRACE_S, Operator, SHORTEST_GRACES, WAIT_LIMIT_MS } from '../faults/operator.ts';
 import { SeededChance } from '../seeded-chance.ts';
+import { until } from '../until.ts';
 import { superviseRun, tell, type RunReport } from './supervised-run.ts';
 
 const SILENCE_MS = 60_000;
@@ -19,11 +22,14 @@ const PART_BYTES = 5 * 1024 * 1024;
 const UPLOAD_BUCKET = '/open-upload';
 const UPLOAD_PATH = `${UPLOAD_BUCKET}/object`;
 
+type Stage = readonly [name: string, work: () => Promise<void>];
+
 const { values, positionals } = parseArgs({
   allowPositionals: true,
   options: {
     seed: { type: 'string', default: String(Date.now()) },
     light: { type: 'boolean', default: false },
+    'one-way': { type: 'boolean', default: false },
     report: { type: 'string' },
   },
 });
@@ -52,6 +58,7 @@ const load = values.light ? LIGHT_LOAD : USUAL_LOAD;
 /** Written by the old version only, and truncated out of the stream before the upgrade. */
 const archive = new ClientGroup({ name: 'archive', wires, load, chance: chance.fork('archive') });
 const clients = new ClientGroup({ name: 'live', wires, load, chance: chance.fork('live') });
+let featureUses = 0;
 
 await superviseRun(cluster, upgrade, values.report);
 
@@ -59,12 +66,14 @@ async function upgrade(): Promise<RunReport> {
   await archive.setUp();
   await clients.setUp();
   const completeUpload = await beginUpload();
-  const stages: (readonly [name: string, work: () => Promise<void>])[] = [
-    ['the old version, stream truncated', () => cluster.truncateStream(WAIT_LIMIT_MS)],
+  const stages: readonly Stage[] = [
+    ['the old version, stream truncated', truncate],
     ...chance
       .shuffled(cluster.nodes)
-      .map((node) => [`node ${node} upgraded`, () => upgradeNode(node)] as const),
-    ['the new version, stream truncated', () => cluster.truncateStream(WAIT_LIMIT_MS)],
+      .map((node): Stage => [`node ${node} upgraded`, () => upgradeNodes([node])]),
+    ['the new version, stream truncated', truncate],
+    ...(values['one-way'] ? [] : wayBack()),
+    ['finalized', finalize],
   ];
   const problems: string[] = [];
   for (const [name, work] of stages) {
@@ -81,17 +90,96 @@ async function upgrade(): Promise<RunReport> {
 async function underLoad(work: () => Promise<void>): Promise<readonly string[]> {
   clients.start();
   await work();
+  if (!values['one-way']) await useFeatures();
   await pause(STAGE_MS);
   await clients.stop();
   return [...(await archive.check()), ...(await clients.check())];
 }
 
-async function upgradeNode(node: number): Promise<void> {
+function wayBack(): readonly Stage[] {
+  const [first, ...others] = chance.shuffled(cluster.nodes);
+  const rollBackFirst = async (): Promise<void> => {
+    await restart(first!, async () => {
+      // Its member record is still that of the new version.
+      await requireRefusal('unknown');
+      cluster.rollBack(first!);
+    });
+    await requireRefusal('in-progress');
+  };
+  const rollBackOthers = async (): Promise<void> => {
+    for (const node of others) await restart(node, async () => cluster.rollBack(node));
+    await truncate();
+  };
+  return [
+    [`node ${first} rolled back`, rollBackFirst],
+    ['all nodes rolled back, stream truncated', rollBackOthers],
+    ['all nodes upgraded again', () => upgradeNodes(chance.shuffled(cluster.nodes))],
+  ];
+}
+
+function truncate(): Promise<void> {
+  return cluster.truncateStream(WAIT_LIMIT_MS);
+}
+
+async function upgradeNodes(nodes: readonly number[]): Promise<void> {
+  for (const node of nodes) await restart(node, async () => cluster.upgrade(node));
+}
+
+async function restart(node: number, whileStopped: () => Promise<void>): Promise<void> {
   await operator.untilCaughtUp();
   await cluster.stop(node);
-  cluster.upgrade(node);
+  await whileStopped();
   await cluster.launch(node);
   await operator.untilCaughtUp();
+}
+
+/** Afterwards the old version must refuse a node's data, and leave it usable. */
+async function finalize(): Promise<void> {
+  await untilState('ready-to-finalize');
+  for (let run = 0; run < 2; run += 1) await insist('upgrade', 'finalize');
+  await untilState('finalized');
+  const [node] = chance.shuffled(cluster.nodes);
+  await restart(node!, async () => {
+    const logged = (await cluster.log(node!)).length;
+    cluster.rollBack(node!);
+    await cluster.launch(node!);
+    await until(async () => !(await cluster.isRunning(node!)), WAIT_LIMIT_MS);
+    const lastLine = (await cluster.log(node!)).slice(logged).trimEnd().split('\n').at(-1)!;
+    tell(`the old version ends with: ${lastLine}`);
+    match(lastLine, /a newer release wrote it|max_msgs must be unlimited/);
+    cluster.upgrade(node!);
+  });
+}
+
+async function requireRefusal(state: string): Promise<void> {
+  await untilState(state);
+  const { isOk, text } = await cluster.predastore('upgrade', 'finalize');
+  ok(!isOk, `finalize was not refused: ${text}`);
+}
+
+function untilState(state: string): Promise<void> {
+  return until(async () => {
+    equal(JSON.parse(await insist('upgrade', 'status', '--json')).state, state);
+    return true;
+  }, WAIT_LIMIT_MS);
+}
+
+/** The features of 4a6b62f work at every stage, and what earlier stages created is still there. */
+async function useFeatures(): Promise<void> {
+  featureUses += 1;
+  const [name, bucket] = [`stage${featureUses}`, UPLOAD_BUCKET.slice(1)];
+  await insist('snapshot', 'create', '--bucket', bucket, '--name', name);
+  await insist('role', 'create', name, '--bucket', bucket, '--trust-key', TEST_CREDENTIALS.accessKeyId);
+  for (const kind of ['snapshot', 'role']) {
+    const names = new Set((await insist(kind, 'list')).match(/stage\d+/g));
+    equal(names.size, featureUses, `the ${kind}s of all stages are listed`);
+  }
+}
+
+async function insist(...args: readonly string[]): Promise<string> {
+  const { isOk, text } = await cluster.predastore(...args);
+  ok(isOk, `predastore ${args.join(' ')}: ${text}`);
+  return text;
 }
 
 /** Uploads the first part of an object. The result uploads the second one, completes the upload and reads it through every node. */
