@@ -74,9 +74,10 @@ export class MetadataMirrors {
   /** Where secrets of deleted KMS keys may remain once the view is free of them, as full sentences. */
   outdated(): readonly string[] {
     const { disks, cluster } = this.#parts;
-    if (!cluster().isFinalized || this.#needed <= 0) return [];
+    // Every failed disk of a large cluster would be named otherwise, although it never had a mirror.
+    const hasMirrors = cluster().isFinalized && this.#needed > 0;
     return disks()
-      .filter((disk) => this.#mirrorOf(disk).isOfEarlierView)
+      .filter((disk) => (hasMirrors || disk.holdReason !== undefined) && this.#mirrorOf(disk).isOfEarlierView)
       .map((disk) => {
         const problem = this.#problemOf(disk) ?? 'it is being replaced';
         return `Disk ${disk.id} may still have an earlier metadata mirror (${problem}).`;
