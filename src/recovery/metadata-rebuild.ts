@@ -10,7 +10,7 @@
 //   - A write counts as deleted if the scanned nodes have too few of its shards to read it, because deleting
 //     an object deletes its shards. A node that was not scanned is assumed to have its shards.
 //   - Shards do not show whether an upload was completed. Parts become an open upload, or an object if the
-//     caller sets `completesUploads`.
+//     caller sets `completesUploads`. That object is a guess, so its key is reported.
 //   - A bucket gets the name, id and account that are embedded in its newest write.
 //
 // With a metadata backup (backup-loader.ts), the rebuild starts from the backup and skips every write that
@@ -26,6 +26,8 @@
 // Invariants:
 //   R1. The rebuild writes only to a view that was empty.
 //   R2. Everything that is not restored is counted in the report, by reason.
+//   R3. A guess never replaces or hides a certain record, and never replaces another guess. The upload stays
+//       open instead.
 
 import { originOf } from '../contracts/blob-origin.ts';
 import type { BucketRecord, ObjectRecord, PartRecord, UploadRecord } from '../contracts/records.ts';
@@ -95,6 +97,10 @@ export interface RebuildReport {
   readonly nameless: number;
   /** Restored without some of its ACL, tags, headers, metadata: they were too large for the seal. */
   readonly partial: number;
+  /** Keys with an object that was made of an upload whose completion is not known. */
+  readonly guessed: NamedKeys;
+  /** Keys whose upload stays open in spite of `completesUploads` (R3). */
+  readonly leftOpen: NamedKeys;
   /** With a copy: what became of it. */
   readonly copied?: BackupRestoreReport;
 }
@@ -128,7 +134,7 @@ export interface BackupRestoreReport {
   readonly snapshots: SnapshotsReport;
 }
 
-type Counts = Record<Exclude<keyof RebuildReport, 'copied'>, number>;
+type Counts = Record<Exclude<keyof RebuildReport, 'copied' | 'guessed' | 'leftOpen'>, number>;
 
 const BATCH_ROWS = 1_000;
 /** Clocks of nodes differ by less. */
@@ -159,6 +165,9 @@ class MetadataRebuild {
   readonly #copied: BackupLoader | undefined;
   readonly #undecided = new NameList();
   readonly #early = new NameList();
+  readonly #guesses = { guessed: new NameList(), leftOpen: new NameList() };
+  /** For each key that has readable parts, by its subject: the ids of its uploads. */
+  readonly #uploads = new Map<string, readonly string[]>();
 
   constructor(plan: RebuildPlan) {
     this.#plan = plan;
@@ -172,6 +181,7 @@ class MetadataRebuild {
   async run(): Promise<RebuildReport> {
     await this.#copied?.load();
     const deleted = await this.#restoreBuckets();
+    if (this.#plan.completesUploads) this.#findUploads();
     // Uploads after the objects: a completed one is held against what its key has.
     for (const isUpload of [false, true]) {
       for (const group of this.#plan.seals.groups()) {
@@ -187,7 +197,8 @@ class MetadataRebuild {
   async #report(): Promise<RebuildReport> {
     const { copy } = this.#plan;
     await this.#keepReplaced();
-    if (this.#copied === undefined || copy === undefined) return this.#counts;
+    const counts = { ...this.#counts, ...this.#guesses };
+    if (this.#copied === undefined || copy === undefined) return counts;
     const { path, summary } = copy;
     const { node, takenMs, stream, applied, records } = summary;
     // Beyond every view that the copy includes: their revisions differ, so their nodes have to fetch this
@@ -207,7 +218,7 @@ class MetadataRebuild {
       droppedVersions,
       droppedParts,
     };
-    return { ...this.#counts, copied: { ...copied, ...told, snapshots: this.#copied.snapshots.report() } };
+    return { ...counts, copied: { ...copied, ...told, snapshots: this.#copied.snapshots.report() } };
   }
 
   /**
@@ -365,9 +376,10 @@ class MetadataRebuild {
     const isWhole = parts.every(({ number }, at) => number === at + 1);
     if (this.#plan.completesUploads && isWhole) {
       await this.#filler.flush();
-      await this.#restoreKey(bucketId, key, [await this.#completed(bucketId, upload, parts)]);
-      if (open !== undefined) await this.#filler.remove(uploadSubject(bucketId, uploadId, key));
-      return;
+      if (await this.#tryGuess(bucketId, key, await this.#completed(bucketId, upload, parts))) {
+        if (open !== undefined) await this.#filler.remove(subject);
+        return;
+      }
     }
     if (open === undefined) {
       await this.#filler.put(uploadSubject(bucketId, uploadId, key), encodeRecord(upload));
@@ -378,6 +390,33 @@ class MetadataRebuild {
       await this.#filler.put(subject, encodeRecord(this.#blobs.relocated(part)));
       this.#counts.parts += 1;
     }
+  }
+
+  #findUploads(): void {
+    for (const group of this.#plan.seals.groups()) {
+      const { bucket, key, upload } = group[0]?.sealed ?? {};
+      if (bucket === undefined || key === undefined || upload === undefined) continue;
+      const isOpen = this.#plan.view.recordAt(uploadSubject(bucket, upload, key)) !== undefined;
+      const counts = ({ write, sealed }: FoundEmbeddedRecord): boolean =>
+        (isOpen || !this.#isKnown(write)) && this.#blobs.isReadable(sealed.record);
+      const subject = objectSubject(bucket, key);
+      if (group.some(counts)) this.#uploads.set(subject, [...(this.#uploads.get(subject) ?? []), upload]);
+    }
+  }
+
+  /** Stores the object of an upload that may never have been completed, unless R3 forbids it. */
+  async #tryGuess(bucketId: string, key: string, guess: ObjectRecord): Promise<boolean> {
+    const subject = objectSubject(bucketId, key);
+    const current = this.#recordAt(subject, decodeObject);
+    const uploads = this.#uploads.get(subject) ?? [];
+    const isAllowed =
+      guess.versionId === undefined
+        ? current === undefined && uploads.length <= 1
+        : current === undefined || uploads.includes(current.upload ?? '') || byAge(guess, current) < 0;
+    const name = `${this.#buckets.get(bucketId)?.name ?? bucketId}/${key}`;
+    (isAllowed ? this.#guesses.guessed : this.#guesses.leftOpen).add(name);
+    if (isAllowed) await this.#restoreKey(bucketId, key, [guess]);
+    return isAllowed;
   }
 
   #recordAt<T>(subject: string, decode: (bytes: Buffer) => T): T | undefined {

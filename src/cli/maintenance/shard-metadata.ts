@@ -246,6 +246,13 @@ export function describeShardMetadata(report: ShardMetadataReport): string {
         `A disk of node ${id} was not read, so objects that are only on it may be missing. Mount it if you can, and run this command again.`,
     ),
     ...left.filter(([count]) => count > 0).map(([count, what]) => `${count} ${what}.`),
+    ...describeLists([
+      [report.guessed, 'objects were made of uploads that may never have been completed: check their sizes'],
+      [
+        report.leftOpen,
+        'uploads stay open because their key has an object or another upload: complete or abort each',
+      ],
+    ]),
     ...(report.copied === undefined ? [] : describeCopied(report.copied)),
     ...report.refusedCopies.map(({ path, reason }) => `Passed over: ${path}: ${reason}`),
     ...(report.copied === undefined ? LOST_WITHOUT_COPY : LOST_WITH_COPY),
@@ -296,14 +303,18 @@ function describeCopied(copied: BackupRestoreReport): readonly string[] {
     `The counts above are added to the copy of node ${node} of ${new Date(takenMs).toISOString()}, ${records} records up to change ${applied} (${path}).`,
     `Of the copy, ${copied.replacedSince} objects were replaced since, ${copied.droppedVersions} older versions and ${copied.droppedParts} parts are gone.`,
     ...describeSnapshots(copied.snapshots),
-    ...lists
-      .filter(([{ count }]) => count > 0)
-      .flatMap(([{ count, names }, what]) => [
-        `${count} ${what}:`,
-        ...names.slice(0, NAMES_SHOWN).map((name) => `  ${name}`),
-        ...(count > NAMES_SHOWN ? [`  … (s3d rebuild-metadata --json names up to 1000)`] : []),
-      ]),
+    ...describeLists(lists),
   ];
+}
+
+function describeLists(lists: readonly (readonly [NamedKeys, string])[]): readonly string[] {
+  return lists
+    .filter(([{ count }]) => count > 0)
+    .flatMap(([{ count, names }, what]) => [
+      `${count} ${what}:`,
+      ...names.slice(0, NAMES_SHOWN).map((name) => `  ${name}`),
+      ...(count > NAMES_SHOWN ? ['  … (--json names up to 1000)'] : []),
+    ]);
 }
 
 function describeSnapshots({ restored, incomplete }: BackupRestoreReport['snapshots']): readonly string[] {

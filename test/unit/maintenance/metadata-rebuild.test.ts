@@ -180,12 +180,18 @@ const UPLOAD: UploadRecord = {
   request: 'q',
 };
 
-function putPart(number: number, timeMs: number, of: UploadRecord | 'unknown' = UPLOAD): void {
+function putPart(
+  number: number,
+  timeMs: number,
+  of: UploadRecord | 'unknown' = UPLOAD,
+  bucket = BUCKET,
+): void {
   const blob = blobAt(timeMs);
   const modified = new Date(timeMs).toISOString();
   const etag = Buffer.alloc(16, number).toString('hex');
   const record = { v: 1, number, size: blob.size, etag, modified, blobs: [blob], request: 'q' } as const;
-  const part = { bucket: 'b1', key: 'big', upload: UPLOAD.id, in: embeddedBucketOf(BUCKET), record };
+  const upload = of === 'unknown' ? UPLOAD.id : of.id;
+  const part = { bucket: 'b1', key: 'big', upload, in: embeddedBucketOf(bucket), record };
   found(blob.write, of === 'unknown' ? part : { ...part, of });
 }
 
@@ -199,14 +205,52 @@ test('parts come back as an open upload', async () => {
   ).toHaveLength(2);
 });
 
-test('or as the object, where that is asked for, no part is missing, and nothing later was written', async () => {
+test('or as the object, where that is asked for, no part is missing, and the key has no object', async () => {
   putPart(1, 1_000);
   putPart(2, 2_000);
-  put('big', objectOf(blobAt(1_500), { etag: 'in between' }));
-  expect(await rebuild(true)).toMatchObject({ uploads: 0, replaced: 1 });
+  expect(await rebuild(true)).toMatchObject({ uploads: 0, guessed: { names: ['kept/big'] } });
   const record = recordOf(objectSubject('b1', 'big'));
   expect(record).toMatchObject({ size: 200_000, headers: UPLOAD.headers, upload: UPLOAD.id });
   expect(record.blobs).toHaveLength(2);
+});
+
+const LEFT_OPEN = { uploads: 1, replaced: 0, guessed: { count: 0 }, leftOpen: { names: ['kept/big'] } };
+
+test('an upload that may be abandoned does not replace an object', async () => {
+  put('big', objectOf(blobAt(1_000), { etag: 'certain' }));
+  putPart(1, 2_000);
+  expect(await rebuild(true)).toMatchObject(LEFT_OPEN);
+  expect(etagOf('big')).toBe('certain');
+});
+
+test('an upload that is open in the backup does not replace an object of the backup', async () => {
+  const record = objectOf(blobAt(1_000), { etag: 'certain' });
+  put('big', record);
+  putPart(1, 2_000);
+  const copy = await copyOf([
+    [objectSubject('b1', 'big'), encodeObject(record)],
+    [uploadSubject('b1', UPLOAD.id, 'big'), encodeRecord(UPLOAD)],
+  ]);
+  const report = await rebuildMetadata({ seals, view, nodes: new Set(NODES), completesUploads: true, copy });
+  expect(report.leftOpen.names).toEqual(['kept/big']);
+  expect(etagOf('big')).toBe('certain');
+  expect(recordOf(uploadSubject('b1', UPLOAD.id, 'big'))).toBeDefined();
+});
+
+test('in a versioned bucket a guess becomes an older version, but never hides a certain one', async () => {
+  const bucket = { ...BUCKET, versioning: 'Enabled' } as const;
+  const versionId = composeVersionId(2_000, Buffer.alloc(32, 1), undefined);
+  putPart(1, 1_000, { ...UPLOAD, id: '6'.repeat(32) }, bucket);
+  put('big', objectOf(blobAt(2_000), { etag: 'certain', versionId }), undefined, bucket);
+  putPart(1, 3_000, UPLOAD, bucket);
+  expect(await rebuild(true)).toMatchObject({ ...LEFT_OPEN, versions: 1, guessed: { count: 1 } });
+  expect(etagOf('big')).toBe('certain');
+});
+
+test('of two uploads to an unversioned key neither is chosen', async () => {
+  putPart(1, 1_000, { ...UPLOAD, id: '6'.repeat(32) });
+  putPart(1, 2_000);
+  expect(await rebuild(true)).toMatchObject({ objects: 0, uploads: 2, leftOpen: { count: 2 } });
 });
 
 test('parts with a hole between them stay an upload', async () => {
