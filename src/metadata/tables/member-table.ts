@@ -2,7 +2,8 @@
 // address and the fingerprint of its key.
 //
 // Invariant: the key of a member never changes unnoticed. A process that claims a member's id with another
-// key is refused until an operator removes the member's record.
+// key is refused until an operator removes the member's record or recovers the node. The exception is a member
+// that returns at its old address after a restore of the metadata: no node may be left to accept it.
 
 import type { ClusterRecord } from '../../contracts/cluster-record.ts';
 import type { NodeRecord, RingRecord } from '../../contracts/records.ts';
@@ -10,7 +11,7 @@ import { PredastoreError } from '../../core/errors.ts';
 import type { NodeId } from '../../core/ids.ts';
 import type { CommitOutcome, Expectation, Versioned } from '../log/commits.ts';
 import { decodeCluster, decoded, decodeNode, decodeRing, encodeRecord } from '../records/record-codec.ts';
-import { CLUSTER_SUBJECT, nodeSubject, RING_SUBJECT } from '../subjects.ts';
+import { CLUSTER_SUBJECT, nodeSubject, RING_SUBJECT, SUCCESSION_SUBJECT } from '../subjects.ts';
 import { commitAndAwaitView, type TableParts } from './table-parts.ts';
 
 /**
@@ -27,14 +28,18 @@ export function memberTable(parts: TableParts) {
   return {
     /**
      * Introduces this node, or brings its record up to date; in the view when it resolves. Rejects with
-     * `peer-rejected` when a member with this id has another key.
+     * `peer-rejected` when a member with this id has another key, unless `isRecovered`.
      */
-    register: (record: NodeRecord): Promise<void> =>
-      changeMember(parts, record.id, (last) => (last === undefined ? record : succeeding(last, record))),
+    register: (record: NodeRecord, isRecovered = false): Promise<void> =>
+      changeMember(parts, record.id, async (last) => {
+        if (last === undefined) return record;
+        if (last.record.peerId !== record.peerId && !isRecovered) await requireRestored(parts, record, last);
+        return succeeding(last.record, record);
+      }),
 
     /** Changes the record of a member. Does nothing if there is none, or if `edit` returns its argument. */
     update: (id: NodeId, edit: (record: NodeRecord) => NodeRecord): Promise<void> =>
-      changeMember(parts, id, (last) => last && edit(last)),
+      changeMember(parts, id, (last) => Promise.resolve(last && edit(last.record))),
 
     /**
      * Forgets a member, so that its id may come back with another key. False when there is none, or it has
@@ -104,12 +109,12 @@ export function memberTable(parts: TableParts) {
 async function changeMember(
   parts: TableParts,
   id: NodeId,
-  edit: (last: NodeRecord | undefined) => NodeRecord | undefined,
+  edit: (last: Versioned<NodeRecord> | undefined) => Promise<NodeRecord | undefined>,
 ): Promise<void> {
   const subject = nodeSubject(id);
   for (let tries = 0; tries < REGISTER_TRIES_MAX; tries += 1) {
     const last = decoded(await parts.read(subject), decodeNode);
-    const record = edit(last?.record);
+    const record = await edit(last);
     if (record === undefined || record === last?.record) return;
     const expected = last === undefined ? 'absent' : { revision: last.revision };
     const outcome = await commitAndAwaitView(parts, { subject, record: encodeRecord(record), expected });
@@ -120,7 +125,6 @@ async function changeMember(
 
 /** The record of a node that starts again keeps its last capacity and remembers its former addresses. */
 function succeeding(last: NodeRecord, record: NodeRecord): NodeRecord {
-  throwIfKeyDiffers(record, last);
   const { capacityBytes, disks } = last;
   const formerAddresses = [...(last.formerAddresses ?? []), `${last.host}:${last.port}`]
     .filter((address) => address !== `${record.host}:${record.port}`)
@@ -132,12 +136,18 @@ function succeeding(last: NodeRecord, record: NodeRecord): NodeRecord {
   };
 }
 
-function throwIfKeyDiffers(record: NodeRecord, known: NodeRecord): void {
-  if (known.peerId === record.peerId) return;
+/** Refuses a new key, unless the member has kept its address and has not started since the last restore. */
+async function requireRestored(
+  { read }: TableParts,
+  record: NodeRecord,
+  { record: known, revision }: Versioned<NodeRecord>,
+): Promise<void> {
+  const restoredAt = (await read(SUCCESSION_SUBJECT))?.revision ?? 0;
+  if (revision < restoredAt && known.host === record.host && known.port === record.port) return;
   throw new PredastoreError(
     'peer-rejected',
     `node ${record.id} is a member with key ${known.peerId} (at ${known.host}:${known.port}), this process has key ` +
       `${record.peerId}. If the data directory was restored, restore its key too. If the machine was replaced, ` +
-      `run "predastore node accept ${record.id}" and start this node again.`,
+      `run "predastore recover --apply" on it, or "predastore node accept ${record.id}" on another node, and start this node again.`,
   );
 }
