@@ -6,7 +6,8 @@
 //   1. The ring is in the metadata before the record is. A change of the machines therefore never changes
 //      the placement of shards by itself.
 //   2. The id of a removed machine is never used again, and a removed machine does not start.
-//   3. A restore of the metadata does not take the layout back: a node writes its newer copy again.
+//   3. A restore of the metadata does not take the layout back: a node writes its newer copy again. A node that
+//      only announces its address does not make its copy newer, because that copy may be outdated.
 
 import { isDeepStrictEqual } from 'node:util';
 import { nodeOf, type Config, type NodeConfig } from '../../config/config.ts';
@@ -19,6 +20,7 @@ import type { NodeId } from '../../core/ids.ts';
 import { dataDirectoryOf, type DataDirectory } from '../../data-directory/data-directory.ts';
 import type { MemberTable } from '../../metadata/metadata-store.ts';
 import type { Timer } from '../../platform/clock.ts';
+import { supervise } from '../../platform/supervise.ts';
 import { ringOfConfig } from '../cluster-ring.ts';
 import { layoutCopyFile, readLayoutCopy, writeLayoutCopy } from './layout-copy.ts';
 import {
@@ -57,6 +59,8 @@ export class ClusterLayout {
   #saving: Promise<void> = Promise.resolve();
   #saveRetry: Timer | undefined;
   #unfollow: (() => void) | undefined;
+  /** The `changed` of the record in which this node has last announced its address. */
+  #announcedIn: string | undefined;
 
   /** Applies the local copy. Throws `invalid-config` if it is unusable or the node was removed. */
   constructor(
@@ -122,16 +126,31 @@ export class ClusterLayout {
       await this.saved();
       throw new RemovedNodeError(this.self);
     }
-    this.#unfollow = members.onChange(() => this.#take(members.cluster?.record));
+    this.#unfollow = members.onChange(() => {
+      this.#take(members.cluster?.record);
+      this.#announceAgain();
+    });
   }
 
   /** Writes this node's address into the record, if that lists it. Call it once the node has registered. */
   async announce(): Promise<void> {
     if (this.#record === undefined) return;
-    await this.change((record) => {
-      const known = record.machines.find(({ id }) => id === this.self);
-      return known === undefined ? record : withMachine(record, announced(machineOf(this.node), known));
-    });
+    const { changed } = await this.#change((record) => this.#withOwnAddress(record), { keepsTime: true });
+    this.#announcedIn = changed;
+  }
+
+  #withOwnAddress(record: ClusterRecord): ClusterRecord {
+    const known = record.machines.find(({ id }) => id === this.self);
+    return known === undefined ? record : withMachine(record, announced(machineOf(this.node), known));
+  }
+
+  /** A newer copy that another node has written back does not have the address that this one announced. */
+  #announceAgain(): void {
+    const record = this.#record;
+    if (record === undefined || (this.#announcedIn ?? record.changed) === record.changed) return;
+    this.#announcedIn = record.changed;
+    if (!isDeepStrictEqual(this.#withOwnAddress(record), record))
+      supervise(this.announce(), this.#runtime.log, 'announcing the address again');
   }
 
   /**
@@ -139,7 +158,14 @@ export class ClusterLayout {
    * throw to refuse; then nothing changes. The epoch, the time and the list of removed ids are set here. When
    * this resolves, the result is in force on this node.
    */
-  async change(edit: (record: ClusterRecord) => ClusterRecord): Promise<ClusterRecord> {
+  change(edit: (record: ClusterRecord) => ClusterRecord): Promise<ClusterRecord> {
+    return this.#change(edit, { keepsTime: false });
+  }
+
+  async #change(
+    edit: (record: ClusterRecord) => ClusterRecord,
+    { keepsTime }: { readonly keepsTime: boolean },
+  ): Promise<ClusterRecord> {
     const members = present(this.#members, 'the metadata of the layout');
     for (let tries = 0; tries < CHANGE_TRIES_MAX; tries += 1) {
       const stored = await members.readCluster();
@@ -150,7 +176,9 @@ export class ClusterLayout {
       const edited = setsCode ? withFixedErasure(result) : result;
       if (isDeepStrictEqual(edited, stored?.record)) return edited;
       // A copy is written back as it is. With a new time, an outdated copy would replace the newer ones.
-      const next = isDeepStrictEqual(edited, this.#record) ? edited : this.#successor(before, edited);
+      const next = isDeepStrictEqual(edited, this.#record)
+        ? edited
+        : this.#successor(before, edited, keepsTime);
       if (members.ring === undefined) await members.changeRing(ringOfConfig(this.config), 'absent');
       const expected = stored === undefined ? 'absent' : { revision: stored.revision };
       if ((await members.changeCluster(next, expected)).kind !== 'committed') continue;
@@ -194,7 +222,7 @@ export class ClusterLayout {
     return { ...first, epoch: 0, erasureFromFiles: true };
   }
 
-  #successor(before: ClusterRecord, edited: ClusterRecord): ClusterRecord {
+  #successor(before: ClusterRecord, edited: ClusterRecord, keepsTime: boolean): ClusterRecord {
     const now = new Date(this.#runtime.clock.nowMs()).toISOString();
     const kept = new Set(edited.machines.map(({ id }) => id));
     const gone = before.machines.map(({ id }) => id).filter((id) => !kept.has(id));
@@ -202,7 +230,7 @@ export class ClusterLayout {
       ...edited,
       id: before.id,
       epoch: before.epoch + 1,
-      changed: now > before.changed ? now : before.changed,
+      changed: !keepsTime && now > before.changed ? now : before.changed,
       removed: [...new Set([...before.removed, ...edited.removed, ...gone])].sort((a, b) => a - b),
     };
     const flaw = clusterFields(next);
