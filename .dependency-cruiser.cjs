@@ -57,6 +57,11 @@ const MAY_IMPORT = {
     ...['config', 'auth', 'bus', 'transport', 'segments', 'shards', 'metadata', 'objects', 'service'],
     ...['maintenance', 'health', 'gateway', 'pki', 'data-directory', 'nats-server'],
   ],
+  'node-recovery': [
+    ...GROUND,
+    ...['config', 'bus', 'segments', 'metadata', 'objects', 'recovery'],
+    ...['data-directory', 'disks', 'nats-server', 'cluster'],
+  ],
   reencoding: [...GROUND, 'config', 'shards', 'metadata', 'objects', 'maintenance', 'health', 'cluster'],
   roles: [...GROUND, 'auth', 'service', 'cluster'],
   'fast-reads': [...GROUND, 'buckets', 'service', 'health'],

@@ -15,6 +15,7 @@ import { INIT, JOIN, TOKEN } from './declarations/enrollment.ts';
 import { FAST_READS } from './declarations/fast-reads.ts';
 import { METADATA } from './declarations/metadata.ts';
 import { NODE } from './declarations/node.ts';
+import { RECOVER } from './declarations/recover.ts';
 import { ROLE, SESSION } from './declarations/role.ts';
 import { RS } from './declarations/rs.ts';
 import { SNAPSHOT } from './declarations/snapshot.ts';
@@ -386,6 +387,7 @@ For a [[site]] of the configuration file, site set changes only accounts and buc
   },
   oidc: OIDC,
   webhook: WEBHOOK,
+  recover: RECOVER,
   'rebuild-metadata': {
     args: '[CLUSTER]',
     summary: 'recover lost JetStream metadata of a stopped cluster; a dry run without --apply',

@@ -48,7 +48,7 @@ export function writeMetadataLabel(metadataDirectory: string, { node, id }: Meta
 export function requireMetadataMounted(dataDirectory: string): void {
   const pointer = readPointer(dataDirectory);
   if (pointer === undefined || readMetadataLabel(pointer.path)?.id === pointer.id) return;
-  const lost = `If the disk is lost, create that directory on a new one and delete ${join(dataDirectory, POINTER_FILE)}`;
+  const lost = 'If the disk is lost, mount a new one and run `predastore recover`';
   throw new PredastoreError(
     'store-failed',
     `${pointer.path} does not hold the metadata of this node. Mount its disk. ${lost}.`,

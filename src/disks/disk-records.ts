@@ -70,7 +70,7 @@ export async function readDiskList({ diskListFile }: DataDirectory): Promise<Dis
   if (content === undefined) return undefined;
   const parsed = parse(LIST, content);
   if (typeof parsed !== 'string') return parsed;
-  const remedy = 'Restore it, or move it aside and add the disks again with `predastore disk add`';
+  const remedy = 'Run `predastore recover`';
   throw new PredastoreError('store-damaged', `${diskListFile} cannot be used: ${parsed}. ${remedy}.`);
 }
 

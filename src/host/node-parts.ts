@@ -7,6 +7,8 @@ import { present } from '../core/assert.ts';
 import { requireUnreservedId } from '../enrollment/activation.ts';
 import { startEnrollment } from '../enrollment/server/start-enrollment.ts';
 import type { MetadataPlane } from '../metadata/metadata-store.ts';
+import { finishRecovery } from '../node-recovery/finish-recovery.ts';
+import { endRecovery } from '../node-recovery/recovery-request.ts';
 import type { ShardStore } from '../segments/shard-store.ts';
 import { withStartupRetry } from '../platform/startup-retry.ts';
 import { createShardClient } from '../shards/client/node-shard-client.ts';
@@ -59,6 +61,7 @@ export class NodeParts {
   readonly #weights: CapacityPublisher;
   readonly #lines: ShardViewTransport;
   #members: MetadataMembers | undefined;
+  #isRecovered = false;
 
   constructor(parts: Lifecycle, settings: NodeSettings, runtime: Runtime, ground: Ground) {
     this.#parts = parts;
@@ -90,6 +93,7 @@ export class NodeParts {
       await this.#startWithoutStorage(services, bus, keys);
       return undefined;
     }
+    this.#isRecovered = await this.#withClusterKeyCheck(keys, () => this.#finishRecovery(bus, keys));
     const metadata = await this.#withClusterKeyCheck(keys, () => this.#startMetadata(bus, keys.clusterKey));
     await this.#parts.start(
       'layout',
@@ -178,6 +182,21 @@ export class NodeParts {
     return withClusterKeyCheck({ ...keys, config, self: node.id }, this.#runtime, work);
   }
 
+  #rollbackPlan(): ReturnType<typeof rollbackPlanOf> {
+    const { config, node } = this.#settings;
+    const { endpoint, certificate } = this.#ground;
+    const showWaiting = (reason: string): Promise<void> =>
+      endpoint.showWaiting(reason, { config, node, certificate });
+    return rollbackPlanOf({ ...this.#ground, showWaiting });
+  }
+
+  async #finishRecovery({ control: connection }: Bus, keys: NodeKeys): Promise<boolean> {
+    const { config, node } = this.#settings;
+    const { onWaiting } = await this.#rollbackPlan();
+    const plan = { config, self: node.id, connection, directory: this.#directory, keys, onWaiting };
+    return finishRecovery(plan, this.#runtime);
+  }
+
   async #startMetadata(bus: Bus, clusterKey: Uint8Array): Promise<MetadataPlane> {
     const { config, node } = this.#settings;
     const hasSystem = config.nats.urls.length === 0 || config.nats.system !== undefined;
@@ -187,10 +206,7 @@ export class NodeParts {
     const holdsShards = await mayHoldShards(this.#directory);
     const [layout, runtime] = [this.#layout, this.#runtime];
     const plan = { config, layout, self: node.id, bus, system, directory: view, holdsShards, restoreMarker };
-    const { endpoint, certificate } = this.#ground;
-    const showWaiting = (reason: string): Promise<void> =>
-      endpoint.showWaiting(reason, { config, node, certificate });
-    const rollback = await rollbackPlanOf({ ...this.#ground, showWaiting });
+    const rollback = await this.#rollbackPlan();
     const earlierData = earlierDataSearch({ node, layout, directory: this.#directory }, clusterKey);
     const metadata = await this.#parts.start(
       'metadata',
@@ -288,12 +304,14 @@ export class NodeParts {
       weights: this.#weights,
       members: metadata.members,
       record,
+      isRecovered: this.#isRecovered,
     };
     await this.#parts.start(
       'member',
       () => startMember(member, this.#runtime),
       (started) => started.stop(),
     );
+    if (this.#isRecovered) await endRecovery(this.#directory);
     return { bus, metadata, membership, shards, disks };
   }
 

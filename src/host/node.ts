@@ -11,6 +11,7 @@ import {
   claimDataDirectory,
   dataDirectoryOf,
   releaseDataDirectory,
+  whileClaimed,
   type DataDirectory,
 } from '../data-directory/data-directory.ts';
 import { ClusterLayout } from '../cluster/layout/cluster-layout.ts';
@@ -27,7 +28,12 @@ import { LocalRole } from '../cluster/members/local-role.ts';
 import { RequestGate } from '../gateway/request-gate.ts';
 import { AdminPort } from '../spinifex/admin-port/admin-port.ts';
 import { NodeStatusPort } from '../spinifex/node-status/node-status-port.ts';
+import { discardStream, StreamDiscarded } from '../node-recovery/discard-stream.ts';
+import { requirePreparedRecovery } from '../node-recovery/recovery-request.ts';
 import type { NodeComponents } from './node-components.ts';
+
+/** A member that still runs would hand the discarded stream back to this one. */
+const MEMBERS_STOP_MS = 3_000;
 
 export interface RunningNode {
   /** The node started with fenced metadata, and serves no requests. */
@@ -50,6 +56,19 @@ export interface RunningNode {
 
 /** Resolves when the node answers requests; stops what it has started when a part cannot be. */
 export async function startNode(settings: NodeSettings, runtime: Runtime): Promise<RunningNode> {
+  try {
+    return await startOnce(settings, runtime);
+  } catch (error) {
+    if (!(error instanceof StreamDiscarded)) throw error;
+    runtime.log.warn('the metadata stream is outdated: starting again without it', { reason: error.message });
+    const directory = dataDirectoryOf(settings.basePath, settings.node.id);
+    await whileClaimed(directory, () => discardStream(directory, runtime));
+    await runtime.clock.sleep(MEMBERS_STOP_MS);
+    return startNode(settings, runtime);
+  }
+}
+
+async function startOnce(settings: NodeSettings, runtime: Runtime): Promise<RunningNode> {
   const parts = new Lifecycle(runtime.clock, runtime.log);
   const builder = new NodeBuilder(parts, settings, runtime);
   const node = {
@@ -118,6 +137,7 @@ class NodeBuilder {
       async (started) => started?.stop(),
     );
     await this.#claimDirectory();
+    await requirePreparedRecovery(this.#directory);
     await persistKeyChoice(this.#settings, this.#directory);
     await this.#startCertificate(keys.clusterKey);
     await requireKeyOfDisks(this.#directory, keys);

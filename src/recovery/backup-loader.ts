@@ -5,12 +5,15 @@
 // and reports it. The loader does so only if every node listed in the backup was scanned. Otherwise the
 // shards may be on an unscanned node, and the record stays; it is reported if it cannot be read.
 
-import type { ObjectRecord, PartRecord } from '../contracts/records.ts';
+import type { ClusterRecord } from '../contracts/cluster-record.ts';
+import type { NodeRecord, ObjectRecord, PartRecord } from '../contracts/records.ts';
 import type { NodeId, WriteId } from '../core/ids.ts';
 import { readBackup, type BackupSummary } from './backup-format.ts';
 import {
   decodeBucket,
+  decodeCluster,
   decodeKmsKey,
+  decodeNode,
   decodeObject,
   decodePart,
   encodeObject,
@@ -18,6 +21,7 @@ import {
 } from '../metadata/records/record-codec.ts';
 import { markIn } from '../metadata/snapshots/retained-rows.ts';
 import {
+  CLUSTER_SUBJECT,
   kmsKeyOf,
   objectSubject,
   parseSubject,
@@ -38,25 +42,29 @@ export interface VerifiedBackup {
   readonly path: string;
   readonly summary: BackupSummary;
   /** Nodes that had joined. */
-  readonly members: ReadonlySet<NodeId>;
+  readonly members: ReadonlyMap<NodeId, NodeRecord>;
+  /** Undefined if the cluster had no record. */
+  readonly layout: ClusterRecord | undefined;
   /** Writes that no record named any more. */
   readonly replaced: ReadonlySet<WriteId>;
 }
 
 /** Throws `metadata-corrupt`. */
 export async function verifyBackup(path: string): Promise<VerifiedBackup> {
-  const members = new Set<NodeId>();
+  const members = new Map<NodeId, NodeRecord>();
+  let layout: ClusterRecord | undefined;
   const replaced = new Set<WriteId>();
   const items = readBackup(path);
   for (;;) {
     const next = await items.next();
-    if (next.done === true) return { path, summary: next.value, members, replaced };
+    if (next.done === true) return { path, summary: next.value, members, layout, replaced };
     if (next.value.kind === 'replaced') {
       replaced.add(next.value.write);
       continue;
     }
     const name = parseSubject(next.value.subject);
-    if (name.kind === 'node') members.add(Number(name.id) as NodeId);
+    if (name.kind === 'node') members.set(Number(name.id) as NodeId, decodeNode(next.value.payload));
+    if (next.value.subject === CLUSTER_SUBJECT) layout = decodeCluster(next.value.payload);
   }
 }
 
@@ -101,7 +109,7 @@ export class BackupLoader {
   constructor(parts: CopyParts) {
     this.#parts = parts;
     this.snapshots = new SnapshotLoader(parts.view, parts.filler);
-    this.#believesAbsence = [...parts.copy.members].every((node) => parts.asked.has(node));
+    this.#believesAbsence = [...parts.copy.members.keys()].every((node) => parts.asked.has(node));
   }
 
   async load(): Promise<void> {

@@ -12,13 +12,14 @@ import { withStoreKeys, type StoreKeyFiles } from '../../data-directory/node-key
 import { systemClock } from '../../platform/clock.ts';
 import {
   copiesOf,
-  describeCopies,
-  describeShardMetadata,
   metadataFromShards,
-  rebuildModeOf,
+  markForRestoring,
   type StoppedNode,
-} from '../maintenance/shard-metadata.ts';
-import { describeView, markForRestoring, reportView, type ViewReport } from '../maintenance/view-report.ts';
+} from '../../node-recovery/shard-metadata.ts';
+import { describeCopies, describeShardMetadata } from '../../node-recovery/rebuild-text.ts';
+import { presentDisks } from '../maintenance/present-disks.ts';
+import { rebuildModeOf } from '../maintenance/rebuild-metadata.ts';
+import { describeView, reportView, type ViewReport } from '../maintenance/view-report.ts';
 import type { Input } from '../command-table.ts';
 import { misuse, report, say } from '../command.ts';
 import { clusterAccess, variable, type ClusterAccess } from './cluster-access.ts';
@@ -87,6 +88,7 @@ async function fromShards(
   const [target] = nodes;
   if (target === undefined)
     throw misuse(`no shards of a node are in ${placesOf(all)}. Is --base-path right?`);
+  for (const { directory } of nodes) await presentDisks(directory);
   const rebuilt = await withStoreKeys(keyFiles, (keys) =>
     metadataFromShards({ nodes, target, keys, ...rebuildModeOf(flags) }),
   );

@@ -10,16 +10,16 @@ import type { S3dFlags } from '../s3d-flags.ts';
 import { EXIT, misuse } from '../command.ts';
 import {
   copiesOf,
-  describeCopies,
-  describeShardMetadata,
   lacksDisk,
   metadataFromShards,
-  rebuildModeOf,
+  markForRestoring,
   shardsOf,
   type StoppedNode,
-} from './shard-metadata.ts';
-import { describeView, markForRestoring, reportView } from './view-report.ts';
-import { writeRecordFile } from './record-file.ts';
+} from '../../node-recovery/shard-metadata.ts';
+import { describeCopies, describeShardMetadata } from '../../node-recovery/rebuild-text.ts';
+import { presentDisks } from './present-disks.ts';
+import { describeView, reportView } from './view-report.ts';
+import { writeRecordFile } from '../../node-recovery/record-file.ts';
 
 const APPLIED =
   'The next start of this node restores the stream; it refuses if the stream is there and holds records.';
@@ -54,6 +54,7 @@ async function fromShards(
   keyFiles: StoreKeyFiles,
   flags: S3dFlags<'rebuild-metadata'>,
 ): Promise<number> {
+  await presentDisks(target.directory);
   const report = await withStoreKeys(keyFiles, (keys) =>
     metadataFromShards({ nodes: [target], target, keys, ...rebuildModeOf(flags) }),
   );
@@ -68,6 +69,7 @@ export function exportRecords(settings: NodeSettings, flags: S3dFlags<'export-re
   const directory = dataDirectoryOf(basePath, node.id);
   return whileClaimed(directory, async () => {
     let damagedBytes = 0;
+    await presentDisks(directory);
     const isPartial = await lacksDisk({ id: node.id, directory });
     const count = await withStoreKeys(settings, (keys) => {
       const shards = shardsOf({ id: node.id, directory }, keys, (bytes) => (damagedBytes += bytes));
@@ -79,4 +81,15 @@ export function exportRecords(settings: NodeSettings, flags: S3dFlags<'export-re
     process.stderr.write('A disk was not read. Mount it and export again, or use this file if it is lost.\n');
     return EXIT.failed;
   });
+}
+
+export function rebuildModeOf(
+  flags: S3dFlags<'rebuild-metadata'>,
+): Record<'applies' | 'completesUploads' | 'fromCopies', boolean> {
+  const {
+    apply = false,
+    'complete-uploads': completesUploads = false,
+    'from-copies': fromCopies = false,
+  } = flags;
+  return { applies: apply, completesUploads, fromCopies };
 }

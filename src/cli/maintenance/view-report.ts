@@ -1,5 +1,4 @@
-// Reports what the view of a stopped node can restore of a lost metadata stream, and writes the marker file
-// that makes the node restore it at its next start.
+// Reports what the view of a stopped node can restore of a lost metadata stream.
 
 import type { NodeId } from '../../core/ids.ts';
 import { whileClaimed, type DataDirectory } from '../../data-directory/data-directory.ts';
@@ -14,7 +13,6 @@ import type { ViewRecord } from '../../metadata/view/stored-row.ts';
 import { View } from '../../metadata/view/view.ts';
 import { systemClock } from '../../platform/clock.ts';
 import { createLogger } from '../../platform/json-logger.ts';
-import { PRIVATE_MODE, replaceFile } from '../../platform/atomic-file.ts';
 
 export interface ViewReport {
   /** When the stream was made that the view pictures. */
@@ -33,15 +31,10 @@ export interface ViewReport {
 
 /** Reads and verifies the whole view. Refuses a node that runs. */
 export function reportView(directory: DataDirectory, node: NodeId): Promise<ViewReport> {
-  return whileClaimed(directory, () => look(directory.view, node));
+  return whileClaimed(directory, () => inspectView(directory.view, node));
 }
 
-/** Has the next start of the node restore the stream. */
-export function markForRestoring(directory: DataDirectory): Promise<void> {
-  return replaceFile(directory.restoreMarker, '', PRIVATE_MODE);
-}
-
-async function look(directory: string, node: NodeId): Promise<ViewReport> {
+export async function inspectView(directory: string, node: NodeId): Promise<ViewReport> {
   const view = await View.open({ directory, clock: systemClock, logger: createLogger('warn', { node }) });
   try {
     await view.check(new AbortController().signal);

@@ -42,7 +42,7 @@ export function readLayoutCopy(
   throw new PredastoreError(
     'invalid-config',
     record === undefined
-      ? `${file} names cluster ${clusterId}, but ${path} is missing. Check that the data directory is mounted. If its disk was lost, copy ${COPY_FILE} there from another node.`
+      ? `${file} names cluster ${clusterId}, but ${path} is missing. Check that the data directory is mounted. If its disk was lost, run \`predastore recover\`.`
       : `${file} names cluster ${clusterId}, but ${directory.path} belongs to cluster ${record.id}. Use the data directory of this cluster.`,
   );
 }
@@ -54,9 +54,7 @@ function recordIn(path: string): ClusterRecord | undefined {
     const code = systemCodeOf(error);
     if (code === 'ENOENT' || code === 'ENOTDIR') return undefined;
     const remedy =
-      code === 'EACCES'
-        ? 'Run the command as the owner of the data directory'
-        : `Replace it with the ${COPY_FILE} of another node`;
+      code === 'EACCES' ? 'Run the command as the owner of the data directory' : 'Run `predastore recover`';
     throw new PredastoreError(
       'invalid-config',
       `${path} cannot be read: ${messageOf(error)}. ${remedy}.`,

@@ -15,14 +15,16 @@ interface MemberPlan {
   readonly members: MemberTable;
   readonly record: NodeRecord;
   readonly clusterKey: Uint8Array;
+  /** The operator has recovered this node, so it may have a new key. */
+  readonly isRecovered?: boolean;
 }
 
 export async function startMember(
-  { layout, weights, members, record, clusterKey }: MemberPlan,
+  { layout, weights, members, record, clusterKey, isRecovered }: MemberPlan,
   runtime: Runtime,
 ): Promise<{ stop(): Promise<void> }> {
   const described = { ...record, ...selfDescription(layout, clusterKey), capabilities: CAPABILITIES };
-  await withStartupRetry(runtime, 'joining', () => members.register(described));
+  await withStartupRetry(runtime, 'joining', () => members.register(described, isRecovered));
   await withStartupRetry(runtime, 'announcing the address', () => layout.announce());
   if (layout.isRemoved) {
     // The node was removed while it started, and must not count for the quorum of the views.

@@ -57,7 +57,7 @@ export async function healView(parts: HealerParts): Promise<void> {
       logger.info('Replaced the damaged metadata view');
       [not, pauseMs] = [[self], LOOK_MS];
     } catch (error) {
-      logger.error('Cannot replace the damaged metadata view yet (docs/operate.md)', {
+      logger.error('Cannot replace the damaged metadata view yet (docs/recovery.md)', {
         reason: messageOf(error),
       });
       // Theirs may have healed since.

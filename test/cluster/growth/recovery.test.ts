@@ -3,7 +3,7 @@
 import { cp, mkdir, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
-import { documentedCommands } from '../../support/documented-commands.ts';
+import { EARLIER_PROCEDURES } from '../../support/earlier-procedures.ts';
 import { VerifyingClient } from '../../support/growth/client.ts';
 import { Machines } from '../../support/machines.ts';
 import { SeededChance } from '../../support/seeded-chance.ts';
@@ -87,7 +87,7 @@ test('a machine that lost its data directory returns under its id', async () => 
 });
 
 test('lost metadata is restored from a view', async () => {
-  const [verify, moveAside, apply] = documentedCommands('recovery.md', 'Restore lost metadata', 4);
+  const [verify, moveAside, apply] = EARLIER_PROCEDURES['Restore lost metadata'];
   await Promise.all([first.stop(), second.stop()]);
   for (const machine of machines.all) await runInDataDirectory(machine, `${verify}\n${moveAside}`);
   // The killed machine has the oldest view. The other two may differ by their last bookkeeping records.

@@ -9,7 +9,7 @@ import {
 } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { NO_READ_CACHE, TestCluster } from '../../support/cluster.ts';
-import { documentedCommands } from '../../support/documented-commands.ts';
+import { EARLIER_PROCEDURES } from '../../support/earlier-procedures.ts';
 import { until } from '../../support/until.ts';
 
 const Bucket = 'kept';
@@ -68,7 +68,7 @@ test('a restore from a backup keeps a snapshot, its lock and a schedule', async 
 
   await cluster.stop(1);
   expect(await run('s3d rebuild-metadata')).toMatch(/3 snapshotObjects.* \d snapshot/);
-  const [moveAside, , , apply] = documentedCommands('recovery.md', 'Restore from a copy', 4);
+  const [moveAside, , , apply] = EARLIER_PROCEDURES['Restore from a copy'];
   await run(moveAside);
   expect(await run(apply)).toMatch(/Snapshots restored from the copy: \d\.\n(?!Snapshots with)/);
   await cluster.restart(1);

@@ -1,4 +1,4 @@
-// The recovery procedures of docs/operate.md and docs/deploy.md, run with the commands that the pages print.
+// The recovery procedures that use `s3d` commands and `mv`, and the backup of the data directories.
 //
 // The tests share one cluster and build on each other. It grows from one node first, which truncates its stream.
 
@@ -25,6 +25,7 @@ import type { ReplyOf } from '../../../src/contracts/operations.ts';
 import { systemClock } from '../../../src/platform/clock.ts';
 import { NO_READ_CACHE, TEST_CREDENTIALS, TestCluster } from '../../support/cluster.ts';
 import { documentedCommands } from '../../support/documented-commands.ts';
+import { EARLIER_PROCEDURES } from '../../support/earlier-procedures.ts';
 import { until } from '../../support/until.ts';
 import { verifiableBytes } from '../../support/verifiable-bytes.ts';
 
@@ -112,7 +113,7 @@ async function expectOperatorSettings(): Promise<void> {
 
 /** Steps 1 to 3 of "Restore from a copy". Returns the commands of steps 4 and 5. */
 async function gatherRecords(): Promise<string[]> {
-  const [moveAside, exportRecords, ...rest] = documentedCommands('recovery.md', 'Restore from a copy', 4);
+  const [moveAside, exportRecords, ...rest] = EARLIER_PROCEDURES['Restore from a copy'];
   await stopAll();
   await runOnAll(moveAside);
   for (const node of [2, 3]) {
@@ -192,7 +193,7 @@ test('"Restore lost metadata" brings back everything: plain, in parts, copied, o
 
   // The first pass records which stream the shards belong to.
   await orphansOf({ start: 'orphans' });
-  const [look, moveAside, apply, accept] = documentedCommands('recovery.md', 'Restore lost metadata', 4);
+  const [look, moveAside, apply, accept] = EARLIER_PROCEDURES['Restore lost metadata'];
   await stopAll();
   const looked = await cluster.predastore('rebuild-metadata');
   expect(looked).toMatchObject({ code: 0 });
@@ -221,7 +222,7 @@ test('"Restore lost metadata" brings back everything: plain, in parts, copied, o
 }, 240_000);
 
 test('"Replace a disk or a machine" refills an empty node', async () => {
-  const [accept, waitForRepair] = documentedCommands('recovery.md', 'Replace a disk or a machine', 2);
+  const [accept, waitForRepair] = EARLIER_PROCEDURES['Replace a disk or a machine'];
   await cluster.stop(2);
   await rm(pathOf(2), { recursive: true });
   await run(1, accept);
@@ -233,8 +234,8 @@ test('"Replace a disk or a machine" refills an empty node', async () => {
 }, 240_000);
 
 test('"Rebuild a damaged index" and "Replace a view" bring back a node with both files overwritten', async () => {
-  const [rebuildIndex] = documentedCommands('recovery.md', 'Rebuild a damaged index', 1);
-  const [replaceView] = documentedCommands('recovery.md', 'Replace a view', 1);
+  const [rebuildIndex] = EARLIER_PROCEDURES['Rebuild a damaged index'];
+  const [replaceView] = EARLIER_PROCEDURES['Replace a view'];
   const view = (await readdir(pathOf(3, 'view'))).find((name) => /^view-\d+\.lmdb$/.test(name))!;
   for (const file of [pathOf(3, 'segments', 'index', 'data.mdb'), pathOf(3, 'view', view)])
     await writeFile(file, (await readFile(file)).fill(0xa5));
@@ -248,7 +249,7 @@ test('"Rebuild a damaged index" and "Replace a view" bring back a node with both
 
 test('"Back up the data directories" restores the cluster; a view that survived is fenced until "Replace a view"', async () => {
   const commands = documentedCommands('recovery.md', 'Back up the data directories', 2);
-  const [replaceView] = documentedCommands('recovery.md', 'Replace a view', 1);
+  const [replaceView] = EARLIER_PROCEDURES['Replace a view'];
   const [backUp, restore] = commands.map((text) => async () => {
     // The nodes share a base path here, so each one has it to itself for a moment.
     for (const node of NODES) {
@@ -394,7 +395,7 @@ test('a stream that is lost and remade while nodes run is answered with 503, ala
 }, 120_000);
 
 test('"Restore from the shards alone" brings back the objects that have bytes of their own', async () => {
-  const [commands] = documentedCommands('recovery.md', 'Restore from the shards alone', 1);
+  const [commands] = EARLIER_PROCEDURES['Restore from the shards alone'];
   await gatherRecords();
   // On one machine the other program finds the shards by itself, and refuses to read a node twice.
   const twice = await cluster.predastore('rebuild-metadata', '--from-shards');

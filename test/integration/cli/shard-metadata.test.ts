@@ -4,13 +4,13 @@ import { createWriteStream } from 'node:fs';
 import { mkdir, readFile, readdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
-import { RECORD_FILE_END, writeRecordFile } from '../../../src/cli/maintenance/record-file.ts';
+import { RECORD_FILE_END, writeRecordFile } from '../../../src/node-recovery/record-file.ts';
 import {
   lacksDisk,
   metadataFromShards,
   shardsOf,
   type StoppedNode,
-} from '../../../src/cli/maintenance/shard-metadata.ts';
+} from '../../../src/node-recovery/shard-metadata.ts';
 import type { BlobRecord, ObjectRecord } from '../../../src/contracts/records.ts';
 import { composeWriteId, nodeId } from '../../../src/core/ids.ts';
 import { dataDirectoryOf } from '../../../src/data-directory/data-directory.ts';

@@ -42,7 +42,7 @@ test('a copy that is damaged or of another cluster is refused with a remedy', as
   const text = await readFile(join(GOLDEN.path, 'cluster.json'), 'utf8');
   for (const damaged of ['', text.slice(0, 100), text.replace('192.0.2.1', '192.0.2.7')]) {
     await writeFile(join(path, 'cluster.json'), damaged);
-    expect(() => readLayoutCopy({ path }, FILE)).toThrow(/cannot be read.*cluster.json of another node/);
+    expect(() => readLayoutCopy({ path }, FILE)).toThrow(/cannot be read.*predastore recover/);
   }
   expect(() => readLayoutCopy(GOLDEN, { ...FILE, clusterId: 'f'.repeat(32) })).toThrow('belongs to cluster');
 });

@@ -12,9 +12,9 @@ import { createInterface } from 'node:readline';
 import type { Readable, Writable } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { createGunzip, createGzip } from 'node:zlib';
-import { messageOf, PredastoreError } from '../../core/errors.ts';
-import { nodeId, parseWriteId, type NodeId } from '../../core/ids.ts';
-import type { FoundShard } from '../../recovery/embedded-record-table.ts';
+import { messageOf, PredastoreError } from '../core/errors.ts';
+import { nodeId, parseWriteId, type NodeId } from '../core/ids.ts';
+import type { FoundShard } from '../recovery/embedded-record-table.ts';
 
 export const RECORD_FILE_END = '.records.gz';
 

@@ -1,0 +1,33 @@
+// Declares `predastore recover`.
+
+import { ACCESS, JSON_OPTION } from '../shared-options.ts';
+
+export const RECOVER = {
+  args: '[CLUSTER]',
+  summary: 'recover a stopped node from its disks, peers and backups; a dry run without --apply',
+  options: {
+    '--disk PATH...': 'a surviving disk of the node',
+    '--backup PATH...': 'a metadata backup, or a directory of them',
+    '--peer HOST[:PORT]...': 'another machine of the cluster, and the NATS port; default 4222',
+    '--without ID...': 'do not wait for this node, which is lost',
+    '--replace-view': 'give up the view of this node',
+    '--rebuild': 'give up every view and the stream, and use a backup and the shards',
+    '--complete-uploads': 'in a rebuild, make objects of multipart uploads whose completion is not known',
+    '--apply': 'recover, instead of only reporting',
+    ...JSON_OPTION,
+    '--config-dir DIR': ACCESS.options['--config-dir DIR'],
+    '--node ID': 'the node of a configuration file (PREDASTORE_NODE); default: those on this machine',
+    '--base-path DIR': 'base directory of the data (PREDASTORE_BASE_PATH)',
+    '--metadata-path DIR': 'base directory of the metadata, if it has one (PREDASTORE_METADATA_PATH)',
+    '--encryption-key-file FILE': ACCESS.options['--encryption-key-file FILE'],
+    '--previous-encryption-key-file FILE': 'the old key, during key rotation',
+    '--cluster-key-file FILE': ACCESS.options['--cluster-key-file FILE'],
+    // The command runs itself with these (recover/file-checks.ts).
+    '--check-view DIR': '',
+    '--check-index DIR': '',
+  },
+  details: `Stop the node, or every node if the cluster does not serve. Run this on each, repeat it with --apply, and
+start them. It deletes nothing. If it is interrupted, repeat it. CLUSTER is the configuration file of the nodes
+(PREDASTORE_CONFIG).`,
+  load: async () => (await import('../recover/recover.ts')).recover,
+} as const;

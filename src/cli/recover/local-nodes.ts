@@ -1,0 +1,106 @@
+// Finds the nodes that `predastore recover` works on, and continues as their user.
+
+import { existsSync, statSync, type Stats } from 'node:fs';
+import { lchown, mkdir, readdir } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { processNodes } from '../../config/config.ts';
+import type { NodeSettings } from '../../config/node-settings.ts';
+import { withoutUndefined } from '../../config/schema.ts';
+import { errorCodeOf } from '../../core/errors.ts';
+import { dataDirectoryOf } from '../../data-directory/data-directory.ts';
+import { clusterKeyFileOf } from '../../data-directory/node-keys.ts';
+import type { Input } from '../command-table.ts';
+import { misuse, type Flags } from '../command.ts';
+import { variable } from '../commands/cluster-access.ts';
+import { clusterNamed } from '../commands/clusters.ts';
+import { defaultNode } from '../commands/default-node.ts';
+import { resolveSettings } from '../s3d-settings.ts';
+
+const DIRECTORY_MODE = 0o700;
+
+/** The settings that `s3d` would have, with those of the further blob nodes of each process. */
+export function localNodes(input: Input<'recover'>): readonly NodeSettings[] {
+  return processesOf(input).flatMap((settings) => {
+    const { config, node, basePath } = settings;
+    const clusterKeyFile = clusterKeyFileOf(settings, dataDirectoryOf(basePath, node.id));
+    const further = config.nodes.filter(({ runBy }) => runBy === node.id);
+    return [settings, ...further.map((own) => ({ ...settings, clusterKeyFile, node: own }))];
+  });
+}
+
+function processesOf({ flags, cluster: named }: Input<'recover'>): readonly NodeSettings[] {
+  const { 'config-dir': configDir } = flags;
+  if (configDir !== undefined && named !== undefined)
+    throw misuse(`--config-dir and ${named} both name a cluster. Keep one of them.`);
+  const cluster = named ?? variable('config');
+  const installed = defaultNode({ configDir, cluster, environment: process.env });
+  const given: Flags = { ...flags, 'config-dir': undefined };
+  if (installed !== undefined)
+    return [resolveSettings(given, { ...installed.variables, ...process.env }).settings];
+  const local = clusterNamed(cluster);
+  const hasOwnPlaces = local.config.hostEntries;
+  const defaults = withoutUndefined({
+    'base-path': variable('base-path') ?? (hasOwnPlaces ? undefined : local.directory),
+    'encryption-key-file':
+      variable('encryption-key-file') ?? (hasOwnPlaces ? undefined : local.encryptionKeyFile),
+  });
+  const settingsOf = (node?: number): NodeSettings =>
+    resolveSettings(
+      { ...defaults, ...given, config: local.config.file, ...(node && { node: String(node) }) },
+      process.env,
+    ).settings;
+  if ((flags.node ?? variable('node')) !== undefined || hasOwnPlaces) return [settingsOf()];
+  const all = processNodes(local.config).map(({ id }) => settingsOf(id));
+  // The directory of `up` or `dev` holds every node, also one whose data directory is lost.
+  if (all.every(({ basePath }) => basePath === local.directory) && existsSync(local.encryptionKeyFile))
+    return all;
+  const present = all.filter(({ basePath, node }) => existsSync(dataDirectoryOf(basePath, node.id).path));
+  if (present.length > 0) return present;
+  try {
+    return [settingsOf()];
+  } catch (error) {
+    if (errorCodeOf(error) !== 'invalid-config') throw error;
+    throw misuse(
+      `no node of ${local.config.file} has a data directory here. Check --base-path, and name the node with --node.`,
+      error,
+    );
+  }
+}
+
+/**
+ * Makes a process of root the user of the node, so that the node can use the files that it writes. With
+ * `applies`, that user first gets the empty directories that root has made on a new disk.
+ */
+export async function becomeNodeUser(
+  settings: NodeSettings,
+  disks: readonly string[],
+  applies: boolean,
+): Promise<void> {
+  if (process.getuid?.() !== 0) return;
+  const { basePath, metadataPath, node, encryptionKeyFile } = settings;
+  const directory = dataDirectoryOf(basePath, node.id);
+  const { path, nodeKeyFile } = directory;
+  const evidence = existsSync(nodeKeyFile) ? [nodeKeyFile] : [path, ...disks, basePath, encryptionKeyFile];
+  const owner = evidence.map(statOf).find((found) => found !== undefined && found.uid !== 0);
+  if (owner === undefined) return;
+  const metadata = metadataPath === undefined ? directory.metadata : join(metadataPath, `node-${node.id}`);
+  if (applies) {
+    for (const own of [basePath, path]) await handOver(own, owner);
+    if (existsSync(dirname(metadata))) await handOver(metadata, owner);
+  }
+  process.setgroups?.([owner.gid]);
+  process.setgid?.(owner.gid);
+  process.setuid?.(owner.uid);
+}
+
+/** Creates the directory if it is missing. It changes the owner only if root has no files in it. */
+async function handOver(path: string, { uid, gid }: Stats): Promise<void> {
+  await mkdir(path, { recursive: true, mode: DIRECTORY_MODE });
+  const names = (await readdir(path)).filter((name) => name !== 'lost+found');
+  const isUnused = names.every((name) => statOf(join(path, name))?.uid === uid);
+  if (isUnused && statOf(path)?.uid === 0) await lchown(path, uid, gid);
+}
+
+function statOf(path: string): Stats | undefined {
+  return statSync(path, { throwIfNoEntry: false });
+}

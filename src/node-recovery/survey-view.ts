@@ -1,0 +1,137 @@
+// Decides which view a stopped node starts with: its own, that of a metadata mirror, or none.
+//
+// Invariant: a usable view is moved aside only on the operator's word, for a mirror that goes further, or while
+// another node serves.
+
+import { existsSync } from 'node:fs';
+import { rename, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { errorCodeOf, messageOf } from '../core/errors.ts';
+import { moveAside } from '../data-directory/move-aside.ts';
+import { inspectMirror, restoreMirror, type MirrorSummary } from '../disks/mirror/restore-mirror.ts';
+import { systemFiles } from '../platform/files.ts';
+import type { StreamFacts } from './recovery-rules.ts';
+import type { SurveyedDisks } from './survey-disks.ts';
+import type { FoundView, Survey } from './survey.ts';
+
+export interface SurveyedView {
+  readonly source: 'view' | 'mirror' | undefined;
+  readonly isDamaged: boolean;
+}
+
+interface FoundMirror extends MirrorSummary {
+  readonly path: string;
+}
+
+const NONE = { source: undefined, isDamaged: false } as const;
+
+/** `served`: the stream, if another node serves from it. */
+export async function surveyView(
+  survey: Survey,
+  disks: SurveyedDisks,
+  served: StreamFacts | undefined,
+): Promise<SurveyedView> {
+  const view = await ownView(survey);
+  if (served !== undefined) return besideServingNodes(survey, view, served);
+  const isUsable = view !== undefined && view.unusable === undefined;
+  const mirror = survey.options.rebuilds ? undefined : await bestMirror(survey, disks);
+  if (mirror !== undefined && (!isUsable || isBetter(mirror, view))) {
+    planMirror(survey, mirror, disks);
+    return { source: 'mirror', isDamaged: false };
+  }
+  if (!isUsable) {
+    if (view !== undefined) planAside(survey);
+    return NONE;
+  }
+  if (mirror !== undefined && mirror.stream !== view.stream)
+    survey.losses.push(
+      `the mirror on ${mirror.path} is of an earlier stream, and is not used. To use it, add --replace-view`,
+    );
+  if (view.damage !== undefined)
+    survey.losses.push(
+      'the corrupt records of the view, if no other node has an intact one. --rebuild uses a backup and the shards instead',
+    );
+  return { source: 'view', isDamaged: view.damage !== undefined };
+}
+
+async function ownView({ directory, options, checks, found }: Survey): Promise<FoundView | undefined> {
+  if (!existsSync(directory.view)) return undefined;
+  if (options.rebuilds || options.replacesView)
+    return { stream: '', applied: 0, fence: '', unusable: 'it is given up' };
+  const view = await checks.view(directory.view);
+  const { stream, applied, fence, damage } = view;
+  if (applied === 0 && damage === undefined) return undefined;
+  const flaws = [damage && `damaged: ${damage}`, fence && `fenced: ${fence}`].filter(Boolean);
+  found.push(
+    `a view${applied === 0 ? '' : ` up to change ${applied} of the stream of ${stream}`} (${flaws.join('; ') || 'intact'})`,
+  );
+  return view;
+}
+
+function besideServingNodes(survey: Survey, view: FoundView | undefined, stream: StreamFacts): SurveyedView {
+  if (view === undefined) return NONE;
+  const isOtherHistory =
+    view.fence !== '' || view.stream !== stream.created || view.applied > stream.lastSequence;
+  if (!isOtherHistory && (view.damage ?? view.unusable) === undefined)
+    return { source: 'view', isDamaged: false };
+  if (isOtherHistory && view.applied > 0)
+    survey.losses.push(
+      'the changes that only this view has, if any. To keep them, stop every node and recover all of them instead',
+    );
+  planAside(survey);
+  return NONE;
+}
+
+function planAside({ directory, runtime, steps }: Survey): void {
+  steps.push({ text: `move ${directory.view} aside`, run: () => moveAside(directory.view, runtime.clock) });
+}
+
+async function bestMirror({ keys, found }: Survey, { all }: SurveyedDisks): Promise<FoundMirror | undefined> {
+  let best: FoundMirror | undefined;
+  for (const { id, path } of all.filter(({ problem }) => problem === undefined)) {
+    const mirror = await inspectMirror(path, keys.clusterKey).catch((error: unknown) => {
+      if (!['metadata-corrupt', 'invalid-key-file'].includes(errorCodeOf(error) ?? '')) throw error;
+      found.push(`an unusable metadata mirror on disk ${id}: ${messageOf(error)}`);
+      return undefined;
+    });
+    if (mirror === undefined) continue;
+    found.push(
+      `a metadata mirror on disk ${id} up to change ${mirror.applied} of the stream of ${mirror.stream}`,
+    );
+    if (best === undefined || isBetter(mirror, best)) best = { ...mirror, path };
+  }
+  return best;
+}
+
+/** The name of a rebuilt view sorts after that of its stream, so no mirror undoes a rebuild. */
+function isBetter(mirror: MirrorSummary, other: Pick<FoundView, 'stream' | 'applied' | 'damage'>): boolean {
+  if (mirror.stream !== other.stream) return mirror.stream > other.stream;
+  return mirror.applied > other.applied || other.damage !== undefined;
+}
+
+function planMirror(survey: Survey, mirror: FoundMirror, { descriptions }: SurveyedDisks): void {
+  const { directory, keys, runtime } = survey;
+  const known = descriptions.filter(({ stream }) => stream >= mirror.stream);
+  const isOutdated = known.some(
+    ({ stream, position }) => stream !== mirror.stream || position > mirror.applied,
+  );
+  survey.losses.push(
+    `the changes after ${new Date(mirror.writtenMs).toISOString()}, unless the stream or another node has them` +
+      (isOutdated
+        ? '. A disk has seen later changes: --rebuild recovers later objects from their shards'
+        : ''),
+  );
+  const run = async (): Promise<void> => {
+    const made = join(directory.metadata, 'view.from-mirror');
+    await rm(made, { recursive: true, force: true });
+    const place = { directory: made, clock: runtime.clock, logger: runtime.log };
+    await restoreMirror({ ...place, diskPath: mirror.path, clusterKey: keys.clusterKey });
+    if (existsSync(directory.view)) await moveAside(directory.view, runtime.clock);
+    await rename(made, directory.view);
+    await systemFiles.syncDirectory(directory.metadata);
+  };
+  survey.steps.push({
+    text: `restore the view from the mirror on ${mirror.path}, and move any other aside`,
+    run,
+  });
+}
