@@ -9,6 +9,7 @@ import { CLUSTER_SUBJECT } from '../../../src/metadata/subjects.ts';
 import { MetadataPlanes } from '../../support/metadata-planes.ts';
 import { startNats } from '../../support/nats-server.ts';
 import { fileOf, LayoutNodes, RUNTIME } from '../../support/layout-nodes.ts';
+import { until } from '../../support/until.ts';
 
 const MIRRORED = { dataShards: 1, parityShards: 2, writeFloor: 2, degradedWrites: true };
 const THREE = fileOf([1, 2, 3]);
@@ -87,6 +88,26 @@ test('after a loss of the metadata, an outdated copy that is written first does 
   const again = await nodes.start(1, THREE);
   expect(again.metadata.members.cluster.record.erasure).toEqual(MIRRORED);
 }, 60_000);
+
+test.each([
+  ['a new address', { hosts: { 2: '192.0.2.22' } }, '192.0.2.22'],
+  ['a new [rs]', { rs: [1, 0] }, '192.0.2.2'],
+])(
+  'after a loss of the metadata, an outdated copy does not win on a node with %s',
+  async (_what, edit, host) => {
+    const [one, two] = await nodes.startAll(THREE);
+    await one.layout.change((seed) => seed);
+    await two.layout.change((record) => record);
+    await nodes.stop(2);
+    await one.layout.change((record) => ({ ...record, erasure: MIRRORED }));
+    await nodes.loseMetadata();
+    await nodes.start(2, fileOf([1, 2, 3], edit));
+    const { members } = (await nodes.start(1, THREE)).metadata;
+    await until(async () => members.cluster.record.machines[1].host === host);
+    expect(members.cluster.record.erasure).toEqual(MIRRORED);
+  },
+  60_000,
+);
 
 test('a node refuses to start with the data directory of another cluster', async () => {
   const [one] = await nodes.startAll(THREE);
