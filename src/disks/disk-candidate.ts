@@ -14,7 +14,7 @@ import { INDEX_DIRECTORY, SEGMENTS_DIRECTORY } from '../segments/store-directory
 import type { Disk } from './disk.ts';
 import { deviceOf, PROBE_FILE, storeIdAt } from './disk-probe.ts';
 import { foreignOwner, LABEL_FILE, readLabel, type DiskOwner } from './disk-records.ts';
-import { READ_ONLY_REMEDY } from './open-disk.ts';
+import { READ_ONLY_REMEDY } from './write-access.ts';
 
 const ELSEWHERE = 'Choose a directory on another disk';
 

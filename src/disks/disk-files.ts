@@ -14,7 +14,8 @@ export interface DiskFilesParts {
   readonly path: string;
   /** How many operations may run at once. Direct writes have their own limit in platform/files.ts. */
   readonly threadsMax: () => number;
-  readonly onError: (error: unknown, path: string) => void;
+  /** `isRead`: the operation read the contents of a file. */
+  readonly onError: (error: unknown, path: string, isRead: boolean) => void;
 }
 
 export class DiskFiles implements Files {
@@ -52,7 +53,7 @@ export class DiskFiles implements Files {
 
   async open(path: string, mode: OpenMode): Promise<OpenFile> {
     const open = (): Promise<OpenFile> => this.#parts.files.open(path, mode);
-    const file = await (mode === 'create' ? this.#change(path, open) : this.run(path, open));
+    const file = await (mode === 'create' ? this.#change(path, open) : this.run(path, open, true));
     return this.#wrap(path, file);
   }
 
@@ -84,12 +85,16 @@ export class DiskFiles implements Files {
     return this.run(path, () => this.#parts.files.identityOf(path));
   }
 
+  readUncached(path: string): Promise<void> {
+    return this.run(path, async () => this.#parts.files.readUncached?.(path), true);
+  }
+
   /** Runs an operation on `path` when the disk may use another thread. */
-  async run<T>(path: string, operation: () => Promise<T>): Promise<T> {
+  async run<T>(path: string, operation: () => Promise<T>, isRead = false): Promise<T> {
     if (this.#threads < this.#parts.threadsMax()) this.#threads += 1;
     else await new Promise<void>((resolve) => this.#waiting.add(resolve));
     try {
-      return await this.#watch(path, operation);
+      return await this.#watch(path, operation, isRead);
     } finally {
       this.#releaseThread();
     }
@@ -105,13 +110,13 @@ export class DiskFiles implements Files {
     this.#threads -= 1;
   }
 
-  async #watch<T>(path: string, operation: () => Promise<T>): Promise<T> {
+  async #watch<T>(path: string, operation: () => Promise<T>, isRead = false): Promise<T> {
     const entry = { sinceTick: this.#tick };
     this.#running.add(entry);
     try {
       return await operation();
     } catch (error) {
-      this.#parts.onError(error, path);
+      this.#parts.onError(error, path, isRead);
       throw error;
     } finally {
       this.#running.delete(entry);
@@ -143,12 +148,12 @@ export class DiskFiles implements Files {
         const write = (): Promise<void> => file.pwrite(bytes, position);
         return isDirect ? this.#watch(path, write) : this.run(path, write);
       },
-      pread: (into, position) => this.run(path, () => file.pread(into, position)),
+      pread: (into, position) => this.run(path, () => file.pread(into, position), true),
       preadSync: (into, position) => {
         try {
           return file.preadSync(into, position);
         } catch (error) {
-          this.#parts.onError(error, path);
+          this.#parts.onError(error, path, true);
           throw error;
         }
       },

@@ -1,6 +1,6 @@
-// Moves shards between the disks of a node. It empties draining disks, copies the shards of read-only disks
-// (which cannot be opened after a restart), and removes the duplicates that a returning disk brings back. It
-// also separates the shards of one write that a node stored while it had only one disk.
+// Moves shards between the disks of a node. It empties draining disks, copies the shards of read-only disks,
+// and removes the duplicates that a returning disk brings back. It also separates the shards of one write that
+// a node stored while it had only one disk.
 //
 // It keeps no position. What remains on a disk is the work that remains, so a drain resumes after a crash.
 //

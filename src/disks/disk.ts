@@ -1,7 +1,7 @@
 // One disk of a node. It opens the store, watches the disk, and opens the store again when the disk returns.
 //
 //   ok         The store serves reads and writes. A full disk is ok; its store refuses new shards.
-//   read-only  The write probe is refused. The store serves reads.
+//   read-only  Writes are refused or fail. The store is opened again without write access, and serves reads.
 //   hung       A file operation has not returned for a long time. The store stays open but is not used.
 //   failed     The disk is unmounted or returns errors. The store is closed.
 //
@@ -14,7 +14,6 @@
 //      overloaded process does not fail its disks.
 
 import { PredastoreError, errorCodeOf, errorOf, messageOf, systemCodeOf } from '../core/errors.ts';
-import type { SpaceReserve } from '../data-directory/space-reserve.ts';
 import { settledWithin, type Clock } from '../platform/clock.ts';
 import type { Files, SpaceStat } from '../platform/files.ts';
 import { ifExists } from '../platform/if-exists.ts';
@@ -23,9 +22,10 @@ import { supervise } from '../platform/supervise.ts';
 import type { DiskStore, StoreTotals } from '../segments/shard-store.ts';
 import type { SegmentStoreOptions } from '../segments/store-options.ts';
 import { DiskFiles } from './disk-files.ts';
-import { deviceOf, isDeviceError, isResourceError, probeWrite, storeIdAt } from './disk-probe.ts';
+import { deviceOf, isDeviceError, isResourceError, storeIdAt } from './disk-probe.ts';
 import type { DiskEntry, DiskOwner } from './disk-records.ts';
-import { openDisk, READ_ONLY_REMEDY } from './open-disk.ts';
+import { openDisk, type OpenedDisk } from './open-disk.ts';
+import { WriteAccess } from './write-access.ts';
 
 export const TICK_MS = 2_000;
 /** New shards avoid a disk whose oldest operation is this old. */
@@ -39,7 +39,10 @@ const POOL_WAIT_TICKS = 5;
 const RETRY_TICKS = 150;
 /** The same for other causes, such as permissions, which an operator may correct at any time. */
 const REOPEN_TICKS = 10;
-/** A disk fails after this many device errors in at least SICK_FILES files, even if its probe succeeds. */
+/**
+ * After this many device errors in at least SICK_FILES files, a disk is no longer written to, even if its
+ * probe succeeds. It fails if the last one was the error of a read.
+ */
 const SICK_ERRORS = 32;
 const SICK_FILES = 4;
 const CLOSE_WAIT_MS = 5_000;
@@ -81,12 +84,13 @@ export class Disk {
   readonly #logger: Logger;
   readonly #baseFiles: Files;
   readonly #files: DiskFiles;
+  readonly #access: WriteAccess;
   readonly #stopping = new AbortController();
   readonly #guarded = new Set<(error: Error) => void>();
   #keys: MasterKeys;
   #condition: DiskCondition = 'opening';
   #problem: string | undefined;
-  #opened: { readonly store: DiskStore; readonly reserve: SpaceReserve } | undefined;
+  #opened: OpenedDisk | undefined;
   #closing: Promise<void> = Promise.resolve();
   #checking: Promise<void> | undefined;
   #isNew = false;
@@ -107,7 +111,13 @@ export class Disk {
       files: this.#baseFiles,
       path: disk.path,
       threadsMax: parts.threadsMax,
-      onError: (error, path) => this.#noteError(error, path),
+      onError: (error, path, isRead) => this.#noteError(error, path, isRead),
+    });
+    this.#access = new WriteAccess({
+      files: this.#files,
+      path: disk.path,
+      tick: () => this.#tick,
+      suspensionTicks: () => this.#pauseTicks(RETRY_TICKS),
     });
   }
 
@@ -273,23 +283,28 @@ export class Disk {
     const [keys, isNew] = [this.#keys, this.#isNew];
     this.#isNew = false;
     const own = { directory: this.path, files: this.#files, clock, logger: this.#logger };
-    const plan = { entry: this.entry, owner, isNew, options: { ...storeOptions, ...keys, ...own } };
+    const options = { ...storeOptions, ...keys, ...own };
+    const plan = { entry: this.entry, owner, isNew, access: this.#access, options };
     const outcome = await openDisk(plan).catch((error: unknown) => {
       this.openError = error;
       throw error;
     });
-    if (outcome.kind === 'missing') {
-      this.#fail(outcome.problem, 0);
+    if (outcome.kind === 'missing' || outcome.kind === 'unusable') {
+      this.#fail(outcome.problem, outcome.kind === 'missing' ? 0 : REOPEN_TICKS);
       return;
     }
     this.#opened = outcome;
     this.space = await this.#files.statfs(this.path);
     const isSeparate = deviceOf(this.#files.identity ?? '') !== homeDevice;
     this.entry = { ...this.entry, store: outcome.store.totals().storeId, isSeparate };
-    if (isSeparate) outcome.reserve.start();
+    if (isSeparate && outcome.kind === 'writable') outcome.reserve.start();
     this.#nextWriteProbeTick = this.#tick + WRITE_PROBE_TICKS;
-    await this.#applyKey();
-    this.#become('ok', undefined);
+    await this.#serve(outcome.kind === 'read-only' ? outcome.problem : undefined);
+  }
+
+  async #serve(writeProblem: string | undefined): Promise<void> {
+    if (writeProblem === undefined && this.#condition !== 'ok') await this.#applyKey();
+    this.#become(writeProblem === undefined ? 'ok' : 'read-only', writeProblem);
   }
 
   async #probe(): Promise<void> {
@@ -302,15 +317,17 @@ export class Disk {
       return;
     }
     this.space = await files.statfs(this.path);
-    if (!isThorough) return;
-    const access = await probeWrite(files, this.path);
+    if (isThorough) await this.#probeWrites();
+  }
+
+  async #probeWrites(): Promise<void> {
+    const problem = await this.#access.problem();
     if (this.#opened === undefined || (this.#condition === 'hung' && this.isSlow)) return;
-    if (access === 'read-only') {
-      this.#become('read-only', `${this.path} is read-only. ${READ_ONLY_REMEDY}, or remove the disk.`);
-      return;
-    }
-    if (this.#condition !== 'ok') await this.#applyKey();
-    this.#become('ok', undefined);
+    if ((problem === undefined) === (this.#opened.kind === 'writable')) return this.#serve(problem);
+    // A writable store goes on compacting, and after a failed commit its index may refuse reads too.
+    this.#become('opening', `${this.path} is being opened again.`);
+    void this.#closeStore();
+    await this.#open();
   }
 
   async #isInPlace(isThorough: boolean): Promise<boolean> {
@@ -327,25 +344,30 @@ export class Disk {
     return outcome;
   }
 
-  #noteError(error: unknown, path: string): void {
+  #noteError(error: unknown, path: string, isRead: boolean): void {
     // The store removes files that may not exist, and handles a full disk itself.
-    if (['ENOENT', 'ENOSPC', 'EDQUOT'].includes(systemCodeOf(error) ?? '') || this.#condition !== 'ok')
-      return;
+    if (['ENOENT', 'ENOSPC', 'EDQUOT'].includes(systemCodeOf(error) ?? '')) return;
+    if (this.#condition !== 'ok' && !(this.#condition === 'read-only' && isRead)) return;
     this.#suspect();
     // The only disk stays in use for as long as its probe succeeds, because nothing could take its place.
-    if (!isDeviceError(error) || this.#parts.isAlone()) return;
+    if (isDeviceError(error) && !this.#parts.isAlone()) this.#countError(error, path, isRead);
+  }
+
+  #countError(error: unknown, path: string, isRead: boolean): void {
     if (this.#tick - this.#errors.sinceTick > RETRY_TICKS)
       this.#errors = { sinceTick: this.#tick, count: 0, paths: new Set() };
     const errors = this.#errors;
     errors.count += 1;
     if (errors.paths.size < SICK_FILES) errors.paths.add(path);
-    if (errors.count >= SICK_ERRORS && errors.paths.size >= SICK_FILES)
-      this.#fail(this.#describe(error), RETRY_TICKS);
+    if (errors.count < SICK_ERRORS || errors.paths.size < SICK_FILES) return;
+    errors.count = 0;
+    if (isRead) this.#fail(this.#describe(error), RETRY_TICKS);
+    else this.#access.suspend(error);
   }
 
   /** Probes the disk now, or at the next tick if it has been suspected in this one already. */
   #suspect(): void {
-    if (this.#condition !== 'ok') return;
+    if (this.store === undefined) return;
     this.#nextWriteProbeTick = this.#tick;
     if (this.#suspectedTick === this.#tick) return;
     this.#suspectedTick = this.#tick;
@@ -363,10 +385,13 @@ export class Disk {
     return `If the disk is lost, run \`predastore disk replace ${this.id}\`.`;
   }
 
+  /** Nothing takes the place of the only disk, so one transient error must not stop the node for minutes. */
+  #pauseTicks(ticks: number): number {
+    return this.#parts.isAlone() ? Math.min(ticks, REOPEN_TICKS) : ticks;
+  }
+
   #fail(problem: string, retryTicks: number): void {
-    // Nothing takes the place of the only disk, so one transient error must not stop the node for minutes.
-    this.#nextOpenTick =
-      this.#tick + (this.#parts.isAlone() ? Math.min(retryTicks, REOPEN_TICKS) : retryTicks);
+    this.#nextOpenTick = this.#tick + this.#pauseTicks(retryTicks);
     this.#become('failed', problem);
     void this.#closeStore();
   }
@@ -376,7 +401,8 @@ export class Disk {
     const opened = this.#opened;
     if (opened === undefined) return this.#closing;
     this.#opened = undefined;
-    this.#closing = Promise.all([opened.reserve.stop(), opened.store.close()]).then(
+    const reserve = opened.kind === 'writable' ? opened.reserve : undefined;
+    this.#closing = Promise.all([reserve?.stop(), opened.store.close()]).then(
       () => undefined,
       (error: unknown) => this.#logger.warn('a disk did not close cleanly', { reason: messageOf(error) }),
     );
@@ -386,14 +412,16 @@ export class Disk {
   #become(condition: DiskCondition, problem: string | undefined): void {
     if (this.#stopping.signal.aborted) return;
     // The disk may have failed while the probe that found it readable was running.
-    if (this.#opened === undefined && (condition === 'ok' || condition === 'read-only')) return;
-    const before = this.#condition;
+    if (this.#opened === undefined && ['ok', 'read-only'].includes(condition)) return;
+    const [before, hadProblem] = [this.#condition, this.#problem !== undefined];
     this.#condition = condition;
     this.#problem = problem;
     if (condition === before) return;
-    if (condition !== 'ok') this.#logger.error(`a disk is ${condition}`, { problem });
-    else if (before !== 'opening') this.#logger.info('a disk is in service again', { path: this.path });
     if (this.store === undefined) this.#rejectGuarded();
+    // The outcome of the opening is announced, so that no repair starts for the short time until then.
+    if (condition === 'opening') return;
+    if (condition !== 'ok') this.#logger.error(`a disk is ${condition}`, { problem });
+    else if (hadProblem) this.#logger.info('a disk is in service again', { path: this.path });
     this.#parts.onChange(this);
   }
 

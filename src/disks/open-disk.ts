@@ -16,17 +16,16 @@ import { openSegmentStore } from '../segments/segment-store.ts';
 import type { DiskStore } from '../segments/shard-store.ts';
 import type { SegmentStoreOptions } from '../segments/store-options.ts';
 import type { DiskFiles } from './disk-files.ts';
-import { probeWrite, storeIdAt } from './disk-probe.ts';
+import { isDeviceError, storeIdAt } from './disk-probe.ts';
 import { foreignOwner, readLabel, writeLabel, type DiskEntry, type DiskOwner } from './disk-records.ts';
-
-export const READ_ONLY_REMEDY =
-  'Mount it read-write, and let the user of s3d write to it (its systemd unit protects /usr, /etc and /home)';
+import type { WriteAccess } from './write-access.ts';
 
 export interface OpenPlan {
   readonly entry: DiskEntry;
   readonly owner: DiskOwner;
   /** Whether a store may be created in a directory that has none. */
   readonly isNew: boolean;
+  readonly access: WriteAccess;
   readonly options: SegmentStoreOptions & {
     readonly files: DiskFiles;
     readonly clock: Clock;
@@ -34,19 +33,45 @@ export interface OpenPlan {
   };
 }
 
+export type OpenedDisk =
+  | { readonly kind: 'writable'; readonly store: DiskStore; readonly reserve: SpaceReserve }
+  | { readonly kind: 'read-only'; readonly store: DiskStore; readonly problem: string };
+
 export type OpenOutcome =
-  | { readonly kind: 'open'; readonly store: DiskStore; readonly reserve: SpaceReserve }
-  /** The disk is not there, is read-only, or something else is in its place. */
-  | { readonly kind: 'missing'; readonly problem: string };
+  | OpenedDisk
+  /** The disk is not there, or something else is in its place. */
+  | { readonly kind: 'missing'; readonly problem: string }
+  /** The disk takes no writes, and its store cannot be opened without them. */
+  | { readonly kind: 'unusable'; readonly problem: string };
 
 export async function openDisk(plan: OpenPlan): Promise<OpenOutcome> {
-  const { files, directory, clock, logger } = plan.options;
+  const { files, directory } = plan.options;
   // The identity is taken first, so that an unmount during the checks below stops every later write.
   files.identity = await ifExists(files.identityOf(directory), ['ENOTDIR']);
   const problem = await whyMissing(plan);
   if (problem !== undefined) return { kind: 'missing', problem };
-  if ((await probeWrite(files, directory)) === 'read-only')
-    return { kind: 'missing', problem: `${directory} is read-only. ${READ_ONLY_REMEDY}.` };
+  const writeProblem = await plan.access.problem();
+  if (writeProblem !== undefined) return openReadOnly(plan, writeProblem);
+  try {
+    return await openWritable(plan);
+  } catch (error) {
+    if (!isDeviceError(error)) throw error;
+    return openReadOnly(plan, plan.access.suspend(error));
+  }
+}
+
+async function openReadOnly({ isNew, options }: OpenPlan, problem: string): Promise<OpenOutcome> {
+  if (isNew) return { kind: 'unusable', problem };
+  try {
+    return { kind: 'read-only', store: await openSegmentStore({ ...options, isReadOnly: true }), problem };
+  } catch (error) {
+    if (isDeviceError(error)) throw error;
+    return { kind: 'unusable', problem: `${problem} Its shards cannot be read (${messageOf(error)}).` };
+  }
+}
+
+async function openWritable(plan: OpenPlan): Promise<OpenedDisk> {
+  const { files, directory, clock, logger } = plan.options;
   const reserve = new SpaceReserve({ files, clock, log: logger, directories: [directory] });
   await reserve.makeRoom();
   await requireStartupSpace(files, [directory]);
@@ -56,7 +81,7 @@ export async function openDisk(plan: OpenPlan): Promise<OpenOutcome> {
   await label(plan).catch((error: unknown) =>
     logger.warn('the label of a disk cannot be written', { reason: messageOf(error) }),
   );
-  return { kind: 'open', store, reserve };
+  return { kind: 'writable', store, reserve };
 }
 
 async function whyMissing({ entry, owner, isNew, options }: OpenPlan): Promise<string | undefined> {

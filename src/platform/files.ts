@@ -7,7 +7,7 @@
 import * as fs from 'node:fs';
 import * as promises from 'node:fs/promises';
 import { getSystemErrorName } from 'node:util';
-import { errorOf } from '../core/errors.ts';
+import { errorOf, systemCodeOf } from '../core/errors.ts';
 import { nativeCore, type NativeCore } from '../native/addon.ts';
 import { Limiter } from './limiter.ts';
 
@@ -67,6 +67,11 @@ export interface Files {
   statfs(path: string): Promise<SpaceStat>;
   /** Tells this file or directory from any other on this machine, and from copies of it. */
   identityOf(path: string): Promise<string>;
+  /**
+   * Reads the first page of a file from the device instead of the page cache, and discards it. Does nothing
+   * on a file system without direct I/O.
+   */
+  readUncached?(path: string): Promise<void>;
 }
 
 /** Only the owner reads a store: it holds other people's data, sealed or not. */
@@ -234,7 +239,28 @@ async function openNode(path: string, mode: OpenMode, directWriters: Limiter): P
   return new NodeFile(descriptor, directWriters);
 }
 
+/** The alignment that `malloc` guarantees on every supported system. */
+const ALIGNMENT_STEP = 8;
+
+/** Direct I/O needs aligned memory, and JavaScript hides addresses, so this tries one offset after another. */
+async function readUncached(path: string): Promise<void> {
+  const unlessInvalid = (error: unknown): undefined => {
+    if (systemCodeOf(error) !== 'EINVAL') throw error;
+    return undefined;
+  };
+  const file = await promises.open(path, fs.constants.O_RDONLY | fs.constants.O_DIRECT).catch(unlessInvalid);
+  if (file === undefined) return;
+  try {
+    const memory = Buffer.alloc(2 * PAGE_BYTES);
+    for (let at = 0; at < PAGE_BYTES; at += ALIGNMENT_STEP)
+      if ((await file.read(memory, at, PAGE_BYTES, 0).catch(unlessInvalid)) !== undefined) return;
+  } finally {
+    await file.close();
+  }
+}
+
 const pathOperations: Omit<Files, 'open'> = {
+  readUncached,
   rename: (from, to) => promises.rename(from, to),
   unlink: (path) => promises.unlink(path),
   readdir: (path) => promises.readdir(path),

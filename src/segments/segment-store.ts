@@ -11,6 +11,7 @@ import { PredastoreError, messageOf } from '../core/errors.ts';
 import type { WriteId } from '../core/ids.ts';
 import { LIST_SHARDS_MAX, SHARDS_MAX } from '../core/limits.ts';
 import { shardKeyText, type ShardKey } from '../core/shard-key.ts';
+import { ifExists } from '../platform/if-exists.ts';
 import type { Logger } from '../platform/log.ts';
 import { BatchDelay } from '../platform/batch-delay.ts';
 import { PageCacheBudget } from './write/page-cache-budget.ts';
@@ -70,7 +71,8 @@ const DELETE_KEYS_MAX = 1024;
 
 interface StoreParts {
   readonly options: CheckedOptions;
-  readonly lock: DirectoryLock;
+  /** A read-only store has none. */
+  readonly lock: DirectoryLock | undefined;
   readonly state: StateFile;
   readonly keys: KeyRing;
   readonly index: ShardIndex;
@@ -87,6 +89,7 @@ const DIRECT_WRITERS_MAX = 64;
 /** Opens (or makes) the store in `options.directory`; this process owns the directory until `close`. */
 export async function openSegmentStore(options: SegmentStoreOptions): Promise<DiskStore> {
   const checked = checkOptions(options);
+  if (checked.isReadOnly) return openReadOnly(checked);
   const { files, directory } = checked;
   await onDisk('creating the data directory', files.mkdir(join(directory, SEGMENTS_DIRECTORY)));
   await onDisk('creating the data directory', files.mkdir(join(directory, INDEX_DIRECTORY)));
@@ -106,10 +109,25 @@ export async function openSegmentStore(options: SegmentStoreOptions): Promise<Di
   }
 }
 
-/** A leftover owner row is harmless: it is ignored once this process has exited. */
-async function releaseLock(lock: DirectoryLock, logger: Logger): Promise<void> {
+async function openReadOnly(options: CheckedOptions): Promise<DiskStore> {
+  const { files, directory } = options;
+  const indexDirectory = join(directory, INDEX_DIRECTORY);
+  // LMDB would create the directory.
+  if (((await ifExists(files.readdir(indexDirectory))) ?? []).length === 0)
+    throw new PredastoreError('index-missing', `${directory} has no index`);
+  const index = ShardIndex.open(indexDirectory, options.openIndexTables);
   try {
-    await lock.release();
+    return new SegmentStore(await assemble(options, index, undefined));
+  } catch (error) {
+    await index.close();
+    throw error;
+  }
+}
+
+/** A leftover owner row is harmless: it is ignored once this process has exited. */
+async function releaseLock(lock: DirectoryLock | undefined, logger: Logger): Promise<void> {
+  try {
+    await lock?.release();
   } catch (error) {
     logger.warn('failed to release the data directory lock', { reason: messageOf(error) });
   }
@@ -133,9 +151,9 @@ async function syncNames({ files, directory, logger }: CheckedOptions): Promise<
 async function assemble(
   options: CheckedOptions,
   index: ShardIndex,
-  lock: DirectoryLock,
+  lock: DirectoryLock | undefined,
 ): Promise<StoreParts> {
-  const { files, directory, clock, logger, random } = options;
+  const { files, directory, clock, logger, random, isReadOnly } = options;
   const segmentsDirectory = join(directory, SEGMENTS_DIRECTORY);
   const state = await loadOrCreateState(options, index);
   const { storeId, keySlots } = state.current;
@@ -143,13 +161,21 @@ async function assemble(
   await rejectForeignSegments(files, segmentsDirectory, storeId);
   if (index.stateSequence > state.current.sequence)
     throw storeRewound('the state file is older than the index');
-  // This also replaces a version 1 state, before anything of format 2 is written.
-  const { sequence } = await state.update(() => ({}));
-  await index.setStateSequence(sequence);
-  if (!isCurrent) await rewrapDataKeys(options.masterKey, options, state, keys);
+  if (!isReadOnly) {
+    // This also replaces a version 1 state, before anything of format 2 is written.
+    const { sequence } = await state.update(() => ({}));
+    await index.setStateSequence(sequence);
+    if (!isCurrent) await rewrapDataKeys(options.masterKey, options, state, keys);
+  }
   if (index.marks.size > 0) {
-    const shards = await findLateRows({ files, directory: segmentsDirectory, keys, index, syncs: true });
-    await index.apply(NO_CHANGE);
+    const shards = await findLateRows({
+      files,
+      directory: segmentsDirectory,
+      keys,
+      index,
+      syncs: !isReadOnly,
+    });
+    if (!isReadOnly) await index.apply(NO_CHANGE);
     logger.info('unclean shutdown: recovered the newest index rows from the sidecars', {
       shards,
     });
@@ -164,6 +190,7 @@ async function assemble(
     cache,
     keys,
     random,
+    isReadOnly,
     inlineBytesMax: options.inlineBytesMax,
     directory: segmentsDirectory,
     segmentBytesMax: options.segmentBytesMax,
@@ -279,7 +306,7 @@ class SegmentStore implements DiskStore {
       onBatch,
     });
     this.#compactor = this.#createCompactor();
-    this.#compactor.start();
+    if (!options.isReadOnly) this.#compactor.start();
   }
 
   #createCompactor(): Compactor {
@@ -307,7 +334,7 @@ class SegmentStore implements DiskStore {
   }
 
   async append(request: AppendRequest): Promise<ShardWriter> {
-    this.#assertOpen();
+    this.#assertWritable();
     this.#foreground += 1;
     const { key, lengthBytes } = request;
     assert(request.objectHash.length === 32, 'an object hash has 32 bytes');
@@ -386,7 +413,7 @@ class SegmentStore implements DiskStore {
   }
 
   async delete(keys: readonly ShardKey[]): Promise<number> {
-    this.#assertOpen();
+    this.#assertWritable();
     let removed = 0;
     for (let at = 0; at < keys.length; at += DELETE_KEYS_MAX) {
       removed += await this.#committer.delete(keys.slice(at, at + DELETE_KEYS_MAX));
@@ -441,12 +468,12 @@ class SegmentStore implements DiskStore {
   }
 
   async compact(): Promise<CompactionReport> {
-    this.#assertOpen();
+    this.#assertWritable();
     return this.#compactor.run();
   }
 
   async rotateMasterKey(masterKey: Uint8Array): Promise<'rotated' | 'unchanged'> {
-    this.#assertOpen();
+    this.#assertWritable();
     const { options, state, keys } = this.#parts;
     if (masterKey.length !== KEY_BYTES) {
       throw new PredastoreError('invalid-key-file', `the master key has ${masterKey.length} bytes, not 32`);
@@ -465,7 +492,7 @@ class SegmentStore implements DiskStore {
   async #close(): Promise<void> {
     const { segments, cache, index, lock, options } = this.#parts;
     await this.#compactor.stop();
-    await this.#committer.close();
+    if (!options.isReadOnly) await this.#committer.close();
     try {
       await segments.close();
     } finally {
@@ -474,6 +501,11 @@ class SegmentStore implements DiskStore {
       await releaseLock(lock, options.logger);
       await index.close();
     }
+  }
+
+  #assertWritable(): void {
+    this.#assertOpen();
+    if (this.#parts.options.isReadOnly) throw new PredastoreError('store-failed', 'the store is read-only');
   }
 
   #assertOpen(): void {

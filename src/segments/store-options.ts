@@ -13,7 +13,7 @@ import { KEY_BYTES } from './format/data-key.ts';
 import { FILE_HEADER_BYTES, FRAGMENT_BYTES, INLINE_BYTES_MAX } from './format/extent.ts';
 import { DEFAULT_WATERMARKS, type Watermarks } from './free-space.ts';
 import type { OpenIndexTables } from './index/index-tables.ts';
-import { openLmdbTables } from './index/lmdb-tables.ts';
+import { openLmdbTables, openLmdbTablesReadOnly } from './index/lmdb-tables.ts';
 import type { IndexFlushLimits } from './write/publisher.ts';
 
 export interface SegmentStoreOptions {
@@ -23,6 +23,8 @@ export interface SegmentStoreOptions {
   readonly masterKey: Uint8Array;
   /** The previous master key during a rotation. Data keys that it wraps are rewrapped at startup. */
   readonly previousMasterKey?: Uint8Array | undefined;
+  /** Opens an existing store without changing or locking it. It then refuses every change. */
+  readonly isReadOnly?: boolean;
   readonly clock?: Clock;
   /** The source of keys, salts and nonces. */
   readonly random?: Random;
@@ -79,12 +81,13 @@ export function masterKeysOf({
 
 export function checkOptions(options: SegmentStoreOptions): CheckedOptions {
   const checked: CheckedOptions = {
+    isReadOnly: false,
     clock: systemClock,
     random: kernelRandom,
     logger: silentLogger,
     metrics: noMetrics,
     files: systemFiles,
-    openIndexTables: openLmdbTables,
+    openIndexTables: options.isReadOnly === true ? openLmdbTablesReadOnly : openLmdbTables,
     segmentBytesMax: SEGMENT_BYTES_MAX,
     inlineBytesMax: INLINE_BYTES_MAX,
     watermarks: DEFAULT_WATERMARKS,

@@ -198,6 +198,7 @@ export class DiskNode {
       readdir: (path) => hooked('readdir', path, () => systemFiles.readdir(path)),
       mkdir: (path) => hooked('mkdir', path, () => systemFiles.mkdir(path)),
       syncDirectory: (path) => hooked('syncDirectory', path, () => systemFiles.syncDirectory(path)),
+      readUncached: (path) => hooked('readUncached', path, async () => systemFiles.readUncached?.(path)),
       statfs: (path) => hooked('statfs', path, async () => this.spaces.get(path) ?? systemFiles.statfs(path)),
       identityOf: async (path) => {
         const identity = await hooked('identityOf', path, () => systemFiles.identityOf(path));

@@ -27,7 +27,7 @@ interface StoreState {
   readonly keySlots: readonly KeySlot[];
 }
 
-const STATE_FILE = 'state';
+export const STATE_FILE = 'state';
 const TEMPORARY_FILE = 'state.new';
 const MAGIC = 'PDSTATE\0';
 /**

@@ -46,6 +46,8 @@ export interface SegmentSetParts {
   readonly random: Random;
   readonly segmentBytesMax: number;
   readonly inlineBytesMax: number;
+  /** Dead segments are not removed. */
+  readonly isReadOnly: boolean;
 }
 
 /**
@@ -96,7 +98,8 @@ export class SegmentSet {
     const { index, state } = parts;
     const set = new SegmentSet(parts);
     await set.#discover();
-    if (index.nextSegment === undefined) await index.setNextSegment(state.current.nextSegment);
+    if (index.nextSegment === undefined && !parts.isReadOnly)
+      await index.setNextSegment(state.current.nextSegment);
     const totals = index.totals();
     const isAllAlive =
       totals !== undefined && [...set.#segments.keys()].every((number) => totals.has(number));
@@ -210,7 +213,7 @@ export class SegmentSet {
 
   /** Closes or removes a segment that is no longer needed. Called after every change of its state. */
   settle(segment: Segment): void {
-    if (segment.writers > 0) return;
+    if (segment.writers > 0 || this.#parts.isReadOnly) return;
     if (segment.isDead && segment.extentBytes >= this.#activeReclaimBytes()) this.#shut(segment);
     if (!segment.retired) return;
     if (segment.isDead && this.#segments.delete(segment.number)) {

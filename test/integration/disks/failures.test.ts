@@ -1,6 +1,7 @@
 // A disk that is unmounted, returns errors, hangs or turns read-only costs only its own shards.
 
-import { mkdir, readdir, rm, writeFile } from 'node:fs/promises';
+import { cp, mkdir, readdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
 import { systemClock } from '../../../src/platform/clock.ts';
 import { mayHoldShards, requireKeyOfDisks } from '../../../src/disks/stored-disks.ts';
@@ -121,10 +122,82 @@ test('a disk that returns errors fails, and new shards go to the other one', asy
   await expectReadable(KEYS);
 });
 
-test.each(['EIO', 'EROFS'])('a node whose only disk answers writes with %s starts', async (code) => {
+test.each(['EIO', 'EROFS'])(
+  'the only disk stays readable while writes get %s, also after a restart',
+  async (code) => {
+    await node.start();
+    await Promise.all(KEYS.map((key) => store(node.store, key, 300)));
+    node.fail(1, code, WRITES);
+    await node.untilStates('read-only');
+    await expectReadable(KEYS);
+    await node.restart();
+    expect(node.states).toEqual(['read-only']);
+    await expectReadable(KEYS);
+    await expect(store(node.store, keyOf(100), 10)).rejects.toMatchObject({ code: 'store-failed' });
+    expect(await node.store.delete(KEYS)).toBe(0);
+    node.heal(1);
+    await node.untilStates('active');
+    await store(node.store, keyOf(100), 300);
+    await expectReadable([...KEYS, keyOf(100)]);
+  },
+);
+
+test('a disk that is read-only after a crash serves the shards that its index lacks, and is not changed', async () => {
+  node.plan.storeOptions = { watermarks: { nearFull: 0, full: 0 }, lateness: { msMax: 1e8, rowsMax: 1e6 } };
   await node.start();
-  await node.restart(() => Promise.resolve(node.fail(1, code, WRITES)));
-  expect(node.states).toEqual(['failed']);
+  for (const key of KEYS) await store(node.store, key, 300);
+  const image = join(node.base, 'image');
+  await cp(node.path(1), image, { recursive: true, filter: (path) => !path.endsWith('probe') });
+  const changes: string[] = [];
+  const index = await readFile(join(image, 'index/data.mdb'));
+  node.plan.keys = { masterKey: NEW_KEY, previousMasterKey: MASTER_KEY };
+  await node.restart(async () => {
+    await rm(node.path(1), { recursive: true });
+    await rename(image, node.path(1));
+    node.hooks.set(node.path(1), (operation, path) => {
+      if (!WRITES.includes(operation)) return undefined;
+      if (!path.endsWith('probe')) changes.push(`${operation} ${path}`);
+      throw systemError('EROFS');
+    });
+  });
+  await expectReadable(KEYS);
+  await node.store.close();
+  expect(changes).toEqual([]);
+  expect(index.equals(await readFile(join(node.path(1), 'index/data.mdb')))).toBe(true);
+});
+
+test('a read-only disk without an index fails, and the node starts', async () => {
+  await node.start();
+  await store(node.store, KEYS[0]!, 300);
+  await node.restart(async () => {
+    await rm(join(node.path(1), 'index'), { recursive: true });
+    node.fail(1, 'EROFS', WRITES);
+  });
+  expect(node.status.disks).toMatchObject([
+    { state: 'failed', problem: expect.stringContaining('no index') },
+  ]);
+});
+
+test('a dead disk fails although the page cache still answers reads', async () => {
+  await fillTwo();
+  node.fail(2, 'EIO', [...WRITES, 'readUncached']);
+  await until(() => Promise.resolve(node.events.includes('disk 2 failed')));
+  expect(node.events).not.toContain('disk 2 became read-only');
+});
+
+test('a disk that fails the writes of shards but not its probe becomes read-only', async () => {
+  await fillTwo();
+  node.hooks.set(node.path(2), (operation, path) => {
+    if (operation === 'datasync' && /\.(seg|idx)$/.test(path)) throw systemError('EIO');
+    return undefined;
+  });
+  let write = 100;
+  await until(async () => {
+    await Promise.allSettled([store(node.store, keyOf((write += 1)), 10)]);
+    return node.states.join() === 'active,read-only';
+  });
+  await expectReadable(KEYS);
+  expect(node.events).not.toContain('disk 2 failed');
 });
 
 test('bad sectors in one file do not fail a disk', async () => {
@@ -170,16 +243,24 @@ test('a process that stands still does not fail a disk that has an operation run
   expect(node.events).not.toContain('disk 2 hung');
 });
 
-test('a read-only disk is read, is copied to the other disk, and can then be removed', async () => {
-  await fillTwo();
-  node.fail(2, 'EROFS', WRITES);
-  await node.untilStates('active', 'read-only');
-  await expectReadable(KEYS);
-  await store(node.store, keyOf(100), 10);
-  await until(async () => (await node.ask({})).moves[0]!.complete);
-  expect((await node.ask({ action: 'remove', disk: '2' })).warnings).toEqual([]);
-  await expectReadable(KEYS);
-});
+test.each([
+  ['EROFS', false],
+  ['EIO', false],
+  ['EROFS', true],
+])(
+  'a disk whose writes get %s (from the start: %s) is read, is copied, and can be removed',
+  async (code, atStart) => {
+    await fillTwo();
+    const fail = () => Promise.resolve(node.fail(2, code, WRITES));
+    await (atStart ? node.restart(fail) : fail());
+    await node.untilStates('active', 'read-only');
+    await expectReadable(KEYS);
+    await store(node.store, keyOf(100), 10);
+    await until(async () => (await node.ask({})).moves[0]?.complete === true);
+    expect((await node.ask({ action: 'remove', disk: '2' })).warnings).toEqual([]);
+    await expectReadable(KEYS);
+  },
+);
 
 test('a disk that missed a key rotation fails alone, until the previous key is given', async () => {
   await fillTwo();
