@@ -48,6 +48,17 @@ export class DiskAllocator {
     return only.takesShards ? this.#openOn(only, request) : Promise.reject(only.unavailable());
   }
 
+  /** Opens a writer on one of these disks, and never beside another shard of the write. */
+  async openAmong(disks: readonly Disk[], request: AppendRequest): Promise<GuardedWriter> {
+    const disk = this.#choose(
+      disks.filter(({ takesShards }) => takesShards),
+      request,
+      [],
+    );
+    if (disk === undefined) throw this.#refusal(request.key, new Map());
+    return this.#openOn(disk, request);
+  }
+
   async #openOnAny(request: AppendRequest): Promise<GuardedWriter> {
     const refusals = new Map<Disk, unknown>();
     let leftovers: readonly number[] | undefined;

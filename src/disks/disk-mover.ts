@@ -1,6 +1,6 @@
 // Moves shards between the disks of a node. It empties draining disks, copies the shards of read-only disks,
 // and removes the duplicates that a returning disk brings back. It also separates the shards of one write that
-// a node stored while it had only one disk.
+// a node stored while it had only one disk, and evens out how full the disks are (disk-balance.ts).
 //
 // It keeps no position. What remains on a disk is the work that remains, so a drain resumes after a crash.
 //
@@ -10,6 +10,8 @@
 //   2. A copy is committed only under the lock, and only if the original still exists and no other copy has
 //      appeared. A shard that was deleted or replaced meanwhile does not come back.
 //   3. One disk is worked on at a time.
+//   4. A disk is durably marked as having duplicates before its shards are copied for balance, so the first
+//      pass after a crash removes the second copy.
 
 import { PredastoreError, errorCodeOf, messageOf } from '../core/errors.ts';
 import type { ShardKey } from '../core/shard-key.ts';
@@ -20,6 +22,7 @@ import { supervise } from '../platform/supervise.ts';
 import { Throttle } from '../platform/throttle.ts';
 import type { Disk } from './disk.ts';
 import type { DiskAllocator } from './disk-allocator.ts';
+import { BalancePlan } from './disk-balance.ts';
 import { holds } from './disk-set.ts';
 import { guardedReader, type GuardedWriter } from './guarded-transfers.ts';
 import type { KeyLocks } from './key-locks.ts';
@@ -31,16 +34,21 @@ const WORKERS = 8;
 const SHARD_COST_BYTES = 4096;
 /** The pause before another pass over shards that could not be moved. */
 const RETRY_TICKS = 30;
+/** Six hours. A disk may stay fuller than the others, for example beside a larger mirror. */
+const BALANCE_PAUSE_TICKS = 10_800;
 
 export interface MoverParts {
   readonly disks: () => readonly Disk[];
   readonly allocator: DiskAllocator;
   readonly locks: KeyLocks;
   readonly bytesPerSecondMax: number;
+  readonly fullFraction: number;
   readonly tickMs: number;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly metrics: Metrics;
+  /** Resolves when the list of disks says that this one may have duplicates. */
+  readonly markDuplicates: (disk: Disk) => Promise<void>;
   /** No other disk has a copy of any shard of this disk any more. */
   readonly onDeduplicated: (disk: Disk) => void;
   /** Asks for a repair of a shard that cannot be copied. */
@@ -57,6 +65,13 @@ export interface MoveProgress {
   isComplete: boolean;
 }
 
+interface Pass {
+  readonly disk: Disk;
+  readonly plan: BalancePlan | undefined;
+  readonly progress: MoveProgress;
+  readonly signal: AbortSignal;
+}
+
 export class DiskMover {
   readonly #parts: MoverParts;
   readonly #throttle: Throttle;
@@ -65,13 +80,14 @@ export class DiskMover {
   readonly #running: Promise<void>;
   #changed = new AbortController();
   readonly #progress = new WeakMap<Disk, MoveProgress>();
+  #nextBalanceMs = new WeakMap<Disk, number>();
 
   constructor(parts: MoverParts) {
     this.#parts = parts;
     this.#throttle = new Throttle(parts.clock, parts.bytesPerSecondMax);
     this.#movedBytes = parts.metrics.counter(
       'predastore_disk_moved_bytes_total',
-      'Bytes of shards copied from draining and read-only disks to other disks of the node',
+      'Bytes of shards copied between the disks of the node',
     );
     this.#running = this.#run();
     supervise(this.#running, parts.logger, 'moving shards between disks');
@@ -89,6 +105,7 @@ export class DiskMover {
       if (!isLeaving(disk)) this.#progress.delete(disk);
       else if (progress !== undefined) progress.isComplete = false;
     }
+    this.#nextBalanceMs = new WeakMap();
     this.#changed.abort();
   }
 
@@ -103,12 +120,16 @@ export class DiskMover {
     while (!this.#stopping.signal.aborted) {
       this.#changed = new AbortController();
       const { signal } = this.#changed;
-      for (const disk of disks()) {
-        if (signal.aborted || !this.#hasWork(disk)) continue;
-        await this.#pass(disk, signal).catch((error: unknown) =>
-          logger.warn('moving shards was interrupted', { disk: disk.id, reason: messageOf(error) }),
-        );
-      }
+      const forEachDisk = async (work: (disk: Disk) => Promise<void> | undefined): Promise<void> => {
+        for (const disk of disks()) {
+          if (signal.aborted) return;
+          await work(disk)?.catch((error: unknown) =>
+            logger.warn('moving shards was interrupted', { disk: disk.id, reason: messageOf(error) }),
+          );
+        }
+      };
+      await forEachDisk((disk) => (this.#hasWork(disk) ? this.#pass(disk, undefined, signal) : undefined));
+      await forEachDisk((disk) => this.#balance(disk, signal));
       const awaitsWriters = disks().some((disk) => isLeaving(disk) && this.#awaitsWriters(disk));
       await clock.sleep((awaitsWriters ? 1 : RETRY_TICKS) * tickMs, signal);
     }
@@ -125,7 +146,20 @@ export class DiskMover {
     return this.#parts.disks().length > 1 && this.#progress.get(disk)?.isComplete !== true;
   }
 
-  async #pass(disk: Disk, signal: AbortSignal): Promise<void> {
+  async #balance(disk: Disk, signal: AbortSignal): Promise<void> {
+    const { disks, fullFraction, markDuplicates, clock, tickMs, logger } = this.#parts;
+    if (clock.monotonicMs() < (this.#nextBalanceMs.get(disk) ?? -Infinity)) return;
+    const plan = BalancePlan.of(disk, disks(), fullFraction);
+    if (plan === undefined) return;
+    await markDuplicates(disk);
+    logger.info('balancing the disks: moving shards off a fuller disk', { disk: disk.id });
+    await this.#pass(disk, plan, signal);
+    if (signal.aborted) return;
+    this.#nextBalanceMs.set(disk, clock.monotonicMs() + BALANCE_PAUSE_TICKS * tickMs);
+    logger.info('balancing has ended for a disk', { disk: disk.id });
+  }
+
+  async #pass(disk: Disk, plan: BalancePlan | undefined, signal: AbortSignal): Promise<void> {
     const { clock, logger } = this.#parts;
     const stuck = { count: 0, reason: '' };
     const fresh = { startedMs: clock.monotonicMs(), shards: 0, bytes: 0, stuck, isComplete: false };
@@ -134,7 +168,7 @@ export class DiskMover {
     // A writer that is open now may commit behind the position of this pass.
     const hadWriters = disk.writers > 0;
     await this.#forEachKey(disk, signal, (key) =>
-      this.#settle(disk, key, progress, signal).catch(async (error: unknown) => {
+      this.#settle({ disk, plan, progress, signal }, key).catch(async (error: unknown) => {
         stuck.count += 1;
         stuck.reason ||= messageOf(error);
         if (errorCodeOf(error) === 'shard-corrupt') await this.#parts.reportDamage(key);
@@ -168,10 +202,12 @@ export class DiskMover {
     }
   }
 
-  async #settle(disk: Disk, key: ShardKey, progress: MoveProgress, signal: AbortSignal): Promise<void> {
+  async #settle({ disk, plan, progress, signal }: Pass, key: ShardKey): Promise<void> {
     if (this.#otherHolder(disk, key) === undefined) {
-      if (!isLeaving(disk) && !this.#canSeparate(disk, key)) return;
-      const bytes = await this.#copy(disk, key, signal);
+      const mustMove = isLeaving(disk) || this.#canSeparate(disk, key);
+      const targets = mustMove ? undefined : ((await plan?.reserve(key)) ?? []);
+      if (targets?.length === 0) return;
+      const bytes = await this.#copy(disk, key, signal, targets);
       progress.shards += 1;
       progress.bytes += bytes;
       this.#movedBytes.add(bytes);
@@ -200,15 +236,18 @@ export class DiskMover {
     return this.#parts.disks().find((other) => other !== disk && other.takesShards && holds(other, key));
   }
 
-  /** Resolves with the bytes copied. */
-  async #copy(disk: Disk, key: ShardKey, signal: AbortSignal): Promise<number> {
+  /** Resolves with the bytes copied. Without `targets`, any disk may take the copy. */
+  async #copy(disk: Disk, key: ShardKey, signal: AbortSignal, targets?: readonly Disk[]): Promise<number> {
     const { allocator, locks, logger } = this.#parts;
     const record = await disk.use((store) => store.record(key));
     const reader = record && (await disk.use((store) => store.read(key)));
     if (record === undefined || reader === undefined) return 0;
     let writer: GuardedWriter | undefined;
     try {
-      const target = (writer = await allocator.open({ ...reader.stat, replaces: true }));
+      const request = { ...reader.stat, replaces: true } as const;
+      const target = (writer = await (targets
+        ? allocator.openAmong(targets, request)
+        : allocator.open(request)));
       for await (const chunk of guardedReader(disk, reader, logger).bytes()) {
         await this.#throttle.take(chunk.length, signal);
         signal.throwIfAborted();

@@ -120,6 +120,11 @@ export class NodeDisks {
     this.mover = new DiskMover({
       ...{ ...shared, bytesPerSecondMax, tickMs, clock, metrics },
       reportDamage: async (key) => this.#cluster?.reportDamage(key),
+      fullFraction: watermarks.full,
+      markDuplicates: (disk) => {
+        disk.entry = { ...disk.entry, hasDuplicates: true };
+        return this.#save();
+      },
       onDeduplicated: (disk) => {
         disk.entry = { ...disk.entry, hasDuplicates: false };
         void this.#saveOrLog();
