@@ -30,7 +30,8 @@ export function clusterLink(
   const watchLateLosses = lateLossWatch({
     self,
     changes: metadata.blobs.changes,
-    holds: (key) => node.all.some((disk) => holds(disk, key)),
+    // If a stalled disk turns out to hang, that starts another sweep.
+    holds: (key) => node.all.some((disk) => disk.isStalled || holds(disk, key)),
     onLoss: () => coverage.invalidate('a write lost a shard with a disk'),
     clock,
   });

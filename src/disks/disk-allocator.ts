@@ -66,6 +66,11 @@ export class DiskAllocator {
       const untried = this.#parts.disks().filter((disk) => disk.takesShards && !refusals.has(disk));
       const disk = this.#choose(untried, request, leftovers ?? []);
       if (disk === undefined) {
+        const stalled = untried.find(({ isStalled }) => isStalled);
+        if (stalled !== undefined) {
+          await stalled.whileStalled();
+          continue;
+        }
         if (leftovers !== undefined) throw this.#refusal(request.key, refusals);
         leftovers = await this.#leftoversOn(untried, request);
         continue;
@@ -89,10 +94,8 @@ export class DiskAllocator {
     );
     // A replacement on the same disk takes the place of the old shard in one transaction.
     const holder = replaces && separate.find((disk) => disk.lookUp((store) => store.holds(key)));
-    const prompt = separate.filter((disk) => !disk.isSlow);
-    const usable = prompt.length > 0 ? prompt : separate;
-    const apart = usable.filter((disk) => !this.#sharesFileSystem(disk, key));
-    return holder ?? this.#byFreeSpace(apart.length > 0 ? apart : usable);
+    const apart = separate.filter((disk) => !this.#sharesFileSystem(disk, key));
+    return holder ?? this.#byFreeSpace(apart.length > 0 ? apart : separate);
   }
 
   /** Whether another shard of the write is on another disk of the same file system. They fail together. */
@@ -116,6 +119,7 @@ export class DiskAllocator {
 
   /** Committed and claimed shards of a write; undefined if the disk cannot tell. */
   #indicesOn(disk: Disk, writeId: WriteId): readonly number[] | undefined {
+    if (disk.isStalled) return undefined;
     const committed = disk.lookUp((store) => store.indicesOf(writeId));
     const claims = this.#claims.get(writeId) ?? [];
     return committed?.concat(claims.filter((claim) => claim.disk === disk).map(({ index }) => index));

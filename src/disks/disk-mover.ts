@@ -23,7 +23,7 @@ import { Throttle } from '../platform/throttle.ts';
 import type { Disk } from './disk.ts';
 import type { DiskAllocator } from './disk-allocator.ts';
 import { BalancePlan } from './disk-balance.ts';
-import { holds } from './disk-set.ts';
+import { holds, whileAnyStalled } from './disk-set.ts';
 import { guardedReader, type GuardedWriter } from './guarded-transfers.ts';
 import type { KeyLocks } from './key-locks.ts';
 
@@ -203,6 +203,7 @@ export class DiskMover {
   }
 
   async #settle({ disk, plan, progress, signal }: Pass, key: ShardKey): Promise<void> {
+    await whileAnyStalled(this.#parts.disks());
     if (this.#otherHolder(disk, key) === undefined) {
       const mustMove = isLeaving(disk) || this.#canSeparate(disk, key);
       const targets = mustMove ? undefined : ((await plan?.reserve(key)) ?? []);
@@ -212,6 +213,7 @@ export class DiskMover {
       progress.bytes += bytes;
       this.#movedBytes.add(bytes);
     }
+    await whileAnyStalled(this.#parts.disks());
     const verifiedBytes = await this.#parts.locks.run([key], () =>
       this.#dropOneCopy(this.#worseHolder(disk, key), key),
     );
@@ -253,6 +255,7 @@ export class DiskMover {
         signal.throwIfAborted();
         await target.write(chunk);
       }
+      await whileAnyStalled(this.#parts.disks());
       await locks.run([key], async () => {
         if (holds(disk, key) && this.#otherHolder(disk, key) === undefined) await target.commit(record);
       });

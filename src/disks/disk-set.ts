@@ -9,6 +9,7 @@
 //      disk that can be written, and a replacing commit removes the other copies.
 //   3. While a disk is unavailable, `stat` reports its shards as absent, so that repair rebuilds them. `read`
 //      fails instead, because it cannot know that the shard does not exist.
+//   4. A stalled disk delays only the calls whose outcome depends on it.
 
 import { sumOf } from '../core/amounts.ts';
 import type { ByteRange } from '../core/body.ts';
@@ -36,6 +37,9 @@ import { capacityBytes, freeBytes } from './disk-space.ts';
 import { guardedReader, type GuardedWriter } from './guarded-transfers.ts';
 import type { KeyLocks } from './key-locks.ts';
 
+/** Reads that may wait for a stalled disk. More would take the slots that the other disks need. */
+const WAITING_READS_MAX = 64;
+
 export interface DiskSetParts {
   readonly disks: () => readonly Disk[];
   readonly allocator: DiskAllocator;
@@ -50,6 +54,11 @@ export function holds(disk: Disk, key: ShardKey): boolean {
   return disk.lookUp((store) => store.holds(key)) === true;
 }
 
+export async function whileAnyStalled(disks: readonly Disk[]): Promise<void> {
+  while (disks.some(({ isStalled }) => isStalled))
+    await Promise.all(disks.map((disk) => disk.whileStalled()));
+}
+
 function allowsDeletion({ condition, isHeld }: Disk): boolean {
   return condition === 'ok' && !isHeld;
 }
@@ -57,6 +66,7 @@ function allowsDeletion({ condition, isHeld }: Disk): boolean {
 export class DiskSet implements ShardStore {
   readonly #parts: DiskSetParts;
   #closing: Promise<void> | undefined;
+  #waitingReads = 0;
 
   constructor(parts: DiskSetParts) {
     this.#parts = parts;
@@ -78,7 +88,11 @@ export class DiskSet implements ShardStore {
     writer: GuardedWriter,
     record: Uint8Array,
   ): Promise<CommitReceipt> {
-    const others = this.#disks().filter((disk) => disk !== writer.disk && holds(disk, key));
+    // A new write does not wait for a stalled disk. A replacement must find the copy that it replaces.
+    if (replaces === true) await whileAnyStalled(this.#disks());
+    const others = this.#disks().filter(
+      (disk) => disk !== writer.disk && !disk.isStalled && holds(disk, key),
+    );
     if (others.length > 0 && replaces !== true) {
       await writer.abort();
       throw new PredastoreError('shard-exists', `shard ${shardKeyText(key)} is already committed`);
@@ -93,27 +107,34 @@ export class DiskSet implements ShardStore {
   async read(key: ShardKey, range?: ByteRange): Promise<ShardReader | undefined> {
     const disk = this.#diskOf(key);
     if (disk === undefined) {
+      const stalled = this.#disks().find(({ isStalled }) => isStalled);
+      if (stalled !== undefined) return this.#readLater(stalled, key, range);
       const unavailable = this.#disks().find(({ store }) => store === undefined);
       if (unavailable !== undefined) throw unavailable.unavailable();
       return undefined;
     }
-    // Requests that wait for this disk would take the slots that the other disks need.
-    if (disk.isCongested && this.#disks().length > 1)
-      throw new PredastoreError('overloaded', `disk ${disk.id} is not keeping up`);
     const reader = await disk.use((store) => store.read(key, range));
     return reader && guardedReader(disk, reader, this.#parts.logger);
   }
 
+  async #readLater(stalled: Disk, key: ShardKey, range?: ByteRange): Promise<ShardReader | undefined> {
+    if (stalled.isCongested || this.#waitingReads >= WAITING_READS_MAX) throw stalled.overloaded();
+    this.#waitingReads += 1;
+    await stalled.whileStalled();
+    this.#waitingReads -= 1;
+    return this.read(key, range);
+  }
+
   async stat(key: ShardKey): Promise<ShardStat | undefined> {
-    return this.#diskOf(key)?.use((store) => store.stat(key));
+    return this.#onHolder(key, (store) => store.stat(key));
   }
 
   async record(key: ShardKey): Promise<Uint8Array | undefined> {
-    return this.#diskOf(key)?.use((store) => store.record(key));
+    return this.#onHolder(key, (store) => store.record(key));
   }
 
   async verify(key: ShardKey): Promise<ShardVerdict> {
-    return (await this.#diskOf(key)?.use((store) => store.verify(key))) ?? { kind: 'absent' };
+    return (await this.#onHolder(key, (store) => store.verify(key))) ?? { kind: 'absent' };
   }
 
   /** Shards on a disk that is held or cannot be written stay there. The orphan collector deletes them later. */
@@ -129,6 +150,7 @@ export class DiskSet implements ShardStore {
     const found = new Set<string>();
     const writable = this.#disks().filter(allowsDeletion);
     const deletions = writable.map(async (disk) => {
+      await disk.whileStalled();
       const own = keys.filter((key) => holds(disk, key));
       for (const key of own) found.add(shardKeyText(key));
       if (own.length > 0) await disk.use((store) => store.delete(own));
@@ -199,17 +221,29 @@ export class DiskSet implements ShardStore {
     return capacity === 0 ? Math.min(1, disks.length) : freeBytes(disks) / capacity;
   }
 
-  /** A copy on a disk that takes shards is preferred, because only there can a damaged one be replaced. */
+  #onHolder<T>(key: ShardKey, work: (store: DiskStore) => Promise<T>): Promise<T | undefined> | undefined {
+    const disk = this.#diskOf(key);
+    if (disk !== undefined) return disk.use(work);
+    const stalled = this.#disks().find(({ isStalled }) => isStalled);
+    return stalled?.whileStalled().then(() => this.#onHolder(key, work));
+  }
+
+  /**
+   * Skips stalled disks. A copy on a disk that takes shards is preferred, because only there can a damaged one
+   * be replaced.
+   */
   #diskOf(key: ShardKey): Disk | undefined {
     const disks = this.#disks();
     if (disks.length === 1) return disks[0]?.store && disks[0];
     return (
-      disks.find((disk) => disk.takesShards && holds(disk, key)) ??
-      disks.find((disk) => !disk.takesShards && holds(disk, key))
+      disks.find((disk) => disk.takesShards && !disk.isStalled && holds(disk, key)) ??
+      disks.find((disk) => !disk.takesShards && !disk.isStalled && holds(disk, key))
     );
   }
 
-  #onReadable<T>(work: (store: DiskStore) => Promise<T>): Promise<readonly T[]> {
+  /** All disks are listed in one step, so that a shard that is being moved is on one of the pages. */
+  async #onReadable<T>(work: (store: DiskStore) => Promise<T>): Promise<readonly T[]> {
+    while (this.#disks().some(({ isStalled }) => isStalled)) await whileAnyStalled(this.#disks());
     const readable = this.#disks().filter(({ store }) => store !== undefined);
     return Promise.all(readable.map((disk) => disk.use(work)));
   }

@@ -12,6 +12,7 @@
 //   3. A single error fails no disk. It starts a probe, and the probe decides.
 //   4. Time counts towards a hang only while the event loop and the thread pool make progress, so a paused or
 //      overloaded process does not fail its disks.
+//   5. `use` and `lookUp` do not touch the index of a stalled disk, long before that disk counts as hung.
 
 import { PredastoreError, errorCodeOf, errorOf, messageOf, systemCodeOf } from '../core/errors.ts';
 import { settledWithin, type Clock } from '../platform/clock.ts';
@@ -24,6 +25,7 @@ import type { SegmentStoreOptions } from '../segments/store-options.ts';
 import { DiskFiles } from './disk-files.ts';
 import { deviceOf, isDeviceError, isResourceError, storeIdAt } from './disk-probe.ts';
 import type { DiskEntry, DiskOwner } from './disk-records.ts';
+import { cacheIndex } from './index-cache.ts';
 import { openDisk, type OpenedDisk } from './open-disk.ts';
 import { WriteAccess } from './write-access.ts';
 
@@ -45,6 +47,8 @@ const REOPEN_TICKS = 10;
  */
 const SICK_ERRORS = 32;
 const SICK_FILES = 4;
+const INDEX_CACHE_TICKS = 150;
+const STALL_CHECKS_PER_TICK = 20;
 const CLOSE_WAIT_MS = 5_000;
 
 type DiskCondition = 'opening' | 'ok' | 'read-only' | 'hung' | 'failed';
@@ -60,6 +64,8 @@ export interface DiskParts {
   readonly threadsMax: () => number;
   /** Whether this is the node's only disk. */
   readonly isAlone: () => boolean;
+  /** The largest index that is kept in the page cache. */
+  readonly cachedIndexBytesMax: () => number;
   /** The device of the data directory, which has a space reserve of its own. */
   readonly homeDevice: string;
   /** Whether a disk is held until its history has been checked (history/disk-histories.ts). */
@@ -97,6 +103,7 @@ export class Disk {
   #tick = 0;
   #nextWriteProbeTick = 0;
   #nextOpenTick = 0;
+  #nextCacheTick = 0;
   #suspectedTick = -1;
   #errors = { sinceTick: 0, count: 0, paths: new Set<string>() };
 
@@ -173,6 +180,11 @@ export class Disk {
     return this.#files.stalledTicks >= SLOW_TICKS;
   }
 
+  /** The disk is slow and may hang. The only disk never is, because the node has nothing else to serve from. */
+  get isStalled(): boolean {
+    return this.isSlow && this.store !== undefined && !this.#parts.isAlone();
+  }
+
   /** The disk is slow and all of its threads are taken. */
   get isCongested(): boolean {
     return this.#files.hasQueue && this.isSlow;
@@ -204,14 +216,29 @@ export class Disk {
     });
   }
 
+  /** Resolves when the disk has answered or counts as hung. */
+  async whileStalled(): Promise<void> {
+    const { clock, tickMs } = this.#parts;
+    while (this.isStalled) await clock.sleep(tickMs / STALL_CHECKS_PER_TICK);
+  }
+
   /** Runs `work` on the store, guarded. Rejects with `store-failed` if the disk cannot be read. */
   use<T>(work: (store: DiskStore) => Promise<T>): Promise<T> {
+    return this.isStalled ? this.whileStalled().then(() => this.use(work)) : this.transfer(work);
+  }
+
+  /** Like `use`, for work that does not touch the index. It does not wait for a stalled disk. */
+  transfer<T>(work: (store: DiskStore) => Promise<T>): Promise<T> {
     const { store } = this;
     return store === undefined ? Promise.reject(this.unavailable()) : this.guard(work(store));
   }
 
-  /** Runs a lookup in the index. Undefined if the disk or the index cannot be read. */
+  /**
+   * Runs a lookup in the index. Undefined if the disk or the index cannot be read. Throws `overloaded` while
+   * the disk is stalled, because no repair would make up for a wrong "no" then.
+   */
   lookUp<T>(lookup: (store: DiskStore) => T): T | undefined {
+    if (this.isStalled) throw this.overloaded();
     const { store } = this;
     try {
       return store && lookup(store);
@@ -220,6 +247,10 @@ export class Disk {
       this.#fail(`its index cannot be read (${messageOf(error)}). Run \`s3d rebuild-index\`.`, RETRY_TICKS);
       return undefined;
     }
+  }
+
+  overloaded(): PredastoreError {
+    return new PredastoreError('overloaded', `disk ${this.id} is not keeping up`);
   }
 
   unavailable(): PredastoreError {
@@ -261,7 +292,20 @@ export class Disk {
         this.#become('hung', `${this.path} has not answered for ${seconds} s. ${this.#replaceRemedy()}`);
       }
       void this.#check();
+      if (this.#tick >= this.#nextCacheTick) void this.#cacheIndex();
     }
+  }
+
+  /** Never rejects. */
+  async #cacheIndex(): Promise<void> {
+    const isWanted = (): boolean => this.store !== undefined && !this.isSlow && !this.#parts.isAlone();
+    if (!isWanted()) return;
+    this.#nextCacheTick = Infinity;
+    const bytesMax = this.#parts.cachedIndexBytesMax();
+    await cacheIndex(this.#files, this.path, { bytesMax, isWanted }).catch((error: unknown) =>
+      this.#logger.warn('the index of a disk cannot be read ahead', { reason: messageOf(error) }),
+    );
+    this.#nextCacheTick = this.#tick + INDEX_CACHE_TICKS;
   }
 
   /** Never rejects. Concurrent callers share one check. */

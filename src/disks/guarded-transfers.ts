@@ -23,7 +23,7 @@ export class GuardedWriter implements ShardWriter {
   }
 
   write(chunk: Uint8Array): Promise<void> {
-    return this.disk.use(() => (this.#current = this.#writer.write(chunk)));
+    return this.disk.transfer(() => (this.#current = this.#writer.write(chunk)));
   }
 
   async commit(record: Uint8Array): Promise<CommitReceipt> {
@@ -36,7 +36,7 @@ export class GuardedWriter implements ShardWriter {
     if (this.#onEnd === undefined) return;
     const aborting = Promise.allSettled([this.#current]).then(() => this.#writer.abort());
     supervise(aborting, this.#logger, 'releasing an extent');
-    await Promise.allSettled([this.disk.use(() => aborting)]);
+    await Promise.allSettled([this.disk.transfer(() => aborting)]);
     this.#end();
   }
 
@@ -54,7 +54,7 @@ export function guardedReader(disk: Disk, reader: ShardReader, logger: Logger): 
       if (!hasBegun) reader.close();
       const ending = chunks.return?.() ?? Promise.resolve();
       supervise(ending, logger, 'ending a read');
-      await Promise.allSettled([disk.use<unknown>(() => ending)]);
+      await Promise.allSettled([disk.transfer<unknown>(() => ending)]);
       return { done: true, value: undefined };
     };
     const next = (): Promise<IteratorResult<Uint8Array>> => {
@@ -66,7 +66,7 @@ export function guardedReader(disk: Disk, reader: ShardReader, logger: Logger): 
       await end();
       throw error;
     };
-    return { next: () => disk.use(next).catch(fail), return: end };
+    return { next: () => disk.transfer(next).catch(fail), return: end };
   };
   return {
     stat: reader.stat,

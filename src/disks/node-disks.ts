@@ -14,6 +14,7 @@ import type { DataDirectory } from '../data-directory/data-directory.ts';
 import type { Runtime } from '../config/node-settings.ts';
 import { createSystemFiles, POOL_THREADS, systemFiles, type Files } from '../platform/files.ts';
 import { Limiter } from '../platform/limiter.ts';
+import { memoryLimitBytes } from '../platform/process-usage.ts';
 import type { Watermarks } from '../segments/free-space.ts';
 import type { ShardStore } from '../segments/shard-store.ts';
 import { Disk, TICK_MS, type DiskParts, type MasterKeys } from './disk.ts';
@@ -53,6 +54,9 @@ export interface ClusterLink {
   /** Runs `add`, which takes in a disk that holds shards already. They may belong to other metadata. */
   whileAddingShards(add: () => Promise<void>): Promise<void>;
 }
+
+/** The share of the memory that the indexes of all disks may take in the page cache without being used. */
+const INDEX_CACHE_FRACTION = 0.25;
 
 type ListFields = Omit<DiskList, 'disks'>;
 
@@ -103,6 +107,7 @@ export class NodeDisks {
     this.#diskParts = {
       ...{ owner, storeOptions, createFiles, clock, logger, tickMs, homeDevice, isAlone },
       checksHistory: plan.checksHistory === true,
+      cachedIndexBytesMax: () => (memoryLimitBytes() * INDEX_CACHE_FRACTION) / this.#all.length,
       threadsMax: () => (isAlone() ? Math.max(3, POOL_THREADS >> 1) : Math.max(2, POOL_THREADS >> 2)),
       onChange: (disk) => this.#onChange(disk),
     };

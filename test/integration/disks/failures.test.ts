@@ -230,6 +230,42 @@ test('a hung disk takes few threads, releases its callers, and is used again whe
   await until(async () => (await node.store.status()).pinnedSegments === 0);
 });
 
+test('the index of a stalled disk is not touched, and the other disk is not delayed', async () => {
+  node.plan.tickMs = 200;
+  const [kept, stuck] = await fillTwo();
+  const disk = node.disks.all[1]!;
+  const spies = (['holds', 'indicesOf', 'read', 'stat', 'keys', 'append', 'delete'] as const).map((name) =>
+    jest.spyOn(disk.store!, name),
+  );
+  const { release } = node.hold(2, ['statfs']);
+  await until(() => Promise.resolve(disk.isSlow));
+  for (const spy of spies) spy.mockClear();
+  const waiting = Promise.all([
+    load(node.store, stuck[0]!),
+    node.store.stat(stuck[0]!),
+    node.store.keys(undefined, 1),
+    node.store.delete([stuck[1]!]),
+    ...[0, 1].map((index) => store(node.store, keyOf(101, index), 10)),
+  ]);
+  await expectReadable(kept.slice(0, 3));
+  await store(node.store, keyOf(100), 10);
+  expect(spies.map((spy) => spy.mock.calls.length)).toEqual(spies.map(() => 0));
+  release();
+  const [bytes, stat, page, deleted] = await waiting;
+  expect([bytes, stat?.lengthBytes, page.length, deleted]).toEqual([bytesOf(stuck[0]!, 300), 300, 1, 1]);
+});
+
+test('the indexes of several disks are read into the page cache', async () => {
+  let isRead = false;
+  node.hooks.set(node.path(2), (operation, path) => {
+    isRead ||= operation === 'pread' && path.endsWith('data.mdb');
+    return undefined;
+  });
+  await node.start(2);
+  await until(() => Promise.resolve(isRead));
+  expect(node.states).toEqual(['active', 'active']);
+});
+
 test('a process that stands still does not fail a disk that has an operation running', async () => {
   const [, slow] = await fillTwo();
   const { release, held } = node.hold(2, ['pread']);
