@@ -3,7 +3,7 @@
 //
 // The sweep finds what the repair journal misses: entries dropped by a full journal, records that share a
 // blob with a repaired one, and a disk that was replaced by an empty one. It also rebalances shards after the
-// ring has changed.
+// ring has changed, and spreads those that were written into one failure domain during an outage.
 //
 // Invariants:
 //   1. The sweep reads a view that has caught up with the stream, and judges only this node's shards.
@@ -11,9 +11,10 @@
 
 import type { BlobRecord } from '../contracts/records.ts';
 import { errorCodeOf, messageOf } from '../core/errors.ts';
+import type { WriteId } from '../core/ids.ts';
 import { shardBytes } from '../objects/layout.ts';
 import { shapeOf } from '../objects/read/read-plan.ts';
-import { movesOf } from '../objects/repair/shard-moves.ts';
+import { isSpreading, movesOf } from '../objects/repair/shard-moves.ts';
 import type { GaugeMetric } from '../platform/metrics.ts';
 import type { ReferencedBlob } from '../metadata/metadata-store.ts';
 import type { MaintenanceContext } from './maintenance-context.ts';
@@ -43,6 +44,8 @@ export interface SweepReport {
   readonly completedPass: number;
   /** Shards that this node is known to lack: left by the last sweep, or found and not yet rebuilt. */
   readonly missing: number;
+  /** Shards that this node is known to have to take from a crowded failure domain or disk. */
+  readonly crowded: number;
   /** How long the last sweep took without the time it waited for repairs. */
   readonly walkMs: number;
   /** As of the last completed sweep; undefined before the first. */
@@ -52,7 +55,11 @@ export interface SweepReport {
 interface Finding extends BatchedRepair {
   /** No member has the shard. False for one that only moves between members. */
   readonly isMissing: boolean;
+  readonly isCrowded?: boolean;
 }
+
+/** Further ones are only counted. */
+const CROWDED_WRITES_MAX = 10_000;
 
 const NOTHING_FOUND = { blobs: 0, lost: 0, pending: 0, failed: 0, moving: 0, total: 0, etaMs: 0 };
 
@@ -64,7 +71,7 @@ export class RepairSweep {
   readonly #unhealthy: GaugeMetric;
   readonly #throttle: ScanThrottle;
   #startedMs = 0;
-  #report: Omit<SweepReport, 'missing' | 'protection'> = {
+  #report: Omit<SweepReport, 'missing' | 'crowded' | 'protection'> = {
     ...NOTHING_FOUND,
     running: false,
     completedMs: 0,
@@ -79,6 +86,11 @@ export class RepairSweep {
   #missingNow = 0;
   /** The same at the end of the last completed sweep. */
   #missingBefore = 0;
+  /** The same two counts for crowded shards. */
+  #crowdedNow = 0;
+  #crowdedBefore = 0;
+  /** New blobs with a crowded shard for this node that no sweep has reached yet. */
+  readonly #crowdedWrites = new Set<WriteId>();
 
   constructor(
     context: MaintenanceContext,
@@ -98,7 +110,8 @@ export class RepairSweep {
 
   get report(): SweepReport {
     const missing = Math.max(this.#missingBefore, this.#missingNow);
-    return { ...this.#report, missing, protection: this.#completedCensus?.result };
+    const crowded = Math.max(this.#crowdedBefore, this.#crowdedNow + this.#crowdedWrites.size);
+    return { ...this.#report, missing, crowded, protection: this.#completedCensus?.result };
   }
 
   /**
@@ -106,9 +119,12 @@ export class RepairSweep {
    * may have changed since the write began.
    */
   noteNewBlob(blob: BlobRecord): void {
-    const { ring } = this.#context;
+    const { ring, self } = this.#context;
     const moves = movesOf(blob, ring);
     for (const census of new Set([this.#census, this.#completedCensus])) census?.add(blob, ring, moves);
+    if (!moves.some((move) => move.to === self && isSpreading(blob, move, ring))) return;
+    if (this.#crowdedWrites.size < CROWDED_WRITES_MAX) this.#crowdedWrites.add(blob.write);
+    else this.#crowdedNow += 1;
   }
 
   /** Somebody waits for the next pass. */
@@ -123,6 +139,9 @@ export class RepairSweep {
     this.#report = { ...this.#report, ...NOTHING_FOUND, running: true, startedPass, total, walkMs: 0 };
     this.#missingBefore = this.report.missing;
     this.#missingNow = 0;
+    this.#crowdedBefore = this.report.crowded;
+    this.#crowdedNow = 0;
+    this.#crowdedWrites.clear();
     this.#startedMs = clock.monotonicMs();
     // A request that arrives during the catch-up concerns the next pass, so the throttle is reset before it.
     this.#throttle.beginScan();
@@ -131,6 +150,7 @@ export class RepairSweep {
       await this.#sweep();
       if (this.#stopping.aborted) return;
       this.#missingBefore = this.#missingNow;
+      this.#crowdedBefore = this.#crowdedNow;
       this.#unhealthy.set(this.#report.failed);
       this.#completedCensus = this.#census;
       this.#report = { ...this.#report, completedMs: clock.nowMs(), completedPass: startedPass };
@@ -149,7 +169,10 @@ export class RepairSweep {
       workers: this.#workers,
       clock,
       stopping: this.#stopping,
-      onDone: ({ isMissing }) => void (this.#missingNow -= Number(isMissing)),
+      onDone: ({ isMissing, isCrowded = false }) => {
+        this.#missingNow -= Number(isMissing);
+        this.#crowdedNow -= Number(isCrowded);
+      },
       onFailure: (finding, error) => this.#noteFailure(finding, error),
     });
     try {
@@ -157,6 +180,8 @@ export class RepairSweep {
         const findings = await this.#findingsOf(page, census);
         const foundMs = clock.monotonicMs();
         this.#missingNow += findings.filter(({ isMissing }) => isMissing).length;
+        this.#crowdedNow += findings.filter(({ isCrowded }) => isCrowded).length;
+        for (const { write } of page) this.#crowdedWrites.delete(write);
         for (const finding of findings) await batch.add(finding);
         const hasRecorded = await batch.recordIfDue();
         waitedMs += clock.monotonicMs() - foundMs;
@@ -193,7 +218,8 @@ export class RepairSweep {
         const { index, from } = move;
         const isGone = !ring.members.has(from) || blob.missing?.includes(index) === true;
         const isMissing = isGone && shardBytes(shapeOf(blob), index) > 0;
-        findings.set(`${index} from ${from}`, { write, index, move, isMissing, isOfLargeRecord });
+        const isCrowded = !isMissing && isSpreading(blob, move, ring);
+        findings.set(`${index} from ${from}`, { write, index, move, isMissing, isCrowded, isOfLargeRecord });
       }
     }
     if (findings.size > 0) this.#report = { ...this.#report, moving: this.#report.moving + findings.size };

@@ -1,8 +1,9 @@
-// Computes which shards of a blob must move to another node after a membership change. The function is pure.
+// Computes which shards of a blob must move to another node after a membership change, or because a write
+// had to place them while a node or a disk was away. The functions are pure.
 //
 // Invariants:
 //   V1. The ring under which a blob was written or last moved causes no rebalancing of that blob, unless a
-//       node holds several of its shards, or a failure domain holds several of its full copies.
+//       node holds several of its shards, or a failure domain holds more of them than it needs to.
 //   V2. A node receives a second shard of a blob only if every other node has one, and only if it has a disk
 //       for each.
 //   V3. Shards leave nodes that are draining or removed, and nodes and failure domains that hold more of the
@@ -35,8 +36,7 @@ export interface ShardMove {
 export function movesOf(blob: BlobRecord, ring: MoveRing): readonly ShardMove[] {
   const isSettled = blob.epoch >= ring.epoch;
   const isActive = (node: NodeId): boolean => ring.members.get(node)?.state === 'active';
-  // A write replaces a node that fails with any other, so all copies can end up on one machine.
-  const isCrowded = blob.fullCopy === true && hasRepeats(blob.nodes.map((id) => domainOf(id, ring)));
+  const isCrowded = hasCrowdedDomain(blob, ring);
   if (isSettled && !isCrowded && blob.nodes.every(isActive) && !hasRepeats(blob.nodes)) return [];
   const plan = new MovePlan(blob, ring);
   plan.leaveInactiveNodes();
@@ -44,6 +44,38 @@ export function movesOf(blob: BlobRecord, ring: MoveRing): readonly ShardMove[] 
   if (!isSettled || isCrowded) plan.spreadOverDomains();
   if (!isSettled) plan.fillNewNodes();
   return plan.moves;
+}
+
+/**
+ * Whether the move relieves a crowded failure domain or disk with a node that was a member when the blob was
+ * placed. Any other move follows from a change of the ring.
+ */
+export function isSpreading(blob: BlobRecord, { from, to }: ShardMove, ring: MoveRing): boolean {
+  const [source, target] = [ring.members.get(from), ring.members.get(to)];
+  if (source?.state !== 'active' || target === undefined || target.since > blob.epoch) return false;
+  const domains = blob.nodes.map((id) => domainOf(id, ring));
+  return (
+    countOf(from, blob.nodes) > slotsOf(source) ||
+    countOf(domainOf(from, ring), domains) - countOf(domainOf(to, ring), domains) > 1
+  );
+}
+
+/**
+ * A write replaces a node that is away with any other. Every node asks this of every new blob, so it does not
+ * walk the ring.
+ */
+function hasCrowdedDomain({ nodes }: BlobRecord, ring: MoveRing): boolean {
+  const domains = nodes.map((id) => domainOf(id, ring));
+  if (!hasRepeats(domains)) return false;
+  const most = Math.max(...domains.map((domain) => countOf(domain, domains)));
+  return [...ring.members.values()].some(
+    ({ id, state }) =>
+      state === 'active' && !nodes.includes(id) && countOf(domainOf(id, ring), domains) + 1 < most,
+  );
+}
+
+function countOf<T>(value: T, values: readonly T[]): number {
+  return values.filter((other) => other === value).length;
 }
 
 function domainOf(id: NodeId, { members }: MoveRing): string | NodeId {
@@ -91,7 +123,10 @@ class MovePlan {
   spreadOverNodes(): void {
     for (const [index, from] of this.#unmoved(this.#load)) {
       const to = this.#load(from) > 1 ? this.#bestTarget() : undefined;
-      if (to !== undefined && this.#excess(this.#load, from, to) > 1) this.#nodes[index] = to;
+      // A node with one disk accepts a second shard while the disk of another node has failed.
+      const sharesDisk = this.#load(from) > slotsOf(this.#members.get(from));
+      if (to !== undefined && this.#excess(this.#load, from, to) > (sharesDisk ? 0 : 1))
+        this.#nodes[index] = to;
     }
   }
 
@@ -160,7 +195,7 @@ class MovePlan {
     return !this.#nodes.includes(id) && !this.#blob.nodes.includes(id);
   }
 
-  readonly #load: Load = (id, nodes = this.#nodes) => nodes.filter((node) => node === id).length;
+  readonly #load: Load = (id, nodes = this.#nodes) => countOf(id, nodes);
 
   /** Shards on leaving nodes do not count, because they are about to move. */
   readonly #domainLoad: Load = (id, nodes = this.#nodes) =>

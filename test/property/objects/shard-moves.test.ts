@@ -5,7 +5,7 @@ import fc from 'fast-check';
 import { expect, test } from '@jest/globals';
 import type { BlobRecord, RingMember } from '../../../src/contracts/records.ts';
 import { composeWriteId, nodeId, type NodeId } from '../../../src/core/ids.ts';
-import { moved, movesOf, type MoveRing } from '../../../src/objects/repair/shard-moves.ts';
+import { isSpreading, moved, movesOf, type MoveRing } from '../../../src/objects/repair/shard-moves.ts';
 import { shardSlots, withRepeats } from '../../../src/shards/placement.ts';
 import { createRing } from '../../../src/shards/ring.ts';
 
@@ -175,4 +175,31 @@ test('a node whose weight doubles receives about what it has gained', () => {
   expect(Object.keys(shares)).toEqual(['1']);
   expect(shares[1]).toBeGreaterThan(0.04);
   expect(shares[1]).toBeLessThan(2 / 10 - 1 / 9);
+});
+
+test('shards that a write put anywhere spread over the failure domains without a ring change', () => {
+  const domains = fc.array(fc.constantFrom('a', 'b', 'c', 'd'), { minLength: 6, maxLength: 9 });
+  fc.assert(
+    fc.property(domains, fc.integer({ min: 2, max: 6 }), fc.nat(0xffff_ffff), (names, width, seed) => {
+      const ring = ringOf(
+        1,
+        names.map((domain, at) => member(at + 1, { domain })),
+      );
+      const domainsOf = (ids) => ids.map((id) => ring.members.get(id).domain);
+      const blob = blobOn([...ring.members.keys()].slice(0, width), seed, 1);
+      const fresh = blobOn(ring.order(Buffer.alloc(32, seed)).slice(0, width), seed, 1);
+      expect(movesOf(fresh, ring)).toEqual([]);
+      expect(movesOf(blob, ring).filter((move) => !isSpreading(blob, move, ring))).toEqual([]);
+      expect(mostOf(domainsOf(settle(blob, ring, seed).nodes))).toBe(mostOf(domainsOf(fresh.nodes)));
+    }),
+    { numRuns: 1_000, seed: 43 },
+  );
+});
+
+test('two shards on the only disk of a node part when another node has a free disk again', () => {
+  const blob = blobOn([1, 2, 2].map(nodeId), 0, 1);
+  expect(movesOf(blob, ringOf(1, [member(1), member(2)]))).toEqual([]);
+  const ring = ringOf(2, [member(1, { disks: 2 }), member(2)]);
+  expect(isSpreading(blob, movesOf(blob, ring)[0], ring)).toBe(true);
+  expect(settle(blob, ring).nodes).toEqual([1, 2, 1]);
 });
