@@ -13,6 +13,7 @@ import { DISK } from './declarations/disk.ts';
 import { DOCTOR } from './declarations/doctor.ts';
 import { INIT, JOIN, TOKEN } from './declarations/enrollment.ts';
 import { FAST_READS } from './declarations/fast-reads.ts';
+import { LOST } from './declarations/lost.ts';
 import { METADATA } from './declarations/metadata.ts';
 import { NODE } from './declarations/node.ts';
 import { RECOVER } from './declarations/recover.ts';
@@ -247,6 +248,7 @@ Without --requests, --bytes and --lift the command lists the limits.`,
     summary: 'show or start scrubbing, which checks every shard for corruption',
     load: async () => (await import('./commands/maintenance.ts')).task('scrub'),
   },
+  lost: LOST,
   orphans: {
     ...OPERATOR,
     summary: 'show or start garbage collection of unreferenced shards',

@@ -36,6 +36,7 @@ export interface StatusSources {
   /** Absent: the node is fenced and runs no sweeps. */
   readonly sweeps?: {
     readonly report: () => SweepReport;
+    readonly losses: () => StatusFields | undefined;
     readonly coverage: Pick<SweepCoverage, 'gap' | 'invalidate'>;
   };
   /** Absent on a fenced node. */
@@ -158,11 +159,13 @@ function shardsOf({ config, metadata, sweeps }: StatusSources): StatusFields {
   const { dataShards: k, parityShards: m } = config.erasure;
   if (sweeps === undefined) return { shards_missing: 0, shards_unchecked: 'it has not opened its store' };
   const { gap } = sweeps.coverage;
-  const { missing, protection } = sweeps.report();
+  const { missing, crowded, protection } = sweeps.report();
   const { ring } = metadata.members;
   const { nodes } = ring?.record ?? ringOfConfig(config);
   return {
     shards_missing: missing,
+    ...(crowded > 0 && { shards_to_spread: crowded }),
+    ...sweeps.losses(),
     ...(gap !== undefined && { shards_unchecked: gap }),
     ...(ring && { ring_epoch: ring.record.epoch }),
     ...(protection && {

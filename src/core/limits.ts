@@ -285,6 +285,8 @@ export const SHARD_RECORD_BYTES_MAX = 16 * KIB;
  * header.
  */
 export const SHARD_KEYS_PER_REQUEST_MAX = 2048;
+/** Writes with irreparable shards that a node reports. Others follow when those are gone. */
+export const DAMAGED_WRITES_MAX = 1_000;
 /** Longest explanation in an error reply. */
 export const SHARD_ERROR_BYTES_MAX = KIB;
 /**

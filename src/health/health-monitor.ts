@@ -39,6 +39,8 @@ export class HealthMonitor {
   readonly #toleratedMax: GaugeMetric;
   readonly #caughtUp: GaugeMetric;
   readonly #unreachable: GaugeMetric;
+  readonly #lost: GaugeMetric;
+  readonly #unavailable: GaugeMetric;
   readonly #running: Promise<void>;
   readonly #stopRefreshing: (() => void) | undefined;
   #scrapedMs = -Infinity;
@@ -63,6 +65,14 @@ export class HealthMonitor {
     this.#unreachable = metrics.gauge(
       'predastore_cluster_unreachable_nodes',
       'Running nodes that count as failed because a shard or NATS port is blocked to or from them',
+    );
+    this.#lost = metrics.gauge(
+      'predastore_cluster_lost_objects',
+      'Objects, versions and parts that repair found to be lost',
+    );
+    this.#unavailable = metrics.gauge(
+      'predastore_cluster_unavailable_objects',
+      'Objects, versions and parts that repair found to be unreadable until a node or a disk returns',
     );
     this.#publish({ caught_up: false });
     this.#stopRefreshing = metrics.beforeRender?.(() => this.#noteScrape());
@@ -114,6 +124,8 @@ export class HealthMonitor {
     const nodes = await Promise.all(membersOf(configured, membership).map((id) => observeNode(id, ask)));
     const health = healthOf({ membership, nodes });
     this.#publish(health);
+    this.#lost.set(health.lost_objects ?? 0);
+    this.#unavailable.set(health.unavailable_objects ?? 0);
     this.#judgedMs = this.#parts.clock.monotonicMs();
     return health;
   }

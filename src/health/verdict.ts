@@ -13,6 +13,7 @@ import {
   protectionFaultsOf,
   unfinishedMirrorsOf,
 } from './disk-protection.ts';
+import { crowdingFaultsOf, withUnreadableObjects } from './lost-data.ts';
 import { counted, nodeList } from './phrases.ts';
 import { reachabilityOf, type Reachability } from './reachability.ts';
 import { shardStateOf, type NodeObservation, type ShardState } from './shard-state.ts';
@@ -47,6 +48,12 @@ const REASONS_MAX = 100;
 
 export function healthOf(observed: Observations): Health {
   const statuses = observed.nodes.flatMap(({ status }) => status ?? []);
+  const health = withUnreadableObjects(toleranceOf(observed), statuses);
+  return { ...health, reasons: health.reasons.slice(0, REASONS_MAX) };
+}
+
+function toleranceOf(observed: Observations): Health {
+  const statuses = observed.nodes.flatMap(({ status }) => status ?? []);
   const holders = observed.nodes.filter(({ id }) => mayHoldShards(id, observed.membership));
   const replicas = replicasOf(statuses);
   const reach = reachabilityOf(observed.nodes, holders);
@@ -72,7 +79,7 @@ export function healthOf(observed: Observations): Health {
     ...(best !== undefined && { failures_tolerated_max: best }),
     ...(hasUnprotectedObjects(statuses) && { unprotected_objects: true }),
     summary: outage ?? summaryOf(state, tolerated),
-    reasons: reasons.slice(0, REASONS_MAX),
+    reasons,
     ...storageOf(holders),
     ...reach.fields,
     ...(replicas && { metadata_servers: [...replicas.servers], metadata_nodes: [...replicas.nodes] }),
@@ -169,6 +176,7 @@ function assessShards(
     faults: [
       ...sentencesOf(states, 'faults'),
       ...holders.flatMap(unfinishedMirrorsOf),
+      ...holders.flatMap(crowdingFaultsOf),
       ...(unplaced === 0 ? [] : [unplacedSentence(unplaced)]),
     ],
     unknowns: [...unlisted, ...sentencesOf(states, 'unknowns')],

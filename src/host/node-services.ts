@@ -50,6 +50,7 @@ import {
 } from './start/start-health.ts';
 import type { Identities } from './start/start-identities.ts';
 import type { ClusterKeys } from './start/start-keys.ts';
+import { startLostObjects } from './start/start-lost-objects.ts';
 import { maintenanceHandler, startMaintenance, type MaintenanceParts } from './start/start-maintenance.ts';
 import { RingChanges } from '../cluster/ring-changes.ts';
 import { createStores, declareBuckets, startObjects, type Stores } from './start/start-objects.ts';
@@ -274,6 +275,11 @@ export class NodeServices {
     const self = node.id;
     const upkeep = { ...data, metadata, store: disks.store, heldDisks: disks.held };
     const { maintenance, sweeps } = await this.#startMaintenance({ bus, membership }, upkeep);
+    const lost = await this.#parts.start(
+      'lost objects',
+      () => startLostObjects({ bus, layout, maintenance, ...upkeep }, this.#runtime),
+      (started) => Promise.resolve(started.count.stop()),
+    );
     disks.connect({ config, self, metadata, ring, maintenance, coverage: sweeps.coverage });
     const sources = { config, layout, self, metadata, membership, disks, sweeps, certificate, statusPort };
     const reencoding = await this.#startReencoding({ bus, maintenance, ...upkeep });
@@ -293,6 +299,7 @@ export class NodeServices {
       adminTraffic: () => this.#traffic.answer(),
       clusterAdmin: {
         ...enrollment.admin,
+        ...lost.admin,
         ...roleHandlers({ config, metadata, identities }, this.#runtime),
         AdminDisks: disks.answer,
         AdminMetadata: members.answer,
@@ -388,7 +395,10 @@ export class NodeServices {
       () => startSweepCoverage({ config, maintenance, ...peers, ...planes }, this.#runtime),
       (started) => started.stop(),
     );
-    return { maintenance, sweeps: { coverage, report: () => maintenance.report.repair } };
+    return {
+      maintenance,
+      sweeps: { coverage, report: () => maintenance.report.repair, losses: () => maintenance.losses?.counts },
+    };
   }
 
   #startReencoding(plan: Omit<ReencodingPlan, 'layout'>): Promise<Reencoding> {

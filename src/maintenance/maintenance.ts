@@ -5,11 +5,13 @@ import type { BlobRecord } from '../contracts/records.ts';
 import { AWS_CALENDAR } from '../objects/expiry.ts';
 import { supervise } from '../platform/supervise.ts';
 import { messageOf } from '../core/errors.ts';
+import type { WriteId } from '../core/ids.ts';
 import { DAY_MS, type Clock } from '../platform/clock.ts';
 import type { Logger } from '../platform/log.ts';
 import { RepairQueue } from './repair-queue.ts';
 import { RepairSweep, type SweepReport } from './repair-sweep.ts';
 import { Lifecycle, type LifecycleReport, type LifecycleSources } from './lifecycle.ts';
+import type { LossCount } from './lost/loss-count.ts';
 import type { MaintenanceContext } from './maintenance-context.ts';
 import type { BackupReport, MetadataBackups } from './metadata-backups.ts';
 import { Orphans, type OrphanReport } from './orphans.ts';
@@ -64,6 +66,8 @@ const SCRUB_AFTER_MS = 60_000;
 const TASKS: readonly MaintenanceTask[] = ['repair', 'scrub', 'orphans', 'lifecycle', 'copies'];
 
 export class Maintenance {
+  /** Updated after every sweep. Undefined until the node has started it. */
+  losses: LossCount | undefined;
   readonly #stopping = new AbortController();
   readonly #repairer: ShardRepairer;
   readonly #queue: RepairQueue;
@@ -80,6 +84,9 @@ export class Maintenance {
     const { workers } = plan.repair;
     this.#repairer = new ShardRepairer(context, stopping);
     this.#queue = new RepairQueue(context, this.#repairer, stopping);
+    this.#queue.onDamage = (write) => {
+      if (this.losses?.has(write) !== true) this.#tasks.repair.ask();
+    };
     this.#sweep = new RepairSweep(context, this.#repairer, { stopping, workers });
     this.#scrub = new Scrub(context, this.#repairer, { limits: plan.scrub, stopping });
     this.#orphans = new Orphans(context, { graceMs: plan.orphans.graceMs, stopping });
@@ -114,6 +121,11 @@ export class Maintenance {
     };
   }
 
+  /** The writes with a shard that a reader or scrubbing has reported, and that could not be rebuilt. */
+  get damagedWrites(): readonly WriteId[] {
+    return this.#queue.damagedWrites;
+  }
+
   /** Starts a task now. With `accept`, an operator confirms that the orphans held back may be deleted. */
   ask(task: MaintenanceTask, accept = false): void {
     if (task === 'repair') this.#sweep.hurry();
@@ -140,6 +152,14 @@ export class Maintenance {
     await this.#running;
   }
 
+  async #sweepAndCountLosses(): Promise<void> {
+    await this.#sweep.pass();
+    this.#queue.dropUnreferenced();
+    const { failed, protection } = this.#sweep.report;
+    const failures = failed + (protection?.unplaced ?? 0) + this.damagedWrites.length;
+    await this.losses?.update(failures > 0, this.#stopping.signal);
+  }
+
   #periodic(context: MaintenanceContext, plan: MaintenancePlan): Readonly<Record<MaintenanceTask, Periodic>> {
     const { clock, logger } = context;
     const common = { clock, logger, stopping: this.#stopping.signal };
@@ -150,7 +170,7 @@ export class Maintenance {
         name: 'the sweep for lost shards',
         firstAfterMs: SWEEP_AFTER_MS,
         intervalMs: () => plan.repair.intervalMs,
-        pass: () => this.#sweep.pass(),
+        pass: () => this.#sweepAndCountLosses(),
       }),
       scrub: new Periodic({
         ...common,

@@ -4,9 +4,11 @@
 // Invariants:
 //   1. A worker acknowledges an entry only when its shards are intact or no record references them. Otherwise
 //      it returns the entry to the journal.
-//   2. A failed entry is retried with exponential backoff up to POSTPONE_MAX_MS, and is never dropped.
+//   2. A failed entry is retried with exponential backoff up to POSTPONE_MAX_MS, and is never dropped
+//      while a record references its blob.
 
 import { errorCodeOf, messageOf } from '../core/errors.ts';
+import type { WriteId } from '../core/ids.ts';
 import type { QueuedRepair } from '../metadata/metadata-store.ts';
 import { settled, supervise } from '../platform/supervise.ts';
 import type { MaintenanceContext } from './maintenance-context.ts';
@@ -21,11 +23,21 @@ const ALIVE_MS = 10_000;
 /** The other shards are usually on nodes that are about to come back. */
 const POSTPONE_MS = 2_000;
 const POSTPONE_MAX_MS = 5 * 60_000;
+/** Further postponed entries are not remembered, and wait for their delay even if their blob is deleted. */
+const REMEMBERED_WRITES_MAX = 20_000;
+
+interface Postponed {
+  readonly queued: QueuedRepair;
+  readonly dueMs: number;
+}
 
 export class RepairQueue {
   readonly #context: MaintenanceContext;
   readonly #repairer: ShardRepairer;
   readonly #stopping: AbortSignal;
+  readonly #postponedByWrite = new Map<WriteId, readonly Postponed[]>();
+  /** Called when a shard that a reader or scrubbing has reported first fails to be rebuilt. */
+  onDamage: (write: WriteId) => void = () => undefined;
   #completed = 0;
   #postponed = 0;
 
@@ -38,6 +50,21 @@ export class RepairQueue {
   /** Entries of the journal since the start of the process. */
   get totals(): { readonly completed: number; readonly postponed: number } {
     return { completed: this.#completed, postponed: this.#postponed };
+  }
+
+  /** The writes with a reported shard that could not be rebuilt. */
+  get damagedWrites(): readonly WriteId[] {
+    return [...this.#postponedByWrite].flatMap(([write, entries]) => (entries.some(isDamage) ? write : []));
+  }
+
+  /** Removes the postponed entries of deleted blobs, which would count as pending for several minutes. */
+  dropUnreferenced(): void {
+    const { blobs } = this.#context.metadata;
+    for (const [write, entries] of this.#postponedByWrite) {
+      if (!blobs.complete || blobs.fateOf(write) === 'named') continue;
+      for (const { queued } of entries) queued.done();
+      this.#postponedByWrite.delete(write);
+    }
   }
 
   /** Runs `workers` until the signal fires. */
@@ -90,16 +117,30 @@ export class RepairQueue {
         await this.#repairer.repair({ write: blob.write, index, suspect: damaged !== undefined });
       }
       queued.done();
+      this.#postponedByWrite.delete(blob.write);
       this.#completed += 1;
     } catch (error) {
       const delayMs = Math.min(POSTPONE_MAX_MS, POSTPONE_MS * 2 ** Math.min(queued.redeliveries, 16));
       queued.later(delayMs);
+      this.#remember(queued, delayMs);
       this.#postponed += 1;
       const fields = { write: blob.write, delayMs, code: errorCodeOf(error), reason: messageOf(error) };
       logger.warn('a shard cannot be rebuilt yet', fields);
     } finally {
       working.abort();
     }
+  }
+
+  #remember(queued: QueuedRepair, delayMs: number): void {
+    const { write } = queued.entry.blob;
+    const known = this.#postponedByWrite.get(write) ?? [];
+    if (known.length === 0 && this.#postponedByWrite.size >= REMEMBERED_WRITES_MAX) return;
+    const nowMs = this.#context.clock.monotonicMs();
+    const added = { queued, dueMs: nowMs + delayMs };
+    // An entry that was due long ago has been delivered again since, and was remembered anew.
+    const waiting = known.filter(({ dueMs }) => dueMs + POSTPONE_MAX_MS > nowMs);
+    this.#postponedByWrite.set(write, [...waiting, added]);
+    if (isDamage(added) && !known.some(isDamage)) this.onDamage(write);
   }
 
   async #extendDeadline(queued: QueuedRepair, signal: AbortSignal): Promise<void> {
@@ -126,4 +167,8 @@ export class RepairQueue {
   #isStopping(): boolean {
     return this.#stopping.aborted;
   }
+}
+
+function isDamage({ queued }: Postponed): boolean {
+  return queued.entry.damaged !== undefined;
 }

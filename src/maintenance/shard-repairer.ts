@@ -11,10 +11,10 @@
 //   6. A move is recorded only while this node is active in the ring, and a rebuilt shard only while the node
 //      has not left it. The removal of a node relies on that.
 
-import { PredastoreError, messageOf } from '../core/errors.ts';
+import { PredastoreError, errorCodeOf, messageOf } from '../core/errors.ts';
 import type { WriteId } from '../core/ids.ts';
 import { shardKeyText, type ShardKey } from '../core/shard-key.ts';
-import { copyShard, rebuildShard } from '../objects/repair/rebuild-shard.ts';
+import { copyShard, rebuildShard, type ShardRebuild } from '../objects/repair/rebuild-shard.ts';
 import { moved as movedBlob, type ShardMove } from '../objects/repair/shard-moves.ts';
 import { shardBytes } from '../objects/layout.ts';
 import { shapeOf } from '../objects/read/read-plan.ts';
@@ -22,6 +22,7 @@ import type { BlobRecord } from '../contracts/records.ts';
 import type { WriteWatch } from '../metadata/metadata-store.ts';
 import type { CounterMetric } from '../platform/metrics.ts';
 import { TimeSlice } from '../platform/steps.ts';
+import { presenceOf } from '../shards/shard-presence.ts';
 import type { MaintenanceContext } from './maintenance-context.ts';
 import { rowStateOf } from './shard-state.ts';
 
@@ -239,7 +240,24 @@ export class ShardRepairer {
         logger.info('a shard is rebuilt instead of copied', fields);
       }
     }
-    return rebuildShard(objects, work);
+    return this.#rebuildOrCopy(work);
+  }
+
+  /** After a restore from backups of different times, a node that the record does not name may have it. */
+  async #rebuildOrCopy(work: ShardRebuild): Promise<number> {
+    const { objects, ring, self } = this.#context;
+    try {
+      return await rebuildShard(objects, work);
+    } catch (error) {
+      if (errorCodeOf(error) !== 'shards-unavailable') throw error;
+      const key = { writeId: work.blob.write, index: work.index };
+      for (const from of ring.members.keys()) {
+        if (from === self || (await presenceOf(objects.shards, from, key)) !== 'stored') continue;
+        const copied = await copyShard(objects, { ...work, from });
+        if (copied !== undefined) return copied;
+      }
+      throw error;
+    }
   }
 
   #count(outcome: ShardRepairOutcome | 'failed'): void {
@@ -293,8 +311,8 @@ export class ShardRepairer {
   }
 
   async #rebuild(blob: BlobRecord, index: number, state: 'absent' | 'damaged'): Promise<void> {
-    const { objects, self, logger } = this.#context;
-    const rebuiltBytes = await rebuildShard(objects, {
+    const { self, logger } = this.#context;
+    const rebuiltBytes = await this.#rebuildOrCopy({
       blob,
       index,
       target: self,

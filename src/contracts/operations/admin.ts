@@ -1,7 +1,7 @@
 // Declares the admin operations for status, health, traffic, maintenance and membership.
 
 import { operation } from '../declaration.ts';
-import { SHARDS_MAX, TRAFFIC_SAMPLES_MAX } from '../../core/limits.ts';
+import { DAMAGED_WRITES_MAX, SHARDS_MAX, TRAFFIC_SAMPLES_MAX } from '../../core/limits.ts';
 import { diskStatus, mirrorsStatus } from '../disk-status.ts';
 import { blockedPorts, unreachableNodes, unreachablePorts } from '../peer-ports.ts';
 import { reencodingStatus } from '../reencoding-status.ts';
@@ -49,6 +49,11 @@ const repair = object(
     eta_seconds: counter('Estimated time left in the sweep; 0 when it has finished.').optional(),
     moved_shards: counter('Shards moved here from other nodes.').optional(),
     moved_bytes: counter('Bytes moved.').optional(),
+    damaged_writes: list(
+      DAMAGED_WRITES_MAX,
+      text(32),
+      'Write ids of shards that were reported as damaged and could not be rebuilt; absent if there are none.',
+    ).optional(),
   },
   'Shard repair.',
 );
@@ -62,6 +67,13 @@ const metadataNodes = list(
   65_535,
   integer([1, 65_535]),
   'The nodes that run those servers; empty with external NATS.',
+).optional();
+
+const lostObjects = counter(
+  'Objects, versions and parts of the cluster that repair found to be lost; absent if it found none.',
+).optional();
+const unavailableObjects = counter(
+  'Those that repair found to be unreadable until a node or a disk returns; absent if it found none.',
 ).optional();
 
 export const adminStatus = operation('AdminStatus', {
@@ -179,6 +191,11 @@ export const adminStatus = operation('AdminStatus', {
     shards_to_move: counter(
       'Shards of the whole cluster that await rebalancing, as of its last sweep.',
     ).optional(),
+    shards_to_spread: counter(
+      'Shards that it has yet to take from a crowded failure domain or disk; absent if there are none.',
+    ).optional(),
+    lost_objects: lostObjects,
+    unavailable_objects: unavailableObjects,
     critical_domains: list(
       65_535,
       text(255),
@@ -196,8 +213,8 @@ export const adminHealth = operation('AdminHealth', {
   request: {},
   reply: {
     state: oneOf(
-      ['healthy', 'degraded', 'unknown', 'unavailable'],
-      '`degraded`: a node, a disk, a shard or a metadata replica is missing. `unavailable`: requests may fail already.',
+      ['healthy', 'degraded', 'unknown', 'unavailable', 'data-lost'],
+      '`degraded`: a node, a disk, a shard or a metadata replica is missing. `unavailable`: requests may fail already. `data-lost`: repair cannot bring some objects back.',
     ),
     caught_up: flag(
       'All nodes are ready and have all their shards, and all metadata replicas are up to date.',
@@ -211,6 +228,8 @@ export const adminHealth = operation('AdminHealth', {
       'The same with all nodes up and nothing missing; absent while it is not known.',
     ).optional(),
     unprotected_objects: flag('Some stored objects have no parity, although new ones get some.').optional(),
+    lost_objects: lostObjects,
+    unavailable_objects: unavailableObjects,
     shards_to_move: counter('Shards that await rebalancing; absent if there are none.').optional(),
     capacity: object(
       {

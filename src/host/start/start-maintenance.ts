@@ -3,7 +3,8 @@
 
 import { storageNodes, type Config } from '../../config/config.ts';
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
-import type { NodeId } from '../../core/ids.ts';
+import type { NodeId, WriteId } from '../../core/ids.ts';
+import { DAMAGED_WRITES_MAX } from '../../core/limits.ts';
 import { Maintenance, type MaintenanceReport } from '../../maintenance/maintenance.ts';
 import { MetadataBackups, type BackupReport } from '../../maintenance/metadata-backups.ts';
 import type { MaintenanceContext } from '../../maintenance/maintenance-context.ts';
@@ -77,13 +78,14 @@ export function maintenanceHandler(
 ): (request: RequestOf<'AdminMaintenance'>) => Promise<ReplyOf<'AdminMaintenance'>> {
   return ({ start, accept }) => {
     if (start !== undefined) maintenance.ask(start, accept === true);
-    return Promise.resolve(replyOf(self, maintenance.report));
+    return Promise.resolve(replyOf(self, maintenance.report, maintenance.damagedWrites));
   };
 }
 
 function replyOf(
   self: NodeId,
   { repair, scrub, orphans, lifecycle, copies }: MaintenanceReport,
+  damaged: readonly WriteId[],
 ): ReplyOf<'AdminMaintenance'> {
   return {
     node_id: String(self),
@@ -104,6 +106,7 @@ function replyOf(
       eta_seconds: Math.ceil(repair.etaMs / 1000),
       moved_shards: repair.moved,
       moved_bytes: repair.movedBytes,
+      ...(damaged.length > 0 && { damaged_writes: damaged.slice(0, DAMAGED_WRITES_MAX) }),
     },
     scrub: {
       running: scrub.running,

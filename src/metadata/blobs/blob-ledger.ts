@@ -13,11 +13,14 @@ import { assert } from '../../core/assert.ts';
 import type { WriteId } from '../../core/ids.ts';
 import type { Logger } from '../../platform/log.ts';
 import { runInSlices } from '../../platform/steps.ts';
-import type { ViewCondition } from '../log/commits.ts';
+import type { CommitOutcome, ViewCondition } from '../log/commits.ts';
 import { REVISED } from '../log/event-note.ts';
 import type { StreamTrust } from '../log/stream-trust.ts';
-import { orphanMarkSubject } from '../subjects.ts';
+import { ABSENT_MARK } from '../snapshots/retained-rows.ts';
+import { retainedAt } from '../snapshots/snapshot-lookup.ts';
+import { orphanMarkSubject, retainedSubject } from '../subjects.ts';
 import type { TableParts } from '../tables/table-parts.ts';
+import { holderAt, holderPage, type BlobHolder, type HolderPage, type HolderQuery } from './blob-holders.ts';
 import { BlobReplacement, type Replacement, type ReplacementOutcome } from './blob-replacement.ts';
 import { scanRecords, type ScannedRecord } from './record-scan.ts';
 import { ViewBlobs } from './view-blobs.ts';
@@ -95,6 +98,27 @@ export class BlobLedger extends ViewBlobs {
   /** Every record that names blobs, in pages (record-scan.ts). */
   records(): Generator<readonly ScannedRecord[], void> {
     return scanRecords(this.#parts.view);
+  }
+
+  /** One page of those records, with their names (blob-holders.ts). */
+  holderPage(query: HolderQuery): HolderPage {
+    return holderPage(this.#parts.view, query);
+  }
+
+  /** The record of a key that was last retained for snapshots. */
+  lastRetained({ bucketId, key }: Pick<BlobHolder, 'bucketId' | 'key'>): BlobHolder | undefined {
+    return this.#parts.view.read((tables) => {
+      const entry = retainedAt(tables, bucketId, Buffer.from(key)).at(-1);
+      return entry && holderAt(tables, retainedSubject(bucketId, entry.number, key));
+    });
+  }
+
+  /** Removes a part from its upload, or makes a key absent from the snapshots that have retained it. */
+  release({ kind, subject, revision }: BlobHolder, condition: ViewCondition): Promise<CommitOutcome> {
+    assert(kind === 'part' || kind === 'retained', 'objects and versions are removed through their tables');
+    // Without a retained row, the snapshots would show a later record of the key.
+    const record = kind === 'retained' ? ABSENT_MARK : undefined;
+    return this.#parts.log.commit({ subject, record, expected: { revision }, note: REVISED, condition });
   }
 
   /**

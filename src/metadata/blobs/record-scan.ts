@@ -14,12 +14,12 @@ import type { ViewTables } from '../view/view-tables.ts';
 import type { ReadView } from './blob-records.ts';
 
 /** In the direction in which blobs usually move. */
-const TABLES = ['parts', 'objects', 'versions', 'retained'] as const;
+export const BLOB_TABLES = ['parts', 'objects', 'versions', 'retained'] as const;
 const PAGE_ROWS = 200;
 const PART_NUMBER_BYTES = 2;
 const ZERO = Buffer.from([0]);
 
-type Table = (typeof TABLES)[number];
+type Table = (typeof BLOB_TABLES)[number];
 
 export interface ScannedRecord {
   readonly blobs: readonly BlobRecord[];
@@ -42,7 +42,7 @@ interface Page {
 
 /** Pages may be empty. Each takes one time slice, or the time of one large record. */
 export function* scanRecords(view: ReadView): Generator<readonly ScannedRecord[], void> {
-  for (const table of TABLES) yield* scanRange(view, table, {});
+  for (const table of BLOB_TABLES) yield* scanRange(view, table, {});
 }
 
 /** The same for a range of row keys in one table. */

@@ -1,6 +1,7 @@
 // Maps a subject of the stream to its table and row key in the view, and a row back to its subject.
 
 import type { Transaction } from 'lmdb';
+import { present } from '../../core/assert.ts';
 import { messageOf, PredastoreError } from '../../core/errors.ts';
 import { nodeId, NULL_VERSION } from '../../core/ids.ts';
 import { decodeSummary } from '../records/record-codec.ts';
@@ -105,6 +106,14 @@ const SUBJECTS: readonly (readonly [TableName, (rowKey: Buffer, record: Buffer) 
   ['accessKeys', (rowKey) => accessKeySubject(rowKey.toString('utf8'))],
   ['notes', (rowKey) => rowKey.toString('latin1')],
 ];
+
+export function subjectOfRow(table: TableName, rowKey: Buffer, record: Buffer): string {
+  const [, subjectOf] = present(
+    SUBJECTS.find(([name]) => name === table),
+    'a table of records',
+  );
+  return subjectOf(rowKey, record);
+}
 
 /**
  * Every record of the view, in an order in which they can be applied, as of `transaction` if there is one.

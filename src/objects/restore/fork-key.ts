@@ -8,7 +8,7 @@
 //   - DeleteBucket abandons the fork and revokes all guards before it removes anything
 //     (buckets/unfinished-fork.ts).
 
-import { assert, present } from '../../core/assert.ts';
+import { assert } from '../../core/assert.ts';
 import { commitOnce } from '../commit/commit-object.ts';
 import { retryCommit } from '../commit/retry-commit.ts';
 import type { ObjectContext } from '../object-context.ts';
@@ -26,13 +26,13 @@ export async function forkKey(context: ObjectContext, request: ForkKeyRequest): 
     return viewed?.id === bucket.id && viewed.fork?.state === 'copying';
   };
   const outcome = await retryCommit<ForkKeyOutcome>(context, {}, async () => {
-    const [found, current] = await Promise.all([
+    const [source, current] = await Promise.all([
       metadata.snapshots.object(address),
       metadata.objects.get(addressOf(request)),
     ]);
     if (!isCopying()) return { kind: 'ended' };
-    if (found === 'gone') return { kind: 'no-such-snapshot' };
-    const source = present(found, 'a snapshot has every key that it lists');
+    if (source === 'gone') return { kind: 'no-such-snapshot' };
+    if (source === undefined) return { kind: 'discarded' };
     await request.permitRead(source.record);
     if (current !== undefined) return { kind: 'present' };
     metadata.room.require('object');

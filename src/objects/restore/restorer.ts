@@ -34,9 +34,12 @@ export interface ForkKeyRequest extends ObjectLocator {
   readonly requestId: string;
 }
 
-/** `ended`: the fork is complete or deleted, and nothing was written. */
+/**
+ * `ended`: the fork is complete or deleted, and nothing was written. `discarded`: the object was lost, and an
+ * operator has removed it from the snapshot since the key was listed.
+ */
 export interface ForkKeyOutcome {
-  readonly kind: 'present' | 'ended' | 'no-such-snapshot';
+  readonly kind: 'present' | 'discarded' | 'ended' | 'no-such-snapshot';
 }
 
 /** Both methods reject with `quota-exceeded` if the object does not fit. */

@@ -20,6 +20,8 @@ const CLUSTER_OPERATIONS = [
   'AdminMetadata',
   'AdminFinalizeUpgrade',
   'AdminDoctor',
+  'AdminListLost',
+  'AdminDiscardLost',
   'AdminCreateJoinToken',
   'AdminJoinTokens',
   'AdminRevokeJoinToken',

@@ -1,0 +1,50 @@
+// Connects the search for lost objects to the parts of this node.
+
+import type { Bus } from '../../bus/connection.ts';
+import type { ClusterRing } from '../../cluster/cluster-ring.ts';
+import type { ClusterLayout } from '../../cluster/layout/cluster-layout.ts';
+import { storageNodes } from '../../config/config.ts';
+import type { Runtime } from '../../config/node-settings.ts';
+import { askOverBus } from '../../health/observe.ts';
+import { discardLost, listLost, type LostParts } from '../../maintenance/lost/lost-admin.ts';
+import { LossCount } from '../../maintenance/lost/loss-count.ts';
+import type { Maintenance } from '../../maintenance/maintenance.ts';
+import type { MetadataPlane } from '../../metadata/metadata-store.ts';
+import type { BlobContext } from '../../objects/object-context.ts';
+import type { ClusterAdmin } from '../../service/admin/operations.ts';
+
+export interface LostObjectsPlan {
+  readonly bus: Bus;
+  readonly layout: ClusterLayout;
+  readonly metadata: MetadataPlane;
+  readonly ring: ClusterRing;
+  readonly objects: Pick<BlobContext, 'shards'>;
+  readonly maintenance: Maintenance;
+}
+
+export interface LostObjects {
+  readonly admin: Pick<ClusterAdmin, 'AdminListLost' | 'AdminDiscardLost'>;
+  readonly count: LossCount;
+}
+
+export function startLostObjects(plan: LostObjectsPlan, { clock, random, log }: Runtime): LostObjects {
+  const { bus, layout, metadata, ring, objects, maintenance } = plan;
+  const ask = askOverBus(bus);
+  const survey: LostParts['survey'] = async () => {
+    const known = [...ring.record.nodes, ...storageNodes(layout.config), ...metadata.members.list()];
+    const members = new Set(known.map(({ id }) => id).filter((id) => !layout.record?.removed.includes(id)));
+    const reports = await Promise.all([...members].map((id) => ask(id, 'AdminMaintenance')));
+    const damaged = new Set(reports.flatMap((report) => report?.repair.damaged_writes ?? []));
+    return { shards: objects.shards, members, damaged };
+  };
+  const parts = { metadata, survey, clock, random, logger: log.child({ part: 'lost objects' }) };
+  const count = new LossCount(parts, () => maintenance.ask('repair'));
+  maintenance.losses = count;
+  return {
+    count,
+    admin: {
+      AdminListLost: (request) => listLost(parts, request),
+      AdminDiscardLost: (request) => discardLost(parts, request),
+    },
+  };
+}

@@ -1,0 +1,106 @@
+// Pages through the records that name blobs, and says whose each record is: its bucket, its key, and its
+// upload or the snapshots that show it. A page can be continued on another node.
+
+import type { BlobRecord, ObjectRecord, PartRecord } from '../../contracts/records.ts';
+import { assert } from '../../core/assert.ts';
+import type { Versioned } from '../log/commits.ts';
+import { namingRecord } from '../records/record-codec.ts';
+import { markIn } from '../snapshots/retained-rows.ts';
+import { liveNumbers, retainedAt } from '../snapshots/snapshot-lookup.ts';
+import { parseSubject } from '../subjects.ts';
+import { storedRow, subjectOfRow } from '../view/stored-row.ts';
+import {
+  decodedRow,
+  openUploadKey,
+  storedRecord,
+  unescapeZeros,
+  UPLOAD_TAIL_BYTES,
+} from '../view/view-rows.ts';
+import type { ViewTables } from '../view/view-tables.ts';
+import type { ReadView } from './blob-records.ts';
+import { BLOB_TABLES, scanRange } from './record-scan.ts';
+
+export type BlobHolder = {
+  readonly subject: string;
+  readonly bucketId: string;
+  readonly key: string;
+  /** The numbers of the live snapshots that read this record, in ascending order. */
+  readonly snapshots: readonly number[];
+} & (
+  | ({ readonly kind: 'object' | 'version' | 'retained' } & Versioned<ObjectRecord>)
+  | ({ readonly kind: 'part'; readonly uploadId: string } & Versioned<PartRecord>)
+);
+
+export interface HolderQuery {
+  /** Absent: all buckets. */
+  readonly bucketIds?: readonly string[] | undefined;
+  /** `next` of the previous page; empty for the first. */
+  readonly from: Buffer;
+  readonly limit: number;
+}
+
+export interface HolderPage {
+  readonly rows: readonly {
+    readonly blobs: readonly BlobRecord[];
+    /** The record that is in this place by now, if any. */
+    readonly read: () => BlobHolder | undefined;
+  }[];
+  /** The index of a table and a row key; undefined after the last page. */
+  readonly next: Buffer | undefined;
+}
+
+/** Pages may be empty. */
+export function holderPage(view: ReadView, { bucketIds, from, limit }: HolderQuery): HolderPage {
+  const bounds = bucketIds?.toSorted().map((id) => [`${id}\x00`, `${id}\x01`]) ?? [['\x00', '\xff']];
+  for (const [index, table] of BLOB_TABLES.entries()) {
+    const position = (rowKey: Buffer): Buffer => Buffer.concat([Buffer.of(index), rowKey]);
+    for (const [first = '', last = ''] of bounds) {
+      const [lowest, end] = [Buffer.from(first, 'latin1'), Buffer.from(last, 'latin1')];
+      if (from.compare(position(end)) >= 0) continue;
+      const start = from.compare(position(lowest)) > 0 ? from.subarray(1) : lowest;
+      for (const page of scanRange(view, table, { start, end })) {
+        const taken = page.slice(0, limit);
+        const lastKey = taken.at(-1)?.rowKey;
+        if (lastKey === undefined) continue;
+        const rows = taken.map(({ rowKey, blobs }) => ({
+          blobs,
+          read: () =>
+            view.read((tables) => {
+              const row = tables[table].getBinary(rowKey);
+              return row && holderAt(tables, subjectOfRow(table, rowKey, storedRecord(row)));
+            }),
+        }));
+        return { rows, next: position(Buffer.concat([lastKey, Buffer.of(0)])) };
+      }
+    }
+  }
+  return { rows: [], next: undefined };
+}
+
+/** Undefined if there is no such record, or if only deleted snapshots have retained it. */
+export function holderAt(tables: ViewTables, subject: string): BlobHolder | undefined {
+  const row = storedRow(tables, subject);
+  if (row === undefined || markIn(storedRecord(row)) !== undefined) return undefined;
+  const { record, revision } = decodedRow(row, (payload) => namingRecord(subject, payload));
+  const name = parseSubject(subject);
+  if (name.kind === 'part') {
+    const { bucketId, uploadId } = name;
+    const uploadRowKey = tables.openUploads.getBinary(openUploadKey(bucketId, uploadId));
+    if (uploadRowKey === undefined || !('number' in record)) return undefined;
+    const key = unescapeZeros(uploadRowKey.subarray(bucketId.length + 1, -UPLOAD_TAIL_BYTES)).toString();
+    return { kind: 'part', subject, bucketId, key, uploadId, snapshots: [], record, revision };
+  }
+  assert(name.kind === 'object' || name.kind === 'version' || name.kind === 'retained', 'it names blobs');
+  assert('headers' in record, 'it is the record of an object');
+  const { kind, bucketId, key } = name;
+  const number = name.kind === 'retained' ? name.number : Infinity;
+  const snapshots = kind === 'version' ? [] : snapshotsOf(tables, bucketId, key, number);
+  if (kind === 'retained' && snapshots.length === 0) return undefined;
+  return { kind, subject, bucketId, key: key.toString(), snapshots, record, revision };
+}
+
+/** The snapshots that read a key from the retained row with this number; `Infinity`: from the live record. */
+function snapshotsOf(tables: ViewTables, bucketId: string, key: Buffer, number: number): readonly number[] {
+  const previous = retainedAt(tables, bucketId, key).findLast((entry) => entry.number < number)?.number ?? 0;
+  return liveNumbers(tables, bucketId).filter((snapshot) => snapshot > previous && snapshot <= number);
+}
