@@ -16,6 +16,8 @@ import {
   stampAsOriginal,
   startAloneMarker,
 } from '../../data-directory/rollback-evidence.ts';
+import { readDescription, type DiskDescription } from '../../disks/history/disk-description.ts';
+import { storedDisks } from '../../disks/stored-disks.ts';
 import type { RollbackPlan } from '../../metadata/recovery/rollback-check.ts';
 import type { KnownPeer } from '../../metadata/recovery/rollback-rules.ts';
 
@@ -36,13 +38,26 @@ export async function rollbackPlanOf({
   const isSingle = (): boolean => natsNodes(layout.config).length === 1;
   const wasSingle = isSingle();
   const isMember = layout.node.natsServer !== undefined;
-  const original = await isOriginal(directory);
   const known = knownPeers(layout);
+  // A snapshot of the system disk can be rolled back without the other disks, and passes for the original.
+  const disks = isMember && wasSingle ? await otherDisks(directory) : [];
+  const described = disks
+    .flatMap(({ layout: record }) => record?.machines ?? [])
+    .filter(({ shardPort }) => shardPort !== undefined);
+  const noted = [...(await notedPeers(directory)), ...described.map(({ id }) => id)];
+  const peers = isMember && wasSingle ? withLaterPeers(known, layout, noted) : known;
+  const hasForgottenPeers = peers.some((peer) => peer.isAwaited && !known.includes(peer));
   let isAlone = false;
   return {
-    peers: isMember && wasSingle && !original ? await withLaterPeers(known, layout, directory) : known,
+    peers,
+    disks: disks.map(({ disk, stream, position, positionMs }) => ({
+      disk,
+      stream,
+      applied: position,
+      ...(positionMs !== undefined && { appliedMs: positionMs }),
+    })),
     isMember,
-    isOriginal: original,
+    isOriginal: !hasForgottenPeers && (await isOriginal(directory)),
     startsAlone: async () => {
       isAlone ||= existsSync(startAloneMarker(directory));
       if (isAlone) await rm(startAloneMarker(directory), { force: true });
@@ -63,14 +78,26 @@ function knownPeers({ config, self }: ClusterLayout): readonly KnownPeer[] {
   return others.map(({ id }) => ({ id, isMember: members.includes(id), isAwaited: members.length > 0 }));
 }
 
+/** A disk that is held has been reported already, and the operator has started the node nevertheless. */
+async function otherDisks(directory: DataDirectory): Promise<readonly DiskDescription[]> {
+  const others = (await storedDisks(directory)).filter(
+    ({ path, problem }) => problem === undefined && path !== directory.segments,
+  );
+  // A description that cannot be read is reported when its disk is opened.
+  const descriptions = await Promise.all(
+    others.map(({ path }) => readDescription(path).catch(() => undefined)),
+  );
+  return descriptions.flatMap((found) => (found === undefined || found.held !== undefined ? [] : found));
+}
+
 /** Adds the machines that may have joined after a backup of the first node was made. */
-async function withLaterPeers(
+function withLaterPeers(
   known: readonly KnownPeer[],
   { record, self }: ClusterLayout,
-  directory: DataDirectory,
-): Promise<readonly KnownPeer[]> {
+  evidence: readonly NodeId[],
+): readonly KnownPeer[] {
   const listed = [self, ...known.map(({ id }) => id), ...(record?.removed ?? [])];
-  const noted = (await notedPeers(directory)).filter((id) => !listed.includes(id));
+  const noted = [...new Set(evidence)].filter((id) => !listed.includes(id));
   const highest = Math.max(...listed, ...noted);
   const later = Array.from({ length: Math.min(LATER_IDS, NODE_ID_MAX - highest) }, (_, n) => highest + n + 1);
   return [

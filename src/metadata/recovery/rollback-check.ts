@@ -6,7 +6,7 @@
 // Invariants:
 //   1. The node commits nothing until the check has passed, so the two histories do not diverge.
 //   2. No result is final, and none is stored. The node serves as soon as the cause is gone.
-//   3. `start-alone` excuses peers that do not answer. It never overrules a peer that is ahead.
+//   3. `start-alone` excuses silent peers and the node's own disks. It never overrules a peer that is ahead.
 
 import type { BusConnection } from '../../bus/connection.ts';
 import type { StreamAdmin, StreamState } from '../../bus/jetstream/stream-admin.ts';
@@ -22,6 +22,7 @@ import { askPeer, type NodeState, type StoredData } from './peer-views.ts';
 import {
   awaitedPeers,
   behindText,
+  diskAheadText,
   isSufficient,
   waitingText,
   type KnownPeer,
@@ -36,6 +37,8 @@ const NOTICE_INTERVAL_MS = 30_000;
 /** What the node knows of its place in the cluster, and how it deals with the operator while it waits. */
 export interface RollbackPlan {
   readonly peers: readonly KnownPeer[];
+  /** The metadata that the disks outside the data directory were last written under. */
+  readonly disks: readonly (Position & { readonly disk: number })[];
   readonly isMember: boolean;
   /** The data directory is the one that the node last served from, and not a copy. */
   readonly isOriginal: boolean;
@@ -109,7 +112,9 @@ export class RollbackCheck {
       return this.#pass();
     if (await this.#fenceIfAhead(stream)) return true;
     const peers = await Promise.all(asked);
-    const objection = await this.#objectionOf(peers, (await admin.state(METADATA_STREAM)) ?? stream);
+    const objection =
+      (await this.#objectionOf(peers, (await admin.state(METADATA_STREAM)) ?? stream)) ??
+      (isAlone ? undefined : await this.#objectionOfDisks(stream));
     return objection === undefined ? this.#requireAnswers(peers, isAlone) : this.#wait('behind', objection);
   }
 
@@ -125,12 +130,17 @@ export class RollbackCheck {
     return this.#pass();
   }
 
-  /** A node that has never registered has no view. Only a view that was not restored can tell that. */
   #peers(): readonly KnownPeer[] {
     const { plan, view } = this.#parts;
-    const registered = view.decoded.nodes().map(({ id }) => id);
-    if (!plan.isOriginal || registered.length === 0) return plan.peers;
-    return plan.peers.map((peer) => (registered.includes(peer.id) ? peer : { ...peer, isAwaited: false }));
+    const records = view.decoded.nodes();
+    const canAnswer = ({ id }: KnownPeer): boolean => {
+      const record = records.find((node) => node.id === id);
+      // Releases that register no capabilities do not answer.
+      if (record !== undefined) return record.capabilities !== undefined;
+      // A node that has never registered has no view. Only a view that was not restored can tell that.
+      return !plan.isOriginal || records.length === 0;
+    };
+    return plan.peers.map((peer) => (canAnswer(peer) ? peer : { ...peer, isAwaited: false }));
   }
 
   #pass(): true {
@@ -175,6 +185,14 @@ export class RollbackCheck {
     for (const { id, stored } of peers) {
       const lack = stored && (await this.#lackOf(stored, stream));
       if (lack !== undefined) return behindText(id, lack);
+    }
+    return undefined;
+  }
+
+  async #objectionOfDisks(stream: StreamState): Promise<string | undefined> {
+    for (const position of this.#parts.plan.disks) {
+      const lack = await this.#lackOf(position, stream);
+      if (lack !== undefined) return diskAheadText(position.disk, lack);
     }
     return undefined;
   }

@@ -4,6 +4,9 @@
 import type { NodeId } from '../../core/ids.ts';
 import type { StoredData } from './peer-views.ts';
 
+const RECOVER =
+  'Stop every node, run "predastore recover --apply" on each, and start them (docs/recovery.md)';
+
 export interface KnownPeer {
   readonly id: NodeId;
   /** It runs one of the NATS servers. */
@@ -40,7 +43,7 @@ export function awaitedPeers(
   self: StartingNode,
   peers: readonly PeerReport[],
 ): readonly NodeId[] | undefined {
-  // Release 0.1.0 reports no state, and serves without this check.
+  // Commit 4a6b62f reports no state, and serves without this check.
   const serving = peers.filter(
     ({ stored }) => stored !== undefined && (stored.state ?? 'serving') === 'serving',
   );
@@ -72,8 +75,12 @@ export function waitingText(ids: readonly NodeId[]): string {
 }
 
 export function behindText(id: NodeId, lack: string): string {
+  return `the metadata went back in time, and node ${id} has newer metadata (${lack}). ` + RECOVER;
+}
+
+export function diskAheadText(disk: number, lack: string): string {
   return (
-    `the metadata went back in time, and node ${id} has newer metadata (${lack}). ` +
-    'Run "predastore recover" on the node that was restored'
+    `the metadata went back in time, and disk ${disk} was written under newer metadata (${lack}). ${RECOVER}. ` +
+    'To serve the old metadata instead, run "predastore node start-alone" on this machine'
   );
 }

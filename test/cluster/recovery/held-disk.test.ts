@@ -55,7 +55,9 @@ test('a disk that is ahead of the restored data directory is held until the oper
   await machine.stop();
   await rm(machine.nodeDir, { recursive: true });
   await cp(backup, machine.nodeDir, { recursive: true });
-  await machine.start();
+  await machine.launch();
+  await until(async () => (await machine.log()).includes('disk 2 was written under newer metadata'), WAIT_MS);
+  await machine.json('node', 'start-alone');
   const health = await untilHealth(({ caught_up: isCaughtUp }) => isCaughtUp);
   expect(health.state).toBe('degraded');
   expect(health.reasons[0]).toMatch(/^Disk 2 of node 1 is held.*predastore recover/);

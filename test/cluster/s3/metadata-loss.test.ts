@@ -273,11 +273,13 @@ test('"Back up the data directories" restores the cluster; a view that survived 
   await restore!();
   await rm(pathOf(3, 'view'), { recursive: true });
   await rename(survivor, pathOf(3, 'view'));
-  await Promise.all([cluster.restart(1), cluster.restart(2), cluster.launch(3)]);
+  await Promise.all(NODES.map((node) => cluster.launch(node)));
+  await until(async () => (await cluster.log(1)).includes('node 3 has newer metadata'));
   await until(async () => (await cluster.ask<ReplyOf<'AdminStatus'>>(3, 'AdminStatus')).state === 'Fenced');
   await cluster.stop(3);
   await run(3, replaceView);
   await cluster.restart(3);
+  for (const node of NODES) await until(async () => (await cluster.probe(node, '/-/readyz')) !== '');
   for (const node of NODES) await expectObjectsAt(node);
 }, 240_000);
 
