@@ -121,10 +121,11 @@ export async function isBeingRestored(parts: SuccessionParts, state: StreamState
 }
 
 /**
- * For a stream without a succession record: it was created by a restore and has at most the truncation note.
+ * For a stream without a succession record: it was created by a restore, and the record has not been truncated.
+ * A running node that has missed the restore may have appended to it already.
  */
-function isUnfinishedSuccessor({ startSequence, lastSequence }: StreamState): boolean {
-  return startSequence !== undefined && lastSequence <= startSequence;
+function isUnfinishedSuccessor({ startSequence, firstSequence }: StreamState): boolean {
+  return startSequence !== undefined && firstSequence <= startSequence;
 }
 
 /** Creates the successor of the stream that the view has followed, and binds the view to it. */
@@ -177,7 +178,8 @@ async function clearWay(parts: RestoreParts, state: StreamState, startSequence: 
   const { stream, applied } = originOf(parts.view);
   // Version 1 copied the records one by one. An interrupted copy holds nothing that the view lacks.
   const isPartialCopy = found?.v === 1 && !found.done && found.from === stream && found.applied <= applied;
-  if (state.messages > 0 && !isUnfinished && !isPartialCopy) {
+  const hasOnlyNote = isUnfinished && state.lastSequence <= state.firstSequence;
+  if (state.messages > 0 && !hasOnlyNote && !isPartialCopy) {
     throw new PredastoreError(
       'server-unsuitable',
       `the metadata stream made at ${state.created} holds records already, and they may exist nowhere else. ` +

@@ -9,7 +9,7 @@ import { connect } from '@nats-io/transport-node';
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
 
 import { composeVersionId, nodeId } from '../../../src/core/ids.ts';
-import { SUCCESSION_SUBJECT } from '../../../src/metadata/subjects.ts';
+import { barrierSubject, SUCCESSION_SUBJECT } from '../../../src/metadata/subjects.ts';
 import { VIEW_FILE } from '../../../src/metadata/view/view-file.ts';
 import { View } from '../../../src/metadata/view/view.ts';
 import { systemClock } from '../../../src/platform/clock.ts';
@@ -313,6 +313,27 @@ describe('a stream that was lost as a whole', () => {
     await expectFilled(await planes.open(nats.urls, 1, one, { restores: true }));
     await expectFilled(await empty);
   }, 30_000);
+
+  test('a running node that appends to an unfinished restore neither fences the others nor ends it', async () => {
+    const [one, two] = [await planes.open(nats.urls, 1), await planes.open(nats.urls, 2)];
+    await fill(one);
+    for (const plane of [one, two]) await expectFilled(plane);
+    await Promise.all([planes.close(one), planes.close(two)]);
+    await removeStream();
+    const onRestore = async () => {
+      const client = await connect({ servers: [...nats.urls] });
+      await client.request(barrierSubject(nodeId(3)));
+      await client.close();
+      throw new Error('power cut');
+    };
+    const dying = { restores: true, startTimeoutMs: 0, onRestore };
+    await expect(planes.open(nats.urls, 1, one.directory, dying)).rejects.toThrow(/power cut/);
+    const { logger, hasSaid } = recordingLogger();
+    const waiting = planes.open(nats.urls, 2, two.directory, { logger });
+    await until(() => hasSaid('is being restored'), 10_000);
+    await expectFilled(await planes.open(nats.urls, 1, one.directory, { restores: true }));
+    await expectFilled(await waiting);
+  }, 60_000);
 
   test.each([true, false])('a restore by an earlier version (finished: %s) is taken over', async (done) => {
     const directory = await lostUnder();
