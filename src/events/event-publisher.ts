@@ -99,6 +99,7 @@ export class EventPublisher {
   readonly #published: CounterMetric;
   readonly #missed: CounterMetric;
   #running: Promise<void> = Promise.resolve();
+  #endsWithStream = false;
 
   constructor(parts: EventPublisherParts) {
     this.#parts = parts;
@@ -118,6 +119,15 @@ export class EventPublisher {
   start(): void {
     this.#running = this.#run();
     supervise(this.#running, this.#parts.log, 'publishing events');
+  }
+
+  /**
+   * Instead of `start`, for a stream that takes no more commits: publishes the events that are left. Resolves
+   * with false if `stop` ends that.
+   */
+  async publishRest(): Promise<boolean> {
+    this.#endsWithStream = true;
+    return (await this.#step(await this.#parts.lease.seize())) !== 'lease lost' && !this.#isStopping();
   }
 
   async stop(): Promise<void> {
@@ -174,6 +184,7 @@ export class EventPublisher {
       new NotifiedBuckets(records).size > 0 ||
       (await wasNotifiedAfter(stream, position.sequence));
     if (!isNeeded) return { active: false, sequence };
+    if (this.#endsWithStream && position.sequence >= sequence) return position;
     const known = await notifiedAt(stream, position, records);
     const reached = await this.#follow(known, position.sequence, sequence);
     return reached === 'lease lost' ? reached : { active: false, sequence: reached };
@@ -183,15 +194,21 @@ export class EventPublisher {
   async #follow(notified: NotifiedBuckets, from: number, until: number): Promise<number | 'lease lost'> {
     const count = (events: number): void => this.#published.add(events);
     const countMissed = (commits: number): void => this.#missed.add(commits);
-    return new Following(this.#parts, notified, { from, until, count, countMissed }).run(
-      this.#stopping.signal,
-    );
+    return new Following(this.#parts, notified, {
+      from,
+      until,
+      endsThere: this.#endsWithStream,
+      count,
+      countMissed,
+    }).run(this.#stopping.signal);
   }
 }
 
 interface Stretch {
   readonly from: number;
   readonly until: number;
+  /** The run ends at `until` although buckets are still notified. */
+  readonly endsThere: boolean;
   readonly count: (events: number) => void;
   readonly countMissed: (commits: number) => void;
 }
@@ -298,7 +315,8 @@ class Following {
     await this.#publish(waiting);
     this.#position = applied;
     this.#notified = notified;
-    if (this.#notified.size === 0 && applied >= this.#stretch.until) this.#stop();
+    const { until, endsThere } = this.#stretch;
+    if ((endsThere || this.#notified.size === 0) && applied >= until) this.#stop();
   }
 
   /** Different keys at once, the events of one key after each other. */

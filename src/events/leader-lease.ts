@@ -86,6 +86,15 @@ export class LeaderLease {
     return (hasExpired || isOwn) && (await this.hold(position)) ? position : undefined;
   }
 
+  /** Takes the lease whoever has it, and resolves with the checkpoint. No other node may be connected. */
+  async seize(): Promise<EventPosition> {
+    for (;;) {
+      await this.#lease.poll();
+      const { active, sequence } = recordIn(this.#lease.record);
+      if (await this.hold({ active, sequence })) return { active, sequence };
+    }
+  }
+
   /** The checkpoint that the leader, whichever node that is, wrote last. */
   async position(): Promise<EventPosition> {
     return recordIn((await this.#store.get())?.record);

@@ -6,8 +6,7 @@
 //
 // Invariants:
 //   1. A snapshot counts only once its head file exists.
-//   2. A stream that cannot be carried over is reported, and does not keep the metadata from serving. It is
-//      still in the old store, which is set aside.
+//   2. The metadata does not move until every stream has. A failure is thrown, and the step is repeated.
 
 import { createReadStream, existsSync } from 'node:fs';
 import { mkdir, open, readFile, rm } from 'node:fs/promises';
@@ -17,12 +16,18 @@ import { StreamAdmin } from '../bus/jetstream/stream-admin.ts';
 import { restoreSnapshot, takeSnapshot } from '../bus/jetstream/stream-snapshot.ts';
 import type { Runtime } from '../config/node-settings.ts';
 import { anyFields, checked, fields } from '../contracts/stored-fields.ts';
-import { messageOf } from '../core/errors.ts';
+import { messageOf, PredastoreError } from '../core/errors.ts';
+import { createPublisher, type PublisherPlan } from '../events/create-publisher.ts';
+import type { MetadataPlane } from '../metadata/metadata-store.ts';
 import { METADATA_STREAM } from '../metadata/subjects.ts';
 import { PRIVATE_MODE, replaceFile } from '../platform/atomic-file.ts';
+import { BacklogStream } from '../webhooks/backlog-stream.ts';
 
 const CARRIED_STREAMS = ['S3_EVENTS', 'S3_WEBHOOKS', 'KV_s3_answers', 'KV_s3_events'];
 const DIRECTORY_MODE = 0o700;
+/** A server may have died since the metadata stream was created. Nodes add the third replica later. */
+const REPLICAS_MIN = 2;
+const PUBLISHING_MS = 60_000;
 const headFields = fields({ config: anyFields, state: anyFields }, {});
 
 interface Place {
@@ -31,9 +36,28 @@ interface Place {
   readonly directory: string;
 }
 
+/** Events are published from the metadata stream, whose messages stay behind. */
+export async function publishLastEvents(
+  {
+    connection,
+    self,
+    metadata,
+  }: Pick<PublisherPlan, 'connection' | 'self'> & { readonly metadata: MetadataPlane },
+  runtime: Runtime,
+): Promise<void> {
+  const webhooks = new BacklogStream({ connection, table: metadata.webhooks, replicas: 1 });
+  const publisher = createPublisher(
+    { connection, self, metadata, webhooks, replicas: 1, hasLogins: false },
+    runtime,
+  );
+  const limit = runtime.clock.after(PUBLISHING_MS, () => void publisher.stop());
+  const isDone = await publisher.publishRest().finally(() => limit.cancel());
+  if (!isDone) throw notCarried('the last bucket events', 'publishing them takes too long');
+}
+
 export async function saveCarriedStreams(
   { connection, directory }: Place,
-  { clock, log }: Runtime,
+  { clock }: Pick<Runtime, 'clock'>,
 ): Promise<void> {
   await discardCarriedStreams(directory);
   await mkdir(snapshotsIn(directory), { mode: DIRECTORY_MODE });
@@ -47,7 +71,7 @@ export async function saveCarriedStreams(
       await file.sync();
       await replaceFile(`${path}.json`, JSON.stringify(head), PRIVATE_MODE);
     } catch (error) {
-      log.error('a stream cannot be carried over into the cluster', { stream, reason: messageOf(error) });
+      throw notCarried(`stream ${stream}`, messageOf(error));
     } finally {
       await file.close();
     }
@@ -57,31 +81,49 @@ export async function saveCarriedStreams(
 /** Call it after the new metadata stream was created, and before any node follows that. */
 export async function restoreCarriedStreams(
   { connection, directory }: Place,
-  { log }: Runtime,
+  { log }: Pick<Runtime, 'log'>,
 ): Promise<void> {
   const admin = await StreamAdmin.open(connection);
-  const removeIncomplete = async (stream: string): Promise<void> => {
-    if ((await admin.state(stream)) !== undefined) await admin.remove(stream);
-  };
-  const restore = async (stream: string): Promise<void> => {
+  const restoreWith = async (stream: string, replicas: number): Promise<void> => {
     const path = join(snapshotsIn(directory), stream);
-    if (!existsSync(`${path}.json`)) return;
-    const replicas = (await admin.state(METADATA_STREAM))?.replicas.configured;
-    await removeIncomplete(stream);
-    try {
-      const { config, state } = checked(
-        headFields,
-        JSON.parse(await readFile(`${path}.json`, 'utf8')),
-        'snapshot',
-      );
-      const head = { config: { ...config, num_replicas: replicas }, state };
-      await restoreSnapshot(connection, stream, head, createReadStream(`${path}.snapshot`));
-    } catch (error) {
-      log.error('a stream cannot be carried over into the cluster', { stream, reason: messageOf(error) });
-    }
+    // An earlier attempt may have left a part of it.
+    if ((await admin.state(stream)) !== undefined) await admin.remove(stream);
+    const { config, state } = checked(
+      headFields,
+      JSON.parse(await readFile(`${path}.json`, 'utf8')),
+      'snapshot',
+    );
+    const head = { config: { ...config, num_replicas: replicas }, state };
+    await restoreSnapshot(connection, stream, head, createReadStream(`${path}.snapshot`));
     await rm(`${path}.json`);
   };
-  await Promise.all(CARRIED_STREAMS.map(restore));
+  const restore = async (stream: string): Promise<Error | undefined> => {
+    if (!existsSync(join(snapshotsIn(directory), `${stream}.json`))) return undefined;
+    try {
+      const replicas = (await admin.state(METADATA_STREAM))?.replicas.configured ?? REPLICAS_MIN;
+      await restoreWith(stream, replicas).catch((error: unknown) => {
+        if (replicas <= REPLICAS_MIN) throw error;
+        log.warn('a stream was not carried over: trying fewer replicas', {
+          stream,
+          reason: messageOf(error),
+        });
+        return restoreWith(stream, REPLICAS_MIN);
+      });
+      return undefined;
+    } catch (error) {
+      return notCarried(`stream ${stream}`, messageOf(error));
+    }
+  };
+  // Every restore has ended before the next attempt can begin.
+  const failure = (await Promise.all(CARRIED_STREAMS.map(restore))).find((error) => error !== undefined);
+  if (failure !== undefined) throw failure;
+}
+
+function notCarried(what: string, cause: string): PredastoreError {
+  return new PredastoreError(
+    'metadata-unavailable',
+    `${what} cannot be carried over to three metadata members: ${cause}. If this persists, see "From one member to three" in docs/cluster.md`,
+  );
 }
 
 /** Once nodes use the new streams, a snapshot must never replace one. */

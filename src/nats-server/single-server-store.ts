@@ -67,7 +67,7 @@ async function completeView(plan: CarryOverPlan, directory: string, runtime: Run
   // An ordinary start loads these modules later, while the NATS servers elect their leaders.
   const { startBus } = await import('./start-bus.ts');
   const { openMetadata } = await import('../metadata/open-metadata.ts');
-  const { saveCarriedStreams } = await import('./carried-streams.ts');
+  const { publishLastEvents, saveCarriedStreams } = await import('./carried-streams.ts');
   const cleanups: (() => Promise<void>)[] = [];
   try {
     const server = await plan.startServer(config, node);
@@ -90,6 +90,10 @@ async function completeView(plan: CarryOverPlan, directory: string, runtime: Run
     const { fenced, fenceReason, rotten } = await plane.status();
     if (fenced) throw refusal(`the metadata is fenced (${fenceReason})`);
     if (rotten) throw refusal('the view of this node is damaged, so the new nodes could not fetch it');
+    await publishLastEvents(
+      { connection: bus.control, self: node.id, metadata: plane },
+      { ...runtime, metrics: noMetrics },
+    );
     // A snapshot waits until every acknowledged commit is written to the view.
     (await plane.snapshot()).close();
     await saveCarriedStreams({ connection: bus.control, directory: plan.directory }, runtime);

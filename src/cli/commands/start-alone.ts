@@ -1,12 +1,22 @@
 // `predastore node start-alone` lets the node on this machine serve although peers that may have newer
 // metadata do not answer. It leaves a marker in the data directory, which the node removes when it reads it.
+// On the first node it also cancels a step to three metadata members that has not finished.
 
 import { existsSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
-import { processNodes } from '../../config/config.ts';
+import { readLayoutCopy } from '../../cluster/layout/layout-copy.ts';
+import { canCancelForming, cancelForming } from '../../cluster/members/cancel-forming.ts';
+import { processNodes, type Config } from '../../config/config.ts';
 import type { NodeId } from '../../core/ids.ts';
-import { dataDirectoryOf, runningNode, type DataDirectory } from '../../data-directory/data-directory.ts';
+import {
+  dataDirectoryOf,
+  runningNode,
+  whileClaimed,
+  type DataDirectory,
+} from '../../data-directory/data-directory.ts';
 import { startAloneMarker } from '../../data-directory/rollback-evidence.ts';
+import { stopLeftoverServer } from '../../nats-server/nats-supervisor.ts';
+import { silentLogger } from '../../platform/log.ts';
 import { PRIVATE_MODE, replaceFile } from '../../platform/atomic-file.ts';
 import { systemClock } from '../../platform/clock.ts';
 import type { Input } from '../command-table.ts';
@@ -24,18 +34,48 @@ const RISK = [
   'Remove a machine that is gone for good with "predastore node remove ID --force".',
 ];
 
+interface LocalNode {
+  readonly id: NodeId;
+  readonly directory: DataDirectory;
+  readonly config: Config;
+}
+
 export async function startAlone(input: Input<'node'>): Promise<number> {
-  const { id, directory } = localNode(input);
+  const node = localNode(input);
+  const { id, directory } = node;
+  const isRunning = (await runningNode(directory)) !== undefined;
+  const cancelled = await cancelStep(node, isRunning);
   const marker = startAloneMarker(directory);
   await replaceFile(marker, '', PRIVATE_MODE);
-  const isRunning = (await runningNode(directory)) !== undefined;
   if (isRunning) await requirePickup(id, marker);
   const when = isRunning ? 'now, until it stops' : 'at its next start, and only then';
-  report(input.flags, { node: id, running: isRunning }, [
+  report(input.flags, { node: id, running: isRunning, cancelled_members: cancelled }, [
+    ...(cancelled === undefined
+      ? []
+      : [
+          `The step to three metadata members is cancelled. "predastore metadata add ${cancelled.join(',')}" repeats it.`,
+        ]),
     `Node ${id} may serve without its peers ${when}.`,
     ...RISK,
   ]);
   return 0;
+}
+
+/** Resolves with the nodes that were to become members, or undefined if no such step is under way. */
+async function cancelStep(
+  { id, directory, config }: LocalNode,
+  isRunning: boolean,
+): Promise<readonly number[] | undefined> {
+  const record = readLayoutCopy(directory, config);
+  if (record === undefined || !canCancelForming(record, id, directory)) return undefined;
+  if (isRunning)
+    throw misuse(
+      `node ${id} is moving the metadata to three members. To cancel that, stop the node and repeat this command.`,
+    );
+  return whileClaimed(directory, async () => {
+    await stopLeftoverServer(directory.nats, { clock: systemClock, log: silentLogger });
+    return cancelForming(record, directory, systemClock);
+  });
 }
 
 /** A marker that a running node does not take would apply to a later start. */
@@ -50,7 +90,7 @@ async function requirePickup(id: NodeId, marker: string): Promise<void> {
   );
 }
 
-function localNode(input: Input<'node'>): { readonly id: NodeId; readonly directory: DataDirectory } {
+function localNode(input: Input<'node'>): LocalNode {
   const { flags } = input;
   const { local, node } = clusterAccess(input);
   if (local === undefined) throw misuse('run this on the machine of the node, without --nats.');
@@ -60,6 +100,7 @@ function localNode(input: Input<'node'>): { readonly id: NodeId; readonly direct
     .filter(({ id }) => named === undefined || String(id) === named)
     .map(({ id, locations }) => ({
       id,
+      config: local.config,
       directory: dataDirectoryOf(basePath ?? locations.dataDirectory ?? local.directory, id),
     }))
     .filter(({ directory }) => existsSync(directory.path));

@@ -101,20 +101,15 @@ async function pause(
   if (busy.length > 0 && !mayInterrupt) throw new BusyError(`Long requests are running on ${nodeList(busy)}`);
 }
 
-/** The publisher reads the commits from the old stream, so it must be done with them. */
-async function untilEventsPublished({
-  metadata,
-  hasPublished,
-  clock,
-  mayInterrupt,
-}: BeginParts): Promise<void> {
+/** The carry-over publishes what is left, and requests wait meanwhile. So the publisher must be keeping up. */
+async function untilEventsPublished({ metadata, hasPublished, clock }: BeginParts): Promise<void> {
   const { lastRevision } = await metadata.status();
   const deadlineMs = clock.monotonicMs() + EVENTS_MS;
   while (clock.monotonicMs() < deadlineMs) {
     if (await hasPublished(lastRevision)) return;
     await clock.sleep(EVENTS_POLL_MS);
   }
-  if (!mayInterrupt) throw new BusyError('Bucket events are still being published');
+  throw new BusyError('Bucket events are still being published');
 }
 
 function requireUnchanged(record: ClusterRecord, { nodes, state }: Situation, plan: MemberPlan): void {

@@ -28,6 +28,7 @@ import { describeBlockedRoutes } from '../../nats-server/port-probes.ts';
 import { busOptionsOf, startBus, type BusPlan } from '../../nats-server/start-bus.ts';
 import { supervise } from '../../platform/supervise.ts';
 import { RemovedNodeError, type ClusterLayout } from '../layout/cluster-layout.ts';
+import { canCancelForming } from './cancel-forming.ts';
 import { LayoutExchange } from './layout-exchange.ts';
 import { repeat } from './repeat.ts';
 import { Participant } from './participant.ts';
@@ -246,7 +247,7 @@ export class LocalRole {
 
   /** JetStream itself only says that it is temporarily unavailable. */
   async #reportBlockedRoutes(): Promise<void> {
-    const { layout, runtime } = this.#parts;
+    const { layout, directory, runtime } = this.#parts;
     while (!this.#isStopping()) {
       await runtime.clock.sleep(ROUTE_NOTICE_INTERVAL_MS, this.#stopping.signal);
       if (this.#isStopping() || this.participant.phase !== 'starting' || layout.node.natsServer === undefined)
@@ -255,6 +256,10 @@ export class LocalRole {
         natsNodes(layout.config).filter(({ id }) => id !== layout.self),
       );
       if (blocked !== undefined) runtime.log.warn(blocked);
+      if (layout.record !== undefined && canCancelForming(layout.record, layout.self, directory))
+        runtime.log.warn(
+          'the step to three metadata members has not finished. If both new members are lost, stop this node and run "predastore node start-alone"',
+        );
     }
   }
 

@@ -165,7 +165,9 @@ export class ServerKeeper {
   async #setOutdatedStoreAside(): Promise<void> {
     const { layout, directory, runtime } = this.#parts;
     const { change, carriedFrom } = layout.record?.metadata ?? {};
-    if (carriedFrom === undefined || change?.forming === true || !this.hasSingleServerStore) return;
+    // A step that was cancelled has left one member (cancel-forming.ts).
+    const hasGrown = carriedFrom !== undefined && natsNodes(layout.config).length > 1;
+    if (!hasGrown || change?.forming === true || !this.hasSingleServerStore) return;
     await this.#server.retire();
     if (existsSync(directory.view)) await moveAside(directory.view, runtime.clock);
     const aside = await moveAside(natsStoreOf(directory.nats), runtime.clock);

@@ -2,13 +2,12 @@
 
 import type { Bus } from '../../bus/connection.ts';
 import { KvBucket } from '../../bus/jetstream/kv-bucket.ts';
-import { StreamAdmin } from '../../bus/jetstream/stream-admin.ts';
 import type { Config } from '../../config/config.ts';
 import type { NodeId } from '../../core/ids.ts';
-import { EventLog } from '../../events/event-log.ts';
-import { EventPublisher, type WebhookSink } from '../../events/event-publisher.ts';
+import { createPublisher } from '../../events/create-publisher.ts';
+import type { EventPublisher, WebhookSink } from '../../events/event-publisher.ts';
 import { NotifiedBuckets } from '../../events/event-targets.ts';
-import { LeaderLease, leaseSettings, publishedSequence } from '../../events/leader-lease.ts';
+import { leaseSettings, publishedSequence } from '../../events/leader-lease.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import type { Runtime } from '../../config/node-settings.ts';
 import { streamReplicas } from '../../nats-server/stream-replicas.ts';
@@ -46,25 +45,9 @@ export function startEvents(
   webhooks: WebhookSink,
   runtime: Runtime,
 ): Promise<EventPublisher> {
-  const { clock, random, metrics } = runtime;
-  const connection = plan.bus.control;
-  const replicas = streamReplicas(plan.config);
-  const values = leaseBucket(plan, runtime);
-  const holder = `${plan.self}.${random.bytes(6).toString('hex')}`;
-  const publisher = new EventPublisher({
-    connection,
-    admin: () => StreamAdmin.open(connection),
-    buckets: plan.metadata.buckets,
-    holds: plan.metadata.leases.holds,
-    localSequence: () => plan.metadata.localSequence,
-    lease: new LeaderLease({ values, clock, holder }),
-    events: new EventLog(connection, replicas, plan.config.nats.urls.length === 0),
-    webhooks,
-    clock,
-    random,
-    log: runtime.log.child({ part: 'events' }),
-    metrics,
-  });
+  const { config, bus } = plan;
+  const servers = { replicas: streamReplicas(config), hasLogins: config.nats.urls.length === 0 };
+  const publisher = createPublisher({ ...plan, ...servers, connection: bus.control, webhooks }, runtime);
   publisher.start();
   return Promise.resolve(publisher);
 }
