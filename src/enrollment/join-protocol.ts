@@ -55,7 +55,14 @@ export const joinRequestFields = fields(
     retrySecret: hex(32),
     host: text,
   },
-  { s3Port: port, shardPort: port, domain: text, weight },
+  {
+    s3Port: port,
+    shardPort: port,
+    domain: text,
+    weight,
+    /** The highest cluster version that the machine supports. Releases before 0.4.0 do not send it. */
+    clusterVersion: count,
+  },
 );
 
 const testedPort = {

@@ -19,10 +19,12 @@ import {
   type SharedSettings,
 } from '../../config/node-config-file.ts';
 import type { ClusterRecord } from '../../contracts/cluster-record.ts';
+import { CLUSTER_VERSION } from '../../contracts/cluster-version.ts';
 import type { JoinTokensRecord } from '../../contracts/join-tokens.ts';
 import { present } from '../../core/assert.ts';
 import { isPredastoreError } from '../../core/errors.ts';
 import { nodeId } from '../../core/ids.ts';
+import { predastoreVersion } from '../../platform/version.ts';
 import { NODE_FILES } from '../installed-node.ts';
 import {
   sha256Of,
@@ -46,6 +48,7 @@ export async function admitMachine(
 ): Promise<CheckReply | ProbeReply | JoinReply> {
   const { layout, tokens, log } = parts;
   requireSecret(parts, tokenId, request.secret);
+  requireRelease(parts, request);
   const cluster = await layout.change((record) => record);
   const { host, peerId } = request;
   const applicant = { tokenId, host, peerId, retryDigest: sha256Of(request.retrySecret) };
@@ -83,6 +86,14 @@ function requireSecret({ tokens, tokenKey }: EnrollmentParts, tokenId: string, s
     stored !== undefined &&
     timingSafeEqual(digestBytes(digestOf({ ...stored, secret }, tokenKey)), digestBytes(stored.digest));
   if (!isValid) throw refusal(`the secret of the token is wrong. ${CREATE_ANOTHER}`);
+}
+
+/** The node of an earlier release would use up the token, and then refuse the metadata. */
+function requireRelease({ members }: EnrollmentParts, { clusterVersion = 0 }: JoinRequest): void {
+  if (!members.isFinalized || clusterVersion >= CLUSTER_VERSION) return;
+  throw refusal(
+    `this machine has an earlier release than the cluster. Install ${predastoreVersion()}, then repeat the command.`,
+  );
 }
 
 function factsOf(

@@ -9,7 +9,7 @@ import type { JoinTokenTable } from '../../metadata/tables/join-token-table.ts';
 export interface EnrollmentParts extends Pick<Runtime, 'clock' | 'random' | 'log'> {
   readonly settings: Pick<NodeSettings, 'encryptionKeyFile' | 'clusterKeyFile' | 'tls'>;
   readonly layout: Pick<ClusterLayout, 'self' | 'file' | 'config' | 'node' | 'record' | 'change'>;
-  readonly members: Pick<MemberTable, 'list' | 'ring'>;
+  readonly members: Pick<MemberTable, 'list' | 'ring' | 'isFinalized'>;
   readonly tokens: JoinTokenTable;
   /** Derived from the cluster key with which the node started. */
   readonly tokenKey: Buffer;

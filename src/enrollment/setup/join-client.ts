@@ -7,6 +7,7 @@
 import { isIP } from 'node:net';
 import { connect, type TLSSocket } from 'node:tls';
 import { isLoopback } from '../../config/address.ts';
+import { CLUSTER_VERSION } from '../../contracts/cluster-version.ts';
 import { fields, text, type Check } from '../../contracts/stored-fields.ts';
 import { isPredastoreError, messageOf, PredastoreError } from '../../core/errors.ts';
 import { plainAddress } from '../../core/ip-range.ts';
@@ -152,7 +153,7 @@ export class JoinClient {
     const response = await this.#send(
       socket,
       endpoint,
-      JSON.stringify({ v: 1, secret: this.#token.secret, ...request }),
+      JSON.stringify({ v: 1, clusterVersion: CLUSTER_VERSION, secret: this.#token.secret, ...request }),
     );
     if (response.status !== 403) return documentOf(name, response, check);
     throw new PredastoreError(

@@ -146,6 +146,16 @@ port = 9991`,
     await expect(bench.join(thief, token)).rejects.toThrow(/already used/);
   });
 
+  test('a machine with an earlier release is refused by a finalized cluster, and keeps its token', async () => {
+    const token = await bench.token();
+    const [peerId, retrySecret] = ['a'.repeat(64), 'b'.repeat(64)];
+    const machine = { secret: token.secret, peerId, retrySecret, host: `${bench.network}.${next()}` };
+    const body = JSON.stringify({ v: 1, step: 'join', ...machine });
+    const reply = await request(`/-/join/${token.id}`, { method: 'POST', body });
+    expect(reply).toMatchObject({ status: 403, text: expect.stringMatching(/earlier release.*Install/) });
+    expect(await bench.stateOf(token)).toBe('open');
+  });
+
   test('expired, revoked, altered and foreign tokens are refused with cause and remedy', async () => {
     const [expired, revoked, good] = [await bench.token(), await bench.token(), await bench.token()];
     await bench.enrollment.admin.AdminRevokeJoinToken({ id: revoked.id });
