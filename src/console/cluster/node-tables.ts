@@ -33,7 +33,7 @@ export function nodeTable(nodes: readonly ObservedNode[], health: Health | undef
       diskCount(node),
       spaceCell(status && spaceOf(status)),
       ...maintenanceCells(node),
-      status?.version ?? '–',
+      h('span', {}, status?.version ?? '–', h('small', {}, status?.commit ?? '')),
     ];
   });
   return stackedTable(NODE_COLUMNS, rows, 'nodes');
