@@ -28,10 +28,6 @@ export interface VersionRecord {
   readonly version: number;
 }
 
-/** Why a command that needs a format of this release is refused. */
-export const NOT_FINALIZED =
-  'The upgrade of this cluster is not finalized. Run "predastore upgrade status" for the next step.';
-
 interface Members {
   readonly isFinalized: boolean;
   list(): readonly Pick<NodeRecord, 'id' | 'capabilities'>[];

@@ -4,7 +4,7 @@ import type { CapacityPublisher } from '../../cluster/layout/capacity-publisher.
 import { RemovedNodeError, type ClusterLayout } from '../../cluster/layout/cluster-layout.ts';
 import { logConfigConflicts, selfDescription } from '../../cluster/layout/config-conflicts.ts';
 import type { Runtime } from '../../config/node-settings.ts';
-import { CAPABILITIES } from '../../contracts/capabilities.ts';
+import { VERSION_3_CAPABILITIES } from '../../contracts/cluster-version.ts';
 import type { NodeRecord } from '../../contracts/records.ts';
 import type { MemberTable } from '../../metadata/metadata-store.ts';
 import { withStartupRetry } from '../../platform/startup-retry.ts';
@@ -23,7 +23,11 @@ export async function startMember(
   { layout, weights, members, record, clusterKey, isRecovered }: MemberPlan,
   runtime: Runtime,
 ): Promise<{ stop(): Promise<void> }> {
-  const described = { ...record, ...selfDescription(layout, clusterKey), capabilities: CAPABILITIES };
+  const described = {
+    ...record,
+    ...selfDescription(layout, clusterKey),
+    capabilities: VERSION_3_CAPABILITIES,
+  };
   await withStartupRetry(runtime, 'joining', () => members.register(described, isRecovered));
   await withStartupRetry(runtime, 'announcing the address', () => layout.announce());
   if (layout.isRemoved) {
