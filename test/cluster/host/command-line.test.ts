@@ -5,6 +5,7 @@ import { once } from 'node:events';
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
+import { RUNNING_RELEASE } from '../../../src/platform/version.ts';
 import { PREDASTORE, TEST_CREDENTIALS, TestCluster } from '../../support/cluster.ts';
 import { until } from '../../support/until.ts';
 
@@ -66,6 +67,9 @@ test('status begins with the verdict, and shows capacity and where the node is',
 }, 60_000);
 
 test.each([
+  ['upgrade', { state: 'finalized', cluster_version: 4, nodes: [{ node: 1, ...RUNNING_RELEASE }] }],
+  ['upgrade finalize', { cluster_version: 4, changed: false }],
+  ['node', { nodes: [{ node: 1, ...RUNNING_RELEASE }] }],
   ['repair', { nodes: [{ node: 1, repair: { sweep_lost: 0 } }] }],
   ['scrub start', { nodes: [{ node: 1, scrub: { damaged: 0 } }] }],
   ['orphans', { nodes: [{ node: 1, orphans: { collected: 0 } }] }],

@@ -13,7 +13,8 @@ const HEALTHY = {
   metadata_servers: ['one'],
 };
 
-function node(id, status, more = {}) {
+function node(id, reply, more = {}) {
+  const status = reply && { cluster_version: 4, ...reply };
   return { id, ready: true, condition: 'ready', host: `10.0.0.${id}`, status, ...more };
 }
 
@@ -34,15 +35,21 @@ test('each node has its place, disks and conflicts below its line', () => {
     { ...disk, disk: 1, path: '/a' },
     { ...disk, disk: 2, path: '/b', state: 'failed', capacity_bytes: 0, problem: 'EIO' },
   ];
-  const status = { version: '1.2.3', disks, config_conflicts: ['[rs] differs.'] };
+  const status = { version: '1.2.3', commit: 'abc1234', disks, config_conflicts: ['[rs] differs.'] };
   const lines = linesOf([node(2, status)], {}, [{ node: 2, state: 'active', domain: 'rack-b' }]);
   expect(lines[1]).toContain('The configuration of node 2 disagrees');
   expect(lines.slice(lines.indexOf('node 2  ready') + 1).slice(0, 4)).toEqual([
-    '  address 10.0.0.2  version 1.2.3  domain rack-b  metadata role none',
+    '  address 10.0.0.2  version 1.2.3  commit abc1234  domain rack-b  metadata role none',
     '  disk 1  /a  active  1.0 GiB used, 90.0 GiB free of 100 GiB',
     '  disk 2  /b  FAILED  EIO',
     '  configuration conflict: [rs] differs.',
   ]);
+});
+
+test('an upgrade that is not finalized is named, and an earlier release has no commit', () => {
+  const lines = linesOf([node(1, { version: '0.1.0', cluster_version: undefined })]);
+  expect(lines[1]).toMatch(/^Upgrade: not finalized/);
+  expect(lines).toContain('  address 10.0.0.1  version 0.1.0  commit unknown  metadata role replica');
 });
 
 test('capacity says when it leaves out a node, and a node that is down keeps its address', () => {
