@@ -23,6 +23,13 @@ groups:
         annotations:
           summary: 'Node {{ $labels.instance }} reports that one more node failure may make objects unreadable or stop the metadata.'
           action: 'predastore status gives the reasons. Start the missing nodes and let repair finish.'
+      - alert: PredastorePortBlocked
+        expr: max(predastore_cluster_unreachable_nodes) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: 'A running node counts as failed, because a shard or NATS port is blocked.'
+          action: 'predastore status names the nodes, the direction and the port. Allow it in the firewall.'
       - alert: PredastoreMetadataFenced
         expr: max by (instance) (predastore_metadata_fenced) == 1
         labels: { severity: critical }

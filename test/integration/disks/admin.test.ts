@@ -107,6 +107,17 @@ test('a drain is refused without room, below what the erasure code needs, and fo
   await expectRefusal({ action: 'drain', disk: '2' }, 'the last active disk');
 });
 
+test('only the removal of a disk with shards refuses the pending writes', async () => {
+  let refusals = 0;
+  node.link.refusePendingWrites = async () => void (refusals += 1);
+  await fill(2);
+  await node.add(3);
+  await node.ask({ action: 'remove', disk: '3' });
+  expect(refusals).toBe(0);
+  await node.ask({ action: 'remove', disk: '2', force: true });
+  expect(refusals).toBe(1);
+});
+
 test('a drain keeps every shard readable and apart from its neighbors, and resumes after a restart', async () => {
   node.plan.bytesPerSecondMax = 50_000;
   await fill(3);
