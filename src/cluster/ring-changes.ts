@@ -9,8 +9,9 @@
 //      (maintenance/shard-repairer.ts).
 //   4. A node enters the cluster record before the ring, and leaves it after the ring. An interrupted request
 //      can be repeated.
-//   5. Once a removal is acknowledged, no commit counts a shard on that node (objects/commit/removed-nodes.ts).
-//      An upload can still commit between the count and the removal, so the node is counted again afterwards.
+//   5. Once a removal is acknowledged, no commit counts a shard on that node
+//      (objects/commit/removed-nodes.ts). An upload can still commit between the count and the removal, so
+//      the node is counted again afterwards.
 
 import { natsNodes } from '../config/config.ts';
 import { messageOf } from '../core/errors.ts';

@@ -103,7 +103,7 @@ export class PeerWatch {
       .slice(0, PEER_PORTS_MAX);
   }
 
-  /** The nodes whose shard ports are confirmed to be unreachable. It does not wait for the probes it starts. */
+  /** The nodes whose shard ports are confirmed to be unreachable. It waits for no probe. */
   unreachableNodes(): readonly NodeId[] {
     const shardPorts = this.#current().filter(({ port }) => port.service === 'shards');
     for (const watched of shardPorts) if (this.#isDue(watched)) this.#probe(watched);

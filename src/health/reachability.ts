@@ -58,7 +58,7 @@ export function reachabilityOf(
   };
 }
 
-/** The ports of a node that is simply down need no mention. One that is only cut off from NATS is not down. */
+/** Leaves out the ports of nodes that are down: silent on NATS, and with an unreachable shard port. */
 function portsOf(
   { id: from, status }: NodeObservation,
   silent: ReadonlySet<number>,

@@ -1,7 +1,7 @@
 // The cluster's part in testing the ports of a machine before it joins (../setup/port-check.ts).
 //
-// Invariant: a node probes only the cluster's own ports, and the ports of the new node at the address that the
-// request comes from. The caller has verified the token.
+// Invariant: a node probes only the cluster's own ports, and the ports of the new node at the address that
+// the request comes from. The caller has verified the token.
 
 import { lookup } from 'node:dns/promises';
 import { BlockList, isIPv6 } from 'node:net';
