@@ -1,6 +1,6 @@
 // Moves shards between the disks of a node. It empties draining disks, copies the shards of read-only disks,
-// and removes the duplicates that a returning disk brings back. It also separates the shards of one write that
-// a node stored while it had only one disk, and evens out how full the disks are (disk-balance.ts).
+// and removes the duplicates that a returning disk brings back. It also separates the shards of one write
+// that a node stored while it had only one disk, and evens out how full the disks are (disk-balance.ts).
 //
 // It keeps no position. What remains on a disk is the work that remains, so a drain resumes after a crash.
 //

@@ -137,7 +137,7 @@ export class DiskSet implements ShardStore {
     return (await this.#onHolder(key, (store) => store.verify(key))) ?? { kind: 'absent' };
   }
 
-  /** Shards on a disk that is held or cannot be written stay there. The orphan collector deletes them later. */
+  /** Shards on a disk that is held or cannot be written are left to the orphan collector. */
   async delete(keys: readonly ShardKey[]): Promise<number> {
     const disks = this.#disks();
     const [only] = disks;
@@ -229,8 +229,8 @@ export class DiskSet implements ShardStore {
   }
 
   /**
-   * Skips stalled disks. A copy on a disk that takes shards is preferred, because only there can a damaged one
-   * be replaced.
+   * Skips stalled disks. A copy on a disk that takes shards is preferred, because only there can a damaged
+   * one be replaced.
    */
   #diskOf(key: ShardKey): Disk | undefined {
     const disks = this.#disks();

@@ -180,7 +180,7 @@ export class Disk {
     return this.#files.stalledTicks >= SLOW_TICKS;
   }
 
-  /** The disk is slow and may hang. The only disk never is, because the node has nothing else to serve from. */
+  /** The disk is slow and may hang. This is false for an only disk, which no other can stand in for. */
   get isStalled(): boolean {
     return this.isSlow && this.store !== undefined && !this.#parts.isAlone();
   }

@@ -242,7 +242,7 @@ async function openNode(path: string, mode: OpenMode, directWriters: Limiter): P
 /** The alignment that `malloc` guarantees on every supported system. */
 const ALIGNMENT_STEP = 8;
 
-/** Direct I/O needs aligned memory, and JavaScript hides addresses, so this tries one offset after another. */
+/** Direct I/O needs aligned memory, and JavaScript hides addresses, so this tries each offset. */
 async function readUncached(path: string): Promise<void> {
   const unlessInvalid = (error: unknown): undefined => {
     if (systemCodeOf(error) !== 'EINVAL') throw error;

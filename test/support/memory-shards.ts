@@ -22,6 +22,8 @@ export interface NodeFaults {
   redialled?: boolean;
   /** Calls fail at once, but nobody knows it beforehand. */
   refuses?: boolean;
+  /** As with a failed disk, a read of a shard that the node lacks fails. */
+  lacksDisk?: boolean;
   /** Writes and reads break off after this many bytes. */
   breaksAfterBytes?: number;
   /** Reads are not answered at all, for ever. */
@@ -100,6 +102,8 @@ export class MemoryShards implements ShardClient {
     this.reads.push({ node, index: key.index, range });
     if (faults.stallsGet === true) await never();
     const shard = this.#shards(node).get(shardKeyText(key));
+    if (shard === undefined && faults.lacksDisk === true)
+      throw new PredastoreError('store-failed', 'a disk is unavailable');
     if (shard === undefined) return { kind: 'absent' };
     this.openDownloads += 1;
     let open = true;

@@ -4,6 +4,7 @@ import { readFileSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
 import { PredastoreError } from '../../../src/core/errors.ts';
+import type { ShardKey } from '../../../src/core/shard-key.ts';
 import { BalancePlan } from '../../../src/disks/disk-balance.ts';
 import { DiskNode } from '../../support/disk-node.ts';
 import { bytesOf, keyOf, load, store } from '../../support/segment-stores.ts';
@@ -50,12 +51,16 @@ const probed = () =>
     ),
   );
 
+async function expectReadable(key: ShardKey) {
+  expect((await load(node.store, key))?.equals(bytesOf(key, SHARD_BYTES))).toBe(true);
+}
+
 async function expectEachOnceAndApart(width: number) {
   for (const write of WRITES) {
     const keys = Array.from({ length: width }, (_, index) => keyOf(write, index));
     const holders = keys.flatMap((key) => node.holders(key));
     expect([holders.length, new Set(holders).size]).toEqual([width, width]);
-    for (const key of keys) expect(await load(node.store, key)).toEqual(bytesOf(key, SHARD_BYTES));
+    for (const key of keys) await expectReadable(key);
   }
 }
 
@@ -65,12 +70,10 @@ test('a new disk gets its share by size, while every shard stays readable', asyn
   await fill(1);
   await probed();
   await node.add(2);
-  await until(async () => {
-    await Promise.all(
-      keysOf(1).map((key) => load(node.store, key).then((bytes) => expect(bytes).toBeDefined())),
-    );
-    return isClean() && !wantsToMove();
-  });
+  for (let at = 0; !isClean() || wantsToMove(); at += 1) {
+    const key = keyOf(WRITES[at % WRITES.length]!);
+    await expectReadable(key);
+  }
   expect(node.shards[1]).toBeGreaterThanOrEqual(38);
   expect(node.shards[1]).toBeLessThanOrEqual(40);
   await expectEachOnceAndApart(1);

@@ -211,6 +211,11 @@ test('as many go where the other nodes have let go of theirs: this one was away 
   });
   shards.faults.clear();
   shards.stored.get(3).clear();
+  // Its shards may be on the disk that it cannot read.
+  shards.fault(3, { lacksDisk: true });
+  await looks(orphans);
+  expect(orphans.report).toMatchObject({ held: expect.stringContaining('cannot read a disk'), collected: 0 });
+  shards.faults.clear();
   await looks(orphans);
   expect(orphans.report).toMatchObject({ held: '', collected: 1100 });
 });
