@@ -327,8 +327,8 @@ function objectionToIntact(view: View, { id, stored }: PeerAnswer): string | und
   const { stream, applied } = originOf(view);
   if (stored?.stream !== stream || stored.applied <= applied) return undefined;
   const remedy = stored.isDamaged
-    ? 'That view is damaged and cannot be handed over: move its view/ aside'
-    : `Run "s3d rebuild-metadata --apply" on node ${id}, or move its view/ aside`;
+    ? 'That view is damaged and cannot be handed over: run "predastore recover --replace-view --apply" there'
+    : `Run "predastore recover --apply" on node ${id}, or add --replace-view`;
   return `this node would restore the metadata up to change ${applied}, but the view of node ${id} goes to ${stored.applied}. ${remedy} to do without the later changes.`;
 }
 
@@ -339,13 +339,14 @@ function objectionToDamaged(view: View, { id, isRequired, stored }: PeerAnswer):
       ? `the view of this node is damaged, and node ${id} may have an intact one: start it`
       : undefined;
   if (stored.stream !== originOf(view).stream || stored.isDamaged) return undefined;
-  return `the view of this node is damaged, and that of node ${id} is intact. Move view/ of this node aside, and run "s3d rebuild-metadata --apply" on the intact node with the highest change.`;
+  return `the view of this node is damaged, and that of node ${id} is intact. Stop every node, run "predastore recover --apply" on each, and start them.`;
 }
 
 /** JetStream answers, and what this node knows is not there. It may just be about to be restored. */
 class MetadataLoss extends PredastoreError {
   constructor(what: string) {
-    const remedy = 'keep every data directory, and follow "Restore lost metadata" in docs/operate.md';
+    const remedy =
+      'keep every data directory, stop every node, and run "predastore recover" on each (docs/recovery.md)';
     super('metadata-unavailable', `${what}: ${remedy}`);
   }
 }

@@ -115,6 +115,6 @@ function refusal(cause: string): PredastoreError {
   return new PredastoreError(
     'invalid-config',
     `the metadata of this single NATS server cannot be carried over into a cluster: ${cause}. ` +
-      'Go back to one [[db]] entry, or follow "Restore lost metadata" in docs/operate.md.',
+      'Go back to one [[db]] entry, and run "predastore recover" (docs/recovery.md).',
   );
 }

@@ -81,8 +81,8 @@ export async function follow(parts: SuccessionParts, state: StreamState | undefi
     throw new PredastoreError(
       'server-unsuitable',
       `the metadata was restored up to change ${found.applied}, but the view of this node goes to ${applied}. ` +
-        'To keep the later changes, restore again from this node (docs/operate.md, "Restore lost metadata"). ' +
-        'To do without them, move view/ of this node aside.',
+        'To keep the later changes, stop every node, and recover the others with --replace-view (docs/recovery.md). ' +
+        'To do without them, run "predastore recover --replace-view --apply" on this node.',
     );
   }
   logger.warn('the metadata stream was restored: following the new one', { lost, applied });
@@ -183,7 +183,7 @@ async function clearWay(parts: RestoreParts, state: StreamState, startSequence: 
     throw new PredastoreError(
       'server-unsuitable',
       `the metadata stream made at ${state.created} holds records already, and they may exist nowhere else. ` +
-        'Move it aside first (docs/operate.md, "Restore lost metadata").',
+        'Stop every node, and run "predastore recover" on each (docs/recovery.md).',
     );
   }
   try {

@@ -39,16 +39,11 @@ async function expectAllObjects(machine: Machine) {
   }
 }
 
-/** Runs the commands of the manual, and resolves with the output of the dry run. */
-async function recover(machine: Machine, options = '') {
-  const outcomes = [];
-  for (const command of [DRY_RUN, APPLY])
-    outcomes.push(await machine.run(['sh', '-c', `${command!.trim()} ${options}`]));
-  expect(outcomes).toMatchObject([
-    { code: 0, stderr: '' },
-    { code: 0, stderr: '' },
-  ]);
-  return outcomes[0]!.stdout;
+/** Runs a command of the manual, and resolves with its output. */
+async function recover(machine: Machine, options = '', command = APPLY) {
+  const outcome = await machine.run(['sh', '-c', `${command!.trim()} ${options}`]);
+  expect(outcome).toMatchObject({ code: 0, stderr: '' });
+  return outcome.stdout;
 }
 
 const remove = (machine: Machine, ...names: string[]) =>
@@ -125,7 +120,9 @@ test('one machine returns from its second disk, and an interrupted recovery has 
   await put(first, 'b');
   await first.stop();
   await rm(first.nodeDir, { recursive: true });
-  expect(await recover(first, `--disk ${disk}`)).toContain('from the mirror');
+  expect(await recover(first, `--disk ${disk}`, DRY_RUN)).toContain('from the mirror');
+  expect(existsSync(first.nodeDir)).toBe(false);
+  await recover(first, `--disk ${disk}`);
   const request = join(first.nodeDir, 'recovery', 'request.json');
   await writeFile(
     request,
