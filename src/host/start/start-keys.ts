@@ -34,11 +34,12 @@ interface KeysPlan {
   readonly bus: Bus;
   readonly clusterKey: Uint8Array;
   readonly directory: DataDirectory;
+  readonly outdatedMirrors: () => readonly string[];
 }
 
 export function startKeys(
   metadata: MetadataPlane,
-  { config, node, bus, clusterKey, directory }: KeysPlan,
+  { config, node, bus, clusterKey, directory, outdatedMirrors }: KeysPlan,
   { clock, random, log, metrics }: Runtime,
 ): ClusterKeys {
   const nodes = (): readonly NodeId[] => storageNodes(config).map(({ id }) => id);
@@ -67,6 +68,7 @@ export function startKeys(
   const erasure = new KeyErasure({
     ...runtime,
     steps: metadata.keyErasure,
+    outdatedMirrors,
     directories: { ...directory, natsStore: natsStoreOf(directory.nats) },
     needsBackup: () => storageNodes(config).length === 1 && config.maintenance.copies.enabled,
     hasOtherNatsServers: () =>
