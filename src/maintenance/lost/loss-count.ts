@@ -24,20 +24,29 @@ export class LossCount {
   #counts: Counts = {};
   /** The blobs of the objects that were counted, and whether the log has named them as lost. */
   #writes = new Map<WriteId, boolean>();
-  /** The same of the count in progress. */
-  #counting = this.#writes;
-  /** Ends the watch of the records. */
-  readonly stop: () => void;
+  /** The same of the count in progress, if any. */
+  #counting: ReadonlyMap<WriteId, boolean> | undefined;
+  readonly #watches: readonly (() => void)[];
 
-  /** `onDeleted` is called when a counted object was deleted or replaced, so that the count is outdated. */
-  constructor(parts: LostParts, onDeleted: () => void) {
+  /** `onOutdated` is called when a counted object was deleted or replaced, or when a member has changed. */
+  constructor(parts: LostParts, onOutdated: () => void) {
+    const { blobs, members } = parts.metadata;
+    const isIdle = (): boolean => this.#writes.size === 0 && this.#counting === undefined;
     this.#parts = parts;
-    this.stop = parts.metadata.blobs.changes.watch({
-      onChange: (_subject, { before, keepsWrites }) => {
-        if (keepsWrites || this.#writes.size + this.#counting.size === 0) return;
-        if (before.some(({ write }) => this.has(write))) onDeleted();
-      },
-    });
+    this.#watches = [
+      blobs.changes.watch({
+        onChange: (_subject, { before, keepsWrites }) => {
+          if (!isIdle() && !keepsWrites && before.some(({ write }) => this.has(write))) onOutdated();
+        },
+      }),
+      members.onChange(() => {
+        if (!isIdle()) onOutdated();
+      }),
+    ];
+  }
+
+  stop(): void {
+    for (const end of this.#watches) end();
   }
 
   get counts(): Counts {
@@ -45,16 +54,17 @@ export class LossCount {
   }
 
   has(write: WriteId): boolean {
-    return this.#writes.has(write) || this.#counting.has(write);
+    return this.#writes.has(write) || this.#counting?.has(write) === true;
   }
 
   async update(hasFailures: boolean, stopping: AbortSignal): Promise<void> {
     const writes = new Map<WriteId, boolean>();
-    this.#counting = writes;
+    this.#counting = hasFailures ? writes : undefined;
     const { lost, unavailable } = hasFailures
       ? await this.#count(writes, stopping)
       : { lost: 0, unavailable: 0 };
     this.#writes = writes;
+    this.#counting = undefined;
     this.#counts = {
       ...(lost > 0 && { lost_objects: lost }),
       ...(unavailable > 0 && { unavailable_objects: unavailable }),

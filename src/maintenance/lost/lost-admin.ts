@@ -15,8 +15,10 @@ import type { SurveyParts } from './shard-survey.ts';
 
 /** A request that finds nothing ends after this time, and the caller continues with the next one. */
 const REQUEST_MS = 2_000;
-/** A disk or a node may return, so a discard must be committed this soon after its check. */
-const EVIDENCE_MS = 30_000;
+/** A disk or a node may return, so a discard must be committed this soon after its check has ended. */
+const AFTER_CHECK_MS = 30_000;
+/** The same from the beginning of the check, which may have to read large shards. */
+const WITH_CHECK_MS = 30 * 60_000;
 
 export interface LostParts {
   readonly metadata: MetadataPlane;
@@ -41,11 +43,10 @@ export async function discardLost(
   if ((request.all === true) === (request.bucket !== undefined))
     throw new S3Error('InvalidRequest', 'Give either all or a bucket.');
   const { metadata, clock, random, logger } = parts;
+  const beganRecently = forTheNext(clock, WITH_CHECK_MS);
   const { findings, next } = await nextFindings(parts, request);
-  // The monotonic clock stops while a machine is suspended.
-  const [wallMs, monotonicMs] = [clock.nowMs(), clock.monotonicMs()];
-  const condition = (): boolean =>
-    Math.max(clock.nowMs() - wallMs, clock.monotonicMs() - monotonicMs) < EVIDENCE_MS;
+  const endedRecently = forTheNext(clock, AFTER_CHECK_MS);
+  const condition = (): boolean => beganRecently() && endedRecently();
   const discard = async ({ holder, object }: Finding): Promise<Discarded> => {
     const reason = reasonToKeep(object, request);
     if (reason !== undefined) return { ...object, outcome: 'kept', reason };
@@ -61,6 +62,12 @@ export async function discardLost(
     objects[at] = await discard(finding);
   });
   return { objects, next };
+}
+
+/** Uses both clocks, because the monotonic one stops while a machine is suspended. */
+function forTheNext(clock: Clock, limitMs: number): () => boolean {
+  const [wallMs, monotonicMs] = [clock.nowMs(), clock.monotonicMs()];
+  return () => Math.max(clock.nowMs() - wallMs, clock.monotonicMs() - monotonicMs) < limitMs;
 }
 
 function reasonToKeep(object: Finding['object'], request: RequestOf<'AdminDiscardLost'>): string | undefined {

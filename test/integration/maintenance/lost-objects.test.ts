@@ -1,16 +1,24 @@
 // Listing and discarding lost objects on real metadata, with shards in memory.
 
-import { afterAll, afterEach, beforeAll, expect, test } from '@jest/globals';
+import { afterAll, afterEach, beforeAll, expect, jest, test } from '@jest/globals';
 import { validateReply } from '../../../src/contracts/validators.ts';
 import { PredastoreError } from '../../../src/core/errors.ts';
 import { compareVersionIds } from '../../../src/core/ids.ts';
 import { shardKeyText } from '../../../src/core/shard-key.ts';
 import { discardLost, listLost } from '../../../src/maintenance/lost/lost-admin.ts';
+import { ShardRepairer } from '../../../src/maintenance/shard-repairer.ts';
 import { pendingFor } from '../../../src/objects/copy-state.ts';
 import { systemClock } from '../../../src/platform/clock.ts';
 import { silentLogger } from '../../../src/platform/log.ts';
+import { noMetrics } from '../../../src/platform/metrics.ts';
 import { systemRandom } from '../../../src/platform/random.ts';
+import { openChangeFeed } from '../../../src/replication/change-feed.ts';
+import { ObjectMessage } from '../../../src/watch/object-message.ts';
+import { NEVER } from '../../support/reencoding-bench.ts';
 import { RestoreBench } from '../../support/restore-bench.ts';
+import { until } from '../../support/until.ts';
+
+jest.setTimeout(60_000);
 
 const MIB = 1024 * 1024;
 const LARGE = 'x'.repeat(300_000);
@@ -105,7 +113,7 @@ test('an object is kept while a silent node may hold its shards, until that node
   expect(await list(Bucket, partsWith({ members }))).toMatchObject([{ state: 'lost' }]);
 });
 
-test('a shard on another node than its record says is not taken for lost', async () => {
+test('a shard on another node than its record says is not lost, and repair fetches it', async () => {
   const Bucket = await bench.bucketWith({ key: LARGE });
   const { write, nodes } = await lose(Bucket, 'key', [0]);
   const name = shardKeyText({ writeId: write, index: 1 });
@@ -113,6 +121,42 @@ test('a shard on another node than its record says is not taken for lost', async
   shards.stored.get(other).set(name, shards.stored.get(nodes[1]).get(name));
   shards.stored.get(nodes[1]).delete(name);
   expect(await discard({ bucket: Bucket })).toEqual([]);
+
+  const context = {
+    self: nodes[1],
+    metadata: plane,
+    store: { stat: async () => undefined },
+    objects: bench.base.stores.nodes[0].context,
+    ring: { members: new Map([...shards.stored.keys()].map((id) => [id, { id, state: 'active' }])) },
+    pace: { take: async () => undefined },
+    logger: silentLogger,
+    metrics: noMetrics,
+  };
+  await new ShardRepairer(context, NEVER).repair({ write, index: 1, suspect: false });
+  expect(await bench.base.read(Bucket, 'key')).toBe(LARGE);
+});
+
+test('watchers see the deletion, and know the marker before it becomes current', async () => {
+  const Bucket = await bench.bucketWith({});
+  await setVersioning(Bucket, 'Enabled');
+  await bench.put(Bucket, 'key', 'older');
+  const { VersionId } = await bench.put(Bucket, 'key', 'newest');
+  await lose(Bucket, 'key');
+  const messages = [];
+  const signal = new AbortController();
+  const listener = { apply: async (some) => void messages.push(...some), missed: () => undefined };
+  const connection = bench.base.stores.nodes[0].bus.control;
+  const parts = { connection, clock: systemClock, random: systemRandom, log: silentLogger };
+  const feed = await openChangeFeed(parts, listener, signal.signal);
+  await discard({ bucket: Bucket });
+  await until(async () => (await feed.catchUp()) !== undefined).finally(() => signal.abort());
+  const changes = messages.flatMap((message) => ObjectMessage.of(message) ?? []);
+  const marker = (await recordOf(Bucket, 'key')).versionId;
+  expect(changes.flatMap((one) => one.objectChange() ?? [])).toEqual([{ type: 'delete', key: 'key' }]);
+  expect(changes.map((one) => one.versionChange())).toMatchObject([
+    { type: 'delete-marker', versionId: marker, isLatest: false },
+    { type: 'delete', versionId: VersionId, latestVersionId: marker },
+  ]);
 });
 
 test('corrupt shards make an object lost only where they are corrupt in the same place', async () => {
@@ -269,7 +313,7 @@ test('many lost objects are listed once each, in pages', async () => {
   expect((await list(Bucket)).map(({ key }) => key)).toEqual(keys);
   await discard({ all: true });
   expect(await list(undefined)).toEqual([]);
-}, 60_000);
+});
 
 test('a discard must say what it concerns', async () => {
   await expect(discard({})).rejects.toMatchObject({ code: 'InvalidRequest' });
