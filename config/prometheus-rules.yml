@@ -30,6 +30,12 @@ groups:
         annotations:
           summary: 'A running node counts as failed, because a shard or NATS port is blocked.'
           action: 'predastore status names the nodes, the direction and the port. Allow it in the firewall.'
+      - alert: PredastoreObjectsLost
+        expr: max(predastore_cluster_lost_objects) > 0
+        labels: { severity: critical }
+        annotations:
+          summary: '{{ $value }} objects are lost: repair cannot rebuild them.'
+          action: 'predastore lost list names them. Write them again, or give them up with predastore lost discard.'
       - alert: PredastoreMetadataFenced
         expr: max by (instance) (predastore_metadata_fenced) == 1
         labels: { severity: critical }
