@@ -14,6 +14,7 @@ import {
   unfinishedMirrorsOf,
 } from './disk-protection.ts';
 import { crowdingFaultsOf, withUnreadableObjects } from './lost-data.ts';
+import { memberAdvice } from './member-advice.ts';
 import { counted, nodeList } from './phrases.ts';
 import { reachabilityOf, type Reachability } from './reachability.ts';
 import { shardStateOf, type NodeObservation, type ShardState } from './shard-state.ts';
@@ -306,6 +307,7 @@ function assessQuorum(replicas: Replicas | undefined, { nodes, membership }: Obs
     limits: [
       ...(best < parity ? [`${fewer}, although new objects tolerate ${parity}.`] : []),
       ...domainsWithQuorum(replicas.nodes, membership, best),
+      ...memberAdvice(nodes),
     ],
   };
 }

@@ -31,7 +31,7 @@ const RISK = [
   'or their old content, and deleted ones return. When the peers come back, either their newer writes or the',
   'writes made from now on are lost. If it was not restored, nothing is lost.',
   'It still does not serve while a peer that answers has newer metadata.',
-  'Remove a machine that is gone for good with "predastore node remove ID --force".',
+  'Remove a machine that is permanently lost with "predastore node remove ID --force".',
 ];
 
 interface LocalNode {

@@ -101,7 +101,7 @@ async function pause(
   if (busy.length > 0 && !mayInterrupt) throw new BusyError(`Long requests are running on ${nodeList(busy)}`);
 }
 
-/** The carry-over publishes what is left, and requests wait meanwhile. So the publisher must be keeping up. */
+/** Requests wait while the carry-over publishes what is left, so the publisher must be keeping up. */
 async function untilEventsPublished({ metadata, hasPublished, clock }: BeginParts): Promise<void> {
   const { lastRevision } = await metadata.status();
   const deadlineMs = clock.monotonicMs() + EVENTS_MS;

@@ -83,7 +83,7 @@ export class RollbackCheck {
   }
 
   /**
-   * True if the start may go on: to serve, or to be fenced. `isCurrent`: the stream is being created just now.
+   * True if the start may go on: to serve, or to be fenced. `isCurrent`: the stream is being created.
    */
   async look({ isCurrent }: { readonly isCurrent: boolean }): Promise<boolean> {
     const { plan, connection, admin, view, logger } = this.#parts;
