@@ -110,11 +110,12 @@ export class PeerWatch {
     return shardPorts.filter((watched) => this.#isConfirmed(watched)).map(({ port }) => port.node);
   }
 
-  stop(): void {
+  stop(): Promise<void> {
     this.#isStopped = true;
     this.#unsubscribe();
     this.#round?.cancel();
     this.#forget(() => true);
+    return Promise.resolve();
   }
 
   #scheduleRound(): void {

@@ -317,7 +317,7 @@ export class NodeServices {
     const peers = await this.#parts.start(
       'peer watch',
       () => startPeerWatch(plan, this.#runtime),
-      (started) => Promise.resolve(started.stop()),
+      (started) => started.stop(),
     );
     return { config: this.#settings.config, ring: plan.ring, peers };
   }

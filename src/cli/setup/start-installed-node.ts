@@ -15,7 +15,7 @@ import { tailOf } from '../../nats-server/log-tail.ts';
 import { PRIVATE_MODE } from '../../platform/atomic-file.ts';
 import { systemClock } from '../../platform/clock.ts';
 import { CommandError, EXIT } from '../command.ts';
-import { probeEndpoint, READY_PATH } from '../local/endpoint-probe.ts';
+import { probeEndpoint, READY_PATH, type ProbeOutcome } from '../local/endpoint-probe.ts';
 import { lastMessageOf, NODE_POOL_THREADS, NODE_PROCESS_FLAGS } from '../local/local-cluster.ts';
 import { settingVariables } from '../s3d-flags.ts';
 
@@ -59,14 +59,11 @@ export async function startInstalledNode(plan: StartPlan): Promise<void> {
   };
   for (;;) {
     const outcome = await probeEndpoint(probe);
-    // The operator may have configured a certificate of another CA, which hides the answer from this probe.
-    const isServing = outcome.kind === 'unproven' || (outcome.kind === 'answer' && outcome.status === 200);
-    // A machine may join in order to replace nodes that are lost, and waiting would not bring those back.
-    const lacksPeers = outcome.kind === 'answer' && outcome.body.startsWith(TOO_FEW_SHARDS);
+    const shortage = shortageIn(outcome);
     if (!(await started.isRunning()))
       throw await failure('has ended', 'Remove the cause and repeat this command');
-    if ((isServing || lacksPeers) && !isActivationPending(directory)) {
-      if (lacksPeers) onProgress(`the node runs, but ${outcome.body.trim()}`);
+    if (hasStarted(outcome) && !isActivationPending(directory)) {
+      if (shortage !== undefined) onProgress(`the node runs, but ${shortage}`);
       return;
     }
     const nowMs = systemClock.monotonicMs();
@@ -78,6 +75,18 @@ export async function startInstalledNode(plan: StartPlan): Promise<void> {
     }
     await systemClock.sleep(POLL_MS);
   }
+}
+
+/** The operator may have configured a certificate of another CA, which hides the answer from the probe. */
+function hasStarted(outcome: ProbeOutcome): boolean {
+  if (outcome.kind !== 'answer') return outcome.kind === 'unproven';
+  return outcome.status === 200 || shortageIn(outcome) !== undefined;
+}
+
+/** A machine may join in order to replace nodes that are lost, and waiting would not bring those back. */
+function shortageIn(outcome: ProbeOutcome): string | undefined {
+  const reason = outcome.kind === 'answer' ? outcome.body.trim() : '';
+  return reason.startsWith(TOO_FEW_SHARDS) ? reason : undefined;
 }
 
 async function startDetached(plan: StartPlan): Promise<Started> {

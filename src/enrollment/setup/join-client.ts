@@ -70,7 +70,7 @@ export class JoinClient {
     );
   }
 
-  /** Has the node at `endpoint` probe this machine. It probes only the address that asks, so `from` must be that. */
+  /** Has a node probe this machine. It probes only the address that asks, which is `from`. */
   async probe(endpoint: Endpoint, machine: Machine, from: string): Promise<ProbeReply> {
     return this.#post(await this.#verify(endpoint), { ...machine, step: 'probe' }, probeReplyFields, from);
   }
