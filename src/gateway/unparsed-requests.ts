@@ -72,6 +72,7 @@ export function watchHandshakes(server: TlsServer, clock: Clock): void {
   };
   server.on('connection', (socket: Socket) => {
     const peer = peerOf(socket);
+    forget(peer);
     const timer = lagFree(clock).after(HANDSHAKE_TIMEOUT_MS, () => socket.destroy(handshakeTimeout()));
     handshakes.set(peer, { socket, timer });
     socket.once('close', () => forget(peer));
@@ -97,6 +98,7 @@ function rawRefusal(code: S3ErrorCode, message: string = S3_ERRORS[code].message
   return `HTTP/1.1 ${S3_ERRORS[code].status} Bad Request\r\n${headers}\r\n\r\n${body}`;
 }
 
-function peerOf(socket: Socket): string {
-  return `${socket.remoteAddress ?? ''} ${socket.remotePort ?? ''}`;
+/** One client port may be connected to several addresses of a listener. */
+function peerOf({ remoteAddress, remotePort, localAddress }: Socket): string {
+  return [remoteAddress, remotePort, localAddress].join(' ');
 }
