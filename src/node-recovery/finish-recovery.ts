@@ -17,6 +17,7 @@ import { originOf } from '../metadata/recovery/stream-succession.ts';
 import { METADATA_STREAM, SUCCESSION_SUBJECT } from '../metadata/subjects.ts';
 import { View } from '../metadata/view/view.ts';
 import { PRIVATE_MODE, replaceFile } from '../platform/atomic-file.ts';
+import { DAY_MS } from '../platform/clock.ts';
 import { verifyBackup } from '../recovery/backup-loader.ts';
 import { StreamDiscarded } from './discard-stream.ts';
 import { describeShardMetadata } from './rebuild-text.ts';
@@ -61,8 +62,11 @@ export interface FinishPlan extends Omit<OfferParts, 'log'> {
  */
 export async function finishRecovery(plan: FinishPlan, runtime: Runtime): Promise<boolean> {
   const request = await readRecoveryRequest(plan.directory);
-  if (request !== undefined) await new Recovery(plan, request, runtime).run();
-  return request !== undefined;
+  if (request === undefined) return false;
+  // The request may come from an archive, and a node that was lost then may have returned since.
+  const without = runtime.clock.nowMs() < request.writtenMs + DAY_MS ? request.without : [];
+  await new Recovery(plan, { ...request, without }, runtime).run();
+  return true;
 }
 
 class Recovery {
@@ -113,6 +117,7 @@ class Recovery {
     try {
       return {
         ...originOf(view),
+        ...(view.appliedMs !== undefined && { appliedMs: view.appliedMs }),
         ...{ isRebuild, completesUploads, ...(backup && { backup }) },
         holdsShards: await mayHoldShards(directory),
         hasRecords: existsSync(recoveryFile(directory, 'records')),

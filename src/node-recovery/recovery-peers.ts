@@ -19,9 +19,9 @@ import { errorCodeOf, PredastoreError } from '../core/errors.ts';
 import type { NodeId } from '../core/ids.ts';
 import { METADATA_REQUEST_TIMEOUT_MS, VIEW_CHUNK_BYTES } from '../core/limits.ts';
 import type { DataDirectory } from '../data-directory/data-directory.ts';
-import { decodeTruncation } from '../metadata/records/record-codec.ts';
+import { decodeSuccession, decodeTruncation } from '../metadata/records/record-codec.ts';
 import { answerPeers, askPeer } from '../metadata/recovery/peer-views.ts';
-import { METADATA_STREAM, TRUNCATION_SUBJECT } from '../metadata/subjects.ts';
+import { METADATA_STREAM, SUCCESSION_SUBJECT, TRUNCATION_SUBJECT } from '../metadata/subjects.ts';
 import { PRIVATE_MODE } from '../platform/atomic-file.ts';
 import type { Logger } from '../platform/log.ts';
 import { supervise } from '../platform/supervise.ts';
@@ -43,7 +43,7 @@ const offerFields = fields(
     /** It has exported the records of its shards. */
     hasRecords: flag,
   },
-  { backup: backupFields },
+  { backup: backupFields, appliedMs: count },
 );
 
 type SharedFile = 'backup' | 'records';
@@ -108,13 +108,19 @@ export async function askStream(connection: BusConnection): Promise<StreamFacts 
   const state = await (await StreamAdmin.open(connection)).state(METADATA_STREAM);
   if (state === undefined) return undefined;
   const client = new StreamClient(connection, METADATA_STREAM);
-  const note = await client.last(TRUNCATION_SUBJECT, METADATA_REQUEST_TIMEOUT_MS);
-  if (note.kind === 'unanswered') throw new PredastoreError('metadata-unavailable', note.reason);
+  const read = async <T>(subject: string, decode: (payload: Buffer) => T): Promise<T | undefined> => {
+    const note = await client.last(subject, METADATA_REQUEST_TIMEOUT_MS);
+    if (note.kind === 'unanswered') throw new PredastoreError('metadata-unavailable', note.reason);
+    return note.kind === 'none' || note.message.payload.length === 0
+      ? undefined
+      : decode(note.message.payload);
+  };
   const { created, lastSequence, startSequence, messages } = state;
   // A restore that was interrupted has written at most its truncation note.
   if (messages === 0 || lastSequence <= (startSequence ?? 0)) return undefined;
-  const truncatedTo = note.kind === 'none' ? 0 : decodeTruncation(note.message.payload);
-  return { created, lastSequence, startSequence, truncatedTo };
+  const truncatedTo = (await read(TRUNCATION_SUBJECT, decodeTruncation)) ?? 0;
+  const continues = (await read(SUCCESSION_SUBJECT, decodeSuccession))?.from;
+  return { created, lastSequence, startSequence, continues, truncatedTo };
 }
 
 /** Both formats have checksums, which their readers verify. */

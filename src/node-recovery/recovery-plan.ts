@@ -58,10 +58,11 @@ export async function planRecovery(given: Survey): Promise<RecoveryPlan> {
   const named = await namedBackups(survey, survey.settings.config.clusterId ?? local?.id);
   const answered = await surveyPeers(survey, newestLayout([local, ...named.map(({ layout }) => layout)]));
   notePeers(survey, answered);
-  const view = await surveyView(survey, disks, answered.served);
+  const hasPeers = await hasOtherNodes(survey);
+  const mayBeAlone = !hasPeers && storageNodes(configOf(survey, answered.layout)).length === 1;
+  const view = await surveyView(survey, disks, { served: answered.served, isAlone: mayBeAlone });
   const needsRebuild = view.source === undefined && answered.served === undefined;
   const backup = needsRebuild ? await bestBackup(survey, named) : undefined;
-  const hasPeers = await hasOtherNodes(survey);
   const layout = newestLayout([answered.layout, backup?.layout]) ?? assumedLayout(survey, hasPeers);
   planLayout(survey, own, layout);
   planNodeKey(survey, disks.descriptions);
@@ -133,13 +134,14 @@ async function requireNoOtherNodes({ keys, options }: Survey, node: StoppedNode)
 }
 
 function requestOf(
-  { options }: Survey,
+  { options, runtime }: Survey,
   { view, backup, hasPeers }: { view: SurveyedView; backup: VerifiedBackup | undefined; hasPeers: boolean },
 ): RecoveryRequest {
   const { rebuilds: isRebuild, completesUploads, without, backups } = options;
   const isChosen = isRebuild && backups.length > 0;
   return {
     ...{ isPrepared: false, isRebuild, completesUploads, without, hasPeers, discards: 0 },
+    writtenMs: Math.floor(runtime.clock.nowMs()),
     isDamaged: view.isDamaged,
     ...(backup && { backup: { takenMs: backup.summary.takenMs, isChosen } }),
   };

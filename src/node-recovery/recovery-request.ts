@@ -18,11 +18,12 @@ export const backupFields = fields({ takenMs: count, isChosen: flag }, {});
 const requestFields = fields(
   {
     v: is((value) => value === 1),
+    writtenMs: count,
     isPrepared: flag,
     /** The operator has given up the views, and wants the metadata of a backup and the shards. */
     isRebuild: flag,
     completesUploads: flag,
-    /** The nodes that are not waited for. */
+    /** The nodes that are not waited for, for one day. */
     without: list(count),
     /** The cluster has other nodes, although the layout may not list them. */
     hasPeers: flag,

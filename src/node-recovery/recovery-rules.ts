@@ -4,7 +4,8 @@
 // Invariants:
 //   1. A stream that a node serves from is never given up.
 //   2. Nothing is restored, rebuilt or moved aside while a node is silent, unless the operator has excused it.
-//   3. A backup and the shards are used only if no node has a view.
+//   3. A view with changes that the chosen source lacks is given up only by the operator.
+//   4. A backup and the shards are used only if no node has a view.
 
 import type { NodeId } from '../core/ids.ts';
 
@@ -13,6 +14,8 @@ export interface NodeReport {
   /** The stream of its view, and its last change. Zero: it has no view. */
   readonly stream: string;
   readonly applied: number;
+  /** When the stream stored that change. */
+  readonly appliedMs?: number | undefined;
   readonly isDamaged: boolean;
   /** `recovering`, or a `NodeState`. */
   readonly state: string;
@@ -28,6 +31,8 @@ export interface StreamFacts {
   readonly lastSequence: number;
   /** Present if a restore has created the stream. */
   readonly startSequence?: number | undefined;
+  /** The stream that it continues. */
+  readonly continues?: string | undefined;
   /** Changes up to this one are only in views. */
   readonly truncatedTo: number;
 }
@@ -52,6 +57,9 @@ export type RecoveryStep =
   | { readonly kind: 'rebuild' };
 
 export const RECOVERING = 'recovering';
+/** The clocks of the NATS servers differ by less. */
+const CLOCK_SLACK_MS = 2_000;
+const REPLACE_VIEW = 'Run "predastore recover --replace-view --apply" on each node whose view you give up';
 
 const wait = (reason: string): RecoveryStep => ({ kind: 'wait', reason });
 const namesOf = (nodes: readonly NodeReport[]): string => `node ${nodes.map(({ id }) => id).join(', ')}`;
@@ -61,7 +69,7 @@ export function recoverThere(ids: readonly NodeId[], options = ''): string {
 }
 
 export function nextRecoveryStep({ self, reports, silent, stream }: RecoveryFacts): RecoveryStep {
-  if (stream !== undefined && isServed(stream, reports)) return { kind: 'join' };
+  if (stream !== undefined && isServed(stream, reports)) return join(self, reports, stream);
   if (silent.length > 0) {
     const remedy = `Start it. If it is lost, run "predastore recover --without ${silent.join(' --without ')} --apply" on the other nodes`;
     return wait(`node ${silent.join(', ')} does not answer, and may have newer metadata. ${remedy}`);
@@ -75,10 +83,19 @@ export function nextRecoveryStep({ self, reports, silent, stream }: RecoveryFact
     );
     return wait(`a rebuild was requested, but ${namesOf(unrebuilt)} still has its view. ${remedy}`);
   }
+  if (views.length === 0)
+    return stream === undefined ? chooseRebuilder(self, reports) : judgeAlone(stream, reports);
+  return objectionTo(views, stream) ?? chooseSource(self, views, stream);
+}
+
+function chooseSource(
+  self: NodeId,
+  views: readonly NodeReport[],
+  stream: StreamFacts | undefined,
+): RecoveryStep {
   const intact = views.filter(({ isDamaged }) => !isDamaged);
   const usable = intact.length > 0 ? intact : views;
-  if (stream !== undefined) return judgeStream(stream, usable);
-  if (views.length === 0) return chooseRebuilder(self, reports);
+  if (stream !== undefined) return judgeStream(stream, usable) ?? join(self, views, stream);
   const isOwnUnusable = views.some((node) => node.id === self && !usable.includes(node));
   return isOwnUnusable ? { kind: 'discard-view' } : chooseView(self, usable);
 }
@@ -101,7 +118,49 @@ function isAhead(node: NodeReport, stream: StreamFacts): boolean {
   return isLater || node.applied >= (stream.startSequence ?? 0);
 }
 
-function judgeStream(stream: StreamFacts, views: readonly NodeReport[]): RecoveryStep {
+/** A node whose view cannot continue in the stream would only be fenced. */
+function join(self: NodeId, reports: readonly NodeReport[], stream: StreamFacts): RecoveryStep {
+  const own = reports.find(({ id, applied }) => id === self && applied > 0);
+  if (own === undefined || follows(own, stream) || own.stream === stream.continues) return { kind: 'join' };
+  return wait(`the view of this node is of another history than the stream. ${REPLACE_VIEW}`);
+}
+
+/** Finds views of one stream that no single one of them can stand for. */
+function objectionTo(
+  views: readonly NodeReport[],
+  stream: StreamFacts | undefined,
+): RecoveryStep | undefined {
+  for (const one of views) {
+    const others = views.filter((other) => other !== one && other.stream === one.stream);
+    const diverged = others.find((other) => hasDiverged(one, other, stream));
+    if (diverged !== undefined) return conflict([one, diverged]);
+    const intact = others.filter(({ isDamaged }) => !isDamaged).map(({ applied }) => applied);
+    const reached = Math.max(...intact, stream?.created === one.stream ? stream.lastSequence : 0);
+    if (one.isDamaged && intact.length > 0 && one.applied > reached)
+      return wait(
+        `the view of node ${one.id} is damaged but goes to change ${one.applied}, and the intact ones end at ${reached}. ${REPLACE_VIEW}`,
+      );
+  }
+  return undefined;
+}
+
+/** A stream that went back and was written again gives the same numbers to other changes. */
+function hasDiverged(one: NodeReport, other: NodeReport, stream: StreamFacts | undefined): boolean {
+  const isOlder = (one.appliedMs ?? Infinity) + CLOCK_SLACK_MS < (other.appliedMs ?? 0);
+  if (one.applied >= other.applied) return isOlder;
+  return one.isFenced === true && stream !== undefined && follows(other, stream);
+}
+
+/** For a stream that no view follows. */
+function judgeAlone(stream: StreamFacts, reports: readonly NodeReport[]): RecoveryStep {
+  if (reports.some(({ isRebuild }) => isRebuild === true))
+    return { kind: 'discard-stream', reason: 'a rebuild was requested, but the stream is still there' };
+  if (stream.truncatedTo === 0) return { kind: 'join' };
+  return { kind: 'discard-stream', reason: 'no node has a view, and the stream has only the newest changes' };
+}
+
+/** Undefined if the stream is right. */
+function judgeStream(stream: StreamFacts, views: readonly NodeReport[]): RecoveryStep | undefined {
   const following = views.filter((node) => follows(node, stream));
   const isOtherHistory = (node: NodeReport): boolean =>
     following.length === 0 && node.stream === stream.created && node.isFenced === true;
@@ -114,13 +173,7 @@ function judgeStream(stream: StreamFacts, views: readonly NodeReport[]): Recover
       reason: `the view of ${namesOf(ahead)} has changes that the stream lacks`,
     };
   }
-  if (views.length === 0 && stream.truncatedTo > 0)
-    return {
-      kind: 'discard-stream',
-      reason: 'no node has a view, and the stream has only the newest changes',
-    };
-  if (views.length === 0 || views.some(({ applied }) => applied >= stream.truncatedTo))
-    return { kind: 'join' };
+  if (views.some(({ applied }) => applied >= stream.truncatedTo)) return undefined;
   return wait(
     `the stream begins after change ${stream.truncatedTo}, and every view ends before that. Run "predastore recover --rebuild --apply" on every node`,
   );
@@ -142,8 +195,7 @@ function conflict(views: readonly NodeReport[]): RecoveryStep {
   const each = views.map(
     ({ id, stream, applied }) => `node ${id} has change ${applied} of the stream of ${stream}`,
   );
-  const remedy = 'Run "predastore recover --replace-view --apply" on each node whose view you give up';
-  return wait(`the views are of different histories: ${each.join(', ')}. ${remedy}`);
+  return wait(`the views are of different histories: ${each.join(', ')}. ${REPLACE_VIEW}`);
 }
 
 function chooseView(self: NodeId, views: readonly NodeReport[]): RecoveryStep {

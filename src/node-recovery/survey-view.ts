@@ -21,6 +21,8 @@ export interface SurveyedView {
 
 interface FoundMirror extends MirrorSummary {
   readonly path: string;
+  /** The node has served without the changes of this mirror. */
+  readonly isHeld: boolean;
 }
 
 const NONE = { source: undefined, isDamaged: false } as const;
@@ -29,13 +31,24 @@ const NONE = { source: undefined, isDamaged: false } as const;
 export async function surveyView(
   survey: Survey,
   disks: SurveyedDisks,
-  served: StreamFacts | undefined,
+  { served, isAlone }: { readonly served: StreamFacts | undefined; readonly isAlone: boolean },
 ): Promise<SurveyedView> {
   const view = await ownView(survey);
   if (served !== undefined) return besideServingNodes(survey, view, served);
+  // A mirror has the history of the view, so it is given up with it if other nodes have another one.
+  const { rebuilds, replacesView } = survey.options;
+  const mirror = rebuilds || (replacesView && !isAlone) ? undefined : await bestMirror(survey, disks);
+  return chooseLocally(survey, disks, view, mirror);
+}
+
+function chooseLocally(
+  survey: Survey,
+  disks: SurveyedDisks,
+  view: FoundView | undefined,
+  mirror: FoundMirror | undefined,
+): SurveyedView {
   const isUsable = view !== undefined && view.unusable === undefined;
-  const mirror = survey.options.rebuilds ? undefined : await bestMirror(survey, disks);
-  if (mirror !== undefined && (!isUsable || isBetter(mirror, view))) {
+  if (mirror !== undefined && (!isUsable || (!mirror.isHeld && isBetter(mirror, view)))) {
     planMirror(survey, mirror, disks);
     return { source: 'mirror', isDamaged: false };
   }
@@ -43,13 +56,13 @@ export async function surveyView(
     if (view !== undefined) planAside(survey);
     return NONE;
   }
-  if (mirror !== undefined && mirror.stream !== view.stream)
+  if (mirror !== undefined && (mirror.isHeld || mirror.stream !== view.stream))
     survey.losses.push(
-      `the mirror on ${mirror.path} is of an earlier stream, and is not used. To use it, add --replace-view`,
+      `the mirror on ${mirror.path} is of another history, and is not used. A single machine uses it with --replace-view`,
     );
   if (view.damage !== undefined)
     survey.losses.push(
-      'the corrupt records of the view, if no other node has an intact one. --rebuild uses a backup and the shards instead',
+      'the corrupt records of the view, unless another node has an intact one that goes as far. --rebuild uses a backup and the shards instead',
     );
   return { source: 'view', isDamaged: view.damage !== undefined };
 }
@@ -86,7 +99,10 @@ function planAside({ directory, runtime, steps }: Survey): void {
   steps.push({ text: `move ${directory.view} aside`, run: () => moveAside(directory.view, runtime.clock) });
 }
 
-async function bestMirror({ keys, found }: Survey, { all }: SurveyedDisks): Promise<FoundMirror | undefined> {
+async function bestMirror(
+  { keys, found }: Survey,
+  { all, descriptions }: SurveyedDisks,
+): Promise<FoundMirror | undefined> {
   let best: FoundMirror | undefined;
   for (const { id, path } of all.filter(({ problem }) => problem === undefined)) {
     const mirror = await inspectMirror(path, keys.clusterKey).catch((error: unknown) => {
@@ -98,7 +114,8 @@ async function bestMirror({ keys, found }: Survey, { all }: SurveyedDisks): Prom
     found.push(
       `a metadata mirror on disk ${id} up to change ${mirror.applied} of the stream of ${mirror.stream}`,
     );
-    if (best === undefined || isBetter(mirror, best)) best = { ...mirror, path };
+    const isHeld = descriptions.some(({ disk, held }) => disk === id && held !== undefined);
+    if (best === undefined || isBetter(mirror, best)) best = { ...mirror, path, isHeld };
   }
   return best;
 }
@@ -106,7 +123,7 @@ async function bestMirror({ keys, found }: Survey, { all }: SurveyedDisks): Prom
 /** The name of a rebuilt view sorts after that of its stream, so no mirror undoes a rebuild. */
 function isBetter(mirror: MirrorSummary, other: Pick<FoundView, 'stream' | 'applied' | 'damage'>): boolean {
   if (mirror.stream !== other.stream) return mirror.stream > other.stream;
-  return mirror.applied > other.applied || other.damage !== undefined;
+  return mirror.applied > other.applied || (mirror.applied === other.applied && other.damage !== undefined);
 }
 
 function planMirror(survey: Survey, mirror: FoundMirror, { descriptions }: SurveyedDisks): void {

@@ -5,7 +5,7 @@ import { nextRecoveryStep } from '../../../src/node-recovery/recovery-rules.ts';
 
 const [OLD, NEW] = ['2026-01-01T00:00:00Z', '2026-02-01T00:00:00Z'];
 const STREAM = { created: OLD, lastSequence: 100, truncatedTo: 0 };
-const SUCCESSOR = { created: NEW, lastSequence: 102, startSequence: 101, truncatedTo: 100 };
+const SUCCESSOR = { created: NEW, lastSequence: 102, startSequence: 101, continues: OLD, truncatedTo: 100 };
 const view = (applied, more = {}) => ({
   stream: applied === 0 ? '' : OLD,
   applied,
@@ -34,12 +34,33 @@ test.each([
     undefined,
     'wait -',
   ],
+  ['a damaged view that goes further', [view(110, { isDamaged: true }), view(100)], undefined, 'wait wait'],
+  ['a damaged view beyond an old stream', [view(110, { isDamaged: true }), view(100)], STREAM, 'wait wait'],
   [
-    'a damaged view that goes further',
-    [view(110, { isDamaged: true }), view(100)],
+    'a damaged view that another covers',
+    [view(100, { isDamaged: true }), view(100)],
     undefined,
     'discard-view restore',
   ],
+  [
+    'writes after the stream went back',
+    [view(100, { appliedMs: 90_000 }), view(120, { appliedMs: 10_000 })],
+    STREAM,
+    'wait wait',
+  ],
+  [
+    'a stream that has grown past a fenced view',
+    [view(100), view(90, { isFenced: true })],
+    STREAM,
+    'wait wait',
+  ],
+  [
+    'a view from before two restores',
+    [view(5, { stream: '2025-01-01T00:00:00Z' }), view(102, { stream: NEW })],
+    SUCCESSOR,
+    'wait join',
+  ],
+  ['--rebuild beside a whole stream', [view(0, { isRebuild: true })], STREAM, 'discard-stream'],
   ['only a damaged view', [view(110, { isDamaged: true }), view(0)], undefined, 'restore wait'],
   ['a stream that went back', [view(100), view(120)], STREAM, 'discard-stream discard-stream'],
   ['a stream with another history', [view(90, { isFenced: true })], STREAM, 'discard-stream'],
@@ -50,7 +71,7 @@ test.each([
     STREAM,
     'discard-stream discard-stream',
   ],
-  ['a stream that a node serves from', [view(120), view(100, { state: 'serving' })], STREAM, 'join -'],
+  ['a stream that a node serves from', [view(120), view(100, { state: 'serving' })], STREAM, 'wait -'],
   [
     'a node that only fetches a view',
     [view(120), view(0, { stream: OLD, state: 'serving' })],
