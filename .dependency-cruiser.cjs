@@ -51,6 +51,8 @@ const MAY_IMPORT = {
     'outbound',
     'metadata',
     'maintenance',
+    'events',
+    'webhooks',
   ],
   cluster: [
     ...GROUND,

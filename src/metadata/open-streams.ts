@@ -204,7 +204,8 @@ function ensureJournalInBackground(options: StreamsOptions, admin: StreamAdmin):
 
 /**
  * If the stream that the view follows was lost: restores it, or waits for the node that does, and follows the
- * new one. True if the stream cannot have gone back in time: the cluster is new, or this node has restored it.
+ * new one. True if the stream cannot have gone back in time: the cluster is new, or this node has restored
+ * it.
  */
 async function succeed(
   options: StreamsOptions,

@@ -1,7 +1,8 @@
 // Finishes `predastore recover --apply` at the next start of a node, before the node opens its metadata.
 //
-// Stopped nodes cannot compare what they have, so the command leaves that to the start. The node reports to its
-// peers and does what recovery-rules.ts decides, until it may open the stream or is the one to restore it.
+// Stopped nodes cannot compare what they have, so the command leaves that to the start. The node reports to
+// its peers and does what recovery-rules.ts decides, until it may open the stream or is the one to restore
+// it.
 
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
@@ -74,6 +75,7 @@ class Recovery {
   readonly #request: RecoveryRequest;
   readonly #runtime: Runtime;
   #reports: readonly PeerReport[] = [];
+  #hasRebuilt = false;
   #notice = { reason: '', atMs: 0 };
 
   constructor(plan: FinishPlan, request: RecoveryRequest, runtime: Runtime) {
@@ -118,7 +120,8 @@ class Recovery {
       return {
         ...originOf(view),
         ...(view.appliedMs !== undefined && { appliedMs: view.appliedMs }),
-        ...{ isRebuild, completesUploads, ...(backup && { backup }) },
+        ...{ completesUploads, ...(backup && { backup }) },
+        isRebuild: isRebuild || this.#hasRebuilt,
         holdsShards: await mayHoldShards(directory),
         hasRecords: existsSync(recoveryFile(directory, 'records')),
         isDamaged: view.position.applied > 0 && (isDamaged || view.damage !== undefined),
@@ -239,6 +242,7 @@ class Recovery {
       const completesUploads = this.#reports.some((report) => report.completesUploads === true);
       const sources = { nodes: [target], copy, recordFiles };
       const report = await rebuildView({ ...sources, target, keys, completesUploads, applies: true });
+      this.#hasRebuilt = true;
       const file = join(directory.path, REPORT_FILE);
       await replaceFile(file, `${JSON.stringify(report, undefined, 2)}\n`, PRIVATE_MODE);
       log.warn('the metadata was rebuilt', { report: describeShardMetadata(report), file });

@@ -1,5 +1,5 @@
-// Lets recovered nodes report to each other on `s3.recover.<node id>`, and passes the files of a rebuild to the
-// node that performs it. A node that was not recovered answers only on `s3.stored.<node id>`.
+// Lets recovered nodes report to each other on `s3.recover.<node id>`, and passes the files of a rebuild to
+// the node that performs it. A node that was not recovered answers only on `s3.stored.<node id>`.
 
 import { open } from 'node:fs/promises';
 import type { BusConnection } from '../bus/connection.ts';

@@ -1,5 +1,5 @@
-// Plans and applies the recovery of one stopped node (docs/recovery.md). What needs the other nodes is left to
-// the next start (finish-recovery.ts).
+// Plans and applies the recovery of one stopped node (docs/recovery.md). What needs the other nodes is left
+// to the next start (finish-recovery.ts).
 //
 // Invariants:
 //   1. Every refusal comes before the first change.
@@ -123,7 +123,9 @@ async function hasOtherNodes({ directory, options }: Survey): Promise<boolean> {
   return options.peers.length > 0 || noted.some((id) => !options.without.includes(id));
 }
 
-/** Without a layout, only the shards show that a machine was not alone, and that a better source may exist. */
+/**
+ * Without a layout, only the shards show that a machine was not alone, and that a better source may exist.
+ */
 async function requireNoOtherNodes({ keys, options }: Survey, node: StoppedNode): Promise<void> {
   const others = (await nodesNamedByShards(node, keys)).filter((id) => !options.without.includes(id));
   if (others.length === 0) return;

@@ -3,7 +3,8 @@
 //
 // Invariants:
 //   1. A stream that a node serves from is never given up.
-//   2. Nothing is restored, rebuilt or moved aside while a node is silent, unless the operator has excused it.
+//   2. Nothing is restored, rebuilt or moved aside while a node is silent, unless the operator has excused
+//      it.
 //   3. A view with changes that the chosen source lacks is given up only by the operator.
 //   4. A backup and the shards are used only if no node has a view.
 
@@ -111,7 +112,9 @@ function follows(node: NodeReport, { created, lastSequence }: StreamFacts): bool
   return node.stream === created && node.applied <= lastSequence && node.isFenced !== true;
 }
 
-/** Whether the view has changes that the stream lacks. The times of streams are in UTC, and compare as text. */
+/**
+ * Whether the view has changes that the stream lacks. The times of streams are in UTC, and compare as text.
+ */
 function isAhead(node: NodeReport, stream: StreamFacts): boolean {
   if (node.stream === stream.created) return node.applied > stream.lastSequence;
   const isLater = /^\d/.test(node.stream) && node.stream > stream.created;

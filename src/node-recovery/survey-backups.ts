@@ -75,7 +75,9 @@ async function firstWhole(
   return undefined;
 }
 
-/** A cluster without a record is recognized by the digests of its settings, which depend on the cluster key. */
+/**
+ * A cluster without a record is recognized by the digests of its settings, which depend on the cluster key.
+ */
 function requireOwn(
   { settings, keys, directory }: Survey,
   backup: VerifiedBackup,

@@ -1,4 +1,5 @@
-// Finds the disks of a stopped node, verifies that they are its own, and plans a list of disks that has them all.
+// Finds the disks of a stopped node, verifies that they are its own, and plans a list of disks that has them
+// all.
 
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,7 +1,7 @@
 // Decides which view a stopped node starts with: its own, that of a metadata mirror, or none.
 //
-// Invariant: a usable view is moved aside only on the operator's word, for a mirror that goes further, or while
-// another node serves.
+// Invariant: a usable view is moved aside only on the operator's word, for a mirror that goes further, or
+// while another node serves.
 
 import { existsSync } from 'node:fs';
 import { rename, rm } from 'node:fs/promises';

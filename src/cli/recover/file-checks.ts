@@ -1,5 +1,5 @@
-// Checks a view or an index in a child process. LMDB trusts its files, so a corrupt one can end the process that
-// reads it with a signal.
+// Checks a view or an index in a child process. LMDB trusts its files, so a corrupt one can end the process
+// that reads it with a signal.
 
 import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';

@@ -1,5 +1,5 @@
-// `predastore recover` prints what survives of the stopped nodes on this machine, what it would do and what would
-// be lost. With --apply it does that (node-recovery/recovery-plan.ts).
+// `predastore recover` prints what survives of the stopped nodes on this machine, what it would do and what
+// would be lost. With --apply it does that (node-recovery/recovery-plan.ts).
 
 import { mkdtemp } from 'node:fs/promises';
 import { statSync } from 'node:fs';

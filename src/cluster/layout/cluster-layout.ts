@@ -6,8 +6,8 @@
 //   1. The ring is in the metadata before the record is. A change of the machines therefore never changes
 //      the placement of shards by itself.
 //   2. The id of a removed machine is never used again, and a removed machine does not start.
-//   3. A restore of the metadata does not take the layout back: a node writes its newer copy again. A node that
-//      only announces its address does not make its copy newer, because that copy may be outdated.
+//   3. A restore of the metadata does not take the layout back: a node writes its newer copy again. A node
+//      that only announces its address does not make its copy newer, because that copy may be outdated.
 
 import { isDeepStrictEqual } from 'node:util';
 import { nodeOf, type Config, type NodeConfig } from '../../config/config.ts';

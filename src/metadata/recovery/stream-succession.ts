@@ -121,8 +121,8 @@ export async function isBeingRestored(parts: SuccessionParts, state: StreamState
 }
 
 /**
- * For a stream without a succession record: it was created by a restore, and the record has not been truncated.
- * A running node that has missed the restore may have appended to it already.
+ * For a stream without a succession record: it was created by a restore, and the record has not been
+ * truncated. A running node that has missed the restore may have appended to it already.
  */
 function isUnfinishedSuccessor({ startSequence, firstSequence }: StreamState): boolean {
   return startSequence !== undefined && firstSequence <= startSequence;

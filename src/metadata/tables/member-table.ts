@@ -2,8 +2,8 @@
 // address and the fingerprint of its key.
 //
 // Invariant: the key of a member never changes unnoticed. A process that claims a member's id with another
-// key is refused until an operator removes the member's record or recovers the node. The exception is a member
-// that returns at its old address after a restore of the metadata: no node may be left to accept it.
+// key is refused until an operator removes the member's record or recovers the node. The exception is a
+// member that returns at its old address after a restore of the metadata: no node may be left to accept it.
 
 import type { ClusterRecord } from '../../contracts/cluster-record.ts';
 import type { NodeRecord, RingRecord } from '../../contracts/records.ts';
