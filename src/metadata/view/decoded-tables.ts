@@ -115,7 +115,7 @@ export class DecodedTables {
     return this.#cluster.get(CLUSTER_SUBJECT);
   }
 
-  /** The cluster version. Undefined if no upgrade was finalized and an earlier release created the cluster. */
+  /** The cluster version. Undefined in the cluster of an earlier release until the upgrade is finalized. */
   get version(): Versioned<number> | undefined {
     return this.#version.get(VERSION_SUBJECT);
   }
