@@ -27,6 +27,7 @@ import { decodeEmbeddedRecord } from '../objects/write/embedded-record.ts';
 import { systemClock } from '../platform/clock.ts';
 import { systemFiles } from '../platform/files.ts';
 import { createLogger } from '../platform/json-logger.ts';
+import { DESCRIPTION_FILE } from '../disks/history/disk-description.ts';
 import { storedDisks, type StoredDisk } from '../disks/stored-disks.ts';
 import { liveRows } from '../segments/store-inspection.ts';
 import { openLmdbTables } from '../segments/index/lmdb-tables.ts';
@@ -150,7 +151,15 @@ export async function rebuildView(plan: RebuildSources): Promise<ShardMetadataRe
     const gathered = await gather(plan, seals);
     const nodes = new Set(gathered.nodes.filter((id) => !gathered.partialNodes.includes(id)));
     const { completesUploads, copy } = plan;
-    const report = await rebuildMetadata({ seals, view, nodes, completesUploads, ...(copy && { copy }) });
+    const wasFinalized = await hasDescription(plan.nodes);
+    const report = await rebuildMetadata({
+      seals,
+      view,
+      nodes,
+      completesUploads,
+      wasFinalized,
+      ...(copy && { copy }),
+    });
     await view.adopt(
       copy === undefined
         ? `sealed records, ${new Date(systemClock.nowMs()).toISOString()}`
@@ -168,6 +177,12 @@ export async function rebuildView(plan: RebuildSources): Promise<ShardMetadataRe
     await seals.close();
     await rm(working, { recursive: true, force: true });
   }
+}
+
+/** Only the nodes of a finalized cluster describe their disks. */
+async function hasDescription(nodes: readonly StoppedNode[]): Promise<boolean> {
+  const disks = (await Promise.all(nodes.map(disksOf))).flat();
+  return disks.some(({ path, problem }) => problem === undefined && existsSync(join(path, DESCRIPTION_FILE)));
 }
 
 /** The newest copy that is whole, of every node at hand; or one that was brought. */

@@ -30,6 +30,7 @@
 //       open instead.
 
 import { originOf } from '../contracts/blob-origin.ts';
+import { CLUSTER_VERSION } from '../contracts/cluster-version.ts';
 import type { BucketRecord, ObjectRecord, PartRecord, UploadRecord } from '../contracts/records.ts';
 import { createHash } from 'node:crypto';
 import { assert } from '../core/assert.ts';
@@ -56,6 +57,7 @@ import {
   objectSubject,
   partSubject,
   uploadSubject,
+  VERSION_SUBJECT,
   versionName,
   versionSubject,
 } from '../metadata/subjects.ts';
@@ -80,6 +82,8 @@ export interface RebuildPlan {
   readonly nodes: ReadonlySet<NodeId>;
   /** Uploads whose parts follow each other from 1 become objects; otherwise they are open again. */
   readonly completesUploads: boolean;
+  /** The disks show that the cluster was finalized. Default false. */
+  readonly wasFinalized?: boolean;
 }
 
 export interface RebuildReport {
@@ -179,6 +183,9 @@ class MetadataRebuild {
   }
 
   async run(): Promise<RebuildReport> {
+    // The version in a backup replaces this one, so that a later one is still refused.
+    if (this.#plan.wasFinalized === true)
+      await this.#filler.put(VERSION_SUBJECT, encodeRecord({ v: 1, version: CLUSTER_VERSION }));
     await this.#copied?.load();
     const deleted = await this.#restoreBuckets();
     if (this.#plan.completesUploads) this.#findUploads();

@@ -12,7 +12,7 @@ import type { Random } from '../../platform/random.ts';
 import { DiskCipher } from '../disk-cipher.ts';
 import { isDiskList, parseRecord, recordText, type DiskList } from '../disk-records.ts';
 
-const DESCRIPTION_FILE = 'description.json';
+export const DESCRIPTION_FILE = 'description.json';
 const NODE_KEY_CONTEXT = Buffer.from('node.key');
 
 const disks: Check<DiskList> = is(isDiskList);

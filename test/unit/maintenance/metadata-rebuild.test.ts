@@ -113,6 +113,11 @@ function etagOf(key: string, bucketId = 'b1'): string | undefined {
   return recordOf(objectSubject(bucketId, key))?.etag;
 }
 
+test.each([false, true])('a rebuild is finalized only if the disks show that: %s', async (wasFinalized) => {
+  await rebuildMetadata({ seals, view, nodes: new Set(NODES), completesUploads: false, wasFinalized });
+  expect(view.decoded.isFinalized).toBe(wasFinalized);
+});
+
 test('the last write of a key counts; its bucket comes back under its name', async () => {
   put('k', objectOf(blobAt(2_000), { etag: 'second', tags: { a: 'b' } }));
   put('k', objectOf(blobAt(1_000), { etag: 'first' }));
