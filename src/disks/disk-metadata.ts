@@ -27,7 +27,7 @@ export interface DiskMetadataPlan {
   readonly clusterKey: Uint8Array;
   readonly cluster: () => {
     readonly layout: ClusterRecord | undefined;
-    /** The nodes that have a view, including this one. */
+    /** The machines that have a view, including this one. */
     readonly nodes: number;
     readonly parity: number;
     readonly isFinalized: boolean;
@@ -38,7 +38,7 @@ export interface DiskMetadataPlan {
 }
 
 export interface DiskMetadata {
-  readonly histories: Pick<DiskHistories, 'reason' | 'accept'>;
+  readonly histories: Pick<DiskHistories, 'reason' | 'accept' | 'areAllReadable'>;
   readonly mirrors: Pick<MetadataMirrors, 'status' | 'outdated'>;
   /** Writes the last changes. It does not wait long for a slow disk. */
   stop(): Promise<void>;

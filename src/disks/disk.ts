@@ -86,6 +86,8 @@ export class Disk {
   isBeingReplaced = false;
   /** The result of the history check. It is valid for one opening of the store. */
   checked: { readonly store: DiskStore; readonly holdReason: string | undefined } | undefined;
+  /** Why that check keeps failing, as a clause. */
+  checkFailure: string | undefined;
   readonly #parts: DiskParts;
   readonly #logger: Logger;
   readonly #baseFiles: Files;
@@ -163,7 +165,7 @@ export class Disk {
 
   /** Why the disk may hold data that the metadata does not know, as a clause. */
   get holdReason(): string | undefined {
-    return this.checked?.holdReason;
+    return this.checked?.holdReason ?? this.checkFailure;
   }
 
   /** No shard is deleted or moved from the disk. It still serves reads and takes new shards. */

@@ -24,6 +24,8 @@ export interface MaintenanceContext {
     /** Names them with their reasons; empty if there are none. */
     reason(): string;
     accept(): void;
+    /** Whether a scan of the store sees every disk. */
+    areAllReadable(): boolean;
   };
   /** For rebuilding: reads from every node, writes to this one. */
   readonly objects: BlobContext;

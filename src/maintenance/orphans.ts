@@ -157,12 +157,13 @@ export class Orphans {
       if (held !== '') return;
       await metadata.blobs.catchUp();
       const { stream } = metadata.blobs;
+      const sawAllDisks = this.#seesAllDisks();
       const look = await this.#look(state.notes.stream === '' ? Date.parse(stream) : -Infinity);
       if (this.#stopping.aborted) return;
       const { suspects } = look;
       const reason = this.#accepted ? '' : await this.#whyImplausible(look);
       if (additions !== this.#additions) return;
-      if (reason === '' && state.notes.stream === '') await state.update({ stream });
+      if (reason === '') await this.#adopt(stream, sawAllDisks);
       this.#hold(reason);
       this.#suspects = suspects;
       // There are more than one pass collects, and their room may be needed.
@@ -174,6 +175,17 @@ export class Orphans {
     } finally {
       this.#report = { ...this.#report, running: false };
     }
+  }
+
+  #seesAllDisks(): boolean {
+    return this.#context.heldDisks?.areAllReadable() ?? true;
+  }
+
+  /** A disk that the scan has missed may hold shards of another stream, so the next scan checks again. */
+  async #adopt(stream: string, sawAllDisks: boolean): Promise<void> {
+    const { state } = this.#context;
+    const isProven = this.#accepted || (sawAllDisks && this.#seesAllDisks());
+    if (isProven && state.notes.stream === '') await state.update({ stream });
   }
 
   /**

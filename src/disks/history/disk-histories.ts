@@ -15,6 +15,8 @@ import { checkHistory, type HistoryCheckParts } from './history-check.ts';
 import type { NotedPositions } from './noted-positions.ts';
 
 const REASON_LENGTH_MAX = 1000;
+/** Fewer checks in a row fail during an election of the stream's leader. */
+const REPORTED_FAILURES = 10;
 
 /** What every disk of the node says about it. */
 export type NodeFacts = Omit<
@@ -39,6 +41,7 @@ interface Progress {
   /** The description is that of this process, and not one that was found. */
   isOwn: boolean;
   failure?: string | undefined;
+  failedChecks: number;
 }
 
 export class DiskHistories {
@@ -83,6 +86,10 @@ export class DiskHistories {
       .slice(0, REASON_LENGTH_MAX);
   }
 
+  areAllReadable(): boolean {
+    return this.#parts.disks().every(({ store }) => store !== undefined);
+  }
+
   /** The operator gives up the other history of every disk that is held now. */
   accept(): void {
     for (const disk of this.#parts.disks()) {
@@ -94,7 +101,7 @@ export class DiskHistories {
   }
 
   #of(disk: Disk): Progress {
-    const progress = this.#progress.get(disk) ?? { isBusy: false, isOwn: false };
+    const progress = this.#progress.get(disk) ?? { isBusy: false, isOwn: false, failedChecks: 0 };
     this.#progress.set(disk, progress);
     return progress;
   }
@@ -102,8 +109,13 @@ export class DiskHistories {
   async #check(disk: Disk): Promise<void> {
     const { store } = disk;
     if (store === undefined) return;
-    const { description, holdReason } = await checkHistory(disk, this.#parts);
-    Object.assign(this.#of(disk), { description, isOwn: false });
+    const { description, holdReason } = await checkHistory(disk, this.#parts).catch((error: unknown) => {
+      if ((this.#of(disk).failedChecks += 1) >= REPORTED_FAILURES)
+        disk.checkFailure = `its history cannot be checked (${messageOf(error)})`;
+      throw error;
+    });
+    disk.checkFailure = undefined;
+    Object.assign(this.#of(disk), { description, isOwn: false, failedChecks: 0 });
     disk.checked = { store, holdReason };
     if (holdReason === undefined) this.#parts.onReleased();
     else
@@ -115,9 +127,8 @@ export class DiskHistories {
 
   async #describe(disks: readonly Disk[]): Promise<void> {
     const { metadata, positions, facts, clock } = this.#parts;
-    // A fenced node follows no history.
-    if (this.#noting !== undefined || !metadata.blobs.complete) return;
     const { point } = metadata.lineage;
+    if (this.#noting !== undefined || point === undefined) return;
     const now = { ...facts(), ...point, writtenMs: clock.nowMs() };
     const due = disks.flatMap((disk) => {
       const description = this.#nextDescription(disk, { ...now, disk: disk.id });

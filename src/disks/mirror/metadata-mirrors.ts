@@ -39,7 +39,14 @@ export class MetadataMirrors {
       else supervise(mirror.stop(), logger, 'closing a metadata mirror');
       if (!disks().includes(disk)) this.#mirrors.delete(disk);
     }
-    if (!cluster().isFinalized) return;
+    if (!cluster().isFinalized) {
+      // Metadata that was rebuilt is not finalized, although its disks have descriptions and mirrors.
+      for (const disk of disks().filter(
+        (one) => one.condition === 'ok' && this.#parts.histories.isDescribed(one),
+      ))
+        this.#mirrorOf(disk).remove();
+      return;
+    }
     const needed = this.#needed;
     const ranked = this.#ranked();
     // A disk whose mirror fails keeps trying, and the next one takes its place meanwhile.
@@ -77,7 +84,11 @@ export class MetadataMirrors {
     // Every failed disk of a large cluster would be named otherwise, although it never had a mirror.
     const hasMirrors = cluster().isFinalized && this.#needed > 0;
     return disks()
-      .filter((disk) => (hasMirrors || disk.holdReason !== undefined) && this.#mirrorOf(disk).isOfEarlierView)
+      .filter(
+        (disk) =>
+          (hasMirrors || disk.holdReason !== undefined || this.#parts.histories.isDescribed(disk)) &&
+          this.#mirrorOf(disk).isOfEarlierView,
+      )
       .map((disk) => {
         const problem = this.#problemOf(disk) ?? 'it is being replaced';
         return `Disk ${disk.id} may still have an earlier metadata mirror (${problem}).`;

@@ -116,8 +116,11 @@ function startCarriedMetadata(plan: DisksPlan, disks: NodeDisks, runtime: Runtim
   const { config, node, keys, metadata, layout } = plan;
   const cluster: DiskMetadataPlan['cluster'] = () => ({
     layout: layout.record,
-    // A node registers only when its view is complete.
-    nodes: 1 + metadata.members.list().filter(({ id }) => id !== node.id).length,
+    // A node registers only when its view is complete. The views of one machine may share a disk.
+    nodes: new Set([
+      node.storage?.host,
+      ...metadata.members.list().flatMap(({ id, host }) => (id === node.id ? [] : host)),
+    ]).size,
     parity: config.erasure.parityShards,
     isFinalized: metadata.members.isFinalized,
   });

@@ -47,9 +47,10 @@ export class StreamLineage {
     this.#parts = parts;
   }
 
-  /** The last message that the view has written. */
-  get point(): HistoryPoint {
-    const { stream, position, appliedMs } = this.#parts.view;
+  /** The last message that the view has written; undefined while it is fenced and follows no history. */
+  get point(): HistoryPoint | undefined {
+    const { stream, position, appliedMs, fence } = this.#parts.view;
+    if (fence !== '') return undefined;
     return { stream, position: position.applied, ...(appliedMs !== undefined && { positionMs: appliedMs }) };
   }
 

@@ -141,6 +141,19 @@ test.each([
   60_000,
 );
 
+test('a disk whose check keeps failing is reported, and released when the check succeeds', async () => {
+  const { lineage } = one.plane;
+  const of = lineage.of.bind(lineage);
+  await untilDescribed();
+  await removeDisk();
+  lineage.of = () => Promise.reject(new Error('no answer'));
+  await one.node.add(2);
+  await until(async () => one.holds[1] === 'its history cannot be checked (no answer)');
+  lineage.of = of;
+  await one.untilChecked();
+  expect(one.holds).toEqual([undefined, undefined]);
+}, 60_000);
+
 test('earlier data is found on a configured disk, at a mount point, and in a changed layout', async () => {
   await untilDescribed();
   const { base, directory } = one.node;

@@ -188,6 +188,16 @@ test('nothing is written before finalize, then one mirror for each parity shard 
   expect(one.carried.mirrors.status).toBeUndefined();
 }, 60_000);
 
+test('a mirror is removed when the metadata is no longer finalized', async () => {
+  await one.start(2);
+  await one.untilMirrors('current');
+  await one.stop();
+  one.cluster.isFinalized = false;
+  await one.start();
+  await until(async () => one.carried.mirrors.outdated().length === 0 && !existsSync(fileOf(2)));
+  expect(await readDescription(one.node.path(2))).toBeDefined();
+}, 60_000);
+
 test('the golden description and mirror can still be read', async () => {
   const description = await readDescription(GOLDEN);
   expect(description).toMatchObject({ node: 1, disk: 2, disks: { disks: [{ id: 1 }, { id: 2 }] } });

@@ -156,6 +156,18 @@ test('without a state file, a stream that references all older shards is adopted
   expect(context.state.notes.stream).toBe(plane.blobs.stream);
 });
 
+test('the shards of a disk that was away during the first scan wait for the operator', async () => {
+  await context.state.update({ stream: '' });
+  let isMounted = false;
+  const heldDisks = { reason: () => '', accept: () => undefined, areAllReadable: () => isMounted };
+  const orphans = new Orphans({ ...context, heldDisks }, { graceMs: GRACE_MS, stopping });
+  await orphans.pass();
+  isMounted = true;
+  await storeShard(store, oldWrite());
+  await looks(orphans);
+  expect(orphans.report).toMatchObject({ held: expect.stringContaining('older than'), collected: 0 });
+});
+
 test('the shards of a disk that is added later wait for the operator, however few they are', async () => {
   const orphans = new Orphans(context, { graceMs: GRACE_MS, stopping });
   orphans.accept();
