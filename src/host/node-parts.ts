@@ -48,6 +48,14 @@ import type { LeaderObserver } from '../spinifex/node-status/leader-check.ts';
 import { observeThroughPeers, observeThroughView } from '../spinifex/node-status/leader-observers.ts';
 import { NodeServices, type Ground, type Planes } from './node-services.ts';
 
+/** What a storage node has once its metadata is open. */
+interface Base {
+  readonly bus: Bus;
+  readonly metadata: MetadataPlane;
+  readonly keys: NodeKeys;
+  readonly own: StorageNode;
+}
+
 export class NodeParts {
   /** Set by `start`. */
   isFenced = false;
@@ -107,6 +115,15 @@ export class NodeParts {
       await services.startFenced(bus, metadata, identities);
       return undefined;
     }
+    return this.#startServing(
+      services,
+      { bus, metadata, keys, own: { ...this.#settings.node, storage } },
+      identities,
+    );
+  }
+
+  async #startServing(services: NodeServices, base: Base, identities: Identities): Promise<ShardStore> {
+    const { bus, metadata, keys } = base;
     await this.#parts.start(
       'rollback evidence',
       () => keepRollbackEvidence(this.#ground, this.#runtime),
@@ -117,7 +134,7 @@ export class NodeParts {
       () => startUsageGauges(metadata.usage, this.#runtime),
       (gauges) => gauges.stop(),
     );
-    const planes = await this.#startPlanes({ bus, metadata, keys, own: { ...this.#settings.node, storage } });
+    const planes = await this.#startPlanes(base);
     const { outdatedMirrors } = planes.disks;
     const keysPlan = {
       ...this.#settings,
@@ -247,12 +264,7 @@ export class NodeParts {
   }
 
   /** Shards, ours and those of others: from here on the node is a member. */
-  async #startPlanes(base: {
-    readonly bus: Bus;
-    readonly metadata: MetadataPlane;
-    readonly keys: NodeKeys;
-    readonly own: StorageNode;
-  }): Promise<Omit<Planes, 'members'>> {
+  async #startPlanes(base: Base): Promise<Omit<Planes, 'members'>> {
     const { bus, metadata, keys, own } = base;
     const { config, node } = this.#settings;
     const self = node.id;

@@ -111,9 +111,14 @@ export class RollbackCheck {
     if (sufficient?.stored !== undefined && (await this.#lackOf(sufficient.stored, stream)) === undefined)
       return this.#pass();
     if (await this.#fenceIfAhead(stream)) return true;
-    const peers = await Promise.all(asked);
+    return this.#judge(await Promise.all(asked), isAlone);
+  }
+
+  async #judge(peers: readonly PeerReport[], isAlone: boolean): Promise<boolean> {
+    const stream = await this.#parts.admin.state(METADATA_STREAM);
+    if (stream === undefined) return false;
     const objection =
-      (await this.#objectionOf(peers, (await admin.state(METADATA_STREAM)) ?? stream)) ??
+      (await this.#objectionOf(peers, stream)) ??
       (isAlone ? undefined : await this.#objectionOfDisks(stream));
     return objection === undefined ? this.#requireAnswers(peers, isAlone) : this.#wait('behind', objection);
   }

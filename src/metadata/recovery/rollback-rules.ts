@@ -52,10 +52,19 @@ export function awaitedPeers(
     .filter(({ isAwaited, stored }) => isAwaited && stored === undefined)
     .map(({ id }) => id);
   if (self.replicas > 1) return silent.length === 0 || hasOriginalMajority(self, peers) ? undefined : silent;
+  return awaitedWithOneReplica(self, peers, silent, serving.length > 0);
+}
+
+function awaitedWithOneReplica(
+  self: StartingNode,
+  peers: readonly PeerReport[],
+  silent: readonly NodeId[],
+  hasServingPeer: boolean,
+): readonly NodeId[] | undefined {
   // The only member may know peers that this node does not.
   const members = peers.filter(({ isMember, isAwaited }) => isMember && isAwaited).map(({ id }) => id);
   if (!self.isMember && members.length > 0) return members;
-  if (silent.length > 0) return self.hasWaited && self.isOriginal && serving.length > 0 ? undefined : silent;
+  if (silent.length > 0) return self.hasWaited && self.isOriginal && hasServingPeer ? undefined : silent;
   const mayHaveUnknownPeers = !self.isOriginal && peers.some(({ isAwaited }) => !isAwaited);
   return mayHaveUnknownPeers && !self.hasWaited ? [] : undefined;
 }

@@ -178,8 +178,8 @@ async function clearWay(parts: RestoreParts, state: StreamState, startSequence: 
   const { stream, applied } = originOf(parts.view);
   // Version 1 copied the records one by one. An interrupted copy holds nothing that the view lacks.
   const isPartialCopy = found?.v === 1 && !found.done && found.from === stream && found.applied <= applied;
-  const hasOnlyNote = isUnfinished && state.lastSequence <= state.firstSequence;
-  if (state.messages > 0 && !hasOnlyNote && !isPartialCopy) {
+  // The first message of an unfinished restore is its truncation note.
+  if (state.messages > (isUnfinished ? 1 : 0) && !isPartialCopy) {
     throw new PredastoreError(
       'server-unsuitable',
       `the metadata stream made at ${state.created} holds records already, and they may exist nowhere else. ` +
