@@ -186,16 +186,16 @@ test('a dead disk fails although the page cache still answers reads', async () =
 });
 
 test('a disk that fails the writes of shards but not its probe becomes read-only', async () => {
+  // The errors count only within 150 ticks.
+  node.plan.tickMs = 1000;
   await fillTwo();
   node.hooks.set(node.path(2), (operation, path) => {
     if (operation === 'datasync' && /\.(seg|idx)$/.test(path)) throw systemError('EIO');
     return undefined;
   });
-  let write = 100;
-  await until(async () => {
-    await Promise.allSettled([store(node.store, keyOf((write += 1)), 10)]);
-    return node.states.join() === 'active,read-only';
-  });
+  for (let write = 100; write < 140; write += 1)
+    await Promise.allSettled([0, 1].map((index) => store(node.store, keyOf(write, index), 10)));
+  await node.untilStates('active', 'read-only');
   await expectReadable(KEYS);
   expect(node.events).not.toContain('disk 2 failed');
 });
