@@ -278,7 +278,7 @@ export class NodeServices {
     const lost = await this.#parts.start(
       'lost objects',
       () => startLostObjects({ bus, layout, maintenance, ...upkeep }, this.#runtime),
-      (started) => Promise.resolve(started.count.stop()),
+      ({ count }) => Promise.resolve().then(() => count.stop()),
     );
     disks.connect({ config, self, metadata, ring, maintenance, coverage: sweeps.coverage });
     const sources = { config, layout, self, metadata, membership, disks, sweeps, certificate, statusPort };

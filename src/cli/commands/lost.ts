@@ -13,7 +13,11 @@ import { withCalls, type NodeCalls } from './node-calls.ts';
 type Flags = Input<'lost'>['flags'];
 type Listed = ReplyOf<'AdminListLost'>['objects'][number];
 type Entry = Listed & { readonly outcome?: string; readonly reason?: string };
-type Page = { readonly objects: readonly Entry[]; readonly next: string };
+
+interface Page {
+  readonly objects: readonly Entry[];
+  readonly next: string;
+}
 
 export function lost(input: Input<'lost'>): Promise<number> {
   const { flags, subcommand } = input;
