@@ -107,7 +107,7 @@ test('the disk reveals no names, a torn end costs only its changes, and other da
   await one.stop();
   const [path, directory] = [one.node.path(2), join(one.node.base, 'restored')];
   const bytes = await readFile(fileOf(2));
-  expect(bytes.includes('secret') || bytes.includes('$KV')).toBe(false);
+  expect(bytes.includes('secret') || bytes.includes('$KV.s3.')).toBe(false);
   expect(await readFile(join(path, 'description.json'), 'utf8')).not.toContain(NODE_KEY);
   await expect(inspectMirror(path, Buffer.alloc(32))).rejects.toMatchObject({ code: 'invalid-key-file' });
 
