@@ -1,4 +1,4 @@
-// Encrypts what a disk carries besides shards, so that a disk that leaves the machine reveals no names or keys.
+// Encrypts what a disk carries besides shards, so that a discarded disk reveals no names or keys.
 //
 // The format is nonce:12 ‖ AES-256-GCM ‖ tag:16, under a key that is derived from the cluster key.
 

@@ -72,7 +72,7 @@ export async function startDiskMetadata(plan: DiskMetadataPlan, runtime: Runtime
       updates.add(update);
       supervise(update, logger, 'describing the disks');
       await settledWithin(clock, tickMs / 4, update);
-      if (!stopping.signal.aborted) mirrors.tick();
+      mirrors.tick();
       await clock.sleep(tickMs, stopping.signal);
     }
   };

@@ -1,5 +1,5 @@
-// Reads and writes `description.json`, in which a disk says whose it is, which metadata its shards were written
-// under, and what else of the data directory a recovery needs.
+// Reads and writes `description.json`, in which a disk says whose it is, which metadata its shards were
+// written under, and what else of the data directory a recovery needs.
 
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';

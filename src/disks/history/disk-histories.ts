@@ -1,7 +1,7 @@
 // Checks the history of every disk that is opened (history-check.ts), and keeps its description up to date.
 //
 // Invariants:
-//   1. Nothing is deleted or moved from a disk before it has been checked, or while it is held (`Disk.isHeld`).
+//   1. Nothing is deleted or moved from a disk before its check, or while it is held (`Disk.isHeld`).
 //   2. The description of a held disk keeps the position of its own history, so every later check finds the
 //      same. Only `accept` replaces it.
 //   3. A position is noted next to the view before any description has it.

@@ -80,7 +80,7 @@ async function hasUnknownShard(disk: Disk, { metadata, clock, signal }: HistoryC
   // Later writes are those of this metadata, and may not have their record yet.
   const beforeMs = clock.nowMs();
   await metadata.blobs.catchUp();
-  for (let after: ShardKey | undefined; ; await nextTurn()) {
+  for (let after: ShardKey | undefined; ;) {
     signal.throwIfAborted();
     const from = after;
     const keys: readonly ShardKey[] = await disk.use((store) => store.keys(from, PAGE_KEYS));
@@ -92,6 +92,7 @@ async function hasUnknownShard(disk: Disk, { metadata, clock, signal }: HistoryC
     )
       return true;
     after = keys.at(-1);
+    await nextTurn();
   }
 }
 
@@ -106,7 +107,7 @@ async function mirrorProblem(
     const isAhead = lineage === 'diverged' || lineage === 'foreign';
     return isAhead ? 'has a metadata mirror with changes that the metadata lacks' : undefined;
   } catch (error) {
-    if (!['invalid-key-file', 'metadata-corrupt'].includes(errorCodeOf(error) ?? '')) throw error;
+    if (!['invalid-key-file', 'metadata-corrupt'].includes(errorCodeOf(error))) throw error;
     return `has a metadata mirror that cannot be read (${messageOf(error)})`;
   }
 }

@@ -45,8 +45,11 @@ export class MetadataMirrors {
         (one) => one.condition === 'ok' && this.#parts.histories.isDescribed(one),
       ))
         this.#mirrorOf(disk).remove();
-      return;
-    }
+    } else this.#assign();
+  }
+
+  #assign(): void {
+    const { disks } = this.#parts;
     const needed = this.#needed;
     const ranked = this.#ranked();
     // A disk whose mirror fails keeps trying, and the next one takes its place meanwhile.

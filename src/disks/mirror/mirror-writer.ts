@@ -102,7 +102,10 @@ export class MirrorWriter {
   #take({ messages, applied, safe }: TailBatch): void {
     const before = this.#pending;
     const bytes = (before?.bytes ?? 0) + encodedBytes(messages);
-    if (bytes > CHANGES_BYTES_MAX) return this.#end('the disk does not keep up with the changes');
+    if (bytes > CHANGES_BYTES_MAX) {
+      this.#end('the disk does not keep up with the changes');
+      return;
+    }
     const all = before?.messages ?? [];
     for (const message of messages) all.push(message);
     const sinceMs = before?.sinceMs ?? this.#parts.clock.monotonicMs();
