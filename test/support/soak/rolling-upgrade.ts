@@ -146,7 +146,7 @@ async function finalize(): Promise<void> {
     await until(async () => !(await cluster.isRunning(node!)), WAIT_LIMIT_MS);
     const lastLine = (await cluster.log(node!)).slice(logged).trimEnd().split('\n').at(-1)!;
     tell(`the old version ends with: ${lastLine}`);
-    match(lastLine, /a newer release wrote it|max_msgs must be unlimited/);
+    match(lastLine, /max_msgs must be unlimited|the state file has version 2/);
     cluster.upgrade(node!);
   });
 }
