@@ -4,6 +4,7 @@
 //   1. The step is cancelled only while the metadata has not moved, so the old store has every record.
 //   2. The record is written last. Until then, a start repeats the step.
 //   3. The record keeps `carriedFrom`, because one without it never replaces one with it (cluster-layout.ts).
+//   4. Only a finalized cluster gets such a record, because 4a6b62f would set the only metadata aside.
 
 import { existsSync } from 'node:fs';
 import { readdir, rename, rm } from 'node:fs/promises';
@@ -14,11 +15,13 @@ import { PredastoreError } from '../../core/errors.ts';
 import type { NodeId } from '../../core/ids.ts';
 import type { DataDirectory } from '../../data-directory/data-directory.ts';
 import { moveAside } from '../../data-directory/move-aside.ts';
+import { View } from '../../metadata/view/view.ts';
 import { discardCarriedStreams } from '../../nats-server/carried-streams.ts';
 import { natsStoreOf } from '../../nats-server/nats-conf.ts';
 import { isSingleServerStore } from '../../nats-server/single-server-store.ts';
 import type { Clock } from '../../platform/clock.ts';
 import { systemFiles } from '../../platform/files.ts';
+import { silentLogger } from '../../platform/log.ts';
 import { writeLayoutCopy } from '../layout/layout-copy.ts';
 import { memberStateOf } from './member-plan.ts';
 
@@ -35,6 +38,7 @@ export async function cancelForming(
   directory: DataDirectory,
   clock: Clock,
 ): Promise<readonly number[]> {
+  await requireFinalized(directory, clock);
   await putSingleStoreBack(directory, clock);
   await discardCarriedStreams(directory.nats);
   await rm(directory.restoreMarker, { force: true });
@@ -51,6 +55,20 @@ export async function cancelForming(
     metadata: { ...state, excluded: [...state.excluded, ...adding] },
   });
   return adding;
+}
+
+async function requireFinalized(directory: DataDirectory, clock: Clock): Promise<void> {
+  const view = await View.open({ directory: directory.view, clock, logger: silentLogger });
+  try {
+    if (view.decoded.isFinalized) return;
+  } finally {
+    await view.close();
+  }
+  throw new PredastoreError(
+    'invalid-config',
+    'the step to three metadata members cannot be cancelled, because the upgrade is not finalized and the earlier release would not find the metadata afterwards. ' +
+      'Start one of the new members and this node, so that the step finishes.',
+  );
 }
 
 async function putSingleStoreBack({ nats }: DataDirectory, clock: Clock): Promise<void> {
