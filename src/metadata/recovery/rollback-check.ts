@@ -7,12 +7,14 @@
 //   1. The node commits nothing until the check has passed, so the two histories do not diverge.
 //   2. No result is final, and none is stored. The node serves as soon as the cause is gone.
 //   3. `start-alone` excuses silent peers and the node's own disks. It never overrules a peer that is ahead.
+//   4. A peer that falls silent does not withdraw its objection. The operator stops it in order to recover.
 
 import type { BusConnection } from '../../bus/connection.ts';
 import type { StreamAdmin, StreamState } from '../../bus/jetstream/stream-admin.ts';
 import { StreamClient } from '../../bus/jetstream/stream-client.ts';
 import { PredastoreError } from '../../core/errors.ts';
 import { METADATA_REQUEST_TIMEOUT_MS } from '../../core/limits.ts';
+import type { NodeId } from '../../core/ids.ts';
 import type { Clock } from '../../platform/clock.ts';
 import type { Logger } from '../../platform/log.ts';
 import type { MetadataLog } from '../log/metadata-log.ts';
@@ -65,6 +67,7 @@ type Position = Pick<StoredData, 'stream' | 'applied' | 'appliedMs' | 'state'>;
 export class RollbackCheck {
   state: NodeState = 'starting';
   readonly #parts: RollbackParts;
+  readonly #lastAnswers = new Map<NodeId, StoredData>();
   #sinceMs: number | undefined;
   #notice = { reason: '', atMs: 0 };
 
@@ -98,10 +101,11 @@ export class RollbackCheck {
 
   async #askPeers(isAlone: boolean): Promise<boolean> {
     const { connection, admin, view, replicas, clock } = this.#parts;
-    const asked = this.#peers().map(async (peer) => ({
-      ...peer,
-      stored: await askPeer(connection, peer.id),
-    }));
+    const asked = this.#peers().map(async (peer) => {
+      const stored = await askPeer(connection, peer.id);
+      if (stored !== undefined) this.#lastAnswers.set(peer.id, stored);
+      return { ...peer, stored };
+    });
     const sufficient = await firstMatch(asked, (peer) => isSufficient(peer, replicas));
     // The stream is read after the answers, so it must have everything that they report.
     const stream = await admin.state(METADATA_STREAM);
@@ -187,7 +191,7 @@ export class RollbackCheck {
   }
 
   async #objectionOf(peers: readonly PeerReport[], stream: StreamState): Promise<string | undefined> {
-    for (const { id, stored } of peers) {
+    for (const { id, stored = this.#lastAnswers.get(id) } of peers) {
       const lack = stored && (await this.#lackOf(stored, stream));
       if (lack !== undefined) return behindText(id, lack);
     }

@@ -1,0 +1,60 @@
+// What a starting node does with the answers of its peers. Over a real nats-server.
+
+import { afterEach, beforeEach, expect, test } from '@jest/globals';
+import { StreamAdmin } from '../../../src/bus/jetstream/stream-admin.ts';
+import { nodeId } from '../../../src/core/ids.ts';
+import { answerPeers } from '../../../src/metadata/recovery/peer-views.ts';
+import { RECONNECT_WAIT_MS, RollbackCheck } from '../../../src/metadata/recovery/rollback-check.ts';
+import { METADATA_STREAM } from '../../../src/metadata/subjects.ts';
+import { View } from '../../../src/metadata/view/view.ts';
+import { silentLogger as logger } from '../../../src/platform/log.ts';
+import { HandClock } from '../../support/hand-clock.ts';
+import { MetadataPlanes } from '../../support/metadata-planes.ts';
+import { startNats } from '../../support/nats-server.ts';
+
+const planes = new MetadataPlanes();
+const clock = new HandClock();
+let nats, view;
+
+beforeEach(async () => {
+  nats = await startNats({ syncs: false });
+  view = await View.open({ directory: await planes.directory(), clock, logger });
+});
+
+afterEach(async () => {
+  await view.close();
+  await planes.closeAll();
+  await nats.stop();
+});
+
+test.each([
+  ['a machine that joined after the backup', { isAwaited: false, isAlone: false }],
+  ['a known peer, after start-alone', { isAwaited: true, isAlone: true }],
+])('the objection of %s lasts until it answers otherwise', async (_name, { isAwaited, isAlone }) => {
+  const connection = (await planes.open(nats.urls, 1)).bus.control;
+  const admin = await StreamAdmin.open(connection);
+  const { created: stream } = (await admin.state(METADATA_STREAM))!;
+  const plan = {
+    peers: [{ id: nodeId(2), isMember: false, isAwaited }],
+    disks: [],
+    isMember: true,
+    isOriginal: false,
+    startsAlone: async () => isAlone,
+    onWaiting: async () => undefined,
+  };
+  const check = new RollbackCheck({ plan, connection, admin, view, replicas: 1, clock, logger });
+  const look = async () => {
+    clock.advance(RECONNECT_WAIT_MS);
+    return [await check.look({ isCurrent: false }), check.state];
+  };
+  const answer = (applied: number) =>
+    answerPeers(connection, nodeId(2), () => ({ stream, applied, holdsShards: true, isDamaged: false }));
+
+  const ahead = answer(1000);
+  await look();
+  expect(await look()).toEqual([false, 'behind']);
+  ahead.unsubscribe();
+  expect(await look()).toEqual([false, 'behind']);
+  answer(0);
+  expect(await look()).toEqual([true, 'serving']);
+});
