@@ -16,6 +16,7 @@ import {
   stampAsOriginal,
   startAloneMarker,
 } from '../../data-directory/rollback-evidence.ts';
+import { readDiskList } from '../../disks/disk-records.ts';
 import { readDescription, type DiskDescription } from '../../disks/history/disk-description.ts';
 import { storedDisks } from '../../disks/stored-disks.ts';
 import type { RollbackPlan } from '../../metadata/recovery/rollback-check.ts';
@@ -80,8 +81,11 @@ function knownPeers({ config, self }: ClusterLayout): readonly KnownPeer[] {
 
 /** A disk that is held has been reported already, and the operator has started the node nevertheless. */
 async function otherDisks(directory: DataDirectory): Promise<readonly DiskDescription[]> {
+  const list = await readDiskList(directory);
+  const first = list?.disks.find(({ path }) => path === undefined);
+  const isFirstApart = directory.metadata !== directory.path || first?.isSeparate === true;
   const others = (await storedDisks(directory)).filter(
-    ({ path, problem }) => problem === undefined && path !== directory.segments,
+    ({ path, problem }) => problem === undefined && (isFirstApart || path !== directory.segments),
   );
   // A description that cannot be read is reported when its disk is opened.
   const descriptions = await Promise.all(

@@ -39,7 +39,7 @@ const NOTICE_INTERVAL_MS = 30_000;
 /** What the node knows of its place in the cluster, and how it deals with the operator while it waits. */
 export interface RollbackPlan {
   readonly peers: readonly KnownPeer[];
-  /** The metadata that the disks outside the data directory were last written under. */
+  /** The metadata that the disks apart from the stream were last written under. */
   readonly disks: readonly (Position & { readonly disk: number })[];
   readonly isMember: boolean;
   /** The data directory is the one that the node last served from, and not a copy. */

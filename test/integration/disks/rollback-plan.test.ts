@@ -1,0 +1,45 @@
+// Which disks the only metadata member compares its metadata with before it serves.
+
+import { mkdir, readFile, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
+import { stampAsOriginal } from '../../../src/data-directory/rollback-evidence.ts';
+import { clusterFingerprint } from '../../../src/disks/disk-records.ts';
+import { readDescription } from '../../../src/disks/history/disk-description.ts';
+import { rollbackPlanOf } from '../../../src/host/start/start-rollback-check.ts';
+import { systemClock } from '../../../src/platform/clock.ts';
+import { CLUSTER_KEY as clusterKey, DescribedNode } from '../../support/described-node.ts';
+import type { DiskNode } from '../../support/disk-node.ts';
+import { until } from '../../support/until.ts';
+
+jest.setTimeout(120_000);
+
+let machine: DescribedNode, node: DiskNode;
+beforeEach(async () => {
+  machine = await DescribedNode.create();
+  ({ node } = machine);
+  node.plan.owner = { cluster: clusterFingerprint(clusterKey), node: 1 };
+});
+afterEach(() => machine.close());
+
+const untilDescribed = (path: string) => until(async () => (await readDescription(path)) !== undefined);
+
+async function askedDisks(directory = node.directory) {
+  const own = { id: 1, natsServer: {}, storage: {}, locations: { shardDirectory: node.base } };
+  const layout = { self: 1, node: own, config: { nodes: [own], nats: { urls: [] } } };
+  return (await rollbackPlanOf({ layout, directory, clusterKey })).disks.map(({ disk }) => disk);
+}
+
+test('the first disk is asked if the metadata has a path of its own', async () => {
+  await machine.start();
+  await untilDescribed(node.path(1));
+  expect(await askedDisks()).toEqual([]);
+  expect(await askedDisks({ ...node.directory, metadata: join(node.base, 'metadata') })).toEqual([1]);
+});
+
+test('the first disk is asked if it is a file system of its own', async () => {
+  node.spaces.set(node.path(1), { totalBytes: 1e12, availableBytes: 1e12 });
+  await machine.start();
+  await untilDescribed(node.path(1));
+  expect(await askedDisks()).toEqual([1]);
+});
