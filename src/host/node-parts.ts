@@ -199,17 +199,17 @@ export class NodeParts {
     return withClusterKeyCheck({ ...keys, config, self: node.id }, this.#runtime, work);
   }
 
-  #rollbackPlan(): ReturnType<typeof rollbackPlanOf> {
+  #rollbackPlan(clusterKey: Uint8Array): ReturnType<typeof rollbackPlanOf> {
     const { config, node } = this.#settings;
     const { endpoint, certificate } = this.#ground;
     const showWaiting = (reason: string): Promise<void> =>
       endpoint.showWaiting(reason, { config, node, certificate });
-    return rollbackPlanOf({ ...this.#ground, showWaiting });
+    return rollbackPlanOf({ ...this.#ground, clusterKey, showWaiting });
   }
 
   async #finishRecovery({ control: connection }: Bus, keys: NodeKeys): Promise<boolean> {
     const { config, node } = this.#settings;
-    const { onWaiting } = await this.#rollbackPlan();
+    const { onWaiting } = await this.#rollbackPlan(keys.clusterKey);
     const plan = { config, self: node.id, connection, directory: this.#directory, keys, onWaiting };
     return finishRecovery(plan, this.#runtime);
   }
@@ -223,7 +223,7 @@ export class NodeParts {
     const holdsShards = await mayHoldShards(this.#directory);
     const [layout, runtime] = [this.#layout, this.#runtime];
     const plan = { config, layout, self: node.id, bus, system, directory: view, holdsShards, restoreMarker };
-    const rollback = await this.#rollbackPlan();
+    const rollback = await this.#rollbackPlan(clusterKey);
     const earlierData = earlierDataSearch({ node, layout, directory: this.#directory }, clusterKey);
     const metadata = await this.#parts.start(
       'metadata',

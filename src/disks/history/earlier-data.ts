@@ -11,7 +11,7 @@ import { systemClock, within } from '../../platform/clock.ts';
 import { systemFiles } from '../../platform/files.ts';
 import { ifExists } from '../../platform/if-exists.ts';
 import { holdsSegments } from '../../segments/store-directory.ts';
-import { foreignOwner, readLabel, type DiskOwner } from '../disk-records.ts';
+import { foreignOwner, readLabel, type DiskList, type DiskOwner } from '../disk-records.ts';
 import { storedDisks } from '../stored-disks.ts';
 import { readDescription } from './disk-description.ts';
 
@@ -66,6 +66,22 @@ export async function mountedDisksOf(owner: DiskOwner, mountsFile = MOUNTS_FILE)
     }
   }
   return [...found];
+}
+
+/** The disks of this node that a list from a backup lacks, because they were added later. */
+export async function disksAddedSince(
+  list: DiskList,
+  owner: DiskOwner,
+  configuredPath?: string,
+): Promise<readonly string[]> {
+  const added: string[] = [];
+  for (const path of new Set([...(await mountedDisksOf(owner)), configuredPath ?? []].flat())) {
+    // A description that cannot be read proves nothing.
+    const found = await ifReadable(readDescription(path).catch(() => undefined));
+    if (found?.cluster === owner.cluster && found.node === owner.node && found.disk >= list.nextId)
+      added.push(path);
+  }
+  return added;
 }
 
 async function wasUsed(path: string): Promise<boolean> {

@@ -16,8 +16,10 @@ import {
   stampAsOriginal,
   startAloneMarker,
 } from '../../data-directory/rollback-evidence.ts';
-import { readDiskList } from '../../disks/disk-records.ts';
+import { configuredPathOf } from '../../disks/configured-disk.ts';
+import { clusterFingerprint, readDiskList } from '../../disks/disk-records.ts';
 import { readDescription, type DiskDescription } from '../../disks/history/disk-description.ts';
+import { disksAddedSince } from '../../disks/history/earlier-data.ts';
 import { storedDisks } from '../../disks/stored-disks.ts';
 import type { RollbackPlan } from '../../metadata/recovery/rollback-check.ts';
 import type { KnownPeer } from '../../metadata/recovery/rollback-rules.ts';
@@ -28,20 +30,18 @@ const LATER_IDS = 4;
 export interface RollbackSources {
   readonly layout: ClusterLayout;
   readonly directory: DataDirectory;
+  readonly clusterKey: Uint8Array;
   readonly showWaiting: (reason: string) => Promise<void>;
 }
 
-export async function rollbackPlanOf({
-  layout,
-  directory,
-  showWaiting,
-}: RollbackSources): Promise<RollbackPlan> {
+export async function rollbackPlanOf(sources: RollbackSources): Promise<RollbackPlan> {
+  const { layout, directory, showWaiting } = sources;
   const isSingle = (): boolean => natsNodes(layout.config).length === 1;
   const wasSingle = isSingle();
   const isMember = layout.node.natsServer !== undefined;
   const known = knownPeers(layout);
   // A snapshot of the system disk can be rolled back without the other disks, and passes for the original.
-  const disks = isMember && wasSingle ? await otherDisks(directory) : [];
+  const disks = isMember && wasSingle ? await otherDisks(sources) : [];
   const described = disks
     .flatMap(({ layout: record }) => record?.machines ?? [])
     .filter(({ shardPort }) => shardPort !== undefined);
@@ -80,16 +80,23 @@ function knownPeers({ config, self }: ClusterLayout): readonly KnownPeer[] {
 }
 
 /** A disk that is held has been reported already, and the operator has started the node nevertheless. */
-async function otherDisks(directory: DataDirectory): Promise<readonly DiskDescription[]> {
+async function otherDisks({
+  layout,
+  directory,
+  clusterKey,
+}: RollbackSources): Promise<readonly DiskDescription[]> {
   const list = await readDiskList(directory);
   const first = list?.disks.find(({ path }) => path === undefined);
   const isFirstApart = directory.metadata !== directory.path || first?.isSeparate === true;
   const others = (await storedDisks(directory)).filter(
     ({ path, problem }) => problem === undefined && (isFirstApart || path !== directory.segments),
   );
+  const owner = { cluster: clusterFingerprint(clusterKey), node: layout.self };
+  const isCopy = list !== undefined && !(await isOriginal(directory));
+  const added = isCopy ? await disksAddedSince(list, owner, configuredPathOf(layout.node)) : [];
   // A description that cannot be read is reported when its disk is opened.
   const descriptions = await Promise.all(
-    others.map(({ path }) => readDescription(path).catch(() => undefined)),
+    [...others.map(({ path }) => path), ...added].map((path) => readDescription(path).catch(() => undefined)),
   );
   return descriptions.flatMap((found) => (found === undefined || found.held !== undefined ? [] : found));
 }

@@ -43,3 +43,19 @@ test('the first disk is asked if it is a file system of its own', async () => {
   await untilDescribed(node.path(1));
   expect(await askedDisks()).toEqual([1]);
 });
+
+test('a copy of the data directory asks a disk that was added after the copy was made', async () => {
+  await machine.start();
+  const earlierList = await readFile(node.directory.diskListFile);
+  const path = join(node.base, 'shards-1');
+  await mkdir(path);
+  await node.ask({ action: 'add', path });
+  await untilDescribed(path);
+  await machine.stop();
+  expect(await askedDisks()).toEqual([2]);
+  await writeFile(node.directory.diskListFile, earlierList);
+  expect(await askedDisks()).toEqual([2]);
+  // The operator has let the node serve without that disk.
+  await stampAsOriginal(node.directory, systemClock);
+  expect(await askedDisks()).toEqual([]);
+});
