@@ -18,6 +18,25 @@ export function startAloneMarker({ path }: Pick<DataDirectory, 'path'>): string 
 }
 
 /**
+ * The result tells whether the operator has let this process start alone, and removes the marker. An old
+ * marker does not count, because it may have come back with the backup that it would excuse.
+ */
+export function startAloneReader(
+  directory: Pick<DataDirectory, 'path'>,
+  clock: Clock,
+): () => Promise<boolean> {
+  const marker = startAloneMarker(directory);
+  let isAlone = false;
+  return async () => {
+    const times = await ifExists(stat(marker));
+    if (times === undefined) return isAlone;
+    isAlone ||= clock.nowMs() - times.mtimeMs < DAY_MS;
+    await rm(marker, { force: true });
+    return isAlone;
+  };
+}
+
+/**
  * Sets the modification time of a file to one day before its change time. No program can set a change time,
  * so the two times of a copy are not one day apart. The rollback of a file system or of a virtual machine
  * keeps both, and is not noticed.

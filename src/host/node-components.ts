@@ -5,6 +5,7 @@ import type { Components } from '../cluster/members/local-role.ts';
 import type { NodeSettings, Runtime } from '../config/node-settings.ts';
 import { PredastoreError } from '../core/errors.ts';
 import { loadNodeKeys, zeroizeKeys, type NodeKeys } from '../data-directory/node-keys.ts';
+import { startAloneReader } from '../data-directory/rollback-evidence.ts';
 import type { ShardStore } from '../segments/shard-store.ts';
 import { DRAIN_LIMIT_MS, Lifecycle } from './lifecycle.ts';
 import { NodeParts } from './node-parts.ts';
@@ -27,12 +28,13 @@ export class NodeComponents implements Components {
   constructor(
     settings: NodeSettings,
     runtime: Runtime,
-    { gate, ...ground }: Omit<Ground, 'endpoint'> & { readonly gate: RequestGate },
+    { gate, ...ground }: Omit<Ground, 'endpoint' | 'startsAlone'> & { readonly gate: RequestGate },
     keys: NodeKeys,
   ) {
     this.#settings = settings;
     this.#runtime = runtime;
-    this.#ground = { ...ground, endpoint: new S3Endpoint(gate) };
+    const startsAlone = startAloneReader(ground.directory, runtime.clock);
+    this.#ground = { ...ground, endpoint: new S3Endpoint(gate), startsAlone };
     this.#keys = keys;
   }
 

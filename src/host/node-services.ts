@@ -114,6 +114,7 @@ export interface Ground {
   readonly layout: ClusterLayout;
   readonly role: LocalRole;
   readonly endpoint: S3Endpoint;
+  readonly startsAlone: () => Promise<boolean>;
 }
 
 type AdminHandlers = Pick<

@@ -48,7 +48,7 @@ export async function startAlone(input: Input<'node'>): Promise<number> {
   const marker = startAloneMarker(directory);
   await replaceFile(marker, '', PRIVATE_MODE);
   if (isRunning) await requirePickup(id, marker);
-  const when = isRunning ? 'now, until it stops' : 'at its next start, and only then';
+  const when = isRunning ? 'now, until it stops' : 'at its next start, if that is within a day';
   report(input.flags, { node: id, running: isRunning, cancelled_members: cancelled }, [
     ...(cancelled === undefined
       ? []

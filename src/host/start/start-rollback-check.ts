@@ -1,8 +1,6 @@
 // Gives the rollback check of the metadata what it needs from the node: its peers, the evidence in its
 // directories, and a way to tell the operator why it waits.
 
-import { existsSync } from 'node:fs';
-import { rm } from 'node:fs/promises';
 import type { ClusterLayout } from '../../cluster/layout/cluster-layout.ts';
 import { natsNodes, storageNodes } from '../../config/config.ts';
 import type { Runtime } from '../../config/node-settings.ts';
@@ -14,7 +12,6 @@ import {
   notedPeers,
   notePeers,
   stampAsOriginal,
-  startAloneMarker,
 } from '../../data-directory/rollback-evidence.ts';
 import { configuredPathOf } from '../../disks/configured-disk.ts';
 import { clusterFingerprint, readDiskList } from '../../disks/disk-records.ts';
@@ -31,11 +28,12 @@ export interface RollbackSources {
   readonly layout: ClusterLayout;
   readonly directory: DataDirectory;
   readonly clusterKey: Uint8Array;
+  readonly startsAlone: RollbackPlan['startsAlone'];
   readonly showWaiting: (reason: string) => Promise<void>;
 }
 
 export async function rollbackPlanOf(sources: RollbackSources): Promise<RollbackPlan> {
-  const { layout, directory, showWaiting } = sources;
+  const { layout, directory, startsAlone, showWaiting } = sources;
   const isSingle = (): boolean => natsNodes(layout.config).length === 1;
   const wasSingle = isSingle();
   const isMember = layout.node.natsServer !== undefined;
@@ -48,7 +46,6 @@ export async function rollbackPlanOf(sources: RollbackSources): Promise<Rollback
   const noted = [...(await notedPeers(directory)), ...described.map(({ id }) => id)];
   const peers = isMember && wasSingle ? withLaterPeers(known, layout, noted) : known;
   const hasForgottenPeers = peers.some((peer) => peer.isAwaited && !known.includes(peer));
-  let isAlone = false;
   return {
     peers,
     disks: disks.map(({ disk, stream, position, positionMs }) => ({
@@ -59,11 +56,7 @@ export async function rollbackPlanOf(sources: RollbackSources): Promise<Rollback
     })),
     isMember,
     isOriginal: !hasForgottenPeers && (await isOriginal(directory)),
-    startsAlone: async () => {
-      isAlone ||= existsSync(startAloneMarker(directory));
-      if (isAlone) await rm(startAloneMarker(directory), { force: true });
-      return isAlone;
-    },
+    startsAlone,
     onWaiting: async (reason) => {
       if (isSingle() !== wasSingle)
         throw new PredastoreError('server-unsuitable', 'the metadata has moved to other NATS servers');

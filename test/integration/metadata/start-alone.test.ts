@@ -1,0 +1,28 @@
+// The marker of `predastore node start-alone` counts for one process, and only while it is recent.
+
+import { existsSync } from 'node:fs';
+import { rm, utimes, writeFile } from 'node:fs/promises';
+import { afterEach, beforeEach, expect, test } from '@jest/globals';
+import { startAloneMarker, startAloneReader } from '../../../src/data-directory/rollback-evidence.ts';
+import { DAY_MS, systemClock } from '../../../src/platform/clock.ts';
+import { temporaryDirectory } from '../../support/segment-stores.ts';
+
+let directory, marker;
+beforeEach(async () => {
+  directory = { path: await temporaryDirectory() };
+  marker = startAloneMarker(directory);
+  await writeFile(marker, '');
+});
+afterEach(() => rm(directory.path, { recursive: true }));
+
+test('a marker counts for the process that has read it, and for no later one', async () => {
+  const startsAlone = startAloneReader(directory, systemClock);
+  expect([await startsAlone(), await startsAlone()]).toEqual([true, true]);
+  expect(await startAloneReader(directory, systemClock)()).toBe(false);
+});
+
+test('a marker that a backup has brought back is removed and does not count', async () => {
+  const written = new Date(systemClock.nowMs() - 2 * DAY_MS);
+  await utimes(marker, written, written);
+  expect([await startAloneReader(directory, systemClock)(), existsSync(marker)]).toEqual([false, false]);
+});
