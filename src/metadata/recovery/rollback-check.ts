@@ -11,14 +11,11 @@
 
 import type { BusConnection } from '../../bus/connection.ts';
 import type { StreamAdmin, StreamState } from '../../bus/jetstream/stream-admin.ts';
-import { StreamClient } from '../../bus/jetstream/stream-client.ts';
-import { PredastoreError } from '../../core/errors.ts';
-import { METADATA_REQUEST_TIMEOUT_MS } from '../../core/limits.ts';
 import type { NodeId } from '../../core/ids.ts';
 import type { Clock } from '../../platform/clock.ts';
 import type { Logger } from '../../platform/log.ts';
 import type { MetadataLog } from '../log/metadata-log.ts';
-import { METADATA_STREAM, METADATA_SUBJECTS } from '../subjects.ts';
+import { METADATA_STREAM } from '../subjects.ts';
 import type { View } from '../view/view.ts';
 import { askPeer, type NodeState, type StoredData } from './peer-views.ts';
 import {
@@ -30,6 +27,7 @@ import {
   type KnownPeer,
   type PeerReport,
 } from './rollback-rules.ts';
+import { storedMsOf } from './stream-lineage.ts';
 import { successionIn } from './stream-succession.ts';
 
 /** A running node without a NATS server needs a moment to connect to one that has just started. */
@@ -232,16 +230,6 @@ export async function hasReturned(
 ): Promise<boolean> {
   if (stream?.created !== view.stream || view.appliedMs === undefined) return false;
   return (await storedMsOf(connection, view.position.applied)) === view.appliedMs;
-}
-
-/** Undefined if the stream does not have that message. */
-async function storedMsOf(connection: BusConnection, sequence: number): Promise<number | undefined> {
-  const client = new StreamClient(connection, METADATA_STREAM);
-  const outcome = await client.next(METADATA_SUBJECTS, sequence, METADATA_REQUEST_TIMEOUT_MS);
-  if (outcome.kind === 'unanswered') throw new PredastoreError('metadata-unavailable', outcome.reason);
-  return outcome.kind !== 'none' && outcome.message.sequence === sequence
-    ? outcome.message.storedMs
-    : undefined;
 }
 
 /** Does not wait for slower results once one matches. */

@@ -62,12 +62,9 @@ export class StreamLineage {
     if (stream !== view.stream) return this.#ofOtherStream(point);
     // A new leader may report less than it has stored. An append is decided by a quorum.
     if (position > feed.position && position >= (await log.mark())) return 'diverged';
-    const client = new StreamClient(connection, METADATA_STREAM);
-    const outcome = await client.next(METADATA_SUBJECTS, position, METADATA_REQUEST_TIMEOUT_MS);
-    if (outcome.kind === 'unanswered') throw new PredastoreError('metadata-unavailable', outcome.reason);
-    if (outcome.kind === 'none' || outcome.message.sequence !== position || positionMs === undefined)
-      return 'unproven';
-    return outcome.message.storedMs === positionMs ? 'included' : 'diverged';
+    const storedMs = await storedMsOf(connection, position);
+    if (storedMs === undefined || positionMs === undefined) return 'unproven';
+    return storedMs === positionMs ? 'included' : 'diverged';
   }
 
   #ofOtherStream({ stream, position }: HistoryPoint): Lineage {
@@ -79,4 +76,14 @@ export class StreamLineage {
     const { sessionEpoch = view.stream } = succession;
     return sessionEpoch === view.stream ? 'restored' : 'included';
   }
+}
+
+/** When the stream stored that message; undefined if it does not have it. */
+export async function storedMsOf(connection: BusConnection, sequence: number): Promise<number | undefined> {
+  const client = new StreamClient(connection, METADATA_STREAM);
+  const outcome = await client.next(METADATA_SUBJECTS, sequence, METADATA_REQUEST_TIMEOUT_MS);
+  if (outcome.kind === 'unanswered') throw new PredastoreError('metadata-unavailable', outcome.reason);
+  return outcome.kind !== 'none' && outcome.message.sequence === sequence
+    ? outcome.message.storedMs
+    : undefined;
 }
