@@ -39,7 +39,7 @@ const unreadable = {
   snapshot_count: counter('All snapshots that show it; absent if none does.').optional(),
   size: counter('Its bytes.'),
   lost_bytes: counter('Bytes of its lost parts; an object that was not uploaded in parts has one.'),
-  partly_readable: flag('Only some of its parts are lost, or its shards are corrupt in places.'),
+  partly_readable: flag('Some of its parts or data shards are left, or its shards are corrupt in places.'),
   waiting_for: list(
     65_535,
     integer([1, 65_535]),

@@ -5,6 +5,7 @@ import type { ClusterRing } from '../../cluster/cluster-ring.ts';
 import type { ClusterLayout } from '../../cluster/layout/cluster-layout.ts';
 import { storageNodes } from '../../config/config.ts';
 import type { Runtime } from '../../config/node-settings.ts';
+import type { NodeId } from '../../core/ids.ts';
 import { askOverBus } from '../../health/observe.ts';
 import { discardLost, listLost, type LostParts } from '../../maintenance/lost/lost-admin.ts';
 import { LossCount } from '../../maintenance/lost/loss-count.ts';
@@ -30,12 +31,21 @@ export interface LostObjects {
 export function startLostObjects(plan: LostObjectsPlan, { clock, random, log }: Runtime): LostObjects {
   const { bus, layout, metadata, ring, objects, maintenance } = plan;
   const ask = askOverBus(bus);
-  const survey: LostParts['survey'] = async () => {
+  const membersNow = (): ReadonlySet<NodeId> => {
     const known = [...ring.record.nodes, ...storageNodes(layout.config), ...metadata.members.list()];
-    const members = new Set(known.map(({ id }) => id).filter((id) => !layout.record?.removed.includes(id)));
-    const reports = await Promise.all([...members].map((id) => ask(id, 'AdminMaintenance')));
+    return new Set(known.map(({ id }) => id).filter((id) => !layout.record?.removed.includes(id)));
+  };
+  const survey: LostParts['survey'] = async () => {
+    const reports = await Promise.all([...membersNow()].map((id) => ask(id, 'AdminMaintenance')));
     const damaged = new Set(reports.flatMap((report) => report?.repair.damaged_writes ?? []));
-    return { shards: objects.shards, members, damaged };
+    return {
+      shards: objects.shards,
+      damaged,
+      // A node may join and take shards during a long search.
+      get members() {
+        return membersNow();
+      },
+    };
   };
   const parts = { metadata, survey, clock, random, logger: log.child({ part: 'lost objects' }) };
   const count = new LossCount(parts, () => maintenance.ask('repair'));

@@ -94,8 +94,10 @@ function extentOf(
   { record }: BlobHolder,
   faults: readonly (BlobFault | undefined)[],
 ): Pick<UnreadableObject, 'state' | 'size' | 'lost_bytes' | 'partly_readable' | 'waiting_for'> {
-  const lost = record.blobs.filter((_, at) => faults[at]?.kind === 'lost' || faults[at]?.kind === 'corrupt');
-  const nodes = new Set(faults.flatMap((fault) => (fault?.kind === 'unavailable' ? fault.waitingFor : [])));
+  const lost = record.blobs.filter(
+    (_, at) => faults[at]?.kind === 'lost' || faults[at]?.kind === 'partly-lost',
+  );
+  const nodes = new Set(faults.flatMap((fault) => fault?.waitingFor ?? []));
   return {
     state: lost.length > 0 ? 'lost' : 'unavailable',
     size: record.size,

@@ -2,7 +2,7 @@
 //
 // Invariant: a blob is lost only on the evidence of the nodes that should hold its shards. A shard counts as
 // gone if its node has left the cluster, or says with all disks readable that it is absent or corrupt, and if
-// no other node reports a copy.
+// no other node reports a copy. A lost blob still waits for every node that could not say whether it has one.
 
 import type { BlobRecord } from '../../contracts/records.ts';
 import type { ByteRange } from '../../core/body.ts';
@@ -23,10 +23,12 @@ export interface SurveyParts {
   readonly damaged: ReadonlySet<string>;
 }
 
-export type BlobFault =
-  /** `corrupt`: enough shards exist, but too many of them are corrupt in the same place. */
-  | { readonly kind: 'lost' | 'corrupt' }
-  | { readonly kind: 'unavailable'; readonly waitingFor: readonly NodeId[] };
+export interface BlobFault {
+  /** `partly-lost`: a data shard is left, or the shards are corrupt only in places. */
+  readonly kind: 'lost' | 'partly-lost' | 'unavailable';
+  /** The nodes that may hold missing shards. */
+  readonly waitingFor: readonly NodeId[];
+}
 
 interface Shard {
   readonly writeId: WriteId;
@@ -34,6 +36,8 @@ interface Shard {
   readonly bytes: number;
   node: NodeId;
   presence: ShardPresence;
+  /** The nodes that could not say whether they have a copy. */
+  readonly mayBeOn: NodeId[];
 }
 
 /** The blobs that are readable have no entry. */
@@ -46,13 +50,14 @@ export async function surveyBlobs(
     parts,
     surveyed.flatMap(({ shards }) => shards),
   );
-  const short = surveyed.filter(({ blob, shards }) => spareOf(blob, shards, isStored) < 0);
+  const suspects = surveyed.filter(
+    ({ blob, shards }) => spareOf(blob, shards, isStored) < 0 || parts.damaged.has(blob.write),
+  );
   await findCopies(
     parts,
-    short.flatMap(({ shards }) => shards.filter((shard) => !isStored(shard))),
+    suspects.flatMap(({ shards }) => shards.filter((shard) => !isStored(shard))),
   );
   const faults = new Map<BlobRecord, BlobFault>();
-  const suspects = new Set([...short, ...surveyed.filter(({ blob }) => parts.damaged.has(blob.write))]);
   await inParallel(suspects, async ({ blob, shards }) => {
     const fault = await faultOf(parts, blob, shards);
     if (fault !== undefined) faults.set(blob, fault);
@@ -64,7 +69,7 @@ export async function surveyBlobs(
 function shardsOf(blob: BlobRecord): readonly Shard[] {
   return blob.nodes.flatMap((node, index) => {
     const bytes = shardBytes(shapeOf(blob), index);
-    return bytes === 0 ? [] : { writeId: blob.write, index, bytes, node, presence: 'absent' };
+    return bytes === 0 ? [] : { writeId: blob.write, index, bytes, node, presence: 'absent', mayBeOn: [] };
   });
 }
 
@@ -90,8 +95,10 @@ async function findCopies({ shards: client, members }: SurveyParts, shards: read
   if (shards.length === 0) return;
   await inParallel(members, async (node) => {
     const presences = await presencesOf(client, node, shards);
-    for (const [at, shard] of shards.entries())
+    for (const [at, shard] of shards.entries()) {
       if (presences[at] === 'stored') Object.assign(shard, { node, presence: 'stored' });
+      if (presences[at] === 'unknown') shard.mayBeOn.push(node);
+    }
   });
 }
 
@@ -105,10 +112,15 @@ async function faultOf(
   if (spareOf(blob, shards, mayBeStored) < 0)
     for (const shard of shards.filter((one) => !mayBeStored(one) && parts.members.has(one.node)))
       shard.presence = await presenceOf(parts.shards, shard.node, shard);
-  if (spareOf(blob, shards, ({ presence }) => presence !== 'absent') < 0) return { kind: 'lost' };
+  const waitingFor = shards.flatMap((shard) => (isStored(shard) ? [] : shard.mayBeOn));
+  if (spareOf(blob, shards, ({ presence }) => presence !== 'absent') < 0) {
+    const hasData = shards.some((shard) => shard.index < blob.k && isStored(shard));
+    return { kind: hasData ? 'partly-lost' : 'lost', waitingFor };
+  }
   const isDamaged = parts.damaged.has(blob.write) || shards.some(({ presence }) => presence === 'damaged');
   const columns = { start: 0, end: shardBytes(shapeOf(blob), 0) };
-  if (isDamaged && (await hasCorruptColumns(parts, { blob, shards }, columns))) return { kind: 'corrupt' };
+  if (isDamaged && (await hasCorruptColumns(parts, { blob, shards }, columns)))
+    return { kind: 'partly-lost', waitingFor };
   if (spareOf(blob, shards, ({ presence }) => presence === 'stored' || presence === 'damaged') >= 0)
     return undefined;
   const unknown = shards.filter(({ presence }) => presence === 'unknown');

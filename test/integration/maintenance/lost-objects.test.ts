@@ -5,6 +5,7 @@ import { validateReply } from '../../../src/contracts/validators.ts';
 import { PredastoreError } from '../../../src/core/errors.ts';
 import { compareVersionIds } from '../../../src/core/ids.ts';
 import { shardKeyText } from '../../../src/core/shard-key.ts';
+import { startLostObjects } from '../../../src/host/start/start-lost-objects.ts';
 import { discardLost, listLost } from '../../../src/maintenance/lost/lost-admin.ts';
 import { ShardRepairer } from '../../../src/maintenance/shard-repairer.ts';
 import { pendingFor } from '../../../src/objects/copy-state.ts';
@@ -90,12 +91,12 @@ function planeWith(table, method, action) {
 test('an object is lost only if fewer shards are left than reading it needs', async () => {
   const Bucket = await bench.bucketWith({ one: LARGE, two: LARGE, small: 'a', gone: 'b', empty: '' });
   await lose(Bucket, 'one', [0]);
-  await lose(Bucket, 'two', [0, 2]);
+  await lose(Bucket, 'two', [0, 1]);
   await lose(Bucket, 'small', [0]);
   await lose(Bucket, 'gone');
   expect(await list(Bucket)).toMatchObject([
     { bucket: Bucket, key: 'gone', state: 'lost', held_by: 'current', partly_readable: false },
-    { key: 'two', state: 'lost', size: LARGE.length, lost_bytes: LARGE.length },
+    { key: 'two', state: 'lost', size: LARGE.length, lost_bytes: LARGE.length, partly_readable: false },
   ]);
   expect(await discard({ bucket: Bucket, key: 'two' })).toMatchObject([{ key: 'two', outcome: 'discarded' }]);
   expect(await discard({ bucket: Bucket })).toMatchObject([{ key: 'gone', outcome: 'discarded' }]);
@@ -111,6 +112,44 @@ test('an object is kept while a silent node may hold its shards, until that node
   ]);
   const members = new Set([...shards.stored.keys()].filter((id) => id !== silent));
   expect(await list(Bucket, partsWith({ members }))).toMatchObject([{ state: 'lost' }]);
+});
+
+test('a lost object is kept while a node that its record does not name is silent', async () => {
+  const Bucket = await bench.bucketWith({ key: LARGE });
+  const { nodes } = await lose(Bucket, 'key');
+  const silent = [...shards.stored.keys()].find((id) => !nodes.includes(id));
+  shards.fault(silent, { down: true });
+  expect(await discard({ bucket: Bucket })).toMatchObject([
+    { state: 'lost', waiting_for: [silent], outcome: 'kept' },
+  ]);
+  shards.faults.clear();
+  expect(await discard({ bucket: Bucket })).toMatchObject([{ outcome: 'discarded' }]);
+});
+
+test('nodes that join during a search are asked for their shards', async () => {
+  const bucket = await bench.bucketWith({ key: LARGE });
+  const ring = { record: { nodes: [] } };
+  const holderPage = (query) => {
+    ring.record = { nodes: [...shards.stored.keys()].map((id) => ({ id })) };
+    return plane.blobs.holderPage(query);
+  };
+  const { buckets, snapshots, members } = plane;
+  const blobs = { holderPage, changes: plane.blobs.changes, catchUp: () => plane.blobs.catchUp() };
+  const metadata = { buckets, snapshots, members, blobs, viewedBucket: (name) => plane.viewedBucket(name) };
+  const { admin, count } = startLostObjects(
+    { metadata, ring, layout: { config: { nodes: [] } }, objects: { shards }, maintenance: {} },
+    { clock: systemClock, random: systemRandom, log: silentLogger },
+  );
+  count.stop();
+  expect((await admin.AdminListLost({ bucket })).objects).toEqual([]);
+});
+
+test('a lost object with a data shard left is partly readable', async () => {
+  const Bucket = await bench.bucketWith({ key: LARGE });
+  await lose(Bucket, 'key', [1, 2]);
+  expect(await bench.base.read(Bucket, 'key', {}, { Range: 'bytes=0-2' })).toBe('xxx');
+  expect(await discard({ bucket: Bucket })).toMatchObject([{ partly_readable: true, outcome: 'kept' }]);
+  expect(await discard({ bucket: Bucket, partly_readable: true })).toMatchObject([{ outcome: 'discarded' }]);
 });
 
 test('a shard on another node than its record says is not lost, and repair fetches it', async () => {
