@@ -4,6 +4,7 @@
 //   1. Changes run one at a time, and all checks come before the first write, so a refusal changes nothing.
 //   2. A disk that holds the only copy of a shard on this node is given up only with `force`, or by replacing
 //      it after it has failed. No file on it is deleted, and `add` takes it in again with its shards.
+//   3. Such a disk is given up only after the metadata has refused the writes that wait for their commit.
 
 import { resolve } from 'node:path';
 import { bytesText, sumOf } from '../core/amounts.ts';
@@ -155,6 +156,7 @@ export class DiskAdmin {
     const { state } = disk.entry;
     disk.entry = { ...disk.entry, state: 'draining' };
     try {
+      if (!isEmpty) await node.cluster?.refusePendingWrites();
       await node.exchange({ removed: disk });
     } catch (error) {
       disk.entry = { ...disk.entry, state };
@@ -180,15 +182,20 @@ export class DiskAdmin {
       );
     if (!force && disk.entry.isSeparate && candidate.store === undefined)
       await this.#requireMounted(path, candidate);
-    if (!isEmpty && disk.store !== undefined)
-      throw refusal(`disk ${disk.id} has returned`, 'It needs no replacement');
+    if (!isEmpty) await this.#prepareLoss(disk);
     const outcome = await this.#install(this.#entry(disk.id, path, candidate), candidate, disk);
     return isEmpty
       ? outcome
       : { ...outcome, warnings: [...outcome.warnings, ...(await this.#afterLoss(disk))] };
   }
 
-  /** A paused writer must not count a shard that was given up with the disk. Resolves with warnings. */
+  /** A paused writer must not count a shard that is given up with the disk. */
+  async #prepareLoss(disk: Disk): Promise<void> {
+    await this.#node.cluster?.refusePendingWrites();
+    if (disk.store !== undefined) throw refusal(`disk ${disk.id} has returned`, 'It needs no replacement');
+  }
+
+  /** Also refuses the writes that stored a shard while the disk was given up. Resolves with warnings. */
   async #afterLoss(disk: Disk): Promise<string[]> {
     try {
       await this.#node.cluster?.refusePendingWrites();

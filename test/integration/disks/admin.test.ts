@@ -4,6 +4,7 @@ import { cp, mkdir, open, readdir, readFile, rename, rm, symlink, writeFile } fr
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
+import { S3Error } from '../../../src/contracts/s3-errors.ts';
 import { validateReply } from '../../../src/contracts/validators.ts';
 import {
   clusterFingerprint,
@@ -115,7 +116,22 @@ test('only the removal of a disk with shards refuses the pending writes', async 
   await node.ask({ action: 'remove', disk: '3' });
   expect(refusals).toBe(0);
   await node.ask({ action: 'remove', disk: '2', force: true });
-  expect(refusals).toBe(1);
+  expect(refusals).toBeGreaterThan(0);
+});
+
+test('a disk with shards stays listed until the pending writes have been refused', async () => {
+  await fill(2);
+  const code = 'ServiceUnavailable';
+  node.link.refusePendingWrites = () => Promise.reject(new S3Error(code, 'no leader'));
+  await expectRefusal({ action: 'remove', disk: '2', force: true }, 'no leader', code);
+  await rename(node.path(2), join(node.base, 'away'));
+  await node.restart();
+  await mkdir(join(node.base, 'new'));
+  const replace = { action: 'replace', disk: '2', path: join(node.base, 'new'), force: true } as const;
+  await expect(node.ask(replace)).rejects.toMatchObject({ code });
+  expect(node.states[1]).toBe('failed');
+  node.link = {};
+  expect(await node.ask(replace)).toMatchObject({ disk: 2 });
 });
 
 test('a drain keeps every shard readable and apart from its neighbors, and resumes after a restart', async () => {
