@@ -15,7 +15,7 @@ import { evaluateWriteConditions, unconditional, type WriteVerdict } from '../co
 import { addressOf, lookUpVersion } from '../read/find-record.ts';
 import { isLive, nextVersion, versioningOf, type NextVersion } from './next-version.ts';
 import { repairPartialBatch, withdrawVersion } from './withdraw-version.ts';
-import { countsRemovedNode, withoutRemovedNodes } from './removed-nodes.ts';
+import { countsRemovedNode, withoutRemovedNodes, type ShardsNeeded } from './removed-nodes.ts';
 import { retryCommit } from './retry-commit.ts';
 import { appliedVersioning, commitObjectWithinQuota, type QuotaTarget } from './within-quota.ts';
 import { versionName } from '../../metadata/subjects.ts';
@@ -34,6 +34,8 @@ export interface CommitTarget extends QuotaTarget {
   readonly note?: EventNote | undefined;
   /** The record is a version that another site made. */
   readonly isReplica?: true;
+  /** Default: `floor`. */
+  readonly shardsNeeded?: ShardsNeeded;
 }
 
 export interface CommitBasis {
@@ -86,7 +88,7 @@ export function commitOnce(
   proposed: ObjectRecord,
   basis: CommitBasis,
 ): Promise<CommitResult> {
-  const record = withoutRemovedNodes(context, proposed);
+  const record = withoutRemovedNodes(context, proposed, target.shardsNeeded);
   const { completes } = target;
   const commit = (): Promise<CommitResult> => commitRecord(context, target, record, basis);
   if (completes === undefined) return commitObjectWithinQuota(context, target, record, commit);

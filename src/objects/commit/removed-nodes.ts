@@ -2,8 +2,8 @@
 //
 // An upload can outlast the removal of a node that receives one of its shards, and a copy or a completed
 // upload can name blobs that were on a node that was removed by force. Such shards count as missing, and the
-// write floor applies again. The stream enforces the check however long the writer pauses, because a removal
-// revokes all guards (cluster/ring-changes.ts).
+// write floor applies again to new bytes. The stream enforces the check however long the writer pauses,
+// because a removal revokes all guards (cluster/ring-changes.ts).
 
 import type { BlobRecord } from '../../contracts/records.ts';
 import { PredastoreError } from '../../core/errors.ts';
@@ -13,6 +13,12 @@ import { shapeOf } from '../read/read-plan.ts';
 
 type Context = Pick<BlobContext, 'coding' | 'ring'>;
 
+/**
+ * What the blobs of a record need. Only new bytes need the write floor. A fork or a restore names a lost blob
+ * as its snapshot does, so that one lost object does not stop it.
+ */
+export type ShardsNeeded = 'floor' | 'readable' | 'none';
+
 /** A commit that names these blobs must have the condition that this is false. */
 export function countsRemovedNode(context: Context, blobs: readonly BlobRecord[]): boolean {
   return blobs.some((blob) => shardsOnRemovedNodes(context, blob).length > 0);
@@ -20,22 +26,24 @@ export function countsRemovedNode(context: Context, blobs: readonly BlobRecord[]
 
 /**
  * Returns the record with its shards on removed nodes listed as missing. Throws `shards-unavailable` if a
- * blob then falls below the write floor.
+ * blob then has fewer shards than it needs.
  */
 export function withoutRemovedNodes<Named extends { readonly blobs: readonly BlobRecord[] }>(
   context: Context,
   record: Named,
+  needed: ShardsNeeded = 'floor',
 ): Named {
   if (!countsRemovedNode(context, record.blobs)) return record;
-  return { ...record, blobs: record.blobs.map((blob) => recounted(context, blob)) };
+  return { ...record, blobs: record.blobs.map((blob) => recounted(context, blob, needed)) };
 }
 
-function recounted(context: Context, blob: BlobRecord): BlobRecord {
+function recounted(context: Context, blob: BlobRecord, needed: ShardsNeeded): BlobRecord {
   const removed = shardsOnRemovedNodes(context, blob);
   if (removed.length === 0) return blob;
   const missing = [...(blob.missing ?? []), ...removed].sort((a, b) => a - b);
   // A blob of another code needs as many shards to spare as a new one, if it has that many.
-  const floor = blob.k + Math.min(blob.m, context.coding.floor - context.coding.k);
+  const spare = Math.min(blob.m, context.coding.floor - context.coding.k);
+  const floor = { floor: blob.k + spare, readable: blob.k, none: 0 }[needed];
   const left = blob.nodes.length - missing.length;
   if (left >= floor) return { ...blob, missing };
   const nodes = [...new Set(removed.map((index) => blob.nodes[index]))].join(', ');

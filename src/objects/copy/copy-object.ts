@@ -71,7 +71,7 @@ async function tryToCopy(
   if (decision.kind === 'refused') return { kind: decision.verdict };
   const record = copyOf(context, request, source.record, computed);
   const condition = (): boolean => isUnchanged(context, request, source);
-  const target = { ...request, note: { kind: 'copied' }, condition } as const;
+  const target = { ...request, note: { kind: 'copied' }, condition, shardsNeeded: 'readable' } as const;
   const ending = await commitOnce(context, target, record, decision);
   if (ending.kind !== 'committed') return ending;
   journalMissing(context, request, record.blobs);

@@ -39,7 +39,10 @@ export async function forkKey(context: ObjectContext, request: ForkKeyRequest): 
     const record = sharedRecord(source.record, { nowMs: clock.nowMs(), requestId });
     const condition = (): boolean => isCopying() && metadata.snapshots.isUnchanged(address, source.revision);
     const target = { bucket, key, requestId, conditions: {}, note: { kind: 'copied' }, condition } as const;
-    const ending = await commitOnce(context, target, record, { kind: 'go', expected: 'absent' });
+    const ending = await commitOnce(context, { ...target, shardsNeeded: 'none' }, record, {
+      kind: 'go',
+      expected: 'absent',
+    });
     if (ending.kind !== 'committed') return { kind: ending.kind === 'raced' ? 'raced' : 'ended' };
     journalMissing(context, request, record.blobs);
     return { kind: 'present' };

@@ -118,7 +118,7 @@ function commit(
 ): Promise<CommitResult> {
   const note = isLive(record) ? ({ kind: 'copied' } as const) : undefined;
   const target = { bucket, key, requestId, conditions: {}, note, condition, keepsNullVersion: true } as const;
-  return commitOnce(context, target, record, basisOf(current));
+  return commitOnce(context, { ...target, shardsNeeded: 'none' }, record, basisOf(current));
 }
 
 function basisOf(current: Versioned<ObjectRecord> | undefined): CommitBasis {

@@ -1,0 +1,57 @@
+// New references to existing blobs acknowledge no new bytes, so the write floor does not apply to them.
+
+import { afterAll, afterEach, beforeAll, expect, jest, test } from '@jest/globals';
+import { RestoreBench } from '../../support/restore-bench.ts';
+
+jest.setTimeout(60_000);
+
+const LARGE = 'x'.repeat(300_000);
+let bench: RestoreBench;
+
+beforeAll(async () => {
+  bench = await RestoreBench.start();
+}, 60_000);
+afterEach(() => removeNodes([]));
+afterAll(() => bench.base.stores.close());
+
+/** Also raises the write floor to all three shards. */
+function removeNodes(removed: readonly number[]): void {
+  for (const { context } of bench.base.stores.nodes) {
+    Object.assign(context.ring(), { hasLeft: (node: number) => removed.includes(node) });
+    const value = { ...context.coding, floor: removed.length === 0 ? 2 : 3 };
+    Object.defineProperty(context, 'coding', { value, configurable: true });
+  }
+}
+
+async function nodesOf(bucket: string, key: string): Promise<readonly number[]> {
+  const { plane } = bench.base.stores;
+  const bucketId = (await plane.buckets.get(bucket)).record.id;
+  return (await plane.objects.get({ bucketId, key })).record.blobs[0].nodes;
+}
+
+test('a readable object below the write floor can be copied and restored', async () => {
+  const Bucket = await bench.bucketWith({ key: LARGE });
+  await bench.ask('CopyObject', { Bucket, Key: 'twin', CopySource: `${Bucket}/key` });
+  const Snapshot = await bench.snapshot(Bucket);
+  const nodes = await nodesOf(Bucket, 'key');
+  await bench.put(Bucket, 'key', 'later');
+  removeNodes(nodes.slice(0, 1));
+  expect(await bench.restore({ Bucket, Snapshot })).toMatchObject({ restored: ['key'] });
+  await bench.ask('CopyObject', { Bucket, Key: 'copy', CopySource: `${Bucket}/twin` });
+  expect(await bench.contentOf(Bucket)).toEqual({ key: LARGE, twin: LARGE, copy: LARGE });
+});
+
+test('a lost object stops neither a fork nor a restore, but cannot be copied', async () => {
+  const Bucket = await bench.bucketWith({ key: LARGE });
+  await bench.ask('CopyObject', { Bucket, Key: 'twin', CopySource: `${Bucket}/key` });
+  const Snapshot = await bench.snapshot(Bucket);
+  const nodes = await nodesOf(Bucket, 'key');
+  await bench.put(Bucket, 'key', 'later');
+  removeNodes(nodes.slice(0, 2));
+  expect(await bench.fork({ Bucket: 'rescue', SourceBucket: Bucket, Snapshot })).toMatchObject({
+    Objects: 2,
+  });
+  expect(await bench.restore({ Bucket, Snapshot })).toMatchObject({ restored: ['key'] });
+  const copy = bench.ask('CopyObject', { Bucket, Key: 'copy', CopySource: `${Bucket}/twin` });
+  await expect(copy).rejects.toThrow('1 of 3 remain');
+});
