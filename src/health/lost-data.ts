@@ -15,13 +15,13 @@ export function withUnreadableObjects(health: Health, statuses: readonly Status[
   const loss = `${objectsAre(lost)} lost. "predastore lost list" shows which, and "predastore lost discard" gives up what cannot be restored.`;
   const outage = `${objectsAre(unavailable)} unreadable until a node or a disk returns. "predastore lost list" shows which.`;
   const reasons = [...(lost > 0 ? [loss] : []), ...(unavailable > 0 ? [outage] : []), ...health.reasons];
-  const headline =
+  const summary =
     lost > 0
-      ? ({ state: 'data-lost', summary: `Data lost: ${objectsAre(lost)} unreadable.` } as const)
-      : ({ state: 'unavailable', summary: `Unavailable: ${objectsAre(unavailable)} unreadable.` } as const);
+      ? `Data lost: ${objectsAre(lost)} unreadable.`
+      : `Unavailable: ${objectsAre(unavailable)} unreadable.`;
   return {
     ...health,
-    ...(health.state !== 'unavailable' && headline),
+    ...(health.state !== 'unavailable' && { state: 'unavailable', summary }),
     ...(lost > 0 && { lost_objects: lost }),
     ...(unavailable > 0 && { unavailable_objects: unavailable }),
     caught_up: false,

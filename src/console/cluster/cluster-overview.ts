@@ -34,7 +34,7 @@ export function clusterOverviewOf(health: Health | undefined): ClusterOverview {
     };
   }
   const { state, summary: sentence, reasons, failures_tolerated: tolerated = 0 } = health;
-  if (state === 'unavailable' || state === 'data-lost') return { tone: 'bad', sentence, reasons };
+  if (state === 'unavailable') return { tone: 'bad', sentence, reasons };
   return { tone: state === 'healthy' && tolerated > 0 ? 'good' : 'careful', sentence, reasons };
 }
 

@@ -213,8 +213,8 @@ export const adminHealth = operation('AdminHealth', {
   request: {},
   reply: {
     state: oneOf(
-      ['healthy', 'degraded', 'unknown', 'unavailable', 'data-lost'],
-      '`degraded`: a node, a disk, a shard or a metadata replica is missing. `unavailable`: requests may fail already. `data-lost`: repair cannot bring some objects back.',
+      ['healthy', 'degraded', 'unknown', 'unavailable'],
+      '`degraded`: a node, a disk, a shard or a metadata replica is missing. `unavailable`: requests may fail already; with `lost_objects`, repair cannot bring some objects back.',
     ),
     caught_up: flag(
       'All nodes are ready and have all their shards, and all metadata replicas are up to date.',

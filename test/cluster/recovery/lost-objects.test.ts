@@ -44,7 +44,7 @@ test('a lost object is counted, named and discarded, also from a locked snapshot
   // A failed read leaves an entry in the repair journal.
   await expect(read(key)).rejects.toThrow();
 
-  await until(async () => (await health()).state === 'data-lost');
+  await until(async () => (await health()).lost_objects === 1);
   expect((await cluster.predastore('status')).text).toContain('Data lost: 1 object is unreadable.');
   await until(async () => (await cluster.probe(1, '/-/metrics')).includes('cluster_lost_objects 1'));
   expect(await cluster.log(1)).toMatch(/an object is lost.*payroll|payroll.*an object is lost/);

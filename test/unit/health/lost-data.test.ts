@@ -26,14 +26,14 @@ function verdict(...changes) {
     membership: { source: 'configuration', epoch: 1, changed: '', nodes: members },
     nodes,
   });
-  validateReply('AdminHealth', health);
+  expect(validateReply('AdminHealth', health)).toBeUndefined();
   return health;
 }
 
-test('lost objects are a state of their own, and are counted once', () => {
+test('lost objects have a summary of their own within the released states, and are counted once', () => {
   expect(verdict({ shards_missing: 2 }).state).toBe('degraded');
   const health = verdict({ shards_missing: 2, lost_objects: 2 }, { shards_missing: 2, lost_objects: 2 });
-  expect(health).toMatchObject({ state: 'data-lost', lost_objects: 2, caught_up: false });
+  expect(health).toMatchObject({ state: 'unavailable', lost_objects: 2, caught_up: false });
   expect(clusterOverviewOf(health)).toMatchObject({
     tone: 'bad',
     sentence: 'Data lost: 2 objects are unreadable.',
