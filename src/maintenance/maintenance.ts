@@ -77,6 +77,9 @@ export class Maintenance {
   readonly #lifecycle: Lifecycle;
   readonly #copies: MetadataBackups | undefined;
   readonly #tasks: Readonly<Record<MaintenanceTask, Periodic>>;
+  /** The count can take many minutes, so it runs beside the sweeps. */
+  readonly #counting: Periodic;
+  #isCountDue = false;
   readonly #running: Promise<unknown>;
 
   constructor(context: MaintenanceContext, stores: MaintenanceStores, plan: MaintenancePlan) {
@@ -96,10 +99,19 @@ export class Maintenance {
     this.#lifecycle = new Lifecycle({ ...context, ...stores }, lifecycleLimits);
     this.#copies = stores.copies;
     this.#tasks = this.#periodic(context, plan);
+    this.#counting = new Periodic({
+      clock: context.clock,
+      logger: context.logger,
+      stopping,
+      name: 'the count of lost objects',
+      firstAfterMs: Infinity,
+      intervalMs: () => Infinity,
+      pass: async () => (this.#isCountDue ? this.losses?.update(stopping) : undefined),
+    });
     const enabled = TASKS.filter((task) => plan[task].enabled);
     this.#running = Promise.all([
       ...enabled.map((task) => this.#tasks[task].run()),
-      ...(plan.repair.enabled ? [this.#queue.run(workers)] : []),
+      ...(plan.repair.enabled ? [this.#queue.run(workers), this.#counting.run()] : []),
     ]);
     supervise(this.#running, context.logger, 'maintenance');
   }
@@ -155,9 +167,11 @@ export class Maintenance {
   async #sweepAndCountLosses(): Promise<void> {
     await this.#sweep.pass();
     this.#queue.dropUnreferenced();
-    const { failed, protection } = this.#sweep.report;
-    const failures = failed + (protection?.unplaced ?? 0) + this.damagedWrites.length;
-    await this.losses?.update(failures > 0, this.#stopping.signal);
+    // A failed move between two members leaves no shard missing.
+    const { missing, protection } = this.#sweep.report;
+    this.#isCountDue = missing + (protection?.unplaced ?? 0) + this.damagedWrites.length > 0;
+    if (this.#isCountDue) this.#counting.ask();
+    else this.losses?.clear();
   }
 
   #periodic(context: MaintenanceContext, plan: MaintenancePlan): Readonly<Record<MaintenanceTask, Periodic>> {

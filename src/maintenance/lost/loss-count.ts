@@ -57,12 +57,18 @@ export class LossCount {
     return this.#writes.has(write) || this.#counting?.has(write) === true;
   }
 
-  async update(hasFailures: boolean, stopping: AbortSignal): Promise<void> {
+  /** Forgets the counts, and ends the count in progress. */
+  clear(): void {
+    this.#writes = new Map();
+    this.#counting = undefined;
+    this.#counts = {};
+  }
+
+  async update(stopping: AbortSignal): Promise<void> {
     const writes = new Map<WriteId, boolean>();
-    this.#counting = hasFailures ? writes : undefined;
-    const { lost, unavailable } = hasFailures
-      ? await this.#count(writes, stopping)
-      : { lost: 0, unavailable: 0 };
+    this.#counting = writes;
+    const { lost, unavailable } = await this.#count(writes, stopping);
+    if (this.#counting !== writes) return;
     this.#writes = writes;
     this.#counting = undefined;
     this.#counts = {
@@ -80,7 +86,7 @@ export class LossCount {
     const cycle = new DutyCycle(clock, STEP_MS_MAX);
     const totals = { lost: 0, unavailable: 0 };
     cycle.begin();
-    for (let from: Buffer | undefined = Buffer.alloc(0); from !== undefined;) {
+    for (let from: Buffer | undefined = Buffer.alloc(0); from !== undefined && this.#counting === writes;) {
       stopping.throwIfAborted();
       const { findings, next } = await findUnreadable(metadata, nodes, { from });
       for (const { holder, object } of findings) {
