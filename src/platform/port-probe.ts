@@ -19,6 +19,9 @@ const NO_ROUTE: ReadonlySet<string | undefined> = new Set([
   'ENETUNREACH',
   'ETIMEDOUT',
   'EPERM',
+  // An IPv6 firewall that rejects, and routes of the types `prohibit` and `blackhole`.
+  'EACCES',
+  'EINVAL',
 ]);
 const NO_NAME: ReadonlySet<string | undefined> = new Set(['ENOTFOUND', 'EAI_AGAIN']);
 

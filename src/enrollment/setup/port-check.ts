@@ -56,23 +56,20 @@ async function testPorts(
     const findings = await Promise.all(
       plan.peers.flatMap((peer) => [testOutbound(peer), testInbound(client, machine, peer, answering)]),
     );
-    return {
-      blocked: findings.flatMap(({ blocked }) => blocked),
-      notices: findings.flatMap(({ notices }) => notices),
-    };
+    return merged(findings);
   } finally {
     await Promise.all(listeners.flatMap((listener) => listener?.close() ?? []));
   }
 }
 
 async function testOutbound({ node, ports }: Peer): Promise<Findings> {
-  const clauses = ports.map(async (port) => {
+  const findings = ports.map(async (port) => {
     const { kind } = await probePort(port, { clock: systemClock, random: systemRandom });
     // The refusal by a port without a listener shows that packets get through.
     if (kind === 'refused' && !port.isListening) return [];
-    return clauseOf(`this machine cannot reach node ${node}`, port, kind);
+    return findingsOf('this machine', `node ${node}`, port, kind);
   });
-  return { blocked: (await Promise.all(clauses)).flat(), notices: [] };
+  return merged((await Promise.all(findings)).flat());
 }
 
 async function testInbound(
@@ -86,19 +83,37 @@ async function testInbound(
   try {
     const { results } = await client.probe(endpoint, machine, (await lookup(machine.host)).address);
     if (results.length === 0) return untested(name, `it does not see requests come from ${machine.host}`);
-    const blocked = results
+    const findings = results
       .filter((port) => answering.some((own) => portText(own) === portText(port)))
-      .flatMap((port) => clauseOf(`${name} cannot reach this machine`, port, port.result));
-    return { blocked, notices: [] };
+      .flatMap((port) => findingsOf(name, 'this machine', port, port.result));
+    return merged(findings);
   } catch (error) {
     if (!isPredastoreError(error)) throw error;
     return untested(name, error.message.replace(/\.$/, ''));
   }
 }
 
-function clauseOf(subject: string, port: TestedPort, result: ProbeResult['kind']): readonly string[] {
-  if (result === 'open' || result === 'error') return [];
-  return [`${subject} at ${portText(port)} (${PORT_SERVICE_NAMES[port.service]}, ${CAUSES[result]})`];
+function findingsOf(
+  from: string,
+  to: string,
+  port: TestedPort,
+  result: ProbeResult['kind'],
+): readonly Findings[] {
+  if (result === 'open') return [];
+  const place = `${to} at ${portText(port)}`;
+  if (result === 'error') {
+    const notice = `${place} was not tested, because ${from} could not send a probe. Check \`predastore status\` afterwards.`;
+    return [{ blocked: [], notices: [notice] }];
+  }
+  const clause = `${from} cannot reach ${place} (${PORT_SERVICE_NAMES[port.service]}, ${CAUSES[result]})`;
+  return [{ blocked: [clause], notices: [] }];
+}
+
+function merged(findings: readonly Findings[]): Findings {
+  return {
+    blocked: findings.flatMap(({ blocked }) => blocked),
+    notices: findings.flatMap(({ notices }) => notices),
+  };
 }
 
 function untested(peer: string, reason: string): Findings {

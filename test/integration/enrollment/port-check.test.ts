@@ -63,6 +63,12 @@ test('a cluster of an earlier release is joined with a notice', async () => {
   expect(notices).toEqual([expect.stringContaining('earlier release')]);
 });
 
+test('a probe that could not be sent is reported in a notice', async () => {
+  rewriteReplies(({ results }) => void (results && (results[0].result = 'error')));
+  const { notices } = await bench.join(9, await bench.token());
+  expect(notices).toEqual([expect.stringMatching(/9991\/udp was not tested/)]);
+});
+
 test('a node probes only the address that asks, and only with a valid token', async () => {
   const [token, host] = [await bench.token(), `${bench.network}.5`];
   const machine = { host, peerId: 'a'.repeat(64), retrySecret: 'b'.repeat(64) };
