@@ -141,7 +141,7 @@ export class RingChanges {
     this.#requireNoHostedNodes(id);
     if (ring.members.has(id)) {
       const epoch = force ? ring.epoch : await this.#prepareRemoval(id);
-      // A refusal must come before the metadata role moves.
+      // A refusal that is known already must come before the metadata role moves.
       without(ring.record, this.#departure(id, force));
       await members.release(id, { force });
       const member = memberOf(ring.record, id);
