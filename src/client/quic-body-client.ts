@@ -85,7 +85,7 @@ export class QuicBodyClient {
     try {
       return await this.#present(ticket, node, to);
     } catch (error) {
-      this.#log.debug('cannot reach the node over QUIC; the body falls back to NATS', { node, error });
+      this.#log.debug('cannot reach the node over QUIC; the body falls back to NATS', { peer: node, error });
       this.#avoid(node);
       return undefined;
     }

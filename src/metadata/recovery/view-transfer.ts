@@ -335,7 +335,7 @@ async function fetchOn(options: FetchOptions, visit: ViewTransportClient | undef
   }
   const { bytes = 0, applied, door } = written;
   if (applied < upTo) throw new PredastoreError('peer-protocol', `a view up to ${applied} is too old`);
-  logger.info('fetching the metadata view of another node', { node: found.node, applied, bytes });
+  logger.info('fetching the metadata view of another node', { from: found.node, applied, bytes });
   const file = await systemFiles.open(path, 'create');
   try {
     await fetchPieces(file, bytes, options, async (offset, timeoutMs) => {
