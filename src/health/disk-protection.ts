@@ -6,6 +6,8 @@ import { HOLD_REMEDY } from '../contracts/disk-status.ts';
 import { counted } from './phrases.ts';
 import type { NodeObservation } from './shard-state.ts';
 
+type Members = readonly { readonly node: number; readonly address: string }[];
+
 /** What needs an operator, but does not delay a restart. */
 export function protectionFaultsOf({ id, status }: NodeObservation): readonly string[] {
   const faults = (status?.disks ?? []).flatMap(({ disk, held }) =>
@@ -29,12 +31,12 @@ export function unfinishedMirrorsOf({ id, status }: NodeObservation): readonly s
 /** For a cluster whose nodes hold several shards of an object on separate disks. */
 export function diskFailureLimits(
   holders: readonly NodeObservation[],
+  members: Members,
   parity: number,
   nodes: number,
 ): readonly string[] {
-  const mirrors = holders.flatMap(({ status }) => status?.metadata_mirrors ?? []);
-  // Every node has a view, and one copy has to remain.
-  const spareCopies = holders.length - 1 + sumOf(mirrors, ({ separate }) => separate);
+  // One copy has to remain.
+  const spareCopies = metadataCopies(holders, members) - 1;
   const layout = 'Some nodes hold several shards of an object on separate disks';
   if (spareCopies >= parity)
     return [
@@ -45,6 +47,17 @@ export function diskFailureLimits(
       ? 'the metadata is on one disk only, and is lost with it'
       : `the metadata survives only ${counted(spareCopies, 'failed disk')}`;
   return [`${layout}, but ${exposed}.`];
+}
+
+/** A lower bound: the nodes of one machine may keep their views, and their mirrors, on the same disks. */
+function metadataCopies(holders: readonly NodeObservation[], members: Members): number {
+  const hosts = new Map(members.map(({ node, address }) => [node, address.replace(/:\d+$/, '')]));
+  const copies = new Map<string | undefined, number>();
+  for (const { id, status } of holders) {
+    const own = 1 + (status?.metadata_mirrors?.separate ?? 0);
+    copies.set(hosts.get(id), Math.max(own, copies.get(hosts.get(id)) ?? 0));
+  }
+  return sumOf([...copies.values()], (count) => count);
 }
 
 /** What the operator has to do so that the mirrors are of use. */

@@ -183,7 +183,7 @@ function assessShards(
     unknowns: [...unlisted, ...sentencesOf(states, 'unknowns')],
     limits: [
       ...parityLimits(parity, statuses),
-      ...sharedNodeLimits(holders, parity, nodes),
+      ...sharedNodeLimits(holders, membership, parity, nodes),
       ...mirrorLimits(holders),
       ...writeLimits(nodes, statuses),
     ],
@@ -214,14 +214,19 @@ function assessReach(
   };
 }
 
-function sharedNodeLimits(holders: readonly NodeObservation[], parity = 0, nodes = 0): readonly string[] {
+function sharedNodeLimits(
+  holders: readonly NodeObservation[],
+  membership: Membership | undefined,
+  parity = 0,
+  nodes = 0,
+): readonly string[] {
   if (nodes >= parity) return [];
   const sharing = holders.filter(({ status }) => status !== undefined && hasSharedFileSystem(status));
   if (sharing.length > 0) {
     const where = nodeList(sharing.map(({ id }) => id));
     return [`Disks of ${where} share a file system, so its failure can cost several shards of an object.`];
   }
-  return diskFailureLimits(holders, parity, nodes);
+  return diskFailureLimits(holders, membership?.nodes ?? [], parity, nodes);
 }
 
 /** A node counts each file system once in its capacity. */

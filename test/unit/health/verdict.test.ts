@@ -41,11 +41,12 @@ const earlier = (id, repair = {}) => ({
   },
 });
 
-function verdict(nodes, { outside = [], source = 'metadata', domains = {} } = {}) {
+function verdict(nodes, { outside = [], source = 'metadata', domains = {}, host = '' } = {}) {
   const members = nodes.map(({ id }) => ({
     node: id,
     state: outside.includes(id) ? 'outside' : 'active',
     domain: domains[id] ?? '',
+    address: `${host || `192.0.2.${id}`}:${9990 + id}`,
   }));
   const health = healthOf({ nodes, membership: { epoch: 2, source, changed: CHANGED, nodes: members } });
   expect(validateReply('AdminHealth', health)).toBeUndefined();
@@ -211,6 +212,17 @@ describe('with several disks', () => {
     expect(brief(health)).toEqual(['healthy', 0, true]);
     expect(health.summary).toMatch(/^Healthy: /);
     expect(health.reasons).toContainEqual(expect.stringContaining('2 failed disks but 0 failed nodes'));
+  });
+
+  test.each([
+    [undefined, 'the metadata is on one disk only'],
+    // The nodes may all mirror to the same disk.
+    [{ state: 'current', separate: 1 }, 'the metadata survives only 1 failed disk'],
+    [{ state: 'current', separate: 2 }, 'objects survive 2 failed disks'],
+  ])('the nodes of one machine are one copy of the metadata, with the mirrors %j', (mirrors, sentence) => {
+    const status = { ...WIDE, ...alone, node_failures_tolerated: 0, metadata_mirrors: mirrors };
+    const nodes = [1, 2, 3].map((id) => up(id, status));
+    expect(verdict(nodes, { host: '2001:db8::1' }).reasons.join(' ')).toContain(sentence);
   });
 
   test.each([
