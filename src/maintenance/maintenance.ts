@@ -167,8 +167,9 @@ export class Maintenance {
   async #sweepAndCountLosses(): Promise<void> {
     await this.#sweep.pass();
     this.#queue.dropUnreferenced();
-    // A failed move between two members leaves no shard missing.
     const { missing, protection } = this.#sweep.report;
+    if (missing === 0) this.#queue.hurry();
+    // A failed move between two members leaves no shard missing.
     this.#isCountDue = missing + (protection?.unplaced ?? 0) + this.damagedWrites.length > 0;
     if (this.#isCountDue) this.#counting.ask();
     else this.losses?.clear();

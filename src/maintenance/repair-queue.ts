@@ -28,7 +28,7 @@ const REMEMBERED_WRITES_MAX = 20_000;
 
 interface Postponed {
   readonly queued: QueuedRepair;
-  readonly dueMs: number;
+  dueMs: number;
 }
 
 export class RepairQueue {
@@ -67,6 +67,16 @@ export class RepairQueue {
     }
   }
 
+  /** Shortens the delay of the postponed entries, which count as pending until they are delivered again. */
+  hurry(): void {
+    const dueMs = this.#context.clock.monotonicMs() + POSTPONE_MS;
+    for (const postponed of [...this.#postponedByWrite.values()].flat()) {
+      if (postponed.dueMs <= dueMs) continue;
+      postponed.queued.later(POSTPONE_MS);
+      postponed.dueMs = dueMs;
+    }
+  }
+
   /** Runs `workers` until the signal fires. */
   async run(workers: number): Promise<void> {
     const records = new LargeRecordRepair(this.#context, this.#repairer, {
@@ -76,6 +86,8 @@ export class RepairQueue {
     await Promise.all(Array.from({ length: workers }, () => this.#work(records))).finally(() =>
       records.close(),
     );
+    // The next process cannot reach an entry before its delay has ended.
+    this.hurry();
   }
 
   async #work(records: LargeRecordRepair): Promise<void> {

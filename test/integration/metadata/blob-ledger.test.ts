@@ -28,6 +28,8 @@ test('a debt is handed to the node that owes it, again when it was postponed, an
   await plane.enqueueRepair({ v: 1, ...at('owed'), blob });
   const first = await plane.nextRepair(5_000);
   expect(first?.entry.blob).toEqual(blob);
+  // A second delay replaces the first.
+  first!.later(300_000);
   first!.later(50);
   const second = await plane.nextRepair(5_000);
   expect(second?.entry.blob).toEqual(blob);
