@@ -2,7 +2,7 @@
 // and removes the duplicates that a returning disk brings back. It also separates the shards of one write
 // that a node stored while it had only one disk, and evens out how full the disks are (disk-balance.ts).
 //
-// It keeps no position. What remains on a disk is the work that remains, so a drain resumes after a crash.
+// It stores no position. What remains on a disk is the work that remains, so a drain resumes after a crash.
 //
 // Invariants:
 //   1. A shard is deleted from its disk only under its lock, after a copy on another disk has been read back
@@ -20,6 +20,7 @@ import type { Logger } from '../platform/log.ts';
 import type { CounterMetric, Metrics } from '../platform/metrics.ts';
 import { supervise } from '../platform/supervise.ts';
 import { Throttle } from '../platform/throttle.ts';
+import { compareKeys } from '../segments/index/shard-index.ts';
 import type { Disk } from './disk.ts';
 import type { DiskAllocator } from './disk-allocator.ts';
 import { BalancePlan } from './disk-balance.ts';
@@ -65,6 +66,8 @@ export interface MoveProgress {
   isComplete: boolean;
 }
 
+type Visit = (key: ShardKey) => Promise<void>;
+
 interface Pass {
   readonly disk: Disk;
   readonly plan: BalancePlan | undefined;
@@ -80,6 +83,8 @@ export class DiskMover {
   readonly #running: Promise<void>;
   #changed = new AbortController();
   readonly #progress = new WeakMap<Disk, MoveProgress>();
+  /** Where the next pass over a read-only disk begins. Its bad shards may fail it at every attempt. */
+  readonly #resumeAfter = new WeakMap<Disk, ShardKey>();
   #nextBalanceMs = new WeakMap<Disk, number>();
 
   constructor(parts: MoverParts) {
@@ -184,19 +189,12 @@ export class DiskMover {
     } else this.#parts.onDeduplicated(disk);
   }
 
-  async #forEachKey(disk: Disk, signal: AbortSignal, visit: (key: ShardKey) => Promise<void>): Promise<void> {
-    let after: ShardKey | undefined;
-    while (!signal.aborted) {
-      const page = await disk.use((store) => store.keys(after, PAGE_KEYS));
-      if (page.length === 0) return;
-      after = page.at(-1);
-      const queue = [...page].reverse();
-      const work = async (): Promise<void> => {
-        for (let key = queue.pop(); key !== undefined && !signal.aborted; key = queue.pop()) await visit(key);
-      };
-      const workers = Array.from({ length: WORKERS }, work);
-      await Promise.allSettled(workers);
-      await Promise.all(workers);
+  async #forEachKey(disk: Disk, signal: AbortSignal, visit: Visit): Promise<void> {
+    const isRescue = disk.condition === 'read-only';
+    const start = isRescue ? this.#resumeAfter.get(disk) : undefined;
+    for await (const page of pagesOf(disk, start, signal)) {
+      const reached = (await visitAll(page, signal, visit)) ?? page.at(-1);
+      if (isRescue && reached !== undefined) this.#resumeAfter.set(disk, reached);
       await this.#throttle.take(page.length * SHARD_COST_BYTES, signal);
       await nextTurn();
     }
@@ -287,6 +285,45 @@ export class DiskMover {
       throw new PredastoreError('store-failed', `disk ${other.id} damaged the copy of a shard`);
     return 0;
   }
+}
+
+/** All keys of the disk: those after `start`, and then the others. */
+async function* pagesOf(
+  disk: Disk,
+  start: ShardKey | undefined,
+  signal: AbortSignal,
+): AsyncGenerator<readonly ShardKey[]> {
+  let after = start;
+  let last: ShardKey | undefined;
+  while (!signal.aborted) {
+    const keys = await disk.use((store) => store.keys(after, PAGE_KEYS));
+    const page = keys.filter((key) => last === undefined || compareKeys(key, last) <= 0);
+    after = page.at(-1);
+    if (after !== undefined) yield page;
+    else if (last === start) return;
+    else last = start;
+  }
+}
+
+/** Resolves with the first key that `signal` has cut short, if any. */
+async function visitAll(
+  keys: readonly ShardKey[],
+  signal: AbortSignal,
+  visit: Visit,
+): Promise<ShardKey | undefined> {
+  const queue = [...keys].reverse();
+  const finished = new Set<ShardKey>();
+  const isAborted = (): boolean => signal.aborted;
+  const work = async (): Promise<void> => {
+    for (let key = queue.pop(); key !== undefined && !isAborted(); key = queue.pop()) {
+      await visit(key);
+      if (!isAborted()) finished.add(key);
+    }
+  };
+  const workers = Array.from({ length: WORKERS }, work);
+  await Promise.allSettled(workers);
+  await Promise.all(workers);
+  return keys.find((key) => !finished.has(key));
 }
 
 /** The indices of the other shards of the same write. */
