@@ -1,0 +1,19 @@
+#!/bin/sh
+# Runs every cell of test/cluster/recovery/matrix.test.ts. The arguments go to jest.
+#
+# Needs `make build`, iproute2, nftables, and root or user namespaces. The run has a network namespace of its
+# own, in which it may block ports. PREVIOUS_RELEASE names a built checkout of the previous release; by
+# default the script builds one from the history.
+set -eu
+cd "$(dirname "$0")/.."
+previous=4a6b62f
+if [ -z "${PREVIOUS_RELEASE:-}" ]; then
+  # Outside the checkout, so that the two do not share modules.
+  PREVIOUS_RELEASE=$(mktemp -d)
+  trap 'rm -rf "$PREVIOUS_RELEASE"' EXIT
+  git archive "$previous" | tar -C "$PREVIOUS_RELEASE" -x
+  ln -s "$PWD/.cache" "$PREVIOUS_RELEASE/.cache"
+  make -C "$PREVIOUS_RELEASE" build
+fi
+export PREVIOUS_RELEASE RECOVERY_CELLS=all
+unshare --map-root-user --net sh -c 'ip link set lo up && npm test -- test/cluster/recovery/matrix --maxConcurrency 3 "$@"' sh "$@"

@@ -1,0 +1,211 @@
+// A cluster of one shape, set up with `init` and `join`, and the procedures that the manual gives its operator.
+
+import { cpSync, existsSync, mkdirSync, mkdtempSync, rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { expect } from '@jest/globals';
+import { documentedCommands } from '../documented-commands.ts';
+import { Machines, type Machine } from '../machines.ts';
+import { until } from '../until.ts';
+import { Ledger } from './ledger.ts';
+
+export const WAIT_MS = 180_000;
+/** Every check starts a process, which competes with the nodes for the CPU. */
+const POLL_MS = 1_000;
+/** The verdict counts a second disk only if it is another file system. */
+const OTHER_FILE_SYSTEM = '/dev/shm';
+/** The shortest that the configuration allows, so that a wrong deletion happens within the test. */
+const SHORT_GRACES = '[reclaim]\ngrace_seconds = 10\n[orphans]\ngrace_seconds = 10\ninterval_seconds = 10\n';
+
+const recoverySteps = () => documentedCommands('recovery.md', 'Recover a node or a cluster', 4);
+
+export interface Shape {
+  /** The failure domain of each machine; '' makes the machine its own. */
+  readonly domains: readonly string[];
+  readonly hasSecondDisk?: boolean;
+  readonly code: string;
+}
+
+export class Deployment {
+  readonly members: Machine[] = [];
+  /** The disks beside the data directory. */
+  readonly disks: string[] = [];
+  ledger = new Ledger();
+  readonly #machines: Machines;
+  readonly #scratch = mkdtempSync(join(OTHER_FILE_SYSTEM, 'predastore-disks-'));
+
+  constructor(machines: Machines) {
+    this.#machines = machines;
+  }
+
+  static async create(): Promise<Deployment> {
+    return new Deployment(await Machines.create());
+  }
+
+  get first(): Machine {
+    return this.members[0]!;
+  }
+
+  async setUp({ domains, hasSecondDisk, code }: Shape, release?: string): Promise<void> {
+    const first = Object.assign(this.#machines.add(), { release });
+    await first.init('--no-start');
+    await this.run(first, `printf '\\n${SHORT_GRACES}' >> /etc/predastore/cluster.toml`);
+    await first.start();
+    this.members.push(first);
+    if (domains[0] !== '') await first.json('node', 'set', '1', '--domain', domains[0]!);
+    for (const domain of domains.slice(1)) {
+      await this.addMachine({ domain, release });
+      await this.health();
+    }
+    if (hasSecondDisk) this.disks.push(await this.#addDisk());
+    await this.health();
+    if (code !== '1+0') await this.run(first, `predastore rs set ${code} --wait`);
+    for (const machine of this.members) cpSync(machine.configDir, this.#saved(machine), { recursive: true });
+    this.ledger = await Ledger.begin(first);
+  }
+
+  async addMachine({
+    domain = '',
+    release,
+  }: { domain?: string; release?: string | undefined } = {}): Promise<Machine> {
+    const machine = Object.assign(this.#machines.add(), { release });
+    await machine.join(this.first, ...(domain === '' ? [] : ['--domain', domain]));
+    this.members.push(machine);
+    return machine;
+  }
+
+  /** Waits until `status` shows what `holds` asks for, by default that nothing is missing or changing. */
+  async health(holds = (health) => this.#isSettled(health), via = this.first) {
+    let health;
+    await until(async () => {
+      const { stdout, stderr } = await via.predastore('status', '--json');
+      health = stdout === '' ? undefined : JSON.parse(stdout).health;
+      if (health !== undefined && holds(health)) return true;
+      await sleep(POLL_MS);
+      throw new Error(JSON.stringify(health ?? stderr));
+    }, WAIT_MS);
+    return health;
+  }
+
+  /** Runs shell commands as the manual prints them, with this machine's paths. Resolves with their output. */
+  async run(machine: Machine, commands: string): Promise<string> {
+    const script = commands
+      .replaceAll('/var/lib/predastore', machine.dataDir)
+      .replaceAll('/etc/predastore', machine.configDir)
+      .replaceAll('/backup/node.tar', join(machine.directory, 'node.tar'));
+    const { code, stdout, stderr } = await machine.run(['sh', '-ec', script]);
+    if (code !== 0) throw new Error(`${script.trim()} exited with ${code}: ${stdout}${stderr}`);
+    return stdout + stderr;
+  }
+
+  /** The machine must be stopped. Its second disk is not part of the archive. */
+  async backUp(machine: Machine): Promise<void> {
+    await this.run(machine, documentedCommands('recovery.md', 'Back up the data directories', 2)[0]!);
+  }
+
+  async restore(machine: Machine): Promise<void> {
+    await this.run(machine, documentedCommands('recovery.md', 'Back up the data directories', 2)[1]!);
+  }
+
+  /** Puts the copy of the configuration and keys that was kept off the machine into place. */
+  reinstall(machine: Machine): void {
+    for (const path of [machine.configDir, machine.dataDir]) rmSync(path, { recursive: true, force: true });
+    cpSync(this.#saved(machine), machine.configDir, { recursive: true });
+    mkdirSync(machine.dataDir);
+  }
+
+  /** Steps 1 to 4 of the manual's recovery. The options are only needed if a data directory is lost. */
+  async recover(machines: readonly Machine[]): Promise<void> {
+    const [plan, apply] = recoverySteps();
+    await this.stop(machines);
+    for (const machine of machines) {
+      const peer = this.members.find((other) => other !== machine);
+      const options = [...this.disks.map((disk) => `--disk ${disk}`), peer ? `--peer ${peer.address}` : ''];
+      const suffix = existsSync(machine.nodeDir) ? '' : options.join(' ');
+      for (const step of [plan!, apply!]) await this.run(machine, `${step.trim()} ${suffix}`);
+    }
+    await this.start(machines);
+  }
+
+  /** Step 5. */
+  async acceptOrphans(): Promise<void> {
+    await this.run(this.first, recoverySteps()[3]!);
+  }
+
+  async start(machines = this.members as readonly Machine[]): Promise<void> {
+    await Promise.all(machines.map((machine) => machine.start()));
+  }
+
+  async stop(machines = this.members as readonly Machine[]): Promise<void> {
+    await Promise.all(machines.map((machine) => machine.stop()));
+  }
+
+  /** Everything that was acknowledged is readable through each of these machines. */
+  async expectIntact(machines = this.members as readonly Machine[]): Promise<void> {
+    for (const machine of machines) {
+      const s3 = machine.s3(3);
+      let findings;
+      // A leader election fails requests for some seconds. No answer may be wrong meanwhile.
+      await until(async () => {
+        findings = await this.ledger.check(s3);
+        if (findings.length === 0 || findings.some(({ outcome }) => outcome !== 'unreadable')) return true;
+        throw new Error(JSON.stringify(findings));
+      }, WAIT_MS);
+      expect(findings).toEqual([]);
+    }
+  }
+
+  /** The cluster is as healthy as before, takes writes, and has kept everything. */
+  async expectRecovered(before): Promise<void> {
+    const health = await this.health();
+    expect(health.failures_tolerated).toBe(before.failures_tolerated);
+    await this.ledger.write(this.members.at(-1)!.s3(5));
+    await this.expectIntact();
+  }
+
+  /** Waits until the orphan collector of every node has had time to delete whatever it is going to. */
+  async untilOrphansAreJudged(): Promise<void> {
+    const dueMs = Date.now() + 22_000;
+    await until(async () => {
+      const report = await this.run(this.first, 'predastore orphans');
+      await sleep(2 * POLL_MS);
+      const isJudged = (line) =>
+        /HELD/.test(line) || Date.parse(/search (\S+)/.exec(line)?.[1] ?? '') > dueMs;
+      return report
+        .split('\n')
+        .filter((line) => line.startsWith('node'))
+        .every(isJudged);
+    }, WAIT_MS);
+  }
+
+  /** The warnings and errors that each node logged last. */
+  async logs(): Promise<string> {
+    const logs = this.#machines.all.map(async (machine) => {
+      const lines = (await machine.log()).split('\n').filter((line) => !/"level":"?(info|30)/.test(line));
+      return `${machine.address}:\n${lines
+        .slice(-12)
+        .map((line) => line.slice(0, 500))
+        .join('\n')}`;
+    });
+    return (await Promise.all(logs)).join('\n');
+  }
+
+  async close(): Promise<void> {
+    await this.#machines.close();
+    rmSync(this.#scratch, { recursive: true, force: true });
+  }
+
+  #isSettled({ caught_up: isCaughtUp, shards_to_move: moves, metadata_nodes: members }): boolean {
+    return isCaughtUp && !moves && members?.length >= ([0, 1, 1, 3, 3, 5][this.members.length] ?? 5);
+  }
+
+  async #addDisk(): Promise<string> {
+    const path = mkdtempSync(join(this.#scratch, 'disk-'));
+    await this.first.json('disk', 'add', path);
+    return path;
+  }
+
+  #saved(machine: Machine): string {
+    return join(machine.directory, 'saved-configuration');
+  }
+}

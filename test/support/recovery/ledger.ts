@@ -1,0 +1,104 @@
+// Writes objects of every kind, remembers what was acknowledged, and compares that with what a node returns.
+
+import { randomBytes } from 'node:crypto';
+import * as sdk from '@aws-sdk/client-s3';
+
+export const PLAIN = 'plain';
+const VERSIONED = 'versioned';
+const SIZES = [100, 5_000, 70_000, 300_000];
+const PART_BYTES = 5 * 1024 * 1024;
+
+/** What a GET has to return. */
+export interface Entry {
+  readonly at: { Bucket: string; Key: string; VersionId?: string };
+  /** Undefined: the object was deleted. */
+  readonly body: Buffer | undefined;
+}
+
+/** `missing` and `wrong` are wrong answers. `unreadable` is an error, which claims nothing. */
+export type Finding = Entry['at'] & { outcome: 'missing' | 'wrong' | 'unreadable' };
+
+export class Ledger {
+  readonly #entries: Map<string, Entry>;
+  #round: number;
+
+  constructor(entries: Iterable<[string, Entry]> = [], round = 0) {
+    this.#entries = new Map(entries);
+    this.#round = round;
+  }
+
+  /** Two buckets, a multipart object, a first round of writes, and a snapshot of them. */
+  static async begin(machine): Promise<Ledger> {
+    const [ledger, s3] = [new Ledger(), machine.s3(5)];
+    for (const Bucket of [PLAIN, VERSIONED]) await s3.send(new sdk.CreateBucketCommand({ Bucket }));
+    const VersioningConfiguration = { Status: 'Enabled' } as const;
+    await s3.send(new sdk.PutBucketVersioningCommand({ Bucket: VERSIONED, VersioningConfiguration }));
+    await ledger.#uploadInParts(s3);
+    await ledger.write(s3);
+    await machine.json('snapshot', 'create', '--bucket', PLAIN);
+    for (const { at, body } of [...ledger.#entries.values()])
+      if (at.Bucket === PLAIN) ledger.note({ ...at, Bucket: `${PLAIN}-snap-1-s3alias` }, body);
+    return ledger;
+  }
+
+  /** The state that a backup taken now holds. */
+  copy(): Ledger {
+    return new Ledger(this.#entries, this.#round);
+  }
+
+  note(at: Entry['at'], body: Buffer | undefined): void {
+    this.#entries.set(JSON.stringify([at.Bucket, at.Key, at.VersionId]), { at, body });
+  }
+
+  /** New objects, an overwrite, a deletion and a new version. */
+  async write(s3): Promise<void> {
+    this.#round += 1;
+    for (const size of SIZES) await this.put(s3, `round-${this.#round}/${size}`, randomBytes(size));
+    await this.put(s3, 'overwritten', randomBytes(100_000));
+    const deleted = { Bucket: PLAIN, Key: `round-${this.#round - 1}/${SIZES[1]}` };
+    await s3.send(new sdk.DeleteObjectCommand(deleted));
+    this.note(deleted, undefined);
+    const [at, Body] = [{ Bucket: VERSIONED, Key: 'history' }, randomBytes(80_000)];
+    const { VersionId } = await s3.send(new sdk.PutObjectCommand({ ...at, Body }));
+    this.note({ ...at, VersionId }, Body);
+    this.note(at, Body);
+  }
+
+  async put(s3, Key: string, Body: Buffer): Promise<void> {
+    await s3.send(new sdk.PutObjectCommand({ Bucket: PLAIN, Key, Body }));
+    this.note({ Bucket: PLAIN, Key }, Body);
+  }
+
+  /** Reads everything, and returns what differs. */
+  async check(s3): Promise<Finding[]> {
+    const findings = [...this.#entries.values()].map(async (entry) => {
+      const outcome = await outcomeOf(s3, entry);
+      return outcome === undefined ? [] : [{ ...entry.at, outcome }];
+    });
+    return (await Promise.all(findings)).flat();
+  }
+
+  async #uploadInParts(s3): Promise<void> {
+    const at = { Bucket: PLAIN, Key: 'multipart' };
+    const { UploadId } = await s3.send(new sdk.CreateMultipartUploadCommand(at));
+    const bodies = [randomBytes(PART_BYTES), randomBytes(1000)];
+    const Parts: sdk.CompletedPart[] = [];
+    for (const Body of bodies) {
+      const PartNumber = Parts.length + 1;
+      const { ETag } = await s3.send(new sdk.UploadPartCommand({ ...at, UploadId, PartNumber, Body }));
+      Parts.push({ PartNumber, ETag });
+    }
+    await s3.send(new sdk.CompleteMultipartUploadCommand({ ...at, UploadId, MultipartUpload: { Parts } }));
+    this.note(at, Buffer.concat(bodies));
+  }
+}
+
+async function outcomeOf(s3, { at, body }: Entry): Promise<Finding['outcome'] | undefined> {
+  try {
+    const reply = await s3.send(new sdk.GetObjectCommand(at));
+    return body?.equals(await reply.Body.transformToByteArray()) ? undefined : 'wrong';
+  } catch (error) {
+    if ((error as sdk.S3ServiceException).$metadata?.httpStatusCode !== 404) return 'unreadable';
+    return body === undefined ? undefined : 'missing';
+  }
+}
