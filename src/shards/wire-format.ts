@@ -1,4 +1,4 @@
-// Encodes and decodes the requests and replies of shard protocol v1 (docs/formats.md), and enforces their
+// Encodes and decodes the requests and replies of shard protocol v1 (docs/protocols.md), and enforces their
 // size limits. exchange.ts handles streams and timeouts.
 //
 // Invariants:
