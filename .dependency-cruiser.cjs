@@ -39,7 +39,7 @@ const MAY_IMPORT = {
   oidc: [...GROUND, 'auth', 'outbound'],
   pki: [...GROUND, 'config'],
   'data-directory': [...GROUND, 'config', 'bus', 'pki'],
-  disks: [...GROUND, 'config', 'data-directory', 'segments', 'shards', 'metadata', 'objects'],
+  disks: ['bus', ...GROUND, 'config', 'data-directory', 'segments', 'shards', 'metadata', 'objects'],
   'nats-server': [
     ...GROUND,
     'config',
