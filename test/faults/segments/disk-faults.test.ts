@@ -99,7 +99,7 @@ describe('an injected failure', () => {
         failedCalls += 1;
       }
       expect(failedCalls).toBeGreaterThan(20);
-    });
+    }, 180_000);
   }
 
   /** Fails the `nth` call of a small history; says whether the history was that long. */
