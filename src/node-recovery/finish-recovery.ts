@@ -90,16 +90,19 @@ class Recovery {
     let offer = await this.#readOffer();
     const stop = serveOffer({ ...this.#plan, log }, () => offer);
     try {
-      for (let discardAtMs = Infinity; !connection.nats.isClosed(); await clock.sleep(LOOK_MS)) {
+      for (let discardAtMs = Infinity; !connection.nats.isClosed();) {
         const step = await this.#nextStep(offer);
         const nowMs = clock.monotonicMs();
         discardAtMs =
           step.kind === 'discard-stream' ? Math.min(discardAtMs, nowMs + DISCARD_AFTER_MS) : Infinity;
-        if (step.kind === 'join') return await this.#join();
-        if (step.kind === 'restore') return await this.#restore(offer);
+        if (step.kind === 'join' || step.kind === 'restore') {
+          await (step.kind === 'join' ? this.#join() : this.#restore(offer));
+          return;
+        }
         if ('reason' in step) {
           await this.#tell(step.reason);
           if (nowMs >= discardAtMs) await this.#discardStream(step.reason);
+          await clock.sleep(LOOK_MS);
           continue;
         }
         if (step.kind === 'rebuild') await this.#rebuild();

@@ -8,6 +8,7 @@
 import { createWriteStream, existsSync } from 'node:fs';
 import { copyFile, open, rename, rm } from 'node:fs/promises';
 import { storageNodes } from '../config/config.ts';
+import type { ClusterRecord } from '../contracts/cluster-record.ts';
 import type { NodeId } from '../core/ids.ts';
 import { ensurePrivateDirectory, requireUnused, whileClaimed } from '../data-directory/data-directory.ts';
 import { persistKeyChoice } from '../data-directory/node-keys.ts';
@@ -58,6 +59,28 @@ export async function planRecovery(given: Survey): Promise<RecoveryPlan> {
   const named = await namedBackups(survey, survey.settings.config.clusterId ?? local?.id);
   const answered = await surveyPeers(survey, newestLayout([local, ...named.map(({ layout }) => layout)]));
   notePeers(survey, answered);
+  return { ...(await planMetadata(survey, { own, local, disks, named, answered })), firstStep };
+}
+
+interface Sources {
+  /** The layout in the data directory, and the newest one on this machine. */
+  readonly own: ClusterRecord | undefined;
+  readonly local: ClusterRecord | undefined;
+  readonly disks: SurveyedDisks;
+  readonly named: readonly VerifiedBackup[];
+  readonly answered: SurveyedPeers;
+}
+
+function sourceOf({ served }: SurveyedPeers, { source }: SurveyedView, isAlone: boolean): MetadataSource {
+  if (served !== undefined) return 'peers';
+  return isAlone ? (source ?? 'rebuild') : 'undecided';
+}
+
+async function planMetadata(
+  survey: Survey,
+  { own, local, disks, named, answered }: Sources,
+): Promise<RecoveryPlan> {
+  const { directory } = survey;
   const hasPeers = await hasOtherNodes(survey);
   const mayBeAlone = !hasPeers && storageNodes(configOf(survey, answered.layout)).length === 1;
   const view = await surveyView(survey, disks, { served: answered.served, isAlone: mayBeAlone });
@@ -70,13 +93,15 @@ export async function planRecovery(given: Survey): Promise<RecoveryPlan> {
   const stopped = { id: node.id, directory, disks: await surveyIndexes(survey, disks) };
   const peers = storageNodes(configOf(survey, layout)).flatMap(({ id }) => (id === node.id ? [] : [id]));
   const isAlone = peers.length === 0 && !hasPeers;
-  if (needsRebuild && isAlone && local === undefined) await requireNoOtherNodes(survey, stopped);
-  if (needsRebuild) planRebuild(survey, { disks, backup, isAlone });
+  if (needsRebuild) {
+    if (isAlone && local === undefined) await requireNoOtherNodes(survey, stopped);
+    planRebuild(survey, { disks, backup, isAlone });
+  }
   const isAwaited = (id: NodeId): boolean =>
     !survey.options.without.includes(id) && !answered.reports.some((report) => report.id === id);
   return {
-    ...{ survey, peers, firstStep, silent: peers.filter(isAwaited) },
-    source: answered.served ? 'peers' : isAlone ? (view.source ?? 'rebuild') : 'undecided',
+    ...{ survey, peers, silent: peers.filter(isAwaited) },
+    source: sourceOf(answered, view, isAlone),
     request: requestOf(survey, { view, backup, hasPeers }),
     ...(needsRebuild && { forRebuild: { node: stopped, backup } }),
   };

@@ -36,11 +36,8 @@ export interface MetadataPlace {
 export function surveyMetadataPlace(survey: Survey, description: DiskDescription | undefined): MetadataPlace {
   const { directory, settings, runtime } = survey;
   const node = settings.node.id;
-  const pointer = readPointer(directory.path);
-  const isInPlace = pointer ? readMetadataLabel(pointer.path)?.id === pointer.id : existsSync(directory.view);
-  const named = settings.metadataPath && join(resolve(settings.metadataPath), `node-${node}`);
-  const path = named ?? pointer?.path ?? description?.metadataPath;
-  if (isInPlace || path === undefined || path === directory.path) return { directory };
+  const path = missingPlace(survey, description?.metadataPath);
+  if (path === undefined || path === directory.path) return { directory };
   const label = readMetadataLabel(path);
   if (label !== undefined && label.node !== node)
     throw refusal(`${path} holds the metadata of node ${label.node}`, 'Mount the right disk');
@@ -63,6 +60,14 @@ export function surveyMetadataPlace(survey: Survey, description: DiskDescription
   };
 }
 
+/** Where the metadata belongs; undefined if the data directory leads to it. */
+function missingPlace({ directory, settings }: Survey, described: string | undefined): string | undefined {
+  const pointer = readPointer(directory.path);
+  const isInPlace = pointer ? readMetadataLabel(pointer.path)?.id === pointer.id : existsSync(directory.view);
+  const named = settings.metadataPath && join(resolve(settings.metadataPath), `node-${settings.node.id}`);
+  return isInPlace ? undefined : (named ?? pointer?.path ?? described);
+}
+
 /** Undefined if the copy is missing or damaged, or only stands in for that of the other nodes. */
 export function ownLayout({ directory, settings: { config }, found }: Survey): ClusterRecord | undefined {
   let record: ClusterRecord | undefined;
@@ -81,10 +86,12 @@ export function ownLayout({ directory, settings: { config }, found }: Survey): C
 }
 
 export function newestLayout(records: readonly (ClusterRecord | undefined)[]): ClusterRecord | undefined {
-  return records.reduce(
-    (best, record) => (record && record.id === (best ?? record).id && replaces(record, best) ? record : best),
-    undefined,
-  );
+  return records
+    .filter((record) => record !== undefined)
+    .reduce<ClusterRecord | undefined>(
+      (best, record) => (record.id === (best ?? record).id && replaces(record, best) ? record : best),
+      undefined,
+    );
 }
 
 /**

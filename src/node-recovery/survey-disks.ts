@@ -100,11 +100,10 @@ async function ownList({ directory, settings, found }: Survey): Promise<DiskList
   throw refusal(cause, 'Move it away, or choose that node');
 }
 
-/** A disk that the operator names has to be right. Any other place that holds no store is passed over. */
-async function findDisks(survey: Survey, own: DiskList | undefined): Promise<readonly FoundDisk[]> {
+async function placesOf(survey: Survey, own: DiskList | undefined): Promise<Set<string>> {
   const { directory, options, settings, keys } = survey;
   const { id: node, locations } = settings.node;
-  const places = new Set([
+  return new Set([
     ...(own?.disks.map((entry) => pathOf(entry, directory)) ?? [directory.segments]),
     ...options.disks,
     ...(locations.shardDirectory === undefined ? [] : [join(locations.shardDirectory, `shards-${node}`)]),
@@ -113,6 +112,12 @@ async function findDisks(survey: Survey, own: DiskList | undefined): Promise<rea
       ? await mountedDisksOf({ cluster: clusterFingerprint(keys.clusterKey), node })
       : []),
   ]);
+}
+
+/** A disk that the operator names has to be right. Any other place that holds no store is passed over. */
+async function findDisks(survey: Survey, own: DiskList | undefined): Promise<readonly FoundDisk[]> {
+  const { directory } = survey;
+  const places = await placesOf(survey, own);
   const disks: FoundDisk[] = [];
   for (const path of places) {
     const disk = await inspectDisk(survey, path, own);

@@ -29,9 +29,7 @@ export async function surveyPeers(survey: Survey, known: ClusterRecord | undefin
   try {
     const connection = connected?.bus.control;
     if (connection !== undefined && connected?.owner !== undefined) {
-      const theirs = await askLayout(connection, connected.owner);
-      requireSameCluster(survey, known, theirs);
-      if (theirs !== undefined && replaces(theirs, known)) layout = theirs;
+      layout = newerLayout(survey, known, await askLayout(connection, connected.owner));
     }
     const ids = storageNodes(configOf(survey, layout)).map(({ id }) => id);
     const answers =
@@ -102,13 +100,14 @@ async function askLayout(connection: BusConnection, member: NodeId): Promise<Clu
   }
 }
 
-function requireSameCluster(
+function newerLayout(
   { settings }: Survey,
   known: ClusterRecord | undefined,
   theirs: ClusterRecord | undefined,
-): void {
+): ClusterRecord | undefined {
+  if (theirs === undefined) return known;
   const ours = settings.config.clusterId ?? known?.id;
-  if (ours === undefined || theirs === undefined || theirs.id === ours) return;
+  if (ours === undefined || theirs.id === ours) return replaces(theirs, known) ? theirs : known;
   throw refusal(
     `the node that answered is of cluster ${theirs.id}, but this is cluster ${ours}`,
     'Check --peer',

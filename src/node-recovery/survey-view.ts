@@ -106,7 +106,7 @@ async function bestMirror(
   let best: FoundMirror | undefined;
   for (const { id, path } of all.filter(({ problem }) => problem === undefined)) {
     const mirror = await inspectMirror(path, keys.clusterKey).catch((error: unknown) => {
-      if (!['metadata-corrupt', 'invalid-key-file'].includes(errorCodeOf(error) ?? '')) throw error;
+      if (!['metadata-corrupt', 'invalid-key-file'].includes(errorCodeOf(error))) throw error;
       found.push(`an unusable metadata mirror on disk ${id}: ${messageOf(error)}`);
       return undefined;
     });

@@ -380,8 +380,7 @@ class MetadataRebuild {
     if (parts.length === 0) return;
     this.#counts.replaced += before.length + seals.length - parts.length;
     const upload = open ?? uploadOf(seals) ?? this.#plainUpload(bucketId, key, uploadId, seals);
-    const isWhole = parts.every(({ number }, at) => number === at + 1);
-    if (this.#plan.completesUploads && isWhole) {
+    if (this.#mayComplete(parts)) {
       await this.#filler.flush();
       if (await this.#tryGuess(bucketId, key, await this.#completed(bucketId, upload, parts))) {
         if (open !== undefined) await this.#filler.remove(subject);
@@ -397,6 +396,10 @@ class MetadataRebuild {
       await this.#filler.put(subject, encodeRecord(this.#blobs.relocated(part)));
       this.#counts.parts += 1;
     }
+  }
+
+  #mayComplete(parts: readonly PartRecord[]): boolean {
+    return this.#plan.completesUploads && parts.every(({ number }, at) => number === at + 1);
   }
 
   #findUploads(): void {

@@ -5,7 +5,6 @@ import { lchown, mkdir, readdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { processNodes } from '../../config/config.ts';
 import type { NodeSettings } from '../../config/node-settings.ts';
-import { withoutUndefined } from '../../config/schema.ts';
 import { errorCodeOf } from '../../core/errors.ts';
 import { dataDirectoryOf } from '../../data-directory/data-directory.ts';
 import { clusterKeyFileOf } from '../../data-directory/node-keys.ts';
@@ -14,6 +13,7 @@ import { misuse, type Flags } from '../command.ts';
 import { variable } from '../commands/cluster-access.ts';
 import { clusterNamed } from '../commands/clusters.ts';
 import { defaultNode } from '../commands/default-node.ts';
+import type { LocalCluster } from '../local/local-cluster.ts';
 import { resolveSettings } from '../s3d-settings.ts';
 
 const DIRECTORY_MODE = 0o700;
@@ -37,19 +37,21 @@ function processesOf({ flags, cluster: named }: Input<'recover'>): readonly Node
   const given: Flags = { ...flags, 'config-dir': undefined };
   if (installed !== undefined)
     return [resolveSettings(given, { ...installed.variables, ...process.env }).settings];
-  const local = clusterNamed(cluster);
+  return processesOfFile(clusterNamed(cluster), given);
+}
+
+function processesOfFile(local: LocalCluster, given: Flags): readonly NodeSettings[] {
   const hasOwnPlaces = local.config.hostEntries;
-  const defaults = withoutUndefined({
-    'base-path': variable('base-path') ?? (hasOwnPlaces ? undefined : local.directory),
-    'encryption-key-file':
-      variable('encryption-key-file') ?? (hasOwnPlaces ? undefined : local.encryptionKeyFile),
-  });
+  const defaults = !hasOwnPlaces && {
+    'base-path': variable('base-path') ?? local.directory,
+    'encryption-key-file': variable('encryption-key-file') ?? local.encryptionKeyFile,
+  };
   const settingsOf = (node?: number): NodeSettings =>
     resolveSettings(
       { ...defaults, ...given, config: local.config.file, ...(node && { node: String(node) }) },
       process.env,
     ).settings;
-  if ((flags.node ?? variable('node')) !== undefined || hasOwnPlaces) return [settingsOf()];
+  if ((given['node'] ?? variable('node')) !== undefined || hasOwnPlaces) return [settingsOf()];
   const all = processNodes(local.config).map(({ id }) => settingsOf(id));
   // The directory of `up` or `dev` holds every node, also one whose data directory is lost.
   if (all.every(({ basePath }) => basePath === local.directory) && existsSync(local.encryptionKeyFile))
