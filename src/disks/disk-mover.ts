@@ -35,6 +35,8 @@ const WORKERS = 8;
 const SHARD_COST_BYTES = 4096;
 /** The pause before another pass over shards that could not be moved. */
 const RETRY_TICKS = 30;
+/** A read-only disk with more shards that cannot be copied gets another whole pass. */
+const RETRY_KEYS_MAX = 10_000;
 /** Six hours. A disk may stay fuller than the others, for example beside a larger mirror. */
 const BALANCE_PAUSE_TICKS = 10_800;
 
@@ -85,6 +87,8 @@ export class DiskMover {
   readonly #progress = new WeakMap<Disk, MoveProgress>();
   /** Where the next pass over a read-only disk begins. Its bad shards may fail it at every attempt. */
   readonly #resumeAfter = new WeakMap<Disk, ShardKey>();
+  /** The only shards of a read-only disk that have no verified copy. The others stay on it too. */
+  #uncopied = new WeakMap<Disk, readonly ShardKey[]>();
   #nextBalanceMs = new WeakMap<Disk, number>();
 
   constructor(parts: MoverParts) {
@@ -111,6 +115,7 @@ export class DiskMover {
       else if (progress !== undefined) progress.isComplete = false;
     }
     this.#nextBalanceMs = new WeakMap();
+    this.#uncopied = new WeakMap();
     this.#changed.abort();
   }
 
@@ -172,15 +177,19 @@ export class DiskMover {
     if (isLeaving(disk)) this.#progress.set(disk, progress);
     // A writer that is open now may commit behind the position of this pass.
     const hadWriters = disk.writers > 0;
+    const stuckKeys: ShardKey[] = [];
     await this.#forEachKey(disk, signal, (key) =>
       this.#settle({ disk, plan, progress, signal }, key).catch(async (error: unknown) => {
         stuck.count += 1;
+        if (stuckKeys.length < RETRY_KEYS_MAX) stuckKeys.push(key);
         stuck.reason ||= messageOf(error);
         if (errorCodeOf(error) === 'shard-corrupt') await this.#parts.reportDamage(key);
       }),
     );
     if (signal.aborted) return;
     progress.stuck = stuck;
+    if (disk.condition === 'read-only' && !hadWriters && stuckKeys.length === stuck.count)
+      this.#uncopied.set(disk, stuckKeys);
     if (stuck.count > 0) {
       logger.warn('some shards cannot be moved yet', { disk: disk.id, ...stuck });
     } else if (isLeaving(disk)) {
@@ -192,7 +201,8 @@ export class DiskMover {
   async #forEachKey(disk: Disk, signal: AbortSignal, visit: Visit): Promise<void> {
     const isRescue = disk.condition === 'read-only';
     const start = isRescue ? this.#resumeAfter.get(disk) : undefined;
-    for await (const page of pagesOf(disk, start, signal)) {
+    const uncopied = this.#uncopied.get(disk);
+    for await (const page of uncopied ? [uncopied] : pagesOf(disk, start, signal)) {
       const reached = (await visitAll(page, signal, visit)) ?? page.at(-1);
       if (isRescue && reached !== undefined) this.#resumeAfter.set(disk, reached);
       await this.#throttle.take(page.length * SHARD_COST_BYTES, signal);
@@ -202,7 +212,8 @@ export class DiskMover {
 
   async #settle({ disk, plan, progress, signal }: Pass, key: ShardKey): Promise<void> {
     await whileAnyStalled(this.#parts.disks());
-    if (this.#otherHolder(disk, key) === undefined) {
+    const hadCopy = this.#otherHolder(disk, key) !== undefined;
+    if (!hadCopy) {
       const mustMove = isLeaving(disk) || this.#canSeparate(disk, key);
       const targets = mustMove ? undefined : ((await plan?.reserve(key)) ?? []);
       if (targets?.length === 0) return;
@@ -215,7 +226,9 @@ export class DiskMover {
     const verifiedBytes = await this.#parts.locks.run([key], () =>
       this.#dropOneCopy(this.#worseHolder(disk, key), key),
     );
-    if (!isLeaving(disk)) await this.#throttle.take(verifiedBytes, signal);
+    // A read-only disk keeps its shards, so a pass that begins again verifies every earlier copy.
+    const isRepeated = hadCopy && disk.condition === 'read-only';
+    if (isRepeated || !isLeaving(disk)) await this.#throttle.take(verifiedBytes, signal);
   }
 
   /** Whether the shard shares its disk with another one of its write, and some disk has none of them. */

@@ -50,3 +50,17 @@ test('the shards behind one that fails the disk are copied when the disk returns
   await until(isRescued, 30_000);
   expect(node.events).toContain('disk 2 failed');
 });
+
+test('a shard that cannot be copied is retried alone, until the copy is complete', async () => {
+  const verify = jest.spyOn(node.disks.all[0]!.store!, 'verify');
+  const verified: number[] = [];
+  damage(() => void verified.push(verify.mock.calls.length));
+  await until(isRescued);
+  const attempts = verified.length;
+  await until(async () => verified.length >= attempts + 3);
+  expect(verified.at(-1)).toBe(verified.at(-2));
+  expect((await node.ask({})).moves[0]?.complete).toBe(false);
+  jest.restoreAllMocks();
+  await until(async () => (await node.ask({})).moves[0]?.complete === true);
+  expect(node.holders(BAD!)).toEqual([1, 2]);
+});
