@@ -18,7 +18,7 @@ import {
   type DiskList,
 } from '../disks/disk-records.ts';
 import { readDescription, type DiskDescription } from '../disks/history/disk-description.ts';
-import { mountedDisksOf } from '../disks/history/earlier-data.ts';
+import { disksAddedSince, mountedDisksOf } from '../disks/history/earlier-data.ts';
 import type { StoredDisk } from '../disks/stored-disks.ts';
 import { systemFiles } from '../platform/files.ts';
 import { openLmdbTables } from '../segments/index/lmdb-tables.ts';
@@ -103,14 +103,13 @@ async function ownList({ directory, settings, found }: Survey): Promise<DiskList
 async function placesOf(survey: Survey, own: DiskList | undefined): Promise<Set<string>> {
   const { directory, options, settings, keys } = survey;
   const { id: node, locations } = settings.node;
+  const owner = { cluster: clusterFingerprint(keys.clusterKey), node };
   return new Set([
     ...(own?.disks.map((entry) => pathOf(entry, directory)) ?? [directory.segments]),
     ...options.disks,
     ...(locations.shardDirectory === undefined ? [] : [join(locations.shardDirectory, `shards-${node}`)]),
-    // A disk that was removed keeps its label, so only a node without a list searches.
-    ...(own === undefined
-      ? await mountedDisksOf({ cluster: clusterFingerprint(keys.clusterKey), node })
-      : []),
+    // A disk that was removed keeps its label, so a node with a list searches only for later disks.
+    ...(await (own === undefined ? mountedDisksOf(owner) : disksAddedSince(own, owner))),
   ]);
 }
 
