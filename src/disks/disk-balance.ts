@@ -59,6 +59,8 @@ export class BalancePlan {
 
   /** Counts the shard as moved, and resolves with the disks that may take it; none if it stays. */
   async reserve(key: ShardKey): Promise<readonly Disk[]> {
+    // Every other disk of a mirror has a shard of the write already.
+    if (this.#receiverOf(key, ROW_BYTES) === undefined) return [];
     const stat = await this.#source.use((store) => store.stat(key));
     if (stat === undefined) return [];
     const leastBytes = extentBytes({ format: 2, lengthBytes: stat.lengthBytes }) + ROW_BYTES;

@@ -101,6 +101,18 @@ test.each([
   expect(node.shards).toEqual([60, 0]);
 });
 
+test('a mirror of unequal disks does not look at shards that cannot move', async () => {
+  sizeDisks(100, 2000);
+  await node.start(2);
+  await fill(2);
+  await probed();
+  const { all } = node.disks;
+  const stat = jest.spyOn(all[0]!.store!, 'stat');
+  const key = keysOf(2).find((one) => node.holders(one).includes(1))!;
+  expect(await BalancePlan.of(all[0]!, all, 0)!.reserve(key)).toEqual([]);
+  expect(stat).not.toHaveBeenCalled();
+});
+
 test('a crash between the copy and the deletion leaves no duplicate', async () => {
   sizeDisks(200, 200);
   await node.start();
