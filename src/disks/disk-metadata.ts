@@ -20,6 +20,9 @@ import type { NodeDisks } from './node-disks.ts';
 const TICK_MS = 1_000;
 const CHANGES_BYTES_MAX = 64 * 1024 * 1024;
 const STOP_WAIT_MS = 2_000;
+/** A stop waits this long for a mirror that is being written. It is a third of the time that a stop has. */
+const COMPLETION_WAIT_MS = 10_000;
+const COMPLETION_LOOK_MS = 50;
 
 export interface DiskMetadataPlan {
   readonly node: NodeDisks;
@@ -40,7 +43,7 @@ export interface DiskMetadataPlan {
 export interface DiskMetadata {
   readonly histories: Pick<DiskHistories, 'reason' | 'accept' | 'areAllReadable'>;
   readonly mirrors: Pick<MetadataMirrors, 'status' | 'outdated'>;
-  /** Writes the last changes. It does not wait long for a slow disk. */
+  /** Completes the mirrors and writes the last changes. It waits only a limited time for a slow disk. */
   stop(): Promise<void>;
 }
 
@@ -79,12 +82,31 @@ export async function startDiskMetadata(plan: DiskMetadataPlan, runtime: Runtime
   const running = run();
   supervise(running, logger, 'keeping the metadata on the disks');
   const stop = async (): Promise<void> => {
+    if (!stopping.signal.aborted) await completeMirrors(mirrors, metadata, runtime);
     stopping.abort();
     await running;
     const lastUpdate = Promise.allSettled(updates).then(() => histories.update());
     await Promise.all([mirrors.stop(), settledWithin(clock, STOP_WAIT_MS, lastUpdate)]);
   };
   return { histories, mirrors, stop };
+}
+
+/** Every start writes the mirrors anew, and until then their files lack the changes since that start. */
+async function completeMirrors(
+  mirrors: MetadataMirrors,
+  { blobs }: DiskMetadataPlan['metadata'],
+  { clock, log }: Runtime,
+): Promise<void> {
+  if ((mirrors.status?.state ?? 'awaits-finalize') === 'awaits-finalize') return;
+  // The stream may have acknowledged changes that it has not delivered to this node yet.
+  await settledWithin(clock, STOP_WAIT_MS, blobs.catchUp());
+  const untilMs = clock.monotonicMs() + COMPLETION_WAIT_MS;
+  while (mirrors.status?.state === 'writing' && clock.monotonicMs() < untilMs) {
+    mirrors.tick();
+    await clock.sleep(COMPLETION_LOOK_MS);
+  }
+  if (mirrors.status?.state !== 'current')
+    log.warn('the node stops although a metadata mirror is not current, so it may lack the latest changes');
 }
 
 function factsOf({ node, cluster }: DiskMetadataPlan): Omit<NodeFacts, 'nodeKey' | 'usesIamKey'> {

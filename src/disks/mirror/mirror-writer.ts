@@ -28,7 +28,7 @@ const FLUSH_DELAY_MS = 250;
 const LAG_MS_MAX = 3_000;
 /** How often the writer checks that its file is still the mirror of the disk. */
 const PLACE_CHECK_MS = 10_000;
-const STOP_WAIT_MS = 2_000;
+const STOP_WAIT_MS = 5_000;
 const PIECE_BYTES = 1024 * 1024;
 /** Gigabytes that are synced at once would delay the shards of the same disk. */
 const SYNC_BYTES = 16 * PIECE_BYTES;

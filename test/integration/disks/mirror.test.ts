@@ -3,9 +3,10 @@
 import { existsSync } from 'node:fs';
 import { cp, readdir, readFile, stat, truncate, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { afterEach, beforeEach, expect, test } from '@jest/globals';
+import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
 import { nodeKeyIn, readDescription } from '../../../src/disks/history/disk-description.ts';
 import { inspectMirror, restoreMirror } from '../../../src/disks/mirror/restore-mirror.ts';
+import { ViewExport } from '../../../src/metadata/recovery/view-export.ts';
 import { View } from '../../../src/metadata/view/view.ts';
 import { systemClock } from '../../../src/platform/clock.ts';
 import { silentLogger } from '../../../src/platform/log.ts';
@@ -208,3 +209,34 @@ test('the golden description and mirror can still be read', async () => {
   const { records } = await contentOf(directory);
   expect(records.map(({ subject }) => subject)).toContain('$KV.s3.o.b.golden');
 });
+
+test('a stop completes the mirror that the start has begun', async () => {
+  await one.start(2);
+  await one.untilMirrors('current');
+  await one.stop();
+  // The disk takes no new mirror before the stop has begun.
+  const { image } = ViewExport.prototype;
+  let isStopping = false;
+  const delayed = jest.spyOn(ViewExport.prototype, 'image').mockImplementation(async function (
+    this: ViewExport,
+  ) {
+    await until(async () => isStopping);
+    return image.call(this);
+  });
+  await one.start();
+  await one.put('last');
+  const stopped = one.carried.stop();
+  isStopping = true;
+  await stopped;
+  delayed.mockRestore();
+  expect((await inspectMirror(one.node.path(2), CLUSTER_KEY)).applied).toBe(one.plane.localSequence);
+}, 60_000);
+
+test('a stop does not wait for a disk that hangs', async () => {
+  await one.start(2);
+  await one.untilMirrors('current');
+  const { release } = one.node.hold(2);
+  await one.put('last', 1);
+  await expect(one.carried.stop()).resolves.toBeUndefined();
+  release();
+}, 30_000);
