@@ -1,6 +1,7 @@
 // The metadata plane of one node. It provides the tables, which commit to the stream and read from the view,
 // and runs the background tasks that feed, verify and repair the view and truncate the stream.
 
+import { setMaxListeners } from 'node:events';
 import { hasFullCopyRule } from '../contracts/fast-reads.ts';
 import type { StreamAdmin, StreamState } from '../bus/jetstream/stream-admin.ts';
 import type { BusConnection } from '../bus/connection.ts';
@@ -185,6 +186,7 @@ export class StreamMetadata {
     const { log, view, feed, clock, admin, room } = parts;
     this.#parts = parts;
     this.room = room;
+    setMaxListeners(0, this.#closing.signal);
     const tables: TableParts = {
       log,
       view,
