@@ -133,7 +133,7 @@ export async function allAreRestored(site: Deployment): Promise<void> {
   // Every backup holds the first round.
   expect(findings.filter(({ Key }) => /^(round-1\/|multipart)/.test(Key))).toEqual([]);
   if (findings.length > 0) await site.health((health) => health.lost_objects > 0 && !health.caught_up);
-  await site.run(site.first, 'predastore lost discard --all --yes');
+  await site.run(site.first, 'predastore lost discard --all --partly-readable --yes');
   await site.acceptOrphans();
   await site.health();
 }
