@@ -248,10 +248,7 @@ export class DiskAdmin {
       await added.start(candidate.store === undefined);
       if (added.condition !== 'ok')
         throw new S3Error('InvalidRequest', `${added.path} cannot be used: ${added.problem ?? ''}`);
-      const fields = { nextId: Math.max(node.fields.nextId, entry.id + 1) };
-      const add = (): Promise<void> => node.exchange({ added, fields, ...(removed && { removed }) });
-      const isUnknown = candidate.store !== undefined && candidate.store !== removed?.entry.store;
-      await (isUnknown && node.cluster !== undefined ? node.cluster.whileAddingShards(add) : add());
+      await this.#enlist(added, candidate, removed);
     } catch (error) {
       if (!node.all.includes(added)) await added.stop();
       if (removed !== undefined) removed.isBeingReplaced = false;
@@ -261,6 +258,14 @@ export class DiskAdmin {
       `${added.path} is on the same file system as disk ${neighbor.id}. It adds no capacity, and the two fail together. Is the disk mounted?`,
     ];
     return { disk: added.id, warnings: warnings ?? [] };
+  }
+
+  #enlist(added: Disk, { store }: Candidate, removed: Disk | undefined): Promise<void> {
+    const node = this.#node;
+    const fields = { nextId: Math.max(node.fields.nextId, added.id + 1) };
+    const add = (): Promise<void> => node.exchange({ added, fields, ...(removed && { removed }) });
+    const isUnknown = store !== undefined && store !== removed?.entry.store;
+    return isUnknown && node.cluster !== undefined ? node.cluster.whileAddingShards(add) : add();
   }
 }
 

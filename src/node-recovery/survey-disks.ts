@@ -121,10 +121,10 @@ async function findDisks(survey: Survey, own: DiskList | undefined): Promise<rea
   for (const path of places) {
     const disk = await inspectDisk(survey, path, own);
     if (disk === undefined) continue;
-    const twin = disks.find(({ id }) => id === disk.id);
-    if (twin === undefined) disks.push(disk);
-    else if ((await systemFiles.identityOf(twin.path)) !== (await systemFiles.identityOf(path)))
-      throw refusal(`${twin.path} and ${path} are both disk ${disk.id}`, 'Unmount the outdated one');
+    const duplicate = disks.find(({ id }) => id === disk.id);
+    if (duplicate === undefined) disks.push(disk);
+    else if ((await systemFiles.identityOf(duplicate.path)) !== (await systemFiles.identityOf(path)))
+      throw refusal(`${duplicate.path} and ${path} are both disk ${disk.id}`, 'Unmount the outdated one');
     const described = disk.description?.disks;
     if (described !== undefined && isNewer(described, own))
       for (const entry of described.disks) places.add(pathOf(entry, directory));
