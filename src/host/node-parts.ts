@@ -7,7 +7,7 @@ import { present } from '../core/assert.ts';
 import { requireUnreservedId } from '../enrollment/activation.ts';
 import { startEnrollment } from '../enrollment/server/start-enrollment.ts';
 import type { MetadataPlane } from '../metadata/metadata-store.ts';
-import { finishRecovery } from '../node-recovery/finish-recovery.ts';
+import { finishRecovery, type FinishedRecovery } from '../node-recovery/finish-recovery.ts';
 import { endRecovery } from '../node-recovery/recovery-request.ts';
 import type { ShardStore } from '../segments/shard-store.ts';
 import { withStartupRetry } from '../platform/startup-retry.ts';
@@ -69,7 +69,7 @@ export class NodeParts {
   readonly #weights: CapacityPublisher;
   readonly #lines: ShardViewTransport;
   #members: MetadataMembers | undefined;
-  #isRecovered = false;
+  #recovery: FinishedRecovery | undefined;
 
   constructor(parts: Lifecycle, settings: NodeSettings, runtime: Runtime, ground: Ground) {
     this.#parts = parts;
@@ -101,7 +101,7 @@ export class NodeParts {
       await this.#startWithoutStorage(services, bus, keys);
       return undefined;
     }
-    this.#isRecovered = await this.#withClusterKeyCheck(keys, () => this.#finishRecovery(bus, keys));
+    this.#recovery = await this.#withClusterKeyCheck(keys, () => this.#finishRecovery(bus, keys));
     const metadata = await this.#withClusterKeyCheck(keys, () => this.#startMetadata(bus, keys.clusterKey));
     await this.#parts.start(
       'layout',
@@ -207,7 +207,7 @@ export class NodeParts {
     return rollbackPlanOf({ ...this.#ground, clusterKey, showWaiting });
   }
 
-  async #finishRecovery({ control: connection }: Bus, keys: NodeKeys): Promise<boolean> {
+  async #finishRecovery({ control: connection }: Bus, keys: NodeKeys): Promise<FinishedRecovery | undefined> {
     const { config, node } = this.#settings;
     const { onWaiting } = await this.#rollbackPlan(keys.clusterKey);
     const plan = { config, self: node.id, connection, directory: this.#directory, keys, onWaiting };
@@ -225,9 +225,10 @@ export class NodeParts {
     const plan = { config, layout, self: node.id, bus, system, directory: view, holdsShards, restoreMarker };
     const rollback = await this.#rollbackPlan(clusterKey);
     const earlierData = earlierDataSearch({ node, layout, directory: this.#directory }, clusterKey);
+    const history = { rollback, earlierData, hasLostNodes: this.#recovery?.hasLostNodes === true };
     const metadata = await this.#parts.start(
       'metadata',
-      () => startMetadata({ ...plan, natsServer: nats, lines: this.#lines, rollback, earlierData }, runtime),
+      () => startMetadata({ ...plan, ...history, natsServer: nats, lines: this.#lines }, runtime),
       (plane) => plane.close(),
     );
     const links = { connection: bus.control, system: system?.control, participant: this.#role.participant };
@@ -316,14 +317,14 @@ export class NodeParts {
       weights: this.#weights,
       members: metadata.members,
       record,
-      isRecovered: this.#isRecovered,
+      isRecovered: this.#recovery !== undefined,
     };
     await this.#parts.start(
       'member',
       () => startMember(member, this.#runtime),
       (started) => started.stop(),
     );
-    if (this.#isRecovered) await endRecovery(this.#directory);
+    if (member.isRecovered) await endRecovery(this.#directory);
     return { bus, metadata, membership, shards, disks };
   }
 

@@ -82,6 +82,8 @@ export interface StreamsOptions {
   readonly restores?: boolean;
   /** The metadata of a single server is being carried over into a cluster, by this node or by another. */
   readonly isForming?: boolean;
+  /** The operator has declared nodes lost, so a restore does not wait for every server. Default false. */
+  readonly hasLostNodes?: boolean;
   /** Called during a restore, before any node follows the new stream, which begins after `upTo`. */
   readonly onRestore?: (upTo: number) => Promise<void>;
   /** The other nodes. They are asked what they have stored before a stream is created. Default: none. */
@@ -224,8 +226,9 @@ async function succeed(
       if (seen !== 'lost') return seen;
       if (options.restores === true) {
         await requireBestView(options, view);
-        const mayStartWithTwo = options.isForming === true && clock.monotonicMs() > sinceMs + THIRD_SERVER_MS;
-        const { onRestore, isForming } = options;
+        const { onRestore, isForming, hasLostNodes } = options;
+        const mayLackServer = isForming === true || hasLostNodes === true;
+        const mayStartWithTwo = mayLackServer && clock.monotonicMs() > sinceMs + THIRD_SERVER_MS;
         const restoring = { ...parts, admin, onRestore, isForming };
         await restore({ ...restoring, settings: { ...settings, mayStartWithTwo } }, state);
         return 'new';

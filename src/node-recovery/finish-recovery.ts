@@ -57,17 +57,25 @@ export interface FinishPlan extends Omit<OfferParts, 'log'> {
   readonly onWaiting: (reason: string) => Promise<void>;
 }
 
+export interface FinishedRecovery {
+  /** The operator has named nodes that will not return. */
+  readonly hasLostNodes: boolean;
+}
+
 /**
- * Resolves with whether the node was recovered. Rejects with `StreamDiscarded` if the node has to start again
- * with an empty NATS store.
+ * Resolves with undefined if the node was not recovered. Rejects with `StreamDiscarded` if the node has to
+ * start again with an empty NATS store.
  */
-export async function finishRecovery(plan: FinishPlan, runtime: Runtime): Promise<boolean> {
+export async function finishRecovery(
+  plan: FinishPlan,
+  runtime: Runtime,
+): Promise<FinishedRecovery | undefined> {
   const request = await readRecoveryRequest(plan.directory);
-  if (request === undefined) return false;
+  if (request === undefined) return undefined;
   // The request may come from an archive, and a node that was lost then may have returned since.
   const without = runtime.clock.nowMs() < request.writtenMs + DAY_MS ? request.without : [];
   await new Recovery(plan, { ...request, without }, runtime).run();
-  return true;
+  return { hasLostNodes: without.length > 0 };
 }
 
 class Recovery {

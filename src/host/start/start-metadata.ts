@@ -50,6 +50,8 @@ export interface MetadataPlan {
   /** Where it is (`s3d rebuild-metadata --apply`), a lost stream is restored from the view of this node. */
   readonly restoreMarker: string;
   readonly rollback: RollbackPlan;
+  /** The node was recovered with --without. */
+  readonly hasLostNodes: boolean;
 }
 
 export async function startMetadata(plan: MetadataPlan, runtime: Runtime): Promise<MetadataPlane> {
@@ -64,6 +66,7 @@ export async function startMetadata(plan: MetadataPlan, runtime: Runtime): Promi
     },
     rollback: plan.rollback,
     isForming: plan.layout.record?.metadata?.change?.forming === true,
+    hasLostNodes: plan.hasLostNodes,
     onRestore: async (upTo) => {
       await restoreCarriedStreams({ connection: bus.control, directory: natsServer }, runtime);
       await resumePublisherAt(leases, self, upTo);

@@ -1,0 +1,53 @@
+// `predastore recover --without` on real processes: three members lose the stream, and one of them never returns.
+
+import { rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { CreateBucketCommand, GetObjectCommand, PutObjectCommand } from '@aws-sdk/client-s3';
+import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
+import { Machines, type Machine } from '../../support/machines.ts';
+import { until } from '../../support/until.ts';
+
+jest.setTimeout(400_000);
+
+const object = { Bucket: 'kept', Key: 'a' };
+let machines: Machines;
+let first: Machine, second: Machine, third: Machine;
+
+const read = async (machine: Machine) =>
+  (await machine.s3(8).send(new GetObjectCommand(object))).Body!.transformToString();
+const caughtUp = () =>
+  until(async () => (await first.predastore('status', '--caught-up')).code === 0, 120_000);
+
+beforeAll(async () => {
+  machines = await Machines.create();
+  [first, second, third] = [machines.add(), machines.add(), machines.add()];
+  await first.init();
+  await second.join(first);
+  await first.json('rs', 'set', '1+1', '--wait');
+  await third.join(first);
+  await caughtUp();
+  await first.s3(8).send(new CreateBucketCommand({ Bucket: object.Bucket }));
+  await first.s3(8).send(new PutObjectCommand({ ...object, Body: 'before' }));
+});
+
+afterAll(() => machines.close());
+
+test('two members restore the stream, and a new machine replaces the third', async () => {
+  await Promise.all([first.stop(), second.stop(), third.kill()]);
+  for (const machine of [first, second]) {
+    await rm(join(machine.nodeDir, 'nats'), { recursive: true });
+    await machine.json('recover', '--without', '3', '--apply');
+  }
+  await Promise.all([first.start(), second.start()]);
+  expect(await read(second)).toBe('before');
+
+  const fourth = machines.add();
+  await fourth.join(first);
+  await first.json('metadata', 'remove', '3', '--force');
+  await first.json('node', 'remove', '3', '--force');
+  await caughtUp();
+  expect(await read(fourth)).toBe('before');
+  // Two members serve without the first only if the stream has three replicas again.
+  await first.kill();
+  await until(async () => (await read(fourth).catch(String)) === 'before', 60_000);
+});
