@@ -19,6 +19,8 @@ export interface NodeSettings {
   readonly previousEncryptionKeyFile?: string;
   /** Where the logins of the embedded NATS servers come from; absent: node-keys.ts chooses. */
   readonly clusterKeyFile?: string;
+  /** Whether the key of `[iam]` is the cluster key; absent: the data directory decides. */
+  readonly usesIamKey?: boolean;
   /** Start empty although data of the Go version lies in `basePath`. */
   readonly besideGoData?: boolean;
   /** Give Spinifex's volume bucket the fast-read options for Viperblock, if it has none. */

@@ -9,6 +9,7 @@
 // an earlier version keeps using the encryption key, because clients hold logins derived from it.
 
 import { existsSync } from 'node:fs';
+import { rm } from 'node:fs/promises';
 import type { Config } from '../config/config.ts';
 import { loadMasterKey, loadSharedKey } from '../platform/master-key.ts';
 import { PRIVATE_MODE, replaceFile } from '../platform/atomic-file.ts';
@@ -29,7 +30,7 @@ export interface NodeKeys extends StoreKeys {
 }
 
 export type StoreKeyFiles = Pick<NodeSettings, 'encryptionKeyFile' | 'previousEncryptionKeyFile'>;
-export type KeyFiles = StoreKeyFiles & Pick<NodeSettings, 'clusterKeyFile' | 'config'>;
+export type KeyFiles = StoreKeyFiles & Pick<NodeSettings, 'clusterKeyFile' | 'usesIamKey' | 'config'>;
 
 export async function loadNodeKeys(files: KeyFiles, directory: DataDirectory): Promise<NodeKeys> {
   const clusterKeyFile = clusterKeyFileOf(files, directory);
@@ -48,13 +49,15 @@ export function clusterKeyFileOf(files: KeyFiles, directory: DataDirectory): str
   return files.clusterKeyFile ?? iamKeyFile ?? files.encryptionKeyFile;
 }
 
-function takesIamKey({ config }: KeyFiles, directory: DataDirectory): boolean {
+export function takesIamKey({ config, usesIamKey }: KeyFiles, directory: DataDirectory): boolean {
   if (!config.hostEntries || config.iam === undefined) return false;
-  return !isUsed(directory) || existsSync(directory.iamKeyMarker);
+  return usesIamKey ?? (!isUsed(directory) || existsSync(directory.iamKeyMarker));
 }
 
 /** Remembers the choice for the next start; the directory is ours and nothing else has been written yet. */
 export async function persistKeyChoice(files: KeyFiles, directory: DataDirectory): Promise<void> {
+  // A start in an empty directory has written the marker, although the disks were used with the other key.
+  if (files.usesIamKey === false) await rm(directory.iamKeyMarker, { force: true });
   if (!takesIamKey(files, directory) || existsSync(directory.iamKeyMarker)) return;
   await replaceFile(directory.iamKeyMarker, '', PRIVATE_MODE);
 }

@@ -8,6 +8,7 @@ import type { NodeSettings } from '../../config/node-settings.ts';
 import { errorCodeOf } from '../../core/errors.ts';
 import { dataDirectoryOf } from '../../data-directory/data-directory.ts';
 import { clusterKeyFileOf } from '../../data-directory/node-keys.ts';
+import { withKeyChoice } from '../../node-recovery/key-choice.ts';
 import type { Input } from '../command-table.ts';
 import { misuse, type Flags } from '../command.ts';
 import { variable } from '../commands/cluster-access.ts';
@@ -19,8 +20,10 @@ import { resolveSettings } from '../s3d-settings.ts';
 const DIRECTORY_MODE = 0o700;
 
 /** The settings that `s3d` would have, with those of the further blob nodes of each process. */
-export function localNodes(input: Input<'recover'>): readonly NodeSettings[] {
-  return processesOf(input).flatMap((settings) => {
+export async function localNodes(input: Input<'recover'>): Promise<readonly NodeSettings[]> {
+  const disks = input.flags.disk ?? [];
+  const processes = await Promise.all(processesOf(input).map((settings) => withKeyChoice(settings, disks)));
+  return processes.flatMap((settings) => {
     const { config, node, basePath } = settings;
     const clusterKeyFile = clusterKeyFileOf(settings, dataDirectoryOf(basePath, node.id));
     const further = config.nodes.filter(({ runBy }) => runBy === node.id);

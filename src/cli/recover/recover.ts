@@ -41,7 +41,7 @@ export async function recover(input: Input<'recover'>): Promise<number> {
   const { 'check-view': view, 'check-index': disk } = flags;
   if (view !== undefined) say(JSON.stringify(await inspectView(view, nodeId(1))));
   else if (disk !== undefined) say(JSON.stringify(await checkIndex(disk)));
-  else await recoverNodes(localNodes(input), flags);
+  else await recoverNodes(await localNodes(input), flags);
   return EXIT.ok;
 }
 

@@ -5,10 +5,13 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { clusterAccess } from '../../../src/cli/commands/cluster-access.ts';
+import { localNodes } from '../../../src/cli/recover/local-nodes.ts';
 import { parseConfig } from '../../../src/config/load-config.ts';
 import { nodeId } from '../../../src/core/ids.ts';
 import { dataDirectoryOf, type DataDirectory } from '../../../src/data-directory/data-directory.ts';
 import { persistKeyChoice, loadNodeKeys, type KeyFiles } from '../../../src/data-directory/node-keys.ts';
+import { readDescription, writeDescription } from '../../../src/disks/history/disk-description.ts';
+import { systemFiles } from '../../../src/platform/files.ts';
 import { spinifexFile } from '../../support/spinifex-files.ts';
 
 let base: string;
@@ -54,6 +57,30 @@ test('commands take the key that the nodes have', async () => {
   expect(await keyOf().withClusterKey(([first]) => first)).toBe(2);
   await mkdir(directory.segments, { recursive: true });
   expect(await keyOf().withClusterKey(([first]) => first)).toBe(1);
+});
+
+test.each([
+  ['the key of [iam] for a disk in the data directory', true, 2],
+  ['the encryption key for a named disk, also after a start in an empty directory', false, 1],
+])('a recovery takes and records %s', async (_what, usesIamKey, key) => {
+  const cluster = join(base, 'predastore.toml');
+  const machines = ['10.0.0.1', '10.0.0.2', '10.0.0.3'];
+  await writeFile(cluster, spinifexFile({ machines, settings: base, dataDirectory: base }));
+  await mkdir(directory.path);
+  if (!usesIamKey) await persistKeyChoice(files, directory);
+  const disk = usesIamKey ? directory.segments : join(base, 'disk2');
+  await mkdir(disk);
+  const golden = await readDescription('test/golden/disks/described');
+  await writeDescription(systemFiles, disk, { ...golden, usesIamKey });
+  // A list of disks keeps the search away from the mount points of this machine.
+  await writeFile(directory.diskListFile, '');
+
+  const flags = { node: '1', 'encryption-key-file': files.encryptionKeyFile, disk: usesIamKey ? [] : [disk] };
+  const [settings] = await localNodes({ flags, cluster });
+  expect((await loadNodeKeys(settings, directory)).clusterKey[0]).toBe(key);
+  await persistKeyChoice(settings, directory);
+  await writeFile(directory.nodeKeyFile, '');
+  expect(await clusterKey()).toBe(key);
 });
 
 test('where machines share nothing of Spinifex, the encryption key is the one', async () => {
