@@ -122,9 +122,11 @@ export async function applyRecovery({ survey, request, firstStep }: RecoveryPlan
 }
 
 /** Such a node has at most a replica of the stream. */
-function planWithoutStorage(survey: Survey): RecoveryPlan {
+function planWithoutStorage(given: Survey): RecoveryPlan {
+  const place = existsSync(given.directory.nats) ? undefined : surveyMetadataPlace(given, undefined);
+  const survey = { ...given, directory: place?.directory ?? given.directory };
   if (survey.options.rebuilds) planDiscard(survey);
-  return { survey, source: 'peers', peers: [], silent: [] };
+  return { survey, source: 'peers', peers: [], silent: [], firstStep: place?.step };
 }
 
 function planDiscard({ directory, runtime, steps }: Survey): void {

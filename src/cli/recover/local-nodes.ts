@@ -2,12 +2,13 @@
 
 import { existsSync, statSync, type Stats } from 'node:fs';
 import { lchown, mkdir, readdir } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
+import { dirname, join, resolve } from 'node:path';
 import { processNodes } from '../../config/config.ts';
 import type { NodeSettings } from '../../config/node-settings.ts';
 import { errorCodeOf } from '../../core/errors.ts';
 import { dataDirectoryOf } from '../../data-directory/data-directory.ts';
 import { clusterKeyFileOf } from '../../data-directory/node-keys.ts';
+import { LABEL_FILE } from '../../disks/disk-records.ts';
 import { withKeyChoice } from '../../node-recovery/key-choice.ts';
 import type { Input } from '../command-table.ts';
 import { misuse, type Flags } from '../command.ts';
@@ -18,6 +19,8 @@ import type { LocalCluster } from '../local/local-cluster.ts';
 import { resolveSettings } from '../s3d-settings.ts';
 
 const DIRECTORY_MODE = 0o700;
+/** The user of the node has to pass through the directories above its own. */
+const PARENT_MODE = 0o755;
 
 /** The settings that `s3d` would have, with those of the further blob nodes of each process. */
 export async function localNodes(input: Input<'recover'>): Promise<readonly NodeSettings[]> {
@@ -73,34 +76,68 @@ function processesOfFile(local: LocalCluster, given: Flags): readonly NodeSettin
 }
 
 /**
- * Makes a process of root the user of the node, so that the node can use the files that it writes. With
+ * Makes a process of root the user of the nodes, so that they can use the files that it writes. With
  * `applies`, that user first gets the empty directories that root has made on a new disk.
  */
 export async function becomeNodeUser(
-  settings: NodeSettings,
+  nodes: readonly NodeSettings[],
   disks: readonly string[],
   applies: boolean,
 ): Promise<void> {
   if (process.getuid?.() !== 0) return;
-  const { basePath, metadataPath, node, encryptionKeyFile } = settings;
-  const directory = dataDirectoryOf(basePath, node.id);
-  const { path, nodeKeyFile } = directory;
-  const evidence = existsSync(nodeKeyFile) ? [nodeKeyFile] : [path, ...disks, basePath, encryptionKeyFile];
-  const owner = evidence.map(statOf).find((found) => found !== undefined && found.uid !== 0);
-  if (owner === undefined) return;
-  const metadata = metadataPath === undefined ? directory.metadata : join(metadataPath, `node-${node.id}`);
-  if (applies) {
-    for (const own of [basePath, path]) await handOver(own, owner);
-    if (existsSync(dirname(metadata))) await handOver(metadata, owner);
+  const owner = ownerOf(nodes, disks);
+  if (owner === undefined || owner.uid === 0) return;
+  if (applies) for (const settings of nodes) await handOverPlaces(settings, owner);
+  try {
+    // Node.js has this function on every POSIX system, and its type declarations lack it.
+    (process as unknown as { initgroups(user: number, group: number): void }).initgroups(
+      owner.uid,
+      owner.gid,
+    );
+  } catch {
+    // A user without an account, as in a container, has no further groups.
+    process.setgroups?.([owner.gid]);
   }
-  process.setgroups?.([owner.gid]);
   process.setgid?.(owner.gid);
   process.setuid?.(owner.uid);
 }
 
-/** Creates the directory if it is missing. It changes the owner only if root has no files in it. */
+/** A file that a node has written names its user, even if that is root. Root may have made anything else. */
+function ownerOf(nodes: readonly NodeSettings[], disks: readonly string[]): Stats | undefined {
+  const directories = nodes.map(({ basePath, node }) => dataDirectoryOf(basePath, node.id));
+  const stores = [...directories.map(({ segments }) => segments), ...disks];
+  const written = [
+    ...directories.map(({ nodeKeyFile }) => nodeKeyFile),
+    ...stores.map((path) => join(path, LABEL_FILE)),
+  ];
+  const others = [
+    ...directories.map(({ path }) => path),
+    ...disks,
+    ...nodes.flatMap(({ basePath, encryptionKeyFile }) => [basePath, encryptionKeyFile]),
+  ];
+  return (
+    written.map(statOf).find((found) => found !== undefined) ??
+    others.map(statOf).find((found) => found !== undefined && found.uid !== 0)
+  );
+}
+
+async function handOverPlaces({ basePath, metadataPath, node }: NodeSettings, owner: Stats): Promise<void> {
+  const { path, metadata: pointed } = dataDirectoryOf(basePath, node.id);
+  const metadata = metadataPath === undefined ? pointed : join(metadataPath, `node-${node.id}`);
+  await mkdir(dirname(resolve(basePath)), { recursive: true, mode: PARENT_MODE });
+  for (const own of [resolve(basePath), path, metadata]) await handOver(own, owner);
+}
+
+/**
+ * Creates the directory only if the user could not, because the command may still refuse. It changes the
+ * owner only if root has no files in it.
+ */
 async function handOver(path: string, { uid, gid }: Stats): Promise<void> {
-  await mkdir(path, { recursive: true, mode: DIRECTORY_MODE });
+  if (!existsSync(path)) {
+    const parent = statOf(dirname(path));
+    if (parent === undefined || parent.uid === uid) return;
+    await mkdir(path, { mode: DIRECTORY_MODE });
+  }
   const names = (await readdir(path)).filter((name) => name !== 'lost+found');
   const isUnused = names.every((name) => statOf(join(path, name))?.uid === uid);
   if (isUnused && statOf(path)?.uid === 0) await lchown(path, uid, gid);

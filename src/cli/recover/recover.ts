@@ -10,12 +10,12 @@ import type { NodeSettings } from '../../config/node-settings.ts';
 import { errorCodeOf, messageOf } from '../../core/errors.ts';
 import { NODE_ID_MAX, nodeId } from '../../core/ids.ts';
 import { dataDirectoryOf } from '../../data-directory/data-directory.ts';
-import { loadNodeKeys, zeroizeKeys, type NodeKeys } from '../../data-directory/node-keys.ts';
+import { loadNodeKeys, zeroizeKeys } from '../../data-directory/node-keys.ts';
 import { describeShardMetadata } from '../../node-recovery/rebuild-text.ts';
 import { applyRecovery, planRecovery, type RecoveryPlan } from '../../node-recovery/recovery-plan.ts';
 import { rebuildView, type ShardMetadataReport } from '../../node-recovery/shard-metadata.ts';
 import { NATS_PORT_DEFAULT } from '../../node-recovery/survey-directory.ts';
-import { refusal, type PeerAddress, type RecoverOptions } from '../../node-recovery/survey.ts';
+import { refusal, type PeerAddress, type RecoverOptions, type Survey } from '../../node-recovery/survey.ts';
 import { systemClock } from '../../platform/clock.ts';
 import { silentLogger } from '../../platform/log.ts';
 import { systemRandom } from '../../platform/random.ts';
@@ -51,15 +51,16 @@ async function recoverNodes(nodes: readonly NodeSettings[], flags: Flags): Promi
   if (nodes.length > 1 && (options.disks.length > 0 || options.replacesView))
     throw misuse('--disk and --replace-view apply to one node. Name it with --node.');
   const runtime = { clock: systemClock, random: systemRandom, log: silentLogger };
-  const loaded: NodeKeys[] = [];
+  const loaded: Pick<Survey, 'settings' | 'directory' | 'keys'>[] = [];
   try {
-    const plans: RecoveryPlan[] = [];
     for (const settings of nodes) {
       const directory = dataDirectoryOf(settings.basePath, settings.node.id);
-      const keys = await loadNodeKeys(settings, directory).catch(refuseKey);
-      loaded.push(keys);
-      await becomeNodeUser(settings, options.disks, applied);
-      const survey = { settings, options, keys, runtime, directory, checks: childChecks };
+      loaded.push({ settings, directory, keys: await loadNodeKeys(settings, directory).catch(refuseKey) });
+    }
+    await becomeNodeUser(nodes, options.disks, applied);
+    const plans: RecoveryPlan[] = [];
+    for (const node of loaded) {
+      const survey = { ...node, options, runtime, checks: childChecks };
       plans.push(await planRecovery({ ...survey, found: [], steps: [], losses: [] }));
     }
     const rebuilt = await previewRebuild(plans);
@@ -70,7 +71,7 @@ async function recoverNodes(nodes: readonly NodeSettings[], flags: Flags): Promi
       conclusionOf(plans, applied),
     ]);
   } finally {
-    loaded.forEach(zeroizeKeys);
+    for (const { keys } of loaded) zeroizeKeys(keys);
   }
 }
 
