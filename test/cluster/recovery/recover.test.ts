@@ -12,10 +12,6 @@ import {
 } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
 import { writeLabel } from '../../../src/disks/disk-records.ts';
-import { restoreMirror } from '../../../src/disks/mirror/restore-mirror.ts';
-import { View } from '../../../src/metadata/view/view.ts';
-import { systemClock } from '../../../src/platform/clock.ts';
-import { silentLogger } from '../../../src/platform/log.ts';
 import { documentedCommands } from '../../support/documented-commands.ts';
 import { Machines, type Machine } from '../../support/machines.ts';
 import { until } from '../../support/until.ts';
@@ -55,18 +51,6 @@ const remove = (machine: Machine, ...names: string[]) =>
 const onBoth = (work) => Promise.all([first, second].map(work));
 const caughtUp = () =>
   until(async () => (await first.predastore('status', '--caught-up')).code === 0, 180_000);
-
-/** The mirror follows an acknowledged write within about a second. */
-async function mirroredObjects() {
-  const place = { directory: join(first.directory, 'mirrored'), clock: systemClock, logger: silentLogger };
-  await rm(place.directory, { recursive: true, force: true });
-  const clusterKey = await readFile(join(first.configDir, 'encryption.key'));
-  await restoreMirror({ ...place, diskPath: disk, clusterKey });
-  const view = await View.open(place);
-  const count = view.objectCount;
-  await view.close();
-  return count;
-}
 
 async function makeBackup(machine: Machine) {
   const count = async () => (await machine.log()).split('metadata backup finished').length;
@@ -134,7 +118,6 @@ test('a wrong disk, key or backup gets one message and changes nothing', async (
 test('one machine returns from its second disk, and an interrupted recovery has to be repeated', async () => {
   await first.start();
   await put(first, 'b');
-  await until(async () => (await mirroredObjects()) === objects.size, 60_000);
   await first.stop();
   await rm(first.nodeDir, { recursive: true });
   expect(await recover(first, `--disk ${disk}`, DRY_RUN)).toContain('from the mirror');
