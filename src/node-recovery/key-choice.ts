@@ -1,5 +1,5 @@
-// Decides which file holds the cluster key of a node that is recovered (data-directory/node-keys.ts). The data
-// directory records that choice, and may be lost, so the description of a disk takes precedence.
+// Decides which file holds the cluster key of a node that is recovered (data-directory/node-keys.ts). The
+// data directory records that choice, and may be lost, so the description of a disk takes precedence.
 
 import { existsSync } from 'node:fs';
 import type { NodeSettings } from '../config/node-settings.ts';
