@@ -91,7 +91,7 @@ export async function startDiskMetadata(plan: DiskMetadataPlan, runtime: Runtime
   return { histories, mirrors, stop };
 }
 
-/** Every start writes the mirrors anew, and until then their files lack the changes since that start. */
+/** Every start rewrites the mirrors, and until then their files lack the changes since that start. */
 async function completeMirrors(
   mirrors: MetadataMirrors,
   { blobs }: DiskMetadataPlan['metadata'],

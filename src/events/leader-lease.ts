@@ -86,7 +86,7 @@ export class LeaderLease {
     return (hasExpired || isOwn) && (await this.hold(position)) ? position : undefined;
   }
 
-  /** Takes the lease whoever has it, and resolves with the checkpoint. No other node may be connected. */
+  /** Takes the lease from any holder, and resolves with the checkpoint. No other node may be connected. */
   async seize(): Promise<EventPosition> {
     for (;;) {
       await this.#lease.poll();

@@ -149,7 +149,7 @@ export class RepairQueue {
     if (known.length === 0 && this.#postponedByWrite.size >= REMEMBERED_WRITES_MAX) return;
     const nowMs = this.#context.clock.monotonicMs();
     const added = { queued, dueMs: nowMs + delayMs };
-    // An entry that was due long ago has been delivered again since, and was remembered anew.
+    // An entry that was due long ago has been delivered again since, and was recorded again.
     const waiting = known.filter(({ dueMs }) => dueMs + POSTPONE_MAX_MS > nowMs);
     this.#postponedByWrite.set(write, [...waiting, added]);
     if (isDamage(added) && !known.some(isDamage)) this.onDamage(write);

@@ -61,7 +61,7 @@ test('a node that reaches no other shard port is not ready, and is the only one 
   expect(later.nodes.map(({ ready }) => ready)).toEqual([true, false, true]);
 }, 240_000);
 
-test('NATS ports count, and a restart blames nobody', async () => {
+test('NATS ports count, and a restart blames no node', async () => {
   await cluster.stop(3);
   await statusWhen(({ nodes }) => nodes[0].status?.unreachable_ports.some(({ confirmed }) => confirmed));
   await block(1, 2, 4222);

@@ -46,7 +46,7 @@ test('a node whose shard port is blocked counts as failed, with direction, port 
 });
 
 test.each([
-  ['that reaches nobody', [[], [], [], [], [1, 2, 3, 4].map((id) => shards(id))], [5], 1],
+  ['that reaches no peer', [[], [], [], [], [1, 2, 3, 4].map((id) => shards(id))], [5], 1],
   ['at the end of one blocked link', [[shards(4)], [], [], [], []], [4], 1],
   ['with a blocked route port', [[routes(2)], [], [routes(2)], [], []], [2], 1],
   ['of each of two separate links', [[shards(2)], [], [shards(4)], [], []], [2, 4], 0],
