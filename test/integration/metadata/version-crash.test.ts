@@ -32,7 +32,7 @@ afterAll(() => nats.stop());
 /** What the objects room needs of a node to commit and remove. */
 function contextOf(metadata: MetadataPlane): ObjectContext {
   const parts = { metadata, clock: systemClock, random: systemRandom, turns: new CommitQueue() };
-  return parts as unknown as ObjectContext;
+  return { ...parts, ring: () => ({ hasLeft: () => false }) } as unknown as ObjectContext;
 }
 
 async function makeBucket(plane: MetadataPlane, name: string): Promise<BucketRecord> {
@@ -99,7 +99,9 @@ describe('versions and a server that is killed', () => {
           const removal = { bucket, key, versionId: version, conditions: {}, requestId: 'request' };
           if ((await removeObject(context, removal)).kind === 'removed') removed.add(`${key} ${version}`);
         } catch {
-          // Unknown: it happened or it did not, and nothing is claimed of it.
+          // Unknown: it happened or it did not, and nothing is claimed of it. The pause keeps a write that
+          // fails at once from blocking the event loop, and with it the timeout of the test.
+          await systemClock.sleep(5);
         }
       }
     });
