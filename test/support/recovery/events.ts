@@ -194,7 +194,11 @@ export async function nodeIsRemovedDuringUploads(site: Deployment, verdict): Pro
   const uploads = Array.from({ length: 8 }, (_, at) => slowUpload(site, s3, `slow-${at}`));
   const finishers = await Promise.all(uploads);
   try {
-    await site.run(site.first, `predastore node drain ${leaving.id}`);
+    // Going back to one mirrored machine gives up redundancy, which a drain refuses by default.
+    await site.run(
+      site.first,
+      `predastore node drain ${leaving.id} ${site.disks.length > 0 ? '--force' : ''}`,
+    );
     await until(
       async () => (await site.first.predastore('node', 'remove', `${leaving.id}`)).code === 0,
       WAIT_MS,
