@@ -173,7 +173,7 @@ export const CANARIES: readonly Canary[] = [
   {
     bug: 'a full segment is closed under the writers that are still in it',
     file: 'write/segment-set.ts',
-    find: 'if (segment.writers > 0) return;',
+    find: 'if (segment.writers > 0 || this.#parts.isReadOnly) return;',
     replace: '',
     caughtBy: 'crash',
   },
