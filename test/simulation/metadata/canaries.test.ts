@@ -24,11 +24,12 @@ const HISTORIES_MAX = 100;
 jest.setTimeout(600_000);
 
 /** What the first history that notices the bug says. `seed`: one that is known to; the others are for the day when it no longer does. */
-async function caught(plants, { seed: first = 1, ...shape } = {}) {
+async function caught(plants, { seed: first = 1, beforeHistory = () => {}, ...shape } = {}) {
   const honest = plants.map(([owner, name]) => owner.prototype[name]);
   for (const [index, [owner, name, plant]] of plants.entries()) owner.prototype[name] = plant(honest[index]);
   try {
     for (let seed = first; seed < first + HISTORIES_MAX; seed += 1) {
+      beforeHistory();
       const { violations } = await new World({ seed, ...BEFORE_THE_END, ...shape }).run();
       if (violations.length > 0) return violations[0];
     }
@@ -174,7 +175,9 @@ test('commits that began before the first truncation have no guard, and are sent
     [MetadataLog, 'commitAll', commitAll],
     [ViewFeed, 'recordAt', recordAt],
   ];
-  expect(await caught(plants, { ...LATE, keep: 12, truncatedAfterMs: 2_000 })).toMatch(NO_ORDER);
+  const beforeHistory = () => (isTruncated = false);
+  const shape = { ...LATE, keep: 12, truncatedAfterMs: 2_000, beforeHistory };
+  expect(await caught(plants, { ...shape, seed: 3 })).toMatch(NO_ORDER);
 });
 
 test('a guard is relied on that the view has not passed', async () => {
@@ -216,7 +219,7 @@ test('a commit that is sent again has another id', async () => {
       sent += 1;
       return append.call(this, { ...message, messageId: `${message.messageId}.${sent}` }, timeoutMs);
     };
-  expect(await caught([[StreamClient, 'append', rename]], { seed: 2, misfortunes: ['losses'] })).toMatch(
+  expect(await caught([[StreamClient, 'append', rename]], { seed: 4, misfortunes: ['losses'] })).toMatch(
     NO_ORDER,
   );
 });
@@ -243,7 +246,7 @@ test('leases: a write waits, but a read or listing that shows it does not', asyn
     [LeasedBucket, 'write', write],
     [ChangeHolds, 'wait', wait],
   ];
-  expect(await caught(plants, { ...LEASED, seed: 2, misfortunes: ['held-up'] })).toMatch(NO_ORDER);
+  expect(await caught(plants, { ...LEASED, seed: 3, misfortunes: ['held-up'] })).toMatch(NO_ORDER);
 });
 
 test('leases: a lease counts from the end of its barrier', async () => {
@@ -253,7 +256,7 @@ test('leases: a lease counts from the end of its barrier', async () => {
       return honest.call(this, { monotonicMs: clock.monotonicMs(), wallMs: clock.nowMs() }, sequence);
     };
   const plants = [[ReadLease, 'grant', fromEnd]];
-  expect(await caught(plants, { ...LEASED, seed: 2, leaseMs: 100, misfortunes: ['distant'] })).toMatch(
+  expect(await caught(plants, { ...LEASED, seed: 4, leaseMs: 100, misfortunes: ['distant'] })).toMatch(
     NO_ORDER,
   );
 });
