@@ -13,10 +13,8 @@ const SPARE_POINTS = 6;
 const EVERYTHING = { prefix: '', delimiter: '', keyMarker: '', versionMarker: '', limit: 100 };
 const NEW_BLOBS = ['PUT', 'PUT of a version', 'UploadPart', 're-encryption'];
 /** What these scenarios do meanwhile is left out here. */
-const SHARED_BLOBS = [
-  'CompleteMultipartUpload while the upload is aborted',
-  'copy while its source is deleted',
-];
+const COMPLETION = 'CompleteMultipartUpload while the upload is aborted';
+const COPY = 'copy while its source is deleted';
 
 let cluster;
 let removePoints;
@@ -60,7 +58,7 @@ async function blobsOf({ other: { metadata }, bucket, uploadId = '' }) {
 }
 
 /** Resolves with the blobs that a bucket names more often than when `remove` had finished. */
-async function committedAfter(scenario, remove) {
+async function committedAfter(scenario, remove, expected = ['done', 'shards-unavailable']) {
   const unpaused = new Pause(Infinity, Promise.resolve());
   await act(scenario, await prepare(scenario, 0), unpaused);
   const places = await Promise.all(
@@ -74,22 +72,38 @@ async function committedAfter(scenario, remove) {
   await remove(cluster.nodes[1].metadata);
   const before = await Promise.all(places.map(blobsOf));
   resume();
-  expect(await outcomes).toEqual(expect.arrayContaining(['done', 'shards-unavailable']));
+  expect(await outcomes).toEqual(expect.arrayContaining(expected));
   const after = await Promise.all(places.map(blobsOf));
   const count = (blobs, { write, holder }) =>
     blobs.filter((blob) => blob.write === write && blob.holder === holder).length;
   return after.flatMap((blobs, at) => blobs.filter((blob) => count(blobs, blob) > count(before[at], blob)));
 }
 
-test.each([...NEW_BLOBS, ...SHARED_BLOBS])(
+async function removeNode({ members }) {
+  const nodes = [1, 2].map((id) => ({ id, weight: 1, state: 'active', since: 1 }));
+  await members.changeRing({ v: 1, epoch: 2, nodes, changed: '' }, 'absent');
+  await members.enforceRing();
+}
+
+test(
+  'a copy needs only a readable source, and lists the shard of a removed node as missing',
+  () =>
+    cluster.run(async () => {
+      const late = await committedAfter(SCENARIOS[COPY], removeNode, ['done']);
+      expect(late.length).toBeGreaterThan(0);
+      // Each blob is there twice: as the unchanged source, and as the copy.
+      expect(late.filter(({ nodes, missing }) => missing?.includes(nodes.indexOf(3)))).toHaveLength(
+        late.length / 2,
+      );
+    }),
+  120_000,
+);
+
+test.each([...NEW_BLOBS, COMPLETION])(
   '%s is not committed below the write floor after a node was removed',
   (name) =>
     cluster.run(async () => {
-      const late = await committedAfter(SCENARIOS[name], async ({ members }) => {
-        const nodes = [1, 2].map((id) => ({ id, weight: 1, state: 'active', since: 1 }));
-        await members.changeRing({ v: 1, epoch: 2, nodes, changed: '' }, 'absent');
-        await members.enforceRing();
-      });
+      const late = await committedAfter(SCENARIOS[name], removeNode);
       expect(late).toEqual([]);
     }),
   120_000,
