@@ -165,7 +165,7 @@ export async function portIsBlocked(site: Deployment, verdict): Promise<void> {
   const rule = `ip daddr ${cut.address} udp dport 9991 drop`;
   execFileSync('nft', [`table ${table} { chain in { type filter hook input priority 0; ${rule}; }; }`]);
   try {
-    const health = await site.health(({ blocked_ports: ports }) => ports?.length > 0);
+    const health = await site.health((now) => now.blocked_ports?.length > 0 && now.state !== 'unknown');
     expect(health).toMatchObject({
       caught_up: false,
       failures_tolerated: Math.max(0, verdict.failures_tolerated - 1),
