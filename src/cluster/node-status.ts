@@ -159,12 +159,13 @@ function shardsOf({ config, metadata, sweeps }: StatusSources): StatusFields {
   const { dataShards: k, parityShards: m } = config.erasure;
   if (sweeps === undefined) return { shards_missing: 0, shards_unchecked: 'it has not opened its store' };
   const { gap } = sweeps.coverage;
-  const { missing, crowded, protection } = sweeps.report();
+  const { missing, crowded, withoutRoom, protection } = sweeps.report();
   const { ring } = metadata.members;
   const { nodes } = ring?.record ?? ringOfConfig(config);
   return {
     shards_missing: missing,
     ...(crowded > 0 && { shards_to_spread: crowded }),
+    ...(withoutRoom > 0 && { shards_without_room: withoutRoom }),
     ...sweeps.losses(),
     ...(gap !== undefined && { shards_unchecked: gap }),
     ...(ring && { ring_epoch: ring.record.epoch }),

@@ -1,4 +1,5 @@
-// What the health verdict says about unreadable objects, and about shards that are crowded together.
+// What the health verdict says about unreadable objects, and about shards that are crowded together or have
+// no room.
 
 import type { ReplyOf } from '../contracts/operations.ts';
 import { counted } from './phrases.ts';
@@ -32,9 +33,12 @@ export function withUnreadableObjects(health: Health, statuses: readonly Status[
 
 /** Crowded shards cost no tolerance of node failures beyond what the nodes report, but they are a fault. */
 export function crowdingFaultsOf({ id, status }: NodeObservation): readonly string[] {
-  const shards = status?.shards_to_spread ?? 0;
-  if (shards === 0) return [];
-  return [`Node ${id} has yet to take ${counted(shards, 'shard')} from a crowded failure domain or disk.`];
+  const { shards_to_spread: crowded = 0, shards_without_room: refused = 0 } = status ?? {};
+  const waiting = `Node ${id} has yet to take ${counted(crowded, 'shard')} from a crowded failure domain or disk.`;
+  const full =
+    `Node ${id} could not store ${counted(refused, 'shard')} because its disk is full, so waiting does not help. ` +
+    'Free space on it or add a disk with "predastore disk add", then run "predastore repair start".';
+  return [...(crowded > 0 ? [waiting] : []), ...(refused > 0 ? [full] : [])];
 }
 
 function objectsAre(count: number): string {

@@ -46,6 +46,8 @@ export interface SweepReport {
   readonly missing: number;
   /** Shards that this node is known to have to take from a crowded failure domain or disk. */
   readonly crowded: number;
+  /** Missing or crowded shards that the last sweep, or the current one, could not store on a full disk. */
+  readonly withoutRoom: number;
   /** How long the last sweep took without the time it waited for repairs. */
   readonly walkMs: number;
   /** As of the last completed sweep; undefined before the first. */
@@ -71,7 +73,7 @@ export class RepairSweep {
   readonly #unhealthy: GaugeMetric;
   readonly #throttle: ScanThrottle;
   #startedMs = 0;
-  #report: Omit<SweepReport, 'missing' | 'crowded' | 'protection'> = {
+  #report: Omit<SweepReport, 'missing' | 'crowded' | 'withoutRoom' | 'protection'> = {
     ...NOTHING_FOUND,
     running: false,
     completedMs: 0,
@@ -89,6 +91,9 @@ export class RepairSweep {
   /** The same two counts for crowded shards. */
   #crowdedNow = 0;
   #crowdedBefore = 0;
+  /** And for shards that a full disk refused. */
+  #withoutRoomNow = 0;
+  #withoutRoomBefore = 0;
   /** New blobs with a crowded shard for this node that no sweep has reached yet. */
   readonly #crowdedWrites = new Set<WriteId>();
 
@@ -111,7 +116,8 @@ export class RepairSweep {
   get report(): SweepReport {
     const missing = Math.max(this.#missingBefore, this.#missingNow);
     const crowded = Math.max(this.#crowdedBefore, this.#crowdedNow + this.#crowdedWrites.size);
-    return { ...this.#report, missing, crowded, protection: this.#completedCensus?.result };
+    const withoutRoom = Math.max(this.#withoutRoomBefore, this.#withoutRoomNow);
+    return { ...this.#report, missing, crowded, withoutRoom, protection: this.#completedCensus?.result };
   }
 
   /**
@@ -142,6 +148,7 @@ export class RepairSweep {
     this.#crowdedBefore = this.report.crowded;
     this.#crowdedNow = 0;
     this.#crowdedWrites.clear();
+    this.#withoutRoomNow = 0;
     this.#startedMs = clock.monotonicMs();
     // A request that arrives during the catch-up concerns the next pass, so the throttle is reset before it.
     this.#throttle.beginScan();
@@ -151,6 +158,7 @@ export class RepairSweep {
       if (this.#stopping.aborted) return;
       this.#missingBefore = this.#missingNow;
       this.#crowdedBefore = this.#crowdedNow;
+      this.#withoutRoomBefore = this.#withoutRoomNow;
       this.#unhealthy.set(this.#report.failed);
       this.#completedCensus = this.#census;
       this.#report = { ...this.#report, completedMs: clock.nowMs(), completedPass: startedPass };
@@ -254,9 +262,10 @@ export class RepairSweep {
     return findings;
   }
 
-  #noteFailure({ write, index }: Finding, error: unknown): void {
+  #noteFailure({ write, index, isMissing, isCrowded = false }: Finding, error: unknown): void {
     this.#report = { ...this.#report, failed: this.#report.failed + 1 };
     const fields = { write, index, code: errorCodeOf(error), reason: messageOf(error) };
+    if (fields.code === 'store-full' && (isMissing || isCrowded)) this.#withoutRoomNow += 1;
     this.#context.logger.warn('a shard cannot be rebuilt yet; the next sweep tries again', fields);
   }
 }

@@ -194,6 +194,9 @@ export const adminStatus = operation('AdminStatus', {
     shards_to_spread: counter(
       'Shards that it has yet to take from a crowded failure domain or disk; absent if there are none.',
     ).optional(),
+    shards_without_room: counter(
+      'Missing or crowded shards that it could not store because a disk is full; absent if there are none.',
+    ).optional(),
     lost_objects: lostObjects,
     unavailable_objects: unavailableObjects,
     critical_domains: list(

@@ -54,3 +54,10 @@ test('crowded shards delay --caught-up, but cost no tolerated node failure', () 
     failures_tolerated: 1,
   });
 });
+
+test.each(['shards_to_spread', 'shards_missing'])('a full disk is named as the cause of %s', (field) => {
+  expect(verdict({ [field]: 3 }).reasons.join()).not.toContain('full');
+  expect(verdict({}, { [field]: 3, shards_without_room: 3 }).reasons).toContainEqual(
+    expect.stringMatching(/^Node 2 could not store 3 shards because its disk is full.*disk add/),
+  );
+});

@@ -1,6 +1,7 @@
 // What the sweep takes of the thread, on a clock where reading a page takes 2 ms.
 
 import { expect, test } from '@jest/globals';
+import { PredastoreError } from '../../../src/core/errors.ts';
 import { RepairSweep } from '../../../src/maintenance/repair-sweep.ts';
 import { silentLogger } from '../../../src/platform/log.ts';
 import { noMetrics } from '../../../src/platform/metrics.ts';
@@ -107,4 +108,29 @@ test('a blob of an earlier erasure code counts even if it is committed after the
   expect(sweep.report.protection.lowestParity).toBe(1);
   sweep.noteNewBlob(someBlob({ k: 1, m: 0, nodes: [1] }));
   expect(sweep.report.protection).toMatchObject({ lowestParity: 0, nodeFailures: 0 });
+});
+
+test('a crowded shard counts as without room for as long as a full disk refuses it', async () => {
+  const blob = someBlob({ nodes: [1, 2, 3], epoch: 1 });
+  const members = new Map(
+    [...'aabc'].map((domain, at) => [at + 1, { id: at + 1, state: 'active', domain, since: 0 }]),
+  );
+  const page = [{ write: blob.write, blobs: [blob] }];
+  const context = {
+    self: 4,
+    metadata: { blobs: { count: 1, catchUp: async () => undefined, pages: () => [page] } },
+    ring: { epoch: 1, members, order: () => [1, 2, 3, 4] },
+    clock: { nowMs: () => 0, monotonicMs: () => 0, sleep: async () => undefined },
+    metrics: noMetrics,
+    logger: silentLogger,
+  };
+  let code;
+  const adopt = () => Promise.reject(new PredastoreError(code, 'refused'));
+  const sweep = new RepairSweep(context, { adopt }, { stopping: new AbortController().signal, workers: 1 });
+  const counts = [];
+  for (code of ['store-full', 'store-full', 'shards-unavailable']) {
+    await sweep.pass();
+    counts.push(sweep.report.withoutRoom);
+  }
+  expect([sweep.report.crowded, counts]).toEqual([1, [1, 1, 0]]);
 });
