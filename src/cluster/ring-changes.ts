@@ -7,8 +7,8 @@
 //   2. A drain or a removal fails if the ring changed while its checks ran.
 //   3. The shard count that permits a removal starts only when the node can no longer record a move to itself
 //      (maintenance/shard-repairer.ts).
-//   4. A node enters the cluster record before the ring, and leaves it after the ring. An interrupted request
-//      can be repeated.
+//   4. A node enters the cluster record before the ring, and leaves it after the ring. A removal can be
+//      repeated while it runs, after an interruption and after its end, because its reply may be lost.
 //   5. Once a removal is acknowledged, no commit counts a shard on that node
 //      (objects/commit/removed-nodes.ts). An upload can still commit between the count and the removal, so
 //      the node is counted again afterwards.
@@ -135,6 +135,21 @@ export class RingChanges {
   }
 
   async #remove(id: NodeId, force: boolean): Promise<void> {
+    const { ring, layout, metadata } = this.#parts;
+    const wasInRing = ring.members.has(id);
+    try {
+      if (wasInRing || layout.record?.removed.includes(id) !== true) await this.#takeOut(id, force);
+    } catch (error) {
+      if (!wasInRing || ring.members.has(id)) throw error;
+      // Another request has taken the node out of the ring meanwhile.
+      return this.#remove(id, force);
+    }
+    // From now on the other nodes refuse its key.
+    await metadata.members.forget(id);
+  }
+
+  /** Takes a node out of the ring, the metadata members and the cluster record. */
+  async #takeOut(id: NodeId, force: boolean): Promise<void> {
     const { ring, layout, metadata, members } = this.#parts;
     const isKnown = [...layout.config.nodes, ...metadata.members.list()].some((node) => node.id === id);
     if (!isKnown) memberOf(ring.record, id);
@@ -162,8 +177,6 @@ export class RingChanges {
       const machines = record.machines.filter((machine) => machine.id !== id);
       return { ...record, machines, removed: [...new Set([...record.removed, id])] };
     });
-    // From now on the other nodes refuse its key.
-    await metadata.members.forget(id);
   }
 
   #requireNoHostedNodes(id: NodeId): void {

@@ -124,6 +124,8 @@ export class NodeCalls {
     parameters: object,
     silenceTimeoutMs?: number,
   ): Promise<unknown> {
+    // The server stops if its node leaves the metadata members, and the connection then goes to another one.
+    await this.#bus.control.whenConnected(CONNECT_TIMEOUT_MS);
     const client = createClient({
       bus: this.#bus,
       ...(node === undefined ? {} : { node }),

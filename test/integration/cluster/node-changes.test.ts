@@ -119,6 +119,14 @@ test('a node that was never added can be removed, and an unknown one changes not
   expect(await one.answer({ action: 'remove', node: 4 })).toMatchObject({ epoch: 1, removed: [4] });
 }, 60_000);
 
+test('a removal whose reply was lost can be repeated, at the same time or later', async () => {
+  const [one, two] = await nodes.startAll(FOUR);
+  const remove = (node) => node.answer({ action: 'remove', node: 4, force: true });
+  await Promise.all([remove(one), remove(two)]);
+  await store(one, 'key', { nodes: [1, 2, 4] });
+  expect(await two.answer({ action: 'remove', node: 4 })).toMatchObject({ removed: [4] });
+}, 60_000);
+
 test('a node outside the ring is removed only by force while it holds shards', async () => {
   const [one] = await nodes.startAll(THREE);
   await store(await nodes.start(4, FOUR), 'key', { nodes: [1, 2, 4] });

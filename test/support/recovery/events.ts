@@ -199,10 +199,8 @@ export async function nodeIsRemovedDuringUploads(site: Deployment, verdict): Pro
       site.first,
       `predastore node drain ${leaving.id} ${site.disks.length > 0 ? '--force' : ''}`,
     );
-    await until(
-      async () => (await site.first.predastore('node', 'remove', `${leaving.id}`)).code === 0,
-      WAIT_MS,
-    );
+    const remove = () => site.run(site.first, `predastore node remove ${leaving.id}`);
+    await until(() => remove().then(() => true), WAIT_MS);
   } finally {
     await Promise.all(finishers.map((finish) => finish()));
   }
