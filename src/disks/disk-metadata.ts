@@ -42,7 +42,7 @@ export interface DiskMetadataPlan {
 
 export interface DiskMetadata {
   readonly histories: Pick<DiskHistories, 'reason' | 'accept' | 'areAllReadable'>;
-  readonly mirrors: Pick<MetadataMirrors, 'status' | 'outdated'>;
+  readonly mirrors: Pick<MetadataMirrors, 'status' | 'outdated' | 'pausesReclaim'>;
   /** Completes the mirrors and writes the last changes. It waits only a limited time for a slow disk. */
   stop(): Promise<void>;
 }
@@ -56,16 +56,19 @@ export async function startDiskMetadata(plan: DiskMetadataPlan, runtime: Runtime
   const shared = { disks: () => node.all, cipher, clock, logger };
   const nodeKey = encryptNodeKey(await readFile(directory.nodeKeyFile), cipher, random);
   const usesIamKey = existsSync(directory.iamKeyMarker);
+  // It is set at each tick, so that it does not change when the mirrors are closed.
+  let currentMirrors: readonly number[] = [];
   const histories = new DiskHistories({
     ...{ ...shared, metadata, signal: stopping.signal },
     positions: await NotedPositions.open(directory.metadata, logger),
-    facts: () => ({ ...factsOf(plan), nodeKey, usesIamKey }),
+    facts: () => ({ ...factsOf(plan), nodeKey, usesIamKey, currentMirrors }),
     isFinalized: () => cluster().isFinalized,
     onReleased: () => node.mover.restart(),
   });
   const mirrors = new MetadataMirrors({
     ...{ ...shared, cluster, histories, random, tickMs, changesBytesMax },
     source: metadata.viewExport,
+    nearFull: node.plan.storeOptions.watermarks.nearFull,
     home: { path: directory.metadata, device: deviceOf(await systemFiles.identityOf(directory.metadata)) },
   });
   const updates = new Set<Promise<void>>();
@@ -76,6 +79,7 @@ export async function startDiskMetadata(plan: DiskMetadataPlan, runtime: Runtime
       supervise(update, logger, 'describing the disks');
       await settledWithin(clock, tickMs / 4, update);
       mirrors.tick();
+      currentMirrors = mirrors.status?.disks ?? [];
       await clock.sleep(tickMs, stopping.signal);
     }
   };
@@ -83,8 +87,10 @@ export async function startDiskMetadata(plan: DiskMetadataPlan, runtime: Runtime
   supervise(running, logger, 'keeping the metadata on the disks');
   const stop = async (): Promise<void> => {
     if (!stopping.signal.aborted) await completeMirrors(mirrors, metadata, runtime);
+    const wasRunning = !stopping.signal.aborted;
     stopping.abort();
     await running;
+    if (wasRunning) currentMirrors = mirrors.status?.disks ?? [];
     const lastUpdate = Promise.allSettled(updates).then(() => histories.update());
     await Promise.all([mirrors.stop(), settledWithin(clock, STOP_WAIT_MS, lastUpdate)]);
   };

@@ -355,7 +355,7 @@ export class NodeServices {
     const self = node.id;
     const logger = log.child({ part: 'reclaimer' });
     const { graceMs } = config.reclaim;
-    const timing = { graceMs, intervalMs: RECLAIM_INTERVAL_MS, isPaused: disks.isMirrorCatchingUp };
+    const timing = { graceMs, intervalMs: RECLAIM_INTERVAL_MS, isPaused: disks.pausesReclaim };
     await this.#parts.start(
       'reclaimer',
       () => startReclaimer({ self, metadata, shards, ...timing, clock, logger, metrics }),

@@ -21,7 +21,7 @@ export interface ReclaimerOptions {
   readonly graceMs: number;
   /** Pause between two looks at the queue. */
   readonly intervalMs: number;
-  /** True while a metadata mirror that is catching up may still name the blobs. Default: never. */
+  /** True while a metadata mirror that is behind may still name the blobs. Default: never. */
   readonly isPaused?: () => boolean;
   readonly clock: Clock;
   readonly logger: Logger;

@@ -19,7 +19,9 @@ import { METADATA_STREAM, SUCCESSION_SUBJECT } from '../metadata/subjects.ts';
 import { View } from '../metadata/view/view.ts';
 import { PRIVATE_MODE, replaceFile } from '../platform/atomic-file.ts';
 import { DAY_MS } from '../platform/clock.ts';
-import { verifyBackup } from '../recovery/backup-loader.ts';
+import { systemFiles } from '../platform/files.ts';
+import { BackupDirectory } from '../recovery/backup-directory.ts';
+import { verifyBackup, type VerifiedBackup } from '../recovery/backup-loader.ts';
 import { StreamDiscarded } from './discard-stream.ts';
 import { describeShardMetadata } from './rebuild-text.ts';
 import {
@@ -38,8 +40,15 @@ import {
   writeRecoveryRequest,
   type RecoveryRequest,
 } from './recovery-request.ts';
-import { nextRecoveryStep, RECOVERING, recoverThere, type RecoveryStep } from './recovery-rules.ts';
-import { markForRestoring, rebuildView } from './shard-metadata.ts';
+import {
+  nextRecoveryStep,
+  RECOVERING,
+  recoverThere,
+  type RecoveryStep,
+  type StreamFacts,
+} from './recovery-rules.ts';
+import { markForRestoring, rebuildView, type RebuildSources } from './shard-metadata.ts';
+import { truncatedStream } from './truncated-stream.ts';
 
 const LOOK_MS = 250;
 const NOTICE_INTERVAL_MS = 10_000;
@@ -84,6 +93,7 @@ class Recovery {
   readonly #runtime: Runtime;
   #reports: readonly PeerReport[] = [];
   #hasRebuilt = false;
+  #stable = { kind: '', sinceMs: 0 };
   #notice = { reason: '', atMs: 0 };
 
   constructor(plan: FinishPlan, request: RecoveryRequest, runtime: Runtime) {
@@ -98,22 +108,19 @@ class Recovery {
     let offer = await this.#readOffer();
     const stop = serveOffer({ ...this.#plan, log }, () => offer);
     try {
-      for (let discardAtMs = Infinity; !connection.nats.isClosed();) {
-        const step = await this.#nextStep(offer);
-        const nowMs = clock.monotonicMs();
-        discardAtMs =
-          step.kind === 'discard-stream' ? Math.min(discardAtMs, nowMs + DISCARD_AFTER_MS) : Infinity;
+      while (!connection.nats.isClosed()) {
+        const step = this.#whenStable(await this.#nextStep(offer));
         if (step.kind === 'join' || step.kind === 'restore') {
           await (step.kind === 'join' ? this.#join() : this.#restore(offer));
           return;
         }
         if ('reason' in step) {
           await this.#tell(step.reason);
-          if (nowMs >= discardAtMs) await this.#discardStream(step.reason);
+          if (step.kind === 'discard-stream') await this.#discardStream(step.reason);
           await clock.sleep(LOOK_MS);
           continue;
         }
-        if (step.kind === 'rebuild') await this.#rebuild();
+        if (step.kind === 'rebuild') await this.#rebuild(step.stream);
         else log.warn('moved the damaged view aside', { aside: await moveAside(directory.view, clock) });
         offer = await this.#readOffer();
       }
@@ -121,6 +128,17 @@ class Recovery {
     } finally {
       stop();
     }
+  }
+
+  /** Delays the steps that take the stream for final. */
+  #whenStable(step: RecoveryStep): RecoveryStep {
+    const nowMs = this.#runtime.clock.monotonicMs();
+    if (step.kind !== this.#stable.kind) this.#stable = { kind: step.kind, sinceMs: nowMs };
+    if (nowMs >= this.#stable.sinceMs + DISCARD_AFTER_MS) return step;
+    if (step.kind === 'discard-stream') return { kind: 'wait', reason: step.reason };
+    return step.kind === 'rebuild' && step.stream !== undefined
+      ? { kind: 'wait', reason: 'no node has a view, and the stream has only the newest changes' }
+      : step;
   }
 
   async #readOffer(): Promise<Offer> {
@@ -223,7 +241,27 @@ class Recovery {
       applied,
       views,
     });
-    await markForRestoring(this.#plan.directory);
+    // The records of the shards of other nodes are not at hand.
+    const copy = this.#reports.length === 1 ? await this.#backUpOutdatedMirror() : undefined;
+    await (copy ? this.#rebuildFrom({ copy, recordFiles: [] }) : markForRestoring(this.#plan.directory));
+  }
+
+  /** A mirror that had fallen behind is as good as a backup of its time. Undefined for any other view. */
+  async #backUpOutdatedMirror(): Promise<VerifiedBackup | undefined> {
+    const { directory, self } = this.#plan;
+    const mirror = this.#request.outdatedMirror;
+    if (mirror === undefined) return undefined;
+    const view = await View.open({ ...this.#runtime, logger: this.#runtime.log, directory: directory.view });
+    const snapshot = view.snapshot();
+    try {
+      if (view.stream !== mirror.stream || view.position.applied !== mirror.applied) return undefined;
+      const job = { snapshot, node: self, takenMs: mirror.writtenMs, pace: () => Promise.resolve() };
+      const { path } = await new BackupDirectory(recoveryDirectory(directory), systemFiles).add(job);
+      return await verifyBackup(path);
+    } finally {
+      snapshot.close();
+      await view.close();
+    }
   }
 
   async #discardStream(reason: string): Promise<never> {
@@ -236,9 +274,9 @@ class Recovery {
     throw new StreamDiscarded(reason);
   }
 
-  async #rebuild(): Promise<void> {
-    const { directory, self, keys } = this.#plan;
-    const { log } = this.#runtime;
+  async #rebuild(facts: StreamFacts | undefined): Promise<void> {
+    const { connection, self } = this.#plan;
+    const { clock, log } = this.#runtime;
     await this.#tell('no node has a view, so this node rebuilds the metadata');
     const rank = ({ backup }: PeerReport): number => Number(backup?.isChosen === true);
     const [holder] = this.#reports
@@ -249,18 +287,27 @@ class Recovery {
       const recordFiles: string[] = [];
       for (const { id } of this.#reports)
         if (id !== self) recordFiles.push(await this.#obtain(id, 'records'));
-      const target = { id: self, directory };
-      const completesUploads = this.#reports.some((report) => report.completesUploads === true);
-      const sources = { nodes: [target], copy, recordFiles };
-      const report = await rebuildView({ ...sources, target, keys, completesUploads, applies: true });
-      this.#hasRebuilt = true;
-      const file = join(directory.path, REPORT_FILE);
-      await replaceFile(file, `${JSON.stringify(report, undefined, 2)}\n`, PRIVATE_MODE);
-      log.warn('the metadata was rebuilt', { report: describeShardMetadata(report), file });
+      const stream = facts && truncatedStream(connection, facts, this.#runtime);
+      await this.#rebuildFrom({ copy, recordFiles, stream });
     } catch (error) {
-      if (errorCodeOf(error) !== 'peer-unreachable') throw error;
-      log.warn('a node stopped sending its files: the rebuild starts again', { reason: messageOf(error) });
+      if (!['peer-unreachable', 'metadata-unavailable'].includes(errorCodeOf(error))) throw error;
+      log.warn('a node or the stream stopped sending: the rebuild starts again', {
+        reason: messageOf(error),
+      });
+      await clock.sleep(LOOK_MS);
     }
+  }
+
+  async #rebuildFrom(sources: Pick<RebuildSources, 'copy' | 'recordFiles' | 'stream'>): Promise<void> {
+    const { directory, self, keys } = this.#plan;
+    const target = { id: self, directory };
+    const completesUploads = this.#reports.some((report) => report.completesUploads === true);
+    const plan = { nodes: [target], target, keys, completesUploads, applies: true };
+    const report = await rebuildView({ ...sources, ...plan });
+    this.#hasRebuilt = true;
+    const file = join(directory.path, REPORT_FILE);
+    await replaceFile(file, `${JSON.stringify(report, undefined, 2)}\n`, PRIVATE_MODE);
+    this.#runtime.log.warn('the metadata was rebuilt', { report: describeShardMetadata(report), file });
   }
 
   async #obtain(from: NodeId, file: 'backup' | 'records'): Promise<string> {

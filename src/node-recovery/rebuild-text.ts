@@ -1,7 +1,7 @@
 // Describes metadata backups, and the result of a rebuild from backups and shards, for the operator.
 
 import type { BackupFile } from '../recovery/backup-directory.ts';
-import type { BackupRestoreReport } from '../recovery/metadata-rebuild.ts';
+import type { BackupRestoreReport, ReplayReport } from '../recovery/metadata-rebuild.ts';
 import type { NamedKeys } from '../recovery/name-list.ts';
 import type { ShardMetadataReport } from './shard-metadata.ts';
 
@@ -29,11 +29,29 @@ export function describeShardMetadata(report: ShardMetadataReport): string {
         report.leftOpen,
         'uploads stay open because their key has an object or another upload: complete or abort each',
       ],
+      [
+        report.contested,
+        'keys have several readable writes; the newest counts, though it may never have been committed: check them',
+      ],
     ]),
     ...(report.copied === undefined ? [] : describeCopied(report.copied)),
     ...report.refusedCopies.map(({ path, reason }) => `Passed over: ${path}: ${reason}`),
     ...(report.copied === undefined ? LOST_WITHOUT_COPY : LOST_WITH_COPY),
+    ...(report.replayed === undefined ? [] : describeReplayed(report.replayed)),
   ].join('\n');
+}
+
+function describeReplayed({ isOutdated, changes, uncommitted }: ReplayReport): readonly string[] {
+  if (isOutdated) return ['The truncated stream is older than the backup or the shards, and was not used.'];
+  return [
+    `The truncated stream added ${changes} changes, which are not counted above. Of its time, only snapshots and changes of the ring are lost.`,
+    ...describeLists([
+      [
+        uncommitted,
+        'keys have a write that is left out, because the stream shows that it was never committed or was replaced',
+      ],
+    ]),
+  ];
 }
 
 const LOST_WITHOUT_COPY = [

@@ -172,6 +172,7 @@ function requestOf(
     ...{ isPrepared: false, isRebuild, completesUploads, without, hasPeers, discards: 0 },
     writtenMs: Math.floor(runtime.clock.nowMs()),
     isDamaged: view.isDamaged,
+    ...(view.outdatedMirror && { outdatedMirror: view.outdatedMirror }),
     ...(backup && { backup: { takenMs: backup.summary.takenMs, isChosen } }),
   };
 }

@@ -6,7 +6,7 @@
 
 import { readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import { checked, count, fields, flag, is, list, type TypeOf } from '../contracts/stored-fields.ts';
+import { checked, count, fields, flag, is, list, text, type TypeOf } from '../contracts/stored-fields.ts';
 import { messageOf, PredastoreError } from '../core/errors.ts';
 import type { DataDirectory } from '../data-directory/data-directory.ts';
 import { PRIVATE_MODE, replaceFile } from '../platform/atomic-file.ts';
@@ -35,6 +35,8 @@ const requestFields = fields(
   {
     /** Describes the file `backup`. */
     backup: backupFields,
+    /** The view is that of a mirror which had fallen behind, so the shards may have later writes. */
+    outdatedMirror: fields({ stream: text, applied: count, writtenMs: count }, {}),
   },
 );
 

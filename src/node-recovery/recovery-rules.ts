@@ -55,7 +55,8 @@ export type RecoveryStep =
   /** The view of this node is damaged, and another node has an intact one. */
   | { readonly kind: 'discard-view' }
   | { readonly kind: 'restore' }
-  | { readonly kind: 'rebuild' };
+  /** `stream`: a truncated one, whose changes the rebuild includes. */
+  | { readonly kind: 'rebuild'; readonly stream?: StreamFacts | undefined };
 
 export const RECOVERING = 'recovering';
 /** The clocks of the NATS servers differ by less. */
@@ -85,7 +86,7 @@ export function nextRecoveryStep({ self, reports, silent, stream }: RecoveryFact
     return wait(`a rebuild was requested, but ${namesOf(unrebuilt)} still has its view. ${remedy}`);
   }
   if (views.length === 0)
-    return stream === undefined ? chooseRebuilder(self, reports) : judgeAlone(stream, reports);
+    return stream === undefined ? chooseRebuilder(self, reports) : judgeAlone(self, stream, reports);
   return objectionTo(views, stream) ?? chooseSource(self, views, stream);
 }
 
@@ -155,11 +156,11 @@ function hasDiverged(one: NodeReport, other: NodeReport, stream: StreamFacts | u
 }
 
 /** For a stream that no view follows. */
-function judgeAlone(stream: StreamFacts, reports: readonly NodeReport[]): RecoveryStep {
+function judgeAlone(self: NodeId, stream: StreamFacts, reports: readonly NodeReport[]): RecoveryStep {
   if (reports.some(({ isRebuild }) => isRebuild === true))
     return { kind: 'discard-stream', reason: 'a rebuild was requested, but the stream is still there' };
-  if (stream.truncatedTo === 0) return { kind: 'join' };
-  return { kind: 'discard-stream', reason: 'no node has a view, and the stream has only the newest changes' };
+  // The rebuilt view is ahead of the stream, which is discarded only then.
+  return stream.truncatedTo === 0 ? { kind: 'join' } : chooseRebuilder(self, reports, stream);
 }
 
 /** Undefined if the stream is right. */
@@ -214,12 +215,12 @@ function chooseView(self: NodeId, views: readonly NodeReport[]): RecoveryStep {
   return wait(`node ${best.id} has the newest view, up to change ${best.applied}${remedy}`);
 }
 
-function chooseRebuilder(self: NodeId, reports: readonly NodeReport[]): RecoveryStep {
+function chooseRebuilder(self: NodeId, reports: readonly NodeReport[], stream?: StreamFacts): RecoveryStep {
   const others = reports.filter(({ state }) => state !== RECOVERING).map(({ id }) => id);
   if (others.length > 0)
     return wait(`no node has a view, and a rebuild needs the shard records of all. ${recoverThere(others)}`);
   const first = Math.min(...reports.map(({ id }) => id));
   return first === self
-    ? { kind: 'rebuild' }
+    ? { kind: 'rebuild', stream }
     : wait(`no node has a view, so node ${first} rebuilds the metadata`);
 }

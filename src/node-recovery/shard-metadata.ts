@@ -21,6 +21,7 @@ import { verifyBackup, type VerifiedBackup } from '../recovery/backup-loader.ts'
 import { rebuildMetadata, type RebuildReport } from '../recovery/metadata-rebuild.ts';
 import { BackupDirectory, type BackupFile } from '../recovery/backup-directory.ts';
 import { EmbeddedRecordTable, type FoundShard } from '../recovery/embedded-record-table.ts';
+import { isBeyond, type TruncatedStream } from '../recovery/stream-replay.ts';
 import { rebuiltStreamName } from '../metadata/recovery/stream-succession.ts';
 import { View } from '../metadata/view/view.ts';
 import { decodeEmbeddedRecord } from '../objects/write/embedded-record.ts';
@@ -55,6 +56,7 @@ export interface ShardMetadataPlan {
 
 export interface RebuildSources extends Omit<ShardMetadataPlan, 'fromCopies'> {
   readonly copy: VerifiedBackup | undefined;
+  readonly stream?: TruncatedStream | undefined;
   /** The exported records of other nodes. */
   readonly recordFiles: readonly string[];
   /** A directory for temporary files. Default: one beside the view. */
@@ -150,7 +152,7 @@ export async function rebuildView(plan: RebuildSources): Promise<ShardMetadataRe
   try {
     const gathered = await gather(plan, seals);
     const nodes = new Set(gathered.nodes.filter((id) => !gathered.partialNodes.includes(id)));
-    const { completesUploads, copy } = plan;
+    const { completesUploads, copy, stream } = plan;
     const wasFinalized = await hasDescription(plan.nodes);
     const report = await rebuildMetadata({
       seals,
@@ -158,13 +160,10 @@ export async function rebuildView(plan: RebuildSources): Promise<ShardMetadataRe
       nodes,
       completesUploads,
       wasFinalized,
+      stream,
       ...(copy && { copy }),
     });
-    await view.adopt(
-      copy === undefined
-        ? `sealed records, ${new Date(systemClock.nowMs()).toISOString()}`
-        : rebuiltStreamName(copy.summary),
-    );
+    await view.adopt(streamNameOf(plan));
     await view.close();
     if (plan.applies) {
       // It may hold a damaged view, or one of a later version, with records that exist nowhere else.
@@ -177,6 +176,15 @@ export async function rebuildView(plan: RebuildSources): Promise<ShardMetadataRe
     await seals.close();
     await rm(working, { recursive: true, force: true });
   }
+}
+
+/** The view has to count as ahead of a stream that still exists, so that no node follows that stream. */
+function streamNameOf({ copy, stream }: RebuildSources): string {
+  if (stream !== undefined && (copy === undefined || !isBeyond(copy.summary, stream)))
+    return rebuiltStreamName({ stream: stream.created, applied: stream.lastSequence + 1 });
+  return copy === undefined
+    ? `sealed records, ${new Date(systemClock.nowMs()).toISOString()}`
+    : rebuiltStreamName(copy.summary);
 }
 
 /** Only the nodes of a finalized cluster describe their disks. */

@@ -8,13 +8,15 @@ import { rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { errorCodeOf, messageOf } from '../core/errors.ts';
 import { moveAside } from '../data-directory/move-aside.ts';
+import type { DiskDescription } from '../disks/history/disk-description.ts';
 import { inspectMirror, restoreMirror, type MirrorSummary } from '../disks/mirror/restore-mirror.ts';
 import { systemFiles } from '../platform/files.ts';
+import type { RecoveryRequest } from './recovery-request.ts';
 import type { StreamFacts } from './recovery-rules.ts';
 import type { SurveyedDisks } from './survey-disks.ts';
 import type { FoundView, Survey } from './survey.ts';
 
-export interface SurveyedView {
+export interface SurveyedView extends Pick<RecoveryRequest, 'outdatedMirror'> {
   readonly source: 'view' | 'mirror' | undefined;
   readonly isDamaged: boolean;
 }
@@ -23,6 +25,8 @@ interface FoundMirror extends MirrorSummary {
   readonly path: string;
   /** The node has served without the changes of this mirror. */
   readonly isHeld: boolean;
+  /** The node has made later changes while this mirror was not current. */
+  readonly isOutdated: boolean;
 }
 
 const NONE = { source: undefined, isDamaged: false } as const;
@@ -38,18 +42,29 @@ export async function surveyView(
   // A mirror has the history of the view, so it is given up with it if other nodes have another one.
   const { rebuilds, replacesView } = survey.options;
   const mirror = rebuilds || (replacesView && !isAlone) ? undefined : await bestMirror(survey, disks);
-  return chooseLocally(survey, disks, view, mirror);
+  const chosen = chooseLocally(survey, view, mirror);
+  // An earlier run may have restored the view from this mirror.
+  const isOfMirror =
+    chosen.source === 'mirror' || (view?.stream === mirror?.stream && view?.applied === mirror?.applied);
+  return isOfMirror && mirror?.isOutdated === true ? { ...chosen, ...planAddition(survey, mirror) } : chosen;
+}
+
+function planAddition({ losses }: Survey, mirror: FoundMirror): Pick<SurveyedView, 'outdatedMirror'> {
+  losses.push(
+    'what a rebuild loses of the later changes, because the mirror had fallen behind. A single machine adds later objects from their shards when it starts, and writes rebuild-report.json',
+  );
+  const { stream, applied, writtenMs } = mirror;
+  return { outdatedMirror: { stream, applied, writtenMs: Math.floor(writtenMs) } };
 }
 
 function chooseLocally(
   survey: Survey,
-  disks: SurveyedDisks,
   view: FoundView | undefined,
   mirror: FoundMirror | undefined,
 ): SurveyedView {
   const isUsable = view !== undefined && view.unusable === undefined;
   if (mirror !== undefined && (!isUsable || (!mirror.isHeld && isBetter(mirror, view)))) {
-    planMirror(survey, mirror, disks);
+    planMirror(survey, mirror);
     return { source: 'mirror', isDamaged: false };
   }
   if (!isUsable) {
@@ -115,9 +130,16 @@ async function bestMirror(
       `a metadata mirror on disk ${id} up to change ${mirror.applied} of the stream of ${mirror.stream}`,
     );
     const isHeld = descriptions.some(({ disk, held }) => disk === id && held !== undefined);
-    if (best === undefined || isBetter(mirror, best)) best = { ...mirror, path, isHeld };
+    const isOutdated = !isHeld && descriptions.some((description) => showsOutdated(description, id, mirror));
+    if (best === undefined || isBetter(mirror, best)) best = { ...mirror, path, isHeld, isOutdated };
   }
   return best;
+}
+
+function showsOutdated(description: DiskDescription, disk: number, mirror: MirrorSummary): boolean {
+  const { stream, position, currentMirrors } = description;
+  const isLater = stream === mirror.stream ? position > mirror.applied : stream > mirror.stream;
+  return isLater && currentMirrors?.includes(disk) === false;
 }
 
 /** The name of a rebuilt view sorts after that of its stream, so no mirror undoes a rebuild. */
@@ -126,17 +148,10 @@ function isBetter(mirror: MirrorSummary, other: Pick<FoundView, 'stream' | 'appl
   return mirror.applied > other.applied || (mirror.applied === other.applied && other.damage !== undefined);
 }
 
-function planMirror(survey: Survey, mirror: FoundMirror, { descriptions }: SurveyedDisks): void {
+function planMirror(survey: Survey, mirror: FoundMirror): void {
   const { directory, keys, runtime } = survey;
-  const known = descriptions.filter(({ stream }) => stream >= mirror.stream);
-  const isOutdated = known.some(
-    ({ stream, position }) => stream !== mirror.stream || position > mirror.applied,
-  );
   survey.losses.push(
-    `the changes after ${new Date(mirror.writtenMs).toISOString()}, unless the stream or another node has them` +
-      (isOutdated
-        ? '. A disk has seen later changes: --rebuild recovers later objects from their shards'
-        : ''),
+    `the changes after ${new Date(mirror.writtenMs).toISOString()}, unless the stream or another node has them`,
   );
   const run = async (): Promise<void> => {
     const made = join(directory.metadata, 'view.from-mirror');

@@ -6,7 +6,8 @@
 //
 // A shard records its write, but not what happened to the object later. The rebuild therefore uses these
 // rules:
-//   - In an unversioned bucket, the last write of a key wins. In a versioned bucket, each write is a version.
+//   - In an unversioned bucket, the last write of a key wins. It may never have been committed, so the key
+//     is reported if an earlier write is readable too. In a versioned bucket, each write is a version.
 //   - A write counts as deleted if the scanned nodes have too few of its shards to read it, because deleting
 //     an object deletes its shards. A node that was not scanned is assumed to have its shards.
 //   - Shards do not show whether an upload was completed. Parts become an open upload, or an object if the
@@ -23,11 +24,12 @@
 //   - An upload that began before the backup and is not open in it had already ended.
 //   - The snapshots of the backup keep their contents (snapshot-loader.ts).
 //
+// A truncated stream overrules both for the time that it covers (stream-replay.ts).
+//
 // Invariants:
 //   R1. The rebuild writes only to a view that was empty.
 //   R2. Everything that is not restored is counted in the report, by reason.
-//   R3. A guess never replaces or hides a certain record, and never replaces another guess. The upload stays
-//       open instead.
+//   R3. A guessed upload never replaces or hides a certain record, or another guess. It stays open instead.
 
 import { originOf } from '../contracts/blob-origin.ts';
 import { CLUSTER_VERSION } from '../contracts/cluster-version.ts';
@@ -70,6 +72,7 @@ import { BackupLoader, type VerifiedBackup } from './backup-loader.ts';
 import { FoundBlobs } from './found-blobs.ts';
 import { NameList, type NamedKeys } from './name-list.ts';
 import type { SnapshotsReport } from './snapshot-loader.ts';
+import { CLOCK_SLACK_MS, StreamReplay, type TruncatedStream } from './stream-replay.ts';
 import { ViewFiller } from './view-filler.ts';
 
 export interface RebuildPlan {
@@ -78,6 +81,7 @@ export interface RebuildPlan {
   readonly view: View;
   /** What is begun with; its records are held against the shards. */
   readonly copy?: VerifiedBackup;
+  readonly stream?: TruncatedStream | undefined;
   /** Every node whose shards were looked at. */
   readonly nodes: ReadonlySet<NodeId>;
   /** Uploads whose parts follow each other from 1 become objects; otherwise they are open again. */
@@ -105,8 +109,20 @@ export interface RebuildReport {
   readonly guessed: NamedKeys;
   /** Keys whose upload stays open in spite of `completesUploads` (R3). */
   readonly leftOpen: NamedKeys;
+  /** Keys with several readable writes that the copy does not know. The newest counts, which is a guess. */
+  readonly contested: NamedKeys;
+  /** Present if a truncated stream was found. The counts above do not include its changes. */
+  readonly replayed?: ReplayReport;
   /** With a copy: what became of it. */
   readonly copied?: BackupRestoreReport;
+}
+
+export interface ReplayReport {
+  /** The stream is older than the backup or the shards, and was not used. */
+  readonly isOutdated: boolean;
+  readonly changes: number;
+  /** Keys with a readable write that is left out, because the stream does not have it. */
+  readonly uncommitted: NamedKeys;
 }
 
 /** Names are `bucket/key`. */
@@ -138,11 +154,12 @@ export interface BackupRestoreReport {
   readonly snapshots: SnapshotsReport;
 }
 
-type Counts = Record<Exclude<keyof RebuildReport, 'copied' | 'guessed' | 'leftOpen'>, number>;
+type Counts = Record<
+  Exclude<keyof RebuildReport, 'copied' | 'guessed' | 'leftOpen' | 'contested' | 'replayed'>,
+  number
+>;
 
 const BATCH_ROWS = 1_000;
-/** Clocks of nodes differ by less. */
-const CLOCK_SLACK_MS = 60_000;
 
 export async function rebuildMetadata(plan: RebuildPlan): Promise<RebuildReport> {
   assert(plan.view.position.applied === 0, 'metadata is rebuilt into an empty view');
@@ -169,7 +186,8 @@ class MetadataRebuild {
   readonly #copied: BackupLoader | undefined;
   readonly #undecided = new NameList();
   readonly #early = new NameList();
-  readonly #guesses = { guessed: new NameList(), leftOpen: new NameList() };
+  readonly #guesses = { guessed: new NameList(), leftOpen: new NameList(), contested: new NameList() };
+  #replay: StreamReplay | undefined;
   /** For each key that has readable parts, by its subject: the ids of its uploads. */
   readonly #uploads = new Map<string, readonly string[]>();
 
@@ -186,6 +204,8 @@ class MetadataRebuild {
     // The version in a backup replaces this one, so that a later one is still refused.
     if (this.#plan.wasFinalized === true)
       await this.#filler.put(VERSION_SUBJECT, encodeRecord({ v: 1, version: CLUSTER_VERSION }));
+    const { stream, copy } = this.#plan;
+    this.#replay = stream && (await StreamReplay.open(stream, copy?.summary, this.#newestWriteMs()));
     await this.#copied?.load();
     const deleted = await this.#restoreBuckets();
     if (this.#plan.completesUploads) this.#findUploads();
@@ -196,9 +216,43 @@ class MetadataRebuild {
       }
       await this.#filler.flush();
     }
-    const takenMs = this.#plan.copy?.summary.takenMs ?? 0;
+    const takenMs = copy?.summary.takenMs ?? 0;
     await this.#copied?.snapshots.keepDeletedBuckets(deleted, new Date(takenMs).toISOString());
-    return this.#report();
+    const replayed = stream && (await this.#replayStream(stream));
+    return { ...(await this.#report()), ...(replayed && { replayed }) };
+  }
+
+  #newestWriteMs(): number {
+    let newestMs = 0;
+    for (const group of this.#plan.seals.groups())
+      for (const { write } of group) newestMs = Math.max(newestMs, writeTimeMs(write));
+    return newestMs;
+  }
+
+  async #replayStream({ lastSequence }: TruncatedStream): Promise<ReplayReport> {
+    const uncommitted = new NameList();
+    const changes = await this.#replay?.apply(this.#plan.view, this.#filler);
+    await this.#filler.reach(lastSequence + 1);
+    if (changes === undefined) return { isOutdated: true, changes: 0, uncommitted };
+    for (const group of this.#plan.seals.groups()) {
+      const left = group.find((found) => this.#isUncommitted(found))?.sealed;
+      if (left !== undefined) uncommitted.add(this.#nameOf(left.bucket, left.key));
+    }
+    return { isOutdated: false, changes, uncommitted };
+  }
+
+  /** Call it after the replay. */
+  #isUncommitted({ write, sealed }: FoundEmbeddedRecord): boolean {
+    if (sealed.upload !== undefined || !this.#blobs.isReadable(sealed.record)) return false;
+    if (this.#replay?.covers(writeTimeMs(write)) === true) return !this.#isKnown(write);
+    if (this.#replay?.hasKey(sealed.bucket, sealed.key) !== true) return false;
+    const current = this.#recordAt(objectSubject(sealed.bucket, sealed.key), decodeObject);
+    const isNamed = this.#plan.view.blobs.fateOf(write) === 'named';
+    return current !== undefined && current.modified < sealed.record.modified && !isNamed;
+  }
+
+  #nameOf(bucketId: string, key: string): string {
+    return `${this.#buckets.get(bucketId)?.name ?? bucketId}/${key}`;
   }
 
   async #report(): Promise<RebuildReport> {
@@ -262,12 +316,13 @@ class MetadataRebuild {
     return deleted;
   }
 
-  /** Whether the backup has already said what became of this write, or of a re-encoded copy of it. */
+  /** Whether the backup or the view already says what became of this write, or of a re-encoded copy of it. */
   #isKnown(origin: WriteId): boolean {
     const { copy, view, seals } = this.#plan;
-    if (copy === undefined) return false;
     const writes = [origin, ...seals.reencodingsOf(origin).map(({ write }) => write)];
-    return writes.some((write) => copy.replaced.has(write) || view.blobs.fateOf(write) !== 'unknown');
+    return writes.some(
+      (write) => copy?.replaced.has(write) === true || view.blobs.fateOf(write) !== 'unknown',
+    );
   }
 
   /** Whether it was there when the copy was made; without one nothing is said to have been. */
@@ -312,7 +367,8 @@ class MetadataRebuild {
       return;
     }
     this.#counts.partial += readable.filter(({ sealed }) => sealed.left !== undefined).length;
-    if (upload === undefined) await this.#restoreKey(bucket, key, readable.flatMap(objectOf));
+    const uncovered = readable.filter(({ write }) => this.#replay?.covers(writeTimeMs(write)) !== true);
+    if (upload === undefined) await this.#restoreKey(bucket, key, uncovered.flatMap(objectOf));
     else await this.#restoreUpload(bucket, key, upload, readable);
   }
 
@@ -328,18 +384,8 @@ class MetadataRebuild {
     // Without versions every write is named `null`, and the last one counts.
     const kept = records.filter((record) => versionName(record) !== NULL_VERSION || record === lastNull);
     this.#counts.replaced += records.length - kept.length;
-    if (
-      current !== undefined &&
-      current.blobs.length > 0 &&
-      !kept.includes(current) &&
-      this.#copied !== undefined
-    )
-      this.#undecided.add(this.#copied.nameOf(bucketId, key));
-    this.#noteEarly(
-      bucketId,
-      key,
-      kept.filter((record) => !known.includes(record)),
-    );
+    if (this.#replay?.hasKey(bucketId, key) !== true)
+      this.#noteGuesses(bucketId, key, { known, written, kept });
     if (isVersioned && lastNull !== undefined && !known.includes(lastNull))
       await this.#filler.remove(nullSubject);
     const head = kept.pop();
@@ -354,9 +400,18 @@ class MetadataRebuild {
     this.#counts.objects += 1;
   }
 
-  #noteEarly(bucketId: string, key: string, added: readonly ObjectRecord[]): void {
+  #noteGuesses(
+    bucketId: string,
+    key: string,
+    { known, written, kept }: Record<'known' | 'written' | 'kept', readonly ObjectRecord[]>,
+  ): void {
+    const isReplaced = (record: ObjectRecord): boolean =>
+      record.deleteMarker !== true && !kept.includes(record);
+    if (known.some(isReplaced)) this.#undecided.add(this.#nameOf(bucketId, key));
+    else if (written.some((record) => isReplaced(record) && !known.includes(kept.at(-1) ?? record)))
+      this.#guesses.contested.add(this.#nameOf(bucketId, key));
     if (this.#copied === undefined) return;
-    for (const { blobs } of added) {
+    for (const { blobs } of kept.filter((record) => !known.includes(record))) {
       if (blobs.every((blob) => this.#precedesCopy(writeTimeMs(originOf(blob)), 0)))
         this.#early.add(this.#copied.nameOf(bucketId, key));
     }
@@ -380,7 +435,7 @@ class MetadataRebuild {
     if (parts.length === 0) return;
     this.#counts.replaced += before.length + seals.length - parts.length;
     const upload = open ?? uploadOf(seals) ?? this.#plainUpload(bucketId, key, uploadId, seals);
-    if (this.#mayComplete(parts)) {
+    if (this.#mayComplete(uploadId, parts)) {
       await this.#filler.flush();
       if (await this.#tryGuess(bucketId, key, await this.#completed(bucketId, upload, parts))) {
         if (open !== undefined) await this.#filler.remove(subject);
@@ -398,7 +453,8 @@ class MetadataRebuild {
     }
   }
 
-  #mayComplete(parts: readonly PartRecord[]): boolean {
+  #mayComplete(uploadId: string, parts: readonly PartRecord[]): boolean {
+    if (this.#replay?.hasUpload(uploadId) === true) return false;
     return this.#plan.completesUploads && parts.every(({ number }, at) => number === at + 1);
   }
 
@@ -423,8 +479,7 @@ class MetadataRebuild {
       guess.versionId === undefined
         ? current === undefined && uploads.length <= 1
         : current === undefined || uploads.includes(current.upload ?? '') || byAge(guess, current) < 0;
-    const name = `${this.#buckets.get(bucketId)?.name ?? bucketId}/${key}`;
-    (isAllowed ? this.#guesses.guessed : this.#guesses.leftOpen).add(name);
+    (isAllowed ? this.#guesses.guessed : this.#guesses.leftOpen).add(this.#nameOf(bucketId, key));
     if (isAllowed) await this.#restoreKey(bucketId, key, [guess]);
     return isAllowed;
   }

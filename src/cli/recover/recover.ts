@@ -31,7 +31,8 @@ const SOURCES = {
   peers: 'from the other nodes, which serve',
   view: 'from the view of this node, and from the stream if that is intact',
   mirror: 'from the mirror, and from the stream if that is intact',
-  rebuild: 'from the stream if that has every record, and otherwise rebuilt at the start',
+  rebuild:
+    'from the stream if that has every record, and otherwise rebuilt at the start, with the changes that the stream still has',
   undecided:
     'chosen when the nodes start: the stream if it is intact, or else the newest view, or else the newest backup and the shards',
 } as const;

@@ -4,7 +4,16 @@
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { clusterFields, type ClusterRecord } from '../../contracts/cluster-record.ts';
-import { count, fields, flag, is, text, type Check, type TypeOf } from '../../contracts/stored-fields.ts';
+import {
+  count,
+  fields,
+  flag,
+  is,
+  list,
+  text,
+  type Check,
+  type TypeOf,
+} from '../../contracts/stored-fields.ts';
 import { PredastoreError } from '../../core/errors.ts';
 import type { Files } from '../../platform/files.ts';
 import { ifExists } from '../../platform/if-exists.ts';
@@ -43,6 +52,8 @@ const DESCRIPTION = fields(
     layout,
     /** Where `nats` and `view` are, if not in the data directory. */
     metadataPath: text,
+    /** The disks whose metadata mirror was current. Any other mirror may lack many changes. */
+    currentMirrors: list(count),
     /** Why nothing is deleted from the disk. The other fields then stay as the other history left them. */
     held: text,
   },

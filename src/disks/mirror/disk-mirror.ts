@@ -50,6 +50,11 @@ export class DiskMirror {
     return this.#writer !== undefined;
   }
 
+  /** Whether the disk may hold a mirror that lacks changes. */
+  get isBehind(): boolean {
+    return this.#stored !== 'none' && !this.isCurrent;
+  }
+
   /** Whether the disk may hold a mirror that was begun before the file of the view was last replaced. */
   get isOfEarlierView(): boolean {
     return this.#stored !== 'none' && this.#stored !== this.#parts.source.generation;

@@ -6,6 +6,7 @@
 // Invariants:
 //   1. The mirror of a held disk is neither replaced nor removed. It may be all that is left of its history.
 //   2. A mirror that is no longer needed is removed only when the needed ones are current.
+//   3. The shards that an outdated mirror names are kept, unless a disk needs their space.
 
 import { sep } from 'node:path';
 import type { MirrorsStatus } from '../../contracts/disk-status.ts';
@@ -19,6 +20,8 @@ export interface MirrorsParts extends DiskMirrorParts {
   /** The directory with the view, and its device. */
   readonly home: { readonly path: string; readonly device: string };
   readonly cluster: () => { readonly nodes: number; readonly parity: number; readonly isFinalized: boolean };
+  /** A disk with less free space than this fraction of its size is nearly full. */
+  readonly nearFull: number;
   /** A disk gets a mirror only after its description. */
   readonly histories: Pick<DiskHistories, 'isDescribed' | 'failureOf'>;
 }
@@ -79,6 +82,18 @@ export class MetadataMirrors {
     const problems = this.#candidates().flatMap((disk) => this.#problemOf(disk) ?? []);
     if (this.#candidates().length - problems.length >= needed) return { ...counts, state: 'writing' };
     return { ...counts, state: 'failed', problem: problems.join('; ').slice(0, 1024) };
+  }
+
+  /** Whether replaced shards have to stay, because a mirror that a recovery would use may still name them. */
+  get pausesReclaim(): boolean {
+    const state = this.status?.state;
+    if (state !== 'failed') return state === 'writing';
+    const { disks, nearFull } = this.#parts;
+    const writable = disks().filter(({ condition }) => condition === 'ok');
+    if (writable.some(({ space }) => space.availableBytes < nearFull * space.totalBytes)) return false;
+    return this.#candidates().some(
+      (disk) => disk.store !== undefined && disk.holdReason === undefined && this.#mirrorOf(disk).isBehind,
+    );
   }
 
   /** Where secrets of deleted KMS keys may remain once the view is free of them, as full sentences. */

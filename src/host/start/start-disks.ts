@@ -39,7 +39,7 @@ export interface RunningDisks {
   readonly status: () => DisksStatus & Pick<ReplyOf<'AdminStatus'>, 'metadata_mirrors' | 'foreign_shards'>;
   readonly held: DiskMetadata['histories'];
   readonly outdatedMirrors: () => readonly string[];
-  readonly isMirrorCatchingUp: () => boolean;
+  readonly pausesReclaim: () => boolean;
   readonly answer: DiskAdmin['answer'];
   connect(parts: ClusterLinkParts & { readonly maintenance: Maintenance }): void;
   stop(): Promise<void>;
@@ -97,7 +97,7 @@ export async function startDisks(plan: DisksPlan, runtime: Runtime): Promise<Run
     }),
     held: histories,
     outdatedMirrors: () => mirrors.outdated(),
-    isMirrorCatchingUp: () => mirrors.status?.state === 'writing',
+    pausesReclaim: () => mirrors.pausesReclaim,
     answer: (request) => admin.answer(request),
     connect: (parts) => {
       ({ maintenance } = parts);

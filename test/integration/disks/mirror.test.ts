@@ -5,6 +5,7 @@ import { cp, readdir, readFile, stat, truncate, writeFile } from 'node:fs/promis
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
 import { nodeKeyIn, readDescription } from '../../../src/disks/history/disk-description.ts';
+import { MirrorAppender } from '../../../src/disks/mirror/mirror-format.ts';
 import { inspectMirror, restoreMirror } from '../../../src/disks/mirror/restore-mirror.ts';
 import { ViewExport } from '../../../src/metadata/recovery/view-export.ts';
 import { View } from '../../../src/metadata/view/view.ts';
@@ -136,6 +137,29 @@ test('a full disk keeps its last mirror and is reported, another disk takes over
   one.node.heal(2);
   await until(async () => !(await readdir(one.node.path(2))).some((name) => name.includes('mirror')));
   expect(one.carried.mirrors.status).toMatchObject({ state: 'current', disks: [3] });
+}, 60_000);
+
+test('the shards that an outdated mirror names are kept until a disk needs their space', async () => {
+  await one.start(2);
+  await one.untilMirrors('current');
+  const currentMirrors = async () => (await readDescription(one.node.path(1)))?.currentMirrors?.join();
+  await until(async () => (await currentMirrors()) === '2');
+  expect(one.carried.mirrors.pausesReclaim).toBe(false);
+  const failing = jest.spyOn(MirrorAppender.prototype, 'changes').mockRejectedValue(new Error('no room'));
+  const image = jest.spyOn(ViewExport.prototype, 'image').mockRejectedValue(new Error('no room'));
+  try {
+    await one.put('meanwhile', 1);
+    await one.untilMirrors('failed');
+    await until(async () => (await currentMirrors()) === '');
+    const [first, second] = one.node.disks.all;
+    first.space = second.space = { totalBytes: 1e12, availableBytes: 1e12 };
+    expect(one.carried.mirrors.pausesReclaim).toBe(true);
+    second.space = { totalBytes: 1e12, availableBytes: 1e11 };
+    expect(one.carried.mirrors.pausesReclaim).toBe(false);
+  } finally {
+    failing.mockRestore();
+    image.mockRestore();
+  }
 }, 60_000);
 
 test('a disk that hangs delays no commit, loses its promise, and gets a new mirror when it answers', async () => {

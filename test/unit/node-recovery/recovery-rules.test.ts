@@ -87,7 +87,13 @@ test.each([
   ],
   ['an empty store that began beside a view', [view(5, { stream: NEW }), view(100)], undefined, 'wait wait'],
   ['no view, and a whole stream', [view(0), view(0)], STREAM, 'join join'],
-  ['no view, and a truncated stream', [view(0)], { ...STREAM, truncatedTo: 50 }, 'discard-stream'],
+  ['no view, and a truncated stream', [view(0), view(0)], { ...STREAM, truncatedTo: 50 }, 'rebuild wait'],
+  [
+    'a view that was rebuilt with a truncated stream',
+    [view(101, { isRebuild: true }), view(0)],
+    { ...STREAM, truncatedTo: 50 },
+    'discard-stream discard-stream',
+  ],
   ['no view and no stream', [view(0), view(0)], undefined, 'rebuild wait'],
   [
     'a node without a view that was not recovered',
