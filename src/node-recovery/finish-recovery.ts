@@ -20,6 +20,7 @@ import { View } from '../metadata/view/view.ts';
 import { PRIVATE_MODE, replaceFile } from '../platform/atomic-file.ts';
 import { DAY_MS } from '../platform/clock.ts';
 import { systemFiles } from '../platform/files.ts';
+import { RepeatedNotice } from '../platform/repeated-notice.ts';
 import { BackupDirectory } from '../recovery/backup-directory.ts';
 import { verifyBackup, type VerifiedBackup } from '../recovery/backup-loader.ts';
 import { StreamDiscarded } from './discard-stream.ts';
@@ -94,7 +95,7 @@ class Recovery {
   #reports: readonly PeerReport[] = [];
   #hasRebuilt = false;
   #stable = { kind: '', sinceMs: 0 };
-  #notice = { reason: '', atMs: 0 };
+  readonly #notice = new RepeatedNotice(NOTICE_INTERVAL_MS);
 
   constructor(plan: FinishPlan, request: RecoveryRequest, runtime: Runtime) {
     this.#plan = plan;
@@ -220,11 +221,7 @@ class Recovery {
 
   async #tell(reason: string): Promise<void> {
     const { clock, log } = this.#runtime;
-    const atMs = clock.monotonicMs();
-    if (reason !== this.#notice.reason || atMs >= this.#notice.atMs + NOTICE_INTERVAL_MS) {
-      this.#notice = { reason, atMs };
-      log.warn(`the recovery waits: ${reason}`);
-    }
+    if (this.#notice.isDue(reason, clock.monotonicMs())) log.warn(`the recovery waits: ${reason}`);
     await this.#plan.onWaiting(`recovering: ${reason}`);
   }
 

@@ -7,16 +7,15 @@
 
 import type { BusConnection } from '../../bus/connection.ts';
 import type { StreamAdmin, StreamState } from '../../bus/jetstream/stream-admin.ts';
-import { StreamClient } from '../../bus/jetstream/stream-client.ts';
 import type { TailMessage } from '../../bus/jetstream/stream-session.ts';
 import type { TailBatch, TailFollower, TailPosition } from '../../bus/jetstream/stream-tail.ts';
 import { messageOf, PredastoreError } from '../../core/errors.ts';
 import type { NodeId } from '../../core/ids.ts';
-import { METADATA_REQUEST_TIMEOUT_MS } from '../../core/limits.ts';
 import type { Clock } from '../../platform/clock.ts';
 import type { Logger } from '../../platform/log.ts';
 import type { ChangeHolds } from '../leases/change-holds.ts';
 import { decodeFloor, decodeTruncation } from '../records/record-codec.ts';
+import { storedMsOf } from '../recovery/stream-lineage.ts';
 import { fetchOnce, type ViewTransport } from '../recovery/view-transfer.ts';
 import type { MetadataCapacity } from '../space/metadata-capacity.ts';
 import {
@@ -24,7 +23,6 @@ import {
   ANY_ACCESS_KEY,
   FLOOR_SUBJECT,
   METADATA_STREAM,
-  METADATA_SUBJECTS,
   TRUNCATION_SUBJECT,
 } from '../subjects.ts';
 import { removeView } from '../view/view-directory.ts';
@@ -107,12 +105,8 @@ export class ViewFollower implements TailFollower {
     const { connection, feed, trust } = this.#parts;
     const { position, positionMs } = feed;
     if (positionMs === undefined) return;
-    const client = new StreamClient(connection, METADATA_STREAM);
-    const outcome = await client.next(METADATA_SUBJECTS, position, METADATA_REQUEST_TIMEOUT_MS);
-    if (outcome.kind === 'unanswered') throw new PredastoreError('metadata-unavailable', outcome.reason);
-    if (outcome.kind === 'none') return;
-    const { sequence, storedMs } = outcome.message;
-    if (sequence !== position || storedMs === positionMs) return;
+    const storedMs = await storedMsOf(connection, position);
+    if (storedMs === undefined || storedMs === positionMs) return;
     const [theirs, ours] = [storedMs, positionMs].map((ms) => new Date(ms).toISOString());
     await trust.fence(
       `the stream has another history: its message ${position} is from ${theirs}, that of the view from ${ours}`,

@@ -14,6 +14,7 @@ import type { StreamAdmin, StreamState } from '../../bus/jetstream/stream-admin.
 import type { NodeId } from '../../core/ids.ts';
 import type { Clock } from '../../platform/clock.ts';
 import type { Logger } from '../../platform/log.ts';
+import { RepeatedNotice } from '../../platform/repeated-notice.ts';
 import type { MetadataLog } from '../log/metadata-log.ts';
 import { METADATA_STREAM } from '../subjects.ts';
 import type { View } from '../view/view.ts';
@@ -67,7 +68,7 @@ export class RollbackCheck {
   readonly #parts: RollbackParts;
   readonly #lastAnswers = new Map<NodeId, StoredData>();
   #sinceMs: number | undefined;
-  #notice = { reason: '', atMs: 0 };
+  readonly #notice = new RepeatedNotice(NOTICE_INTERVAL_MS);
 
   constructor(parts: RollbackParts) {
     this.#parts = parts;
@@ -160,11 +161,8 @@ export class RollbackCheck {
     const { plan, clock, logger } = this.#parts;
     if (!this.hasWaited) return false;
     this.state = state;
-    const nowMs = clock.monotonicMs();
-    if (reason !== this.#notice.reason || nowMs - this.#notice.atMs >= NOTICE_INTERVAL_MS) {
-      this.#notice = { reason, atMs: nowMs };
+    if (this.#notice.isDue(reason, clock.monotonicMs()))
       logger[state === 'behind' ? 'error' : 'warn']('this node does not serve', { reason });
-    }
     await plan.onWaiting(reason);
     return false;
   }
