@@ -1,14 +1,16 @@
-// `predastore recover` on one machine that has a part of its metadata: an outdated mirror, or a truncated
-// stream.
+// `predastore recover` on one machine that has a part of its metadata: an outdated mirror, a truncated
+// stream, or the records of shards.
 
 import { copyFile, mkdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import {
   CreateBucketCommand,
+  CreateMultipartUploadCommand,
   DeleteObjectCommand,
   GetObjectCommand,
   ListObjectsV2Command,
   PutObjectCommand,
+  UploadPartCommand,
 } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
 import { readDescription, writeDescription } from '../../../src/disks/history/disk-description.ts';
@@ -88,4 +90,19 @@ test('a rebuild includes the changes of a truncated stream', async () => {
   expect((await report()).replayed).toMatchObject({ isOutdated: false });
   await put('last', 'last');
   await caughtUp();
+});
+
+test('--complete-uploads does not replace an object with an abandoned upload', async () => {
+  for (const Key of ['last', 'uploaded']) {
+    const { UploadId } = await send(new CreateMultipartUploadCommand({ Bucket, Key }));
+    await send(new UploadPartCommand({ Bucket, Key, UploadId, PartNumber: 1, Body: 'part' }));
+  }
+  await machine.stop();
+  await machine.json('recover', '--rebuild', '--complete-uploads', '--apply');
+  await machine.start();
+  expect(await contents()).toMatchObject({ last: 'last', uploaded: 'part' });
+  expect(await report()).toMatchObject({
+    guessed: { names: ['kept/uploaded'] },
+    leftOpen: { names: ['kept/last'] },
+  });
 });
