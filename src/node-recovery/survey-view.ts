@@ -43,10 +43,14 @@ export async function surveyView(
   const { rebuilds, replacesView } = survey.options;
   const mirror = rebuilds || (replacesView && !isAlone) ? undefined : await bestMirror(survey, disks);
   const chosen = chooseLocally(survey, view, mirror);
+  if (mirror?.isOutdated !== true) return chosen;
   // An earlier run may have restored the view from this mirror.
-  const isOfMirror =
-    chosen.source === 'mirror' || (view?.stream === mirror?.stream && view?.applied === mirror?.applied);
-  return isOfMirror && mirror?.isOutdated === true ? { ...chosen, ...planAddition(survey, mirror) } : chosen;
+  const isOfMirror = chosen.source === 'mirror' || isAt(view, mirror);
+  return isOfMirror ? { ...chosen, ...planAddition(survey, mirror) } : chosen;
+}
+
+function isAt(view: FoundView | undefined, { stream, applied }: MirrorSummary): boolean {
+  return view?.stream === stream && view.applied === applied;
 }
 
 function planAddition({ losses }: Survey, mirror: FoundMirror): Pick<SurveyedView, 'outdatedMirror'> {

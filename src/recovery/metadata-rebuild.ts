@@ -208,6 +208,14 @@ class MetadataRebuild {
     this.#replay = stream && (await StreamReplay.open(stream, copy?.summary, this.#newestWriteMs()));
     await this.#copied?.load();
     const deleted = await this.#restoreBuckets();
+    await this.#restoreWrites();
+    const takenMs = copy?.summary.takenMs ?? 0;
+    await this.#copied?.snapshots.keepDeletedBuckets(deleted, new Date(takenMs).toISOString());
+    const replayed = stream && (await this.#replayStream(stream));
+    return { ...(await this.#report()), ...(replayed && { replayed }) };
+  }
+
+  async #restoreWrites(): Promise<void> {
     if (this.#plan.completesUploads) this.#findUploads();
     // Uploads after the objects: a completed one is held against what its key has.
     for (const isUpload of [false, true]) {
@@ -216,10 +224,6 @@ class MetadataRebuild {
       }
       await this.#filler.flush();
     }
-    const takenMs = copy?.summary.takenMs ?? 0;
-    await this.#copied?.snapshots.keepDeletedBuckets(deleted, new Date(takenMs).toISOString());
-    const replayed = stream && (await this.#replayStream(stream));
-    return { ...(await this.#report()), ...(replayed && { replayed }) };
   }
 
   #newestWriteMs(): number {

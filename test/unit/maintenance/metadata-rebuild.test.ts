@@ -1,31 +1,13 @@
 // Metadata made anew from sealed records: which write of a key counts, what is told of the others.
 
-import { mkdtemp, rm } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
-import { afterEach, beforeEach, expect, test } from '@jest/globals';
-import type {
-  BlobRecord,
-  BucketRecord,
-  ObjectRecord,
-  PartRecord,
-  UploadRecord,
-} from '../../../src/contracts/records.ts';
-import { composeVersionId, composeWriteId, nodeId, type WriteId } from '../../../src/core/ids.ts';
-import { verifyBackup, type VerifiedBackup } from '../../../src/recovery/backup-loader.ts';
-import { rebuildMetadata, type RebuildReport } from '../../../src/recovery/metadata-rebuild.ts';
-import { BackupDirectory } from '../../../src/recovery/backup-directory.ts';
-import { EmbeddedRecordTable } from '../../../src/recovery/embedded-record-table.ts';
+import { expect, test } from '@jest/globals';
+import type { ObjectRecord, PartRecord, UploadRecord } from '../../../src/contracts/records.ts';
+import { composeVersionId } from '../../../src/core/ids.ts';
+import { rebuildMetadata } from '../../../src/recovery/metadata-rebuild.ts';
 import { encodeObject, encodeRecord } from '../../../src/metadata/records/record-codec.ts';
+import { embeddedBucketOf } from '../../../src/objects/write/embedded-record.ts';
 import {
-  encodeEmbeddedRecord,
-  embeddedBucketOf,
-  type EmbeddedRecord,
-} from '../../../src/objects/write/embedded-record.ts';
-import {
-  bucketSubject,
   kmsKeySubject,
-  nodeSubject,
   objectSubject,
   partSubject,
   uploadSubject,
@@ -33,85 +15,25 @@ import {
 } from '../../../src/metadata/subjects.ts';
 import { scanParts } from '../../../src/metadata/view/upload-listing.ts';
 import { scanVersions } from '../../../src/metadata/view/version-listing.ts';
-import { View } from '../../../src/metadata/view/view.ts';
-import { systemClock } from '../../../src/platform/clock.ts';
-import { systemFiles } from '../../../src/platform/files.ts';
-import { silentLogger } from '../../../src/platform/log.ts';
+import {
+  BUCKET,
+  COPIED_MS,
+  NODES,
+  blobAt,
+  copied,
+  copyOf,
+  etagOf,
+  found,
+  objectOf,
+  put,
+  rebuild,
+  recordOf,
+  seals,
+  useRebuildBench,
+  view,
+} from '../../support/rebuild-bench.ts';
 
-const NODES = [1, 2, 3].map(nodeId);
-const BUCKET: BucketRecord = {
-  v: 1,
-  id: 'b1',
-  name: 'kept',
-  account: '000000000001',
-  region: 'r',
-  created: '2026-01-01T00:00:00.000Z',
-  state: 'active',
-  public: false,
-  declared: false,
-};
-let directory: string;
-let seals: EmbeddedRecordTable;
-let view: View;
-
-beforeEach(async () => {
-  directory = await mkdtemp(join(tmpdir(), 'rebuild-'));
-  seals = await EmbeddedRecordTable.open(join(directory, 'seals'));
-  view = await View.open({ directory: join(directory, 'view'), clock: systemClock, logger: silentLogger });
-});
-afterEach(async () => {
-  await seals.close();
-  await view.close();
-  await rm(directory, { recursive: true });
-});
-
-function blobAt(timeMs: number, salt = 0, size = 100_000): BlobRecord {
-  const write = composeWriteId(timeMs, NODES[0]!, Buffer.alloc(8, salt));
-  return { write, size, k: 2, m: 1, cell: 65_536, epoch: 1, nodes: NODES };
-}
-
-function objectOf(blob: BlobRecord, more: Partial<ObjectRecord> = {}): ObjectRecord {
-  const modified = new Date(Number.parseInt(blob.write.slice(0, 12), 16)).toISOString();
-  const { size } = blob;
-  return {
-    v: 1,
-    size,
-    etag: blob.write,
-    modified,
-    headers: {},
-    meta: {},
-    blobs: [blob],
-    request: 'q',
-    ...more,
-  };
-}
-
-function found(
-  write: WriteId,
-  sealed: EmbeddedRecord,
-  indices: readonly number[] = [0, 1, 2],
-  nodes = NODES,
-): void {
-  const seal = encodeEmbeddedRecord(sealed);
-  for (const index of indices) seals.add({ node: nodes[index]!, write, index, seal });
-}
-
-function put(key: string, record: ObjectRecord, indices?: readonly number[], bucket = BUCKET): void {
-  found(record.blobs[0]!.write, { bucket: bucket.id, key, in: embeddedBucketOf(bucket), record }, indices);
-}
-
-function rebuild(completesUploads = false, asked = NODES): Promise<RebuildReport> {
-  return rebuildMetadata({ seals, view, nodes: new Set(asked), completesUploads });
-}
-
-const recordOf = (subject) => {
-  const found = view.recordAt(subject);
-  return found && JSON.parse(found.record);
-};
-
-function etagOf(key: string, bucketId = 'b1'): string | undefined {
-  return recordOf(objectSubject(bucketId, key))?.etag;
-}
+useRebuildBench();
 
 test.each([false, true])('a rebuild is finalized only if the disks show that: %s', async (wasFinalized) => {
   await rebuildMetadata({ seals, view, nodes: new Set(NODES), completesUploads: false, wasFinalized });
@@ -278,49 +200,6 @@ test('a bucket that was deleted and made again is the later one', async () => {
   expect(await rebuild()).toMatchObject({ buckets: 1, objects: 1, nameless: 1 });
   expect(etagOf('k', 'b2')).toBeDefined();
 });
-
-const COPIED_MS = 100_000_000;
-
-/** What a copy has: made of a view of its own. */
-async function copyOf(records: readonly (readonly [string, Buffer])[]): Promise<VerifiedBackup> {
-  const source = await View.open({
-    directory: join(directory, 'source'),
-    clock: systemClock,
-    logger: silentLogger,
-  });
-  await source.adopt('the lost stream');
-  const known: readonly (readonly [string, Buffer])[] = [
-    [bucketSubject(BUCKET.name), encodeRecord({ ...BUCKET, settings: { tags: [{ Key: 'a', Value: 'b' }] } })],
-    ...NODES.map(
-      (id) =>
-        [
-          nodeSubject(id),
-          encodeRecord({ v: 1, id, host: 'h', port: 1, peerId: 'p', startedAt: 's' }),
-        ] as const,
-    ),
-    ...records,
-  ];
-  const messages = known.map(([subject, payload], at) => ({ subject, payload, sequence: at + 1 }));
-  const batch = { messages, applied: 5_000, safe: 5_000 };
-  source.decoded.anticipate(batch);
-  await source.apply(batch);
-  const snapshot = source.snapshot();
-  const pace = (): Promise<void> => Promise.resolve();
-  const shelf = new BackupDirectory(join(directory, 'copies'), systemFiles);
-  const { path } = await shelf.add({ snapshot, node: NODES[0]!, takenMs: COPIED_MS, pace });
-  snapshot.close();
-  await source.close();
-  return verifyBackup(path);
-}
-
-function copied(
-  key: string,
-  record: ObjectRecord,
-  indices: readonly number[] = [0, 1, 2],
-): readonly [string, Buffer] {
-  put(key, record, indices);
-  return [objectSubject('b1', key), encodeObject(record)];
-}
 
 test('on top of a copy: what is newer is added, what has no shards left is left out and told', async () => {
   const before = (salt: number): ObjectRecord => objectOf(blobAt(COPIED_MS - 1_000, salt));
@@ -535,82 +414,4 @@ test('a backup from before re-encoding finds the new shards, and keeps its tags,
   const expected = { tagged: { ...tagged, blobs: newFirst.blobs }, copy: newFirst, parts: newSecond };
   for (const [key, record] of Object.entries(expected))
     expect(recordOf(objectSubject('b1', key))).toEqual(record);
-});
-
-const HOUR = 3_600_000;
-
-/** A stream whose first change was stored at hour 1, and the others at hour 2. A null is a tombstone. */
-function rebuildWithStream(changes, { truncatedTo = 6_000, ...more } = {}) {
-  const messages = [['$KV.s3._b.1', null], ...changes].map(([subject, record], at) => ({
-    subject,
-    payload: record === null ? Buffer.alloc(0) : encodeRecord(record),
-    sequence: 6_001 + at,
-    storedMs: at === 0 ? HOUR : 2 * HOUR,
-  }));
-  const lastSequence = 6_000 + messages.length;
-  const stream = { created: 'the lost stream', truncatedTo, lastSequence, read: () => messages };
-  return rebuildMetadata({ seals, view, nodes: new Set(NODES), completesUploads: true, stream, ...more });
-}
-
-test('a key is named if the newest of its readable writes is a guess', async () => {
-  put('twice', objectOf(blobAt(1_000)));
-  put('twice', objectOf(blobAt(2_000)));
-  put('once', objectOf(blobAt(3_000)));
-  expect((await rebuild()).contested.names).toEqual(['kept/twice']);
-});
-
-test('a truncated stream overrules the shards', async () => {
-  const [old, tagged] = [objectOf(blobAt(1_000)), objectOf(blobAt(2_000), { tags: { a: 'b' } })];
-  put('old', old);
-  put('old', objectOf(blobAt(2 * HOUR)));
-  put('tagged', tagged);
-  put('tagged', objectOf(blobAt(3_000)));
-  put('deleted', objectOf(blobAt(4_000)));
-  const report = await rebuildWithStream([
-    [objectSubject('b1', 'tagged'), tagged],
-    [objectSubject('b1', 'deleted'), null],
-    [objectSubject('b1', 'copy'), old],
-  ]);
-  expect(['old', 'tagged', 'deleted', 'copy'].map((key) => etagOf(key))).toEqual([
-    old.etag,
-    tagged.etag,
-    undefined,
-    old.etag,
-  ]);
-  expect(report.replayed.uncommitted.names.toSorted()).toEqual(['kept/old', 'kept/tagged']);
-  expect(report.contested.count).toBe(0);
-});
-
-test('a truncated stream leaves no version twice, and none that it has deleted', async () => {
-  const bucket = { ...BUCKET, versioning: 'Enabled' };
-  const versions = (key, salt) =>
-    [1_000, 2_000].map((timeMs) => {
-      const versionId = composeVersionId(timeMs, Buffer.alloc(32, salt), undefined);
-      const record = objectOf(blobAt(timeMs, salt), { versionId });
-      put(key, record, undefined, bucket);
-      return record;
-    });
-  const [[committed], [kept, deleted]] = [versions('a', 1), versions('b', 2)];
-  await rebuildWithStream([
-    [objectSubject('b1', 'a'), committed],
-    [versionSubject('b1', deleted.versionId, 'b'), null],
-  ]);
-  expect([etagOf('a'), etagOf('b')]).toEqual([committed.etag, kept.etag]);
-  expect(recordOf(versionSubject('b1', committed.versionId, 'a'))).toBeUndefined();
-  expect(recordOf(versionSubject('b1', kept.versionId, 'b'))).toBeUndefined();
-});
-
-test('a backup and a stream that continues it leave nothing to guess', async () => {
-  const certain = objectOf(blobAt(1_000));
-  const copy = await copyOf([copied('k', certain)]);
-  put('k', objectOf(blobAt(2_000)));
-  const report = await rebuildWithStream([], { copy, truncatedTo: 5_000 });
-  expect([etagOf('k'), report.replayed.uncommitted.names]).toEqual([certain.etag, ['kept/k']]);
-});
-
-test('a stream that is much older than a write is not used', async () => {
-  const [first, later] = [objectOf(blobAt(HOUR)), objectOf(blobAt(3 * HOUR))];
-  put('k', later);
-  const report = await rebuildWithStream([[objectSubject('b1', 'k'), first]]);
-  expect([etagOf('k'), report.replayed.isOutdated]).toEqual([later.etag, true]);
 });
