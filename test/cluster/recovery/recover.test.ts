@@ -204,3 +204,16 @@ test('two machines go back to a backup that only the second has, and keep later 
   const report = JSON.parse(await readFile(join(first.nodeDir, 'rebuild-report.json'), 'utf8'));
   expect(report).toMatchObject({ nodes: [1, 2], objects: 1, copied: { node: 2 } });
 });
+
+test('two machines without a view keep the changes of their truncated stream', async () => {
+  await first.s3(8).send(new DeleteObjectCommand({ Bucket, Key: 'last' }));
+  objects.delete('last');
+  await onBoth((machine) => machine.stop());
+  await onBoth((machine) => remove(machine, 'view'));
+  await onBoth((machine) => recover(machine));
+  await onBoth((machine) => machine.start());
+  await expectAllObjects(second);
+  await expect(second.s3(8).send(new GetObjectCommand({ Bucket, Key: 'last' }))).rejects.toMatchObject({
+    name: 'NoSuchKey',
+  });
+});
