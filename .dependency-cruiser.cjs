@@ -22,7 +22,7 @@ const MAY_IMPORT = {
   watch: [...GROUND, 'bus', 'metadata'],
   service: [...GROUND, 'objects', 'buckets', 'auth', 'bus', 'rate-limits', 'watch'],
   events: [...GROUND, 'bus', 'metadata'],
-  recovery: [...GROUND, 'objects', 'metadata'],
+  recovery: [...GROUND, 'bus', 'objects', 'metadata'],
   maintenance: [...GROUND, 'recovery', 'objects', 'metadata', 'shards', 'segments'],
   health: [...GROUND, 'bus', 'client', 'metadata'],
   gateway: [...GROUND, 'client', 'auth'],
