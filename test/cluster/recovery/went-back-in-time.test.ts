@@ -117,10 +117,10 @@ test('a backup from before the join waits for the machine that it does not know'
 
 test('two of three members serve after a power failure, unless they were restored', async () => {
   await third.join(first);
-  await until(
-    async () => (await first.predastore('status', '--caught-up')).stdout.includes('on nodes 1, 2, 3'),
-    240_000,
-  );
+  await until(async () => {
+    const { code, stdout } = await first.predastore('status', '--caught-up');
+    return code === 0 && stdout.includes('metadata replicas are on nodes 1, 2, 3');
+  }, 240_000);
   await Promise.all(machines.all.map((machine) => machine.kill()));
   await Promise.all([first, second].map((machine) => backUp(machine, 'three')));
   await Promise.all([first.start(), second.start()]);
