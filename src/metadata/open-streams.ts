@@ -109,10 +109,13 @@ export async function openStreams(options: StreamsOptions, admin: StreamAdmin, v
   const replicas = replicasOf(options);
   const check = plan && new RollbackCheck({ ...parts, plan, connection, admin, replicas, clock });
   if (peers !== undefined) answerPeers(connection, self, () => storedDataOf(view, holdsShards, check));
+  // A backup that was made during the step to three members resumes that step, however long ago it ended.
+  const mayBeBackup = plan?.isOriginal === false && view.stream !== '';
   try {
     // The stream may be replaced while the node waits for its peers.
     for (;;) {
-      const isCurrent = (await succeed(options, admin, parts)) || options.isForming === true;
+      const isCreated = await succeed(options, admin, parts);
+      const isCurrent = options.isForming === true ? !mayBeBackup : isCreated;
       if (check === undefined || (await withRetries(options, () => check.look({ isCurrent })))) break;
       await clock.sleep(check.hasWaited ? WAITING_LOOK_MS : RECONNECT_LOOK_MS);
     }

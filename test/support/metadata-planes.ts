@@ -45,6 +45,7 @@ type Overrides = Partial<
     | 'servers'
     | 'restores'
     | 'isForming'
+    | 'rollback'
     | 'fileStoreBytes'
     | 'serverDisk'
     | 'streamMessages'

@@ -2,6 +2,7 @@
 
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { StreamAdmin } from '../../../src/bus/jetstream/stream-admin.ts';
+import { PredastoreError } from '../../../src/core/errors.ts';
 import { nodeId } from '../../../src/core/ids.ts';
 import { answerPeers } from '../../../src/metadata/recovery/peer-views.ts';
 import { RECONNECT_WAIT_MS, RollbackCheck } from '../../../src/metadata/recovery/rollback-check.ts';
@@ -57,4 +58,25 @@ test.each([
   expect(await look()).toEqual([false, 'behind']);
   answer(0);
   expect(await look()).toEqual([true, 'serving']);
+});
+
+test.each([
+  ['a backup waits for its peers', false, 'waiting for node 2'],
+  ['the original does not wait', true, 'serving'],
+])('during the step to three members, %s', async (_name, isOriginal, expected) => {
+  const earlier = await planes.open(nats.urls, 1);
+  await planes.close(earlier);
+  const rollback = {
+    peers: [{ id: nodeId(2), isMember: true, isAwaited: true }],
+    disks: [],
+    isMember: true,
+    isOriginal,
+    startsAlone: async () => false,
+    onWaiting: (reason) => Promise.reject(new PredastoreError('invalid-config', reason)),
+  };
+  const outcome = await planes.open(nats.urls, 1, earlier.directory, { isForming: true, rollback }).then(
+    () => 'serving',
+    (error) => `${error.message} ${error.cause?.message}`,
+  );
+  expect(outcome).toContain(expected);
 });
