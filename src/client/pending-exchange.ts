@@ -68,7 +68,8 @@ export class PendingExchange implements ReplyListener {
   onMessage(msg: BusMessage): void {
     if (isNoResponders(msg)) {
       const detail = { headers: { 'Retry-After': '1' } };
-      this.onFailure(new S3Error('ServiceUnavailable', 'No node answers this operation now.', detail));
+      const cause = new PredastoreError('peer-unreachable', 'no node is subscribed');
+      this.onFailure(new S3Error('ServiceUnavailable', 'No node answers this operation now.', detail, cause));
       return;
     }
     if (msg.data.length === 0 && msg.headers?.has(HEADER.alive) === true) return;

@@ -9,7 +9,7 @@
 // interrupted download resumes where it stopped (resuming-body.ts).
 //
 // Invariants:
-//   S1. Every failure is an S3Error. A method makes at most `attempts` attempts.
+//   S1. Every failure is an S3Error. A method makes at most `attempts` attempts, if that is given.
 //   S2. The store reads a request body to its end or releases it. The caller must read a reply body or call
 //       `return()` on it, as `break` does.
 
@@ -104,7 +104,7 @@ function assemble(caller: StoreCaller, close: () => Promise<void>): Store {
     name.charAt(0).toLowerCase() + name.slice(1),
     (input: object, options?: MethodOptions) => caller.run(name, input, options ?? {}),
   ]);
-  const closing = new AbortController();
+  const { closing } = caller;
   setMaxListeners(0, closing.signal);
   const watching = watchMethods({ run: caller.run.bind(caller), closed: closing.signal });
   // One entry per operation, as the type says; TypeScript cannot follow the names through a list.
@@ -117,6 +117,7 @@ function assemble(caller: StoreCaller, close: () => Promise<void>): Store {
 }
 
 class StoreCaller {
+  readonly closing = new AbortController();
   readonly #client: Client;
   readonly #options: StoreOptions;
 
@@ -130,7 +131,7 @@ class StoreCaller {
     const context = this.#contextOf(options);
     const source = operations[name].takesBody ? incomingBody(given ?? '', parameters) : undefined;
     const isSafe = operations[name].readOnly || context.idempotencyKey !== undefined;
-    const retry = new Retry(this.#options, options.signal);
+    const retry = new Retry(this.#options, options.signal, this.closing.signal);
     for (;;) {
       const body = source?.open();
       try {
@@ -167,7 +168,7 @@ class StoreCaller {
       first: { ...reply, body },
       parameters,
       verify: this.#options.verify ?? true,
-      retry: new Retry(this.#options, options.signal),
+      retry: new Retry(this.#options, options.signal, this.closing.signal),
       fetch: (more) =>
         this.#once(name, { ...parameters, ...more }, { ...options, context: this.#contextOf(options) }),
     });

@@ -125,6 +125,18 @@ describe('what fails for a moment', () => {
     await expect(store.listBuckets({})).rejects.toMatchObject({ code: 'ServiceUnavailable' });
     expect(calls).toHaveLength(4);
   });
+
+  test('is tried for longer while no node answers, unless the attempts are given or the store is closed', async () => {
+    await fixture.close();
+    fixture = new BusFixture(nats.urls);
+    const options = { servers: nats.urls, accountId: ACCOUNT };
+    const [limited, closed] = [await connectStore({ ...options, attempts: 6 }), await connectStore(options)];
+    const waiting = Promise.allSettled([store.listBuckets({}), closed.listBuckets({})]);
+    await expect(limited.listBuckets({})).rejects.toMatchObject({ code: 'ServiceUnavailable' });
+    await Promise.all([limited.close(), closed.close()]);
+    await fixture.node(1, { operations: [serve('ListBuckets', bench.table.ListBuckets)] });
+    expect(await waiting).toMatchObject([{ status: 'fulfilled' }, { status: 'rejected' }]);
+  });
 });
 
 describe('a body that breaks off', () => {
