@@ -55,19 +55,28 @@ function idOf(word: string): number {
   throw misuse(`"${word}" is not a node ID. See "predastore node list".`);
 }
 
+/** Prints on standard error what the change waits for, whenever that is something else. */
 async function untilComplete(calls: NodeCalls, first: Members): Promise<Members> {
   let members = first;
   let answeredMs = systemClock.monotonicMs();
+  let printed: string | undefined;
+  const print = (line: string): void => {
+    if (line !== printed) process.stderr.write(`${line}\n`);
+    printed = line;
+  };
+  if (first.change !== undefined) print(describeChange(first.change));
   while (members.change !== undefined) {
     await systemClock.sleep(POLL_MS);
     try {
       const next = await calls.askAny('AdminMetadata', {});
       // Any node may answer, also one that has not heard of the change yet.
       if (next.epoch >= members.epoch) members = next;
+      if (members.waiting !== undefined) print(`State: ${members.waiting}`);
       answeredMs = systemClock.monotonicMs();
     } catch (error) {
       const isTemporary = isPredastoreError(error) && error.retryable;
       if (!isTemporary || systemClock.monotonicMs() - answeredMs > UNANSWERED_MAX_MS) throw error;
+      print('State: waiting for a node to answer');
     }
   }
   return members;
@@ -83,17 +92,18 @@ function describe({ automatic, members, change, waiting }: Members): readonly st
       ...(member.running ? [] : ['the node does not answer']),
     ].join('  |  '),
   );
-  if (change !== undefined) {
-    const { adding, removing, since } = change;
-    const parts = [
-      ...(adding.length > 0 ? [`adding ${nodeList(adding)}`] : []),
-      ...(removing.length > 0 ? [`removing ${nodeList(removing)}`] : []),
-    ];
-    lines.push(`A change is in progress since ${since}: ${parts.join(', ') || 'completing the replicas'}.`);
-  }
+  if (change !== undefined) lines.push(describeChange(change));
   if (waiting !== undefined) lines.push(`State: ${waiting}`);
   lines.push(
     automatic ? 'The members follow the cluster as machines join.' : 'The members change only by command.',
   );
   return lines;
+}
+
+function describeChange({ adding, removing, since }: NonNullable<Members['change']>): string {
+  const parts = [
+    ...(adding.length > 0 ? [`adding ${nodeList(adding)}`] : []),
+    ...(removing.length > 0 ? [`removing ${nodeList(removing)}`] : []),
+  ];
+  return `A change is in progress since ${since}: ${parts.join(', ') || 'completing the replicas'}.`;
 }

@@ -7,7 +7,8 @@
 //   1. A running member loses its replicas only after the new members have joined, and each replica is copied
 //      before it is dropped. A stream shrinks by one replica at a time.
 //   2. A member keeps its server until JetStream has removed it from the meta group.
-//   3. The change ends when every stream has up-to-date replicas on the remaining members.
+//   3. The change ends when every stream has up-to-date replicas on the remaining members. It does not wait
+//      for a stopped member that it neither adds nor removes, because that one may be lost as well.
 
 import { adjustReplicas } from '../../bus/jetstream/replica-reconciler.ts';
 import type { ServerAdmin, ServerStanding } from '../../bus/jetstream/server-admin.ts';
@@ -54,10 +55,47 @@ export async function advanceChange(parts: StepParts, change: MemberChange): Pro
   if (evicting !== undefined) return evict(parts, evicting, standingOf(evicting));
   const lost = leaving.find((node) => !isUp(node));
   const missing = members.filter((node) => !leaving.includes(node) && !isUp(node));
-  if (lost !== undefined && (change.force === true || missing.length === 0))
+  if (lost !== undefined && (change.force === true || missing.length === 0)) {
+    await dropPlacements(parts);
     return editChange(layout, change, { ...change, evicting: lost.id });
-  if (missing.length > 0) return describeMissing(missing, parts.clock.nowMs() - Date.parse(change.since));
-  return advanceStreams(parts, change, leaving[0]);
+  }
+  if (missing.length === 0) return advanceStreams(parts, change, leaving[0]);
+  const needsMissing = leaving.length > 0 || missing.some(({ id }) => change.adding.includes(id));
+  return needsMissing ? describeMissing(parts, change, missing) : finishWithout(parts, change, missing);
+}
+
+/** JetStream replaces a lost replica only on a server with the tag, and the tag names the old members. */
+async function dropPlacements({ streams }: StepParts): Promise<void> {
+  const drop = async (stream: string): Promise<void> => {
+    const state = await streams.look(stream);
+    if (typeof state !== 'string' && state.isPlaced) await streams.dropPlacement(stream);
+  };
+  await Promise.all(OWN_STREAMS.map(drop));
+}
+
+/** The number of replicas changes only while all of them follow, so that still needs the missing members. */
+async function finishWithout(
+  parts: StepParts,
+  change: MemberChange,
+  missing: readonly NatsNode[],
+): Promise<Waiting> {
+  const { layout, streams } = parts;
+  const members = natsNodes(layout.config);
+  const running = members.filter((node) => !missing.includes(node)).map(natsServerName);
+  for (const stream of OWN_STREAMS) {
+    const state = await streams.state(stream);
+    if (state === undefined) continue;
+    const { configured } = state.replicas;
+    if (configured < replicaPlanOf(layout).replicas || configured > members.length)
+      return describeMissing(parts, change, missing);
+    // JetStream may have forgotten the names of the missing servers, so they are only counted.
+    const isCopied =
+      state.servers.length === configured &&
+      state.behind.length <= missing.length &&
+      !state.behind.some((server) => running.includes(server));
+    if (!isCopied) return describeCopying(stream);
+  }
+  return editChange(layout, change, undefined);
 }
 
 async function advanceStreams(
@@ -71,12 +109,20 @@ async function advanceStreams(
   return editChange(parts.layout, change, leaving && { ...change, evicting: leaving.id });
 }
 
-async function describeMissing(missing: readonly NatsNode[], waitedMs: number): Promise<string> {
-  const blocked = waitedMs < SERVER_START_MS ? undefined : await describeBlockedRoutes(missing);
+async function describeMissing(
+  { clock }: StepParts,
+  { since }: MemberChange,
+  missing: readonly NatsNode[],
+): Promise<string> {
   const waiting = `waiting for the NATS server of ${nodeList(missing.map(({ id }) => id))}`;
-  return blocked === undefined
-    ? waiting
-    : `${waiting}: ${blocked}. Remove a lost node with "metadata remove ID --force"`;
+  if (clock.nowMs() - Date.parse(since) < SERVER_START_MS) return waiting;
+  const blocked = await describeBlockedRoutes(missing);
+  const cause = blocked === undefined ? '' : `: ${blocked}`;
+  return `${waiting}${cause}. Remove a lost node with "metadata remove ID --force"`;
+}
+
+function describeCopying(stream: string): string {
+  return `waiting until the replicas of stream ${stream} are up to date`;
 }
 
 async function advanceStream(
@@ -89,7 +135,7 @@ async function advanceStream(
   if (state === undefined) return undefined;
   const { configured, following } = state.replicas;
   const staying = natsNodes(layout.config).length - (leaving === undefined ? 0 : 1);
-  const copying = `waiting until the replicas of stream ${stream} are up to date`;
+  const copying = describeCopying(stream);
   const isCalm = following === state.servers.length && following <= configured;
   if (isCalm && configured > staying) {
     await streams.shrink(stream, configured - 1);
