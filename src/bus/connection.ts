@@ -17,6 +17,7 @@ import {
   type Authenticator,
   type Msg,
   type NatsConnection,
+  type PublishOptions,
   type RequestOptions,
   type Status,
   type Subscription,
@@ -188,8 +189,8 @@ export class BusConnection {
   }
 
   /** Sends one message; it is lost when there is no connection just now. */
-  publish(subject: string, payload: Uint8Array | string): void {
-    if (this.#connected) this.nats.publish(subject, payload);
+  publish(subject: string, payload: Uint8Array | string, options?: PublishOptions): void {
+    if (this.#connected) this.nats.publish(subject, payload, options);
   }
 
   /** Like the library's `request`, but the lag of our own event loop does not count towards the timeout. */

@@ -47,6 +47,7 @@ export interface StatusSources {
   readonly certificate: Pick<ServedCertificate, 'expiresMs'> | undefined;
   /** Absent unless the node is a `[[host]]` with a meta node. */
   readonly statusPort?: { readonly problem: string | undefined } | undefined;
+  readonly traffic?: { readonly earlierNodes: readonly NodeId[] };
 }
 
 export async function adminStatusOf(sources: StatusSources): Promise<ReplyOf<'AdminStatus'>> {
@@ -102,9 +103,11 @@ const NATIVE_CORE: StatusFields = {
   ...(nativeCoreProblem !== undefined && { native_core_problem: nativeCoreProblem.slice(0, 1024) }),
 };
 
-function releaseOf({ metadata }: StatusSources): StatusFields {
+function releaseOf({ metadata, traffic }: StatusSources): StatusFields {
+  const nodes = [...(traffic?.earlierNodes ?? [])];
+  const earlier = nodes.length > 0 && { earlier_nodes: nodes };
   const finalized = metadata.members.isFinalized && { cluster_version: CLUSTER_VERSION };
-  return { ...RUNNING_RELEASE, cluster_version_max: CLUSTER_VERSION, ...finalized };
+  return { ...RUNNING_RELEASE, cluster_version_max: CLUSTER_VERSION, ...finalized, ...earlier };
 }
 
 function conflictsOf({ layout, metadata }: StatusSources): StatusFields {

@@ -304,7 +304,8 @@ export class NodeServices {
         ...roleHandlers({ config, metadata, identities }, this.#runtime),
         AdminDisks: disks.answer,
         AdminMetadata: members.answer,
-        AdminFinalizeUpgrade: () => finalizeUpgrade({ config, metadata, ask: askOverBus(bus), logger: log }),
+        AdminFinalizeUpgrade: () =>
+          finalizeUpgrade({ config, metadata, ask: askOverBus(bus), traffic: this.#traffic, logger: log }),
         AdminErasure: reencoding.answer,
         AdminFastReads: (request) => answerFastReads(fastReads, request),
         AdminConvertBucket: reencoding.convert,
@@ -375,7 +376,10 @@ export class NodeServices {
       () => startHealthMonitor({ config, bus, metadata, ring }, this.#runtime),
       (started) => started.stop(),
     );
-    return { adminStatus: () => adminStatusOf(sources), adminHealth: () => monitor.health() };
+    return {
+      adminStatus: () => adminStatusOf({ ...sources, traffic: this.#traffic }),
+      adminHealth: () => monitor.health(),
+    };
   }
 
   async #startMaintenance(

@@ -3,6 +3,7 @@
 // The state comes from the status of each node, so it is also available while no node runs this release.
 
 import {
+  earlierNodesWithoutStorage,
   refusalToFinalize,
   supportedVersionOf,
   upgradeStateOf,
@@ -49,6 +50,7 @@ function documentOf(upgradeState: UpgradeState, nodes: readonly NodeRelease[]): 
     cluster_version: clusterVersion,
     summary,
     next_step: nextStep,
+    earlier_nodes_without_storage: earlierNodesWithoutStorage(nodes),
     nodes: nodes.map(({ id, status }) => ({
       node: id,
       answers: status !== undefined,
@@ -69,6 +71,7 @@ function linesOf(state: UpgradeState, nodes: readonly NodeRelease[]): readonly s
         ? `node ${id}  does not answer`
         : `node ${id}  ${releaseText(status)}  supports cluster version ${supportedVersionOf(status)}`,
     ),
+    ...earlierNodesWithoutStorage(nodes).map((id) => `node ${id}  has no storage  runs an earlier release`),
     '',
     `Next step: ${state.nextStep ?? 'None.'}`,
   ];

@@ -1,4 +1,5 @@
-// Answers `s3.admin.finalize`: raises the cluster version once every storage node runs this release.
+// Answers `s3.admin.finalize`: raises the cluster version once every storage node, and every other node
+// that is running, runs this release.
 
 import { storageNodes, type Config } from '../../config/config.ts';
 import { CLUSTER_VERSION } from '../../contracts/cluster-version.ts';
@@ -14,6 +15,7 @@ interface FinalizeParts {
   readonly config: Config;
   readonly metadata: Pick<MetadataPlane, 'members' | 'version'>;
   readonly ask: AskNode;
+  readonly traffic: { untilAllAreHeard(): Promise<void> };
   readonly logger: Logger;
 }
 
@@ -31,6 +33,7 @@ export async function finalizeUpgrade(parts: FinalizeParts): Promise<ReplyOf<'Ad
 type Starts = ReadonlyMap<NodeId, string | undefined>;
 
 async function requireUpgradedNodes(parts: FinalizeParts, starts: Starts): Promise<void> {
+  await parts.traffic.untilAllAreHeard();
   const nodes = [...starts.keys()].map(async (id) => ({ id, status: await parts.ask(id, 'AdminStatus') }));
   const refusal = refusalToFinalize(upgradeStateOf(await Promise.all(nodes)));
   if (refusal !== undefined) throw new S3Error('InvalidRequest', refusal);

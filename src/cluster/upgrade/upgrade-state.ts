@@ -4,7 +4,7 @@
 
 import { CLUSTER_VERSION } from '../../contracts/cluster-version.ts';
 import type { ReplyOf } from '../../contracts/operations.ts';
-import type { NodeId } from '../../core/ids.ts';
+import { nodeId, type NodeId } from '../../core/ids.ts';
 import { nodeList } from '../../health/phrases.ts';
 import { predastoreVersion } from '../../platform/version.ts';
 
@@ -30,11 +30,21 @@ export function supportedVersionOf(status: ReplyOf<'AdminStatus'>): number {
   return status.cluster_version_max ?? (status.supports_reencoding === true ? 3 : 2);
 }
 
+/** Nodes without storage cannot be asked, so the storage nodes report those of an earlier release. */
+export function earlierNodesWithoutStorage(nodes: readonly NodeRelease[]): readonly NodeId[] {
+  const reported = new Set(nodes.flatMap(({ status }) => status?.earlier_nodes ?? []));
+  for (const { id } of nodes) reported.delete(id);
+  return [...reported].sort((a, b) => a - b).map((id) => nodeId(id));
+}
+
 export function upgradeStateOf(nodes: readonly NodeRelease[]): UpgradeState {
   const idsOf = (matches: (version: number | undefined) => boolean): readonly NodeId[] =>
     nodes.filter(({ status }) => matches(status && supportedVersionOf(status))).map(({ id }) => id);
   const silent = idsOf((version) => version === undefined);
-  const earlier = idsOf((version = CLUSTER_VERSION) => version < CLUSTER_VERSION);
+  const earlier = [
+    ...idsOf((version = CLUSTER_VERSION) => version < CLUSTER_VERSION),
+    ...earlierNodesWithoutStorage(nodes),
+  ];
   const later = idsOf((version = CLUSTER_VERSION) => version > CLUSTER_VERSION);
   const reports = nodes.flatMap(({ status }) => status ?? []);
   const stored = Math.max(0, ...reports.map((status) => status.cluster_version ?? 0));

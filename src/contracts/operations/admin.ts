@@ -111,6 +111,11 @@ export const adminStatus = operation('AdminStatus', {
       65_535,
       'The cluster version; absent until the upgrade to 0.4.0 is finalized.',
     ).optional(),
+    earlier_nodes: list(
+      65_535,
+      integer([1, 65_535]),
+      'Nodes, with or without storage, that it has lately seen run an earlier release; absent if there are none.',
+    ).optional(),
     native_core: text(
       64,
       '`loaded`, or why the native core is not: `disabled`, `missing`, `damaged` or `incompatible`.',

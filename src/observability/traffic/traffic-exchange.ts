@@ -3,8 +3,12 @@
 //
 // Each node publishes its samples on `s3.traffic.<node id>`. A node that starts requests the preceding hour
 // on `s3.traffic.hour.any`. Only nodes may publish on these subjects.
+//
+// Nodes without storage answer no requests, so a header of these messages is what shows their release.
 
+import { headers, type Msg } from '@nats-io/transport-node';
 import type { Bus } from '../../bus/connection.ts';
+import { CLUSTER_VERSION } from '../../contracts/cluster-version.ts';
 import type { ReplyOf } from '../../contracts/operations.ts';
 import { messageOf } from '../../core/errors.ts';
 import { nodeId, type NodeId } from '../../core/ids.ts';
@@ -20,6 +24,10 @@ const TOLD_AGAIN = 8;
 /** By then what all nodes did in a sample has been heard. */
 const SETTLED_MS = 2_000;
 const ANSWER_LIMIT_MS = 2_000;
+/** The highest cluster version that the sender supports. Releases before 0.4.0 do not send it. */
+const VERSION_HEADER = 'Predastore-Cluster-Version';
+/** A node that has sent nothing for this long has stopped. */
+const SILENCE_MS = 2 * SAMPLE_MS + SETTLED_MS;
 
 /** Since the node started. */
 type RepairTotals = Pick<ShardRepairTotals, 'rebuiltBytes' | 'movedBytes' | 'failures'>;
@@ -38,6 +46,9 @@ export class TrafficExchange {
   readonly #stopping = new AbortController();
   readonly #subscriptions: { unsubscribe(): void }[];
   readonly #running: Promise<unknown>;
+  readonly #startedMs: number;
+  /** When each node of an earlier release last sent a message. */
+  readonly #earlier = new Map<NodeId, number>();
   #repaired = NO_REPAIRS;
   #recent: readonly TimedSample[] = [];
 
@@ -47,12 +58,31 @@ export class TrafficExchange {
     this.#self = self;
     this.#runtime = runtime;
     this.#hour = new TrafficHistory(clock.nowMs());
-    const onMessage = ({ subject, data }: { readonly subject: string; readonly data: Uint8Array }): void => {
+    this.#startedMs = clock.monotonicMs();
+    const onMessage = ({ subject, data, headers: sent }: Msg): void => {
       const node = nodeId(Number(subject.slice(SUBJECT.length)));
+      if (Number(sent?.get(VERSION_HEADER)) >= CLUSTER_VERSION) this.#earlier.delete(node);
+      else this.#earlier.set(node, clock.monotonicMs());
       if (node !== self) this.#hour.add(node, samplesIn(data), clock.nowMs());
     };
     this.#subscriptions = [bus.control.subscribe(`${SUBJECT}*`, { onMessage })];
     this.#running = Promise.all([this.#tell(), this.#inherit()]);
+    // The others learn at once that this node was upgraded.
+    this.#publish();
+  }
+
+  /** The running nodes, with or without storage, whose release is earlier than this one. */
+  get earlierNodes(): readonly NodeId[] {
+    const sinceMs = this.#runtime.clock.monotonicMs() - SILENCE_MS;
+    return [...this.#earlier].flatMap(([node, heardMs]) => (heardMs > sinceMs ? node : []));
+  }
+
+  /** Resolves when this node has run long enough to have received a message from every running node. */
+  async untilAllAreHeard(): Promise<void> {
+    const { clock } = this.#runtime;
+    const leftMs = this.#startedMs + SAMPLE_MS + SETTLED_MS - clock.monotonicMs();
+    if (leftMs > 0) await clock.sleep(leftMs, this.#stopping.signal);
+    this.#stopping.signal.throwIfAborted();
   }
 
   /** What `s3.admin.traffic` is answered with. */
@@ -98,8 +128,14 @@ export class TrafficExchange {
         { slot, ...this.meter.take(), ...this.#repairs() },
       ];
       this.#hour.add(this.#self, this.#recent, clock.nowMs());
-      this.#bus.control.publish(SUBJECT + String(this.#self), JSON.stringify(this.#recent));
+      this.#publish();
     }
+  }
+
+  #publish(): void {
+    const sent = headers();
+    sent.set(VERSION_HEADER, String(CLUSTER_VERSION));
+    this.#bus.control.publish(SUBJECT + String(this.#self), JSON.stringify(this.#recent), { headers: sent });
   }
 
   #repairs(): { readonly repairedBytes: number; readonly failedRepairs: number } {

@@ -70,3 +70,18 @@ test('any node tells what all did, also one that is gone, and one that has just 
   expect(requestsOf(three)).toEqual(requestsOf(one));
   await Promise.all([one.stop(), three.stop()]);
 });
+
+test('a node of an earlier release is reported until it is upgraded or stops', async () => {
+  const one = await start(1);
+  const earlier = await fixture.plain();
+  await eventually(() => {
+    for (const id of [7, 8]) earlier.publish(`s3.traffic.${id}`, '[]');
+    return one.earlierNodes.length === 2;
+  });
+  await earlier.flush();
+  const seven = await start(7);
+  await eventually(() => one.earlierNodes.join() === '8');
+  await clock.advance(32_000);
+  expect(one.earlierNodes).toEqual([]);
+  await Promise.all([one.stop(), seven.stop()]);
+});

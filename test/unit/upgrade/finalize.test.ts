@@ -14,6 +14,8 @@ test.each([
   [[OURS, OURS], 'ready-to-finalize', 3, /upgrade finalize/],
   [[OURS, PREVIOUS], 'in-progress', 3, /Install release .* on node 2,/],
   [[PREVIOUS, OLDEST], 'in-progress', 2, /on nodes 1.*2,/],
+  [[OURS, { ...OURS, earlier_nodes: [1] }], 'ready-to-finalize', 3, /upgrade finalize/],
+  [[OURS, { ...OURS, earlier_nodes: [7] }], 'in-progress', 3, /Install release .* on node 7,/],
   [[OURS, undefined], 'unknown', undefined, /Start node 2/],
   [[FINALIZED, OURS, undefined], 'finalized', 4, /^$/],
   [[FINALIZED, PREVIOUS], 'finalized', 4, /Install release .* on node 2,/],
@@ -25,7 +27,7 @@ test.each([
 });
 
 /** Node 1 is in the file, node 2 only in the ring, and node 3 has only a member record. */
-function cluster(answer) {
+function cluster(answer, untilAllAreHeard = async () => undefined) {
   const records = [1, 3].map((id) => ({ id, startedAt: 'first' }));
   const members = {
     isFinalized: false,
@@ -36,6 +38,7 @@ function cluster(answer) {
     config: { nodes: [{ id: 1, storage: {} }] },
     metadata: { members, version: { finalize: async () => void (members.isFinalized = true) } },
     ask: async (id) => answer(id, records),
+    traffic: { untilAllAreHeard },
     logger: silentLogger,
   };
   return { members, finalize: () => finalizeUpgrade(parts) };
@@ -64,4 +67,12 @@ test('it can be repeated, also while nodes are down', async () => {
   expect(await finalize()).toEqual({ cluster_version: 4, changed: true });
   status = undefined;
   expect(await finalize()).toEqual({ cluster_version: 4, changed: false });
+});
+
+test('an earlier gateway without storage prevents it, also right after a restart', async () => {
+  let status = OURS;
+  const hear = async () => void (status = { ...OURS, earlier_nodes: [7] });
+  const { members, finalize } = cluster(() => status, hear);
+  await expect(finalize()).rejects.toThrow('an earlier release runs on node 7');
+  expect(members.isFinalized).toBe(false);
 });
