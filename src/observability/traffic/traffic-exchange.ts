@@ -6,8 +6,8 @@
 //
 // Nodes without storage answer no requests, so a header of these messages is what shows their release.
 
-import { headers, type Msg } from '@nats-io/transport-node';
-import type { Bus } from '../../bus/connection.ts';
+import type { Bus, SubscribeOptions } from '../../bus/connection.ts';
+import { singleHeader } from '../../bus/rpc/envelope.ts';
 import { CLUSTER_VERSION } from '../../contracts/cluster-version.ts';
 import type { ReplyOf } from '../../contracts/operations.ts';
 import { messageOf } from '../../core/errors.ts';
@@ -59,7 +59,7 @@ export class TrafficExchange {
     this.#runtime = runtime;
     this.#hour = new TrafficHistory(clock.nowMs());
     this.#startedMs = clock.monotonicMs();
-    const onMessage = ({ subject, data, headers: sent }: Msg): void => {
+    const onMessage: SubscribeOptions['onMessage'] = ({ subject, data, headers: sent }) => {
       const node = nodeId(Number(subject.slice(SUBJECT.length)));
       if (Number(sent?.get(VERSION_HEADER)) >= CLUSTER_VERSION) this.#earlier.delete(node);
       else this.#earlier.set(node, clock.monotonicMs());
@@ -133,9 +133,8 @@ export class TrafficExchange {
   }
 
   #publish(): void {
-    const sent = headers();
-    sent.set(VERSION_HEADER, String(CLUSTER_VERSION));
-    this.#bus.control.publish(SUBJECT + String(this.#self), JSON.stringify(this.#recent), { headers: sent });
+    const headers = singleHeader(VERSION_HEADER, String(CLUSTER_VERSION));
+    this.#bus.control.publish(SUBJECT + String(this.#self), JSON.stringify(this.#recent), { headers });
   }
 
   #repairs(): { readonly repairedBytes: number; readonly failedRepairs: number } {
