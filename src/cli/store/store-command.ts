@@ -105,7 +105,9 @@ export async function openStore(options: ConnectionOptions, environment: Environ
     ? undefined
     : await (await import('./node-store-options.ts')).nodeStoreOptions(configDir, environment);
   const servers = ofNode && { NATS_URL: ofNode.servers.join(',') };
-  return connectStore({ ...ofNode, ...storeOptionsOf(options, { ...environment, ...servers }) });
+  const given = storeOptionsOf(options, { ...environment, ...servers });
+  // By default the client waits a minute for a node. A command reports an unreachable store within seconds.
+  return connectStore({ attempts: 4, ...ofNode, ...given });
 }
 
 /**
