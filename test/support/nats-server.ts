@@ -6,7 +6,7 @@
 import { spawn, type ChildProcess } from 'node:child_process';
 import { randomInt } from 'node:crypto';
 import { once } from 'node:events';
-import { closeSync, openSync, readFileSync } from 'node:fs';
+import { closeSync, openSync } from 'node:fs';
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { createServer, type ListenOptions, type Server } from 'node:net';
 import { tmpdir } from 'node:os';
@@ -16,6 +16,7 @@ import { fileURLToPath } from 'node:url';
 
 import { ensureNatsServer } from '../../src/nats-server/nats-binary.ts';
 import { silentLogger } from '../../src/platform/log.ts';
+import { freezeProcess } from './freeze-process.ts';
 
 const CACHE_DIRECTORY = fileURLToPath(new URL('../../.cache', import.meta.url));
 const READY_TIMEOUT_MS = 30_000;
@@ -136,10 +137,7 @@ export class TestNatsServer {
 
   /** Freezes the process: its sockets stay open and silent. */
   pause(): void {
-    process.kill(this.pid, 'SIGSTOP');
-    // On a busy machine its threads go on for some milliseconds, long enough to acknowledge a write.
-    const state = (): string => readFileSync(`/proc/${this.pid}/stat`, 'latin1').replace(/^.*\) /s, '');
-    while (!state().startsWith('T'));
+    freezeProcess(this.pid);
   }
 
   resume(): void {

@@ -8,6 +8,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { json } from 'node:stream/consumers';
 import { eventually } from './bus-fixture.ts';
+import { freezeProcess } from './freeze-process.ts';
 import { isInstalled } from './outside-client.ts';
 
 const PROGRAM = process.env['VAULT_BIN'] ?? 'vault';
@@ -82,7 +83,8 @@ export class TestVault {
   }
 
   signal(name) {
-    this.#server.kill(name);
+    if (name === 'SIGSTOP') freezeProcess(this.#server.pid);
+    else this.#server.kill(name);
   }
 
   async close() {
