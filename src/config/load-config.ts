@@ -1,13 +1,15 @@
 // Loads a TOML file into a validated, frozen Config, or throws one `invalid-config` error that says what to
-// fix.
+// fix. A file with `[[host]]` entries may have an extra file beside it (extra-file.ts).
 //
 // Loading never uses the network. src/bin handles flags and environment variables, and passes overrides.
 
+import { lstatSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
 import { parse, TomlError } from 'smol-toml';
 import { isLoopback } from './address.ts';
 import { checkTopology } from './check-topology.ts';
 import { type Config, natsNodes, type SiteConfig } from './config.ts';
+import { extraFileOf, mergeExtraFile } from './extra-file.ts';
 import { adaptHostFile, isHostFile } from './host-file.ts';
 import {
   type ConfigOverrides,
@@ -21,6 +23,7 @@ import {
 } from './schema.ts';
 import { SITE } from './settings/access.ts';
 import { CONFIG_FILE, SETTINGS } from './settings/config-file.ts';
+import { spinifexNotices } from './spinifex-keys.ts';
 import { messageOf } from '../core/errors.ts';
 import { openTextFile, readSecretFile, textIn } from '../platform/text-file.ts';
 
@@ -30,14 +33,30 @@ const CONFIG_BYTES_MAX = 1024 * 1024;
 const INVISIBLE = /[\u00a0\u00ad\u2000-\u200f\u2028-\u202f\u205f\u2060\u3000\ufeff]/;
 const STRING_OR_COMMENT = /"(?:[^"\\]|\\.)*"|'[^']*'|#.*/g;
 
-/** Reads and checks `file`. Throws `invalid-config`, and nothing else, when it cannot be used. */
-export function loadConfig(file: string, overrides: ConfigOverrides = {}): Config {
+/**
+ * Reads and checks `file`. Throws `invalid-config`, and nothing else, when it cannot be used. `onFile`
+ * receives the path of every further file before it is read.
+ */
+export function loadConfig(
+  file: string,
+  overrides: ConfigOverrides = {},
+  onFile?: (path: string) => void,
+): Config {
   const notices: string[] = [];
   const warn = (notice: string): void => void notices.push(notice);
   const text = readConfigText(file, warn);
   const directory = dirname(resolve(file));
-  const readSecret = (path: string): string => readSecretFile(pathIn(directory, path), warn);
-  const config = parseConfig(text, { file, directory, overrides, readSecret });
+  const readSecret = (path: string): string => {
+    onFile?.(pathIn(directory, path));
+    return readSecretFile(pathIn(directory, path), warn);
+  };
+  const readExtra = (path: string): string | undefined => {
+    // A link to a missing file is an error, not an absent file.
+    if (lstatSync(path, { throwIfNoEntry: false }) === undefined) return undefined;
+    onFile?.(path);
+    return readConfigText(path, warn);
+  };
+  const config = parseConfig(text, { file, directory, overrides, readSecret }, readExtra);
   return notices.length === 0 ? config : deepFreeze({ ...config, notices: [...notices, ...config.notices] });
 }
 
@@ -59,15 +78,37 @@ function isForeignInCommentsOnly(bytes: Buffer): boolean {
   }
 }
 
+/** Returns the text of the extra file, or undefined if there is none. */
+type ReadExtra = (path: string) => string | undefined;
+
 /** The part of `loadConfig` that needs no disk. */
-export function parseConfig(text: string, source: ConfigSource): Config {
-  const root = new Section(source, parseToml(text, source.file));
-  if (isHostFile(root)) adaptHostFile(root);
-  else refuseUnknownKeys(root, SETTINGS);
+export function parseConfig(text: string, source: ConfigSource, readExtra?: ReadExtra): Config {
+  const main = new Section(source, parseToml(text, source.file));
+  if (!isHostFile(main)) refuseUnknownKeys(main, SETTINGS);
+  const root = isHostFile(main) ? readHostFile(main, readExtra) : main;
   if (!root.has('version')) root.refuse('version', 'is missing', 'Write version = 1.');
   const config = CONFIG_FILE.read(root);
-  checkTopology(config);
+  // These checks concern several settings, which may be in either file.
+  checkTopology(
+    root === main ? config : { ...config, file: `${source.file} with ${extraFileOf(source.file)}` },
+  );
   return deepFreeze({ ...config, notices: [...root.notices, ...noticesOfNodes(config)] });
+}
+
+/** Adapts a file with `[[host]]` entries, and merges its extra file into it. */
+function readHostFile(main: Section, readExtra: ReadExtra | undefined): Section {
+  main.notices.push(...spinifexNotices(main));
+  adaptHostFile(main);
+  const file = extraFileOf(main.source.file);
+  const text = readExtra?.(file);
+  if (text === undefined) return main;
+  const extra = new Section({ ...main.source, file }, parseToml(text, file));
+  if (!extra.has('version') || !extra.has('region')) return mergeExtraFile(main, extra);
+  const remedy = `Remove these two keys if it should extend ${main.source.file}`;
+  main.notices.push(
+    `${file} has no effect: with version and region, it is a separate configuration. ${remedy}`,
+  );
+  return main;
 }
 
 /** Parses the settings of a site that is added at run time. They are those of `[[site]]`, without files. */

@@ -44,6 +44,8 @@ export interface Setting<T = unknown, O extends Options = Options & object> {
   readonly settings?: Settings;
   /** The file has a `[[key]]` entry for each element. */
   readonly repeated?: true;
+  /** The key that identifies such an entry. */
+  readonly unique?: string | undefined;
   parse(value: unknown, section: Section, key: string): T;
 }
 
@@ -87,6 +89,8 @@ export interface ConfigSource {
   readonly overrides: ConfigOverrides;
   /** Reads the file that a setting names; the path may be relative to `directory`. */
   readonly readSecret: (path: string) => string;
+  /** For a key that comes from another file than `file`, its section there. */
+  readonly originOf?: (table: TomlTable, key: string) => Section | undefined;
 }
 
 /** One table of the file, with its position for messages. */
@@ -120,8 +124,14 @@ export class Section {
     return new Section(this.source, isTable(table) ? table : {}, this, header);
   }
 
+  /** The file that holds the key, and its position there. */
+  placeOf(key: string): string {
+    const origin = this.source.originOf?.(this.table, key) ?? this;
+    return `${origin.source.file}: ${`${origin.#path} ${key}`.trimStart()}`;
+  }
+
   refuse(key: string, problem: string, remedy: string): never {
-    refuseConfig(`${this.source.file}: ${`${this.#path} ${key}`.trimStart()}`, problem, remedy);
+    refuseConfig(this.placeOf(key), problem, remedy);
   }
 
   /** Existing files contain settings without effect, so those cause a warning instead of an error. */
@@ -130,7 +140,8 @@ export class Section {
   }
 
   warn(key: string, statement: string): void {
-    this.notices.push(`${this.#path} ${key} ${statement}`.trimStart());
+    const place = this.source.originOf?.(this.table, key)?.placeOf(key) ?? `${this.#path} ${key}`;
+    this.notices.push(`${place} ${statement}`.trimStart());
   }
 }
 
@@ -314,7 +325,7 @@ export function repeated<T>(
       return [parsed];
     });
   };
-  return { ...entry, options: { default: [] }, repeated: true, parse };
+  return { ...entry, options: { default: [] }, repeated: true, unique, parse };
 }
 
 /** A key of the file that no declaration has. */

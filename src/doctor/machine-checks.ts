@@ -69,7 +69,7 @@ export class MachineChecks {
       attempt('ports', () => checkPorts(config, node.id, this.#runtime)),
       attempt('udp-buffers', () => (usesQuic ? checkUdpBuffers(nativeCoreState === 'loaded') : [])),
       attempt('descriptors', () => checkDescriptors(pid)),
-      ...neededFiles(settings, directory, file.secretFiles).map((needed) =>
+      ...neededFiles(settings, directory, file.furtherFiles).map((needed) =>
         this.#onDisk('files', needed.path, () => checkFile(needed, user)),
       ),
       ...paths.map((path) => this.#onDisk('files', path, () => checkDirectory(path, user))),
@@ -109,7 +109,7 @@ export class MachineChecks {
 function neededFiles(
   settings: NodeSettings,
   directory: DataDirectory,
-  secretFiles: readonly string[],
+  furtherFiles: readonly string[],
 ): readonly NeededFile[] {
   const { config, encryptionKeyFile, previousEncryptionKeyFile, tls } = settings;
   const keys = new Set([encryptionKeyFile, clusterKeyFileOf(settings, directory), previousEncryptionKeyFile]);
@@ -121,7 +121,7 @@ function neededFiles(
   });
   const other = (path: string, exposingBits = 0): NeededFile => ({ path, exposingBits, isKey: false });
   return [
-    ...[config.file, ...new Set(secretFiles)].map((path) => other(path)),
+    ...[config.file, ...new Set(furtherFiles)].map((path) => other(path)),
     ...[...keys].flatMap((path) => (path === undefined ? [] : [keyFile(path)])),
     ...(tls === undefined ? [] : [other(tls.certFile), other(tls.keyFile, 0o007)]),
   ];
