@@ -7,6 +7,10 @@
 /** The account of the operators, which also holds the disks of Spinifex's virtual machines. */
 export const SYSTEM_ACCOUNT = '000000000000';
 
+/** Stands for all callers on a shared NATS system. It is a tenant with a lower limit. */
+export const SHARED_NATS_CLAIMANT = 'shared-nats';
+
+const SHARED_NATS_FRACTION = 1 / 4;
 const TENANT_SHARE_FACTOR = 16;
 /** The fraction of the capacity that only the system account may use. */
 const SYSTEM_RESERVE = 1 / 32;
@@ -31,6 +35,7 @@ export class Shares {
     const free = this.capacity * ceiling - this.#used - amount;
     if (account === SYSTEM_ACCOUNT) return free >= 0;
     const held = this.#byAccount.get(account) ?? 0;
+    if (account === SHARED_NATS_CLAIMANT && held >= this.capacity * SHARED_NATS_FRACTION) return false;
     return held <= TENANT_SHARE_FACTOR * (free - this.capacity * SYSTEM_RESERVE);
   }
 

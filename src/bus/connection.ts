@@ -9,6 +9,7 @@
 //   C3. Body streams never share a connection with control messages: `openBulk` opens a separate one.
 //   C4. `subscribe` logs and drops a message whose handler throws. An exception that reached the library
 //       would stop its read loop, and any sender can make header parsing throw.
+//   C5. On a shared system, `subscribe` drops a message whose reply subject is not allowed there.
 
 import {
   credsAuthenticator,
@@ -28,7 +29,7 @@ import { within, type Clock } from '../platform/clock.ts';
 import type { Logger } from '../platform/log.ts';
 import { backoffMs, type Random } from '../platform/random.ts';
 import { supervise } from '../platform/supervise.ts';
-import { connectWired, type ChunkWire, type WiredOptions } from './body/chunk-wire.ts';
+import { connectWired, type ChunkWire, type DialedServer, type WiredOptions } from './body/chunk-wire.ts';
 import {
   isEmbeddedServer,
   loginOptions,
@@ -38,6 +39,7 @@ import {
 import { inboxPrefixOf, loginOf } from './logins/login-subjects.ts';
 import { signChallenge } from './nkey.ts';
 import { Outbox } from './outbox.ts';
+import type { ReadPacer } from './read-pacer.ts';
 
 export type BusAuth =
   | { readonly kind: 'token'; readonly token: string }
@@ -74,6 +76,13 @@ export interface BusOptions {
   readonly inboxPrefix?: string;
   /** How long the first connection may take, all attempts together. */
   readonly connectTimeoutMs?: number;
+  /** For a NATS system that is not the cluster's own. Reads from it are paced (read-pacer.ts). */
+  readonly shared?: {
+    /** A peer may have us publish only to subjects that begin with one of these. */
+    readonly replyPrefixes: readonly string[];
+    /** It throws to end an attempt to connect. */
+    readonly checkServer: (server: DialedServer) => void;
+  };
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Logger;
@@ -83,6 +92,11 @@ export interface SubscribeOptions {
   readonly queue?: string;
   readonly onMessage: (msg: Msg) => void;
   readonly onError?: (error: Error) => void;
+}
+
+/** The pacer of a connection's current socket. */
+interface Pacing {
+  pacer?: ReadPacer;
 }
 
 type LostListener = (reason: PredastoreError) => void;
@@ -113,16 +127,24 @@ export class BusConnection {
   readonly outbox = new Outbox();
   /** Resolves when the connection is closed for good; with an error when `close` was not called. */
   readonly closed: Promise<Error | undefined>;
+  /** The last error that a server has reported since the connection was last made. */
+  lastError: string | undefined;
+  /** The first subject to which a server has refused a subscription. The library does not repeat it. */
+  refusedSubscription: string | undefined;
   readonly #log: Logger;
   readonly #clock: Clock;
+  readonly #replyPrefixes: readonly string[] | undefined;
+  readonly #pacing: Pacing;
   readonly #lostListeners = new Set<LostListener>();
   readonly #reconnectWaiters = new Set<() => void>();
   #connected = true;
   #closing = false;
   #maxPayloadBytes: number;
 
-  constructor(nats: NatsConnection, options: BusOptions) {
+  constructor(nats: NatsConnection, options: BusOptions, pacing: Pacing = {}) {
     this.nats = nats;
+    this.#replyPrefixes = options.shared?.replyPrefixes;
+    this.#pacing = pacing;
     this.login = isEmbeddedServer(nats.info) ? accessKeyOf(options) : undefined;
     const ownPrefix = this.login && inboxPrefixOf(loginOf(this.login.accessKeyId));
     this.inboxPrefix = options.inboxPrefix ?? ownPrefix ?? '_INBOX';
@@ -136,6 +158,16 @@ export class BusConnection {
   /** False while the client is looking for a server; what is published then is lost. */
   get connected(): boolean {
     return this.#connected;
+  }
+
+  /** Whether the server of a shared system has left much unread. */
+  get isBacklogged(): boolean {
+    return this.#pacing.pacer?.isBacklogged === true;
+  }
+
+  /** Whether this NATS system's own rule lets a peer name `subject`. `isReplySubject` applies as well. */
+  allowsReplyTo(subject: string): boolean {
+    return this.#replyPrefixes?.some((prefix) => subject.startsWith(prefix)) ?? true;
   }
 
   /** Resolves when there is a connection; rejects when there is none after `limitMs`. */
@@ -174,13 +206,23 @@ export class BusConnection {
     return () => this.#lostListeners.delete(listener);
   }
 
+  /** Calls `listener` whenever a lost connection is back. */
+  onReconnect(listener: () => void): () => void {
+    this.#reconnectWaiters.add(listener);
+    return () => this.#reconnectWaiters.delete(listener);
+  }
+
   subscribe(subject: string, { queue, onMessage, onError }: SubscribeOptions): Subscription {
     return this.nats.subscribe(subject, {
       ...(queue === undefined ? {} : { queue }),
       callback: (failure, msg) => {
         try {
-          if (failure === null) onMessage(msg);
-          else onError?.(failure);
+          if (failure !== null) {
+            this.refusedSubscription ??= subject;
+            onError?.(failure);
+          } else if (this.#replyPrefixes === undefined || !msg.reply || this.allowsReplyTo(msg.reply)) {
+            onMessage(msg);
+          }
         } catch (error) {
           this.#log.warn('dropped a NATS message because its handler failed', { subject, error });
         }
@@ -233,6 +275,7 @@ export class BusConnection {
       if (LOST_EVENTS.has(status.type)) this.#lose(`connection to NATS: ${status.type}`);
       if (status.type === 'reconnect') {
         this.#connected = true;
+        this.lastError = undefined;
         this.#maxPayloadBytes = this.nats.info?.max_payload ?? this.#maxPayloadBytes;
         for (const resolve of this.#reconnectWaiters) resolve();
       }
@@ -248,6 +291,7 @@ export class BusConnection {
         this.#log.debug(`NATS ${status.type}`);
         return;
       case 'error':
+        this.lastError = status.error.message;
         this.#log.warn('NATS reports an error', { reason: status.error.message });
         return;
       case 'disconnect':
@@ -343,7 +387,7 @@ async function openConnection(options: BusOptions, wire?: ChunkWire): Promise<Bu
   const deadlineMs = clock.monotonicMs() + (options.connectTimeoutMs ?? CONNECT_TIMEOUT_MS);
   for (let attempt = 0; ; attempt += 1) {
     try {
-      return new BusConnection(await connectWired(connectionOptions(options), wire), options);
+      return await connectOnce(options, wire);
     } catch (error) {
       const reason = messageOf(error);
       if (isPredastoreError(error) && error.code === 'invalid-config') throw error;
@@ -364,6 +408,18 @@ async function openConnection(options: BusOptions, wire?: ChunkWire): Promise<Bu
       await clock.sleep(waitMs);
     }
   }
+}
+
+async function connectOnce(options: BusOptions, wire?: ChunkWire): Promise<BusConnection> {
+  const { shared, clock } = options;
+  const pacing: Pacing = {};
+  const onSocket = (pacer: ReadPacer): void => void (pacing.pacer = pacer);
+  const guards = shared && { checkServer: shared.checkServer, pacing: { clock, onSocket } };
+  return new BusConnection(
+    await connectWired({ ...connectionOptions(options), ...guards }, wire),
+    options,
+    pacing,
+  );
 }
 
 /** A login that came too late for a busy server has the same name as a wrong one. */

@@ -25,6 +25,8 @@ default: the encryption key, or the [iam] key with [[host]] entries`,
   '--bind-system-key': "restrict Spinifex's system key to its policy and account",
   '--viperblock': `turn on write-once reads and full copies for Viperblock's chunks
 in the bucket predastore, unless it has fast-read options`,
+  '--shared-nats iam|URLS': `also serve S3 operations and bucket events on the NATS system
+of [iam], or on these servers; see [shared_nats]`,
   '--host ADDR': 'override the listen address of the S3 endpoint;\na number is treated as --node',
   '--port P': 'override the port of the S3 endpoint',
   '--bind-addr ADDR': 'override bind_addr of the [[host]] entry',

@@ -5,6 +5,7 @@ import { isLoopback } from '../config/address.ts';
 import { nodeOf, processNodes, type Config, type NodeConfig } from '../config/config.ts';
 import { loadConfig } from '../config/load-config.ts';
 import { withoutUndefined } from '../config/schema.ts';
+import { chooseSharedNats } from '../config/shared-nats-settings.ts';
 import type { NodeSettings } from '../config/node-settings.ts';
 import { findInstalledNode } from '../enrollment/installed-node.ts';
 import type { LogLevel } from '../platform/log.ts';
@@ -52,7 +53,15 @@ export function resolveSettings(
     bindSystemKey: isOn(textOf('bind-system-key')),
   });
   const node = chooseNode(config, integerOf(firstOf(sources, numberOfNode)), machineNames);
-  const settings = settingsOf({ config, node, environment }, textOf);
+  const shared = chooseSharedNats(
+    config,
+    node,
+    firstOf(sources, (source) => source('shared-nats')),
+  );
+  const settings = {
+    ...settingsOf({ config, node, environment }, textOf),
+    ...withoutUndefined({ sharedNats: shared.settings }),
+  };
   const binary = environment['NATS_SERVER_BIN'] ?? ofNode['NATS_SERVER_BIN'];
   return {
     settings: binary === undefined ? settings : { ...settings, natsServerBinary: binary },
@@ -61,6 +70,7 @@ export function resolveSettings(
       ...unknownVariables({ ...ofNode, ...environment }),
       ...unusedCertificate(settings),
       ...unusedPreset(settings),
+      ...(shared.notice === undefined ? [] : [shared.notice]),
     ],
   };
 }

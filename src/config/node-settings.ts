@@ -1,6 +1,7 @@
 // The inputs of a node: the shared configuration, its identity, its file paths and its runtime dependencies.
 
 import type { Config, NodeConfig } from './config.ts';
+import type { SharedNatsSettings } from './shared-nats-settings.ts';
 import type { Clock } from '../platform/clock.ts';
 import type { Logger, LogLevel } from '../platform/log.ts';
 import type { Metrics } from '../platform/metrics.ts';
@@ -25,6 +26,8 @@ export interface NodeSettings {
   readonly besideGoData?: boolean;
   /** Give Spinifex's volume bucket the fast-read options for Viperblock, if it has none. */
   readonly viperblock?: boolean;
+  /** Another NATS system on which the node serves S3 operations. */
+  readonly sharedNats?: SharedNatsSettings;
   /** Of the S3 endpoint. Absent: a local authority makes one in the data directory. */
   readonly tls?: { readonly certFile: string; readonly keyFile: string };
   /** A nats-server to use instead of the one on PATH or in the cache. */

@@ -216,6 +216,7 @@ export class NodeServices {
       oidc: createOidc({ config, metadata, clusterKey: authorities.clusterKey }, this.#runtime),
       changeFeed: new ChangeFeed({ ...this.#runtime, metadata, tokens: authorities.positionTokens }),
       adminReplication: replication.answer,
+      sharedNats: this.#settings.sharedNats,
     };
     const rateLimits = await this.#startRateLimits({ bus, metadata });
     const plan = { ...edges, ...tickets, ...admin, ...made, layout, rateLimits, usage: metadata.usage };

@@ -113,6 +113,7 @@ export class BulkLink {
   /** Whether the peer that writes to our subject `own` may have us publish to `subject`. */
   isPeerSubject(own: string, subject: string | undefined): subject is string {
     if (this.#connection.login !== undefined) return isLoginStreamSubject(subject);
+    if (subject !== undefined && !this.#connection.allowsReplyTo(subject)) return false;
     const isForLogins = this.#wire.idTokens > 1;
     return isReplySubject(subject, isForLogins ? own.slice(this.#base.length).split('.', 1)[0] : undefined);
   }

@@ -24,7 +24,9 @@ import {
 import { NodeTransport, nodeResolveHost } from '@nats-io/transport-node/lib/node_transport.js';
 
 import { STREAM_CHUNK_BYTES_MAX } from '../../core/limits.ts';
+import type { TimeoutClock } from '../../platform/clock.ts';
 import { trustedAuthorities, trustedContext } from '../../platform/trusted-authorities.ts';
+import { ReadPacer } from '../read-pacer.ts';
 import { ChunkFilter, type ChunkPiece } from './chunk-filter.ts';
 
 const LINE_END = Buffer.from('\r\n');
@@ -87,10 +89,13 @@ export type WiredOptions = NodeConnectionOptions & {
   chunkWire?: ChunkWire;
   /** Called at every attempt to connect. It throws to end the attempt. */
   checkServer?: (server: DialedServer) => void;
+  /** If present, reads are paced. `onSocket` receives the pacer of each new socket. */
+  pacing?: { readonly clock: TimeoutClock; readonly onSocket: (pacer: ReadPacer) => void };
 };
 
 class WiredTransport extends NodeTransport {
   #info: ServerInfo | undefined;
+  #pacer: ReadPacer | undefined;
 
   override async peekInfo(): Promise<ServerInfo> {
     this.#info = await super.peekInfo();
@@ -118,18 +123,43 @@ class WiredTransport extends NodeTransport {
 
   override setupHandlers(): void {
     super.setupHandlers();
-    const { chunkWire, checkServer } = this.options as WiredOptions;
+    const { chunkWire, checkServer, pacing } = this.options as WiredOptions;
     checkServer?.({
       info: this.#info,
       isEncrypted: this.isEncrypted(),
       address: this.socket.remoteAddress ?? '',
     });
+    const pacer = pacing && new ReadPacer(this.socket, pacing.clock);
+    this.#pacer = pacer;
+    if (pacer !== undefined) pacing?.onSocket(pacer);
     if (chunkWire === undefined) return;
     this.socket.removeAllListeners('data');
     chunkWire.attach(this.socket, (bytes) => {
       this.yields.push(bytes);
       this.signal.resolve();
     });
+    if (pacer === undefined) return;
+    this.socket.prependListener('data', () => pacer.begin());
+    this.socket.on('data', () => pacer.end());
+  }
+
+  override [Symbol.asyncIterator](): AsyncIterableIterator<Uint8Array> {
+    return this.#pacer === undefined ? this.iterate() : paced(this.iterate(), this.#pacer);
+  }
+
+  /** The library first waits for what is unsent, which a server that has stopped reading never takes. */
+  override disconnect(): void {
+    if (this.#pacer === undefined || this.done) super.disconnect();
+    else this.socket.destroy();
+  }
+}
+
+/** The library parses a read and calls its subscribers before it asks for the next one. */
+async function* paced(reads: AsyncIterable<Uint8Array>, pacer: ReadPacer): AsyncGenerator<Uint8Array> {
+  for await (const bytes of reads) {
+    pacer.begin();
+    yield bytes;
+    pacer.end();
   }
 }
 

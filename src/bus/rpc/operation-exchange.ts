@@ -106,6 +106,12 @@ export class OperationExchange {
     }
   }
 
+  /** Instead of `run`: replies with `error` without reading the request, and returns its code. */
+  refuse(error: S3Error): string {
+    this.#context = { requestId: this.#parts.newRequestId() };
+    return this.#replyError(error);
+  }
+
   /** Tells a caller that asked for it that we are still at work. */
   sayAlive(nowMs: number): void {
     const { alive } = this.#accept;
@@ -175,6 +181,11 @@ export class OperationExchange {
           claims: () => body.claims,
         };
       case 'stream':
+        if (!this.#parts.allowsReplyTo(body.ack))
+          throw new S3Error(
+            'ValidationError',
+            `${HEADER.send} needs an inbox subject of this NATS system as ack`,
+          );
         return {
           lengthBytes: body.lengthBytes,
           bytes: new LazyBytes(

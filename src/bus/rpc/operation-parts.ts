@@ -61,6 +61,7 @@ export interface ServerParts {
   readonly callers: CallerCheck | undefined;
   readonly logins: LoginCallers | undefined;
   maxPayloadBytes(): number;
+  allowsReplyTo(subject: string): boolean;
   newRequestId(): string;
   /** Publishes on the control connection; a reply that cannot be sent is logged, not thrown. */
   publish(subject: string, payload: Uint8Array | string, headers: MsgHdrs): void;

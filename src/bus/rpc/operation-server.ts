@@ -13,8 +13,9 @@
 //       routes those requests to other nodes. It still serves admin operations and its node-specific
 //       subjects.
 //   O7. The subjects of logins are served only with `logins`, and only for user operations.
+//   O8. With `heldMax`, a request above that limit gets SlowDown before anything of it is parsed.
 
-import type { Msg, MsgHdrs, Subscription } from '@nats-io/transport-node';
+import type { Msg, MsgHdrs, MsgImpl, Subscription } from '@nats-io/transport-node';
 
 import type { Admission } from '../../admission/admission.ts';
 import { PredastoreError } from '../../core/errors.ts';
@@ -28,6 +29,7 @@ import {
   OPERATIONS_RUNNING_MAX,
 } from '../../core/limits.ts';
 import { s3ErrorOf } from '../../contracts/s3-error-of.ts';
+import { S3Error } from '../../contracts/s3-errors.ts';
 import { subjectAtNode, type OperationName } from '../../contracts/operations.ts';
 import { untilTickMs, settledWithin } from '../../platform/clock.ts';
 import { Limiter } from '../../platform/limiter.ts';
@@ -72,12 +74,17 @@ export interface OperationServerOptions {
   readonly cannotServe?: () => string | undefined;
   /** Called by `stop` when no more requests arrive, so that it need not wait for long polls. */
   readonly endLongPolls?: () => void;
+  /** The subjects that address this node are not served. */
+  readonly generalSubjectsOnly?: true;
+  /** Limits the requests that were received and not yet answered, and the size of their messages. */
+  readonly heldMax?: { readonly requests: number; readonly bytes: number; readonly onRefusal: () => void };
 }
 
 const SERVICE_NAME = 'predastore';
 const SERVICE_DESCRIPTION = 'S3 operations of a Predastore node';
 const SWEEP_MS = CALL_ALIVE_INTERVAL_MS / 4;
 const SERVING_CHECK_MS = 250;
+const TOO_MANY = new S3Error('SlowDown', undefined, { headers: { 'Retry-After': '1' } });
 
 interface Listening {
   readonly operation: ServedOperation;
@@ -97,6 +104,7 @@ export class OperationServer implements DirectCalls {
   readonly #service: MicroService;
   readonly #seconds: HistogramMetric;
   #directCalls = 0;
+  #heldBytes = 0;
   #whenIdle: (() => void)[] = [];
 
   constructor(options: OperationServerOptions) {
@@ -115,6 +123,7 @@ export class OperationServer implements DirectCalls {
       callers: options.callers,
       logins: options.logins,
       maxPayloadBytes: () => bus.control.maxPayloadBytes,
+      allowsReplyTo: (subject) => bus.control.allowsReplyTo(subject),
       newRequestId: () => bus.random.bytes(8).toString('hex').toUpperCase(),
       publish: (subject, payload, headers) => this.#publish(subject, payload, headers),
     };
@@ -225,6 +234,7 @@ export class OperationServer implements DirectCalls {
     const listening = { operation, stats };
     this.#listening.set(description.name, listening);
     if (!isShared(operation)) this.#subscriptions.push(...this.#subscribeGeneral(listening));
+    if (this.#options.generalSubjectsOnly === true) return;
     const own = subjectAtNode(description, this.#options.node);
     this.#subscriptions.push(this.#subscribe(own, undefined, listening));
   }
@@ -275,17 +285,30 @@ export class OperationServer implements DirectCalls {
       return;
     }
     const exchange = new OperationExchange(this.#parts, listening.operation, msg, msg.reply);
+    const { heldMax } = this.#options;
+    if (
+      heldMax !== undefined &&
+      (this.#exchanges.size >= heldMax.requests || this.#heldBytes >= heldMax.bytes)
+    ) {
+      heldMax.onRefusal();
+      listening.stats.record(0, exchange.refuse(TOO_MANY));
+      return;
+    }
+    // Unlike `data`, this includes the headers.
+    const bytes = heldMax === undefined ? 0 : (msg as MsgImpl).size();
+    this.#heldBytes += bytes;
     this.#exchanges.add(exchange);
     this.#sweep.start();
-    supervise(this.#run(exchange, listening), this.#parts.log, 'answering a request');
+    supervise(this.#run(exchange, listening, bytes), this.#parts.log, 'answering a request');
   }
 
-  async #run(exchange: OperationExchange, listening: Listening): Promise<void> {
+  async #run(exchange: OperationExchange, listening: Listening, bytes: number): Promise<void> {
     const startedMs = this.#parts.clock.monotonicMs();
     try {
       this.#count(listening, startedMs, await exchange.run());
     } finally {
       this.#exchanges.delete(exchange);
+      this.#heldBytes -= bytes;
       this.#noteIdle();
     }
   }

@@ -18,7 +18,12 @@ import {
 } from '../schema.ts';
 
 export const NATS_URL = /^(nats|tls|ws|wss):\/\/[^\s/@]+$/;
-const SUBJECT_TOKEN = matching(/^[A-Za-z0-9_-]{1,64}$/, '1 to 64 letters, digits, "_" or "-"');
+export const NATS_URLS = each(
+  NATS_URL,
+  'a NATS address',
+  'Write it like "nats://10.0.0.1:4222", without credentials.',
+);
+export const SUBJECT_TOKEN = matching(/^[A-Za-z0-9_-]{1,64}$/, '1 to 64 letters, digits, "_" or "-"');
 const GIB = 1024 ** 3;
 
 export type Login =
@@ -30,12 +35,18 @@ export type Login =
   | { readonly kind: 'token-text'; readonly token: string }
   | { readonly kind: 'password'; readonly user: string; readonly passwordFile: string };
 
-const LOGIN = {
+export const LOGIN = {
   nkey_seed_file: path('NKEY seed file. Use one login method: NKEY, credentials, token or password.', {}),
   credentials_file: path('NATS .creds file.', {}),
   token_file: path('Token file.', {}),
   user: text('User name.', {}),
   password_file: path('Password file for `user`.', {}),
+};
+
+export const TLS = {
+  tls_ca: path('CA certificate of the external servers.', { as: 'caFile' }),
+  tls_cert: path('Client certificate.', { as: 'certFile' }),
+  tls_key: path('Private key for `tls_cert`.', { as: 'keyFile' }),
 };
 
 const MONITOR_URLS = list(
@@ -50,12 +61,10 @@ const MONITOR_URLS = list(
 const SETTINGS = {
   urls: list('External servers, such as "tls://nats.example.org:4222".', {
     default: [],
-    check: each(NATS_URL, 'a NATS address', 'Write it like "nats://10.0.0.1:4222", without credentials.'),
+    check: NATS_URLS,
   }),
   ...LOGIN,
-  tls_ca: path('CA certificate of the external servers.', { as: 'caFile' }),
-  tls_cert: path('Client certificate.', { as: 'certFile' }),
-  tls_key: path('Private key for `tls_cert`.', { as: 'keyFile' }),
+  ...TLS,
   system: optional(
     table(
       "Login to the system account of external servers. With several servers, nodes use it to confirm the stream leader. Without it, each read waits for the servers' disks.",
@@ -119,31 +128,33 @@ export const NATS = table(
   'The control plane. By default, nodes run the `db` servers with derived credentials. Set `urls` to use external servers.',
   SETTINGS,
   (fields, section) => {
-    const {
-      nkeySeedFile,
-      credentialsFile,
-      tokenFile,
-      user,
-      passwordFile,
-      caFile,
-      certFile,
-      keyFile,
-      ...rest
-    } = fields;
-    const login = resolveLogin(
-      withoutUndefined({ nkeySeedFile, credentialsFile, tokenFile, user, passwordFile }),
-      section,
-    );
-    if ((certFile === undefined) !== (keyFile === undefined))
-      section.refuse('tls_cert', 'and tls_key belong together', 'Give both or none.');
-    const tls =
-      (caFile ?? certFile) === undefined ? undefined : withoutUndefined({ caFile, certFile, keyFile });
+    const nats = resolveConnection(fields, section);
     if (fields.urls.length > 0) checkExternal(fields, section);
-    else checkEmbedded(login.kind !== 'none' || tls !== undefined, section);
+    else checkEmbedded(nats.login.kind !== 'none' || nats.tls !== undefined, section);
     checkDurability(fields, section);
-    return { ...rest, login, tls };
+    return nats;
   },
 );
+
+type ConnectionFields = Fields<typeof LOGIN & typeof TLS>;
+
+/** Replaces the fields of `LOGIN` and `TLS` with `login` and `tls`. */
+export function resolveConnection<T extends ConnectionFields>(
+  fields: T,
+  section: Section,
+): Omit<T, keyof ConnectionFields> & { readonly login: Login; readonly tls: Fields<typeof TLS> | undefined } {
+  const { nkeySeedFile, credentialsFile, tokenFile, user, passwordFile, caFile, certFile, keyFile, ...rest } =
+    fields;
+  const login = resolveLogin(
+    withoutUndefined({ nkeySeedFile, credentialsFile, tokenFile, user, passwordFile }),
+    section,
+  );
+  if ((certFile === undefined) !== (keyFile === undefined))
+    section.refuse('tls_cert', 'and tls_key belong together', 'Give both or none.');
+  const tls =
+    (caFile ?? certFile) === undefined ? undefined : withoutUndefined({ caFile, certFile, keyFile });
+  return { ...rest, login, tls };
+}
 
 function resolveLogin(fields: Fields<typeof LOGIN>, section: Section): Login {
   const { nkeySeedFile, credentialsFile, tokenFile, user, passwordFile } = fields;

@@ -166,6 +166,10 @@ export const adminStatus = operation('AdminStatus', {
       'Whether it last found Vault reachable and unsealed; absent without `[vault]`.',
     ).optional(),
     vault_problem: text(1024, 'Why it cannot use Vault; absent if it can.').optional(),
+    shared_nats_up: flag(
+      'Whether it serves S3 operations on a shared NATS system now; absent if it has none.',
+    ).optional(),
+    shared_nats_problem: text(1024, 'Why it does not, or not all of them; absent if it does.').optional(),
     webhooks: counter('Webhooks in its metadata view; absent if there are none.').optional(),
     node_status_problem: text(
       1024,

@@ -6,7 +6,11 @@ import { principalArnOf } from '../../auth/credentials.ts';
 import { SignatureVerifier } from '../../auth/sigv4.ts';
 import { createSnapshotBuckets } from '../../buckets/snapshot-buckets.ts';
 import type { Bus } from '../../bus/connection.ts';
-import { serveOperations, type OperationServer } from '../../bus/rpc/operation-server.ts';
+import {
+  serveOperations,
+  type OperationServer,
+  type OperationServerOptions,
+} from '../../bus/rpc/operation-server.ts';
 import type { TicketRegistry } from '../../bus/body/ticket-registry.ts';
 import type { ClusterLayout } from '../../cluster/layout/cluster-layout.ts';
 import type { Config } from '../../config/config.ts';
@@ -33,7 +37,7 @@ import { createService, type OperationTable, type ServiceParts } from '../../ser
 import type { StsSource } from '../../service/sts/sts-parts.ts';
 import { tracedHandler } from '../../observability/tracing/traced-parts.ts';
 import { streamReplicas } from '../../nats-server/stream-replicas.ts';
-import type { Runtime } from '../../config/node-settings.ts';
+import type { NodeSettings, Runtime } from '../../config/node-settings.ts';
 import { predastoreVersion } from '../../platform/version.ts';
 import type { ChangeFeed } from '../../watch/change-feed.ts';
 import type { AccessLog } from './start-access-log.ts';
@@ -41,6 +45,7 @@ import type { Identities } from './start-identities.ts';
 import { withLoginChecks, natsLoginsOf } from './start-nats-logins.ts';
 import type { Stores } from './start-objects.ts';
 import type { Oidc } from './start-oidc.ts';
+import { startSharedNats } from './start-shared-nats.ts';
 import { snapshotParts, withScheduler } from './start-snapshot-schedules.ts';
 import { stsParts } from './start-sts.ts';
 
@@ -76,6 +81,7 @@ export interface ServicePlan extends ServerPlan {
   readonly changeFeed: ChangeFeed;
   readonly usage: NonNullable<ServiceParts['usage']>;
   readonly rateLimits: NonNullable<ServiceParts['rateLimits']>;
+  readonly sharedNats: NodeSettings['sharedNats'];
 }
 
 export async function startService(
@@ -135,7 +141,7 @@ export async function startService(
   // What was done while there was room is answered again without any.
   const answered = withIdempotency(checked, startAnswerBook(plan, runtime), parts.sessions);
   const logins = natsLoginsOf(plan, parts);
-  const server = await serve({ ...plan, logins }, withAccessLog(answered, plan.accessLog), runtime);
+  const server = await serveEverywhere({ ...plan, logins }, withAccessLog(answered, plan.accessLog), runtime);
   return withLoginChecks(withScheduler(server, parts, runtime), plan.bus, logins);
 }
 
@@ -156,28 +162,65 @@ export function startFencedService(plan: ServerPlan, runtime: Runtime): Promise<
   return serve(plan, requireValidSessions(parts, table), runtime);
 }
 
+/** Serves on the cluster's own NATS system, and on the shared one if there is one. */
+async function serveEverywhere(
+  plan: ServerPlan & Pick<ServicePlan, 'sharedNats'>,
+  handlers: OperationTable,
+  runtime: Runtime,
+): Promise<Pick<OperationServer, 'direct' | 'stop'>> {
+  const { sharedNats } = plan;
+  if (sharedNats === undefined) return serve(plan, handlers, runtime);
+  const callers = new BusCallers({ trust: sharedNats.trust, verifier: verifierOf(plan, runtime) });
+  const service = { ...serviceOf(plan, handlers, runtime), callers };
+  const shared = startSharedNats(sharedNats, { ...plan, service }, runtime);
+  const AdminStatus: OperationHandler = async (call) => ({
+    result: { ...(await handlers.AdminStatus(call)).result, ...shared.status() },
+  });
+  try {
+    const own = await serve(plan, { ...handlers, AdminStatus }, runtime);
+    return {
+      direct: own.direct.bind(own),
+      stop: async (graceMs) => void (await Promise.all([shared.stop(graceMs), own.stop(graceMs)])),
+    };
+  } catch (error) {
+    await shared.stop(0);
+    throw error;
+  }
+}
+
 function serve(plan: ServerPlan, handlers: OperationTable, runtime: Runtime): Promise<OperationServer> {
-  const { config, self, bus } = plan;
-  const { tracer } = runtime;
+  const { config, identities } = plan;
+  const { originSigner } = identities;
   return serveOperations({
-    bus,
-    node: self,
+    ...serviceOf(plan, handlers, runtime),
+    bus: plan.bus,
+    tickets: plan.tickets,
+    callers: new BusCallers({ trust: config.nats.trust, originSigner, verifier: verifierOf(plan, runtime) }),
+    logins: plan.logins,
+    queueGroup: config.nats.queueGroup,
+    metrics: runtime.metrics,
+    admission: plan.admission,
+    endLongPolls: () => plan.changeFeed?.stop(),
+  });
+}
+
+/** What is the same on every NATS system. */
+function serviceOf(
+  plan: ServerPlan,
+  handlers: OperationTable,
+  { tracer }: Runtime,
+): Pick<OperationServerOptions, 'node' | 'operations' | 'version' | 'cannotServe'> {
+  return {
+    node: plan.self,
     operations: operationNames.map((name) => ({
       description: operations[name],
       handler: tracer === undefined ? handlers[name] : tracedHandler(tracer, handlers[name]),
       validate: (parameters) => validateRequest(name, parameters),
     })),
-    tickets: plan.tickets,
-    callers: callersOf(plan, runtime),
-    logins: plan.logins,
-    queueGroup: config.nats.queueGroup,
     version: predastoreVersion(),
-    metrics: runtime.metrics,
-    admission: plan.admission,
-    endLongPolls: () => plan.changeFeed?.stop(),
     cannotServe: () =>
       plan.layout.isRemoved ? 'it was removed from the cluster' : plan.metadata.viewProblem,
-  });
+  };
 }
 
 /** Whom the credentials stand for that the configuration gives a switch. */
@@ -189,10 +232,8 @@ export function principalsWith(
   return new Set(chosen.map(({ accountId, accessKeyId }) => principalArnOf(accountId, accessKeyId)));
 }
 
-function callersOf({ config, identities }: ServerPlan, { clock }: Runtime): BusCallers {
-  const { credentials, originSigner } = identities;
-  const verifier = new SignatureVerifier({ credentials, region: config.region, clock });
-  return new BusCallers({ trust: config.nats.trust, originSigner, verifier });
+function verifierOf({ config, identities }: ServerPlan, { clock }: Runtime): SignatureVerifier {
+  return new SignatureVerifier({ credentials: identities.credentials, region: config.region, clock });
 }
 
 function startAnswerBook({ config, self, bus }: ServicePlan, runtime: Runtime): IdempotencyStore {

@@ -19,7 +19,7 @@ export function snapshotParts(metadata: MetadataPlane): SnapshotParts {
 }
 
 export function withScheduler(
-  server: OperationServer,
+  server: Pick<OperationServer, 'direct' | 'stop'>,
   parts: ServiceParts,
   { clock, log, metrics }: Runtime,
 ): Pick<OperationServer, 'direct' | 'stop'> {

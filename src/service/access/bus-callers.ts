@@ -23,7 +23,8 @@ export type BusTrust = 'header' | 'signed';
 
 export interface BusCallersOptions {
   readonly trust: BusTrust;
-  readonly originSigner: OriginSigner;
+  /** Absent where no gateway sends requests: origins are then ignored. */
+  readonly originSigner?: OriginSigner;
   readonly verifier: SignatureVerifier;
 }
 
@@ -44,7 +45,7 @@ export class BusCallers implements CallerCheck {
     const sessionToken = headers.get(NAME.sessionToken);
     if (signed !== undefined) {
       const claimed = sessionToken === undefined ? context : { sessionToken, ...context };
-      const origin = this.#options.originSigner.verify(signed, operation, claimed);
+      const origin = this.#options.originSigner?.verify(signed, operation, claimed);
       if (origin !== undefined) return { ...claimed, origin };
     }
     if (headers.has('authorization')) return this.#signed(call);
