@@ -59,9 +59,9 @@ export class ReadPacer {
   #resumeAfter(delayMs: number): void {
     this.#clock.after(delayMs, () => {
       if (this.#socket.destroyed) return;
-      if (this.isBacklogged) return this.#resumeAfter(UNSENT_POLL_MS);
-      this.#isPaused = false;
-      this.#socket.resume();
+      this.#isPaused = this.isBacklogged;
+      if (this.#isPaused) this.#resumeAfter(UNSENT_POLL_MS);
+      else this.#socket.resume();
     });
   }
 }

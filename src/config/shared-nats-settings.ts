@@ -26,6 +26,7 @@ interface Choice {
   readonly notice?: string;
 }
 
+const TABLE = '[shared_nats]';
 const OFF = ['off', 'false', '0'];
 const OF_IAM = ['iam', 'true', '1'];
 
@@ -36,14 +37,9 @@ export function chooseSharedNats(
   given: Given | undefined,
 ): Choice {
   if (given === undefined ? config.sharedNats === undefined : OFF.includes(given.text)) return {};
-  const from = given?.from ?? '[shared_nats]';
+  const from = given?.from ?? TABLE;
   const table = config.sharedNats ?? defaultTable(config);
-  const urls = given === undefined ? table.urls : urlsOf(given);
-  if (urls.length === 0 && given === undefined && (table.login.kind !== 'none' || table.tls !== undefined))
-    throw misuse(
-      '[shared_nats] has a login or TLS settings, but no urls. Add them, or pass --shared-nats URL.',
-    );
-  const connection = urls.length === 0 ? connectionOfIam(config, from) : { ...table, urls };
+  const connection = connectionOf(config, table, given);
   const own = natsUrls(config).map(addressOf);
   if (connection === undefined || connection.urls.some((url) => own.includes(addressOf(url))))
     return {
@@ -51,6 +47,20 @@ export function chooseSharedNats(
     };
   if (node.storage === undefined) return { notice: `${from} has no effect on a node without storage` };
   return { settings: settingsOf(connection, table, config.nats) };
+}
+
+/** Undefined if it is that of `[iam]`, and `[iam]` is read from the cluster's own NATS system. */
+function connectionOf({ iam, file }: Config, table: Table, given: Given | undefined): Connection | undefined {
+  const urls = given === undefined ? table.urls : urlsOf(given);
+  if (urls.length > 0) return { ...table, urls };
+  if (given === undefined && (table.login.kind !== 'none' || table.tls !== undefined))
+    throw misuse(
+      '[shared_nats] has a login or TLS settings, but no urls. Add them, or pass --shared-nats URL.',
+    );
+  if (iam !== undefined) return iam.nats && { ...iam.nats, urls: [iam.nats.url] };
+  throw misuse(
+    `${given?.from ?? TABLE} needs the NATS server of [iam], which ${file} does not have. Name its URL instead.`,
+  );
 }
 
 function settingsOf({ urls, login, tls }: Connection, table: Table, nats: NatsConfig): SharedNatsSettings {
@@ -71,15 +81,6 @@ function urlsOf({ text, from }: Given): readonly string[] {
   throw misuse(
     `${from} must be iam, off, or addresses like nats://10.0.0.1:4222 with commas between them. Credentials belong in [shared_nats].`,
   );
-}
-
-/** Undefined if `[iam]` is read from the cluster's own NATS system. */
-function connectionOfIam({ iam, file }: Config, from: string): Connection | undefined {
-  if (iam === undefined)
-    throw misuse(
-      `${from} needs the NATS server of [iam], which ${file} does not have. Name its URL instead.`,
-    );
-  return iam.nats && { ...iam.nats, urls: [iam.nats.url] };
 }
 
 function addressOf(url: string): string {

@@ -13,9 +13,9 @@
 //       routes those requests to other nodes. It still serves admin operations and its node-specific
 //       subjects.
 //   O7. The subjects of logins are served only with `logins`, and only for user operations.
-//   O8. With `heldMax`, a request above that limit gets SlowDown before anything of it is parsed.
+//   O8. With `held`, a request above its limits gets SlowDown before anything of it is parsed.
 
-import type { Msg, MsgHdrs, MsgImpl, Subscription } from '@nats-io/transport-node';
+import type { Msg, MsgHdrs, Subscription } from '@nats-io/transport-node';
 
 import type { Admission } from '../../admission/admission.ts';
 import { PredastoreError } from '../../core/errors.ts';
@@ -47,6 +47,7 @@ import {
 import type { Bus } from '../connection.ts';
 import { LOGIN_STREAMS, ownerOf, requestSubjectOf } from '../logins/login-subjects.ts';
 import { callDirectly, type DirectCalls, type DirectOptions, type DirectReply } from './direct-call.ts';
+import type { HeldRequests } from './held-requests.ts';
 import { MicroService, type EndpointStats } from './micro-service.ts';
 import { OperationExchange } from './operation-exchange.ts';
 import { Sweep } from '../sweep.ts';
@@ -76,8 +77,7 @@ export interface OperationServerOptions {
   readonly endLongPolls?: () => void;
   /** The subjects that address this node are not served. */
   readonly generalSubjectsOnly?: true;
-  /** Limits the requests that were received and not yet answered, and the size of their messages. */
-  readonly heldMax?: { readonly requests: number; readonly bytes: number; readonly onRefusal: () => void };
+  readonly held?: HeldRequests;
 }
 
 const SERVICE_NAME = 'predastore';
@@ -104,7 +104,6 @@ export class OperationServer implements DirectCalls {
   readonly #service: MicroService;
   readonly #seconds: HistogramMetric;
   #directCalls = 0;
-  #heldBytes = 0;
   #whenIdle: (() => void)[] = [];
 
   constructor(options: OperationServerOptions) {
@@ -285,30 +284,24 @@ export class OperationServer implements DirectCalls {
       return;
     }
     const exchange = new OperationExchange(this.#parts, listening.operation, msg, msg.reply);
-    const { heldMax } = this.#options;
-    if (
-      heldMax !== undefined &&
-      (this.#exchanges.size >= heldMax.requests || this.#heldBytes >= heldMax.bytes)
-    ) {
-      heldMax.onRefusal();
+    const { held } = this.#options;
+    const release = held?.tryHold(msg, listening.operation.description.longPoll === true);
+    if (held !== undefined && release === undefined) {
       listening.stats.record(0, exchange.refuse(TOO_MANY));
       return;
     }
-    // Unlike `data`, this includes the headers.
-    const bytes = heldMax === undefined ? 0 : (msg as MsgImpl).size();
-    this.#heldBytes += bytes;
     this.#exchanges.add(exchange);
     this.#sweep.start();
-    supervise(this.#run(exchange, listening, bytes), this.#parts.log, 'answering a request');
+    supervise(this.#run(exchange, listening, release), this.#parts.log, 'answering a request');
   }
 
-  async #run(exchange: OperationExchange, listening: Listening, bytes: number): Promise<void> {
+  async #run(exchange: OperationExchange, listening: Listening, release?: () => void): Promise<void> {
     const startedMs = this.#parts.clock.monotonicMs();
     try {
       this.#count(listening, startedMs, await exchange.run());
     } finally {
       this.#exchanges.delete(exchange);
-      this.#heldBytes -= bytes;
+      release?.();
       this.#noteIdle();
     }
   }

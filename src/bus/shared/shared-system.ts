@@ -14,9 +14,10 @@ import { messageOf, PredastoreError } from '../../core/errors.ts';
 import type { GaugeMetric, Metrics } from '../../platform/metrics.ts';
 import { supervise } from '../../platform/supervise.ts';
 import type { DialedServer } from '../body/chunk-wire.ts';
-import type { Bus, BusOptions } from '../connection.ts';
+import type { Bus, BusConnection, BusOptions } from '../connection.ts';
 import { keepConnecting } from '../keep-connecting.ts';
 import { isEmbeddedServer } from '../logins/access-key-login.ts';
+import { HeldRequests } from '../rpc/held-requests.ts';
 import { isAdminOperation, type ServedOperation } from '../rpc/operation-parts.ts';
 import { OperationServer, type OperationServerOptions } from '../rpc/operation-server.ts';
 import { EventRelay } from './event-relay.ts';
@@ -38,8 +39,6 @@ export interface SharedSystemOptions {
 
 export type SharedSystemStatus = Pick<ReplyOf<'AdminStatus'>, 'shared_nats_up' | 'shared_nats_problem'>;
 
-/** Requests that the node holds at once, waiting polls included. The next one gets SlowDown. */
-const HELD_MAX = { requests: 1024, bytes: 32 * 1024 * 1024 };
 /** A reply reserves 64 KiB for its headers. */
 const MAX_PAYLOAD_BYTES_MIN = 128 * 1024;
 /** A subscription takes a moment to reach the other servers of a system. */
@@ -47,6 +46,8 @@ const SAME_SYSTEM_PROBES = 10;
 const PROBE_INTERVAL_MS = 100;
 const RESTART_DELAY_MS = 1_000;
 const PROBLEM_CHARACTERS_MAX = 1024;
+const OWN_SYSTEM =
+  'it is the NATS system of [nats] urls, where nodes serve already. Remove --shared-nats and [shared_nats]';
 
 interface Serving {
   readonly bus: Bus;
@@ -65,18 +66,21 @@ export class SharedSystem {
   readonly #stopping = new AbortController();
   readonly #up: GaugeMetric;
   #serving: Serving | undefined;
-  /** Why nothing is served, while `#serving` is undefined. */
-  #problem = 'it has not connected yet';
+  /** Undefined from when the server has confirmed the subscriptions until the connection is closed. */
+  #problem: string | undefined = 'it has not connected yet';
 
   constructor(options: SharedSystemOptions) {
     this.#options = options;
-    this.#up = options.metrics.gauge('predastore_shared_nats_up', 'Whether the shared NATS system is served');
+    this.#up = options.metrics.gauge(
+      'predastore_shared_nats_up',
+      '1 while this node is connected to the shared NATS system',
+    );
     this.#up.set(0);
     supervise(this.#run(), options.connect.log, 'serving the shared NATS system');
   }
 
   status(): SharedSystemStatus {
-    const problem = this.#serving === undefined ? this.#problem : this.#problemOf(this.#serving.bus);
+    const problem = this.#problem ?? this.#problemOf(this.#serving?.bus.control);
     return problem === undefined
       ? { shared_nats_up: true }
       : { shared_nats_up: false, shared_nats_problem: problem.slice(0, PROBLEM_CHARACTERS_MAX) };
@@ -88,7 +92,8 @@ export class SharedSystem {
     await this.#stopServing(graceMs);
   }
 
-  #problemOf({ control }: Bus): string | undefined {
+  #problemOf(control: BusConnection | undefined): string | undefined {
+    if (control === undefined) return 'it is shutting down';
     const { connected, lastError, refusedSubscription } = control;
     if (!connected) return `the connection was lost${lastError === undefined ? '' : ` (${lastError})`}`;
     if (refusedSubscription === undefined) return this.#options.service.cannotServe?.();
@@ -103,7 +108,11 @@ export class SharedSystem {
       const bus = await keepConnecting(options, signal, (reason) => (this.#problem = reason));
       if (bus === undefined) return;
       try {
-        if (await this.#isOwnSystem(bus)) return this.#giveUp();
+        if (await this.#isOwnSystem(bus)) {
+          this.#problem = OWN_SYSTEM;
+          connect.log.warn(`the shared NATS system is not served: ${OWN_SYSTEM}`);
+          return;
+        }
         if (!signal.aborted) await this.#serve(bus);
       } catch (error) {
         this.#problem = `the connection failed: ${messageOf(error)}`;
@@ -113,12 +122,6 @@ export class SharedSystem {
       }
       await connect.clock.sleep(RESTART_DELAY_MS, signal);
     }
-  }
-
-  #giveUp(): void {
-    this.#problem =
-      'it is the NATS system of [nats] urls, where nodes serve already. Remove --shared-nats and [shared_nats]';
-    this.#options.connect.log.warn(`the shared NATS system is not served: ${this.#problem}`);
   }
 
   /** Addresses and server names do not tell: one set of servers can have several accounts. */
@@ -146,7 +149,6 @@ export class SharedSystem {
       'predastore_shared_nats_refused_total',
       'Requests on the shared NATS system that got SlowDown because the node held too many',
     );
-    refused.add(0);
     const server = new OperationServer({
       ...service,
       bus,
@@ -154,11 +156,12 @@ export class SharedSystem {
       operations: service.operations.filter(isServedOnSharedSystem),
       admission: { admit: (_account, signal) => admission.admit(SHARED_NATS_CLAIMANT, signal) },
       generalSubjectsOnly: true,
-      heldMax: { ...HELD_MAX, onRefusal: () => refused.add(1) },
+      held: new HeldRequests(refused),
     });
     const relay = relaysEvents ? new EventRelay(own.control, control, metrics) : undefined;
     this.#serving = { bus, server, relay };
     await server.start();
+    this.#problem = undefined;
     this.#up.set(1);
     control.onLost(() => this.#up.set(0));
     control.onReconnect(() => this.#up.set(1));

@@ -180,7 +180,9 @@ async function serveEverywhere(
     const own = await serve(plan, { ...handlers, AdminStatus }, runtime);
     return {
       direct: own.direct.bind(own),
-      stop: async (graceMs) => void (await Promise.all([shared.stop(graceMs), own.stop(graceMs)])),
+      stop: async (graceMs) => {
+        await Promise.all([shared.stop(graceMs), own.stop(graceMs)]);
+      },
     };
   } catch (error) {
     await shared.stop(0);

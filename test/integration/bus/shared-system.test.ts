@@ -275,9 +275,8 @@ describe('floods', () => {
       const account = headersOf({ 'X-Account-ID': String(n % 10).padStart(12, '0') });
       plain.publish('s3.headbucket', HEAD, { reply: '_INBOX.flood', headers: account });
     }
-    const [running, waiting] = [OPERATIONS_RUNNING_MAX / 4, 512];
-    await until(async () => replies.length >= 5_000 - running - waiting);
-    expect(held.running).toBe(running);
+    await until(async () => replies.length >= 5_000 - 512);
+    expect(held.running).toBe(OPERATIONS_RUNNING_MAX / 4);
     expect(new Set(replies.map((reply) => reply.json().Code))).toEqual(new Set(['SlowDown']));
     for (const account of ['000000000000', CONTEXT.accountId]) (await admission.admit(account)).end();
     held.release();
@@ -285,7 +284,7 @@ describe('floods', () => {
   });
 
   test.each([
-    ['requests', 1_500, HEAD, 1_024],
+    ['requests', 1_500, HEAD, 512],
     ['bytes', 80, HEAD.padEnd(MIB / 2), 64],
   ])(
     'the node holds a limited number of %s, and refuses the rest at once',
