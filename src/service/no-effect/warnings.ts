@@ -6,6 +6,7 @@
 import type { OperationCall } from '../../bus/rpc/operation.ts';
 import { operations, type OperationName, type ReplyOf, type RequestOf } from '../../contracts/operations.ts';
 import type { Clock } from '../../platform/clock.ts';
+import { LogThrottle } from '../../platform/log-throttle.ts';
 import type { Logger } from '../../platform/log.ts';
 import { mapHandlers, type OperationTable } from '../handler.ts';
 import type { AccountDirectory } from '../../auth/identity.ts';
@@ -28,7 +29,7 @@ interface WarningParts extends NoEffectContext {
 
 /** Adds the header to the replies of operations that have a rule. */
 export function withNoEffectWarnings(table: OperationTable, parts: WarningParts): OperationTable {
-  const log = new NoEffectLog(parts);
+  const throttle = new LogThrottle<NoEffectCode>(parts.clock, LOG_INTERVAL_MS);
   return mapHandlers(table, (handler, name) => {
     const rule = ruleOf(name);
     if (rule === undefined) return handler;
@@ -37,7 +38,8 @@ export function withNoEffectWarnings(table: OperationTable, parts: WarningParts)
       const found = rule(call.parameters, reply.result, parts);
       const codes = (Object.keys(found) as NoEffectCode[]).filter((code) => found[code]);
       if (codes.length === 0) return reply;
-      for (const code of codes) log.note(code, call);
+      for (const code of codes)
+        throttle.run(code, (suppressed) => logNoEffect(parts.log, code, call, suppressed));
       return { ...reply, headers: { ...reply.headers, [NO_EFFECT_HEADER]: codes.join(', ') } };
     };
   });
@@ -55,32 +57,16 @@ function ruleOf(name: OperationName): Rule<Message, Message> | undefined {
   });
 }
 
-class NoEffectLog {
-  readonly #parts: WarningParts;
-  readonly #lines = new Map<NoEffectCode, { readonly atMs: number; suppressed: number }>();
-
-  constructor(parts: WarningParts) {
-    this.#parts = parts;
-  }
-
-  note(code: NoEffectCode, { operation, parameters, context }: OperationCall): void {
-    const atMs = this.#parts.clock.monotonicMs();
-    const last = this.#lines.get(code);
-    if (last !== undefined && atMs - last.atMs < LOG_INTERVAL_MS) {
-      last.suppressed += 1;
-      return;
-    }
-    this.#lines.set(code, { atMs, suppressed: 0 });
-    this.#parts.log.warn('a part of a request has no effect', {
-      code,
-      reason: NO_EFFECT[code],
-      operation,
-      bucket: parameters['Bucket'],
-      account: context.accountId,
-      requestId: context.requestId,
-      suppressed: last?.suppressed ?? 0,
-    });
-  }
+function logNoEffect(log: Logger, code: NoEffectCode, call: OperationCall, suppressed: number): void {
+  log.warn('a part of a request has no effect', {
+    code,
+    reason: NO_EFFECT[code],
+    operation: call.operation,
+    bucket: call.parameters['Bucket'],
+    account: call.context.accountId,
+    requestId: call.context.requestId,
+    suppressed,
+  });
 }
 
 // The rules name what a request may ask for that AWS acts on and this store only accepts. Rejecting it would

@@ -1,6 +1,7 @@
 // Counts the connections that the VPC endpoint listener rejects, and logs each reason at most once a minute.
 
 import type { Clock } from '../../platform/clock.ts';
+import { LogThrottle } from '../../platform/log-throttle.ts';
 import type { LogFields, Logger } from '../../platform/log.ts';
 import type { CounterMetric, Metrics } from '../../platform/metrics.ts';
 
@@ -25,10 +26,11 @@ export interface RejectionParts {
 export class Rejections {
   readonly #parts: RejectionParts;
   readonly #counter: CounterMetric;
-  readonly #logged = new Map<RejectionReason, { readonly atMs: number; suppressed: number }>();
+  readonly #throttle: LogThrottle<RejectionReason>;
 
   constructor(parts: RejectionParts) {
     this.#parts = parts;
+    this.#throttle = new LogThrottle(parts.clock, LOG_INTERVAL_MS);
     this.#counter = parts.metrics.counter(
       'predastore_vpc_endpoint_rejections_total',
       'Connections that the VPC endpoint listener rejected, by reason',
@@ -38,14 +40,9 @@ export class Rejections {
 
   record(reason: RejectionReason, fields: LogFields): void {
     this.#counter.add(1, { reason });
-    const atMs = this.#parts.clock.monotonicMs();
-    const last = this.#logged.get(reason);
-    if (last !== undefined && atMs - last.atMs < LOG_INTERVAL_MS) {
-      last.suppressed += 1;
-      return;
-    }
-    this.#logged.set(reason, { atMs, suppressed: 0 });
-    const message = `The VPC endpoint listener rejected a connection. ${ADVICE[reason]}`;
-    this.#parts.log.warn(message, { reason, ...fields, suppressed: last?.suppressed ?? 0 });
+    this.#throttle.run(reason, (suppressed) => {
+      const message = `The VPC endpoint listener rejected a connection. ${ADVICE[reason]}`;
+      this.#parts.log.warn(message, { reason, ...fields, suppressed });
+    });
   }
 }
