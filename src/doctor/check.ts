@@ -22,6 +22,7 @@ export type CheckName =
   | 'disks'
   | 'versions'
   | 'certificates'
+  | 'iam'
   | 'configuration';
 
 /** Worst first. */

@@ -13,6 +13,7 @@ import { warningsAboutNode } from '../platform/node-release.ts';
 import { installedRelease, releaseText, RUNNING_RELEASE } from '../platform/version.ts';
 import { attempt, ok, warning, worstFirst, type Check } from './check.ts';
 import { accountOf } from './file-access.ts';
+import { checkIamRecords, type IamInspector } from './iam-records.ts';
 import { MachineChecks, type DoctorRuntime } from './machine-checks.ts';
 
 /** The limit of the schema. */
@@ -21,6 +22,7 @@ const CHECKS_MAX = 200;
 export interface DoctorSources {
   readonly settings: NodeSettings;
   readonly members: Pick<MemberTable, 'list' | 'ring'>;
+  readonly iam: IamInspector | undefined;
   readonly adminStatus: () => Promise<Pick<ReplyOf<'AdminStatus'>, 'disks'>>;
   readonly bus: { readonly control: { readonly nats: { readonly info?: { readonly version: string } } } };
 }
@@ -44,9 +46,12 @@ async function checkNode(sources: DoctorSources, machine: MachineChecks, nowMs: 
   const config = { ...settings.config, nodes: withAddedNodes(settings.config.nodes, members) };
   const { disks = [] } = await sources.adminStatus();
   const user = present(await accountOf(process.getuid?.() ?? 0), 'the account of a uid');
-  const checks = await machine.run({ settings: { ...settings, config }, disks, user, pid: process.pid });
+  const [checks, records] = await Promise.all([
+    machine.run({ settings: { ...settings, config }, disks, user, pid: process.pid }),
+    checkIamRecords(sources.iam),
+  ]);
   const versions = await attempt('versions', () => checkVersions(bus.control.nats.info?.version, nowMs));
-  return worstFirst([...checks, ...versions]).slice(0, CHECKS_MAX);
+  return worstFirst([...checks, ...records, ...versions]).slice(0, CHECKS_MAX);
 }
 
 /** Without a cluster record, a node that was added to the ring may be missing from this node's file. */

@@ -310,7 +310,7 @@ export class NodeServices {
         AdminErasure: reencoding.answer,
         AdminFastReads: (request) => answerFastReads(fastReads, request),
         AdminConvertBucket: reencoding.convert,
-        AdminDoctor: doctorHandler(examined, this.#runtime),
+        AdminDoctor: doctorHandler({ ...examined, iam: identities.iam }, this.#runtime),
       },
     };
     return { admin, readiness: async () => readinessWithReach(reach, await readinessOf(sources)) };

@@ -15,7 +15,7 @@ import type { CredentialConfig } from '../../src/config/config.ts';
 import { operationNames, operations, type OperationName } from '../../src/contracts/operations.ts';
 import type { IamConfig } from '../../src/config/config.ts';
 import { systemClock } from '../../src/platform/clock.ts';
-import { silentLogger } from '../../src/platform/log.ts';
+import { silentLogger, type Logger } from '../../src/platform/log.ts';
 import { systemRandom } from '../../src/platform/random.ts';
 import { BusFixture, serve } from './bus-fixture.ts';
 import { benchWithBucket, REGION, type ServiceBench } from './service-bench.ts';
@@ -32,6 +32,7 @@ export interface AccessBenchOptions {
   readonly credentials?: readonly CredentialConfig[];
   readonly iam?: IamConfig;
   readonly trust?: BusTrust;
+  readonly log?: Logger;
   /** What principals may do, in place of what the configuration and Spinifex say. */
   readonly identities?: IdentitySource;
   readonly sessionTables?: SessionTables;
@@ -78,7 +79,7 @@ export class AccessBench {
   static async start({ urls, credentials = [], iam, ...options }: AccessBenchOptions): Promise<AccessBench> {
     const fixture = new BusFixture(urls);
     const bus = await fixture.bus('node');
-    const runtime = { clock: systemClock, random: systemRandom, log: silentLogger };
+    const runtime = { clock: systemClock, random: systemRandom, log: options.log ?? silentLogger };
     const config = { credentials, ...(iam === undefined ? {} : { iam }) };
     const plan = {
       config,
@@ -117,6 +118,10 @@ export class AccessBench {
     });
     const plain = await fixture.plain();
     return new AccessBench({ fixture, bench, gateway, bus, client, plain, identities });
+  }
+
+  get iam(): Identities['iam'] {
+    return this.#identities.iam;
   }
 
   get sessions(): Identities['sessions'] {

@@ -1,19 +1,21 @@
-// IAM records in KV buckets, written as Spinifex's Go services write them: snake_case, null for empty lists, `_version` beside.
+// Writes IAM records into KV buckets. Each one is a record that Spinifex 1.17 wrote (spinifex-records.json),
+// with other names, grants and secrets.
 
 import { createCipheriv, createHmac, randomBytes } from 'node:crypto';
+import { readFileSync } from 'node:fs';
 import { Kvm, type KV } from '@nats-io/kv';
 import type { NatsConnection } from '@nats-io/transport-node';
 
-const HISTORY: Readonly<Record<string, number>> = {
-  'spinifex-iam-access-keys': 5,
-  'spinifex-iam-users': 10,
-  'spinifex-iam-groups': 10,
-  'spinifex-iam-roles': 10,
-  'spinifex-iam-policies': 10,
-  'spinifex-iam-session-credentials': 1,
-  'spinifex-accounts': 10,
+export const CAPTURED = JSON.parse(readFileSync(new URL('spinifex-records.json', import.meta.url), 'utf8'));
+
+const SAMPLE_KEYS = {
+  'spinifex-accounts': '000000000002',
+  'spinifex-iam-users': '000000000002.plain',
+  'spinifex-iam-access-keys': CAPTURED.credentials.plain.accessKeyId,
+  'spinifex-iam-groups': '000000000002.listers',
+  'spinifex-iam-roles': '000000000002.app',
+  'spinifex-iam-policies': '000000000002.list',
 };
-const CREATED = '2026-08-01T10:00:00Z';
 
 export type Document = Readonly<Record<string, unknown>> | string;
 
@@ -32,16 +34,16 @@ export interface Grants {
 }
 
 export class SpinifexIam {
-  readonly masterKey = randomBytes(32);
+  readonly masterKey = Buffer.from(CAPTURED.masterKeyHex, 'hex');
   readonly #buckets = new Map<string, KV>();
 
   static async create(connection: NatsConnection, without: readonly string[] = []): Promise<SpinifexIam> {
     const iam = new SpinifexIam();
     const kvm = new Kvm(connection);
-    for (const [name, history] of Object.entries(HISTORY)) {
+    for (const [name, { history, values }] of Object.entries(CAPTURED.buckets)) {
       if (without.includes(name)) continue;
       const bucket = await kvm.create(name, { history });
-      await bucket.put('_version', '1');
+      await bucket.put('_version', String(values._version));
       iam.#buckets.set(name, bucket);
     }
     return iam;
@@ -51,6 +53,22 @@ export class SpinifexIam {
     const kv = this.#buckets.get(bucket);
     if (kv === undefined) throw new Error(`no bucket ${bucket}`);
     await kv.put(key, typeof record === 'string' ? record : JSON.stringify(record));
+  }
+
+  /** Writes every captured record without changes. */
+  async putCaptured(): Promise<void> {
+    for (const [bucket, { values }] of Object.entries(CAPTURED.buckets))
+      for (const [key, record] of Object.entries(values)) await this.put(bucket, key, record);
+  }
+
+  /** Replaces some fields of a stored record. */
+  async change(bucket: string, key: string, fields: object): Promise<void> {
+    const entry = await this.#buckets.get(bucket).get(key);
+    await this.put(bucket, key, { ...entry.json(), ...fields });
+  }
+
+  #putLikeSample(bucket: keyof typeof SAMPLE_KEYS, key: string, fields: object): Promise<void> {
+    return this.put(bucket, key, { ...CAPTURED.buckets[bucket].values[SAMPLE_KEYS[bucket]], ...fields });
   }
 
   async remove(bucket: string, key: string): Promise<void> {
@@ -69,8 +87,7 @@ export class SpinifexIam {
   }
 
   account(accountId: string, status = 'ACTIVE'): Promise<void> {
-    const record = { account_id: accountId, account_name: 'Acme', status, created_at: CREATED };
-    return this.put('spinifex-accounts', accountId, record);
+    return this.#putLikeSample('spinifex-accounts', accountId, { account_id: accountId, status });
   }
 
   async user(
@@ -84,16 +101,13 @@ export class SpinifexIam {
   ): Promise<string> {
     const path = grants.path ?? '/';
     const arn = `arn:aws:iam::${accountId}:user${path}${name}`;
-    await this.put('spinifex-iam-users', `${accountId}.${name}`, {
+    await this.#putLikeSample('spinifex-iam-users', `${accountId}.${name}`, {
       user_name: name,
       user_id: grants.id ?? `AIDA${name.toUpperCase()}`,
       account_id: accountId,
       arn,
       path,
-      created_at: CREATED,
-      access_keys: null,
-      tags: null,
-      groups: grants.groups ?? null,
+      groups: grants.groups ?? [],
       ...grantFields(grants),
     });
     return arn;
@@ -104,25 +118,22 @@ export class SpinifexIam {
     user: string,
     key: { readonly accessKeyId: string; readonly secretAccessKey: string; readonly status?: string },
   ): Promise<void> {
-    await this.put('spinifex-iam-access-keys', key.accessKeyId, {
+    await this.#putLikeSample('spinifex-iam-access-keys', key.accessKeyId, {
       access_key_id: key.accessKeyId,
       secret_access_key: this.seal(key.secretAccessKey),
       user_name: user,
       account_id: accountId,
       status: key.status ?? 'Active',
-      created_at: CREATED,
     });
   }
 
   group(accountId: string, name: string, grants: Grants): Promise<void> {
-    return this.put('spinifex-iam-groups', `${accountId}.${name}`, {
+    return this.#putLikeSample('spinifex-iam-groups', `${accountId}.${name}`, {
       group_name: name,
       group_id: `AGPA${name.toUpperCase()}`,
       account_id: accountId,
       arn: `arn:aws:iam::${accountId}:group/${name}`,
       path: '/',
-      created_at: CREATED,
-      tags: null,
       ...grantFields(grants),
     });
   }
@@ -133,15 +144,12 @@ export class SpinifexIam {
     grants: Grants & { readonly id?: string } = {},
   ): Promise<string> {
     const arn = `arn:aws:iam::${accountId}:role/${name}`;
-    await this.put('spinifex-iam-roles', `${accountId}.${name}`, {
+    await this.#putLikeSample('spinifex-iam-roles', `${accountId}.${name}`, {
       role_name: name,
       role_id: grants.id ?? `AROA${name.toUpperCase()}`,
       account_id: accountId,
       arn,
       path: '/',
-      assume_role_policy_document: '{}',
-      created_at: CREATED,
-      tags: [],
       ...grantFields(grants),
     });
     return arn;
@@ -149,15 +157,12 @@ export class SpinifexIam {
 
   async policy(accountId: string, name: string, document: Document, path = '/'): Promise<string> {
     const arn = `arn:aws:iam::${accountId}:policy${path}${name}`;
-    await this.put('spinifex-iam-policies', `${accountId}.${name}`, {
+    await this.#putLikeSample('spinifex-iam-policies', `${accountId}.${name}`, {
       policy_name: name,
       policy_id: `ANPA${name.toUpperCase()}`,
       arn,
       path,
       policy_document: textOf(document),
-      created_at: CREATED,
-      default_version: 'v1',
-      tags: null,
     });
     return arn;
   }
@@ -165,17 +170,14 @@ export class SpinifexIam {
   /** A session as STS writes it; returns its token. */
   async session(id: string, secret: string, fields: Readonly<Record<string, unknown>>): Promise<string> {
     const token = randomBytes(48).toString('base64');
+    const sample =
+      CAPTURED.credentials[fields.principal_type === 'user' ? 'alice session' : 'instance session'];
     await this.put('spinifex-iam-session-credentials', id, {
+      ...CAPTURED.buckets['spinifex-iam-session-credentials'].values[sample.accessKeyId],
       access_key_id: id,
       secret_encrypted: this.seal(secret),
       session_token_hmac: createHmac('sha256', this.masterKey).update(token).digest('base64'),
-      assumed_role_arn: '',
-      underlying_role_arn: '',
-      role_id: '',
-      assumed_role_id: '',
-      session_name: '',
       expires_at: new Date(Date.now() + 3_600_000).toISOString(),
-      created_at: CREATED,
       ...fields,
     });
     return token;
@@ -184,9 +186,9 @@ export class SpinifexIam {
 
 function grantFields({ attached, inline }: Grants): Record<string, unknown> {
   return {
-    attached_policies: attached ?? null,
+    attached_policies: attached ?? [],
     ...(inline === undefined
-      ? {}
+      ? { inline_policies: undefined }
       : {
           inline_policies: Object.fromEntries(
             Object.entries(inline).map(([name, document]) => [name, textOf(document)]),

@@ -1,17 +1,20 @@
-// Loads and compiles the attached and inline policies of a user, a group or a role.
+// Collects the attached and inline policies of a user, a group or a role.
 
 import type { RecordCache } from './record-cache.ts';
-import type { GrantSource, PolicyRecord } from './records.ts';
-import { parseIdentityPolicy, type Policy, PolicyProblem } from '../policy/document.ts';
+import { DENIES_EVERYTHING } from './record-fields.ts';
+import { parseIdentityPolicy, type Policy } from '../policy/document.ts';
 import type { Logger } from '../../platform/log.ts';
 
-/**
- * Stands for a policy that exists and cannot be read: it may have been a Deny, so that nothing is allowed
- * beside it.
- */
-const DENIES_EVERYTHING: Policy = parseIdentityPolicy(
-  JSON.stringify({ Version: '2012-10-17', Statement: [{ Effect: 'Deny', Action: '*', Resource: '*' }] }),
-);
+/** Where permissions of a user, a group or a role come from. */
+export interface GrantSource {
+  readonly attachedPolicies: readonly string[];
+  readonly inlinePolicies: readonly Policy[];
+}
+
+export interface PolicyRecord {
+  readonly arn: string;
+  readonly policy: Policy;
+}
 
 export class GrantReader {
   readonly #policies: RecordCache<PolicyRecord>;
@@ -25,7 +28,7 @@ export class GrantReader {
   async policiesOf(accountId: string, sources: readonly GrantSource[]): Promise<readonly Policy[]> {
     const arns = new Set(sources.flatMap(({ attachedPolicies }) => attachedPolicies));
     const attached = await Promise.all([...arns].map((arn) => this.#attached(accountId, arn)));
-    const inline = sources.flatMap(({ inlinePolicies }) => inlinePolicies.map((text) => this.#parse(text)));
+    const inline = sources.flatMap(({ inlinePolicies }) => inlinePolicies);
     return [...attached.filter((policy) => policy !== undefined), ...inline];
   }
 
@@ -38,19 +41,7 @@ export class GrantReader {
       this.#log.warn('an attached policy is missing: its principal is denied all access', { accountId, arn });
       return DENIES_EVERYTHING;
     }
-    return this.#parse(record.document);
-  }
-
-  #parse(text: string): Policy {
-    try {
-      return parseIdentityPolicy(text);
-    } catch (error) {
-      if (!(error instanceof PolicyProblem)) throw error;
-      this.#log.warn('a policy cannot be read: its principal is denied all access', {
-        reason: error.message,
-      });
-      return DENIES_EVERYTHING;
-    }
+    return record.policy;
   }
 }
 
@@ -92,8 +83,9 @@ export function managedPolicy(arn: string): Policy | undefined {
 // ARNs of IAM principals and policies, and the keys that Spinifex keeps their records under:
 // `<account>.<name>`, without the path.
 
-const PRINCIPAL = /^arn:aws:iam::(\d{12}):(user|role)\/(?:[\x21-\x7e]+\/)?([^/]+)$/;
-const POLICY = /^arn:aws:iam::(\d{12}):policy\/(?:[\x21-\x7e]+\/)?([^/]+)$/;
+// Spinifex accepts any characters in a path. The ARN of a principal must also fit into a NATS header.
+const PRINCIPAL = /^arn:aws:iam::(\d{12}):(user|role)\/(?:[\x20-\x7e]*\/)?([^/]+)$/;
+const POLICY = /^arn:aws:iam::(\d{12}):policy\/(?:.*\/)?([^/]+)$/s;
 const ASSUMED_ROLE = /^arn:aws:sts::(\d{12}):assumed-role\/([^/]+)\/([^/]+)$/;
 
 /** Whose ARN it is. Its record must say the same ARN: the key alone does not tell paths apart. */

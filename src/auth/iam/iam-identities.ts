@@ -6,51 +6,37 @@
 //      denied, never answered with a 5xx.
 //   2. A failure to read the source is thrown; it neither allows nor denies.
 //   3. Sessions are read for every request. Other records are cached only while their bucket is watched.
-//   4. An attached policy that cannot be read denies everything, because it may have contained a Deny.
+//   4. A policy, group or account that cannot be read denies everything, because it may have restricted
+//      access.
 
 import { LRUCache } from 'lru-cache';
 import { S3Error } from '../../contracts/s3-errors.ts';
-import type { Clock } from '../../platform/clock.ts';
-import type { Logger } from '../../platform/log.ts';
 import type { Credential, CredentialSource } from '../credentials.ts';
 import type { Identity, IdentitySource, ResolvedIdentity } from '../identity.ts';
 import { accountOfArn, isRootArn } from '../identity.ts';
 import { accountCaller, type Caller } from '../policy/principal.ts';
-import { GrantReader, parsePrincipalArn, recordKey } from './grants.ts';
-import { type RecordBucket, RecordCache, cacheRead } from './record-cache.ts';
+import { GrantReader, parsePrincipalArn, recordKey, type GrantSource } from './grants.ts';
+import { RecordCache, cacheRead } from './record-cache.ts';
+import { RecordSource, type BucketInspection, type SourceOptions } from './record-source.ts';
 import {
   KNOWN_VERSION,
-  VERSION_KEY,
-  readAccessKey,
-  readAccount,
-  readGroup,
-  readPolicy,
-  readRole,
-  readSession,
-  readUser,
-  type GrantSource,
   type IamBucket,
-  type RecordReader,
   type RoleRecord,
-  type SessionRecord,
+  type RoleSession,
   type UserRecord,
+  type UserSession,
 } from './records.ts';
-import type { SecretBox } from './secret-box.ts';
-
-export interface IamOptions {
-  readonly buckets: Readonly<Record<IamBucket, RecordBucket>>;
-  readonly secrets: SecretBox;
-  readonly clock: Clock;
-  readonly log: Logger;
-}
 
 /** Spinifex writes keys of users as AKIA… and those of sessions as ASIA…, in buckets of their own. */
 const USER_KEY = /^AKIA[A-Z0-9]{8,124}$/;
 const SESSION_KEY = /^ASIA[A-Z0-9]{8,124}$/;
 const IDENTITIES_MAX = 10_000;
+/** The precision of a user's `created_at`. */
+const CREATED_PRECISION_MS = 1000;
 
 export class IamIdentities implements CredentialSource, IdentitySource {
-  readonly #options: IamOptions;
+  readonly #options: SourceOptions;
+  readonly #sources: { readonly [Kind in IamBucket]: RecordSource<Kind> };
   readonly #accessKeys;
   readonly #users;
   readonly #groups;
@@ -60,20 +46,24 @@ export class IamIdentities implements CredentialSource, IdentitySource {
   readonly #grants: GrantReader;
   readonly #resolved = new LRUCache<string, Promise<ResolvedIdentity | undefined>>({ max: IDENTITIES_MAX });
 
-  constructor(options: IamOptions) {
+  constructor(options: SourceOptions) {
     this.#options = options;
-    const { buckets, log } = options;
-    const cache = <Record>(name: IamBucket, read: RecordReader<Record>): RecordCache<Record> =>
-      new RecordCache(buckets[name], read, (key) =>
-        log.error('an IAM record cannot be read', { bucket: name, key }),
-      );
-    this.#accessKeys = cache('accessKeys', readAccessKey);
-    this.#users = cache('users', readUser);
-    this.#groups = cache('groups', readGroup);
-    this.#roles = cache('roles', readRole);
-    this.#policies = cache('policies', readPolicy);
-    this.#accounts = cache('accounts', readAccount);
-    this.#grants = new GrantReader(this.#policies, log);
+    this.#sources = {
+      accessKeys: new RecordSource('accessKeys', options),
+      users: new RecordSource('users', options),
+      groups: new RecordSource('groups', options),
+      roles: new RecordSource('roles', options),
+      policies: new RecordSource('policies', options),
+      sessions: new RecordSource('sessions', options),
+      accounts: new RecordSource('accounts', options),
+    };
+    this.#accessKeys = new RecordCache(this.#sources.accessKeys);
+    this.#users = new RecordCache(this.#sources.users);
+    this.#groups = new RecordCache(this.#sources.groups);
+    this.#roles = new RecordCache(this.#sources.roles);
+    this.#policies = new RecordCache(this.#sources.policies);
+    this.#accounts = new RecordCache(this.#sources.accounts);
+    this.#grants = new GrantReader(this.#policies, options.log);
   }
 
   /** Starts caching the records whose changes can be watched. */
@@ -83,19 +73,17 @@ export class IamIdentities implements CredentialSource, IdentitySource {
 
   /** A newer Spinifex may mean something else by a field: operators are warned. */
   async warnOfVersions(): Promise<void> {
-    const { buckets, log } = this.#options;
-    for (const [name, bucket] of Object.entries(buckets)) {
-      const version = Buffer.from((await bucket.read(VERSION_KEY)) ?? '')
-        .toString('latin1')
-        .trim();
-      if (version !== '' && Number(version) !== KNOWN_VERSION) {
-        log.warn('an IAM bucket has an unknown format version', {
-          bucket: name,
-          version,
-          known: KNOWN_VERSION,
-        });
-      }
+    for (const source of Object.values(this.#sources)) {
+      const version = await source.unknownVersion();
+      if (version === undefined) continue;
+      const fields = { bucket: source.bucket.name, version, known: KNOWN_VERSION };
+      this.#options.log.warn('an IAM bucket has an unknown format version', fields);
     }
+  }
+
+  /** Looks for records that cannot be read. */
+  inspect(): Promise<readonly BucketInspection[]> {
+    return Promise.all(Object.values(this.#sources).map((source) => source.inspect()));
   }
 
   async find(accessKeyId: string, sessionToken?: string): Promise<Credential | undefined> {
@@ -123,34 +111,43 @@ export class IamIdentities implements CredentialSource, IdentitySource {
     const key = await this.#accessKeys.get(accessKeyId);
     if (key?.accessKeyId !== accessKeyId || !key.active) return undefined;
     const user = await this.#userOf(key.accountId, key.userName);
-    if (user === undefined) return undefined;
-    return this.#credential(accessKeyId, key.sealedSecret, key.accountId, user.arn);
+    return user && credentialOf(key, user.arn);
   }
 
   async #ofSession(accessKeyId: string, token: string | undefined): Promise<Credential | undefined> {
-    const bytes = await this.#options.buckets.sessions.read(accessKeyId);
-    const session = bytes === undefined ? undefined : readSession(bytes);
+    const session = await this.#sources.sessions.read(accessKeyId);
     if (session?.accessKeyId !== accessKeyId || token === undefined) return undefined;
     if (!this.#options.secrets.marks(token, session.tokenMark)) throw new S3Error('InvalidToken');
     if (session.expiresMs <= this.#options.clock.nowMs()) throw new S3Error('ExpiredToken');
-    const principalArn = await this.#principalOf(session);
-    if (principalArn === undefined) return undefined;
-    return this.#credential(accessKeyId, session.sealedSecret, session.accountId, principalArn);
+    const { accountId, of } = session;
+    const arn = await (of.kind === 'role'
+      ? this.#assumedRoleOf(accountId, of)
+      : this.#userArnOf(accountId, of));
+    return arn === undefined ? undefined : credentialOf(session, arn);
   }
 
-  /**
-   * The principal of a session, while it is the one that the session was made for: a name can be given to
-   * another one.
-   */
-  async #principalOf(session: SessionRecord): Promise<string | undefined> {
-    const { accountId, kind, sessionName, userId } = session;
-    if (kind === 'role') return this.#assumedRoleOf(session);
-    const user = await this.#userOf(accountId, sessionName);
-    return user !== undefined && user.userId === userId ? user.arn : undefined;
+  async #userArnOf(accountId: string, session: UserSession): Promise<string | undefined> {
+    const user = await this.#userOf(accountId, session.userName);
+    if (user !== undefined) return (await this.#isUserOf(accountId, user, session)) ? user.arn : undefined;
+    // Spinifex's root user has no policies. Its console would sign the user out on InvalidAccessKeyId.
+    const other = await this.#users.get(recordKey(accountId, session.userName));
+    if (other !== undefined && isRootArn(other.arn)) throw new S3Error('AccessDenied');
+    return undefined;
   }
 
-  async #assumedRoleOf(session: SessionRecord): Promise<string | undefined> {
-    const { accountId, roleId, roleArn, assumedRoleArn } = session;
+  /** False if the session's user was deleted and `user` took over its name. */
+  async #isUserOf(accountId: string, user: UserRecord, session: UserSession): Promise<boolean> {
+    if (session.userId !== undefined) return session.userId === user.userId;
+    if (session.createdMs < user.createdMs) return false;
+    if (session.createdMs >= user.createdMs + CREATED_PRECISION_MS) return true;
+    // Both were created within the same second. The history of the bucket has the exact time.
+    const key = recordKey(accountId, user.userName);
+    const writtenMs = await this.#sources.users.firstWrittenMs(key, ({ userId }) => userId === user.userId);
+    return writtenMs !== undefined && writtenMs <= session.createdMs;
+  }
+
+  async #assumedRoleOf(accountId: string, session: RoleSession): Promise<string | undefined> {
+    const { roleId, roleArn, assumedRoleArn } = session;
     const named = parsePrincipalArn(roleArn);
     const assumed = parsePrincipalArn(assumedRoleArn);
     if (named?.kind !== 'role' || assumed?.kind !== 'session') return undefined;
@@ -160,27 +157,11 @@ export class IamIdentities implements CredentialSource, IdentitySource {
     return role?.arn === roleArn && role.roleId === roleId ? assumedRoleArn : undefined;
   }
 
-  #credential(
-    accessKeyId: string,
-    sealed: string,
-    accountId: string,
-    principalArn: string,
-  ): Credential | undefined {
-    const secretAccessKey = this.#options.secrets.open(sealed);
-    if (secretAccessKey === undefined || secretAccessKey === '') {
-      this.#options.log.error('the secret of an access key cannot be decrypted with the shared key', {
-        accessKeyId,
-      });
-      return undefined;
-    }
-    return { accessKeyId, secretAccessKey, accountId, principalArn, displayName: accountId };
-  }
-
   // --- What a principal may do
 
   async #resolve(accountId: string, arn: string | undefined): Promise<ResolvedIdentity | undefined> {
     const account = await this.#accounts.get(accountId);
-    if (account?.active === false) return 'suspended';
+    if (account !== undefined && account.status !== 'ACTIVE') return 'suspended';
     if (arn === undefined || isRootArn(arn)) {
       return account === undefined ? undefined : { caller: accountCaller(accountId) };
     }
@@ -248,6 +229,17 @@ export class IamIdentities implements CredentialSource, IdentitySource {
     const fits = named?.kind === 'role' && named.accountId === accountId && named.name === name;
     return fits && role?.roleName === name ? role : undefined;
   }
+}
+
+function credentialOf(
+  {
+    accessKeyId,
+    secretAccessKey,
+    accountId,
+  }: Pick<Credential, 'accessKeyId' | 'secretAccessKey' | 'accountId'>,
+  principalArn: string,
+): Credential {
+  return { accessKeyId, secretAccessKey, accountId, principalArn, displayName: accountId };
 }
 
 function callerOf(accountId: string, arns: readonly string[]): Caller {

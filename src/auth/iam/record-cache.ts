@@ -7,15 +7,11 @@
 //   3. The cache holds at most IAM_CACHE_RECORDS_MAX records and evicts the least recently used.
 
 import { LRUCache } from 'lru-cache';
-import type { RecordReader } from './records.ts';
 import { IAM_CACHE_RECORDS_MAX } from '../../core/limits.ts';
 
-/** A KV bucket that another program writes, as the host finds it on NATS. */
-export interface RecordBucket {
-  /** Undefined: there is none. Throws when that cannot be known now. */
-  read(key: string): Promise<Uint8Array | undefined>;
-  /** Reports changes until the process ends. */
-  watch(listener: BucketListener): void;
+interface Source<Record> {
+  readonly bucket: { watch(listener: BucketListener): void };
+  read(key: string): Promise<Record | undefined>;
 }
 
 export interface BucketListener {
@@ -25,16 +21,12 @@ export interface BucketListener {
 }
 
 export class RecordCache<Record> {
-  readonly #bucket: RecordBucket;
-  readonly #read: RecordReader<Record>;
-  readonly #onUnreadable: (key: string) => void;
+  readonly #source: Source<Record>;
   readonly #known = new LRUCache<string, Promise<Record | undefined>>({ max: IAM_CACHE_RECORDS_MAX });
   #live = false;
 
-  constructor(bucket: RecordBucket, read: RecordReader<Record>, onUnreadable: (key: string) => void) {
-    this.#bucket = bucket;
-    this.#read = read;
-    this.#onUnreadable = onUnreadable;
+  constructor(source: Source<Record>) {
+    this.#source = source;
   }
 
   get live(): boolean {
@@ -43,7 +35,7 @@ export class RecordCache<Record> {
 
   /** Begins to remember; `onChange` is called after every change, when this cache has forgotten. */
   follow(onChange: () => void): void {
-    this.#bucket.watch({
+    this.#source.bucket.watch({
       onLive: () => {
         this.#live = true;
       },
@@ -62,17 +54,9 @@ export class RecordCache<Record> {
   get(key: string): Promise<Record | undefined> {
     const known = this.#known.get(key);
     if (known !== undefined) return known;
-    const reading = this.#readNow(key);
+    const reading = this.#source.read(key);
     if (this.#live) cacheRead(this.#known, key, reading);
     return reading;
-  }
-
-  async #readNow(key: string): Promise<Record | undefined> {
-    const bytes = await this.#bucket.read(key);
-    if (bytes === undefined) return undefined;
-    const record = this.#read(bytes);
-    if (record === undefined) this.#onUnreadable(key);
-    return record;
   }
 }
 

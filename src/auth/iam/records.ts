@@ -1,8 +1,9 @@
-// Parses the records of Spinifex's IAM buckets. Parsing is lenient where the format may grow (new fields,
-// null for an empty list) and strict where access depends on it. A malformed record counts as absent, so its
-// principal has no permissions.
+// Declares the records of Spinifex's IAM buckets, as far as access to S3 depends on them. The samples in
+// test/support/spinifex-records.json show what Spinifex 1.17 writes.
 
-import { IAM_RECORD_BYTES_MAX, IAM_LIST_MAX } from '../../core/limits.ts';
+import { isRootArn } from '../identity.ts';
+import { parsePrincipalArn, type GrantSource, type PolicyRecord, type PrincipalName } from './grants.ts';
+import { DENIES_EVERYTHING, recordReader, type Fields, type RecordReader } from './record-fields.ts';
 
 /** The buckets, by what is in them. */
 export const IAM_BUCKETS = {
@@ -22,19 +23,12 @@ export const VERSION_KEY = '_version';
 /** The newest version that is known here. */
 export const KNOWN_VERSION = 1;
 
-export interface AccessKeyRecord {
+interface AccessKeyRecord {
   readonly accessKeyId: string;
-  readonly sealedSecret: string;
+  readonly secretAccessKey: string;
   readonly userName: string;
   readonly accountId: string;
   readonly active: boolean;
-}
-
-/** Where permissions of a user, a group or a role come from. */
-export interface GrantSource {
-  readonly attachedPolicies: readonly string[];
-  /** Texts of the documents. */
-  readonly inlinePolicies: readonly string[];
 }
 
 export interface UserRecord extends GrantSource {
@@ -42,6 +36,8 @@ export interface UserRecord extends GrantSource {
   readonly userId: string;
   readonly arn: string;
   readonly groups: readonly string[];
+  /** Rounded down to a whole second. */
+  readonly createdMs: number;
 }
 
 export interface RoleRecord extends GrantSource {
@@ -50,157 +46,104 @@ export interface RoleRecord extends GrantSource {
   readonly arn: string;
 }
 
-export interface PolicyRecord {
-  readonly arn: string;
-  readonly document: string;
+interface AccountRecord {
+  /** `unknown` if the record cannot be read. */
+  readonly status: 'ACTIVE' | 'SUSPENDED' | 'TERMINATING' | 'unknown';
 }
 
-export interface SessionRecord {
-  readonly accessKeyId: string;
-  readonly sealedSecret: string;
-  readonly tokenMark: string;
-  readonly accountId: string;
-  readonly kind: 'user' | 'role';
+export interface UserSession {
+  readonly kind: 'user';
+  readonly userName: string;
+  /** Only versions after Spinifex 1.17 store it. */
+  readonly userId: string | undefined;
+  readonly createdMs: number;
+}
+
+export interface RoleSession {
+  readonly kind: 'role';
   readonly assumedRoleArn: string;
   readonly roleArn: string;
   readonly roleId: string;
-  readonly sessionName: string;
-  /** Of a user's session; absent in records of older versions. */
-  readonly userId: string | undefined;
+}
+
+interface SessionRecord {
+  readonly accessKeyId: string;
+  readonly secretAccessKey: string;
+  readonly tokenMark: string;
+  readonly accountId: string;
   readonly expiresMs: number;
+  readonly of: UserSession | RoleSession;
 }
 
-type Json = Readonly<Record<string, unknown>>;
-export type RecordReader<Record> = (bytes: Uint8Array) => Record | undefined;
-
-const ACCOUNT_ID = /^\d{12}$/;
-
-/** Reads a record; whatever `read` finds missing makes it none. */
-function reader<Record>(read: (fields: Fields) => Record | undefined): RecordReader<Record> {
-  return (bytes) => {
-    if (bytes.length > IAM_RECORD_BYTES_MAX) return undefined;
-    try {
-      const value: unknown = JSON.parse(Buffer.from(bytes).toString('utf8'));
-      return isObject(value) ? read(new Fields(value)) : undefined;
-    } catch (error) {
-      if (error instanceof SyntaxError || error instanceof FieldMissing) return undefined;
-      throw error;
-    }
-  };
+export interface Records {
+  readonly accessKeys: AccessKeyRecord;
+  readonly users: UserRecord;
+  readonly groups: GrantSource;
+  readonly roles: RoleRecord;
+  readonly policies: PolicyRecord;
+  readonly sessions: SessionRecord;
+  readonly accounts: AccountRecord;
 }
 
-class FieldMissing extends Error {
-  override readonly name = 'FieldMissing';
-}
-
-class Fields {
-  readonly #values: Json;
-
-  constructor(values: Json) {
-    this.#values = values;
-  }
-
-  text(name: string): string {
-    const value = this.#values[name];
-    if (typeof value === 'string' && value !== '') return value;
-    throw new FieldMissing(name);
-  }
-
-  optionalText(name: string): string | undefined {
-    const value = this.#values[name];
-    return typeof value === 'string' && value !== '' ? value : undefined;
-  }
-
-  account(name: string): string {
-    const value = this.text(name);
-    if (ACCOUNT_ID.test(value)) return value;
-    throw new FieldMissing(name);
-  }
-
-  /** Go writes null for a list that was never made. */
-  texts(name: string): readonly string[] {
-    const value = this.#values[name] ?? [];
-    const isList = Array.isArray(value) && value.length <= IAM_LIST_MAX;
-    if (isList && value.every((one): one is string => typeof one === 'string')) return value;
-    throw new FieldMissing(name);
-  }
-
-  /** The values of an object whose values are texts. */
-  textsByName(name: string): readonly string[] {
-    const value = this.#values[name] ?? {};
-    const list = isObject(value) ? Object.values(value) : [undefined];
-    if (list.length <= IAM_LIST_MAX && list.every((one): one is string => typeof one === 'string'))
-      return list;
-    throw new FieldMissing(name);
-  }
-
-  time(name: string): number {
-    const timeMs = Date.parse(this.text(name));
-    if (Number.isNaN(timeMs)) throw new FieldMissing(name);
-    return timeMs;
-  }
-}
+export const READERS: { readonly [Kind in IamBucket]: RecordReader<Records[Kind]> } = {
+  accessKeys: recordReader((fields) => ({
+    accessKeyId: fields.text('access_key_id'),
+    secretAccessKey: fields.secret('secret_access_key'),
+    userName: fields.text('user_name'),
+    accountId: fields.account('account_id'),
+    active: fields.oneOf('status', ['Active', 'Inactive']) === 'Active',
+  })),
+  users: recordReader((fields) => ({
+    userName: fields.text('user_name'),
+    userId: fields.text('user_id'),
+    arn: isRootArn(fields.text('arn')) ? fields.text('arn') : arnOf(fields, 'arn', 'user'),
+    groups: fields.texts('groups'),
+    createdMs: fields.timeMs('created_at'),
+    ...grantsOf(fields),
+  })),
+  groups: recordReader(grantsOf, { attachedPolicies: [], inlinePolicies: [DENIES_EVERYTHING] }),
+  roles: recordReader((fields) => ({
+    roleName: fields.text('role_name'),
+    roleId: fields.text('role_id'),
+    arn: arnOf(fields, 'arn', 'role'),
+    ...grantsOf(fields),
+  })),
+  policies: recordReader((fields) => ({ arn: fields.text('arn'), policy: fields.policy('policy_document') })),
+  sessions: recordReader((fields) => ({
+    accessKeyId: fields.text('access_key_id'),
+    secretAccessKey: fields.secret('secret_encrypted'),
+    tokenMark: fields.text('session_token_hmac'),
+    accountId: fields.account('account_id'),
+    expiresMs: fields.timeMs('expires_at'),
+    of: principalOfSession(fields),
+  })),
+  accounts: recordReader<AccountRecord>(
+    (fields) => ({ status: fields.oneOf('status', ['ACTIVE', 'SUSPENDED', 'TERMINATING']) }),
+    { status: 'unknown' },
+  ),
+};
 
 function grantsOf(fields: Fields): GrantSource {
   return {
     attachedPolicies: fields.texts('attached_policies'),
-    inlinePolicies: fields.textsByName('inline_policies'),
+    inlinePolicies: fields.policies('inline_policies'),
   };
 }
 
-export const readAccessKey = reader<AccessKeyRecord>((fields) => ({
-  accessKeyId: fields.text('access_key_id'),
-  sealedSecret: fields.text('secret_access_key'),
-  userName: fields.text('user_name'),
-  accountId: fields.account('account_id'),
-  active: fields.text('status') === 'Active',
-}));
-
-export const readUser = reader<UserRecord>((fields) => ({
-  userName: fields.text('user_name'),
-  userId: fields.text('user_id'),
-  arn: fields.text('arn'),
-  groups: fields.texts('groups'),
-  ...grantsOf(fields),
-}));
-
-export const readGroup = reader<GrantSource>(grantsOf);
-
-export const readRole = reader<RoleRecord>((fields) => ({
-  roleName: fields.text('role_name'),
-  roleId: fields.text('role_id'),
-  arn: fields.text('arn'),
-  ...grantsOf(fields),
-}));
-
-export const readPolicy = reader<PolicyRecord>((fields) => ({
-  arn: fields.text('arn'),
-  document: fields.text('policy_document'),
-}));
-
-/** Whether the account may be used: `ACTIVE` and nothing else. */
-export const readAccount = reader<{ readonly active: boolean }>((fields) => ({
-  active: fields.text('status') === 'ACTIVE',
-}));
-
-export const readSession = reader<SessionRecord>((fields) => {
-  const type = fields.optionalText('principal_type') ?? 'assumed-role';
-  if (type !== 'user' && type !== 'assumed-role') return undefined;
+function principalOfSession(fields: Fields): UserSession | RoleSession {
+  if (fields.oneOf('principal_type', ['user', 'assumed-role'], 'assumed-role') === 'user') {
+    const [userName, userId] = [fields.text('session_name'), fields.optionalText('user_id')];
+    return { kind: 'user', userName, userId, createdMs: fields.timeMs('created_at') };
+  }
   return {
-    accessKeyId: fields.text('access_key_id'),
-    sealedSecret: fields.text('secret_encrypted'),
-    tokenMark: fields.text('session_token_hmac'),
-    accountId: fields.account('account_id'),
-    kind: type === 'user' ? 'user' : 'role',
-    assumedRoleArn: fields.optionalText('assumed_role_arn') ?? '',
-    roleArn: fields.optionalText('underlying_role_arn') ?? '',
-    roleId: fields.optionalText('role_id') ?? '',
-    sessionName: fields.optionalText('session_name') ?? '',
-    userId: fields.optionalText('user_id'),
-    expiresMs: fields.time('expires_at'),
+    kind: 'role',
+    assumedRoleArn: arnOf(fields, 'assumed_role_arn', 'session'),
+    roleArn: arnOf(fields, 'underlying_role_arn', 'role'),
+    roleId: fields.text('role_id'),
   };
-});
+}
 
-function isObject(value: unknown): value is Json {
-  return typeof value === 'object' && value !== null && !Array.isArray(value);
+function arnOf(fields: Fields, field: string, kind: PrincipalName['kind']): string {
+  const expected = `the ARN of a ${kind} in printable ASCII`;
+  return fields.matching(field, expected, (arn) => parsePrincipalArn(arn)?.kind === kind);
 }

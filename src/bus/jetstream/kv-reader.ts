@@ -11,7 +11,13 @@
 //      `onInterrupted` when changes may be missed. A watch of a bucket that does not exist is also live: it
 //      polls for the bucket every ABSENT_POLL_MS.
 
-import { JetStreamApiCodes, JetStreamApiError } from '@nats-io/jetstream';
+import {
+  JetStreamApiCodes,
+  JetStreamApiError,
+  jetstreamManager,
+  type MsgRequest,
+  type StoredMsg,
+} from '@nats-io/jetstream';
 import { messageOf } from '../../core/errors.ts';
 import type { Logger } from '../../platform/log.ts';
 import { backoffMs } from '../../platform/random.ts';
@@ -23,6 +29,8 @@ import { getFromLeader, withKvRetry, type KvContext } from './kv-bucket.ts';
 /** What NATS allows in a key, so that no wildcard and no empty token reaches a subject. */
 const KEY = /^[-/_=a-zA-Z0-9]+(\.[-/_=a-zA-Z0-9]+)*$/;
 const KEY_CHARACTERS_MAX = 512;
+/** The longest history that NATS keeps of a key. */
+const HISTORY_MAX = 64;
 /** A read as a whole, tries together. An HTTP request waits for it. */
 const READ_TIMEOUT_MS = 3_000;
 const RETRY_BASE_MS = 50;
@@ -52,15 +60,38 @@ export class KvReader {
 
   /** The value of a key; undefined when the key or the bucket does not exist. */
   async read(bucket: string, key: string): Promise<Uint8Array | undefined> {
-    if (key.length > KEY_CHARACTERS_MAX || !KEY.test(key)) return undefined;
-    const entry = await withKvRetry(this.#options, bucket, READ_TIMEOUT_MS, (timeoutMs) =>
-      getFromLeader(this.#options.connection, bucket, key, timeoutMs).catch((error: unknown) =>
-        error instanceof JetStreamApiError && error.code === JetStreamApiCodes.StreamNotFound
-          ? null
-          : messageOf(error),
-      ),
+    if (!isKey(key)) return undefined;
+    const entry = await this.#ask(bucket, (timeoutMs) =>
+      getFromLeader(this.#options.connection, bucket, key, timeoutMs),
     );
     return entry?.operation === 'PUT' ? entry.value : undefined;
+  }
+
+  /** When the oldest retained value of a key that `matches` was written, by the clock of the NATS server. */
+  async firstWrittenMs(
+    bucket: string,
+    key: string,
+    matches: (value: Uint8Array) => boolean,
+  ): Promise<number | undefined> {
+    if (!isKey(key)) return undefined;
+    for (let seq = 1, revisions = 0; revisions < HISTORY_MAX; revisions += 1) {
+      const next = { seq, next_by_subj: `$KV.${bucket}.${key}` };
+      const message = await this.#message(bucket, next);
+      if (message === null) break;
+      if (matches(message.data)) return message.time.getTime();
+      seq = message.seq + 1;
+    }
+    return undefined;
+  }
+
+  /** The keys of the last `count` changes; none when the bucket does not exist. */
+  async recentKeys(bucket: string, count: number): Promise<readonly string[]> {
+    const prefix = `$KV.${bucket}.`;
+    const last = await this.#message(bucket, { last_by_subj: `${prefix}>` });
+    if (last === null) return [];
+    const sequences = Array.from({ length: Math.min(count, last.seq) - 1 }, (_, n) => last.seq - 1 - n);
+    const earlier = await Promise.all(sequences.map((seq) => this.#message(bucket, { seq })));
+    return [last, ...earlier].flatMap((message) => message?.subject.slice(prefix.length) ?? []);
   }
 
   /** Every key that has a value or had one; none when the bucket does not exist. */
@@ -81,6 +112,28 @@ export class KvReader {
   async close(): Promise<void> {
     await Promise.all(this.#watches.map((watch) => watch.stop()));
   }
+
+  #message(bucket: string, request: MsgRequest): Promise<StoredMsg | null> {
+    return this.#ask(bucket, async (timeout) => {
+      const { streams } = await jetstreamManager(this.#options.connection.nats, { checkAPI: false, timeout });
+      return streams.getMessage(`KV_${bucket}`, request);
+    });
+  }
+
+  /** Retries a request. Returns null if the bucket does not exist. */
+  #ask<T extends object>(bucket: string, ask: (timeoutMs: number) => Promise<T | null>): Promise<T | null> {
+    return withKvRetry(this.#options, bucket, READ_TIMEOUT_MS, (timeoutMs) =>
+      ask(timeoutMs).catch((error: unknown) =>
+        error instanceof JetStreamApiError && error.code === JetStreamApiCodes.StreamNotFound
+          ? null
+          : messageOf(error),
+      ),
+    );
+  }
+}
+
+function isKey(key: string): boolean {
+  return key.length <= KEY_CHARACTERS_MAX && KEY.test(key);
 }
 
 /** Follows one bucket with one session after another. Each begins at the current end of the stream. */

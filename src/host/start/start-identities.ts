@@ -10,7 +10,7 @@ import {
   type CredentialSource,
 } from '../../auth/credentials.ts';
 import { IamIdentities } from '../../auth/iam/iam-identities.ts';
-import type { RecordBucket } from '../../auth/iam/record-cache.ts';
+import type { RecordBucket } from '../../auth/iam/record-source.ts';
 import { IAM_BUCKETS, type IamBucket } from '../../auth/iam/records.ts';
 import { SecretBox } from '../../auth/iam/secret-box.ts';
 import type { AccountDirectory, IdentitySource } from '../../auth/identity.ts';
@@ -40,6 +40,8 @@ export interface Identities {
   readonly ownCredentials: CredentialSource;
   readonly identities: IdentitySource;
   readonly accounts: AccountDirectory;
+  /** Undefined without `[iam]`. */
+  readonly iam?: IamIdentities | undefined;
   /** Absent where a node has no view of the metadata. */
   readonly sessions?: Sessions;
   /** For gateway workers, which open session tokens themselves. */
@@ -104,6 +106,7 @@ export async function startIdentities(
     ownKeys,
     ownCredentials: { find: (id, token) => tokens.find(id, token) ?? ownKeys.find(id, token) },
     identities: chain,
+    iam: spinifex?.identities,
     accounts: accessKeys === undefined ? configured : withMadeKeys(configured, accessKeys),
     originSigner,
     stop: async () => {
@@ -207,7 +210,13 @@ function bucketsOf(iam: IamConfig, reader: KvReader): Readonly<Record<IamBucket,
   const bucket = (kind: IamBucket): RecordBucket => {
     const own = kind === 'accessKeys' ? iam.accessKeysBucket : undefined;
     const name = own ?? IAM_BUCKETS[kind];
-    return { read: (key) => reader.read(name, key), watch: (listener) => reader.watch(name, listener) };
+    return {
+      name,
+      read: (key) => reader.read(name, key),
+      firstWrittenMs: (key, matches) => reader.firstWrittenMs(name, key, matches),
+      recentKeys: (count) => reader.recentKeys(name, count),
+      watch: (listener) => reader.watch(name, listener),
+    };
   };
   return {
     accessKeys: bucket('accessKeys'),

@@ -322,16 +322,15 @@ describe('sessions', () => {
     expect(await read(older)).toBe('ok');
   });
 
-  test('of a user do what the user may now', async () => {
+  test('of a user, which name its ID after Spinifex 1.17, do what that user may now', async () => {
     const { name } = await person({ ...inline(EVERYTHING), id: 'AIDAME' });
-    const keys = await roleSession({
-      principal_type: 'user',
-      session_name: name,
-      user_id: 'AIDAME',
-      role_id: '',
-      assumed_role_arn: '',
-      underlying_role_arn: '',
-    });
+    const accessKeyId = 'ASIAWITHUSERID000001';
+    const fields = { account_id: ACCOUNT, principal_type: 'user', session_name: name, user_id: 'AIDAME' };
+    const keys = {
+      accessKeyId,
+      secretAccessKey: 's',
+      sessionToken: await iam.session(accessKeyId, 's', fields),
+    };
     const s3 = bench.s3(keys);
     expect([await read(s3), await write(s3)]).toEqual(['ok', 'ok']);
     await iam.user(ACCOUNT, name, { id: 'AIDASOMEBODYELSE', ...inline(EVERYTHING) });
