@@ -30,13 +30,16 @@ function withPart(page: string, name: string, text: string): string {
 }
 
 function settingLists(): string {
-  const parts = [listOf(SETTINGS)];
+  const listedIn = new Map<Settings[string], string>();
+  const parts = [listOf(SETTINGS, 'the top level', listedIn)];
   const add = (path: string, settings: Settings): void => {
     for (const [name, known] of Object.entries(settings)) {
       if (known.settings === undefined || name === '*') continue;
       const whole = path === '' ? name : `${path}.${name}`;
       const header = known.repeated ? `[[${whole}]]` : `[${whole}]`;
-      parts.push(`### \`${header}\`\n\n${wrapped(known.about)}\n\n${listOf(known.settings)}`);
+      parts.push(
+        `### \`${header}\`\n\n${wrapped(known.about)}\n\n${listOf(known.settings, `\`${header}\``, listedIn)}`,
+      );
       add(whole, known.settings);
     }
   };
@@ -44,11 +47,18 @@ function settingLists(): string {
   return parts.join('\n');
 }
 
-function listOf(settings: Settings): string {
-  const items = Object.entries(settings).flatMap(([name, known]) =>
-    known.settings ? [] : [`\`${name}\`${defaultOf(known.options)}: ${known.about}`],
-  );
-  return list(items);
+/** A declaration that several tables share is described once. `listedIn` says where. */
+function listOf(settings: Settings, place: string, listedIn: Map<Settings[string], string>): string {
+  const items: string[] = [];
+  const repeated = new Map<string, string[]>();
+  for (const [name, known] of Object.entries(settings)) {
+    if (known.settings !== undefined) continue;
+    const where = listedIn.get(known) ?? place;
+    listedIn.set(known, where);
+    if (where === place) items.push(`\`${name}\`${defaultOf(known.options)}: ${known.about}`);
+    else repeated.set(where, [...(repeated.get(where) ?? []), `\`${name}\``]);
+  }
+  return list([...items, ...[...repeated].map(([where, names]) => `${names.join(', ')}: As in ${where}.`)]);
 }
 
 function defaultOf(options: Options): string {

@@ -362,7 +362,7 @@ function suggestionFor(key: string, known: Settings, top: Settings): string {
   if (meant !== undefined) return `Did you mean ${meant}?`;
   // TOML assigns a line to the last table header above it, which is easily overlooked.
   if (Object.hasOwn(top, key)) return 'It belongs at the top of the file, before the first [table].';
-  const [home, another] = Object.keys(top).filter((name) => Object.hasOwn(top[name]?.settings ?? {}, key));
-  if (home !== undefined && another === undefined) return `It belongs to ${home}.`;
+  const homes = Object.keys(top).filter((name) => Object.hasOwn(top[name]?.settings ?? {}, key));
+  if (homes.length === 1 || homes.length === 2) return `It belongs to ${homes.join(' or ')}.`;
   return `Remove it, or correct it to one of: ${Object.keys(known).sort().join(', ')}.`;
 }

@@ -31,11 +31,7 @@ const OFF = ['off', 'false', '0'];
 const OF_IAM = ['iam', 'true', '1'];
 
 /** The flag overrides the `urls` of the table. Throws `invalid-config`. */
-export function chooseSharedNats(
-  config: Config & { readonly sharedNats?: Table },
-  node: NodeConfig,
-  given: Given | undefined,
-): Choice {
+export function chooseSharedNats(config: Config, node: NodeConfig, given: Given | undefined): Choice {
   if (given === undefined ? config.sharedNats === undefined : OFF.includes(given.text)) return {};
   const from = given?.from ?? TABLE;
   const table = config.sharedNats ?? defaultTable(config);

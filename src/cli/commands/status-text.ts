@@ -41,6 +41,7 @@ export function statusLines(findings: StatusFindings): readonly string[] {
     ...nativeCoresOf(nodes),
     ...statusPortsOf(nodes),
     ...vaultOf(nodes),
+    ...sharedNatsOf(nodes),
     ...layoutOf(health),
   ];
 }
@@ -205,6 +206,18 @@ function vaultOf(nodes: readonly NodeState[]): readonly string[] {
     ...(up.length === 0 ? [] : [`Vault answers ${nodeList(up)}.`]),
     ...nodes.flatMap(({ id, status: reply }) =>
       reply?.vault_problem === undefined ? [] : [`Node ${id} cannot use Vault: ${reply.vault_problem}.`],
+    ),
+  ];
+}
+
+function sharedNatsOf(nodes: readonly NodeState[]): readonly string[] {
+  const up = nodes.filter((node) => node.status?.shared_nats_up === true).map(({ id }) => id);
+  return [
+    ...(up.length === 0 ? [] : [`The shared NATS system is served by ${nodeList(up)}.`]),
+    ...nodes.flatMap(({ id, status: reply }) =>
+      reply?.shared_nats_problem === undefined
+        ? []
+        : [`Node ${id} does not serve the shared NATS system: ${reply.shared_nats_problem}.`],
     ),
   ];
 }

@@ -20,6 +20,7 @@ import { AUTH, BUCKET, IAM, resolveCredentials, SITE, VAULT } from './access.ts'
 import { checkWebsite, RATE_LIMIT, S3, WEBSITE } from './gateway.ts';
 import { MAINTENANCE } from './maintenance.ts';
 import { NATS } from './nats.ts';
+import { SHARED_NATS } from './shared-nats.ts';
 import { DB, HOST, resolveNodes, RS, STORAGE } from './topology.ts';
 
 /** Files for the Go version say 1, older ones "1.0". */
@@ -69,6 +70,7 @@ export const SETTINGS = {
   auth: repeated(AUTH, 'access_key_id'),
   bucket: repeated(BUCKET, 'name'),
   nats: NATS,
+  shared_nats: optional(SHARED_NATS),
   access_log: table(
     'Access log with one JSON line per request.',
     { file: text('Log file, or "-" for standard output. Unset disables the log.', {}) },

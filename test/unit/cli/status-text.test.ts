@@ -96,3 +96,13 @@ test('re-encoding is shown until every node has finished, with the reason if one
   ]);
   expect(linesOf([done]).join()).not.toContain('Re-encoding');
 });
+
+test('the shared NATS system is reported only for nodes that have one, and leaves the verdict alone', () => {
+  const lost = { shared_nats_up: false, shared_nats_problem: 'the connection was lost' };
+  const lines = linesOf([node(1, { shared_nats_up: true }), node(2, lost), node(3, {})]);
+  expect(lines[0]).toBe(HEALTHY.summary);
+  expect(lines.filter((line) => line.includes('shared NATS'))).toEqual([
+    'The shared NATS system is served by node 1.',
+    'Node 2 does not serve the shared NATS system: the connection was lost.',
+  ]);
+});
