@@ -159,12 +159,15 @@ bucket or the account. Retention and legal holds are kept if the bucket here has
     args: '[CLUSTER]',
     summary: 'stop a cluster on this machine',
     options: JSON_OPTION,
+    details: 'Without CLUSTER, it stops all of your clusters in /tmp/predastore, or the one in PREDA_DIR.',
     load: async () => (await import('./commands/local.ts')).down,
   },
   clean: {
     args: '[CLUSTER]',
     summary: 'stop a cluster on this machine and remove all of its data',
     options: JSON_OPTION,
+    details: `Without CLUSTER, it removes all of your clusters in /tmp/predastore, running or not, or the one in
+PREDA_DIR. It removes nothing while a node that it cannot stop uses the directory.`,
     load: async () => (await import('./commands/local.ts')).clean,
   },
   certs: {

@@ -10,6 +10,7 @@ import { systemCodeOf } from '../../core/errors.ts';
 import type { NodeId } from '../../core/ids.ts';
 import { systemClock } from '../../platform/clock.ts';
 import { systemRandom } from '../../platform/random.ts';
+import { ClusterDirectory, clusterDirectoriesIn, isClusterDirectory } from '../local/cluster-directory.ts';
 import { LocalCluster } from '../local/local-cluster.ts';
 import { misuse } from '../command.ts';
 import { SAMPLES_DIRECTORY, configFileOf } from '../local/config-file.ts';
@@ -18,10 +19,21 @@ const USUAL_CLUSTER = '3node';
 const ROOT_DEFAULT = '/tmp/predastore';
 
 /** $PREDA_DIR, or /tmp/predastore/<cluster>. */
-function clusterDirectory(name: string): string {
+export function clusterDirectory(name = USUAL_CLUSTER): string {
+  return chosenDirectory() ?? join(ROOT_DEFAULT, basename(name, '.toml'));
+}
+
+function chosenDirectory(): string | undefined {
   const chosen = process.env['PREDA_DIR'];
-  if (chosen !== undefined && chosen !== '') return chosen;
-  return join(ROOT_DEFAULT, basename(name, '.toml'));
+  return chosen === '' ? undefined : chosen;
+}
+
+/** This user's development clusters, running or not: that in $PREDA_DIR, or all in /tmp/predastore. */
+export async function developmentClusters(): Promise<readonly ClusterDirectory[]> {
+  const chosen = chosenDirectory();
+  const open = (path: string): ClusterDirectory => new ClusterDirectory(path, [], { clock: systemClock });
+  if (chosen === undefined) return (await clusterDirectoriesIn(ROOT_DEFAULT)).map(open);
+  return (await isClusterDirectory(chosen)) ? [open(chosen)] : [];
 }
 
 /** The cluster with this name or configuration file. It may be running, stopped or on other machines. */

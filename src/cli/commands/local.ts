@@ -7,7 +7,13 @@ import type { LogFields, Logger } from '../../platform/log.ts';
 import type { LocalCluster } from '../local/local-cluster.ts';
 import type { Input } from '../command-table.ts';
 import { misuse, report, say } from '../command.ts';
-import { clusterNamed, servingNodes, endpointsOf } from './clusters.ts';
+import {
+  clusterDirectory,
+  clusterNamed,
+  developmentClusters,
+  servingNodes,
+  endpointsOf,
+} from './clusters.ts';
 import { awsLines, awsVariables } from './shell-lines.ts';
 import { clusterAccess } from './cluster-access.ts';
 
@@ -31,19 +37,27 @@ export async function up({ flags, cluster: name }: Input<'up'>): Promise<number>
   return 0;
 }
 
-export async function down(input: Input<'down'>): Promise<number> {
-  const cluster = clusterNamed(input.cluster);
-  const stopped = await cluster.stopAll();
-  const problems = await cluster.unrecordedProcesses();
+export async function down({ flags, cluster: name }: Input<'down'>): Promise<number> {
+  const named = name === undefined ? undefined : clusterNamed(name);
+  const clusters = named === undefined ? await developmentClusters() : [named.files];
+  const counts = await Promise.all(clusters.map((cluster) => cluster.stopAll()));
+  const stopped = counts.reduce((sum, count) => sum + count, 0);
+  const problems = [...((await named?.unknownListeners()) ?? [])];
+  for (const cluster of clusters) problems.push(...(await cluster.unrecordedNodes()).values());
   const summary = stopped === 0 ? 'nothing was running' : `stopped ${stopped} nodes`;
-  report(input.flags, { stopped, problems }, [summary, ...problems]);
+  report(flags, { stopped, problems }, [summary, ...problems]);
   return problems.length === 0 ? 0 : 1;
 }
 
-export async function clean(input: Input<'clean'>): Promise<number> {
-  const cluster = clusterNamed(input.cluster);
-  await cluster.remove();
-  report(input.flags, { removed: cluster.directory }, [`removed ${cluster.directory}`]);
+export async function clean({ flags, cluster: name }: Input<'clean'>): Promise<number> {
+  const clusters = name === undefined ? await developmentClusters() : [clusterNamed(name).files];
+  for (const cluster of clusters) await cluster.requireRemovable();
+  for (const cluster of clusters) await cluster.remove();
+  const directories = clusters.map(({ path }) => path);
+  const lines =
+    directories.length === 0 ? ['nothing to remove'] : directories.map((path) => `removed ${path}`);
+  // Programs for earlier releases read `removed`, which has always been one path.
+  report(flags, { removed: clusterDirectory(name), directories }, lines);
   return 0;
 }
 

@@ -1,15 +1,9 @@
 // Runs a whole cluster as separate processes on this machine, for development, scripts and tests.
-//
-// One directory holds the cluster: `logs/`, `run/` (the process records), `certs/`, `encryption.key` and
-// `node-<id>/`.
-//
-// Invariants:
-//   1. Processes are stopped by their records, never by name, so an unrelated process is never signalled.
-//   2. A production cluster needs only `s3d` and nothing of this class.
+// cluster-directory.ts stops and removes it. A production cluster needs only `s3d` and nothing of this class.
 
 import { spawn } from 'node:child_process';
 import { existsSync } from 'node:fs';
-import { open, readFile, rm, rmdir } from 'node:fs/promises';
+import { open, readFile } from 'node:fs/promises';
 import { connect } from 'node:net';
 import { join, resolve } from 'node:path';
 import { nodeOf, processNodes, type Config, type NodeConfig } from '../../config/config.ts';
@@ -17,31 +11,20 @@ import { PredastoreError } from '../../core/errors.ts';
 import type { NodeId } from '../../core/ids.ts';
 import type { Clock } from '../../platform/clock.ts';
 import { createMasterKey, loadMasterKey } from '../../platform/master-key.ts';
-import { ifExists } from '../../platform/if-exists.ts';
 import { PRIVATE_MODE } from '../../platform/atomic-file.ts';
 import type { Random } from '../../platform/random.ts';
 import { certificateFilesIn, type CertificateFiles } from '../../pki/certificate-files.ts';
-import { dataDirectoryOf, ensurePrivateDirectory, runningNode } from '../../data-directory/data-directory.ts';
+import { dataDirectoryOf, ensurePrivateDirectory } from '../../data-directory/data-directory.ts';
+import { ClusterDirectory } from './cluster-directory.ts';
 import { endpointOf, probeEndpoint, READY_PATH, type ProbeAnswer } from './endpoint-probe.ts';
-import { DRAIN_LIMIT_MS } from '../../host/lifecycle.ts';
 import { findListenProblem } from '../../cluster/free-addresses.ts';
 import { tailOf } from '../../nats-server/log-tail.ts';
-import { natsRecordFile, natsStopOptions } from '../../nats-server/nats-supervisor.ts';
-import {
-  runningProcess,
-  signalProcess,
-  stopRecorded,
-  writeRecord,
-} from '../../data-directory/process-record.ts';
+import { runningProcess, signalProcess, writeRecord } from '../../data-directory/process-record.ts';
 import { requireStartupSpace } from '../../data-directory/startup-space.ts';
 
 /** For a look whether somebody listens. */
 const CONNECT_TIMEOUT_MS = 2_000;
 const POLL_MS = 100;
-/** A node that is told to stop has its own bound; we wait a little longer. */
-const STOP_GRACE_MS = DRAIN_LIMIT_MS + 5_000;
-/** What is left for it to do once its NATS server has ended. */
-const LAST_STEPS_MS = 5_000;
 /**
  * A node that starts says now and then what it does; one that has not for so long will not be ready by
  * itself.
@@ -95,6 +78,7 @@ export class LocalCluster {
   readonly config: Config;
   readonly directory: string;
   readonly certificates: CertificateFiles;
+  readonly files: ClusterDirectory;
   readonly #options: LocalClusterOptions;
   #authority: Buffer | undefined;
 
@@ -103,6 +87,8 @@ export class LocalCluster {
     this.config = options.config;
     this.directory = options.directory;
     this.certificates = certificateFilesIn(join(options.directory, 'certs'));
+    const ids = this.nodes.map(({ id }) => id);
+    this.files = new ClusterDirectory(options.directory, ids, options);
     this.#options = options;
   }
 
@@ -166,7 +152,7 @@ export class LocalCluster {
 
   /** The pid of a node that runs. */
   async pidOf(id: NodeId): Promise<number | undefined> {
-    return (await runningProcess(this.#recordFile(id)))?.pid;
+    return (await runningProcess(this.files.recordFile(id)))?.pid;
   }
 
   /** Starts a node in the background; false when it runs already. */
@@ -186,7 +172,7 @@ export class LocalCluster {
         child.once('error', reject);
         child.once('spawn', () => resolve(child.pid ?? 0));
       });
-      await writeRecord(this.#recordFile(id), pid);
+      await writeRecord(this.files.recordFile(id), pid);
       child.unref();
       return true;
     } finally {
@@ -250,75 +236,38 @@ export class LocalCluster {
    * (SIGSTOP).
    */
   async signalMachine(id: NodeId, signal: NodeJS.Signals): Promise<void> {
-    const nats = await runningProcess(this.#natsRecord(id));
+    const nats = await runningProcess(this.files.natsRecord(id));
     await this.signal(id, signal);
     if (nats !== undefined) signalProcess(nats.pid, signal);
   }
 
   /** Sends a signal to the NATS server of a node only; false when it has none that runs. */
   async signalNats(id: NodeId, signal: NodeJS.Signals): Promise<boolean> {
-    const nats = await runningProcess(this.#natsRecord(id));
+    const nats = await runningProcess(this.files.natsRecord(id));
     return nats !== undefined && signalProcess(nats.pid, signal);
   }
 
   /** Drains and ends a node, and a NATS server it may have left behind. */
-  async stop(id: NodeId): Promise<boolean> {
-    const { clock, onProgress } = this.#options;
-    const stoppingServer = natsStopOptions(clock, () =>
-      onProgress?.(`node ${id}: waiting for its nats-server to write its state and exit`),
-    );
-    let serverEndedMs = Infinity;
-    // A node that is still there after its grace waits for its NATS server, or hangs; either way the server
-    // ends in its own time.
-    const mayGoOn = async (waitedMs: number): Promise<boolean> => {
-      if (waitedMs < STOP_GRACE_MS) return true;
-      if (serverEndedMs === Infinity) {
-        await stopRecorded(this.#natsRecord(id), stoppingServer);
-        serverEndedMs = clock.monotonicMs();
-      }
-      return clock.monotonicMs() - serverEndedMs < LAST_STEPS_MS;
-    };
-    const stopped = await stopRecorded(this.#recordFile(id), { clock, mayGoOn });
-    await stopRecorded(this.#natsRecord(id), stoppingServer);
-    return stopped;
+  stop(id: NodeId): Promise<boolean> {
+    return this.files.stop(id);
   }
 
   /** Stops every node; resolves with how many were running. */
-  async stopAll(): Promise<number> {
-    const stopped = await Promise.all(this.nodes.map((node) => this.stop(node.id)));
-    return stopped.filter(Boolean).length;
+  stopAll(): Promise<number> {
+    return this.files.stopAll();
   }
 
-  /**
-   * Processes that look like nodes of this cluster and that were not started here, or whose records were
-   * removed under them: one line each, which says how to end it. They are never signalled (invariant 1).
-   */
-  async unrecordedProcesses(): Promise<readonly string[]> {
+  /** One line for each S3 endpoint at which an unknown process listens. It says how to find the process. */
+  async unknownListeners(): Promise<readonly string[]> {
+    const unrecorded = await this.files.unrecordedNodes();
     const found = await Promise.all(
       this.nodes.map(async ({ id, gateway }) => {
-        if ((await this.pidOf(id)) !== undefined) return undefined;
-        const directory = dataDirectoryOf(this.directory, id);
-        const process = await runningNode(directory);
-        if (process !== undefined)
-          return `node ${id}: process ${process.pid}, of which run/ has no record, uses ${directory.path}. End it with: kill ${process.pid}`;
+        if (unrecorded.has(id) || (await this.pidOf(id)) !== undefined) return undefined;
         if (gateway === undefined || !(await isListening(gateway))) return undefined;
         return `node ${id}: a process of which there is no record listens on ${gateway.host}:${gateway.port}. Find it with: ss -ltnp 'sport = :${gateway.port}'`;
       }),
     );
     return found.filter((line) => line !== undefined);
-  }
-
-  /**
-   * Stops everything and removes what is the cluster's; the directory itself only when nothing else is in it.
-   */
-  async remove(): Promise<void> {
-    await this.stopAll();
-    const data = this.nodes.map(({ id }) => dataDirectoryOf(this.directory, id).path);
-    const rest = ['logs', 'run', 'certs', 'cache', 'encryption.key'].map((name) =>
-      join(this.directory, name),
-    );
-    for (const path of [...data, ...rest]) await rm(path, { recursive: true, force: true });
-    await ifExists(rmdir(this.directory), ['ENOTEMPTY']);
   }
 
   #flags(id: NodeId): readonly string[] {
@@ -333,14 +282,6 @@ export class LocalCluster {
       'log-level': this.#options.logLevel ?? 'info',
     };
     return Object.entries(flags).flatMap(([name, value]) => [`--${name}`, value]);
-  }
-
-  #recordFile(id: NodeId): string {
-    return join(this.directory, 'run', `node-${id}.json`);
-  }
-
-  #natsRecord(id: NodeId): string {
-    return natsRecordFile(dataDirectoryOf(this.directory, id).nats);
   }
 
   /** The reason in one line; the end of the log is its cause, for who needs more. */

@@ -1,0 +1,150 @@
+// Stops and removes the development cluster in a directory. It follows what the directory holds, because a
+// configuration file may have changed since the start, or be that of another cluster.
+//
+// One directory holds one cluster: `logs/`, `run/` (the process records), `certs/`, `encryption.key` and
+// `node-<id>/`.
+//
+// Invariants:
+//   1. Processes are stopped by their records, never by name, so an unrelated process is never signalled.
+//   2. Nothing is deleted while a node uses one of the data directories.
+
+import { lstat, readdir, rm, rmdir } from 'node:fs/promises';
+import { join } from 'node:path';
+import { PredastoreError } from '../../core/errors.ts';
+import { NODE_ID_MAX, nodeId, type NodeId } from '../../core/ids.ts';
+import { dataDirectoryOf, runningNode } from '../../data-directory/data-directory.ts';
+import { runningProcess, stopRecorded } from '../../data-directory/process-record.ts';
+import { DRAIN_LIMIT_MS } from '../../host/lifecycle.ts';
+import { natsRecordFile, natsStopOptions } from '../../nats-server/nats-supervisor.ts';
+import type { Clock } from '../../platform/clock.ts';
+import { ifExists } from '../../platform/if-exists.ts';
+
+/** A node that is told to stop has its own bound; we wait a little longer. */
+const STOP_GRACE_MS = DRAIN_LIMIT_MS + 5_000;
+/** What is left for it to do once its NATS server has ended. */
+const LAST_STEPS_MS = 5_000;
+/** The name of a data directory or of a process record. */
+const NODE_ENTRY = /^node-([1-9]\d*)(?:\.json)?$/;
+/** These identify the directory of a development cluster, so they are removed last. */
+const MARKERS = ['logs', 'run'];
+
+interface ClusterDirectoryOptions {
+  readonly clock: Clock;
+  /** Receives a line now and then that says what a long wait is for. */
+  readonly onProgress?: (line: string) => void;
+}
+
+/** Whether this user has prepared a development cluster at `path`. A symbolic link is not one. */
+export async function isClusterDirectory(path: string): Promise<boolean> {
+  for (const name of ['', ...MARKERS]) {
+    const found = await ifExists(lstat(join(path, name)), ['ENOTDIR']);
+    if (found?.isDirectory() !== true || found.uid !== process.getuid?.()) return false;
+  }
+  return true;
+}
+
+/** The paths of this user's development clusters directly below `root`. */
+export async function clusterDirectoriesIn(root: string): Promise<readonly string[]> {
+  const paths = [];
+  for (const name of (await namesIn(root)).sort())
+    if (await isClusterDirectory(join(root, name))) paths.push(join(root, name));
+  return paths;
+}
+
+export class ClusterDirectory {
+  readonly path: string;
+  readonly #configured: readonly NodeId[];
+  readonly #options: ClusterDirectoryOptions;
+
+  /** `configured` are the nodes of a configuration file, if there is one. */
+  constructor(path: string, configured: readonly NodeId[], options: ClusterDirectoryOptions) {
+    this.path = path;
+    this.#configured = configured;
+    this.#options = options;
+  }
+
+  recordFile(id: NodeId): string {
+    return join(this.path, 'run', `node-${id}.json`);
+  }
+
+  natsRecord(id: NodeId): string {
+    return natsRecordFile(dataDirectoryOf(this.path, id).nats);
+  }
+
+  /** Drains and ends a node, and a NATS server it may have left behind. */
+  async stop(id: NodeId): Promise<boolean> {
+    const { clock, onProgress } = this.#options;
+    const stoppingServer = natsStopOptions(clock, () =>
+      onProgress?.(`node ${id}: waiting for its nats-server to write its state and exit`),
+    );
+    let serverEndedMs = Infinity;
+    // A node that is still there after its grace waits for its NATS server, or hangs; either way the server
+    // ends in its own time.
+    const mayGoOn = async (waitedMs: number): Promise<boolean> => {
+      if (waitedMs < STOP_GRACE_MS) return true;
+      if (serverEndedMs === Infinity) {
+        await stopRecorded(this.natsRecord(id), stoppingServer);
+        serverEndedMs = clock.monotonicMs();
+      }
+      return clock.monotonicMs() - serverEndedMs < LAST_STEPS_MS;
+    };
+    const stopped = await stopRecorded(this.recordFile(id), { clock, mayGoOn });
+    await stopRecorded(this.natsRecord(id), stoppingServer);
+    return stopped;
+  }
+
+  /** Stops every node but the unrecorded ones; resolves with how many were running. */
+  async stopAll(): Promise<number> {
+    const unrecorded = await this.unrecordedNodes();
+    const ids = (await this.#ownIds()).filter((id) => !unrecorded.has(id));
+    const stopped = await Promise.all(ids.map((id) => this.stop(id)));
+    return stopped.filter(Boolean).length;
+  }
+
+  /**
+   * The nodes that run in this directory but were not started here, or whose records were removed under
+   * them. Each has a line that says how to end it, because it is never signalled (invariant 1).
+   */
+  async unrecordedNodes(): Promise<ReadonlyMap<NodeId, string>> {
+    const lines = new Map<NodeId, string>();
+    for (const id of await idsIn(this.path)) {
+      const directory = dataDirectoryOf(this.path, id);
+      const pid = (await runningNode(directory))?.pid;
+      if (pid === undefined || (await runningProcess(this.recordFile(id))) !== undefined) continue;
+      const problem = `process ${pid}, of which run/ has no record, uses ${directory.path}`;
+      lines.set(id, `node ${id}: ${problem}. End it with: kill ${pid}`);
+    }
+    return lines;
+  }
+
+  /** Stops the cluster and removes its files; the directory itself only when nothing else is in it. */
+  async remove(): Promise<void> {
+    await this.requireRemovable();
+    await this.stopAll();
+    const data = (await this.#ownIds()).map((id) => `node-${id}`);
+    for (const name of [...data, 'certs', 'cache', 'encryption.key', ...MARKERS])
+      await rm(join(this.path, name), { recursive: true, force: true });
+    await ifExists(rmdir(this.path), ['ENOTEMPTY', 'ENOTDIR']);
+  }
+
+  /** Throws if a node would keep running after `stopAll`. */
+  async requireRemovable(): Promise<void> {
+    const [line] = (await this.unrecordedNodes()).values();
+    if (line !== undefined) throw new PredastoreError('invalid-config', `nothing was removed: ${line}`);
+  }
+
+  /** Data directories count only beside the markers: the base path of a production node has them too. */
+  async #ownIds(): Promise<readonly NodeId[]> {
+    const stored = (await isClusterDirectory(this.path)) ? await idsIn(this.path) : [];
+    return [...new Set([...this.#configured, ...stored, ...(await idsIn(join(this.path, 'run')))])];
+  }
+}
+
+async function idsIn(directory: string): Promise<readonly NodeId[]> {
+  const ids = (await namesIn(directory)).map((name) => Number(NODE_ENTRY.exec(name)?.[1]));
+  return ids.filter((id) => id <= NODE_ID_MAX).map((id) => nodeId(id));
+}
+
+async function namesIn(directory: string): Promise<string[]> {
+  return (await ifExists(readdir(directory), ['ENOTDIR'])) ?? [];
+}
