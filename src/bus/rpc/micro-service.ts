@@ -1,10 +1,14 @@
 // Implements the NATS micro protocol (ADR-32), with which `nats micro ls|info|stats` discovers a node and its
 // endpoints. The protocol defines the field names and types. operation-server.ts handles the requests.
+//
+// The service lists every endpoint, and programs rely on that. For people, `<name>-summary` reports the same
+// counts in a few groups. It answers only to its name, so that discovery finds one instance for each node.
 
 import type { Subscription } from '@nats-io/transport-node';
 
 import { isReplySubject } from '../body/body-stream.ts';
 import type { Bus } from '../connection.ts';
+import { ENDPOINT_GROUPS, groupOf } from './endpoint-groups.ts';
 
 export interface ServiceIdentity {
   /** Letters, digits, `-` and `_`. */
@@ -44,6 +48,18 @@ export class EndpointStats {
     if (errorCode === undefined) return;
     this.#errors += 1;
     this.#lastError = errorCode;
+  }
+
+  /** The last error of the sum is that of the endpoint with the most errors. */
+  static sum(identity: EndpointIdentity, endpoints: readonly EndpointStats[]): EndpointStats {
+    const sum = new EndpointStats(identity);
+    for (const endpoint of endpoints.toSorted((a, b) => a.#errors - b.#errors)) {
+      sum.#requests += endpoint.#requests;
+      sum.#errors += endpoint.#errors;
+      sum.#busyMs += endpoint.#busyMs;
+      if (endpoint.#errors > 0) sum.#lastError = `${endpoint.identity.name}: ${endpoint.#lastError}`;
+    }
+    return sum;
   }
 
   describe(): object {
@@ -90,37 +106,61 @@ export class MicroService {
 
   /** Answers on `$SRV.<verb>`, `$SRV.<verb>.<name>` and `$SRV.<verb>.<name>.<id>`. */
   start(): void {
-    this.#answer('PING', () => this.#head('ping_response'));
-    this.#answer('INFO', () => ({
-      ...this.#head('info_response'),
-      description: this.#identity.description,
-      endpoints: this.#endpoints.map((endpoint) => endpoint.describe()),
-    }));
-    this.#answer('STATS', () => ({
-      ...this.#head('stats_response'),
-      started: this.#started,
-      endpoints: this.#endpoints.map((endpoint) => endpoint.report()),
-    }));
+    const { name, description } = this.#identity;
+    const summary = `${name}-summary`;
+    const scopesOf = (service: string): readonly string[] => [`.${service}`, `.${service}.${this.id}`];
+    this.#serve(['', ...scopesOf(name)], name, `${description}; in brief: ${summary}`, () => this.#endpoints);
+    this.#serve(scopesOf(summary), summary, `${description}, in groups`, () => this.#groups());
   }
 
   stop(): void {
     for (const subscription of this.#subscriptions.splice(0)) subscription.unsubscribe();
   }
 
-  #head(kind: string): object {
-    const { name, version, metadata } = this.#identity;
-    return { type: `${TYPE_PREFIX}.${kind}`, name, id: this.id, version, metadata };
+  #groups(): readonly EndpointStats[] {
+    return ENDPOINT_GROUPS.flatMap((group) => {
+      const members = this.#endpoints.filter(({ identity }) => groupOf(identity.name) === group);
+      const [first] = members;
+      if (first === undefined) return [];
+      const { name, subject } = group;
+      const metadata = { operations: String(members.length) };
+      return EndpointStats.sum({ name, subject, queueGroup: first.identity.queueGroup, metadata }, members);
+    });
   }
 
-  #answer(verb: string, document: () => object): void {
-    const { name } = this.#identity;
-    for (const subject of [`$SRV.${verb}`, `$SRV.${verb}.${name}`, `$SRV.${verb}.${name}.${this.id}`]) {
-      const subscription = this.#bus.control.subscribe(subject, {
-        onMessage: (msg) => {
-          if (isReplySubject(msg.reply)) msg.respond(JSON.stringify(document()));
-        },
-      });
-      this.#subscriptions.push(subscription);
+  #serve(
+    scopes: readonly string[],
+    name: string,
+    description: string,
+    endpoints: () => readonly EndpointStats[],
+  ): void {
+    const { version, metadata } = this.#identity;
+    const bodies = {
+      PING: (): object => ({}),
+      INFO: (): object => ({ description, endpoints: endpoints().map((endpoint) => endpoint.describe()) }),
+      STATS: (): object => ({
+        started: this.#started,
+        endpoints: endpoints().map((endpoint) => endpoint.report()),
+      }),
+    };
+    for (const [verb, body] of Object.entries(bodies)) {
+      const head = {
+        type: `${TYPE_PREFIX}.${verb.toLowerCase()}_response`,
+        name,
+        id: this.id,
+        version,
+        metadata,
+      };
+      for (const scope of scopes) this.#answer(`$SRV.${verb}${scope}`, () => ({ ...head, ...body() }));
     }
+  }
+
+  #answer(subject: string, document: () => object): void {
+    const subscription = this.#bus.control.subscribe(subject, {
+      onMessage: (msg) => {
+        if (isReplySubject(msg.reply)) msg.respond(JSON.stringify(document()));
+      },
+    });
+    this.#subscriptions.push(subscription);
   }
 }

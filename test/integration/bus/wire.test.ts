@@ -379,6 +379,25 @@ describe('discovery', () => {
     expect(head['processing_time']).toBeGreaterThan(0);
     expect(head['average_processing_time']).toBe(Math.round(Number(head['processing_time']) / 2));
   });
+
+  test('the summary adds up the endpoints in groups, and answers only to its name', async () => {
+    await fixture.node(3);
+    await call(nc, 's3.headbucket', { Bucket: 'b' });
+    await call(nc, 's3.headbucket', {});
+    await call(nc, 's3.getobject', {});
+    const names: string[] = [];
+    const reply = '_INBOX.discovery';
+    nc.subscribe(reply, { callback: (_, msg) => void names.push(msg.json<{ name: string }>().name) });
+    nc.publish('$SRV.PING', '', { reply });
+    const stats = await nc.request('$SRV.STATS.predastore-summary', '');
+    const { endpoints } = stats.json<{ endpoints: { num_requests: number }[] }>();
+    expect(endpoints.filter(({ num_requests: count }) => count > 0)).toMatchObject([
+      { name: 'GetObject', num_requests: 1, num_errors: 1 },
+      { name: 'Other', num_requests: 2, num_errors: 1, last_error: 'HeadBucket: ValidationError' },
+    ]);
+    // The node has answered the earlier request first.
+    expect(names).toEqual(['predastore']);
+  });
 });
 
 describe('keep-alive messages', () => {
