@@ -1,0 +1,38 @@
+// Finds the `nats` commands in the code blocks of the manual, each with the lines that set up its key.
+
+import { readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { PROJECT_DIRECTORY } from '../../src/platform/version.ts';
+
+export interface ManualCommand {
+  readonly page: string;
+  /** The last `predastore client-key` line before the command on its page. */
+  readonly keyLine: string;
+  /** With its alias expanded, and without its comment. */
+  readonly command: string;
+}
+
+export function natsCommandsOfManual(): readonly ManualCommand[] {
+  const pages = readdirSync(join(PROJECT_DIRECTORY, 'docs')).filter((name) => name.endsWith('.md'));
+  return ['README.md', ...pages.map((name) => `docs/${name}`)].flatMap((page) => [...commandsOf(page)]);
+}
+
+function* commandsOf(page: string): Generator<ManualCommand> {
+  const aliases = new Map([['nats', 'nats']]);
+  let keyLine = '';
+  for (const line of codeLinesOf(readFileSync(join(PROJECT_DIRECTORY, page), 'utf8'))) {
+    const [, alias, meaning] = /^alias (\w+)='(nats .*)'$/.exec(line) ?? [];
+    if (alias !== undefined) aliases.set(alias, meaning!);
+    if (line.includes('predastore client-key')) keyLine = line;
+    const [first = ''] = line.split(' ');
+    if (aliases.has(first)) yield { page, keyLine, command: aliases.get(first) + line.slice(first.length) };
+  }
+}
+
+function codeLinesOf(text: string): string[] {
+  const parts = text.replaceAll(/\\\n\s*/g, '').split('```');
+  const lines = parts.flatMap((part, index) =>
+    part.split('\n').filter((line) => index % 2 === 1 || line.startsWith('    ')),
+  );
+  return lines.map((line) => line.replace(/\s+# .*/, '').trim());
+}
