@@ -167,7 +167,7 @@ bucket or the account. Retention and legal holds are kept if the bucket here has
     summary: 'stop a cluster on this machine and remove all of its data',
     options: JSON_OPTION,
     details: `Without CLUSTER, it removes all of your clusters in /tmp/predastore, running or not, or the one in
-PREDA_DIR. It removes nothing while a node that it cannot stop uses the directory.`,
+PREDA_DIR. It refuses a cluster with a node that it cannot stop, and leaves other directories alone.`,
     load: async () => (await import('./commands/local.ts')).clean,
   },
   certs: {

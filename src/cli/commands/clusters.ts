@@ -10,7 +10,7 @@ import { systemCodeOf } from '../../core/errors.ts';
 import type { NodeId } from '../../core/ids.ts';
 import { systemClock } from '../../platform/clock.ts';
 import { systemRandom } from '../../platform/random.ts';
-import { ClusterDirectory, clusterDirectoriesIn, isClusterDirectory } from '../local/cluster-directory.ts';
+import { ClusterDirectory, ownDirectoriesIn } from '../local/cluster-directory.ts';
 import { LocalCluster } from '../local/local-cluster.ts';
 import { misuse } from '../command.ts';
 import { SAMPLES_DIRECTORY, configFileOf } from '../local/config-file.ts';
@@ -23,17 +23,16 @@ export function clusterDirectory(name = USUAL_CLUSTER): string {
   return chosenDirectory() ?? join(ROOT_DEFAULT, basename(name, '.toml'));
 }
 
-function chosenDirectory(): string | undefined {
+export function chosenDirectory(): string | undefined {
   const chosen = process.env['PREDA_DIR'];
   return chosen === '' ? undefined : chosen;
 }
 
-/** This user's development clusters, running or not: that in $PREDA_DIR, or all in /tmp/predastore. */
-export async function developmentClusters(): Promise<readonly ClusterDirectory[]> {
+/** Where this user may have development clusters: $PREDA_DIR, or every directory in /tmp/predastore. */
+export async function clusterDirectories(): Promise<readonly ClusterDirectory[]> {
   const chosen = chosenDirectory();
-  const open = (path: string): ClusterDirectory => new ClusterDirectory(path, [], { clock: systemClock });
-  if (chosen === undefined) return (await clusterDirectoriesIn(ROOT_DEFAULT)).map(open);
-  return (await isClusterDirectory(chosen)) ? [open(chosen)] : [];
+  const paths = chosen === undefined ? await ownDirectoriesIn(ROOT_DEFAULT) : [chosen];
+  return paths.map((path) => new ClusterDirectory(path, { clock: systemClock }));
 }
 
 /** The cluster with this name or configuration file. It may be running, stopped or on other machines. */

@@ -8,9 +8,10 @@ import type { LocalCluster } from '../local/local-cluster.ts';
 import type { Input } from '../command-table.ts';
 import { misuse, report, say } from '../command.ts';
 import {
+  chosenDirectory,
+  clusterDirectories,
   clusterDirectory,
   clusterNamed,
-  developmentClusters,
   servingNodes,
   endpointsOf,
 } from './clusters.ts';
@@ -38,11 +39,12 @@ export async function up({ flags, cluster: name }: Input<'up'>): Promise<number>
 }
 
 export async function down({ flags, cluster: name }: Input<'down'>): Promise<number> {
-  const named = name === undefined ? undefined : clusterNamed(name);
-  const clusters = named === undefined ? await developmentClusters() : [named.files];
+  const clusters = name === undefined ? await clusterDirectories() : [clusterNamed(name).files];
   const counts = await Promise.all(clusters.map((cluster) => cluster.stopAll()));
   const stopped = counts.reduce((sum, count) => sum + count, 0);
-  const problems = [...((await named?.unknownListeners()) ?? [])];
+  // Only a configuration names endpoints, and PREDA_DIR does not say which one its cluster has.
+  const hasEndpoints = name !== undefined || chosenDirectory() === undefined;
+  const problems = hasEndpoints ? [...(await clusterNamed(name).unknownListeners())] : [];
   for (const cluster of clusters) problems.push(...(await cluster.unrecordedNodes()).values());
   const summary = stopped === 0 ? 'nothing was running' : `stopped ${stopped} nodes`;
   report(flags, { stopped, problems }, [summary, ...problems]);
@@ -50,12 +52,19 @@ export async function down({ flags, cluster: name }: Input<'down'>): Promise<num
 }
 
 export async function clean({ flags, cluster: name }: Input<'clean'>): Promise<number> {
-  const clusters = name === undefined ? await developmentClusters() : [clusterNamed(name).files];
-  for (const cluster of clusters) await cluster.requireRemovable();
-  for (const cluster of clusters) await cluster.remove();
-  const directories = clusters.map(({ path }) => path);
-  const lines =
-    directories.length === 0 ? ['nothing to remove'] : directories.map((path) => `removed ${path}`);
+  const clusters = name === undefined ? await clusterDirectories() : [clusterNamed(name).files];
+  // A refusal comes before the first removal.
+  for (const cluster of clusters) await cluster.mayRemove();
+  const directories = [];
+  const lines = clusters.length === 0 ? ['nothing to remove'] : [];
+  for (const cluster of clusters) {
+    const { path } = cluster;
+    const isRemoved = await cluster.remove();
+    if (isRemoved) directories.push(path);
+    lines.push(
+      isRemoved ? `removed ${path}` : `nothing to remove: ${path} is not a development cluster of yours`,
+    );
+  }
   // Programs for earlier releases read `removed`, which has always been one path.
   report(flags, { removed: clusterDirectory(name), directories }, lines);
   return 0;

@@ -7,6 +7,7 @@
 // Invariants:
 //   1. Processes are stopped by their records, never by name, so an unrelated process is never signalled.
 //   2. Nothing is deleted while a node uses one of the data directories.
+//   3. Nothing is deleted from a directory that `up`, `dev` or `certs` has not prepared for this user.
 
 import { lstat, readdir, rm, rmdir } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -25,8 +26,8 @@ const STOP_GRACE_MS = DRAIN_LIMIT_MS + 5_000;
 const LAST_STEPS_MS = 5_000;
 /** The name of a data directory or of a process record. */
 const NODE_ENTRY = /^node-([1-9]\d*)(?:\.json)?$/;
-/** These identify the directory of a development cluster, so they are removed last. */
-const MARKERS = ['logs', 'run'];
+/** Together these identify a development cluster. A production node's base path lacks the first two. */
+const MARKERS = ['logs', 'run', 'encryption.key'];
 
 interface ClusterDirectoryOptions {
   readonly clock: Clock;
@@ -34,32 +35,20 @@ interface ClusterDirectoryOptions {
   readonly onProgress?: (line: string) => void;
 }
 
-/** Whether this user has prepared a development cluster at `path`. A symbolic link is not one. */
-export async function isClusterDirectory(path: string): Promise<boolean> {
-  for (const name of ['', ...MARKERS]) {
-    const found = await ifExists(lstat(join(path, name)), ['ENOTDIR']);
-    if (found?.isDirectory() !== true || found.uid !== process.getuid?.()) return false;
-  }
-  return true;
-}
-
-/** The paths of this user's development clusters directly below `root`. */
-export async function clusterDirectoriesIn(root: string): Promise<readonly string[]> {
+/** The paths of this user's directories directly below `root`. A symbolic link is not one. */
+export async function ownDirectoriesIn(root: string): Promise<readonly string[]> {
   const paths = [];
   for (const name of (await namesIn(root)).sort())
-    if (await isClusterDirectory(join(root, name))) paths.push(join(root, name));
+    if (await isOwnDirectory(join(root, name))) paths.push(join(root, name));
   return paths;
 }
 
 export class ClusterDirectory {
   readonly path: string;
-  readonly #configured: readonly NodeId[];
   readonly #options: ClusterDirectoryOptions;
 
-  /** `configured` are the nodes of a configuration file, if there is one. */
-  constructor(path: string, configured: readonly NodeId[], options: ClusterDirectoryOptions) {
+  constructor(path: string, options: ClusterDirectoryOptions) {
     this.path = path;
-    this.#configured = configured;
     this.#options = options;
   }
 
@@ -96,8 +85,8 @@ export class ClusterDirectory {
   /** Stops every node but the unrecorded ones; resolves with how many were running. */
   async stopAll(): Promise<number> {
     const unrecorded = await this.unrecordedNodes();
-    const ids = (await this.#ownIds()).filter((id) => !unrecorded.has(id));
-    const stopped = await Promise.all(ids.map((id) => this.stop(id)));
+    const ids = [...new Set([...(await idsIn(this.path)), ...(await idsIn(join(this.path, 'run')))])];
+    const stopped = await Promise.all(ids.filter((id) => !unrecorded.has(id)).map((id) => this.stop(id)));
     return stopped.filter(Boolean).length;
   }
 
@@ -117,27 +106,34 @@ export class ClusterDirectory {
     return lines;
   }
 
+  /** False if this user has no development cluster here. Throws if a node would outlast `stopAll`. */
+  async mayRemove(): Promise<boolean> {
+    const names = (await isOwnDirectory(this.path)) ? await namesIn(this.path) : [];
+    if (!MARKERS.every((name) => names.includes(name))) return false;
+    const [line] = (await this.unrecordedNodes()).values();
+    if (line !== undefined)
+      throw new PredastoreError('invalid-config', `${this.path} was not removed: ${line}`);
+    return true;
+  }
+
   /** Stops the cluster and removes its files; the directory itself only when nothing else is in it. */
-  async remove(): Promise<void> {
-    await this.requireRemovable();
+  async remove(): Promise<boolean> {
+    if (!(await this.mayRemove())) return false;
     await this.stopAll();
-    const data = (await this.#ownIds()).map((id) => `node-${id}`);
-    for (const name of [...data, 'certs', 'cache', 'encryption.key', ...MARKERS])
+    // Stopping can take a minute, in which a supervisor may have started a node again.
+    if (!(await this.mayRemove())) return false;
+    const data = (await idsIn(this.path)).map((id) => `node-${id}`);
+    // The markers go last, so that an interrupted removal can be repeated.
+    for (const name of [...data, 'certs', 'cache', ...MARKERS])
       await rm(join(this.path, name), { recursive: true, force: true });
     await ifExists(rmdir(this.path), ['ENOTEMPTY', 'ENOTDIR']);
+    return true;
   }
+}
 
-  /** Throws if a node would keep running after `stopAll`. */
-  async requireRemovable(): Promise<void> {
-    const [line] = (await this.unrecordedNodes()).values();
-    if (line !== undefined) throw new PredastoreError('invalid-config', `nothing was removed: ${line}`);
-  }
-
-  /** Data directories count only beside the markers: the base path of a production node has them too. */
-  async #ownIds(): Promise<readonly NodeId[]> {
-    const stored = (await isClusterDirectory(this.path)) ? await idsIn(this.path) : [];
-    return [...new Set([...this.#configured, ...stored, ...(await idsIn(join(this.path, 'run')))])];
-  }
+async function isOwnDirectory(path: string): Promise<boolean> {
+  const found = await ifExists(lstat(path), ['ENOTDIR']);
+  return found?.isDirectory() === true && found.uid === process.getuid?.();
 }
 
 async function idsIn(directory: string): Promise<readonly NodeId[]> {

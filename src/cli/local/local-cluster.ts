@@ -87,8 +87,7 @@ export class LocalCluster {
     this.config = options.config;
     this.directory = options.directory;
     this.certificates = certificateFilesIn(join(options.directory, 'certs'));
-    const ids = this.nodes.map(({ id }) => id);
-    this.files = new ClusterDirectory(options.directory, ids, options);
+    this.files = new ClusterDirectory(options.directory, options);
     this.#options = options;
   }
 
@@ -253,8 +252,9 @@ export class LocalCluster {
   }
 
   /** Stops every node; resolves with how many were running. */
-  stopAll(): Promise<number> {
-    return this.files.stopAll();
+  async stopAll(): Promise<number> {
+    const stopped = await Promise.all(this.nodes.map((node) => this.stop(node.id)));
+    return stopped.filter(Boolean).length;
   }
 
   /** One line for each S3 endpoint at which an unknown process listens. It says how to find the process. */

@@ -7,7 +7,7 @@ import { mkdir, mkdtemp, readdir, rm, symlink, writeFile } from 'node:fs/promise
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
-import { clusterDirectoriesIn } from '../../../src/cli/local/cluster-directory.ts';
+import { ownDirectoriesIn } from '../../../src/cli/local/cluster-directory.ts';
 import { recordOf, writeRecord } from '../../../src/data-directory/process-record.ts';
 import { PREDASTORE } from '../../support/cluster.ts';
 
@@ -59,7 +59,7 @@ test('without a name, down stops all five nodes, and clean then removes them', a
     directories: [directory],
   });
   expect(existsSync(directory)).toBe(false);
-  expect(predastore('clean')).toEqual({ status: 0, said: 'nothing to remove\n' });
+  expect(predastore('clean')).toEqual({ status: 0, said: expect.stringMatching(/^nothing to remove/) });
 }, 60_000);
 
 test.each([[[]], [['3node']]])(
@@ -89,15 +89,32 @@ test.each([[[]], [['3node']]])(
   60_000,
 );
 
-test('only directories that `up` has prepared count as development clusters', async () => {
-  await startNodes(0);
-  for (const path of ['second/logs', 'second/run', 'base-path/node-1'])
-    await mkdir(join(root, path), { recursive: true });
+test.each([
+  [[], ['encryption.key', 'node-1']],
+  [['3node'], ['certs', 'encryption.key', 'node-1']],
+  [[], ['cache', 'logs', 'run']],
+  [['3node'], ['cache', 'logs', 'run']],
+])(
+  'clean %j leaves a directory alone that has only %j',
+  async (name, entries) => {
+    for (const entry of entries) await mkdir(join(directory, entry), { recursive: true });
+    const said = `nothing to remove: ${directory} is not a development cluster of yours\n`;
+    expect(predastore('clean', ...name)).toEqual({ status: 0, said });
+    expect((await readdir(directory)).sort()).toEqual(entries);
+  },
+  60_000,
+);
+
+test('down stops nodes whose key has been deleted', async () => {
+  await startNodes(2);
+  await rm(join(directory, 'encryption.key'));
+  expect(predastore('down')).toEqual({ status: 0, said: 'stopped 2 nodes\n' });
+}, 60_000);
+
+test('the search for clusters follows no link', async () => {
+  for (const name of ['cluster', 'second']) await mkdir(join(root, name));
   await writeFile(join(root, 'file'), '');
   await symlink(directory, join(root, 'link'));
-  expect(await clusterDirectoriesIn(root)).toEqual([directory, join(root, 'second')]);
-  expect(await clusterDirectoriesIn(join(root, 'missing'))).toEqual([]);
-  directory = join(root, 'base-path');
-  expect(predastore('clean').said).toBe('nothing to remove\n');
-  expect(await readdir(directory)).toEqual(['node-1']);
-}, 60_000);
+  expect(await ownDirectoriesIn(root)).toEqual([directory, join(root, 'second')]);
+  expect(await ownDirectoriesIn(join(root, 'missing'))).toEqual([]);
+});
