@@ -1,13 +1,13 @@
 // Validates messages of the NATS API against their schemas. This is the only module that uses ajv.
 //
-// `null` means absent, because Go's SDK structs send every field. Callers therefore remove nulls first
-// (`withoutNulls`). Unknown members are rejected, and names are case-sensitive. A schema is compiled on first
-// use (5 ms), because compiling all of them would add a second to startup. Validation stops at the first
-// error, which bounds the cost of a hostile message.
+// Go's SDK structs send every field: an unset one as `null`, or as `""` if it is an enumeration. Both mean
+// absent, so callers remove them first (`withoutAbsent`). Unknown members are rejected, and names are
+// case-sensitive. A schema is compiled on first use (5 ms), because compiling all of them would add a second
+// to startup. Validation stops at the first error, which bounds the cost of a hostile message.
 
 import { Ajv2020, type ErrorObject, type ValidateFunction } from 'ajv/dist/2020.js';
 import { isOperationName, operations, type OperationName } from './operations.ts';
-import type { Shape } from './shape.ts';
+import type { AnyShape, Members, Shape } from './shape.ts';
 
 const ajv = new Ajv2020({ strict: true, allErrors: false, verbose: true });
 
@@ -40,37 +40,61 @@ function validatorOf(shape: Shape<unknown>): ValidateFunction {
 /** Deeper than any message of ours. What lies below is left as it is: its schema refuses it anyway. */
 const DEPTH_MAX = 8;
 
+/** AWS's enumerations that are declared as text, so that their handlers can answer with S3's own errors. */
+const TEXT_ENUMERATIONS: ReadonlySet<string> = new Set([
+  'ACL',
+  'LocationConstraint',
+  'ObjectLockLegalHoldStatus',
+  'ObjectLockMode',
+  'Protocol',
+  'RequestPayer',
+  'ServerSideEncryption',
+  'StorageClass',
+]);
+
 /**
- * Removes members that are null, all the way down; elements of arrays stay. Returns the same object when
- * there are none.
+ * Removes members that are null, and the empty enumerations of `shape`, all the way down; elements of arrays
+ * stay. Returns the same object when there are none.
  */
-export function withoutNulls<T>(value: T): T {
-  return hasNull(value, 0) ? (strip(value, 0) as T) : value;
+export function withoutAbsent<T>(value: T, shape?: AnyShape): T {
+  return hasNullOrEmpty(value, 0) ? (strip(value, shape, 0) as T) : value;
 }
 
-function hasNull(value: unknown, depth: number): boolean {
-  if (typeof value !== 'object' || value === null) return value === null;
+function hasNullOrEmpty(value: unknown, depth: number): boolean {
+  if (typeof value !== 'object' || value === null) return value === null || value === '';
   if (depth > DEPTH_MAX) return false;
-  for (const name in value) if (hasNull((value as Record<string, unknown>)[name], depth + 1)) return true;
+  for (const name in value)
+    if (hasNullOrEmpty((value as Record<string, unknown>)[name], depth + 1)) return true;
   return false;
 }
 
-function strip(value: unknown, depth: number): unknown {
+function strip(value: unknown, shape: AnyShape | undefined, depth: number): unknown {
   if (typeof value !== 'object' || value === null || depth > DEPTH_MAX) return value;
-  if (Array.isArray(value)) {
-    const elements: unknown[] = value;
-    const stripped = elements.map((element) => strip(element, depth + 1));
-    return stripped.some((element, index) => element !== elements[index]) ? stripped : value;
-  }
+  if (!Array.isArray(value)) return stripMembers(value, shape?.parts.members, depth);
+  const elements: unknown[] = value;
+  const stripped = elements.map((element) => strip(element, shape?.parts.items, depth + 1));
+  return stripped.some((element, index) => element !== elements[index]) ? stripped : value;
+}
+
+/** `members` is undefined for a dictionary, whose empty values stay. */
+function stripMembers(value: object, members: Members | undefined, depth: number): object {
   const kept: [string, unknown][] = [];
   let changed = false;
   for (const [name, member] of Object.entries(value)) {
-    const stripped = strip(member, depth + 1);
-    changed ||= stripped !== member || stripped === null;
-    if (stripped !== null) kept.push([name, stripped]);
+    const shape = members !== undefined && Object.hasOwn(members, name) ? members[name] : undefined;
+    const isAbsent = member === null || (member === '' && members !== undefined && mayBeUnset(name, shape));
+    const stripped = strip(member, shape, depth + 1);
+    changed ||= isAbsent || stripped !== member;
+    if (!isAbsent) kept.push([name, stripped]);
   }
   // fromEntries defines members: a member called __proto__ stays data.
   return changed ? Object.fromEntries(kept) : value;
+}
+
+/** An unknown member counts as an enumeration, because every release of the SDK may add one. */
+function mayBeUnset(name: string, shape: AnyShape | undefined): boolean {
+  if (shape === undefined) return true;
+  return !shape.needed && (shape.schema['enum'] !== undefined || TEXT_ENUMERATIONS.has(name));
 }
 
 function problemOf(validator: ValidateFunction, message: unknown): string | undefined {

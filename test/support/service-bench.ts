@@ -4,7 +4,7 @@ import { loadSources } from '../../scripts/contracts/sources.ts';
 import type { CallContext, OperationReply } from '../../src/bus/rpc/operation.ts';
 import type { OperationName, ReplyOf } from '../../src/contracts/operations.ts';
 import { S3Error } from '../../src/contracts/s3-errors.ts';
-import { validateReply, validateRequest, withoutNulls } from '../../src/contracts/validators.ts';
+import { validateReply, validateRequest, withoutAbsent } from '../../src/contracts/validators.ts';
 import { policyOfGrants, type ConfiguredGrant } from '../../src/auth/configured-policy.ts';
 import { ConfiguredCredentials } from '../../src/auth/credentials.ts';
 import { accountOfArn } from '../../src/auth/identity.ts';
@@ -117,7 +117,7 @@ export class ServiceBench {
     parameters: Record<string, unknown>,
     asked: Asked = {},
   ): Promise<TypedReply<Name>> {
-    const request = withoutNulls(parameters);
+    const request = withoutAbsent(parameters);
     const problem = validateRequest(operation, request);
     if (problem !== undefined) throw new S3Error('ValidationError', problem);
     const account = 'account' in asked ? asked.account : ACCOUNT;

@@ -9,8 +9,8 @@
 import { PredastoreError } from '../../core/errors.ts';
 import { s3ErrorOf } from '../../contracts/s3-error-of.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
-import { withoutNulls } from '../../contracts/validators.ts';
-import type { OperationName } from '../../contracts/operations.ts';
+import { withoutAbsent } from '../../contracts/validators.ts';
+import { operations, type OperationName } from '../../contracts/operations.ts';
 import type { IncomingBody, OutgoingBody } from '../../core/body.ts';
 import type { CallContext, OperationReply } from './operation.ts';
 import { permitFor, type ServedOperation, type ServerParts } from './operation-parts.ts';
@@ -67,11 +67,11 @@ export async function callDirectly(
   const { context, body, signal = NEVER } = options;
   const permit = await permitFor(parts, operation, context, options.signal);
   try {
-    const checked = withoutNulls(parameters as Record<string, unknown>);
+    const name = operation.description.name;
+    const checked = withoutAbsent(parameters as Record<string, unknown>, operations[name].request);
     const problem = operation.validate(checked);
     if (problem !== undefined) throw new S3Error('ValidationError', problem);
     if (signal.aborted) throw new PredastoreError('cancelled', 'the caller gave up');
-    const name = operation.description.name;
     const reply = await operation.handler({
       operation: name,
       context,

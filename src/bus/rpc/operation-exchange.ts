@@ -12,9 +12,10 @@ import { bodyOf, collect, once, type IncomingBody, type OutgoingBody } from '../
 import { present } from '../../core/assert.ts';
 import { errorOf, PredastoreError } from '../../core/errors.ts';
 import { INLINE_BODY_BYTES_MAX, RESULT_BYTES_MAX } from '../../core/limits.ts';
+import { operations } from '../../contracts/operations.ts';
 import { s3ErrorOf } from '../../contracts/s3-error-of.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
-import { withoutNulls } from '../../contracts/validators.ts';
+import { withoutAbsent } from '../../contracts/validators.ts';
 import { supervise } from '../../platform/supervise.ts';
 import { BodyReceiver } from '../body/body-receiver.ts';
 import { BodySender } from '../body/body-sender.ts';
@@ -151,7 +152,7 @@ export class OperationExchange {
     const request = decodeRequest(this.#msg, this.#headers, takesBody);
     const sent = this.#bodyOf(request.body);
     const document = request.parameters ?? (await receiveParameters(sent, description));
-    const parameters = withoutNulls(document);
+    const parameters = withoutAbsent(document, operations[name].request);
     const problem = this.#operation.validate(parameters);
     if (problem !== undefined) throw new S3Error('ValidationError', problem);
     const body = takesBody && request.parameters !== undefined ? sent : undefined;

@@ -1,6 +1,6 @@
 import { describe, expect, test } from '@jest/globals';
 import fc from 'fast-check';
-import { validateRequest, withoutNulls } from '../../../src/contracts/validators.ts';
+import { validateRequest, withoutAbsent } from '../../../src/contracts/validators.ts';
 import { operationNames } from '../../../src/contracts/operations.ts';
 
 describe('any JSON', () => {
@@ -16,7 +16,7 @@ describe('any JSON', () => {
           },
         );
         // A reviver cannot keep a null at the top, which is nobody's member.
-        expect(withoutNulls(value)).toEqual(value === null ? null : expected);
+        expect(withoutAbsent(value)).toEqual(value === null ? null : expected);
       }),
     );
   });
@@ -24,7 +24,7 @@ describe('any JSON', () => {
   test('is judged, never thrown over', () => {
     fc.assert(
       fc.property(fc.constantFrom(...operationNames), fc.jsonValue(), (operation, value) => {
-        const problem = validateRequest(operation, withoutNulls(value));
+        const problem = validateRequest(operation, withoutAbsent(value));
         expect(problem === undefined || problem.length > 0).toBe(true);
       }),
     );

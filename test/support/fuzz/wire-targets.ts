@@ -2,7 +2,7 @@
 
 import type { Msg } from '@nats-io/transport-node';
 import { operationNames } from '../../../src/contracts/operations.ts';
-import { validateReply, validateRequest, withoutNulls } from '../../../src/contracts/validators.ts';
+import { validateReply, validateRequest, withoutAbsent } from '../../../src/contracts/validators.ts';
 import { NAME, readAnnounced, readClaims, readContext, readError } from '../../../src/bus/rpc/envelope.ts';
 import { decodeRequest, readAccept } from '../../../src/bus/rpc/operation-request.ts';
 import { agreeShape, shapeFor } from '../../../src/bus/body/body-stream.ts';
@@ -139,7 +139,7 @@ function decodeMessage(input: Buffer): void {
 }
 
 function judgeParameters(value: unknown): void {
-  const parameters = withoutNulls(value);
+  const parameters = withoutAbsent(value);
   for (const name of operationNames) {
     validateRequest(name, parameters);
     validateReply(name, parameters);

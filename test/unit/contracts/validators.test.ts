@@ -1,5 +1,5 @@
 import { describe, expect, test } from '@jest/globals';
-import { validateRequest, withoutNulls } from '../../../src/contracts/validators.ts';
+import { validateRequest, withoutAbsent } from '../../../src/contracts/validators.ts';
 import { s3ErrorOf } from '../../../src/contracts/s3-error-of.ts';
 import { isS3ErrorCode, S3Error } from '../../../src/contracts/s3-errors.ts';
 import { isOperationName, operations, subjectAtNode } from '../../../src/contracts/operations.ts';
@@ -16,22 +16,38 @@ describe('requests', () => {
       SSECustomerAlgorithm: null,
       IfMatch: null,
     };
-    expect(withoutNulls(struct)).toEqual({ Bucket: 'photos', Key: 'cat' });
-    expect(validateRequest('GetObject', withoutNulls(struct))).toBeUndefined();
+    expect(withoutAbsent(struct)).toEqual({ Bucket: 'photos', Key: 'cat' });
+    expect(validateRequest('GetObject', withoutAbsent(struct))).toBeUndefined();
+  });
+
+  test('an empty enumeration is absent, also one that is declared as text or unknown', () => {
+    const named = { Bucket: 'b', Key: 'k', CopySource: 'b/j' };
+    const struct = { ...named, MetadataDirective: '', ACL: '', ObjectLockMode: '', AnnotationDirective: '' };
+    expect(withoutAbsent(struct, operations.CopyObject.request)).toEqual(named);
+    const versioning = { Bucket: 'b', VersioningConfiguration: { Status: 'Enabled', MFADelete: '' } };
+    const { VersioningConfiguration } = withoutAbsent(versioning, operations.PutBucketVersioning.request);
+    expect(VersioningConfiguration).toEqual({ Status: 'Enabled' });
+  });
+
+  test('other empty text stays', () => {
+    const request = { Bucket: 'b', Key: '', ContentType: '', IfMatch: '', Metadata: { ACL: '', note: '' } };
+    expect(withoutAbsent(request, operations.PutObject.request)).toBe(request);
+    const required = { Bucket: 'b', OwnershipControls: { Rules: [{ ObjectOwnership: '' }] } };
+    expect(withoutAbsent(required, operations.PutBucketOwnershipControls.request)).toBe(required);
   });
 
   test('null counts as absent inside lists and maps too', () => {
     const request = { Delete: { Objects: [{ Key: 'a', VersionId: null }], Quiet: null }, Bucket: 'b' };
-    expect(withoutNulls(request)).toEqual({ Delete: { Objects: [{ Key: 'a' }] }, Bucket: 'b' });
+    expect(withoutAbsent(request)).toEqual({ Delete: { Objects: [{ Key: 'a' }] }, Bucket: 'b' });
   });
 
   test('a required field that is null is missing', () => {
-    const problem = validateRequest('GetObject', withoutNulls({ Bucket: 'b', Key: null }));
+    const problem = validateRequest('GetObject', withoutAbsent({ Bucket: 'b', Key: null }));
     expect(problem).toBe('missing required field Key');
   });
 
   test('an element of a list is not dropped for being null', () => {
-    const request = withoutNulls({ Bucket: 'b', Delete: { Objects: [null] } });
+    const request = withoutAbsent({ Bucket: 'b', Delete: { Objects: [null] } });
     expect(validateRequest('DeleteObjects', request)).toBe('Delete.Objects[0] must be object');
   });
 
@@ -42,7 +58,7 @@ describe('requests', () => {
   });
 
   test('a member called __proto__ is an unknown field, not a prototype', () => {
-    const hostile = withoutNulls(
+    const hostile = withoutAbsent(
       JSON.parse('{"Bucket":"b","Key":"k","x":null,"__proto__":{"y":1}}') as object,
     );
     expect(Object.getPrototypeOf(hostile)).toBe(Object.prototype);
@@ -52,14 +68,14 @@ describe('requests', () => {
   test('deep nesting costs no stack', () => {
     let nested: unknown = null;
     for (let depth = 0; depth < 100_000; depth += 1) nested = [nested];
-    expect(validateRequest('GetObject', withoutNulls({ Bucket: 'b', Key: nested }))).toBe(
+    expect(validateRequest('GetObject', withoutAbsent({ Bucket: 'b', Key: nested }))).toBe(
       'Key must be string',
     );
   });
 
   test('a request without nulls is not copied', () => {
     const request = { Bucket: 'b', Key: 'k', Metadata: { a: '1' } };
-    expect(withoutNulls(request)).toBe(request);
+    expect(withoutAbsent(request)).toBe(request);
   });
 
   test('what is no object is refused', () => {
