@@ -47,6 +47,10 @@ build_node_status_client() {
 }
 build_node_status_client
 
+# Downloads the modules of the Go client and fills the build cache, so that its test needs no network.
+timeout 300 go -C src/client/go test -c -vet=off -o /dev/null >/dev/null 2>&1 ||
+  echo 'the tests of the Go client could not be built (they need Go 1.25)' >&2
+
 [ ${#missing[@]} -eq 0 ] && exit 0
 if [ "$(id -u)" -ne 0 ] || ! command -v apt-get >/dev/null; then
   echo "tests skip what is not installed: apt-get install ${missing[*]}" >&2

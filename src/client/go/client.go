@@ -1,0 +1,248 @@
+// Package predastore is a client of Predastore's S3 operations over NATS. docs/go-client.md is its
+// manual, and docs/nats-api.md specifies the protocol.
+//
+// Reads are retried. A write is retried only if it cannot have taken effect, or if it has an
+// idempotency key. A Client is safe for concurrent use.
+package predastore
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"reflect"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/nats-io/nats.go"
+)
+
+// Options configure a Client. The zero value makes anonymous requests.
+type Options struct {
+	// AccountID (12 digits) and PrincipalARN name the caller to a store that trusts headers.
+	AccountID    string
+	PrincipalARN string
+	// Credentials, if set, is called for every request, which is then signed for Region.
+	Credentials func(context.Context) (Credentials, error)
+	Region      string
+	// Attempts limits the attempts of a request; 1 disables retries. By default there are four, and
+	// for one minute those that reach no node do not count.
+	Attempts int
+	// IdempotentWrites gives every write a random idempotency key, so that it is also retried when
+	// its outcome is unknown. A cluster stores at most 500,000 keys an hour.
+	IdempotentWrites bool
+	// PartSize is the most bytes that PutObject buffers of a body that cannot seek: at least 5 MiB,
+	// and 8 MiB by default. An object has at most 10,000 parts.
+	PartSize int64
+	// Trace may add the headers traceparent and tracestate to a request.
+	Trace func(context.Context, nats.Header)
+}
+
+// Client calls the store over one NATS connection.
+type Client struct {
+	options  Options
+	inbox    *inbox
+	subjects string // precedes the name of an operation
+	ownsConn bool
+}
+
+const (
+	defaultPartSize = 8 << 20
+	minPartSize     = 5 << 20
+	maxResultBytes  = 64 << 20
+	loginInboxes    = "s3.inbox."
+)
+
+// New returns a client on a connection that the caller keeps owning. It fails if the server does
+// not let the connection read its replies.
+func New(ctx context.Context, conn *nats.Conn, options Options) (*Client, error) {
+	if options.PartSize == 0 {
+		options.PartSize = defaultPartSize
+	}
+	if options.PartSize < minPartSize {
+		return nil, invalid("PartSize must be at least 5 MiB")
+	}
+	if options.Credentials != nil && options.Region == "" {
+		return nil, invalid("signed requests need the Region of the cluster")
+	}
+	inbox, err := openInbox(ctx, conn)
+	if err != nil {
+		return nil, err
+	}
+	client := &Client{options: options, inbox: inbox, subjects: "s3."}
+	if login, ok := strings.CutPrefix(conn.Opts.InboxPrefix, loginInboxes); ok {
+		client.subjects = "s3.as." + login + "."
+	}
+	return client, nil
+}
+
+// Close ends the calls in progress. It closes the connection only if Connect opened it.
+func (c *Client) Close() {
+	c.inbox.close()
+	if c.ownsConn {
+		c.inbox.conn.Close()
+	}
+}
+
+// Call runs an operation that has no body, such as "CopyObject". The input is marshalled as JSON
+// with AWS's names, so it may be a struct of an AWS SDK. The input and the output may be nil.
+func (c *Client) Call(ctx context.Context, operation string, input, output any) error {
+	_, err := c.run(ctx, request{operation: operation, input: input}, output)
+	return err
+}
+
+// request is one call of an operation, which may take several attempts.
+type request struct {
+	operation      string
+	input          any
+	body           *source
+	idempotencyKey string
+	repeatable     bool // running it twice does no harm
+}
+
+// run makes the attempts of a request, and decodes its result into output.
+func (c *Client) run(ctx context.Context, req request, output any) (nats.Header, error) {
+	isWrite := !isRead(req.operation) && !req.repeatable
+	if isWrite && req.idempotencyKey == "" && c.options.IdempotentWrites {
+		req.idempotencyKey = c.newIdempotencyKey()
+	}
+	retry := c.newRetry()
+	mayHaveRun := false
+	for {
+		header, err := c.attempt(ctx, req, output)
+		if err == nil {
+			return header, nil
+		}
+		mayHaveRun = mayHaveRun || isWrite && err.OutcomeUnknown
+		if !mayHaveRun || req.idempotencyKey != "" {
+			err = retry.wait(ctx, err)
+		}
+		if err != nil {
+			err.OutcomeUnknown = mayHaveRun
+			return nil, err
+		}
+	}
+}
+
+func (c *Client) attempt(ctx context.Context, req request, output any) (nats.Header, *Error) {
+	exchange := c.inbox.newExchange()
+	defer exchange.close()
+	reply, err := c.send(ctx, exchange, req)
+	if err != nil {
+		return nil, err
+	}
+	result := reply.Data
+	if reply.Header.Get("S3-Body") != "" {
+		if result, err = receiveResult(ctx, exchange, reply); err != nil {
+			err.OutcomeUnknown = true
+			return nil, err
+		}
+	}
+	if output == nil {
+		return reply.Header, nil
+	}
+	return reply.Header, decode(result, output)
+}
+
+// receiveResult reads a result that exceeds one message.
+func receiveResult(ctx context.Context, exchange *exchange, reply *nats.Msg) ([]byte, *Error) {
+	var offer bodyOffer
+	if err := decode([]byte(reply.Header.Get("S3-Body")), &offer); err != nil {
+		return nil, err
+	}
+	if offer.Kind != "stream" || len(reply.Data) > 0 || offer.Length > maxResultBytes {
+		return nil, invalid("the reply has a body: use GetObject")
+	}
+	stream, err := startReceiver(exchange, offer)
+	defer stream.abort()
+	var result []byte
+	for err == nil && int64(len(result)) < offer.Length {
+		var chunk []byte
+		chunk, err = stream.next(ctx)
+		result = append(result, chunk...)
+	}
+	return result, err
+}
+
+func isRead(operation string) bool {
+	return operation == "Watch" || strings.HasPrefix(operation, "Get") ||
+		strings.HasPrefix(operation, "Head") || strings.HasPrefix(operation, "List")
+}
+
+// newIdempotencyKey returns "" for an anonymous client, because keys belong to accounts.
+func (c *Client) newIdempotencyKey() string {
+	if c.options.AccountID == "" && c.options.Credentials == nil && c.subjects == "s3." {
+		return ""
+	}
+	return rand.Text()
+}
+
+// invalidText names a field that is not UTF-8. JSON would replace its bytes, and so name another key.
+func invalidText(value reflect.Value) string {
+	for i := 0; value.Kind() == reflect.Struct && i < value.NumField(); i++ {
+		field := reflect.Indirect(value.Field(i))
+		if field.Kind() == reflect.String && !utf8.ValidString(field.String()) {
+			return value.Type().Field(i).Name
+		}
+		if name := invalidText(value.Field(i)); name != "" {
+			return name
+		}
+	}
+	return ""
+}
+
+func encode(input any) ([]byte, *Error) {
+	if name := invalidText(reflect.Indirect(reflect.ValueOf(input))); name != "" {
+		return nil, invalid(name + " is not valid UTF-8")
+	}
+	if input == nil {
+		return []byte("{}"), nil
+	}
+	document, err := json.Marshal(input)
+	if err != nil {
+		return nil, local("ValidationError", "the input cannot be marshalled", err)
+	}
+	return document, nil
+}
+
+func decode(document []byte, output any) *Error {
+	if err := json.Unmarshal(document, output); err != nil {
+		failure := local("SerializationError", "the reply cannot be read", err)
+		failure.OutcomeUnknown = true
+		return failure
+	}
+	return nil
+}
+
+// call runs a request and returns its result.
+func call[Output any](ctx context.Context, c *Client, req request) (*Output, error) {
+	output := new(Output)
+	if _, err := c.run(ctx, req, output); err != nil {
+		return nil, err
+	}
+	return output, nil
+}
+
+// HeadObject returns the properties of an object.
+func (c *Client) HeadObject(ctx context.Context, input *HeadObjectInput) (*HeadObjectOutput, error) {
+	return call[HeadObjectOutput](ctx, c, request{operation: "HeadObject", input: input})
+}
+
+// DeleteObject deletes an object or one of its versions. A missing key is not an error.
+func (c *Client) DeleteObject(ctx context.Context, input *DeleteObjectInput) (*DeleteObjectOutput, error) {
+	req := request{operation: "DeleteObject", input: input, idempotencyKey: input.IdempotencyKey}
+	return call[DeleteObjectOutput](ctx, c, req)
+}
+
+// EnsureBucket creates a bucket unless the caller can already use it.
+func (c *Client) EnsureBucket(ctx context.Context, bucket string) error {
+	input := struct{ Bucket string }{bucket}
+	if err := c.Call(ctx, "HeadBucket", input, nil); !errors.Is(err, ErrNoSuchBucket) {
+		return err
+	}
+	_, err := c.run(ctx, request{operation: "CreateBucket", input: input, repeatable: true}, nil)
+	if errors.Is(err, &Error{Code: "BucketAlreadyOwnedByYou"}) {
+		return nil
+	}
+	return err
+}

@@ -1,0 +1,66 @@
+// Connects to the embedded NATS servers with a key of `predastore client-key`.
+
+package predastore
+
+import (
+	"cmp"
+	"context"
+	"os"
+
+	"github.com/nats-io/nats.go"
+)
+
+// ClientInboxPrefix is the only inbox prefix that a key of the role "client" may subscribe to.
+const ClientInboxPrefix = "_INBOX_client"
+
+// Config says how to reach the embedded servers.
+type Config struct {
+	URL         string // one or more, separated by commas
+	KeyFile     string // the file that `predastore client-key` wrote
+	CAFile      string // required if the servers use TLS
+	InboxPrefix string // ClientInboxPrefix by default
+	Options
+}
+
+// ConfigFromEnv reads the variables that `predastore client-key` prints.
+func ConfigFromEnv() Config {
+	return Config{
+		URL:         os.Getenv("NATS_URL"),
+		KeyFile:     os.Getenv("NATS_NKEY"),
+		CAFile:      os.Getenv("NATS_CA"),
+		InboxPrefix: os.Getenv("NATS_INBOX_PREFIX"),
+		Options:     Options{AccountID: os.Getenv("PREDASTORE_ACCOUNT")},
+	}
+}
+
+// Connect returns a client with a connection of its own, which reconnects until Close.
+func Connect(ctx context.Context, config Config, more ...nats.Option) (*Client, error) {
+	if config.URL == "" || config.KeyFile == "" {
+		return nil, invalid("URL and KeyFile are required: `predastore client-key FILE` prints NATS_URL and NATS_NKEY")
+	}
+	key, err := nats.NkeyOptionFromSeed(config.KeyFile)
+	if err != nil {
+		return nil, local("ValidationError", "the key file cannot be read", err)
+	}
+	options := []nats.Option{
+		key,
+		nats.Name("predastore-go"),
+		nats.CustomInboxPrefix(cmp.Or(config.InboxPrefix, ClientInboxPrefix)),
+		nats.MaxReconnects(-1),
+		nats.Timeout(replyTimeout),
+	}
+	if config.CAFile != "" {
+		options = append(options, nats.RootCAs(config.CAFile))
+	}
+	conn, err := nats.Connect(config.URL, append(options, more...)...)
+	if err != nil {
+		return nil, local("ServiceUnavailable", "no NATS server accepted the connection", err)
+	}
+	client, err := New(ctx, conn, config.Options)
+	if err != nil {
+		conn.Close()
+		return nil, err
+	}
+	client.ownsConn = true
+	return client, nil
+}

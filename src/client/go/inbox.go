@@ -1,0 +1,188 @@
+// Routes the messages of one subscription to the exchanges that wait for them. An exchange is one
+// attempt of a request together with its body stream.
+//
+// Invariants:
+//  1. The handler of the subscription never blocks, so a slow reader delays no other call.
+//  2. Nothing is published while the connection is down. nats.go would buffer the message, and a
+//     write could then run long after its caller gave up.
+
+package predastore
+
+import (
+	"context"
+	"errors"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/nats-io/nats.go"
+)
+
+const (
+	maxWindow = 32
+	// A window of chunks or acknowledgements, a refusal for each, and the control messages.
+	queueLength = 3 * maxWindow
+	tick        = 500 * time.Millisecond
+	// A node sends a heartbeat every 2 s until it replies.
+	replyTimeout  = 10 * time.Second
+	streamTimeout = 30 * time.Second
+)
+
+type inbox struct {
+	conn      *nats.Conn
+	prefix    string
+	closed    chan struct{}
+	close     func()
+	lastID    atomic.Uint64
+	exchanges sync.Map // by id
+}
+
+func openInbox(ctx context.Context, conn *nats.Conn) (*inbox, error) {
+	in := &inbox{conn: conn, prefix: conn.NewInbox() + ".", closed: make(chan struct{})}
+	subscription, err := conn.Subscribe(in.prefix+">", in.deliver)
+	if err != nil {
+		return nil, local("ServiceUnavailable", "the connection cannot subscribe", err)
+	}
+	in.close = sync.OnceFunc(func() {
+		close(in.closed)
+		_ = subscription.Unsubscribe() // fails only if the subscription has already ended
+	})
+	ctx, cancel := context.WithTimeout(ctx, replyTimeout)
+	defer cancel()
+	if err := conn.FlushWithContext(ctx); err != nil {
+		in.close()
+		return nil, local("ServiceUnavailable", "the NATS server does not answer", err)
+	}
+	if err := conn.LastError(); isRefusalOf(err, in.prefix+">") {
+		in.close()
+		remedy := `connect with nats.CustomInboxPrefix and the prefix of the key, usually "` + ClientInboxPrefix + `"`
+		return nil, local("AccessDenied", "the connection may not read its replies; "+remedy, err)
+	}
+	return in, nil
+}
+
+func isRefusalOf(err error, subject string) bool {
+	return errors.Is(err, nats.ErrPermissionViolation) && strings.Contains(err.Error(), `"`+subject+`"`)
+}
+
+func (in *inbox) deliver(msg *nats.Msg) {
+	id, tail, _ := strings.Cut(strings.TrimPrefix(msg.Subject, in.prefix), ".")
+	found, ok := in.exchanges.Load(id)
+	if !ok || tail == "q" {
+		return // the exchange is over, or the message is a probe, which needs no answer
+	}
+	x := found.(*exchange)
+	if msg.Header.Get("S3-Stream") == "ping" {
+		// A node keeps the stream of a slow reader only while its pings are answered.
+		x.notify(msg.Reply, strconv.AppendInt(nil, x.consumed.Load(), 10))
+		return
+	}
+	select {
+	case x.queue <- msg:
+	default: // only a peer that ignores the window gets here; the exchange then fails on the gap
+	}
+}
+
+type exchange struct {
+	inbox *inbox
+	id    string
+	// subject receives the reply and the chunks of a download, and is the ack base of an upload.
+	subject    string
+	queue      chan *nats.Msg
+	reconnects uint64
+	consumed   atomic.Int64 // chunks of a download that the reader has finished
+	// What was last published, and the connection's last error before that.
+	published    string
+	earlierError error
+}
+
+func (in *inbox) newExchange() *exchange {
+	id := strconv.FormatUint(in.lastID.Add(1), 36)
+	x := &exchange{inbox: in, id: id, subject: in.prefix + id, queue: make(chan *nats.Msg, queueLength)}
+	x.reconnects = in.conn.Stats().Reconnects
+	x.earlierError = in.conn.LastError()
+	in.exchanges.Store(id, x)
+	return x
+}
+
+func (x *exchange) close() { x.inbox.exchanges.Delete(x.id) }
+
+// check fails if messages of the exchange may have been lost or refused.
+func (x *exchange) check() *Error {
+	conn := x.inbox.conn
+	select {
+	case <-x.inbox.closed:
+		return local("RequestCanceled", "the client is closed", nil)
+	default:
+	}
+	if conn.IsClosed() {
+		return local("RequestCanceled", "the connection is closed", nats.ErrConnectionClosed)
+	}
+	if !conn.IsConnected() || conn.Stats().Reconnects != x.reconnects {
+		return unreachable("the connection to NATS was lost", nats.ErrDisconnected)
+	}
+	if err := conn.LastError(); isRefusalOf(err, x.published) && err != x.earlierError {
+		return local("AccessDenied", "the NATS server refuses the subject", err)
+	}
+	return nil
+}
+
+func (x *exchange) publish(msg *nats.Msg) *Error {
+	if err := x.check(); err != nil {
+		return err
+	}
+	x.published = msg.Subject
+	switch err := x.inbox.conn.PublishMsg(msg); {
+	case err == nil:
+		return nil
+	case errors.Is(err, nats.ErrMaxPayload), errors.Is(err, nats.ErrBadSubject):
+		return local("ValidationError", "NATS cannot carry the request", err)
+	default:
+		// nats.go may have written the message, or kept it for the next connection.
+		failure := unreachable("the message could not be sent", err)
+		failure.OutcomeUnknown = true
+		return failure
+	}
+}
+
+// notify sends a message whose loss the peer detects by its own timeout.
+func (x *exchange) notify(subject string, payload []byte) {
+	_ = x.inbox.conn.Publish(subject, payload)
+}
+
+// next returns the next message. It sends probe, if there is one, at every silent tick. It counts
+// ticks instead of reading the clock, so that a pause of this process is not blamed on the node.
+func (x *exchange) next(ctx context.Context, timeout time.Duration, probe *nats.Msg) (*nats.Msg, *Error) {
+	if ctx.Err() != nil {
+		return nil, canceled(ctx)
+	}
+	if len(x.queue) > 0 {
+		return <-x.queue, nil
+	}
+	ticker := time.NewTicker(tick)
+	defer ticker.Stop()
+	for silence := time.Duration(0); silence < timeout; silence += tick {
+		select {
+		case msg := <-x.queue:
+			return msg, nil
+		case <-ctx.Done():
+			return nil, canceled(ctx)
+		case <-x.inbox.closed:
+		case <-ticker.C:
+		}
+		err := x.check()
+		if err == nil && probe != nil {
+			err = x.publish(probe)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	return nil, interrupted("the node was silent for " + timeout.String())
+}
+
+func isNoResponders(msg *nats.Msg) bool {
+	return len(msg.Data) == 0 && msg.Header.Get("Status") == "503"
+}

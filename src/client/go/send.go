@@ -1,0 +1,238 @@
+// Sends one request with its body, and waits for the reply.
+//
+// Invariant: an error has OutcomeUnknown unless the node cannot have run the request.
+
+package predastore
+
+import (
+	"bytes"
+	"context"
+	"encoding/base64"
+	"fmt"
+	"hash"
+	"io"
+	"strconv"
+	"strings"
+	"unicode/utf16"
+
+	"github.com/nats-io/nats.go"
+)
+
+const (
+	maxInlineBytes = 512 << 10
+	maxChunkBytes  = 128 << 10
+	headerRoom     = 64 << 10
+)
+
+// source is a body that can be sent again: either data, or length bytes of reader from start.
+type source struct {
+	data      []byte
+	reader    io.ReadSeeker
+	start     int64
+	length    int64
+	algorithm string // of the checksum that follows the body
+}
+
+func (s *source) open() (io.Reader, *Error) {
+	if s.reader == nil {
+		return bytes.NewReader(s.data), nil
+	}
+	if _, err := s.reader.Seek(s.start, io.SeekStart); err != nil {
+		return nil, readError(err)
+	}
+	return s.reader, nil
+}
+
+func readError(err error) *Error { return local("ReadError", "the body cannot be read", err) }
+
+func (s *source) claims(digest hash.Hash) string {
+	return fmt.Sprintf(`"claims":[{"algorithm":%q,"digest":%q}]`, s.algorithm, digestText(digest))
+}
+
+func digestText(digest hash.Hash) string { return base64.StdEncoding.EncodeToString(digest.Sum(nil)) }
+
+// send returns the successful reply of one attempt.
+func (c *Client) send(ctx context.Context, x *exchange, req request) (*nats.Msg, *Error) {
+	if ctx.Err() != nil {
+		return nil, canceled(ctx)
+	}
+	msg, streamed, err := c.messageOf(ctx, x, req)
+	if err == nil {
+		err = x.publish(msg)
+	}
+	if err != nil {
+		return nil, err
+	}
+	isComplete := streamed == nil
+	reply, err := x.next(ctx, replyTimeout, nil)
+	for err == nil && reply.Header.Get("S3-Alive") != "" {
+		reply, err = x.next(ctx, replyTimeout, nil)
+	}
+	if err == nil && isNoResponders(reply) {
+		return nil, unreachable("no node serves "+msg.Subject+" on this NATS system", nats.ErrNoResponders)
+	}
+	if err == nil && streamed != nil && reply.Header.Get("S3-Grant") != "" {
+		stream := sender{exchange: x, body: streamed}
+		reply, err = stream.run(ctx, reply.Header.Get("S3-Grant"))
+		isComplete = stream.sentBytes == streamed.length
+	}
+	if err != nil {
+		err.OutcomeUnknown = isComplete
+		return nil, err
+	}
+	if reply.Header.Get("Nats-Service-Error-Code") == "" {
+		return reply, nil
+	}
+	err = errorIn(reply)
+	err.OutcomeUnknown = isComplete && err.isTransient() && err.Code != "SlowDown"
+	return nil, err
+}
+
+// messageOf returns the request message, and the body if that has to follow as a stream.
+func (c *Client) messageOf(ctx context.Context, x *exchange, req request) (*nats.Msg, *source, *Error) {
+	parameters, err := encode(req.input)
+	if err != nil {
+		return nil, nil, err
+	}
+	name := strings.ToLower(req.operation)
+	header := nats.Header{"S3-Accept": {`{"v":1,"stream":true,"alive":2000}`}}
+	msg := &nats.Msg{Subject: c.subjects + name, Reply: x.subject, Header: header, Data: parameters}
+	room := c.inbox.conn.MaxPayload() - headerRoom
+	streamed, kind := req.body, `"kind":"stream"`
+	switch body := req.body; {
+	case body == nil && room > 0 && int64(len(parameters)) > room:
+		streamed = &source{data: parameters, length: int64(len(parameters)), algorithm: "crc32c"}
+		kind += `,"document":true`
+		msg.Data = nil
+	case body != nil && body.reader == nil && body.length <= max(0, min(maxInlineBytes, room)):
+		digest := newDigest(body.algorithm)
+		digest.Write(body.data)
+		header.Set("S3-Send", fmt.Sprintf(`{"v":1,"kind":"raw","announced":[%q],%s}`, body.algorithm, body.claims(digest)))
+		header.Set("S3-Params", headerJSON(parameters))
+		streamed, msg.Data = nil, body.data
+	}
+	if streamed != nil {
+		format := `{"v":1,%s,"length":%d,"ack":%q,"announced":[%q]}`
+		header.Set("S3-Send", fmt.Sprintf(format, kind, streamed.length, x.subject, streamed.algorithm))
+	}
+	setIfGiven(header, "X-Account-ID", c.options.AccountID)
+	setIfGiven(header, "X-Principal-ARN", c.options.PrincipalARN)
+	setIfGiven(header, "Spinifex-Idempotency-Key", req.idempotencyKey)
+	if c.options.Credentials != nil {
+		credentials, err := c.options.Credentials(ctx)
+		if err != nil {
+			return nil, nil, local("AccessDenied", "there are no credentials to sign with", err)
+		}
+		sign(msg, "s3."+name, credentials, c.options.Region)
+	}
+	if c.options.Trace != nil {
+		c.options.Trace(ctx, header)
+	}
+	return msg, streamed, nil
+}
+
+func setIfGiven(header nats.Header, name, value string) {
+	if value != "" {
+		header.Set(name, value)
+	}
+}
+
+// headerJSON escapes all but visible ASCII. That includes spaces, whose number a signature ignores.
+func headerJSON(document []byte) string {
+	var text []byte
+	for _, unit := range utf16.Encode(bytes.Runes(document)) {
+		if unit > ' ' && unit <= '~' {
+			text = append(text, byte(unit))
+		} else {
+			text = fmt.Appendf(text, `\u%04x`, unit)
+		}
+	}
+	return string(text)
+}
+
+// sender is the sending end of a body stream.
+type sender struct {
+	*exchange
+	body        *source
+	to          string
+	sent, acked int
+	sentBytes   int64
+	reply       *nats.Msg
+}
+
+// run sends the body and returns the reply of the operation, which may come before the body ends.
+func (s *sender) run(ctx context.Context, grantHeader string) (*nats.Msg, *Error) {
+	var grant struct {
+		To            string
+		Chunk, Window int
+	}
+	if err := decode([]byte(grantHeader), &grant); err != nil {
+		return nil, err
+	}
+	s.to = grant.To
+	err := s.sendAll(ctx, max(1, min(grant.Chunk, maxChunkBytes)), max(1, min(grant.Window, maxWindow)))
+	for err == nil && s.reply == nil {
+		err = s.receive(ctx)
+	}
+	if err != nil {
+		_ = s.publish(s.control("abort", "", abortPayload)) // otherwise the node times out
+	}
+	return s.reply, err
+}
+
+const abortPayload = `{"Code":"RequestTimeout","Message":"The client gave up the transfer."}`
+
+func (s *sender) sendAll(ctx context.Context, chunkBytes, window int) *Error {
+	reader, err := s.body.open()
+	if err != nil {
+		return err
+	}
+	digest, buffer := newDigest(s.body.algorithm), make([]byte, chunkBytes)
+	for s.sentBytes < s.body.length {
+		for len(s.queue) > 0 || s.sent-s.acked >= window || ctx.Err() != nil {
+			if err := s.receive(ctx); err != nil || s.reply != nil {
+				return err
+			}
+		}
+		chunk := buffer[:min(int64(chunkBytes), s.body.length-s.sentBytes)]
+		if _, err := io.ReadFull(reader, chunk); err != nil {
+			return readError(err)
+		}
+		digest.Write(chunk)
+		s.sent++
+		if err := s.publish(&nats.Msg{Subject: s.to, Reply: s.subject + "." + strconv.Itoa(s.sent), Data: chunk}); err != nil {
+			return err
+		}
+		s.sentBytes += int64(len(chunk))
+	}
+	end := fmt.Sprintf(`{"chunks":%d,"bytes":%d,%s}`, s.sent, s.sentBytes, s.body.claims(digest))
+	return s.publish(s.control("end", s.subject+".f", end))
+}
+
+func (s *sender) control(kind, reply, payload string) *nats.Msg {
+	return &nats.Msg{Subject: s.to, Reply: reply, Header: nats.Header{"S3-Stream": {kind}}, Data: []byte(payload)}
+}
+
+// receive handles one message of the node.
+func (s *sender) receive(ctx context.Context) *Error {
+	msg, err := s.next(ctx, streamTimeout, s.control("ping", s.subject+".p", ""))
+	if err != nil {
+		return err
+	}
+	if isNoResponders(msg) {
+		return unreachable("the node that received the body is gone", nats.ErrNoResponders)
+	}
+	acknowledged := strings.TrimPrefix(msg.Subject, s.subject+".")
+	switch acknowledged {
+	case "f":
+		s.reply = msg
+	case "x":
+		return errorIn(msg)
+	case "p":
+		acknowledged = string(msg.Data)
+	}
+	if number, err := strconv.Atoi(acknowledged); err == nil {
+		s.acked = max(s.acked, number)
+	}
+	return nil
+}
