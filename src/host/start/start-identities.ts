@@ -17,10 +17,12 @@ import type { AccountDirectory, IdentitySource } from '../../auth/identity.ts';
 import { SecretCipher } from '../../auth/secret-cipher.ts';
 import { SessionTokens } from '../../auth/sessions/session-tokens.ts';
 import { Sessions, type SessionTables } from '../../auth/sessions/sessions.ts';
-import { connectBus, type Bus } from '../../bus/connection.ts';
+import { connectBus, type Bus, type BusOptions } from '../../bus/connection.ts';
 import { KvReader } from '../../bus/jetstream/kv-reader.ts';
+import { keepConnecting } from '../../bus/keep-connecting.ts';
 import { OriginSigner } from '../../bus/rpc/origin-signature.ts';
 import type { Config, IamConfig } from '../../config/config.ts';
+import { isPredastoreError, messageOf, PredastoreError } from '../../core/errors.ts';
 import type { AccessKeyTable } from '../../metadata/metadata-store.ts';
 import { deriveSecret, loadSharedKey } from '../../platform/master-key.ts';
 import { supervise } from '../../platform/supervise.ts';
@@ -145,6 +147,7 @@ interface Spinifex {
   stop(): Promise<void>;
 }
 
+/** If Spinifex's NATS server is down, the node starts without it, and lookups fail until it connects. */
 async function startSpinifex(
   iam: IamConfig,
   { bus, name }: Pick<IdentityPlan, 'bus' | 'name'>,
@@ -153,21 +156,43 @@ async function startSpinifex(
   const masterKey = await loadSharedKey(iam.masterKeyFile);
   const secrets = new SecretBox(masterKey);
   masterKey.fill(0);
-  const own = await connectOwn(iam, name, runtime);
   const log = runtime.log.child({ part: 'iam' });
-  const reader = new KvReader({ ...runtime, connection: (own ?? bus).control, log });
-  const identities = new IamIdentities({
-    buckets: bucketsOf(iam, reader),
-    secrets,
-    clock: runtime.clock,
-    log,
-  });
-  identities.start();
-  supervise(identities.warnOfVersions(), log, 'looking at the versions of the IAM buckets');
+  const stopping = new AbortController();
+  let reader: KvReader | undefined;
+  let own: Bus | undefined;
+  let problem = '';
+  const connectedReader = (): KvReader => {
+    if (reader !== undefined) return reader;
+    throw new PredastoreError('metadata-unavailable', `Spinifex's identities are unavailable: ${problem}`);
+  };
+  const buckets = bucketsOf(iam, connectedReader);
+  const identities = new IamIdentities({ buckets, secrets, clock: runtime.clock, log });
+  const readFrom = ({ control: connection }: Bus): void => {
+    reader = new KvReader({ ...runtime, connection, log });
+    identities.start();
+    supervise(identities.warnOfVersions(), log, 'looking at the versions of the IAM buckets');
+  };
+  const connectLater = async (options: BusOptions): Promise<void> => {
+    own = await keepConnecting(options, stopping.signal, (reason) => (problem = reason));
+    if (own === undefined) return;
+    log.info("connected to Spinifex's NATS server");
+    readFrom(own);
+  };
+  const options = ownServerOf(iam, name, runtime);
+  try {
+    own = options && (await connectBus({ ...options, connectTimeoutMs: 0 }));
+    readFrom(own ?? bus);
+  } catch (error) {
+    // A refused token is a mistake in the configuration, and stops the start.
+    if (options === undefined || !isPredastoreError(error) || error.code !== 'peer-unreachable') throw error;
+    problem = messageOf(error);
+    supervise(connectLater(options), log, "connecting to Spinifex's NATS server");
+  }
   return {
     identities,
     stop: async () => {
-      await reader.close();
+      stopping.abort();
+      await reader?.close();
       await own?.close();
     },
   };
@@ -178,8 +203,9 @@ export async function accountsOfIam(
   iam: IamConfig,
   runtime: Omit<Runtime, 'metrics'>,
 ): Promise<readonly string[]> {
-  const bus = await connectOwn(iam, 'predastore', runtime);
-  if (bus === undefined) return [];
+  const options = ownServerOf(iam, 'predastore', runtime);
+  if (options === undefined) return [];
+  const bus = await connectBus(options);
   try {
     const reader = new KvReader({ ...runtime, connection: bus.control });
     return (await reader.keys(IAM_BUCKETS.accounts)).filter((key) => ACCOUNT_ID.test(key));
@@ -188,14 +214,14 @@ export async function accountsOfIam(
   }
 }
 
-async function connectOwn(
+function ownServerOf(
   { nats }: IamConfig,
   name: string,
   runtime: Omit<Runtime, 'metrics'>,
-): Promise<Bus | undefined> {
+): BusOptions | undefined {
   if (nats === undefined) return undefined;
   const auth = loginOf(nats.login, runtime.log);
-  return connectBus({
+  return {
     servers: [nats.url],
     name: `${name} iam`,
     ...(auth === undefined ? {} : { auth }),
@@ -203,19 +229,19 @@ async function connectOwn(
     clock: runtime.clock,
     random: runtime.random,
     log: runtime.log.child({ part: 'iam bus' }),
-  });
+  };
 }
 
-function bucketsOf(iam: IamConfig, reader: KvReader): Readonly<Record<IamBucket, RecordBucket>> {
+function bucketsOf(iam: IamConfig, reader: () => KvReader): Readonly<Record<IamBucket, RecordBucket>> {
   const bucket = (kind: IamBucket): RecordBucket => {
     const own = kind === 'accessKeys' ? iam.accessKeysBucket : undefined;
     const name = own ?? IAM_BUCKETS[kind];
     return {
       name,
-      read: (key) => reader.read(name, key),
-      firstWrittenMs: (key, matches) => reader.firstWrittenMs(name, key, matches),
-      recentKeys: (count) => reader.recentKeys(name, count),
-      watch: (listener) => reader.watch(name, listener),
+      read: (key) => reader().read(name, key),
+      firstWrittenMs: (key, matches) => reader().firstWrittenMs(name, key, matches),
+      recentKeys: (count) => reader().recentKeys(name, count),
+      watch: (listener) => reader().watch(name, listener),
     };
   };
   return {
