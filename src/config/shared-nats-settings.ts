@@ -49,7 +49,7 @@ export function chooseSharedNats(config: Config, node: NodeConfig, given: Given 
 function connectionOf({ iam, file }: Config, table: Table, given: Given | undefined): Connection | undefined {
   const urls = given === undefined ? table.urls : urlsOf(given);
   if (urls.length > 0) return { ...table, urls };
-  if (given === undefined && (table.login.kind !== 'none' || table.tls !== undefined))
+  if (table.urls.length === 0 && (table.login.kind !== 'none' || table.tls !== undefined))
     throw misuse(
       '[shared_nats] has a login or TLS settings, but no urls. Add them, or pass --shared-nats URL.',
     );

@@ -57,5 +57,6 @@ test('mistakes are refused without repeating a password', () => {
   expect(() => choose('', 'iam')).toThrow('needs the NATS server of [iam]');
   expect(() => choose('', 'nats://user:hunter2@a:1')).toThrow(/^(?!.*hunter2).*Credentials belong in/);
   expect(() => choose(`${IAM}[shared_nats]\ntoken_file = "t"\n`)).toThrow('but no urls');
+  expect(() => choose(`${IAM}[shared_nats]\ntoken_file = "t"\n`, 'iam')).toThrow('but no urls');
   expect(() => choose('[shared_nats]\nreply_prefixes = ["_INBOX.>"]\n')).toThrow('the start of a subject');
 });
