@@ -2,6 +2,7 @@
 
 import { assert } from '../core/assert.ts';
 import type { NodeId } from '../core/ids.ts';
+import { adminAccountRemovals } from './operations/account-removal.ts';
 import * as acl from './operations/acl.ts';
 import * as admin from './operations/admin.ts';
 import * as adminKeys from './operations/admin-keys.ts';
@@ -50,6 +51,7 @@ const declared = [
   ...Object.values(acl),
   ...Object.values(admin),
   ...Object.values(adminKeys),
+  adminAccountRemovals,
   adminMetadata,
   adminFinalizeUpgrade,
   ...Object.values(buckets),

@@ -18,6 +18,7 @@ import type { CounterMetric } from '../platform/metrics.ts';
 import type { RateLimiter } from '../rate-limits/rate-limiter.ts';
 import type { ChangeFeed } from '../watch/change-feed.ts';
 import { S3Error } from '../contracts/s3-errors.ts';
+import type { AccountRemoval } from './account-removal/remover.ts';
 import type { SnapshotParts } from './snapshots/snapshot-parts.ts';
 import type { UserKeyStore } from './user-keys/user-key-store.ts';
 
@@ -125,6 +126,8 @@ export interface ServiceParts {
   readonly unlimitedListPrincipals?: ReadonlySet<string>;
   /** Credentials that act in the buckets of every account, by the ARN of whom they stand for. */
   readonly everyAccountPrincipals?: ReadonlySet<string>;
+  /** Absent: no Spinifex manages accounts. */
+  readonly accountRemoval?: AccountRemoval | undefined;
   /** Counts those pages that held more than AWS would give: whether they are still needed. */
   readonly unlimitedPages?: CounterMetric;
   /** Absent: no bucket can be replicated. */

@@ -4,6 +4,8 @@
 // and message envelopes belong to bus/.
 
 import { guarded } from './access/guards.ts';
+import { lockReportOperations } from './account-removal/lock-report.ts';
+import { withAccountRemoval } from './account-removal/operations.ts';
 import { aclOperations } from './acl/operations.ts';
 import { adminOperations } from './admin/operations.ts';
 import { bucketOperations } from './buckets/operations.ts';
@@ -53,6 +55,7 @@ export function createService(parts: ServiceParts): OperationTable {
     ...corsOperations(parts),
     ...encryptionOperations(parts),
     ...lifecycleOperations(parts),
+    ...lockReportOperations(parts),
     ...loggingOperations(parts),
     ...minorSettingOperations(parts),
     ...notificationOperations(parts),
@@ -92,6 +95,6 @@ export function createService(parts: ServiceParts): OperationTable {
     UploadPart: untyped(uploadPart(parts)),
     UploadPartCopy: untyped(uploadPartCopy(parts)),
   };
-  const checked = guarded(parts, table);
+  const checked = guarded(parts, withAccountRemoval(parts, table));
   return parts.rateLimits?.limiting(checked) ?? checked;
 }

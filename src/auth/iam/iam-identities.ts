@@ -101,6 +101,11 @@ export class IamIdentities implements CredentialSource, IdentitySource {
     return resolving;
   }
 
+  /** Whether Spinifex is removing the account. Deletions depend on this, so it is never cached. */
+  async isTerminating(accountId: string): Promise<boolean> {
+    return (await this.#sources.accounts.read(accountId))?.status === 'TERMINATING';
+  }
+
   #caches(): readonly Pick<RecordCache<unknown>, 'live' | 'follow'>[] {
     return [this.#accessKeys, this.#users, this.#groups, this.#roles, this.#policies, this.#accounts];
   }

@@ -12,6 +12,7 @@ import { isReady, type NodeObservation } from '../../health/shard-state.ts';
 import { healthOf, type Health, type Membership } from '../../health/verdict.ts';
 import { trustedContext } from '../../platform/trusted-authorities.ts';
 import { endpointOf, probeEndpoint, READY_PATH, type ProbeOutcome } from '../local/endpoint-probe.ts';
+import type { AccountRemovals } from './account-removal-text.ts';
 import type { ClusterAccess } from './cluster-access.ts';
 import { NodeCalls } from './node-calls.ts';
 import { sumOf, trafficIn, type Traffic } from './traffic.ts';
@@ -102,6 +103,13 @@ export class ClusterWatcher {
     const answer =
       node && (await this.#calls?.ask<ReplyOf<'AdminListWebhooks'>>(node.id, 'AdminListWebhooks', {}));
     return answer?.kind === 'answer' ? answer.result.webhooks : answer?.reason;
+  }
+
+  /** What locks keep of terminating accounts, or why it is unknown. Undefined without Spinifex. */
+  async accountRemovals({ nodes }: ClusterState): Promise<AccountRemovals | string | undefined> {
+    const node = nodes.find(({ status }) => status?.ready === true && status.removes_accounts === true);
+    const answer = node && (await this.#calls?.ask<AccountRemovals>(node.id, 'AdminAccountRemovals', {}));
+    return answer?.kind === 'answer' ? answer.result : answer?.reason;
   }
 
   /** Why NATS could not be asked at the last look. */

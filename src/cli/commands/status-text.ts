@@ -6,6 +6,7 @@
 import { bytesText } from '../../core/amounts.ts';
 import { counted, nodeList } from '../../health/phrases.ts';
 import type { Health, Membership } from '../../health/verdict.ts';
+import { accountRemovalLines, type AccountRemovals } from './account-removal-text.ts';
 import { describeNode, type ClusterState, type NodeState } from './cluster-state.ts';
 import { webhookStatusLines, type WebhookReport } from './webhook-text.ts';
 
@@ -14,6 +15,7 @@ export interface StatusFindings extends ClusterState {
   readonly hasConfig: boolean;
   /** A string says why they could not be listed. */
   readonly webhooks?: readonly WebhookReport[] | string | undefined;
+  readonly removals?: AccountRemovals | string | undefined;
 }
 
 type Status = NonNullable<NodeState['status']>;
@@ -34,6 +36,7 @@ export function statusLines(findings: StatusFindings): readonly string[] {
     ...rebalancingOf(findings),
     ...reencodingOf(nodes),
     ...webhookStatusLines(findings.webhooks),
+    ...accountRemovalLines(findings.removals),
     '',
     ...nodes.flatMap((node) => [describeNode(node), ...detailsOf(node, findings).map((line) => `  ${line}`)]),
     '',

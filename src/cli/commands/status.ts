@@ -16,10 +16,14 @@ export async function status(input: Input<'status'>): Promise<number> {
   try {
     const cluster = await watcher.assess();
     const { nodes, health } = cluster;
-    const webhooks = await watcher.webhooks(cluster);
+    const [webhooks, removals] = await Promise.all([
+      watcher.webhooks(cluster),
+      watcher.accountRemovals(cluster),
+    ]);
     const findings = {
       ...cluster,
       webhooks,
+      removals,
       natsProblem: watcher.natsProblem,
       hasConfig: access.config !== undefined,
     };
@@ -37,7 +41,7 @@ export async function status(input: Input<'status'>): Promise<number> {
  * `s3.admin.status`, and `health` has the form of the reply of `s3.admin.health`.
  */
 function documentOf(findings: StatusFindings): object {
-  const { nodes, health, natsProblem, webhooks } = findings;
+  const { nodes, health, natsProblem, webhooks, removals } = findings;
   return {
     summary: summaryOf(findings),
     ready: nodes.every((node) => node.ready),
@@ -49,5 +53,6 @@ function documentOf(findings: StatusFindings): object {
     health,
     nats_problem: natsProblem,
     ...(typeof webhooks === 'string' ? { webhooks_problem: webhooks } : { webhooks }),
+    [typeof removals === 'string' ? 'account_removals_problem' : 'account_removals']: removals,
   };
 }

@@ -171,6 +171,7 @@ export const adminStatus = operation('AdminStatus', {
     ).optional(),
     shared_nats_problem: text(1024, 'Why it does not, or not all of them; absent if it does.').optional(),
     webhooks: counter('Webhooks in its metadata view; absent if there are none.').optional(),
+    removes_accounts: flag('True if it takes part in the removal of Spinifex accounts.').optional(),
     node_status_problem: text(
       1024,
       "Why it cannot answer Spinifex's NodeStatus probe, and the remedy; absent if it can or need not.",

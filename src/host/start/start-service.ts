@@ -3,6 +3,7 @@
 import { withAccessLog } from '../../access-log/service-calls.ts';
 import type { Admission } from '../../admission/admission.ts';
 import { principalArnOf } from '../../auth/credentials.ts';
+import { OPERATOR_ACCOUNT } from '../../auth/operator-keys.ts';
 import { SignatureVerifier } from '../../auth/sigv4.ts';
 import { createSnapshotBuckets } from '../../buckets/snapshot-buckets.ts';
 import type { Bus } from '../../bus/connection.ts';
@@ -112,7 +113,7 @@ export async function startService(
       'predastore_unlimited_listings_total',
       'Listings that returned more than 1000 entries because of unlimited_list_accounts or unlimited_list.',
     ),
-    adminStatus: plan.adminStatus,
+    ...accountRemovalParts(plan, runtime),
     clusterAdmin: { ...plan.clusterAdmin, AdminHealth: plan.adminHealth },
     adminMaintenance: plan.adminMaintenance,
     adminMembership: plan.adminMembership,
@@ -143,6 +144,25 @@ export async function startService(
   const logins = natsLoginsOf(plan, parts);
   const server = await serveEverywhere({ ...plan, logins }, withAccessLog(answered, plan.accessLog), runtime);
   return withLoginChecks(withScheduler(server, parts, runtime), plan.bus, logins);
+}
+
+/** With `[iam]`, a node takes part in the removal of accounts, and its status says so. */
+function accountRemovalParts(
+  { config, identities: { iam }, adminStatus }: ServerPlan,
+  { log }: Runtime,
+): Pick<ServiceParts, 'accountRemoval' | 'adminStatus'> {
+  if (iam === undefined) return { adminStatus };
+  const credentials = config.credentials.filter(
+    ({ accountId, policy }) => accountId === OPERATOR_ACCOUNT && policy === undefined,
+  );
+  return {
+    accountRemoval: {
+      principals: principalsWith({ credentials }, 'everyAccount'),
+      isTerminating: (account) => iam.isTerminating(account),
+      log: log.child({ part: 'account removal' }),
+    },
+    adminStatus: async () => ({ ...(await adminStatus()), removes_accounts: true }),
+  };
 }
 
 /**
@@ -227,7 +247,7 @@ function serviceOf(
 
 /** Whom the credentials stand for that the configuration gives a switch. */
 export function principalsWith(
-  { credentials }: Config,
+  { credentials }: Pick<Config, 'credentials'>,
   name: 'unlimitedList' | 'everyAccount',
 ): ReadonlySet<string> {
   const chosen = credentials.filter((credential) => credential[name] === true);

@@ -8,6 +8,7 @@
 //  3. An `every_account` credential acts as the account that owns the bucket, and as no other.
 //  4. As on AWS, only callers who may list the bucket learn whether a key exists.
 //  5. The policy of a VPC endpoint applies to every S3 action. It does not apply to the use of KMS keys.
+//  6. Policies and ACLs do not stop the removal of a Spinifex account (../account-removal/remover.ts).
 
 import type { CallContext, OperationCall } from '../../bus/rpc/operation.ts';
 import { invalidArgument, S3Error } from '../../contracts/s3-errors.ts';
@@ -27,6 +28,7 @@ import { compileBucketAccess, type BucketAccess } from '../../auth/bucket-access
 import { accountOfArn, isRootArn, type Identity } from '../../auth/identity.ts';
 import { endpointPolicyOf } from '../../auth/policy/endpoint-policy.ts';
 import { accountCaller, ANONYMOUS, LOGGING_SERVICE } from '../../auth/policy/principal.ts';
+import { isRemoving } from '../account-removal/remover.ts';
 import { leasedRecordOf } from '../fast-reads/leased-reads.ts';
 import { definedFields, type ServiceParts } from '../handler.ts';
 import { requireFinished } from '../restore/unfinished-fork.ts';
@@ -378,7 +380,8 @@ async function refusalOf(
   question: Question,
 ): Promise<AccessRequest | undefined> {
   const refusal = await firstRefusal(parts, call, question);
-  if (refusal === undefined || question.action !== 's3:PutObject') return refusal;
+  if (refusal === undefined || (await isRemoving(parts, call, question.bucket.account))) return undefined;
+  if (question.action !== 's3:PutObject') return refusal;
   // Parts carry no encryption headers, so policies are evaluated against those of their upload.
   const encryption = await encryptionOfUpload(parts, question);
   if (encryption === undefined) return refusal;
