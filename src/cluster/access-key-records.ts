@@ -1,14 +1,21 @@
-// Looks up the records of access keys. A node reads its metadata view. A gateway without a view asks the
-// leader of the metadata stream and caches the result briefly.
+// Looks up the records of access keys. A node reads its metadata view. A gateway without a view asks a
+// storage node and caches the result briefly. The stream alone would not do: it loses old records to
+// truncation, to a restore, and to the step from one metadata member to three.
 
 import { LRUCache } from 'lru-cache';
 import type { AccessKeyRecords } from '../auth/access-keys.ts';
+import type { BusConnection } from '../bus/connection.ts';
 import type { KvReader } from '../bus/jetstream/kv-reader.ts';
 import type { AccessKeyRecord } from '../contracts/records.ts';
+import { checked, fields, flag, text } from '../contracts/stored-fields.ts';
+import { messageOf, PredastoreError } from '../core/errors.ts';
+import { METADATA_REQUEST_TIMEOUT_MS } from '../core/limits.ts';
 import type { AccessKeyTable } from '../metadata/metadata-store.ts';
-import { decodeAccessKey } from '../metadata/records/record-codec.ts';
+import { decodeAccessKey, encodeRecord } from '../metadata/records/record-codec.ts';
 import { encodeName } from '../metadata/subjects.ts';
 import type { Clock } from '../platform/clock.ts';
+import type { Logger } from '../platform/log.ts';
+import { supervise } from '../platform/supervise.ts';
 import { ACCESS_KEY_PREFIX } from './key-lineage.ts';
 
 export function recordsOfView(keys: AccessKeyTable): AccessKeyRecords {
@@ -26,6 +33,32 @@ export function recordsOfView(keys: AccessKeyTable): AccessKeyRecords {
   };
 }
 
+/** Only nodes may publish here. The secret in a record is encrypted, as it is in the stream. */
+const LOOKUP_SUBJECT = 's3.gateways.key';
+const lookupFields = fields({ id: text, isUser: flag }, {});
+/** `record` is base64. Without either field, there is no such key. */
+const lookupReplyFields = fields({}, { record: text, problem: text });
+
+/** Answers the gateways without a view, until the returned function is called. */
+export function serveAccessKeys(connection: BusConnection, keys: AccessKeyTable, log: Logger): () => void {
+  const records = recordsOfView(keys);
+  const lookUp = async (request: string): Promise<object> => {
+    const { id, isUser } = checked(lookupFields, JSON.parse(request), 'lookup of an access key');
+    const record = await (isUser ? records.findUser(id) : records.find(id));
+    return record === undefined ? {} : { record: Buffer.from(encodeRecord(record)).toString('base64') };
+  };
+  const subscription = connection.subscribe(LOOKUP_SUBJECT, {
+    queue: 'predastore',
+    onMessage: (message) => {
+      const answered = lookUp(message.string())
+        .catch((error: unknown) => ({ problem: messageOf(error) }))
+        .then((reply) => connection.connected && message.respond(JSON.stringify(reply)));
+      supervise(answered, log, 'looking up an access key for a gateway');
+    },
+  });
+  return () => subscription.unsubscribe();
+}
+
 const METADATA_BUCKET = 's3';
 /**
  * For this long a revoked key passes the signature check, and no further: nodes with a view judge
@@ -36,24 +69,28 @@ const REMEMBERED_MAX = 10_000;
 
 /** For a node that has no view: a gateway without shards. */
 export class RemoteAccessKeys implements AccessKeyRecords {
-  readonly #reader: KvReader;
+  readonly #connection: Pick<BusConnection, 'ask'>;
+  readonly #reader: Pick<KvReader, 'read'>;
   readonly #clock: Clock;
   readonly #found = new LRUCache<string, { readonly record: AccessKeyRecord; readonly untilMs: number }>({
     max: REMEMBERED_MAX,
   });
+  /** Nodes of earlier releases never answer. */
+  #wasAnswered = false;
 
-  constructor(reader: KvReader, clock: Clock) {
+  constructor(connection: Pick<BusConnection, 'ask'>, reader: Pick<KvReader, 'read'>, clock: Clock) {
+    this.#connection = connection;
     this.#reader = reader;
     this.#clock = clock;
   }
 
   find(id: string): AccessKeyRecord | Promise<AccessKeyRecord | undefined> {
     const record = this.#cached(id);
-    return record !== undefined && record.status === undefined ? record : this.#read(id);
+    return record !== undefined && record.status === undefined ? record : this.#read(id, false);
   }
 
   findUser(id: string): AccessKeyRecord | Promise<AccessKeyRecord | undefined> {
-    return this.#cached(id) ?? this.#read(id);
+    return this.#cached(id) ?? this.#read(id, true);
   }
 
   /** Accounts are asked for where requests are judged. */
@@ -66,12 +103,32 @@ export class RemoteAccessKeys implements AccessKeyRecords {
     return found !== undefined && found.untilMs > this.#clock.monotonicMs() ? found.record : undefined;
   }
 
-  async #read(id: string): Promise<AccessKeyRecord | undefined> {
-    const bytes = await this.#reader.read(METADATA_BUCKET, `k.${encodeName(id)}`);
+  async #read(id: string, isUser: boolean): Promise<AccessKeyRecord | undefined> {
+    const bytes = await this.#askNode(id, isUser).catch((error: unknown) => this.#readStream(id, error));
     this.#found.delete(id);
     if (bytes === undefined) return undefined;
     const record = decodeAccessKey(bytes);
     this.#found.set(id, { record, untilMs: this.#clock.monotonicMs() + REMEMBERED_MS });
     return record;
+  }
+
+  async #askNode(id: string, isUser: boolean): Promise<Uint8Array | undefined> {
+    const request = JSON.stringify({ id, isUser });
+    const answer = await this.#connection.ask(LOOKUP_SUBJECT, request, METADATA_REQUEST_TIMEOUT_MS);
+    this.#wasAnswered = true;
+    const { record, problem } = checked(lookupReplyFields, JSON.parse(answer.toString('utf8')), 'reply');
+    if (problem !== undefined) throw new PredastoreError('metadata-unavailable', problem);
+    return record === undefined ? undefined : Buffer.from(record, 'base64');
+  }
+
+  /** A key of ours that the stream lacks may still exist, so the client is told to retry. */
+  async #readStream(id: string, failure: unknown): Promise<Uint8Array | undefined> {
+    const bytes = await this.#reader.read(METADATA_BUCKET, `k.${encodeName(id)}`);
+    if (bytes !== undefined || !this.#wasAnswered || !id.startsWith(ACCESS_KEY_PREFIX)) return bytes;
+    throw new PredastoreError(
+      'metadata-unavailable',
+      'no storage node has looked up the access key',
+      failure,
+    );
   }
 }

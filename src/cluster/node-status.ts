@@ -203,8 +203,9 @@ export async function readinessOf(sources: StatusSources): Promise<Readiness> {
 }
 
 /** A gateway without storage forwards every request, so it is ready while some storage node is. */
-export async function gatewayReadiness(config: Config, bus: Bus): Promise<Readiness> {
+export async function gatewayReadiness(config: Config, bus: Bus, problem?: string): Promise<Readiness> {
   if (!bus.control.connected) return { ready: false, reason: 'not connected to NATS' };
+  if (problem !== undefined) return { ready: false, reason: problem };
   const ask = askOverBus(bus);
   const firstReady = (ids: readonly NodeId[]): Promise<NodeId | undefined> =>
     firstAnswer(

@@ -14,6 +14,7 @@
 //      the node is counted again afterwards.
 
 import { natsNodes } from '../config/config.ts';
+import { isGatewayOnly } from '../config/settings/topology.ts';
 import { messageOf } from '../core/errors.ts';
 import { nodeId, type NodeId } from '../core/ids.ts';
 import { S3Error } from '../contracts/s3-errors.ts';
@@ -90,6 +91,7 @@ export class RingChanges {
     const id = nodeId(node);
     // The checks below read the local view, so it must contain every earlier change.
     await metadata.members.readRing();
+    if (action !== 'remove') this.#requireStorage(id);
     const force = request.force === true;
     if (action === 'add') await this.#add(id, request);
     if (action === 'set') await this.#set(id, request);
@@ -98,6 +100,12 @@ export class RingChanges {
     if (action === 'accept') await this.#accept(id);
     else logger.warn('the ring was changed', { action, member: id, epoch: ring.epoch });
     return describeMembers(this.#parts);
+  }
+
+  #requireStorage(id: NodeId): void {
+    const { layout, ring } = this.#parts;
+    if (!ring.members.has(id) && layout.config.nodes.some((node) => node.id === id && isGatewayOnly(node)))
+      throw refusal(`node ${id} is a gateway without storage and holds no shards. It can only be removed`);
   }
 
   async #add(id: NodeId, placement: Placement): Promise<void> {

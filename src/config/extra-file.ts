@@ -25,7 +25,7 @@ export function extraFileOf(file: string): string {
 /** Returns the top level of both files together. It starts with the notices of both. */
 export function mergeExtraFile(main: Section, extra: Section): Section {
   refuseUnknownKeys(extra, SETTINGS);
-  for (const key of ['db', 'storage'].filter((name) => extra.has(name)))
+  for (const key of ['db', 'storage', 'gateway'].filter((name) => extra.has(name)))
     extra.refuse(key, `conflicts with [[host]] in ${main.source.file}`, 'Describe the node as a [[host]].');
   const merger = new Merger(main.source.file);
   const table = merger.tables(main.table, extra, SETTINGS);

@@ -9,12 +9,13 @@ import { isLoopback, isWildcard } from './address.ts';
 import { parseConfig, readConfigText } from './load-config.ts';
 import { isTable, pathIn, withoutUndefined, type TomlTable } from './schema.ts';
 import type { Config } from './config.ts';
+import { LISTENER_KEYS, STORAGE_TABLES } from './settings/roles.ts';
 import { readSecretFile } from '../platform/text-file.ts';
 
 /** The keys whose value is the path of a file that a node reads. */
 export const FILE_KEY = /_file$|_path$|tls_(ca|cert|key)$/;
 /** The cluster record replaces these. */
-const LAYOUT_KEYS = ['cluster_id', 'ring_epoch', 'rs', 'db', 'storage', 'host'];
+const LAYOUT_KEYS = ['cluster_id', 'ring_epoch', 'rs', 'db', 'storage', 'gateway', 'host'];
 const HEADER = `# The settings of this node; docs/configuration.md lists them all. The machines of the cluster and its
 # erasure code are in the metadata: see \`predastore node\` and \`predastore rs\`.
 `;
@@ -23,8 +24,10 @@ export interface OwnNode {
   readonly clusterId: string;
   readonly id: number;
   readonly host: string;
-  readonly shardPort: number;
-  readonly s3Port: number;
+  /** Undefined: a gateway without storage. */
+  readonly shardPort: number | undefined;
+  /** Undefined: a storage node that serves no S3. */
+  readonly s3Port: number | undefined;
   readonly domain?: string | undefined;
   readonly weight?: number | undefined;
 }
@@ -38,16 +41,26 @@ export interface SharedSettings {
 /** The text of the file. `settings` are the TOML values that all nodes have in common. */
 export function nodeConfigText(settings: TomlTable, node: OwnNode): string {
   const { clusterId, id, host, shardPort, s3Port, domain, weight } = node;
-  const s3 = { ...tableOf(settings['s3']), port: s3Port };
-  const storage = [withoutUndefined({ id, host, port: shardPort, domain, weight })];
-  return `${HEADER}${stringify({ ...settings, cluster_id: clusterId, s3, storage }).trimEnd()}\n`;
+  const shared = tableOf(settings['s3']);
+  const servesS3 = s3Port !== undefined;
+  const s3 = servesS3 ? { ...shared, port: s3Port } : without(shared, LISTENER_KEYS);
+  const exception = servesS3 === (shared['enabled'] ?? true) ? undefined : servesS3;
+  const entry =
+    shardPort === undefined
+      ? { gateway: [{ id, host }] }
+      : { storage: [withoutUndefined({ id, host, port: shardPort, domain, weight, s3: exception })] };
+  return `${HEADER}${stringify({ ...settings, cluster_id: clusterId, s3, ...entry }).trimEnd()}\n`;
 }
 
 /**
  * Reads the settings of a configuration file that another machine can use. Files that it refers to get
  * relative names that differ from each other and from `reservedNames`.
  */
-export function sharedSettingsOf(file: string, reservedNames: readonly string[]): SharedSettings {
+export function sharedSettingsOf(
+  file: string,
+  reservedNames: readonly string[],
+  { hasStorage } = { hasStorage: true },
+): SharedSettings {
   const directory = dirname(resolve(file));
   const text = readConfigText(file, ignoreNotice);
   const readSecret = (path: string): string => readSecretFile(pathIn(directory, path), ignoreNotice);
@@ -66,8 +79,8 @@ export function sharedSettingsOf(file: string, reservedNames: readonly string[])
     files.set(name, path);
     return name;
   };
-  const shared = Object.entries(parse(text)).filter(([key]) => !LAYOUT_KEYS.includes(key));
-  return { settings: portableTable(Object.fromEntries(shared), '', rename), files };
+  const shared = without(parse(text), hasStorage ? LAYOUT_KEYS : [...LAYOUT_KEYS, ...STORAGE_TABLES]);
+  return { settings: portableTable(shared, '', rename), files };
 }
 
 /** Validates generated text as the new node will. `files` are those of `sharedSettingsOf`. */
@@ -91,6 +104,10 @@ function isOwnAddress(setting: string, value: unknown): boolean {
   if (!['s3.host', 's3.http_host', 'website.host'].includes(setting) || typeof value !== 'string')
     return false;
   return !isWildcard(value) && !(isLoopback(value) && setting !== 's3.host');
+}
+
+function without(table: TomlTable, keys: readonly string[]): TomlTable {
+  return Object.fromEntries(Object.entries(table).filter(([key]) => !keys.includes(key)));
 }
 
 function tableOf(value: unknown): TomlTable {

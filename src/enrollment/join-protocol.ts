@@ -31,6 +31,9 @@ export const JOIN_REQUEST_BYTES_MAX = 4096;
 export const JOIN_FILES_BYTES_MAX = 4 * 1024 * 1024;
 export const JOIN_REPLY_BYTES_MAX = 2 * JOIN_FILES_BYTES_MAX;
 
+export const ROLES_NEED_FINALIZE =
+  '--no-s3 and --no-storage need a cluster whose upgrade is finalized. Follow "predastore upgrade status" on a node, then repeat the command.';
+
 const hex = (bytes: number): Check<string> =>
   that(text, (value) => value.length === 2 * bytes && /^[0-9a-f]*$/.test(value));
 const port = that(count, (value) => value >= 1 && value <= 65_535);
@@ -62,6 +65,8 @@ export const joinRequestFields = fields(
     weight,
     /** The highest cluster version that the machine supports. Releases before 0.4.0 do not send it. */
     clusterVersion: count,
+    /** The only role that the node is to have. Releases before 0.4.0 ignore it. */
+    onlyRole: oneOf('storage', 'gateway'),
   },
 );
 
@@ -103,8 +108,12 @@ export const checkReplyFields = fields(
     /** The embedded NATS servers. The machine must reach one of them. */
     natsServers: list(fields({ host: text, port }, {})),
   },
-  // Earlier releases test no ports.
-  { ports: portPlanFields },
+  {
+    /** Earlier releases test no ports. */
+    ports: portPlanFields,
+    /** Confirms the `onlyRole` of the request. */
+    onlyRole: oneOf('storage', 'gateway'),
+  },
 );
 
 export const joinReplyFields = fields(

@@ -31,6 +31,7 @@ import type { LocalRole } from '../cluster/members/local-role.ts';
 import { MetadataMembers } from '../cluster/members/metadata-members.ts';
 import { hasPublishedEvents } from './start/start-events.ts';
 import { startIdentities, type Identities, type IdentityPlan } from './start/start-identities.ts';
+import { startGatewayLink, startGatewayRegistry } from './start/start-gateway-reports.ts';
 import { startKeys } from './start/start-keys.ts';
 import { keepRollbackEvidence, rollbackPlanOf } from './start/start-rollback-check.ts';
 import { startMetadata } from './start/start-metadata.ts';
@@ -161,8 +162,13 @@ export class NodeParts {
       (started) => started.stop(),
     );
     const members = present(this.#members, 'the metadata members');
+    const gateways = await this.#parts.start(
+      'gateway registry',
+      () => startGatewayRegistry({ bus, metadata, layout: this.#layout }, this.#runtime),
+      (started) => started.stop(),
+    );
     await services.start(
-      { ...planes, members },
+      { ...planes, members, gateways },
       { ...made, identities, sites, enrollment, clusterKey: keys.clusterKey },
     );
     const leader = observeThroughView(metadata, this.#layout);
@@ -175,8 +181,14 @@ export class NodeParts {
   }
 
   async #startWithoutStorage(services: NodeServices, bus: Bus, { clusterKey }: NodeKeys): Promise<void> {
-    if (this.#settings.node.gateway !== undefined)
-      await services.startGatewayOnly(bus, await this.#startIdentities({ bus, clusterKey }));
+    if (this.#settings.node.gateway !== undefined) {
+      const link = await this.#parts.start(
+        'gateway link',
+        () => startGatewayLink({ ...this.#ground, bus }, this.#runtime),
+        async (started) => started?.stop(),
+      );
+      await services.startGatewayOnly(bus, await this.#startIdentities({ bus, clusterKey }), link);
+    }
     const leader = observeThroughPeers(this.#settings.config, bus);
     await this.#answerProbes(leader, { checks: checksThroughPeers({ layout: this.#layout, leader }, bus) });
   }
@@ -265,7 +277,7 @@ export class NodeParts {
   }
 
   /** Shards, ours and those of others: from here on the node is a member. */
-  async #startPlanes(base: Base): Promise<Omit<Planes, 'members'>> {
+  async #startPlanes(base: Base): Promise<Omit<Planes, 'members' | 'gateways'>> {
     const { bus, metadata, keys, own } = base;
     const { config, node } = this.#settings;
     const self = node.id;

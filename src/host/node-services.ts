@@ -24,6 +24,8 @@ import type { ShardClient } from '../shards/shard-client.ts';
 import type { DataDirectory } from '../data-directory/data-directory.ts';
 import type { Lifecycle } from './lifecycle.ts';
 import { ClusterRing } from '../cluster/cluster-ring.ts';
+import type { GatewayLink } from '../cluster/gateways/gateway-link.ts';
+import type { GatewayRegistry } from '../cluster/gateways/gateway-registry.ts';
 import { askOverBus } from '../health/observe.ts';
 import type { ClusterLayout } from '../cluster/layout/cluster-layout.ts';
 import { finalizeUpgrade } from '../cluster/upgrade/finalize-upgrade.ts';
@@ -84,6 +86,7 @@ export interface Planes {
   readonly shards: ShardClient;
   readonly disks: RunningDisks;
   readonly members: MetadataMembers;
+  readonly gateways: Pick<GatewayRegistry, 'describe'>;
 }
 
 /** The secrets and identities that requests are checked with. */
@@ -147,9 +150,9 @@ export class NodeServices {
   }
 
   /** A gateway without shards of its own asks whichever node is free. */
-  startGatewayOnly(bus: Bus, identities: Identities): Promise<void> {
+  startGatewayOnly(bus: Bus, identities: Identities, link: GatewayLink | undefined): Promise<void> {
     const client = createClient({ bus, originSigner: identities.originSigner });
-    const readiness = (): Promise<Readiness> => gatewayReadiness(this.#settings.config, bus);
+    const readiness = (): Promise<Readiness> => gatewayReadiness(this.#settings.config, bus, link?.problem);
     return this.#startGateway({ client, identities, readiness });
   }
 
@@ -266,7 +269,7 @@ export class NodeServices {
 
   /** Starts the background tasks, and returns the handlers of the operations that report and control them. */
   async #startAdministration(
-    { bus, metadata, membership, disks, members, shards }: Planes,
+    { bus, metadata, membership, disks, members, shards, gateways }: Planes,
     { vault, enrollment, identities }: Authorities,
     data: Pick<MaintenanceParts, 'objects'> & { readonly stores: Stores; readonly ring: ClusterRing },
   ): Promise<{ admin: AdminHandlers; readiness: () => Promise<Readiness> }> {
@@ -297,7 +300,7 @@ export class NodeServices {
       ...reports,
       adminStatus: () => statusWithReach(reach, reports.adminStatus()),
       adminMaintenance: maintenanceHandler(self, maintenance),
-      adminMembership: (request) => changes.answer(request),
+      adminMembership: async (request) => ({ ...(await changes.answer(request)), ...gateways.describe() }),
       adminTraffic: () => this.#traffic.answer(),
       clusterAdmin: {
         ...enrollment.admin,

@@ -131,11 +131,7 @@ class NodeBuilder {
   async #startWith(keys: NodeKeys): Promise<void> {
     await this.#reportNativeCore();
     await requireFreeAddresses(this.#settings, this.#directory);
-    const adminPort = await this.#parts.start(
-      'admin port',
-      () => AdminPort.start(nodeOf(this.#layout.file, this.#settings.node.id).adminListener, this.#runtime),
-      async (started) => started?.stop(),
-    );
+    const adminPort = await this.#startAdminPort();
     await this.#claimDirectory();
     await requirePreparedRecovery(this.#directory);
     await persistKeyChoice(this.#settings, this.#directory);
@@ -173,6 +169,16 @@ class NodeBuilder {
     );
     await role.run(this.#components);
     this.isFenced = this.#components.isFenced;
+  }
+
+  #startAdminPort(): Promise<AdminPort | undefined> {
+    const { file, self } = this.#layout;
+    const exposed = file.s3.metrics && !file.hostEntries ? this.#runtime.metrics : undefined;
+    return this.#parts.start(
+      'admin port',
+      () => AdminPort.start(nodeOf(file, self).adminListener, { ...this.#runtime, exposed }),
+      async (started) => started?.stop(),
+    );
   }
 
   async #reportNativeCore(): Promise<void> {

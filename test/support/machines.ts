@@ -173,7 +173,7 @@ export class Machine {
   }
 
   /** A client of this node's endpoint, in the network namespace of the test. It is closed with the machine. */
-  s3(maxAttempts = 1): S3Client {
+  s3(maxAttempts = 1, otherKey?: { accessKeyId: string; secretAccessKey: string }): S3Client {
     const { region, ca, ...credentials } = this.access;
     const requestHandler = {
       httpsAgent: new Agent({ ca, keepAlive: true, timeout: 60_000 }),
@@ -183,7 +183,7 @@ export class Machine {
     const client = new S3Client({
       endpoint,
       region,
-      credentials,
+      credentials: otherKey ?? credentials,
       forcePathStyle: true,
       maxAttempts,
       requestHandler,

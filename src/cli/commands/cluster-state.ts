@@ -5,7 +5,7 @@ import type { SecureContext } from 'node:tls';
 import { storageNodes, type Config, type NodeConfig } from '../../config/config.ts';
 import type { ReplyOf } from '../../contracts/operations.ts';
 import { isPredastoreError } from '../../core/errors.ts';
-import type { NodeId } from '../../core/ids.ts';
+import { nodeId, type NodeId } from '../../core/ids.ts';
 import { METADATA_LOW_FRACTION } from '../../core/limits.ts';
 import { membersOf, observeNode } from '../../health/observe.ts';
 import { isReady, type NodeObservation } from '../../health/shard-state.ts';
@@ -22,6 +22,8 @@ const METRICS_PATH = '/-/metrics';
 const TRAFFIC_TIMEOUT_MS = 2_000;
 const CONNECT_TIMEOUT_MS = 1_000;
 
+type GatewayEntry = NonNullable<Membership['gateways']>[number];
+
 export interface NodeState extends NodeObservation {
   readonly id: NodeId;
   readonly ready: boolean;
@@ -29,6 +31,10 @@ export interface NodeState extends NodeObservation {
   /** The address that it has registered, or else that of the configuration. */
   readonly host: string | undefined;
   readonly endpoint: string | undefined;
+  /** Absent for a node with both roles, and where they are unknown. */
+  readonly role?: 'gateway-only' | 'storage-only' | undefined;
+  /** What the storage nodes have heard from a gateway without storage. */
+  readonly gateway?: GatewayEntry | undefined;
   /** Why its S3 endpoint could not be looked at from here. */
   readonly unseen?: string;
   /** Of a process that was started on this machine. */
@@ -75,11 +81,18 @@ export class ClusterWatcher {
     const calls = await this.#connected();
     const membership = (await calls?.members())?.membership;
     const configured = new Map(config?.nodes.map((node) => [node.id, node]));
-    const ids = membersOf([...configured.keys()], membership);
+    const gateways = new Map(membership?.gateways?.map((entry) => [nodeId(entry.node), entry]));
+    const ids = membersOf([...configured.keys(), ...gateways.keys()], membership);
     const nodes = await Promise.all(
       ids.map((id) => {
         const member = membership?.nodes.find(({ node }) => node === id);
-        return this.#readNode(calls, { id, ...addressesOf(config, configured.get(id), member) }, withTraffic);
+        const [node, gateway] = [configured.get(id), gateways.get(id)];
+        const addresses = addressesOf(config, node, member ?? gateway);
+        return this.#readNode(
+          calls,
+          { id, ...addresses, role: roleOf(node, member, gateway), gateway },
+          withTraffic,
+        );
       }),
     );
     const storing = membersOf(
@@ -136,7 +149,7 @@ export class ClusterWatcher {
 
   async #readNode(
     calls: NodeCalls | undefined,
-    { id, host, endpoint }: Pick<NodeState, 'id' | 'host' | 'endpoint'>,
+    { id, endpoint, ...place }: Pick<NodeState, 'id' | 'host' | 'endpoint' | 'role' | 'gateway'>,
     withTraffic: boolean,
   ): Promise<NodeState> {
     const { config, local } = this.#access;
@@ -150,8 +163,8 @@ export class ClusterWatcher {
     const samples = samplesIn(metrics);
     return {
       id,
-      ...judge({ status, ready, pid }),
-      host,
+      ...judge({ status, ready, pid, gateway: place.gateway }),
+      ...place,
       endpoint,
       pid,
       status,
@@ -176,17 +189,28 @@ export class ClusterWatcher {
 function addressesOf(
   config: Config | undefined,
   node: NodeConfig | undefined,
-  member: Membership['nodes'][number] | undefined,
+  member: Membership['nodes'][number] | GatewayEntry | undefined,
 ): Pick<NodeState, 'host' | 'endpoint'> {
-  const host = hostOf(member?.address ?? '') ?? node?.host;
+  const host = (member && hostOf(member)) ?? node?.host;
   if (config === undefined || host === undefined) return { host, endpoint: undefined };
   const port = member?.s3_port;
   const listener = node ?? { host, ...(port !== undefined && { gateway: { host, port } }) };
   return { host, endpoint: endpointOf(config, listener) };
 }
 
-function hostOf(address: string): string | undefined {
-  return /^\[?(.+?)\]?:\d+$/.exec(address)?.[1];
+function hostOf(member: { readonly address: string } | { readonly host: string }): string | undefined {
+  return 'host' in member ? member.host : /^\[?(.+?)\]?:\d+$/.exec(member.address)?.[1];
+}
+
+/** The cluster must confirm a role. A node of an earlier release registers no S3 port even if it has one. */
+function roleOf(
+  node: NodeConfig | undefined,
+  member: Membership['nodes'][number] | undefined,
+  gateway: GatewayEntry | undefined,
+): NodeState['role'] {
+  if (gateway !== undefined) return 'gateway-only';
+  if (node === undefined || member === undefined || member.address === '') return undefined;
+  return (node.gateway ?? member.s3_port) === undefined ? 'storage-only' : undefined;
 }
 
 interface Findings {
@@ -195,6 +219,7 @@ interface Findings {
   /** What its S3 endpoint says; undefined when it has none, or none is known. */
   readonly ready: ProbeOutcome | undefined;
   readonly pid: number | undefined;
+  readonly gateway: NodeState['gateway'];
 }
 
 type Judgement = Pick<NodeState, 'ready' | 'condition' | 'unseen'>;
@@ -203,15 +228,22 @@ type Judgement = Pick<NodeState, 'ready' | 'condition' | 'unseen'>;
  * A node with an unreachable S3 endpoint is not ready, whatever it reports. A certificate that this command
  * cannot verify does not count against the node.
  */
-function judge({ status, ready, pid }: Findings): Judgement {
+function judge(findings: Findings): Judgement {
+  const { status, ready } = findings;
   if (ready?.kind === 'answer') return judged(ready.status === 200, ready.body.trim());
   const unseen = ready === undefined ? {} : { unseen: ready.reason };
-  if (status === undefined) {
-    if (ready?.kind === 'unproven') return { ready: false, condition: 'unknown', ...unseen };
-    return { ready: false, condition: pid === undefined ? 'down' : 'starting' };
-  }
+  if (status === undefined) return judgeWithoutStatus(findings, unseen);
   if (ready?.kind === 'silent') return { ready: false, condition: 'without S3', ...unseen };
   return { ...judged(isReady(status), status.not_ready ?? status.state), ...unseen };
+}
+
+function judgeWithoutStatus({ ready, pid, gateway }: Findings, unseen: Pick<Judgement, 'unseen'>): Judgement {
+  if (gateway?.connected === true) {
+    const isSilent = ready?.kind === 'silent';
+    return { ready: !isSilent, condition: isSilent ? 'without S3' : 'connected', ...unseen };
+  }
+  if (ready?.kind === 'unproven') return { ready: false, condition: 'unknown', ...unseen };
+  return { ready: false, condition: pid === undefined ? 'down' : 'starting' };
 }
 
 function judged(ready: boolean, reason: string): Judgement {

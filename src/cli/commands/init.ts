@@ -5,13 +5,13 @@ import { isLoopback, PORT } from '../../config/address.ts';
 import type { Config } from '../../config/config.ts';
 import { present } from '../../core/assert.ts';
 import { NODE_FILES } from '../../enrollment/installed-node.ts';
-import { setUpFirstNode } from '../../enrollment/setup/first-node.ts';
+import { setUpFirstNode, type FirstNode } from '../../enrollment/setup/first-node.ts';
 import { machineAddress } from '../../enrollment/setup/machine-address.ts';
 import { systemClock } from '../../platform/clock.ts';
 import { systemRandom } from '../../platform/random.ts';
 import type { Input } from '../command-table.ts';
 import { EXIT, misuse } from '../command.ts';
-import { addressOf, portOf, runSetup, warn, type Description } from '../setup/run-setup.ts';
+import { addressOf, portOf, refuseBeside, runSetup, warn, type Description } from '../setup/run-setup.ts';
 
 const DEFAULT_PORTS = { s3: 8443, shards: 9991, nats: 4222 } as const;
 const CLUSTER_PORT_OFFSET = 2000;
@@ -21,6 +21,7 @@ export async function init(input: Input<'init'>): Promise<number> {
   const { region = 'us-east-1' } = flags;
   if (!/^[a-z0-9-]{1,64}$/.test(region))
     throw misuse(`--region must be lower-case letters, digits and hyphens, got "${region}".`);
+  refuseBeside('no-s3', ['port'], flags);
   const ports = portsOf(flags);
   const host = addressOf(flags.address) ?? (await machineAddress());
   await runSetup(input, {
@@ -35,22 +36,20 @@ export async function init(input: Input<'init'>): Promise<number> {
   return EXIT.ok;
 }
 
-function portsOf(
-  flags: Input<'init'>['flags'],
-): Record<'s3Port' | 'shardPort' | 'natsPort' | 'clusterPort', number> {
+function portsOf(flags: Input<'init'>['flags']): Omit<FirstNode, 'host' | 'region'> {
   const natsPort = portOf('--nats-port', flags['nats-port']) ?? DEFAULT_PORTS.nats;
   const clusterPort = portOf('--cluster-port', flags['cluster-port']) ?? natsPort + CLUSTER_PORT_OFFSET;
   if (clusterPort > PORT.max)
     throw misuse(`--nats-port ${natsPort} leaves no default for --cluster-port. Pass one.`);
   return {
-    s3Port: portOf('--port', flags.port) ?? DEFAULT_PORTS.s3,
+    s3Port: flags['no-s3'] === true ? undefined : (portOf('--port', flags.port) ?? DEFAULT_PORTS.s3),
     shardPort: portOf('--shard-port', flags['shard-port']) ?? DEFAULT_PORTS.shards,
     natsPort,
     clusterPort,
   };
 }
 
-function describe({ credentials }: Config, directory: string): Description {
+function describe({ credentials, nodes }: Config, directory: string): Description {
   const { accessKeyId, secretAccessKey } = present(credentials[0], 'the admin key');
   return {
     document: { access_key_id: accessKeyId, secret_access_key: secretAccessKey },
@@ -61,7 +60,9 @@ function describe({ credentials }: Config, directory: string): Description {
     advice: [
       `Keep a copy of ${directory} off this machine: the data cannot be read without ${join(directory, NODE_FILES.encryptionKey)}.`,
       'Objects have no redundancy until you add disks or machines and run `predastore rs set`.',
-      'To add a machine: predastore token create',
+      nodes.some(({ gateway }) => gateway !== undefined)
+        ? 'To add a machine: predastore token create'
+        : `To add a machine, first set s3 = true in ${join(directory, NODE_FILES.config)} and restart: machines join through the S3 port.`,
     ],
   };
 }

@@ -8,7 +8,7 @@ import { systemClock } from '../../platform/clock.ts';
 import { openTextFile, textIn } from '../../platform/text-file.ts';
 import type { Input } from '../command-table.ts';
 import { EXIT, misuse } from '../command.ts';
-import { addressOf, portOf, runSetup, warn } from '../setup/run-setup.ts';
+import { addressOf, portOf, refuseBeside, runSetup, warn } from '../setup/run-setup.ts';
 
 const TOKEN_BYTES_MAX = 4096;
 const WEIGHT_MIN = 0.01;
@@ -23,6 +23,7 @@ export async function join(input: Input<'join'>): Promise<number> {
     shardPort: portOf('--shard-port', flags['shard-port']),
     domain: domainOf(flags.domain),
     weight: weightOf(flags.weight),
+    onlyRole: onlyRoleOf(flags),
   };
   const token = decodeToken(await readToken(input.args[0], flags['token-file']));
   await runSetup(input, {
@@ -34,6 +35,15 @@ export async function join(input: Input<'join'>): Promise<number> {
     describe: () => ({ document: {}, rows: [], advice: ['`predastore status` shows the cluster.'] }),
   });
   return EXIT.ok;
+}
+
+function onlyRoleOf(flags: Input<'join'>['flags']): 'storage' | 'gateway' | undefined {
+  if (flags['no-s3'] === true && flags['no-storage'] === true)
+    throw misuse('a node with --no-s3 and --no-storage would do nothing. Keep one of them.');
+  refuseBeside('no-s3', ['port'], flags);
+  refuseBeside('no-storage', ['shard-port', 'domain', 'weight'], flags);
+  if (flags['no-s3'] === true) return 'storage';
+  return flags['no-storage'] === true ? 'gateway' : undefined;
 }
 
 async function readToken(argument: string | undefined, file: string | undefined): Promise<string> {

@@ -119,13 +119,17 @@ async function first(
     const answer = await calls.ask<ReplyOf<'AdminMembership'>>(id, 'AdminMembership', request);
     if (answer.kind === 'answer') return answer.result;
     if (answer.reason.startsWith('InvalidRequest')) {
-      const isKnown = membership?.nodes.some((member) => member.node === request.node) ?? true;
+      const isKnown = membership === undefined || idsIn(membership).includes(request.node);
       const message = `${answer.reason.replace('InvalidRequest: ', '')}.`;
       throw isKnown ? misuse(message) : notFound(message);
     }
     reasons.push(`node ${id}: ${answer.reason}`);
   }
   throw new PredastoreError('peer-unreachable', `no node answers. ${reasons.join('; ')}`);
+}
+
+function idsIn({ nodes, gateways = [] }: Membership): readonly (number | undefined)[] {
+  return [...nodes, ...gateways].map(({ node }) => node);
 }
 
 type Releases = ReadonlyMap<number, ReplyOf<'AdminStatus'> | undefined>;
@@ -153,7 +157,7 @@ function documentOf(
 
 /** The ring, a line per node, with the pass that is under way there. */
 function describeRing(
-  { epoch, source, changed, nodes }: ReplyOf<'AdminMembership'>,
+  { epoch, source, changed, nodes, gateways = [] }: ReplyOf<'AdminMembership'>,
   states: readonly NodeAnswer<ReplyOf<'AdminMaintenance'>>[],
   releases: Releases,
 ): readonly string[] {
@@ -173,6 +177,13 @@ function describeRing(
         ...(release === undefined ? [] : [`version ${releaseText(release)}`]),
       ].join('  |  ');
     }),
+    ...gateways.map((gateway) =>
+      [
+        `node ${gateway.node}  gateway without storage`,
+        gateway.host,
+        ...(gateway.connected ? ['connected', `version ${releaseText(gateway)}`] : ['silent']),
+      ].join('  |  '),
+    ),
   ];
 }
 

@@ -67,7 +67,9 @@ function capacityOf({ health: { capacity }, nodes }: ClusterState): readonly str
   if (capacity === undefined) return [];
   const { data_shards: data, parity_shards: parity } = nodes.find(({ status }) => status)?.status ?? {};
   const code = data === undefined ? '' : ` with RS(${data},${parity})`;
-  const isPartial = nodes.some(({ status, ready }) => status === undefined && !ready);
+  const isPartial = nodes.some(
+    ({ status, ready, role }) => status === undefined && !ready && role !== 'gateway-only',
+  );
   const { usable_full_copy_bytes: copyBytes } = capacity;
   const asCopies = copyBytes === undefined ? '' : ` or ${bytesText(copyBytes)} as full copies`;
   const parts = [
@@ -116,16 +118,20 @@ function reencodingOf(nodes: readonly NodeState[]): readonly string[] {
 
 /** Where a node is and what it does. What is not known is undefined. */
 export function placeOf(
-  { id, status, host }: NodeState,
+  { id, status, host, role: onlyRole, gateway }: NodeState,
   { health, membership }: ClusterState,
-): Readonly<Record<'address' | 'version' | 'commit' | 'domain' | 'metadata_role', string | undefined>> {
+): Readonly<
+  Record<'address' | 'role' | 'version' | 'commit' | 'domain' | 'metadata_role', string | undefined>
+> {
   const member = membership?.nodes.find(({ node }) => node === id);
   const isReplica = health.metadata_nodes?.includes(id);
   const role = isReplica === undefined ? undefined : isReplica ? 'replica' : 'none';
+  const { version, commit } = status ?? gateway ?? {};
   return {
     address: host,
-    version: status?.version,
-    commit: status?.commit,
+    role: onlyRole,
+    version,
+    commit,
     domain: domainOf(member),
     metadata_role: status?.is_leader === true ? 'leader' : role,
   };
@@ -137,7 +143,7 @@ function domainOf(member: Membership['nodes'][number] | undefined): string | und
 
 function detailsOf(node: NodeState, cluster: ClusterState): readonly string[] {
   const { disks = [], config_conflicts: conflicts = [] } = node.status ?? {};
-  const commit = node.status && (node.status.commit ?? 'unknown');
+  const commit = node.status === undefined ? node.gateway?.commit : (node.status.commit ?? 'unknown');
   const place = Object.entries({ ...placeOf(node, cluster), commit }).flatMap(([name, value]) =>
     value === undefined ? [] : `${name.replace('_', ' ')} ${value}`,
   );

@@ -4,7 +4,6 @@
 import { join, resolve } from 'node:path';
 import { dialHost, PORT } from '../../config/address.ts';
 import type { Config } from '../../config/config.ts';
-import { present } from '../../core/assert.ts';
 import { dataDirectoryOf, runningNode } from '../../data-directory/data-directory.ts';
 import {
   defaultDirectories,
@@ -16,7 +15,7 @@ import {
 import { NodeSetup, type SetupPlan } from '../../enrollment/setup/node-setup.ts';
 import { findSystemService, thisSystem, type SystemService } from '../../enrollment/setup/system-service.ts';
 import type { Context, Input } from '../command-table.ts';
-import { misuse, report } from '../command.ts';
+import { misuse, report, type Flags } from '../command.ts';
 import { shellWord } from '../commands/shell-lines.ts';
 import { endpointOf } from '../local/endpoint-probe.ts';
 import { resolveSettings } from '../s3d-settings.ts';
@@ -81,7 +80,8 @@ export async function runSetup(
   const plan: StartPlan = {
     ...{ owner, unit, node, environment, onProgress: warn },
     directory: dataDirectoryOf(node.basePath, own.id),
-    endpoint: present(endpointOf(config, own), 'the S3 endpoint of the node'),
+    endpoint: endpointOf(config, own),
+    id: own.id,
     caFile: join(configDirectory, NODE_FILES.ca),
   };
   await unit?.allowDataDirectory(node.basePath);
@@ -106,7 +106,7 @@ async function printNode(
     ...{ config_dir: node.directory, data_dir: node.basePath, started, pid, start_command: startCommand },
   };
   const rows = [
-    ...[['Endpoint', endpoint], ['Region', region], ['CA file', caFile], ...more.rows],
+    ...[['Endpoint', endpointText(plan)], ['Region', region], ['CA file', caFile], ...more.rows],
     ...[['Config', node.directory], ['Data', node.basePath], ...(started ? [['Log', logOf(plan)]] : [])],
   ];
   const detached = `It runs as process ${pid ?? 'unknown'} and will not start at boot. To start it again: ${startCommand}`;
@@ -123,8 +123,18 @@ async function printNode(
 }
 
 /** Standard output is reserved for the result. */
+function endpointText({ endpoint }: StartPlan): string {
+  return endpoint ?? 'none: this node serves S3 only over NATS';
+}
+
 export function warn(line: string): void {
   process.stderr.write(`predastore: ${line}\n`);
+}
+
+/** Refuses the options that have no effect beside the switch `name`. */
+export function refuseBeside(name: string, options: readonly string[], flags: Flags): void {
+  const unused = flags[name] === true ? options.find((option) => flags[option] !== undefined) : undefined;
+  if (unused !== undefined) throw misuse(`--${unused} has no effect with --${name}. Remove one of them.`);
 }
 
 export function portOf(option: string, text: string | undefined): number | undefined {

@@ -1,11 +1,12 @@
 // Starts the node that `init` or `join` has written, with systemd or as a detached process, and waits until
-// it serves S3 and is in the ring.
+// it is ready and, if it stores shards, in the ring.
 
 import { spawn } from 'node:child_process';
 import { constants, open, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { TOO_FEW_SHARDS } from '../../cluster/peer-reach.ts';
+import type { NodeId } from '../../core/ids.ts';
 import { runningNode, type DataDirectory } from '../../data-directory/data-directory.ts';
 import { isActivationPending } from '../../enrollment/activation.ts';
 import type { InstalledNode, Variables } from '../../enrollment/installed-node.ts';
@@ -15,6 +16,8 @@ import { tailOf } from '../../nats-server/log-tail.ts';
 import { PRIVATE_MODE } from '../../platform/atomic-file.ts';
 import { systemClock } from '../../platform/clock.ts';
 import { CommandError, EXIT } from '../command.ts';
+import { accessOfNode } from '../commands/cluster-access.ts';
+import { probeOverNats } from '../commands/node-readiness.ts';
 import { probeEndpoint, READY_PATH, type ProbeOutcome } from '../local/endpoint-probe.ts';
 import { lastMessageOf, NODE_POOL_THREADS, NODE_PROCESS_FLAGS } from '../local/local-cluster.ts';
 import { settingVariables } from '../s3d-flags.ts';
@@ -30,7 +33,9 @@ const LOG_FLAGS = constants.O_WRONLY | constants.O_APPEND | constants.O_CREAT | 
 export interface StartPlan extends SystemService {
   readonly node: InstalledNode;
   readonly directory: DataDirectory;
-  readonly endpoint: string;
+  readonly id: NodeId;
+  /** Undefined if the node serves no S3. */
+  readonly endpoint: string | undefined;
   readonly caFile: string;
   readonly environment: Variables;
   readonly onProgress: (line: string) => void;
@@ -50,7 +55,11 @@ export async function startInstalledNode(plan: StartPlan): Promise<void> {
   const { unit, endpoint, directory, onProgress } = plan;
   await unit?.start();
   const started: Started = unit ?? (await startDetached(plan));
-  const probe = { endpoint, path: READY_PATH, ca: [await readFile(plan.caFile)], names: [] };
+  const ca = [await readFile(plan.caFile)];
+  const probe = (): Promise<ProbeOutcome> =>
+    endpoint === undefined
+      ? probeOverNats(accessOfNode(plan.node), plan.id)
+      : probeEndpoint({ endpoint, path: READY_PATH, ca, names: [] });
   const sinceMs = systemClock.monotonicMs();
   let noticedMs = sinceMs;
   const failure = async (what: string, remedy: string): Promise<CommandError> => {
@@ -58,7 +67,7 @@ export async function startInstalledNode(plan: StartPlan): Promise<void> {
     return new CommandError(EXIT.failed, `the node ${what}: ${reason} (log: ${logOf(plan)}). ${remedy}.`);
   };
   for (;;) {
-    const outcome = await probeEndpoint(probe);
+    const outcome = await probe();
     const shortage = shortageIn(outcome);
     if (!(await started.isRunning()))
       throw await failure('has ended', 'Remove the cause and repeat this command');

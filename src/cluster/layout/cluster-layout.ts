@@ -135,7 +135,7 @@ export class ClusterLayout {
   /** Writes this node's address into the record, if that lists it. Call it once the node has registered. */
   async announce(): Promise<void> {
     if (this.#record === undefined) return;
-    const { changed } = await this.#change((record) => this.#withOwnAddress(record), { keepsTime: true });
+    const { changed } = await this.change((record) => this.#withOwnAddress(record), { keepsTime: true });
     this.#announcedIn = changed;
   }
 
@@ -156,16 +156,16 @@ export class ClusterLayout {
   /**
    * Changes the record, and seeds it from the file if there is none. `edit` may run several times, and may
    * throw to refuse; then nothing changes. The epoch, the time and the list of removed ids are set here. When
-   * this resolves, the result is in force on this node.
+   * this resolves, the result is in force on this node. `keepsTime` is for announcements (invariant 3).
    */
-  change(edit: (record: ClusterRecord) => ClusterRecord): Promise<ClusterRecord> {
-    return this.#change(edit, { keepsTime: false });
+  change(
+    edit: (record: ClusterRecord) => ClusterRecord,
+    { keepsTime } = { keepsTime: false },
+  ): Promise<ClusterRecord> {
+    return this.#change(edit, keepsTime);
   }
 
-  async #change(
-    edit: (record: ClusterRecord) => ClusterRecord,
-    { keepsTime }: { readonly keepsTime: boolean },
-  ): Promise<ClusterRecord> {
+  async #change(edit: (record: ClusterRecord) => ClusterRecord, keepsTime: boolean): Promise<ClusterRecord> {
     const members = present(this.#members, 'the metadata of the layout');
     for (let tries = 0; tries < CHANGE_TRIES_MAX; tries += 1) {
       const stored = await members.readCluster();

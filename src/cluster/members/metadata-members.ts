@@ -9,6 +9,7 @@ import { ServerAdmin } from '../../bus/jetstream/server-admin.ts';
 import { StreamAdmin, type StreamState } from '../../bus/jetstream/stream-admin.ts';
 import { natsNodes } from '../../config/config.ts';
 import type { Runtime } from '../../config/node-settings.ts';
+import { isGatewayOnly } from '../../config/settings/topology.ts';
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import { messageOf } from '../../core/errors.ts';
 import { nodeId, type NodeId } from '../../core/ids.ts';
@@ -131,6 +132,13 @@ export class MetadataMembers {
     const obstacle = this.#obstacle();
     if (obstacle !== undefined) throw invalidRequest(obstacle);
     await this.#catchUp();
+    const gateway = this.#parts.layout.config.nodes.find(
+      (node) => isGatewayOnly(node) && [request.node, request.to].includes(node.id),
+    );
+    if (gateway !== undefined)
+      throw invalidRequest(
+        `Node ${gateway.id} is a gateway without storage, which cannot be a metadata member. Name a storage node.`,
+      );
     const situation = this.#situation(await this.#askAll());
     await this.#begin(situation, planOf(situation, request));
   }
@@ -142,12 +150,12 @@ export class MetadataMembers {
     );
   }
 
-  /** Nodes without a view would not learn of a change. */
+  /** A node that runs only a NATS server has no view and sends no reports, so it would miss a change. */
   #obstacle(): string | undefined {
     const { hostEntries, nodes } = this.#parts.layout.config;
     if (hostEntries)
       return 'The metadata members of a cluster with [[host]] entries cannot be changed by command. They are the hosts with the role "meta".';
-    const blind = nodes.find(({ storage }) => storage === undefined);
+    const blind = nodes.find((node) => node.storage === undefined && !isGatewayOnly(node));
     return (
       blind &&
       `Node ${blind.id} has no [[storage]] entry, so it cannot follow a change of the metadata members. Give it one.`

@@ -20,8 +20,9 @@ import { AUTH, BUCKET, IAM, resolveCredentials, SITE, VAULT } from './access.ts'
 import { checkWebsite, RATE_LIMIT, S3, WEBSITE } from './gateway.ts';
 import { MAINTENANCE } from './maintenance.ts';
 import { NATS } from './nats.ts';
+import { refuseUnusedSettings } from './roles.ts';
 import { SHARED_NATS } from './shared-nats.ts';
-import { DB, HOST, resolveNodes, RS, STORAGE } from './topology.ts';
+import { DB, GATEWAY, HOST, resolveNodes, RS, STORAGE } from './topology.ts';
 
 /** Files for the Go version say 1, older ones "1.0". */
 export const KNOWN_VERSIONS: readonly unknown[] = [1, '1', '1.0'];
@@ -64,6 +65,7 @@ export const SETTINGS = {
   rs: RS_OF_FILE,
   db: repeated(DB, 'id'),
   storage: repeated(STORAGE, 'id'),
+  gateway: repeated(GATEWAY, 'id'),
   host: repeated(HOST, 'id'),
   s3: S3,
   website: optional(WEBSITE),
@@ -93,11 +95,20 @@ export const SETTINGS = {
 
 export const CONFIG_FILE = table('The configuration file.', SETTINGS, (fields, root) => {
   const { version: _, meta: __, rs, db, storage, host, auth, bucket, site, ratelimit, ...others } = fields;
-  const { repair: repairFields, scrub, orphans, lifecycle, metadataCopies: copies, ...rest } = others;
+  const {
+    gateway,
+    repair: repairFields,
+    scrub,
+    orphans,
+    lifecycle,
+    metadataCopies: copies,
+    ...rest
+  } = others;
   const { bytesPerSecondMax, ...repair } = repairFields;
-  const { host: s3Host, port, ...s3 } = rest.s3;
+  const { enabled, host: s3Host, port, ...s3 } = rest.s3;
   const { region, website } = rest;
-  const nodes = resolveNodes({ db, storage, host }, { host: s3Host, port }, root);
+  const nodes = resolveNodes({ db, storage, gateway, host }, { enabled, host: s3Host, port }, root);
+  refuseUnusedSettings(nodes, root);
   if (website !== undefined) checkWebsite(website, { s3, nodes }, root.child('website'));
   if (root.has('meta'))
     root.warn(
@@ -115,6 +126,8 @@ export const CONFIG_FILE = table('The configuration file.', SETTINGS, (fields, r
     hostEntries: root.has('host'),
     nodes,
     s3,
+    /** What a `[[storage]]` entry without `s3` gets. */
+    s3Enabled: enabled,
     credentials: resolveCredentials(auth, root),
     buckets: withRegion(bucket, region),
     sites: withRegion(site, region),

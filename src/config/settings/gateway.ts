@@ -36,6 +36,7 @@ const ipRange: Check = (value) =>
     : undefined;
 
 const SETTINGS = {
+  enabled: flag('Storage nodes serve S3 over HTTP. `[[gateway]]` nodes always do.', { default: true }),
   host: text('Listen address.', { check: listenHost, defaultText: "the node's address" }),
   // The default is where Spinifex expects S3.
   port: integer('Listen port.', { ...PORT, default: 8443 }),
@@ -184,7 +185,7 @@ export const WEBSITE = table('Static website listener on every gateway (docs/ope
 
 export function checkWebsite(
   { port, domains, tls }: ValueOf<typeof WEBSITE>,
-  { s3, nodes }: { s3: Omit<ValueOf<typeof S3>, 'host' | 'port'>; nodes: readonly Node[] },
+  { s3, nodes }: { s3: Omit<ValueOf<typeof S3>, 'enabled' | 'host' | 'port'>; nodes: readonly Node[] },
   section: Section,
 ): void {
   if (port === s3.http?.port || nodes.some(({ gateway }) => gateway?.port === port)) {

@@ -1,6 +1,6 @@
-// Declares the erasure code (`[rs]`) and the nodes. Nodes have two notations: `[[db]]` and `[[storage]]`, or
-// `[[host]]` with `[[host.node]]`. `[[db]]` and `[[storage]]` entries with the same id describe one node.
-// check-topology.ts validates the resulting cluster.
+// Declares the erasure code (`[rs]`) and the nodes. Nodes have two notations: `[[db]]`, `[[storage]]` and
+// `[[gateway]]`, or `[[host]]` with `[[host.node]]`. `[[db]]` and `[[storage]]` entries with the same id
+// describe one node. check-topology.ts validates the resulting cluster.
 
 import { NODE_ID_MAX, type NodeId, nodeId } from '../../core/ids.ts';
 import { RING_WEIGHT_MAX, SHARDS_MAX } from '../../core/limits.ts';
@@ -39,12 +39,12 @@ export interface Node {
   readonly runBy?: NodeId;
   /** The address that other nodes connect to. */
   readonly host: string;
-  readonly storage?: Omit<ValueOf<typeof STORAGE>, 'id'>;
+  readonly storage?: Omit<ValueOf<typeof STORAGE>, 'id' | 's3' | 'adminPort'>;
   /** `incarnation` comes from the cluster record. It gives a server that is added again a new name. */
   readonly natsServer?: Omit<ValueOf<typeof DB>, 'id'> & { readonly incarnation?: number };
   /** Where this node serves S3; absent: no gateway. */
   readonly gateway?: { readonly host: string; readonly port: number };
-  /** The `admin_port` of a `[[host]]`: health probes over plain HTTP. */
+  /** The `admin_port`: health probes over plain HTTP. */
   readonly adminListener?: { readonly host: string; readonly port: number };
   /** The `endpoint_port` of a gate, for Spinifex's VPC endpoints. It listens on the gateway's address. */
   readonly endpointPort?: number;
@@ -139,7 +139,24 @@ export const STORAGE = table('Storage nodes, one entry each.', {
   peer_id: text('Pinned public key. The node refuses to start with a different key.', {
     check: matching(/^[0-9a-f]{64}$/, '64 lower-case hex digits'),
   }),
+  s3: flag('Serve S3 over HTTP.', { defaultText: '`[s3] enabled`' }),
+  admin_port: integer('HTTP port on `host` for `/healthz`, `/readyz` and `/metrics`.', PORT),
 });
+
+export const GATEWAY = table(
+  'Nodes that serve S3 and store nothing, one entry each.',
+  {
+    id: integer('Node ID.', ID),
+    host: text('Its address.', DIAL_HOST),
+    port: integer('S3 port.', { ...PORT, defaultText: '`[s3] port`' }),
+  },
+  (fields, section) => ({ ...fields, section }),
+);
+
+/** Whether the node serves S3 and has no other role. */
+export function isGatewayOnly({ gateway, storage, natsServer }: Node): boolean {
+  return gateway !== undefined && storage === undefined && natsServer === undefined;
+}
 
 const absolute: Check = (file) =>
   file.startsWith('/') ? undefined : [`"${file}" is not an absolute path`, 'Start it with "/".'];
@@ -203,31 +220,58 @@ export const HOST = table(
 interface Entries {
   readonly db: readonly ValueOf<typeof DB>[];
   readonly storage: readonly ValueOf<typeof STORAGE>[];
+  readonly gateway: readonly ValueOf<typeof GATEWAY>[];
   readonly host: readonly ValueOf<typeof HOST>[];
 }
 
-/** Every node of the file, ordered by id. `s3` is the endpoint of `[[storage]]` nodes. */
-export function resolveNodes(
-  entries: Entries,
-  s3: { host: string | undefined; port: number },
-  root: Section,
-): readonly Node[] {
+/** From `[s3]`. */
+interface Endpoint {
+  readonly enabled: boolean;
+  readonly host: string | undefined;
+  readonly port: number;
+}
+
+/** Every node of the file, ordered by id. */
+export function resolveNodes(entries: Entries, s3: Endpoint, root: Section): readonly Node[] {
   const { s3Host, s3Port, bindHost } = root.source.overrides;
-  if (entries.host.length > 0 && entries.db.length + entries.storage.length > 0)
-    root.refuse('host', 'conflicts with [[db]] or [[storage]]', 'Describe the nodes in one of the two ways.');
+  if (entries.host.length > 0) requireOnlyHosts(entries, root);
   const nodes = nodesOfHosts(entries.host, bindHost);
-  for (const { id, ...storage } of entries.storage) {
-    const gateway = { host: s3.host ?? bindHost ?? storage.host, port: s3.port };
-    nodes.set(id, { id: nodeId(id), host: storage.host, storage, gateway, locations: {} });
+  const endpointAt = (host: string, port = s3.port): Node['gateway'] => ({
+    host: s3.host ?? bindHost ?? host,
+    port,
+  });
+  for (const { id, s3: servesS3 = s3.enabled, adminPort, ...storage } of entries.storage) {
+    const { host } = storage;
+    const gateway = servesS3 ? endpointAt(host) : undefined;
+    const adminListener = adminPort === undefined ? undefined : { host: bindHost ?? host, port: adminPort };
+    nodes.set(id, withoutUndefined({ id: nodeId(id), host, storage, gateway, adminListener, locations: {} }));
   }
   for (const { id, ...natsServer } of entries.db)
     nodes.set(id, { id: nodeId(id), host: natsServer.host, locations: {}, ...nodes.get(id), natsServer });
+  for (const { id, host, port, section } of entries.gateway) {
+    const remedy = 'A gateway stores neither shards nor metadata: give it an id of its own.';
+    if (nodes.has(id)) section.refuse('id', `${id} also has a [[storage]] or [[db]] entry`, remedy);
+    nodes.set(id, withoutUndefined({ id: nodeId(id), host, gateway: endpointAt(host, port), locations: {} }));
+  }
   return [...nodes.values()]
     .sort((a, b) => a.id - b.id)
     .map(({ gateway, ...node }) => ({
       ...node,
       ...(gateway && { gateway: { host: s3Host ?? gateway.host, port: s3Port ?? gateway.port } }),
     }));
+}
+
+function requireOnlyHosts({ db, storage, gateway }: Entries, root: Section): void {
+  const remedy = 'Describe the nodes in one of the two ways.';
+  if (db.length + storage.length > 0) root.refuse('host', 'conflicts with [[db]] or [[storage]]', remedy);
+  if (gateway.length > 0) root.refuse('host', 'conflicts with [[gateway]]', remedy);
+  const s3 = root.child('s3');
+  if (s3.has('enabled'))
+    s3.refuse(
+      'enabled',
+      'has no effect on [[host]] entries',
+      'Remove it: a host serves S3 if it has a gate.',
+    );
 }
 
 function nodesOfHosts(hosts: Entries['host'], bindHost: string | undefined): Map<number, Node> {

@@ -399,5 +399,17 @@ export const adminMembership = operation('AdminMembership', {
       }),
       'In the order of their ids.',
     ),
+    gateways: list(
+      65_535,
+      object({
+        node: integer([1, 65_535], 'Its id.'),
+        host: text(255, 'Its address.'),
+        s3_port: integer([1, 65_535], 'Port of its S3 endpoint.').optional(),
+        connected: flag('It has reported to the replying node in the last ten seconds.'),
+        version: text(64, 'Its release; only while it is connected.').optional(),
+        commit: text(64, 'The commit of that release.').optional(),
+      }),
+      'The gateways without storage. Absent if there are none, or the files have `[[host]]` entries.',
+    ).optional(),
   },
 });

@@ -27,6 +27,7 @@ import { nodeId } from '../../core/ids.ts';
 import { predastoreVersion } from '../../platform/version.ts';
 import { NODE_FILES } from '../installed-node.ts';
 import {
+  ROLES_NEED_FINALIZE,
   sha256Of,
   type CheckReply,
   type JoinReply,
@@ -59,7 +60,7 @@ export async function admitMachine(
   const draft = ownNodeOf(parts, request, { clusterId: cluster.id, id: idIn(claim(await tokens.read())) });
   requireUsableAddress(layout.config, draft);
   if (request.step === 'probe') return probeMachine(parts, draft, sender);
-  const { shared, files } = await collectNodeFiles(parts);
+  const { shared, files } = await collectNodeFiles(parts, draft.shardPort !== undefined);
   const config = validated(shared, draft);
   if (request.step === 'check') {
     const natsServers = natsNodes(layout.config).map(({ natsServer }) => ({
@@ -67,7 +68,8 @@ export async function admitMachine(
       port: natsServer.port,
     }));
     const listeners = listenAddressesOf({ config, node: nodeOf(config, draft.id) });
-    return { listeners, natsServers, ports: await portPlanOf(parts, draft) };
+    const { onlyRole } = request;
+    return { listeners, natsServers, ports: await portPlanOf(parts, draft), ...(onlyRole && { onlyRole }) };
   }
   const node = nodeId(idIn(await tokens.change(claim)));
   const current = await layout.change(withAutomaticMembers);
@@ -89,7 +91,9 @@ function requireSecret({ tokens, tokenKey }: EnrollmentParts, tokenId: string, s
 }
 
 /** The node of an earlier release would use up the token, and then refuse the metadata. */
-function requireRelease({ members }: EnrollmentParts, { clusterVersion = 0 }: JoinRequest): void {
+function requireRelease({ members }: EnrollmentParts, { clusterVersion = 0, onlyRole }: JoinRequest): void {
+  // Another node may answer the next step, and one of an earlier release would give the machine both roles.
+  if (onlyRole !== undefined && !members.isFinalized) throw refusal(ROLES_NEED_FINALIZE);
   if (!members.isFinalized || clusterVersion >= CLUSTER_VERSION) return;
   throw refusal(
     `this machine has an earlier release than the cluster. Install ${predastoreVersion()}, then repeat the command.`,
@@ -106,22 +110,30 @@ function factsOf(
     nowMs: clock.nowMs(),
     knownIds: [...nodes.map(({ id }) => id), ...removed],
     hasStarted: ({ node, peerId }) =>
-      removed.some((id) => id === node) || registered.some((member) => member.peerId === peerId),
+      removed.some((id) => id === node) ||
+      machines.some(({ id, shardPort }) => id === node && shardPort === undefined) ||
+      registered.some((member) => member.peerId === peerId),
   };
 }
 
-/** The ports default to those of this node. */
+/** The ports default to those of this node. With `[s3] enabled = false`, S3 has to be asked for. */
 function ownNodeOf(
   { layout }: EnrollmentParts,
-  { host, s3Port, shardPort, domain, weight }: JoinRequest,
+  { host, s3Port, shardPort, domain, weight, onlyRole }: JoinRequest,
   identity: Pick<OwnNode, 'clusterId' | 'id'>,
 ): OwnNode {
   const { storage, gateway } = layout.node;
+  const servesS3 =
+    onlyRole === undefined ? layout.file.s3Enabled || s3Port !== undefined : onlyRole === 'gateway';
+  const own = {
+    s3Port: present(gateway, 'the endpoint that received the request').port,
+    shardPort: present(storage, 'the shard address of this node').port,
+  };
   return {
     ...identity,
     ...{ host, domain, weight },
-    s3Port: s3Port ?? present(gateway, 'the endpoint that received the request').port,
-    shardPort: shardPort ?? present(storage, 'the shard address of this node').port,
+    s3Port: servesS3 ? (s3Port ?? own.s3Port) : undefined,
+    shardPort: onlyRole === 'gateway' ? undefined : (shardPort ?? own.shardPort),
   };
 }
 
@@ -136,8 +148,10 @@ function requireUsableAddress({ nodes }: Config, { host, shardPort, s3Port }: Ow
   }
   for (const { id, storage, gateway } of nodes) {
     const isShardAddress = storage?.host === host && storage.port === shardPort;
-    if (!isShardAddress && !(gateway?.host === host && gateway.port === s3Port)) continue;
-    const address = endpointText({ host, port: isShardAddress ? shardPort : s3Port });
+    const isS3Address = gateway?.host === host && gateway.port === s3Port;
+    const taken = isShardAddress ? storage : isS3Address && gateway;
+    if (taken === false) continue;
+    const address = endpointText(taken);
     const remedy = `Choose another --address or other ports, or remove node ${id} first if this machine replaces it`;
     throw refusal(`${address} belongs to node ${id}. ${remedy}.`);
   }

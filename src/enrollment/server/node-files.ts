@@ -30,9 +30,9 @@ export interface NodeFiles {
 }
 
 /** Throws `InvalidRequest` if a file of this node cannot be used. */
-export async function collectNodeFiles(parts: EnrollmentParts): Promise<NodeFiles> {
+export async function collectNodeFiles(parts: EnrollmentParts, hasStorage = true): Promise<NodeFiles> {
   try {
-    const shared = sharedSettingsOf(parts.layout.file.file, Object.values(NODE_FILES));
+    const shared = sharedSettingsOf(parts.layout.file.file, Object.values(NODE_FILES), { hasStorage });
     const ca = encodedFile(NODE_FILES.ca, parts.authority.pem);
     return { shared, files: [...referredFiles(shared), ...(await keyFiles(parts)), ca] };
   } catch (error) {

@@ -30,7 +30,7 @@ export async function portPlanOf(parts: EnrollmentParts, machine: Machine): Prom
   const describe = async (node: NodeConfig): Promise<PortPlan['peers'][number]> => {
     const { id, host, storage, gateway } = node;
     const needed = [
-      ...(storage === undefined ? [] : [shardPortOf(config, id, storage)]),
+      ...(storage === undefined || machine.shardPort === undefined ? [] : [shardPortOf(config, id, storage)]),
       ...(isChanging ? [] : (futureNatsPorts(parts, machine, node) ?? natsPortsOf(config, id, false))),
     ];
     const probed = await Promise.all(
@@ -70,6 +70,7 @@ export async function probeMachine(
 }
 
 function ownPortsOf(parts: EnrollmentParts, machine: Machine): readonly NodePort[] {
+  if (machine.shardPort === undefined) return [];
   const id = machine.id as NodeId;
   const shards = shardPortOf(parts.layout.config, id, { host: machine.host, port: machine.shardPort });
   return [shards, ...(futureNatsPorts(parts, machine, { id, host: machine.host }) ?? [])];
@@ -91,9 +92,9 @@ function futureNatsPorts(
   return natsPortsOf(config, first.id, true).map((port) => ({ ...port, node: id, host }));
 }
 
-function isThirdHost(config: Config, { host }: Machine): boolean {
+function isThirdHost(config: Config, { host, shardPort }: Machine): boolean {
   const hosts = new Set(storageNodes(config).map((node) => node.host));
-  return hosts.size === MEMBERS_MIN - 1 && !hosts.has(host);
+  return shardPort !== undefined && hosts.size === MEMBERS_MIN - 1 && !hosts.has(host);
 }
 
 function familyOf(address: string): 'ipv4' | 'ipv6' {

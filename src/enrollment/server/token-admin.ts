@@ -2,7 +2,7 @@
 
 import { withFixedErasure } from '../../cluster/layout/machines.ts';
 import { isLoopback, isWildcard } from '../../config/address.ts';
-import type { Config } from '../../config/config.ts';
+import { storageNodes, type Config } from '../../config/config.ts';
 import { JOIN_ENDPOINTS_MAX, type StoredJoinToken } from '../../contracts/join-tokens.ts';
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import type { NodeId } from '../../core/ids.ts';
@@ -64,7 +64,13 @@ function joinEndpointsOf({ nodes, s3, hostEntries, file }: Config, self: NodeId)
   }
   if (!s3.tls)
     throw refusal(`joining sends the keys, but [s3] tls is false in ${file}. Enable TLS, ${manually}.`);
-  const ordered = [...nodes.filter(({ id }) => id === self), ...nodes.filter(({ id }) => id !== self)];
+  // A gateway without storage cannot check a token.
+  const serving = storageNodes({ nodes }).filter(({ gateway }) => gateway !== undefined);
+  if (serving.length === 0)
+    throw refusal(
+      `a machine joins through the S3 port of a storage node, and none has one. Set s3 = true in the [[storage]] entry of one node and restart it; you can undo that after the join.`,
+    );
+  const ordered = [...serving.filter(({ id }) => id === self), ...serving.filter(({ id }) => id !== self)];
   const endpoints = ordered.flatMap(({ host, gateway }) => {
     if (gateway === undefined || (isLoopback(gateway.host) && !isLoopback(host))) return [];
     return [{ host: isWildcard(gateway.host) ? host : gateway.host, port: gateway.port }];

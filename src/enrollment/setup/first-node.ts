@@ -4,6 +4,7 @@ import { findAddressProblem, type ListenerAddress } from '../../cluster/free-add
 import { newClusterRecord } from '../../cluster/layout/machines.ts';
 import { nodeConfigText } from '../../config/node-config-file.ts';
 import type { Runtime } from '../../config/node-settings.ts';
+import { withoutUndefined } from '../../config/schema.ts';
 import { PredastoreError } from '../../core/errors.ts';
 import { nodeId } from '../../core/ids.ts';
 import { s3AuthorityPem } from '../../pki/s3-authority.ts';
@@ -21,7 +22,8 @@ const SINGLE_COPY = { dataShards: 1, parityShards: 0, writeFloor: 1, degradedWri
 export interface FirstNode {
   readonly host: string;
   readonly region: string;
-  readonly s3Port: number;
+  /** Undefined: the node serves no S3. */
+  readonly s3Port: number | undefined;
   readonly shardPort: number;
   readonly natsPort: number;
   readonly clusterPort: number;
@@ -33,14 +35,14 @@ export async function setUpFirstNode(
   runtime: Pick<Runtime, 'clock' | 'random'>,
 ): Promise<void> {
   await requireFreeListeners([
-    { host, port: s3Port, protocol: 'tcp', what: 'S3' },
+    ...(s3Port === undefined ? [] : [{ host, port: s3Port, protocol: 'tcp', what: 'S3' } as const]),
     { host, port: shardPort, protocol: 'udp', what: 'shards' },
     { host, port: natsPort, protocol: 'tcp', what: 'NATS' },
     // Unused until the cluster grows, when it is too late to choose another one.
     { host, port: clusterPort, protocol: 'tcp', what: 'NATS routes' },
   ]);
   const id = nodeId(1);
-  const machines = [{ id, host, shardPort, s3Port, nats: { port: natsPort, clusterPort } }];
+  const machines = [withoutUndefined({ id, host, shardPort, s3Port, nats: { port: natsPort, clusterPort } })];
   const cluster = { ...newClusterRecord({ machines, erasure: SINGLE_COPY }, runtime), capacityWeights: true };
   const settings = {
     version: 1,

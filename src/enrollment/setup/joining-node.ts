@@ -15,7 +15,7 @@ import { probePort } from '../../platform/port-probe.ts';
 import { systemRandom } from '../../platform/random.ts';
 import { generateNodeKey, loadNodeKey } from '../../transport/node-key.ts';
 import { NODE_FILES } from '../installed-node.ts';
-import { fingerprintOf, sha256Of } from '../join-protocol.ts';
+import { fingerprintOf, ROLES_NEED_FINALIZE, sha256Of, type JoinRequest } from '../join-protocol.ts';
 import { endpointText, type Endpoint, type JoinToken } from '../tokens/join-token.ts';
 import { requireFreeListeners } from './first-node.ts';
 import { JoinClient, type JoinClock } from './join-client.ts';
@@ -29,6 +29,7 @@ export interface JoiningNode {
   readonly shardPort?: number | undefined;
   readonly domain?: string | undefined;
   readonly weight?: number | undefined;
+  readonly onlyRole?: JoinRequest['onlyRole'];
 }
 
 /** Resolves with notices for the operator. */
@@ -45,18 +46,20 @@ export async function setUpJoiningNode(
   const retrySecret = sha256Of(`predastore join retry v1\n${nodeKeyPem}`);
   const host = wanted.host ?? (await client.localAddress());
   const machine = { ...withoutUndefined(wanted), host, peerId, retrySecret };
-  const { listeners, natsServers, ports } = await client.check(machine);
+  const { listeners, natsServers, ports, onlyRole } = await client.check(machine);
+  if (onlyRole !== wanted.onlyRole) throw new PredastoreError('invalid-config', ROLES_NEED_FINALIZE);
   await requireFreeListeners(listeners);
   const untested = await requireOpenPorts(client, machine, ports);
   await requireNats(natsServers);
   await setup.begin();
   await replaceFile(keyFile, nodeKeyPem, PRIVATE_MODE);
   const reply = await client.join(machine);
+  const placement = withoutUndefined({ weight: wanted.weight, domain: wanted.domain });
   await setup.write({
     id: reply.node,
     files: new Map(reply.files.map(({ name, content }) => [name, Buffer.from(content, 'base64')])),
     cluster: { v: 1, ...reply.cluster },
-    joining: { nodeKeyPem, placement: withoutUndefined({ weight: wanted.weight, domain: wanted.domain }) },
+    joining: { nodeKeyPem, placement: onlyRole === 'gateway' ? undefined : placement },
   });
   return [...reply.notices, ...untested];
 }

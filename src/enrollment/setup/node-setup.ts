@@ -62,7 +62,7 @@ export interface NewNode {
   readonly files: ReadonlyMap<string, string | Buffer>;
   readonly cluster: ClusterRecord;
   /** Only for a node that joins. */
-  readonly joining?: { readonly nodeKeyPem: string; readonly placement: Placement };
+  readonly joining?: { readonly nodeKeyPem: string; readonly placement: Placement | undefined };
 }
 
 export class NodeSetup {
@@ -129,7 +129,7 @@ export class NodeSetup {
     await writeLayoutCopy(directory, cluster);
     if (joining !== undefined) {
       await replaceFile(directory.nodeKeyFile, joining.nodeKeyPem, PRIVATE_MODE);
-      await writeActivationMarker(directory, joining.placement);
+      if (joining.placement !== undefined) await writeActivationMarker(directory, joining.placement);
     }
     for (const name of [...(await readdir(directory.path)), '']) await this.#own(join(directory.path, name));
     for (const path of [dataDirectory, dirname(dataDirectory)])

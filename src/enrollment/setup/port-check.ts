@@ -79,6 +79,8 @@ async function testInbound(
   answering: readonly TestedPort[],
 ): Promise<Findings> {
   const name = `node ${node}`;
+  // No node connects to a gateway without storage.
+  if (machine.onlyRole === 'gateway') return merged([]);
   if (endpoint === undefined) return untested(name, 'it is down or has no S3 endpoint');
   try {
     const { results } = await client.probe(endpoint, machine, (await lookup(machine.host)).address);

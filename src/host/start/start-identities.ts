@@ -74,7 +74,8 @@ export async function startIdentities(
   const log = runtime.log.child({ part: 'identities' });
   const reader = new KvReader({ ...runtime, connection: bus.control, log });
   const made: AccessKeys = new AccessKeys({
-    records: accessKeys === undefined ? new RemoteAccessKeys(reader, clock) : recordsOfView(accessKeys),
+    records:
+      accessKeys === undefined ? new RemoteAccessKeys(bus.control, reader, clock) : recordsOfView(accessKeys),
     configured,
     roleIdentity: (account, role) => sessions?.identityOfRoleKey(account, role),
     cipher: accessKeyCipher(clusterKey),

@@ -1,5 +1,6 @@
-// Serves the `admin_port` of a `[[host]]`: `/healthz`, `/readyz` and `/repair` over plain HTTP, in the forms
-// of the Go version. The port has no authentication, so replies hold only counters and names of checks.
+// Serves the `admin_port` of a node: `/healthz`, `/readyz` and `/repair` over plain HTTP, in the forms of the
+// Go version. A `[[storage]]` node adds `/metrics`, because it may have no S3 port. The port has no
+// authentication, so replies hold only counters and names of checks, and nothing about tenants.
 //
 // It opens before the rest of the node, and reports `unready` until `observe` is called. S3 does not depend
 // on it, so a failure to open it is logged and retried, and the node starts anyway.
@@ -23,7 +24,10 @@ const HEADER_BYTES_MAX = 8192;
 const PATHS = ['/healthz', '/readyz', '/repair'];
 
 type Address = NonNullable<NodeConfig['adminListener']>;
-type Parts = Pick<Runtime, 'clock' | 'log'>;
+type Parts = Pick<Runtime, 'clock' | 'log'> & {
+  /** Absent: `/metrics` is not served. */
+  readonly exposed?: Runtime['metrics'] | undefined;
+};
 
 export class AdminPort {
   readonly #address: Address;
@@ -107,9 +111,10 @@ export class AdminPort {
 
   async #answer({ method, url = '' }: IncomingMessage, response: ServerResponse): Promise<void> {
     const [status, reply] = await this.#replyTo(method, url.split('?', 1)[0] ?? '');
-    const body = `${JSON.stringify(reply)}\n`;
+    const isText = typeof reply === 'string';
+    const body = isText ? reply : `${JSON.stringify(reply)}\n`;
     response.writeHead(status, {
-      'Content-Type': 'application/json',
+      'Content-Type': isText ? 'text/plain; version=0.0.4; charset=utf-8' : 'application/json',
       'Content-Length': Buffer.byteLength(body),
       'Cache-Control': 'no-store',
       Connection: 'close',
@@ -121,10 +126,18 @@ export class AdminPort {
   async #replyTo(
     method: string | undefined,
     path: string,
-  ): Promise<readonly [status: number, reply: object]> {
-    if (!PATHS.includes(path)) return [404, { error: `Use one of: ${PATHS.join(', ')}.` }];
+  ): Promise<readonly [status: number, reply: object | string]> {
+    const { exposed } = this.#parts;
+    const paths = exposed === undefined ? PATHS : [...PATHS, '/metrics'];
+    if (!paths.includes(path)) return [404, { error: `Use one of: ${paths.join(', ')}.` }];
     if (method !== 'GET' && method !== 'HEAD') return [405, { error: 'Use GET.' }];
     if (path === '/healthz') return [200, { status: 'ok' }];
+    if (path === '/metrics' && exposed !== undefined)
+      return [200, await exposed.render({ withTenants: false })];
+    return this.#observe(path);
+  }
+
+  async #observe(path: string): Promise<readonly [status: number, reply: object]> {
     if (path === '/repair') return [200, repairReplyOf(this.#observed?.observer.repair?.())];
     const readiness = (await this.#observed?.checks.result()) ?? UNREADY;
     return [readiness.status === 'ready' ? 200 : 503, readiness];

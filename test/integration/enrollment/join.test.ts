@@ -156,6 +156,15 @@ port = 9991`,
     expect(await bench.stateOf(token)).toBe('open');
   });
 
+  test('a machine with one role gets a file with only that role', async () => {
+    const nodesOf = async (onlyRole: 'storage' | 'gateway') =>
+      loadConfig((await bench.join(next(), await bench.token(), { onlyRole })).configFile).nodes.map(
+        ({ storage, gateway }) => [storage?.port, gateway?.port],
+      );
+    expect(await nodesOf('storage')).toEqual([[9991, undefined]]);
+    expect(await nodesOf('gateway')).toEqual([[undefined, S3_PORT]]);
+  });
+
   test('expired, revoked, altered and foreign tokens are refused with cause and remedy', async () => {
     const [expired, revoked, good] = [await bench.token(), await bench.token(), await bench.token()];
     await bench.enrollment.admin.AdminRevokeJoinToken({ id: revoked.id });

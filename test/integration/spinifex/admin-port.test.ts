@@ -42,6 +42,16 @@ test('it is alive but unready before and after the node runs, and serves only it
   expect(await ask('/readyz')).toEqual(unready);
 });
 
+test('it serves the metrics that it is given, without those of tenants', async () => {
+  const exposed = { render: async ({ withTenants }) => `with_tenants ${Number(withTenants)}\n` };
+  port = await AdminPort.start(address, { clock: new ManualClock(), log: silentLogger, exposed });
+  const reply = await fetch(`http://${address.host}:${address.port}/metrics`);
+  expect([reply.headers.get('content-type'), await reply.text()]).toEqual([
+    expect.stringMatching(/^text\/plain/),
+    'with_tenants 0\n',
+  ]);
+});
+
 test('many requests share one round of checks, and an error is not revealed', async () => {
   await start();
   let runs = 0;

@@ -1,0 +1,26 @@
+// Asks a storage node over NATS whether it is ready, for the commands that wait for one without an S3 port.
+
+import { isPredastoreError } from '../../core/errors.ts';
+import type { NodeId } from '../../core/ids.ts';
+import { isReady } from '../../health/shard-state.ts';
+import type { ProbeOutcome } from '../local/endpoint-probe.ts';
+import type { ClusterAccess } from './cluster-access.ts';
+import { NodeCalls } from './node-calls.ts';
+
+const CONNECT_TIMEOUT_MS = 1_000;
+
+/** Resolves with what `/-/readyz` of the node would answer. */
+export async function probeOverNats(access: ClusterAccess, id: NodeId): Promise<ProbeOutcome> {
+  let calls: NodeCalls | undefined;
+  try {
+    calls = await NodeCalls.connect(access, CONNECT_TIMEOUT_MS);
+    const status = await calls.report(id, 'AdminStatus');
+    if (status === undefined) return { kind: 'silent', reason: 'it does not answer over NATS' };
+    return { kind: 'answer', status: isReady(status) ? 200 : 503, body: status.not_ready ?? '' };
+  } catch (error) {
+    if (!isPredastoreError(error) || error.code !== 'peer-unreachable') throw error;
+    return { kind: 'silent', reason: error.message };
+  } finally {
+    await calls?.close();
+  }
+}

@@ -1,0 +1,83 @@
+// Keeps a gateway without storage in touch with its cluster. It has no view of the metadata, so it reports to
+// the storage nodes (gateway-registry.ts), and takes the cluster record from their replies. That is how it
+// learns of new NATS servers and of its own removal. While its NATS servers are gone,
+// members/layout-exchange.ts looks for the record.
+
+import type { BusConnection } from '../../bus/connection.ts';
+import type { Runtime } from '../../config/node-settings.ts';
+import { checked } from '../../contracts/stored-fields.ts';
+import { messageOf } from '../../core/errors.ts';
+import { RUNNING_RELEASE } from '../../platform/version.ts';
+import type { ClusterLayout } from '../layout/cluster-layout.ts';
+import { machineOf } from '../layout/machines.ts';
+import { repeat } from '../members/repeat.ts';
+import {
+  REPORT_INTERVAL_MS,
+  REPORT_SUBJECT,
+  reportReplyFields,
+  type GatewayReport,
+} from './gateway-messages.ts';
+
+const REPLY_TIMEOUT_MS = 2_000;
+
+interface LinkParts extends Pick<Runtime, 'clock' | 'log'> {
+  readonly layout: ClusterLayout;
+  readonly connection: Pick<BusConnection, 'ask'>;
+  readonly peerId: string;
+}
+
+export class GatewayLink {
+  readonly #parts: LinkParts;
+  readonly #stopping = new AbortController();
+  readonly #running: Promise<void>;
+  #refusal: string | undefined;
+  /** Two gateways with one id would otherwise overwrite each other's address every second. */
+  #hasAnnounced = false;
+
+  constructor(parts: LinkParts) {
+    const { layout, clock, log } = parts;
+    this.#parts = parts;
+    const onFailure = (error: unknown): void =>
+      log.debug('no storage node answered the report of this gateway', { reason: messageOf(error) });
+    this.#running = repeat({ layout, clock, signal: this.#stopping.signal, onFailure }, () => this.#report());
+  }
+
+  /** Why this gateway is not ready, whatever the state of the storage nodes. */
+  get problem(): string | undefined {
+    const { layout } = this.#parts;
+    if (layout.isRemoved) return 'this node was removed from the cluster';
+    const isPending = layout.file.clusterId !== undefined && !this.#isListed;
+    return this.#refusal ?? (isPending ? 'the cluster has not registered this gateway yet' : undefined);
+  }
+
+  async stop(): Promise<void> {
+    this.#stopping.abort();
+    await this.#running;
+    await this.#parts.layout.saved();
+  }
+
+  get #isListed(): boolean {
+    const { record, self } = this.#parts.layout;
+    return record?.machines.some(({ id }) => id === self) === true;
+  }
+
+  async #report(): Promise<number> {
+    const { layout, connection, peerId, log } = this.#parts;
+    const { record: own } = layout;
+    const report: GatewayReport = {
+      ...RUNNING_RELEASE,
+      machine: machineOf(layout.node),
+      peerId,
+      announces: !this.#hasAnnounced || !this.#isListed,
+      ...(own && { copy: { id: own.id, epoch: own.epoch, changed: own.changed } }),
+    };
+    const answer = await connection.ask(REPORT_SUBJECT, JSON.stringify(report), REPLY_TIMEOUT_MS);
+    const { record, problem } = checked(reportReplyFields, JSON.parse(answer.toString('utf8')), 'reply');
+    if (problem !== undefined && problem !== this.#refusal)
+      log.error('the cluster does not accept this gateway', { reason: problem });
+    this.#refusal = problem;
+    this.#hasAnnounced = problem === undefined;
+    if (record !== undefined) layout.adopt({ v: 1, ...record });
+    return REPORT_INTERVAL_MS;
+  }
+}

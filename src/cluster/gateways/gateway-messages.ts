@@ -1,0 +1,36 @@
+// Declares the report that a gateway without storage sends every second, and the reply of a storage node.
+// Only nodes may publish on its subject. Nodes of earlier releases do not subscribe to it.
+
+import { clusterFields, machineFields } from '../../contracts/cluster-record.ts';
+import { count, fields, flag, text, type TypeOf } from '../../contracts/stored-fields.ts';
+
+export const REPORT_SUBJECT = 's3.gateways.report';
+export const REPORT_INTERVAL_MS = 1_000;
+
+export const reportFields = fields(
+  {
+    machine: machineFields,
+    peerId: text,
+    version: text,
+    /** The cluster record is to list `machine` with this address. */
+    announces: flag,
+  },
+  {
+    commit: text,
+    /** Identifies the gateway's copy of the cluster record. */
+    copy: fields({ id: text, epoch: count, changed: text }, {}),
+  },
+);
+
+export const reportReplyFields = fields(
+  {},
+  {
+    /** Present if it differs from the gateway's copy. */
+    record: clusterFields,
+    /** Why the cluster does not accept the gateway, with the remedy. */
+    problem: text,
+  },
+);
+
+export type GatewayReport = TypeOf<typeof reportFields>;
+export type ReportReply = TypeOf<typeof reportReplyFields>;

@@ -1,0 +1,83 @@
+// What storage nodes do with the reports of gateways without storage, and how those look up access keys.
+
+import { beforeEach, describe, expect, test } from '@jest/globals';
+import { RemoteAccessKeys } from '../../../src/cluster/access-key-records.ts';
+import { GatewayRegistry } from '../../../src/cluster/gateways/gateway-registry.ts';
+import { ACCESS_KEY_PREFIX } from '../../../src/cluster/key-lineage.ts';
+import { overlay } from '../../../src/cluster/layout/machines.ts';
+import { PredastoreError } from '../../../src/core/errors.ts';
+import { silentLogger } from '../../../src/platform/log.ts';
+import { HandClock } from '../../support/hand-clock.ts';
+
+describe('the registry', () => {
+  const FIRST = { id: 1, host: '192.0.2.1', shardPort: 9991 };
+  const machineOf = (id) => ({ id, host: '192.0.2.9', s3Port: 8443 });
+  const reportOf = (id, more = {}) => ({
+    machine: machineOf(id),
+    peerId: 'key',
+    version: '1.2.3',
+    announces: true,
+    ...more,
+  });
+  let layout;
+  let members;
+  let clock;
+  let registry;
+
+  beforeEach(() => {
+    layout = {
+      record: { id: 'ours', epoch: 1, changed: 'then', machines: [FIRST], removed: [3] },
+      get config() {
+        return overlay({ nodes: [] }, this.record);
+      },
+      change: async (edit) => (layout.record = edit(layout.record)),
+    };
+    members = { list: () => [], isFinalized: true };
+    clock = new HandClock();
+    const requireUnreservedId = async (id) => {
+      if (id === 4) throw new PredastoreError('invalid-config', 'id 4 is reserved');
+    };
+    registry = new GatewayRegistry({ layout, members, clock, log: silentLogger, requireUnreservedId });
+  });
+
+  test('enters a gateway, and shows it as connected only while it reports', async () => {
+    expect((await registry.answer(reportOf(2))).record.machines).toEqual([FIRST, machineOf(2)]);
+    const silent = { node: 2, host: '192.0.2.9', s3_port: 8443, connected: false };
+    expect(registry.describe()).toEqual({ gateways: [silent] });
+    registry.note(reportOf(2));
+    expect(registry.describe()).toEqual({ gateways: [{ ...silent, connected: true, version: '1.2.3' }] });
+    clock.advance(10_001);
+    expect(registry.describe()).toEqual({ gateways: [silent] });
+  });
+
+  test('leaves the record alone before the upgrade is finalized', async () => {
+    members.isFinalized = false;
+    expect(await registry.answer(reportOf(2))).toEqual({ problem: expect.stringMatching(/not finalized/) });
+    expect(layout.record.machines).toEqual([FIRST]);
+  });
+
+  test.each([
+    [reportOf(1), /belongs to a storage node/],
+    [reportOf(4), /reserved/],
+    [reportOf(2, { copy: { id: 'other', epoch: 1, changed: 'then' } }), /belongs to cluster other/],
+  ])('refuses a taken id and another cluster: %#', async (report, problem) => {
+    expect(await registry.answer(report)).toEqual({ problem: expect.stringMatching(problem) });
+    expect(layout.record.machines).toEqual([FIRST]);
+  });
+
+  test('tells a removed gateway of its removal, and does not list it again', async () => {
+    registry.note(reportOf(3));
+    expect((await registry.answer(reportOf(3))).record).toMatchObject({ machines: [FIRST], removed: [3] });
+    expect(registry.describe()).toEqual({});
+  });
+});
+
+test('while no storage node answers, a key of ours is unavailable rather than unknown', async () => {
+  const answers = [Buffer.from('{}')];
+  const ask = async () => answers.pop() ?? Promise.reject(new PredastoreError('peer-unreachable', 'silent'));
+  const keys = new RemoteAccessKeys({ ask }, { read: async () => undefined }, new HandClock());
+  expect(await keys.find(`${ACCESS_KEY_PREFIX}1`)).toBeUndefined();
+  await expect(keys.find(`${ACCESS_KEY_PREFIX}1`)).rejects.toMatchObject({ code: 'metadata-unavailable' });
+  // Spinifex may know this one.
+  expect(await keys.find('AKIAOFSPINIFEX')).toBeUndefined();
+});
