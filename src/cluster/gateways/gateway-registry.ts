@@ -8,8 +8,8 @@
 //   3. No report changes the record before the upgrade is finalized. Nodes of earlier releases refuse every
 //      change of the metadata members while the record lists a node without storage.
 
-import type { Msg } from '@nats-io/transport-node';
 import type { BusConnection } from '../../bus/connection.ts';
+import type { BusMessage } from '../../bus/rpc/reply-inbox.ts';
 import type { Runtime } from '../../config/node-settings.ts';
 import { withoutUndefined } from '../../config/schema.ts';
 import { isGatewayOnly } from '../../config/settings/topology.ts';
@@ -93,7 +93,7 @@ export class GatewayRegistry {
     return record === undefined || isKnown ? {} : { record };
   }
 
-  #respond(message: Msg): void {
+  #respond(message: BusMessage): void {
     const report = reportIn(message);
     const { id } = report.machine;
     if (this.#answers.has(id)) return;
@@ -144,7 +144,7 @@ function withGateway(record: ClusterRecord, machine: Machine): ClusterRecord {
   return isSame || (known.shardPort ?? known.nats) !== undefined ? record : withMachine(record, machine);
 }
 
-function reportIn(message: Msg): GatewayReport {
+function reportIn(message: BusMessage): GatewayReport {
   return checked(reportFields, JSON.parse(message.string()), 'report of a gateway');
 }
 
