@@ -8,7 +8,8 @@ import type { Input } from '../command-table.ts';
 import { reportEvent } from '../command.ts';
 import { ClusterAccess } from './cluster-access.ts';
 import { ClusterWatcher, describeCluster, requestsOf } from './cluster-state.ts';
-import { endpointsOf, clusterNamed, servingNodes } from './clusters.ts';
+import { endpointsOf, clusterNamed } from './clusters.ts';
+import { untilServing } from './node-readiness.ts';
 import { prepare } from './local.ts';
 import { awsLines, awsVariables } from './shell-lines.ts';
 
@@ -61,13 +62,13 @@ async function launch(
 }
 
 async function showReady(cluster: LocalCluster, started: readonly NodeId[], flags: Flags): Promise<void> {
-  await cluster.untilReadyWhileProgressing(servingNodes(cluster));
+  await untilServing(cluster);
   const endpoints = endpointsOf(cluster);
   const isAll = started.length === cluster.nodes.length;
   reportEvent(flags, { event: 'ready', endpoints, environment: awsVariables(cluster) }, [
     '',
     ...endpoints.map((endpoint) => `endpoint   ${endpoint}`),
-    `console    ${endpoints[0] ?? ''}/-/console`,
+    ...endpoints.slice(0, 1).map((endpoint) => `console    ${endpoint}/-/console`),
     `authority  ${cluster.certificates.caFile}`,
     `logs       ${cluster.directory}/logs`,
     '',

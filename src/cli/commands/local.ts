@@ -12,7 +12,6 @@ import {
   clusterDirectories,
   clusterDirectory,
   clusterNamed,
-  servingNodes,
   endpointsOf,
 } from './clusters.ts';
 import { awsLines, awsVariables } from './shell-lines.ts';
@@ -30,7 +29,7 @@ export async function up({ flags, cluster: name }: Input<'up'>): Promise<number>
     say(
       `started ${started.length} nodes${others === 0 ? '' : `, ${others} ran already`}; logs in ${directory}/logs`,
     );
-  if (flags.wait === true) await cluster.untilReadyWhileProgressing(servingNodes(cluster));
+  if (flags.wait === true) await (await import('./node-readiness.ts')).untilServing(cluster);
   const document = { started, directory, endpoints: endpointsOf(cluster) };
   if (flags.wait === true)
     report(flags, { ...document, environment: awsVariables(cluster) }, ['ready', ...awsLines(cluster)]);

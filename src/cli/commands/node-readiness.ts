@@ -4,7 +4,9 @@ import { isPredastoreError } from '../../core/errors.ts';
 import type { NodeId } from '../../core/ids.ts';
 import { isReady } from '../../health/shard-state.ts';
 import type { ProbeOutcome } from '../local/endpoint-probe.ts';
-import type { ClusterAccess } from './cluster-access.ts';
+import type { LocalCluster } from '../local/local-cluster.ts';
+import { ClusterAccess } from './cluster-access.ts';
+import { servingNodes } from './clusters.ts';
 import { NodeCalls } from './node-calls.ts';
 
 const CONNECT_TIMEOUT_MS = 1_000;
@@ -23,4 +25,16 @@ export async function probeOverNats(access: ClusterAccess, id: NodeId): Promise<
   } finally {
     await calls?.close();
   }
+}
+
+/** Waits for the nodes that answer S3 over HTTP or, if there are none, asks every node over NATS. */
+export async function untilServing(cluster: LocalCluster): Promise<void> {
+  const serving = servingNodes(cluster);
+  if (serving.length > 0) return cluster.untilReadyWhileProgressing(serving);
+  const access = new ClusterAccess(cluster);
+  const ids = cluster.nodes.map(({ id }) => id);
+  return cluster.untilReadyWhileProgressing(ids, async (id) => {
+    const outcome = await probeOverNats(access, id);
+    return outcome.kind === 'answer' && outcome.status === 200;
+  });
 }

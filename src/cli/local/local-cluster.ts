@@ -22,6 +22,8 @@ import { tailOf } from '../../nats-server/log-tail.ts';
 import { runningProcess, signalProcess, writeRecord } from '../../data-directory/process-record.ts';
 import { requireStartupSpace } from '../../data-directory/startup-space.ts';
 
+type ReadinessTest = (id: NodeId) => Promise<boolean>;
+
 /** For a look whether somebody listens. */
 const CONNECT_TIMEOUT_MS = 2_000;
 const POLL_MS = 100;
@@ -189,9 +191,9 @@ export class LocalCluster {
 
   /**
    * Like `untilReady`, but waits for as long as the nodes keep logging, and passes their last message to
-   * `onProgress`.
+   * `onProgress`. `isReady` replaces the request to the S3 port.
    */
-  async untilReadyWhileProgressing(ids: readonly NodeId[]): Promise<void> {
+  async untilReadyWhileProgressing(ids: readonly NodeId[], isReady?: ReadinessTest): Promise<void> {
     const { clock, onProgress } = this.#options;
     for (const id of ids) {
       let [said, saidAtMs, reportedAtMs] = ['', clock.monotonicMs(), clock.monotonicMs()];
@@ -204,12 +206,17 @@ export class LocalCluster {
         onProgress?.(`node ${id} is not ready yet: ${lastMessageOf(tail)}`);
         return nowMs - saidAtMs > SILENCE_MAX_MS;
       };
-      await this.#whileNotReady(id, isSilent, 'is not ready and has stopped logging');
+      await this.#whileNotReady(id, isSilent, 'is not ready and has stopped logging', isReady);
     }
   }
 
-  async #whileNotReady(id: NodeId, isOver: () => boolean | Promise<boolean>, what: string): Promise<void> {
-    while ((await this.probe(id, READY_PATH))?.status !== 200) {
+  async #whileNotReady(
+    id: NodeId,
+    isOver: () => boolean | Promise<boolean>,
+    what: string,
+    isReady: ReadinessTest = async () => (await this.probe(id, READY_PATH))?.status === 200,
+  ): Promise<void> {
+    while (!(await isReady(id))) {
       if ((await this.pidOf(id)) === undefined) throw await this.#failure(id, 'ended');
       if (await isOver()) throw await this.#failure(id, what);
       await this.#options.clock.sleep(POLL_MS);
