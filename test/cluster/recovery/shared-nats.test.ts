@@ -1,0 +1,129 @@
+// A real node under Spinifex's file, with PREDASTORE_SHARED_NATS=iam and a NATS server that stands for Spinifex's.
+
+import { spawnSync } from 'node:child_process';
+import { randomBytes, randomInt } from 'node:crypto';
+import { readFileSync } from 'node:fs';
+import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { S3 } from '@aws-sdk/client-s3';
+import { connect } from '@nats-io/transport-node';
+import { afterAll, beforeAll, expect, test } from '@jest/globals';
+import { LocalCluster } from '../../../src/cli/local/local-cluster.ts';
+import { connectStore } from '../../../src/client/index.ts';
+import { loadConfig } from '../../../src/config/load-config.ts';
+import { nodeId } from '../../../src/core/ids.ts';
+import { systemClock } from '../../../src/platform/clock.ts';
+import { systemRandom } from '../../../src/platform/random.ts';
+import { ENTRY, PREDASTORE } from '../../support/cluster.ts';
+import { startNats } from '../../support/nats-server.ts';
+import { SYSTEM_KEY, fixtureFile } from '../../support/spinifex-files.ts';
+import { until } from '../../support/until.ts';
+
+const LIMIT_MS = 180_000;
+const [Bucket, token, accountId] = ['volumes', 'token-of-spinifex', '123456789012'];
+let nats, cluster, s3;
+
+beforeAll(async () => {
+  nats = await startNats({ config: `authorization { token: "${token}" }` });
+  await nats.server.kill();
+  const directory = await mkdtemp(join(tmpdir(), 'shared-nats-'));
+  const file = join(directory, 'predastore.toml');
+  const address = `127.${randomInt(20, 250)}.${randomInt(1, 250)}.1`;
+  const host = fixtureFile(address, [8443, 7660, 6660]).replace('2\nparity = 1', '1\nparity = 0');
+  const iam = `[iam]\nnats_url = "${nats.server.url}"\nnats_token = "${token}"\nmaster_key_path = "master.key"\n`;
+  await writeFile(join(directory, 'master.key'), randomBytes(32), { mode: 0o600 });
+  await writeFile(file, host + iam, { mode: 0o600 });
+  const environment = { ...process.env, PREDASTORE_SHARED_NATS: 'iam' };
+  const runtime = { clock: systemClock, random: systemRandom };
+  cluster = new LocalCluster({ config: loadConfig(file), directory, entry: ENTRY, environment, ...runtime });
+  await cluster.prepare();
+  await cluster.start(nodeId(1));
+  await cluster.untilReady([nodeId(1)], 100_000);
+  s3 = new S3({
+    ...{ endpoint: cluster.endpoint(nodeId(1)), region: 'ap-southeast-2', credentials: SYSTEM_KEY },
+    forcePathStyle: true,
+    requestHandler: { httpsAgent: { ca: readFileSync(cluster.certificates.caFile) } },
+  });
+}, LIMIT_MS);
+
+afterAll(async () => {
+  s3?.destroy();
+  await cluster.stopAll();
+  await nats.stop();
+  await rm(cluster.directory, { recursive: true });
+}, LIMIT_MS);
+
+function status() {
+  const env = { ...process.env, PREDA_DIR: cluster.directory };
+  return spawnSync(process.execPath, [PREDASTORE, 'status', cluster.config.file], { env, encoding: 'utf8' })
+    .stdout;
+}
+
+test(
+  'the node serves HTTPS while the other NATS system is down, and is healthy',
+  async () => {
+    await s3.createBucket({ Bucket });
+    const TopicConfigurations = [
+      { TopicArn: 'arn:predastore:nats:::events', Events: ['s3:ObjectCreated:*'] },
+    ];
+    await s3.putBucketNotificationConfiguration({
+      Bucket,
+      NotificationConfiguration: { TopicConfigurations },
+    });
+    await until(async () =>
+      /^Healthy[^]*Node 1 does not serve the shared NATS system: no NATS server at/.test(status()),
+    );
+  },
+  LIMIT_MS,
+);
+
+test(
+  'once that system is up, its clients store, read and watch objects, and receive events',
+  async () => {
+    await nats.server.restart();
+    await until(async () => status().includes('The shared NATS system is served by node 1.'));
+    const plain = await connect({ servers: nats.urls, token });
+    const store = await connectStore({ servers: nats.urls, auth: { kind: 'token', token }, accountId });
+    try {
+      const events = plain.subscribe('s3.events.volumes.created', { max: 1 });
+      await plain.flush();
+      const { Position } = await store.listObjectsV2({ Bucket });
+      const Body = randomBytes(3_000_000);
+      await store.putObject({ Bucket, Key: 'chunk', Body });
+      expect(Body.equals(await (await store.getObject({ Bucket, Key: 'chunk' })).Body.bytes())).toBe(true);
+      expect((await s3.headObject({ Bucket, Key: 'chunk' })).ContentLength).toBe(Body.length);
+      const change = await store.watchChanges({ Bucket, Since: Position })[Symbol.asyncIterator]().next();
+      expect(change.value).toMatchObject({ Type: 'put', Key: 'chunk' });
+      const { value: event } = await events[Symbol.asyncIterator]().next();
+      expect(event.json().Records[0].s3.object.key).toBe('chunk');
+      await expect(plain.request('s3.admin.status', '', { timeout: LIMIT_MS })).rejects.toThrow(
+        'no responders',
+      );
+    } finally {
+      await Promise.all([store.close(), plain.close()]);
+    }
+  },
+  LIMIT_MS,
+);
+
+test(
+  "the node also begins to read Spinifex's identities",
+  async () => {
+    const credentials = { accessKeyId: 'AKIAUNKNOWNUNKNOWN00', secretAccessKey: 'secret' };
+    const { endpoint, region, requestHandler } = s3.config;
+    const unknown = new S3({
+      endpoint,
+      region,
+      requestHandler,
+      credentials,
+      forcePathStyle: true,
+      maxAttempts: 1,
+    });
+    // Without them, the answer is 503.
+    await until(
+      async () => (await unknown.listBuckets({}).catch((error) => error)).name === 'InvalidAccessKeyId',
+    );
+  },
+  LIMIT_MS,
+);
