@@ -434,8 +434,13 @@ function accessKeyOf({ auth, fallbackLogin }: BusOptions): AccessKeyLogin | unde
   return auth.kind === 'access-key' ? auth : undefined;
 }
 
+function isTlsUrl(url: string): boolean {
+  return url.startsWith('tls://');
+}
+
 function connectionOptions(options: BusOptions): WiredOptions {
-  const { auth, tls, inboxPrefix } = options;
+  // The library ignores the scheme, and insists on TLS only if it has TLS options.
+  const { auth, inboxPrefix, tls = options.servers.some(isTlsUrl) ? {} : undefined } = options;
   const login = accessKeyOf(options);
   return {
     servers: [...options.servers],

@@ -12,7 +12,7 @@
 //   W3. The caller must not modify a sent chunk until it is acknowledged.
 
 import type { Socket } from 'node:net';
-import type { TLSSocket, TlsOptions } from 'node:tls';
+import { checkServerIdentity, type PeerCertificate, type TLSSocket, type TlsOptions } from 'node:tls';
 
 import {
   NatsConnectionImpl,
@@ -107,7 +107,12 @@ class WiredTransport extends NodeTransport {
    * where they do.
    */
   override startTLS(): Promise<TLSSocket> {
-    this.options = { ...this.options, tls: this.options.tls ?? {} };
+    // The library checks a server that is dialed by address only against the name `localhost`.
+    const address = this.tlsName === '' ? this.socket.remoteAddress : undefined;
+    const checkName = (name: string, certificate: PeerCertificate): Error | undefined =>
+      checkServerIdentity(name, certificate) && checkServerIdentity(address ?? name, certificate);
+    const tls = { ...this.options.tls, checkServerIdentity: checkName };
+    this.options = { ...this.options, tls };
     return super.startTLS();
   }
 

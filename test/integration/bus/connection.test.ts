@@ -1,3 +1,4 @@
+import { execFileSync } from 'node:child_process';
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { createServer, type AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
@@ -78,6 +79,36 @@ describe('connecting', () => {
     } finally {
       if (before === undefined) delete process.env['SSL_CERT_FILE'];
       else process.env['SSL_CERT_FILE'] = before;
+      await rm(folder, { recursive: true });
+    }
+  });
+
+  test('a tls:// address never connects without TLS', async () => {
+    nats = await startNats({});
+    const urls = nats.urls.map((url) => url.replace('nats://', 'tls://'));
+    await expect(connectBus({ ...busOptions(urls, 'tls'), connectTimeoutMs: 300 })).rejects.toThrow(/tls/i);
+  });
+
+  test.each([
+    ['127.0.0.1', true],
+    ['127.0.0.9', false],
+  ])('a certificate that names only %s is valid for 127.0.0.1: %s', async (address, isValid) => {
+    const folder = await mkdtemp(join(tmpdir(), 'address-'));
+    const [caFile, keyFile] = [join(folder, 'cert.pem'), join(folder, 'key.pem')];
+    try {
+      const request = 'req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=nats'.split(
+        ' ',
+      );
+      const more = ['-addext', `subjectAltName=IP:${address}`, '-out', caFile, '-keyout', keyFile];
+      execFileSync('openssl', [...request, ...more], { stdio: 'ignore' });
+      nats = await startNats({
+        config: `tls { cert_file: "${caFile}", key_file: "${keyFile}", timeout: 30 }`,
+      });
+      const connectTimeoutMs = isValid ? 10_000 : 300;
+      const connected = connectBus({ ...busOptions(nats.urls, 'tls'), tls: { caFile }, connectTimeoutMs });
+      const [outcome] = await Promise.allSettled([connected.then((bus) => bus.close())]);
+      expect(outcome.status).toBe(isValid ? 'fulfilled' : 'rejected');
+    } finally {
       await rm(folder, { recursive: true });
     }
   });
