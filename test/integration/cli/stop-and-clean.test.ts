@@ -1,5 +1,5 @@
 // `down` and `clean` follow the directory, not a configuration file. Sleeping processes stand in for the nodes.
-// Every command here gets PREDA_DIR, so that it cannot reach the clusters of whoever runs the tests.
+// Every command here gets PREDA_DIR, so that it cannot reach the clusters of the current user.
 
 import { spawn, spawnSync, type ChildProcess } from 'node:child_process';
 import { existsSync } from 'node:fs';
