@@ -25,6 +25,11 @@ test('the golden sample of version 1 is read', async () => {
   });
 });
 
+test('the golden sample with an outdated mirror is read', async () => {
+  await cp(new URL('../../golden/recovery/request-v1-outdated-mirror.json', import.meta.url), file);
+  expect((await readRecoveryRequest(directory)).outdatedMirror).toMatchObject({ applied: 4 });
+});
+
 test('another version is refused with the remedy', async () => {
   await writeFile(file, JSON.stringify({ ...JSON.parse(await readFile(file, 'utf8')), v: 2 }));
   await expect(readRecoveryRequest(directory)).rejects.toThrow('Run `predastore recover --apply` again');
