@@ -3,19 +3,19 @@
 // The list of a node's disks is lost with its data directory. A disk is then found only if the configuration
 // names it, or if it is a local mount point or a directory directly in one.
 
-import { readFile } from 'node:fs/promises';
-import { join } from 'node:path';
+import { readFile, realpath } from 'node:fs/promises';
+import { join, resolve } from 'node:path';
 import { errorCodeOf, PredastoreError, systemCodeOf } from '../../core/errors.ts';
 import type { DataDirectory } from '../../data-directory/data-directory.ts';
 import { systemClock, within } from '../../platform/clock.ts';
 import { systemFiles } from '../../platform/files.ts';
-import { ifExists } from '../../platform/if-exists.ts';
 import { holdsSegments } from '../../segments/store-directory.ts';
 import { foreignOwner, readLabel, type DiskList, type DiskOwner } from '../disk-records.ts';
 import { storedDisks } from '../stored-disks.ts';
 import { readDescription } from './disk-description.ts';
 
 const MOUNTS_FILE = '/proc/self/mounts';
+const FSTAB_FILE = '/etc/fstab';
 /** A mount point with more entries is not the parent of a disk. */
 const ENTRIES_MAX = 256;
 const ANSWER_MS_MAX = 5_000;
@@ -27,8 +27,15 @@ export interface EarlierDataPlan {
   readonly configuredPath: string | undefined;
   /** That of the node's copy of the cluster record. */
   readonly layoutEpoch: number | undefined;
-  /** Tests substitute the table of mounts. */
+  /** Tests substitute the tables of actual and of intended mounts. */
   readonly mountsFile?: string;
+  readonly fstabFile?: string;
+}
+
+interface Mount {
+  readonly source: string;
+  readonly path: string;
+  readonly type: string;
 }
 
 /** The evidence, as a clause; undefined if there is none. */
@@ -40,23 +47,18 @@ export async function earlierDataOf(plan: EarlierDataPlan): Promise<string | und
   const configured = configuredPath === undefined ? [] : [configuredPath];
   for (const path of [...listed, ...configured, ...(await mountedDisksOf(owner, plan.mountsFile))])
     if (await wasUsed(path)) return `the disk at ${path} holds earlier data of this node`;
+  const unmounted = await unmountedParentOf([directory.path, directory.metadata, ...configured], plan);
+  if (unmounted !== undefined) return `${unmounted} is listed in ${FSTAB_FILE} and is not mounted`;
   // `init` writes the first epoch, and only a running cluster writes later ones.
   return layoutEpoch > 1 ? 'cluster.json was written by a cluster that has run before' : undefined;
 }
 
 /** The disks of this node at local mount points, and directly below them. */
 export async function mountedDisksOf(owner: DiskOwner, mountsFile = MOUNTS_FILE): Promise<readonly string[]> {
-  const lines = ((await ifExists(readFile(mountsFile, 'utf8'))) ?? '').split('\n');
-  const mounts = lines.flatMap((line) => {
-    const [source = '', point, type] = line.split(' ');
-    const path = point?.replace(/\\([0-7]{3})/g, (_all, octal: string) =>
-      String.fromCharCode(parseInt(octal, 8)),
-    );
-    return path === undefined ? [] : { path, isLocal: source.startsWith('/dev/') || type === 'zfs' };
-  });
+  const mounts = await readMounts(mountsFile);
   const points = new Set(mounts.map(({ path }) => path));
   const found = new Set<string>();
-  for (const { path } of mounts.filter(({ isLocal }) => isLocal)) {
+  for (const { path } of mounts.filter(({ source, type }) => source.startsWith('/dev/') || type === 'zfs')) {
     const names = (await ifReadable(systemFiles.readdir(path))) ?? [];
     // Another mount point has its own turn, and may belong to a server that does not answer.
     const below = names.length > ENTRIES_MAX ? [] : names.map((name) => join(path, name));
@@ -82,6 +84,37 @@ export async function disksAddedSince(
       added.push(path);
   }
   return added;
+}
+
+/** A mount point above one of the paths whose disk is missing. An empty directory there proves nothing. */
+async function unmountedParentOf(
+  paths: readonly string[],
+  { mountsFile = MOUNTS_FILE, fstabFile = FSTAB_FILE }: EarlierDataPlan,
+): Promise<string | undefined> {
+  const resolved = async (path: string): Promise<string> =>
+    (await ifReadable(realpath(path))) ?? resolve(path);
+  const mounted = new Set((await readMounts(mountsFile)).map(({ path }) => path));
+  // Without /proc, nothing is known about mounts.
+  if (mounted.size === 0) return undefined;
+  const own = await Promise.all(paths.map(resolved));
+  for (const { path, type } of await readMounts(fstabFile)) {
+    if (type === 'tmpfs' || mounted.has(path)) continue;
+    const point = await resolved(path);
+    if (!mounted.has(point) && own.some((one) => `${one}/`.startsWith(`${point}/`))) return path;
+  }
+  return undefined;
+}
+
+/** Reads a table in the format of fstab(5). Comments and swap space have no mount point. */
+async function readMounts(file: string): Promise<readonly Mount[]> {
+  const lines = ((await ifReadable(readFile(file, 'utf8'))) ?? '').split('\n');
+  return lines.flatMap((line) => {
+    const [source = '', point = '', type = ''] = line.trim().split(/\s+/);
+    const path = point.replace(/\\([0-7]{3})/g, (_all, octal: string) =>
+      String.fromCharCode(parseInt(octal, 8)),
+    );
+    return source.startsWith('#') || !path.startsWith('/') ? [] : { source, path, type };
+  });
 }
 
 async function wasUsed(path: string): Promise<boolean> {

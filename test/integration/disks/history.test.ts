@@ -1,9 +1,10 @@
 // A disk that has seen metadata which the node does not know is held, until the operator gives that up.
 
-import { mkdir, readFile, writeFile } from 'node:fs/promises';
-import { join } from 'node:path';
+import { mkdir, readFile, symlink, writeFile } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { jetstreamManager } from '@nats-io/jetstream';
+import { dataDirectoryOf } from '../../../src/data-directory/data-directory.ts';
 import { readDescription } from '../../../src/disks/history/disk-description.ts';
 import { earlierDataOf } from '../../../src/disks/history/earlier-data.ts';
 import { NotedPositions } from '../../../src/disks/history/noted-positions.ts';
@@ -180,6 +181,32 @@ test('earlier data is found on a configured disk, at a mount point, and in a cha
   }
   expect(await earlierDataOf({ ...plan, owner: { cluster: 'theirs', node: 1 } })).toBeUndefined();
 }, 60_000);
+
+test('a node without metadata notices that the disk of its data directory is not mounted', async () => {
+  const base = dirname(one.node.path(2));
+  const point = join(base, 'data disk');
+  const directory = dataDirectoryOf(point, 1);
+  await mkdir(directory.path, { recursive: true });
+  await symlink(point, join(base, 'link'));
+  const [mountsFile, fstabFile] = [join(base, 'mounts'), join(base, 'fstab')];
+  const plan = { directory, owner: { cluster: 'theirs', node: 1 }, mountsFile, fstabFile };
+  const escaped = point.replace(' ', '\\040');
+  const evidenceWith = async (fstab, mounts = '') => {
+    await writeFile(fstabFile, `UUID=1 / ext4 defaults 0 1\nUUID=2 none swap sw 0 0\n${fstab}\n`);
+    await writeFile(mountsFile, `overlay /proc proc rw 0 0\n${mounts}\n`);
+    return earlierDataOf(plan);
+  };
+  const entry = `UUID=3\t${escaped}  xfs nofail 0 2`;
+  expect(await evidenceWith(entry)).toBe(`${point} is listed in /etc/fstab and is not mounted`);
+  expect(await evidenceWith(`UUID=3 ${base}/link/ xfs nofail 0 2`)).toMatch(/is not mounted/);
+  expect(await evidenceWith(entry, `/dev/sdb ${escaped} xfs rw 0 0`)).toBeUndefined();
+  expect(await evidenceWith(`#${entry}`)).toBeUndefined();
+  expect(await evidenceWith(`UUID=3 ${base}/data xfs nofail 0 2`)).toBeUndefined();
+});
+
+test('the golden description with current mirrors can still be read', async () => {
+  expect(await readDescription('test/golden/disks/current-mirrors')).toMatchObject({ currentMirrors: [2] });
+});
 
 test('the golden positions can still be read', async () => {
   const golden = 'test/golden/disks/described';
