@@ -41,8 +41,8 @@ export interface AccessKeyRecords {
 export interface AccessKeysOptions {
   readonly records: AccessKeyRecords;
   readonly configured: ConfiguredCredentials;
-  /** Undefined if the role has ended its sessions of that time. */
-  readonly roleIdentity: (account: string, role: AssumedRole) => MaybePromise<Identity | undefined>;
+  /** Undefined if the key has expired, or the role has ended its sessions of that time. */
+  readonly roleIdentity: (key: AccessKeyRecord, role: AssumedRole) => MaybePromise<Identity | undefined>;
   readonly cipher: SecretCipher;
   readonly nowMs: () => number;
   readonly log: Logger;
@@ -100,7 +100,7 @@ export class AccessKeys implements CredentialSource, IdentitySource {
 
   #userOf(record: AccessKeyRecord, derived: KeyDerivation): MaybePromise<Identity | undefined> {
     const { records, roleIdentity } = this.#options;
-    if (derived.role !== undefined) return roleIdentity(record.account, derived.role);
+    if (derived.role !== undefined) return roleIdentity(record, derived.role);
     if (derived.userCreated === undefined) return this.#user(record);
     return whenResolved(records.findUser(derived.user), (first) =>
       isFirstKeyOf(record, first) && !this.#hasExpired(first) ? this.#user(first) : undefined,
@@ -117,14 +117,15 @@ export class AccessKeys implements CredentialSource, IdentitySource {
   }
 
   #readUser(record: AccessKeyRecord): Identity | undefined {
-    const { id, account, policy, derived } = record;
+    const { id, account, policy, expires, derived } = record;
     if (derived !== undefined) {
       if (!hasConfiguredUser(record, this.#options)) return undefined;
       return this.#options.configured.identityOf(account, principalArnOf(account, derived.user));
     }
     const arns = [principalArnOf(account, id)];
     const caller = { accountId: account, arns, actsAsAccount: policy === undefined };
-    const user = { caller, userName: id, userId: id };
+    const expiry = expires !== undefined && { keyExpiresMs: Date.parse(expires) };
+    const user = { caller, userName: id, userId: id, ...expiry };
     return policy === undefined ? user : { ...user, policies: this.#policies(id, policy) };
   }
 

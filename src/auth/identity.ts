@@ -18,6 +18,10 @@ export interface Identity {
   readonly assumedRole?: AssumedRole;
   /** Set if the caller used a session that the cluster issued. */
   readonly session?: SessionClaims;
+  /** When its access key expires, or that of its session. */
+  readonly keyExpiresMs?: number;
+  /** For the key of a role: when the session that created the key was issued. */
+  readonly keyIssuedMs?: number;
   /** It cannot use the admin API, whatever its account and its policies are. */
   readonly neverOperator?: true;
   /** The identity that signed the request, if it acts here as another account. */
@@ -57,6 +61,11 @@ const ROOT_ARN = /^arn:aws[a-z-]*:iam::\d{12}:root$/;
 /** The account that a principal's ARN names. */
 export function accountOfArn(arn: string): string | undefined {
   return ACCOUNT_OF_ARN.exec(arn)?.[1];
+}
+
+/** When the caller's credential ends. Undefined for a permanent key. */
+export function expiryOf({ session, keyExpiresMs }: Identity): number | undefined {
+  return session === undefined ? keyExpiresMs : Math.min(session.expiresMs, keyExpiresMs ?? Infinity);
 }
 
 export function isRootArn(arn: string): boolean {

@@ -32,6 +32,7 @@ export interface AccessKeyChangesParts {
   readonly isConfigured: (id: string) => boolean;
   /** Whether the user or role of a key that a tenant created is gone. */
   readonly hasEnded: (record: AccessKeyRecord) => boolean;
+  readonly roleKeyExpiry: (record: AccessKeyRecord) => string | undefined;
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Logger;
@@ -72,8 +73,13 @@ export class AccessKeyChanges implements AdminKeys {
   readonly list = (request: RequestOf<'AdminListKeys'>): Promise<ReplyOf<'AdminListKeys'>> => {
     const { access_key_id: id, after = '' } = request;
     const all = this.#parts.keys.list();
-    const ended = (record: AccessKeyRecord): Pick<Description, 'status'> =>
-      this.#parts.hasEnded(record) ? { status: 'ended' } : {};
+    const ended = (record: AccessKeyRecord): Partial<Description> => {
+      const expires = record.derived && this.#parts.roleKeyExpiry(record);
+      return {
+        ...(expires !== undefined && { expires }),
+        ...(this.#parts.hasEnded(record) && { status: 'ended' }),
+      };
+    };
     if (id !== undefined) {
       const found = all.filter((record) => record.id === id);
       return Promise.resolve({

@@ -4,6 +4,7 @@
 //   1. A new key copies no permissions. It refers to its user: a key's record, a configured key or a role.
 //   2. A secret is returned only if the creator is still valid, and the limits still hold, after the key was
 //      stored. So neither a revocation nor a limit loses a race.
+//   3. The key of a role expires: after the role's limit, and no later than a key that assumed the role.
 
 import { hash } from 'node:crypto';
 import { keyIdOfArn } from '../auth/access-keys.ts';
@@ -12,7 +13,7 @@ import { principalArnOf, type ConfiguredCredentials } from '../auth/credentials.
 import { mayBeOperatorKey } from '../auth/operator-keys.ts';
 import { PolicyProblem } from '../auth/policy/document.ts';
 import type { SecretCipher } from '../auth/secret-cipher.ts';
-import { assumedRecord, type RoleTables } from '../auth/sessions/role-identity.ts';
+import { assumedRecord, roleKeyExpiryMs, type RoleTables } from '../auth/sessions/role-identity.ts';
 import { isFirstKeyOf, type KeyDerivation } from '../contracts/key-derivation.ts';
 import type { AccessKeyRecord } from '../contracts/records.ts';
 import { S3Error } from '../contracts/s3-errors.ts';
@@ -42,6 +43,7 @@ export interface UserKeysParts {
   readonly cipher: SecretCipher;
   /** Why the cluster cannot store these keys yet; undefined if it can. */
   readonly missingSupport: () => string | undefined;
+  readonly isFinalized: () => boolean;
   readonly clock: Pick<Clock, 'nowMs'>;
   readonly random: Random;
   readonly log: Logger;
@@ -51,6 +53,8 @@ interface User {
   readonly account: string;
   /** What a key that the caller creates is stored with. */
   readonly derived: KeyDerivation;
+  /** The expiry of the key that assumed the caller's role. */
+  readonly expires?: string;
 }
 
 export class UserKeys implements UserKeyStore {
@@ -92,23 +96,35 @@ export class UserKeys implements UserKeyStore {
     }
   }
 
-  /** Whether a key that a tenant created has lost its user. */
+  /** Whether a key that a tenant created has lost its user, or is of a role and has expired. */
   readonly hasEnded = (record: AccessKeyRecord): boolean => {
-    const { keys, roleTables } = this.#parts;
+    const { keys, roleTables, clock } = this.#parts;
     const { account, derived } = record;
     if (derived === undefined) return false;
     if (derived.userSecret !== undefined) return !hasConfiguredUser(record, this.#parts);
     if (derived.role === undefined) return !isFirstKeyOf(record, keys.get(derived.user));
-    return typeof assumedRecord(roleTables, account, derived.role) === 'string';
+    const role = assumedRecord(roleTables, account, derived.role);
+    return typeof role === 'string' || roleKeyExpiryMs(record, role) <= clock.nowMs();
+  };
+
+  /** When the key of a role expires. Undefined for other keys, and for one that has lost its role. */
+  readonly roleKeyExpiry = (
+    key: Pick<AccessKeyRecord, 'account' | 'created' | 'expires' | 'derived'>,
+  ): string | undefined => {
+    const role = key.derived?.role && assumedRecord(this.#parts.roleTables, key.account, key.derived.role);
+    return typeof role === 'object' ? new Date(roleKeyExpiryMs(key, role)).toISOString() : undefined;
   };
 
   #userOf(caller: KeyCaller): User {
     const { account } = caller;
-    const derived =
-      'role' in caller
-        ? this.#derivedFromSession(caller.sessionId, caller.role)
-        : this.#derivedFromKey(caller.keyId, account);
-    if (derived !== undefined) return { account, derived };
+    if ('role' in caller) {
+      const person = this.#personOf(caller.sessionId, caller.role);
+      const issued = this.#parts.isFinalized() && { issuedMs: caller.issuedMs };
+      if (person !== undefined) return { ...person, account, derived: { ...person.derived, ...issued } };
+    } else {
+      const derived = this.#derivedFromKey(caller.keyId, account);
+      if (derived !== undefined) return { account, derived };
+    }
     throw new S3Error(
       'AccessDenied',
       "Only an access key of this store, or a role session that a user's valid key or a web identity assumed directly, can manage access keys.",
@@ -134,22 +150,21 @@ export class UserKeys implements UserKeyStore {
    * of the user who assumed the role. That user's key is a creator too, and must still be valid. A chain
    * of roles or sessions has no keys, because they would survive the revocation of its earlier links.
    */
-  #derivedFromSession(id: string, role: AssumedRole): KeyDerivation | undefined {
+  #personOf(id: string, role: AssumedRole): Omit<User, 'account'> | undefined {
     const { webIdentity, assumedBy, sessionName } = role;
     if (webIdentity !== undefined) {
       const user = personIn(role, ['web', webIdentity.providerId, webIdentity.subject]);
-      return { user, ...lineageAfter(id, undefined), role };
+      return { derived: { user, ...lineageAfter(id, undefined), role } };
     }
     if (role.assumedBySession !== undefined) return undefined;
     const source = this.#derivedFromKey(keyIdOfArn(assumedBy) ?? '');
-    if (source === undefined || source.role !== undefined || this.#hasExpired(source)) return undefined;
-    return { user: personIn(role, ['key', source.user, sessionName]), ...lineageAfter(id, source), role };
-  }
-
-  #hasExpired({ user, userCreated }: KeyDerivation): boolean {
+    if (source === undefined || source.role !== undefined) return undefined;
     const { keys, clock } = this.#parts;
-    const expires = userCreated === undefined ? undefined : keys.get(user)?.expires;
-    return expires !== undefined && Date.parse(expires) <= clock.nowMs();
+    const expires = source.userCreated === undefined ? undefined : keys.get(source.user)?.expires;
+    const user = personIn(role, ['key', source.user, sessionName]);
+    const derived = { user, ...lineageAfter(id, source), role };
+    if (expires === undefined) return { derived };
+    return Date.parse(expires) > clock.nowMs() ? { derived, expires } : undefined;
   }
 
   #isOf({ account, derived }: User, record: AccessKeyRecord): boolean {
@@ -163,7 +178,12 @@ export class UserKeys implements UserKeyStore {
     const stored = this.#parts.keys
       .ofAccount(user.account)
       .filter((record) => this.#isOf(user, record))
-      .map(({ id, status, created }) => ({ id, isActive: status === undefined, created }));
+      .map((key) => ({
+        id: key.id,
+        isActive: key.status === undefined,
+        created: key.created,
+        expires: this.roleKeyExpiry(key),
+      }));
     const configured =
       user.derived.userSecret === undefined ? [] : [{ id: user.derived.user, isActive: true }];
     return [...stored, ...configured].sort((a, b) => (a.id < b.id ? -1 : 1));
@@ -180,7 +200,9 @@ export class UserKeys implements UserKeyStore {
     const [id, secret] = [newKeyId(random, derived.root), newSecret(random)];
     const created = new Date(clock.nowMs()).toISOString();
     const encrypted = cipher.encrypt(id, secret, random);
-    if (!(await keys.add({ v: 2, id, account, name: '', secret: encrypted, created, derived })))
+    const expires = this.roleKeyExpiry({ ...user, created });
+    const expiry = expires !== undefined && { expires };
+    if (!(await keys.add({ v: 2, id, account, name: '', secret: encrypted, created, ...expiry, derived })))
       throw notStored();
     try {
       const all = keys.ofAccount(account);
@@ -193,7 +215,7 @@ export class UserKeys implements UserKeyStore {
       throw error;
     }
     log.info('a tenant created an access key', { id, account, creator: derived.creators.at(-1) });
-    return { id, isActive: true, created, secret };
+    return { id, isActive: true, created, expires, secret };
   }
 
   /** The keys of a configured user stay, because the file of this node may be the one that is outdated. */

@@ -22,10 +22,12 @@ const unchecked = fields(
     userSecret: text,
     /** The user is a person in a role. This is copied from the session that created its key. */
     role: assumedRoleFields,
+    /** With `role`: when that session was issued. Written only in a finalized cluster. */
+    issuedMs: count,
   },
 );
 
-/** Exactly one of the three optional fields is set. */
+/** Exactly one of `userCreated`, `userSecret` and `role` is set. */
 export const keyDerivationFields = that(
   unchecked,
   ({ userCreated, userSecret, role }) =>

@@ -232,7 +232,7 @@ export interface AccessKeyRecord {
   readonly policy?: string;
   /** Absent: active. A `deleted` key has no secret; the record holds the limits of its user's other keys. */
   readonly status?: 'inactive' | 'deleted';
-  /** Set if a tenant created the key. It then has no `policy` or `expires` of its own. */
+  /** Set if a tenant created the key. It then has no `policy`, and `expires` only if it is of a role. */
   readonly derived?: KeyDerivation;
 }
 

@@ -14,6 +14,8 @@ export const ROLE_WARNINGS_MAX = 5;
 export const ROLE_NAME = '[A-Za-z0-9_+=,.@-]{1,64}';
 /** AWS's limits for the longest session of a role. The lower one is also the default. */
 export const ROLE_SESSION_SECONDS = { min: 3_600, max: 43_200 } as const;
+/** The limits of `maxKeySeconds`, and its value for a role that sets none. */
+export const ROLE_KEY_SECONDS = { min: 3_600, max: 365 * 86_400, default: 30 * 86_400 } as const;
 /** No session of any kind lasts longer. Revocations are removed on that assumption. */
 export const SESSION_SECONDS_MAX = 129_600;
 
@@ -41,7 +43,10 @@ export const roleFields = fields(
     /** A session is valid only while the role has the generation in which it was issued. */
     generation: count,
   },
-  {},
+  {
+    /** How long an access key lasts that a session creates. Written only in a finalized cluster. */
+    maxKeySeconds: count,
+  },
 );
 export type RoleRecord = TypeOf<typeof roleFields> & { readonly v: 1 };
 

@@ -44,6 +44,7 @@ export interface RoleAdminParts extends ShorthandSources {
   readonly isSpinifexRole: (role: NameInAccount) => Promise<boolean>;
   /** Why the cluster cannot use roles yet. */
   readonly missingSupport: () => string | undefined;
+  readonly isFinalized: () => boolean;
   readonly clock: Pick<Clock, 'nowMs'>;
   readonly random: Random;
   readonly log: Logger;
@@ -157,6 +158,11 @@ export class RoleAdmin {
     if (problem !== undefined) throw invalidRequest(problem);
   }
 
+  #requireFinalized(feature: string): void {
+    if (this.#parts.isFinalized()) return;
+    throw invalidRequest(`${feature} needs a finalized upgrade. Run predastore upgrade finalize.`);
+  }
+
   /** Describes the changed role, or the deleted one. */
   async #change(
     { account, name }: NameInAccount,
@@ -175,7 +181,8 @@ export class RoleAdmin {
   }
 
   #withSettings(before: RoleRecord, request: Settings): RoleRecord {
-    const { account, trust, trust_policy: given } = request;
+    const { account, trust, trust_policy: given, max_key_seconds: maxKeySeconds } = request;
+    if (maxKeySeconds !== undefined) this.#requireFinalized('A limit on the age of keys');
     if (trust !== undefined && given !== undefined)
       throw invalidRequest('Send either trust or trust_policy, but not both.');
     const trustPolicy = trust === undefined ? given : trustPolicyOf(account, trust, this.#parts);
@@ -183,6 +190,7 @@ export class RoleAdmin {
       ...before,
       description: request.description ?? before.description,
       maxSessionSeconds: request.max_session_seconds ?? before.maxSessionSeconds,
+      ...(maxKeySeconds !== undefined && { maxKeySeconds }),
       policy: rolePolicyAfter(request, before.policy),
       ...(trustPolicy !== undefined && { trustPolicy, trustedIds: this.#trustedIds(before, trustPolicy) }),
     };
@@ -235,6 +243,7 @@ export class RoleAdmin {
       description,
       created,
       max_session_seconds: role.maxSessionSeconds,
+      ...(role.maxKeySeconds !== undefined && { max_key_seconds: role.maxKeySeconds }),
       generation,
       warnings: warnings.slice(0, ROLE_WARNINGS_MAX),
     };

@@ -3,11 +3,19 @@
 // Invariant: the policy of the role and the session policy are boundaries. Each must allow a request,
 // whatever a bucket policy or an ACL grants.
 
-import { roleArn, type ProviderTable, type RoleRecord, type RoleTable } from '../../contracts/roles.ts';
+import type { AccessKeyRecord } from '../../contracts/records.ts';
+import {
+  ROLE_KEY_SECONDS,
+  roleArn,
+  type ProviderTable,
+  type RoleRecord,
+  type RoleTable,
+} from '../../contracts/roles.ts';
 import { assumedRoleArn, assumedRoleId, type AssumedRole } from '../../contracts/sessions.ts';
 import type { Logger } from '../../platform/log.ts';
 import type { Identity } from '../identity.ts';
 import { parseIdentityPolicy, type Boundary, type Policy } from '../policy/document.ts';
+import { namesAction, type PolicyRequest } from '../policy/statement.ts';
 
 /** The view holds one record for each role until it changes. */
 const rolePolicies = new WeakMap<RoleRecord, Policy>();
@@ -32,6 +40,15 @@ export function assumedRecord(
   return record;
 }
 
+/** The role's present limit also applies, so it covers the keys that earlier releases stored without expiry. */
+export function roleKeyExpiryMs(
+  { created, expires }: Pick<AccessKeyRecord, 'created' | 'expires'>,
+  { maxKeySeconds = ROLE_KEY_SECONDS.default }: RoleRecord,
+): number {
+  const ownMs = expires === undefined ? Infinity : Date.parse(expires);
+  return Math.min(ownMs, Date.parse(created) + maxKeySeconds * 1000);
+}
+
 /** It does not check that `assumedRole` has the id and the generation of `record`. */
 export function roleIdentity(record: RoleRecord, assumedRole: AssumedRole, log: Logger): Identity {
   const { account } = record;
@@ -45,6 +62,14 @@ export function roleIdentity(record: RoleRecord, assumedRole: AssumedRole, log: 
     assumedRole,
   };
   return withSessionPolicy(identity, assumedRole.policy, log);
+}
+
+/** Whether the role's own policy allows the action by a pattern that is narrower than `*`. */
+export function isNamedByRole(policies: readonly Policy[], question: PolicyRequest): boolean {
+  return policies.some(
+    ({ boundary, statements }) =>
+      boundary !== 'session' && namesAction(statements, question, ['s3:getobject']),
+  );
 }
 
 /** The identity's own policies become boundaries too, so that the session policy adds nothing to them. */

@@ -6,6 +6,7 @@
 //   3. A session of a role is refused only by a current view, so it works at once on a node whose view lags.
 
 import { hash } from 'node:crypto';
+import type { AccessKeyRecord } from '../../contracts/records.ts';
 import {
   SESSION_SECONDS_MAX,
   type ProviderTable,
@@ -23,7 +24,7 @@ import type { Random } from '../../platform/random.ts';
 import type { Credential, CredentialSource } from '../credentials.ts';
 import type { Identity, IdentitySource } from '../identity.ts';
 import type { OpenedSession, SessionTokens } from './session-tokens.ts';
-import { assumedRecord, roleIdentity, withSessionPolicy } from './role-identity.ts';
+import { assumedRecord, roleIdentity, roleKeyExpiryMs, withSessionPolicy } from './role-identity.ts';
 
 /** The records on which the validity of a session depends. */
 export interface SessionTables {
@@ -67,7 +68,7 @@ const KEY_ENDED = 'its access key is no longer valid';
 
 export class Sessions {
   readonly #options: SessionsOptions;
-  readonly #derived = new WeakMap<OpenedSession | AssumedRole, Derived>();
+  readonly #derived = new WeakMap<OpenedSession | AccessKeyRecord, Derived>();
 
   constructor(options: SessionsOptions) {
     this.#options = options;
@@ -105,16 +106,26 @@ export class Sessions {
     });
   }
 
-  /** The identity of an access key that a session of the role created; undefined if it has lost the role. */
-  identityOfRoleKey(account: string, role: AssumedRole): MaybePromise<Identity | undefined> {
-    const { tables, spinifex, log } = this.#options;
+  /** The identity of an access key that a session of the role created; undefined if the key has ended. */
+  identityOfRoleKey(key: AccessKeyRecord, role: AssumedRole): MaybePromise<Identity | undefined> {
+    const { tables, spinifex, clock } = this.#options;
+    const { account } = key;
     const record = assumedRecord(tables, account, role);
     if (typeof record === 'string') return undefined;
-    const known = this.#derived.get(role);
-    const identity = known?.source === record ? known.identity : roleIdentity(record, role, log);
-    if (identity !== known?.identity) this.#derived.set(role, { source: record, identity });
+    const identity = this.#cached(key, record) ?? this.#deriveRoleKey(key, role, record);
+    if ((identity.keyExpiresMs ?? 0) <= clock.nowMs()) return undefined;
     const ofSpinifex = spinifex?.identityOf(account, identity.caller.arns[0]);
     return whenResolved(ofSpinifex, (theirs) => (theirs === undefined ? identity : undefined));
+  }
+
+  #deriveRoleKey(key: AccessKeyRecord, role: AssumedRole, record: RoleRecord): Identity {
+    const identity = {
+      ...roleIdentity(record, role, this.#options.log),
+      keyExpiresMs: roleKeyExpiryMs(key, record),
+      keyIssuedMs: key.derived?.issuedMs ?? Date.parse(key.created),
+    };
+    this.#derived.set(key, { source: record, identity });
+    return identity;
   }
 
   async #keyClaim(
@@ -173,8 +184,8 @@ export class Sessions {
     return this.#remember(session, ofKey, withSessionPolicy(ofKey, key.policy, log));
   }
 
-  #cached(session: OpenedSession, source: Derived['source']): Identity | undefined {
-    const known = this.#derived.get(session);
+  #cached(credential: OpenedSession | AccessKeyRecord, source: Derived['source']): Identity | undefined {
+    const known = this.#derived.get(credential);
     return known?.source === source ? known.identity : undefined;
   }
 

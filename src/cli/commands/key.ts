@@ -192,6 +192,7 @@ function describe(key: Omit<Key, 'policy'>): string {
     `account ${account}`,
     ...(status === undefined ? [] : [STATUS_TEXTS[status]]),
     ...(user === undefined ? describeLimits(key) : [`created by ${creator}`, `acts as ${user}${person}`]),
+    ...(user !== undefined && key.expires !== '' ? [`ends ${key.expires}`] : []),
   ].join(', ');
 }
 

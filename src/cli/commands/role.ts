@@ -1,7 +1,13 @@
 // `predastore role` manages roles, and `predastore session` revokes one session.
 
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
-import { parseRoleArn, ROLE_NAME, ROLE_SESSION_SECONDS, type NameInAccount } from '../../contracts/roles.ts';
+import {
+  parseRoleArn,
+  ROLE_KEY_SECONDS,
+  ROLE_NAME,
+  ROLE_SESSION_SECONDS,
+  type NameInAccount,
+} from '../../contracts/roles.ts';
 import { definedFields } from '../../service/handler.ts';
 import type { Input } from '../command-table.ts';
 import { EXIT, misuse, notFound, report } from '../command.ts';
@@ -13,6 +19,8 @@ type Role = ReplyOf<'AdminListRoles'>['roles'][number];
 type Settings = Omit<RequestOf<'AdminSetRole'>, keyof NameInAccount>;
 type Trust = NonNullable<Settings['trust']>;
 type Action = (calls: NodeCalls, role: NameInAccount, settings: Settings) => Promise<[Role, string[]]>;
+
+const UNIT_SECONDS: Readonly<Record<string, number>> = { d: 86_400, h: 3_600, m: 60 };
 
 export function role(input: Input<'role'>): Promise<number> {
   const { flags, subcommand, args } = input;
@@ -102,12 +110,13 @@ function requireSettings(subcommand: string, settings: Settings): void {
 }
 
 function settingsIn(flags: Flags): Settings {
-  const { description, 'max-session': maxSession } = flags;
+  const { description, 'max-session': maxSession, 'max-key-age': maxKeyAge } = flags;
   return {
     ...permissionsIn(flags),
     ...trustIn(flags),
     ...(description !== undefined && { description }),
-    ...(maxSession !== undefined && { max_session_seconds: secondsIn(maxSession) }),
+    ...(maxSession !== undefined && { max_session_seconds: sessionSecondsIn(maxSession) }),
+    ...(maxKeyAge !== undefined && { max_key_seconds: keySecondsIn(maxKeyAge) }),
   };
 }
 
@@ -140,19 +149,36 @@ function trustIn(flags: Flags): Settings {
   return { trust_policy: readTrustPolicyFile(file) };
 }
 
+/** NaN unless the text is like `90m`, `8h` or `30d`. */
 function secondsIn(text: string): number {
-  const [, count, unit] = /^(\d{1,4})([hm])$/.exec(text) ?? [];
-  const seconds = Number(count) * (unit === 'h' ? 3_600 : 60);
+  const [, count, unit = ''] = /^(\d{1,4})([dhm])$/.exec(text) ?? [];
+  return Number(count) * (UNIT_SECONDS[unit] ?? Number.NaN);
+}
+
+function timeText(seconds: number): string {
+  const [unit, size] = Object.entries(UNIT_SECONDS).find(([, one]) => seconds % one === 0) ?? ['m', 60];
+  return `${Math.floor(seconds / size)}${unit}`;
+}
+
+function keySecondsIn(text: string): number {
+  const seconds = secondsIn(text);
+  if (seconds >= ROLE_KEY_SECONDS.min && seconds <= ROLE_KEY_SECONDS.max) return seconds;
+  throw misuse(`--max-key-age ${text}: give a time from 1h to 365d, such as 12h or 7d`);
+}
+
+function sessionSecondsIn(text: string): number {
+  const seconds = secondsIn(text);
   if (seconds >= ROLE_SESSION_SECONDS.min && seconds <= ROLE_SESSION_SECONDS.max) return seconds;
   throw misuse(`--max-session ${text}: give a time from 1h to 12h, such as 8h or 90m`);
 }
 
-function describe({ arn, description, scope, max_session_seconds: seconds }: Role): string {
+function describe({ arn, description, scope, ...limits }: Role): string {
   const access = scope?.read_only === true ? 'read-only' : 'read-write';
   return `${arn}  ${[
     ...(description === '' ? [] : [JSON.stringify(description)]),
     ...(scope === undefined ? [] : [`${access} in ${scope.buckets.join(' ') || 'all buckets'}`]),
-    `sessions of up to ${seconds % 3_600 === 0 ? `${seconds / 3_600}h` : `${Math.floor(seconds / 60)}m`}`,
+    `sessions of up to ${timeText(limits.max_session_seconds)}`,
+    ...(limits.max_key_seconds === undefined ? [] : [`keys of up to ${timeText(limits.max_key_seconds)}`]),
   ].join(', ')}`;
 }
 

@@ -16,6 +16,7 @@ const SETTINGS = {
   '--group NAME...': 'tokens with this group may also assume it',
   '--trust-policy FILE': 'a trust policy as at AWS, instead of the seven flags above',
   '--max-session TIME': 'the longest session, from 1h (the default) to 12h, or in minutes such as 90m',
+  '--max-key-age TIME': 'how long a key lasts that a session creates, from 1h to 365d; default: 30d',
   '--description TEXT': 'a description',
 } as const;
 

@@ -15,7 +15,7 @@ export function ownKeysView({ session }: App): HTMLElement {
     about:
       session.role === undefined
         ? 'A new key has the same permissions and expiry as the key that you signed in with.'
-        : `A new key has the permissions of the role ${session.role.name}, and outlasts this session.`,
+        : `A new key has the permissions of the role ${session.role.name}. It outlasts this session, expires, and cannot create keys.`,
     action: 'New key',
     create: (reload) => create(session, reload),
     list: (reload) => keyTable(session, reload),
@@ -34,6 +34,7 @@ async function keyTable(session: Session, reload: () => void): Promise<Child> {
 function rowOf(session: Session, key: Xml, reload: () => void): readonly Child[] {
   const id = textIn(key, 'AccessKeyId');
   const created = textIn(key, 'CreateDate');
+  const expires = textIn(key, 'Expiration');
   const isActive = textIn(key, 'Status') === 'Active';
   const isInUse = id === session.keys.accessKeyId;
   const confirm = (action: string, effect: string): Promise<boolean> => {
@@ -60,7 +61,10 @@ function rowOf(session: Session, key: Xml, reload: () => void): readonly Child[]
   return [
     [h('code', {}, id), isInUse ? h('small', {}, ' (in use here)') : undefined],
     h('span', { class: `state ${isActive ? 'good' : 'careful'}` }, isActive ? 'active' : 'inactive'),
-    created === '' ? 'in the configuration file' : dayText(created),
+    [
+      created === '' ? 'in the configuration file' : dayText(created),
+      expires === '' ? undefined : h('small', {}, ` (expires ${dayText(expires)})`),
+    ],
     created === '' ? undefined : actions,
   ];
 }

@@ -2,7 +2,13 @@
 
 import { BUCKET_POLICY_BYTES_MAX } from '../../core/limits.ts';
 import { operation } from '../declaration.ts';
-import { ROLE_NAME, ROLE_SESSION_SECONDS, ROLE_WARNINGS_MAX, ROLES_PER_PAGE_MAX } from '../roles.ts';
+import {
+  ROLE_KEY_SECONDS,
+  ROLE_NAME,
+  ROLE_SESSION_SECONDS,
+  ROLE_WARNINGS_MAX,
+  ROLES_PER_PAGE_MAX,
+} from '../roles.ts';
 import { flag, integer, list, object, text } from '../shape.ts';
 
 const CHANGE_ERRORS = ['InsufficientStorage', 'InvalidRequest', 'ServiceUnavailable'] as const;
@@ -19,6 +25,10 @@ const maxSessionSeconds = integer(
   [ROLE_SESSION_SECONDS.min, ROLE_SESSION_SECONDS.max],
   'The longest session that a caller may ask for. Default 3600.',
 );
+const maxKeySeconds = integer(
+  [ROLE_KEY_SECONDS.min, ROLE_KEY_SECONDS.max],
+  'How long an access key lasts that a session creates. Absent: 30 days. Setting it needs a finalized upgrade.',
+).optional();
 const trusted = (about: string) => list([1, TRUSTED_MAX], text([1, 1024]), about).optional();
 
 const settings = {
@@ -26,6 +36,7 @@ const settings = {
   name,
   description: description.optional(),
   max_session_seconds: maxSessionSeconds.optional(),
+  max_key_seconds: maxKeySeconds,
   policy: policy.optional(),
   buckets: buckets.optional(),
   read_only: readOnly.optional(),
@@ -52,6 +63,7 @@ const summary = {
   description,
   created: text(64, 'ISO 8601.'),
   max_session_seconds: maxSessionSeconds,
+  max_key_seconds: maxKeySeconds,
   generation: integer(Number.MAX_SAFE_INTEGER, 'How often all its sessions were revoked.'),
   warnings: list(ROLE_WARNINGS_MAX, text(1024), 'What is dangerous or ineffective in its trust policy.'),
 };

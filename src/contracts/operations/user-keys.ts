@@ -12,6 +12,7 @@ const accessKey = {
   UserName: text([1, 128], "The id of the user's first key. For the key of a role, the session name."),
   AccessKeyId: accessKeyId,
   Status: status,
+  Expiration: text(64, 'An extension: when the key of a role expires, ISO 8601.').optional(),
 };
 const created = text(64, 'ISO 8601.');
 const CHANGE_ERRORS = [
@@ -23,7 +24,8 @@ const CHANGE_ERRORS = [
 ] as const;
 
 export const createAccessKey = operation('CreateAccessKey', {
-  about: "Creates another access key for the caller's user. It shares that user's permissions and expiry.",
+  about:
+    "Creates another access key for the caller's user. It shares that user's permissions and expiry. The key of a role expires after the role's limit.",
   support: { remark: 'IAM; at most 10 for a user, and only for the caller' },
   action: 'iam:CreateAccessKey',
   returnsSecret: true,

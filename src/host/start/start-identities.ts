@@ -77,7 +77,7 @@ export async function startIdentities(
     records:
       accessKeys === undefined ? new RemoteAccessKeys(bus.control, reader, clock) : recordsOfView(accessKeys),
     configured,
-    roleIdentity: (account, role) => sessions?.identityOfRoleKey(account, role),
+    roleIdentity: (key, role) => sessions?.identityOfRoleKey(key, role),
     cipher: accessKeyCipher(clusterKey),
     nowMs: () => clock.nowMs(),
     log,

@@ -57,11 +57,13 @@ export function startKeys(
     configured,
     roleTables: metadata,
     missingSupport: () => missingSupport(metadata.members, storageNodes(config)),
+    isFinalized: () => metadata.members.isFinalized,
   });
   const adminKeys = new AccessKeyChanges({
     ...common,
     isConfigured: (id) => configured.find(id) !== undefined,
     hasEnded: userKeys.hasEnded,
+    roleKeyExpiry: userKeys.roleKeyExpiry,
   });
   const runtime = { clock, random, metrics, log: log.child({ part: 'key service' }) };
   const vault = config.vault && new VaultTransit(config.vault, runtime);

@@ -32,6 +32,7 @@ export function roleHandlers(
       return (await identities.identities.identityOf(account, arn)) !== undefined;
     },
     missingSupport: () => missingSupport(members, storageNodes(config)),
+    isFinalized: () => members.isFinalized,
     clock,
     random,
     log: log.child({ part: 'roles' }),

@@ -8,13 +8,12 @@
 import type { CallContext } from '../../bus/rpc/operation.ts';
 import type { Identity } from '../../auth/identity.ts';
 import { ADMIN_ACTION, OPERATOR_ACCOUNT } from '../../auth/operator-keys.ts';
-import { namesAction } from '../../auth/policy/statement.ts';
-import { evaluate, type Policy } from '../../auth/policy/document.ts';
+import { evaluate } from '../../auth/policy/document.ts';
+import { isNamedByRole } from '../../auth/sessions/role-identity.ts';
 import type { ServiceParts } from '../handler.ts';
 import { identityOf, isOfEveryAccount } from './access.ts';
 import { requestValuesOf } from './request-values.ts';
 
-const ORDINARY_ACTIONS = ['s3:getobject'];
 /** A policy that speaks of some buckets only does not speak of the cluster. */
 const WHOLE_STORE = 'arn:aws:s3:::*';
 
@@ -51,9 +50,7 @@ export async function isOperator(
   const nothing = { request: {}, bucket: undefined, object: undefined };
   const values = requestValuesOf({ context, operation, identity, ...nothing, region, nowMs: nowMs() });
   const question = { action: ADMIN_ACTION, resource: WHOLE_STORE, caller, values };
-  const isNamed = ({ boundary, statements }: Policy): boolean =>
-    boundary !== 'session' && namesAction(statements, question, ORDINARY_ACTIONS);
-  if (identity.assumedRole !== undefined && !policies.some(isNamed)) return false;
+  if (identity.assumedRole !== undefined && !isNamedByRole(policies, question)) return false;
   const verdicts = policies.map((policy) => evaluate(policy, question));
   return verdicts.includes('allow') && !verdicts.includes('deny');
 }

@@ -93,10 +93,7 @@ const READERS: ReadonlyMap<string, Reader> = new Map<string, Reader>([
   ['aws:sourceaccount', ({ context }) => context.origin?.logSource && context.accountId],
   ['aws:username', ({ identity }) => identity?.userName],
   ['aws:userid', unlessService(({ identity }) => identity?.userId ?? identity?.caller.accountId)],
-  [
-    TOKEN_ISSUE_TIME_KEY,
-    ({ identity }) => identity?.session && new Date(identity.session.issuedMs).toISOString(),
-  ],
+  [TOKEN_ISSUE_TIME_KEY, ({ identity }) => timeText(identity?.session?.issuedMs ?? identity?.keyIssuedMs)],
   ['aws:requestedregion', ({ region }) => region],
   ['aws:resourceaccount', ({ bucket }) => bucket?.account],
   ['s3:resourceaccount', ({ bucket }) => bucket?.account],
@@ -170,6 +167,10 @@ function webIdentityValue(identity: Identity | undefined, key: string): string |
 
 function flag(value: boolean | undefined): string | undefined {
   return value === undefined ? undefined : String(value);
+}
+
+function timeText(timeMs: number | undefined): string | undefined {
+  return timeMs === undefined ? undefined : new Date(timeMs).toISOString();
 }
 
 function numeral(value: number | undefined): string | undefined {

@@ -3,10 +3,12 @@
 // Invariants:
 //   1. The caller has proved its identity with a long-lived key or a role session of this store.
 //   2. It sees and changes only the keys of its own user, even if it has no policy.
+//   3. Of a role, only a session creates keys, and only if the role's policy names the action.
 
 import { keyIdOfArn } from '../../auth/access-keys.ts';
 import type { Identity } from '../../auth/identity.ts';
 import { evaluate } from '../../auth/policy/document.ts';
+import { isNamedByRole } from '../../auth/sessions/role-identity.ts';
 import type { OperationCall } from '../../bus/rpc/operation.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
 import { accountOf, identityOf } from '../access/access.ts';
@@ -47,13 +49,14 @@ export const userKeyOperations = (parts: ServiceParts) =>
     },
   });
 
-function described({ userName }: KeysOfUser, { id, isActive, created }: UserKey) {
+function described({ userName }: KeysOfUser, { id, isActive, created, expires }: UserKey) {
   const Status = isActive ? ('Active' as const) : ('Inactive' as const);
   return {
     UserName: userName,
     AccessKeyId: id,
     Status,
     ...(created !== undefined && { CreateDate: created }),
+    ...(expires !== undefined && { Expiration: expires }),
   };
 }
 
@@ -80,7 +83,8 @@ async function authorizedKeys(
 
 function callerOf({ context }: OperationCall, account: string, { session }: Identity): KeyCaller {
   if (context.sessionToken === undefined) return { account, keyId: keyIdOfArn(context.principalArn) ?? '' };
-  if (session?.role !== undefined) return { account, sessionId: session.id, role: session.role };
+  if (session?.role !== undefined)
+    return { account, sessionId: session.id, issuedMs: session.issuedMs, role: session.role };
   throw denied('The session of an access key cannot manage access keys. Sign with the key itself.');
 }
 
@@ -99,10 +103,13 @@ function requireAllowed(
   const action = `iam:${operation}`;
   const question = { action: action.toLowerCase(), resource, caller, values };
   const verdicts = policies.map((policy) => evaluate(policy, question));
-  if (verdicts.includes('allow') && !verdicts.includes('deny')) return;
-  throw denied(
-    `User: ${caller.arns[0] ?? ''} is not authorized to perform: ${action} on resource: ${resource}`,
-  );
+  const refusal = `User: ${caller.arns[0] ?? ''} is not authorized to perform: ${action} on resource: ${resource}`;
+  if (!verdicts.includes('allow') || verdicts.includes('deny')) throw denied(refusal);
+  if (operation !== 'CreateAccessKey' || identity.assumedRole === undefined) return;
+  if (identity.session === undefined)
+    throw denied('The access key of a role cannot create keys. Sign in again, and use that session.');
+  if (!isNamedByRole(policies, question))
+    throw denied(`${refusal}. The policy of the role must name this action; "*" does not include it.`);
 }
 
 function denied(message: string): S3Error {

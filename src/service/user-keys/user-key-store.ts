@@ -4,7 +4,8 @@ import type { AssumedRole } from '../../contracts/sessions.ts';
 
 /** What signed a request: a long-lived key, or the session of a role. */
 export type KeyCaller = { readonly account: string } & (
-  { readonly keyId: string } | { readonly sessionId: string; readonly role: AssumedRole }
+  | { readonly keyId: string }
+  | { readonly sessionId: string; readonly issuedMs: number; readonly role: AssumedRole }
 );
 
 export interface UserKey {
@@ -12,6 +13,8 @@ export interface UserKey {
   readonly isActive: boolean;
   /** Absent for a key of the configuration file. */
   readonly created?: string;
+  /** Set for the key of a role. */
+  readonly expires?: string | undefined;
 }
 
 /** The keys of one user. A key of another user is `NoSuchEntity`. */
@@ -20,7 +23,9 @@ export interface KeysOfUser {
   /** By id, from the view. */
   list(): readonly UserKey[];
   /** `confirm` runs after the key is stored. If it throws, the key is removed again. */
-  create(confirm: () => Promise<unknown>): Promise<Required<UserKey> & { readonly secret: string }>;
+  create(
+    confirm: () => Promise<unknown>,
+  ): Promise<UserKey & { readonly created: string; readonly secret: string }>;
   setActive(id: string, isActive: boolean): Promise<void>;
   delete(id: string): Promise<void>;
 }

@@ -23,7 +23,7 @@ let accounts = 0;
 let node;
 let lagging;
 
-async function nodeOf(index, { credentials = [], missingSupport = () => undefined } = {}) {
+async function nodeOf(index, { credentials = [], missingSupport = () => undefined, finalized = true } = {}) {
   const { metadata, process, objects, multipart, buckets, view } = cluster.nodes[index];
   const { clock } = process;
   const keys = metadata.accessKeys;
@@ -31,9 +31,20 @@ async function nodeOf(index, { credentials = [], missingSupport = () => undefine
   const found = await startIdentities(plan, { clock, random, log });
   const configured = new ConfiguredCredentials(credentials);
   const common = { keys, cipher: accessKeyCipher(clusterKey), clock, random, log };
-  const userKeys = new UserKeys({ ...common, configured, roleTables: metadata, missingSupport });
+  const userKeys = new UserKeys({
+    ...common,
+    configured,
+    roleTables: metadata,
+    missingSupport,
+    isFinalized: () => finalized,
+  });
   const isConfigured = (id) => configured.find(id) !== undefined;
-  const admin = new AccessKeyChanges({ ...common, isConfigured, hasEnded: userKeys.hasEnded });
+  const admin = new AccessKeyChanges({
+    ...common,
+    isConfigured,
+    hasEnded: userKeys.hasEnded,
+    roleKeyExpiry: userKeys.roleKeyExpiry,
+  });
   const everyAccountPrincipals = new Set(
     credentials.filter((one) => one.everyAccount).map((one) => arnOf(one.accessKeyId)),
   );
@@ -387,11 +398,85 @@ describe('a session of a role', () => {
       'AccessDenied',
     );
     const policy = policyOf(allow(['iam:CreateAccessKey', 's3:ListBucket']));
-    const key = await create(await create(await person('alice', { policy })));
+    const key = await create(await person('alice', { policy }));
     await cluster.time.sleep(901_000);
     expect([await reads(key), await attempt(key, 'ListBuckets')]).toEqual(['OK', 'AccessDenied']);
     await changeRole({ policy: policyOf(allow('iam:*')) });
     expect(await reads(key)).toBe('AccessDenied');
+  });
+
+  story('creates keys only if the role names the action, whatever the session policy names', async () => {
+    const policy = policyOf(allow('iam:CreateAccessKey'));
+    const outcomes = [];
+    for (const statement of [
+      allow('*'),
+      { Effect: 'Allow', NotAction: 's3:DeleteBucket', Resource: '*' },
+      allow(['*', 'iam:CreateAccessKey']),
+    ]) {
+      await changeRole({ policy: policyOf(statement) });
+      outcomes.push(await outcome(create(await person('alice', { policy }))));
+    }
+    expect(outcomes).toEqual(['AccessDenied', 'AccessDenied', 'OK']);
+  });
+
+  story('creates keys that create no keys, and that can delete themselves', async () => {
+    const key = await create(await person('alice'));
+    await expect(create(key)).rejects.toThrow('cannot create keys');
+    await remove(key, key);
+    expect(stored()).toEqual([]);
+  });
+
+  story("creates keys that expire after the role's limit, which a later limit only shortens", async () => {
+    const lifetimeMs = ({ AccessKey }) => Date.parse(AccessKey.Expiration) - Date.parse(AccessKey.CreateDate);
+    const session = await person('alice');
+    const long = await ask(session, 'CreateAccessKey');
+    await changeRole({ maxKeySeconds: 5 });
+    const short = await ask(session, 'CreateAccessKey');
+    expect([long, short].map(lifetimeMs)).toEqual([30 * 86_400_000, 5_000]);
+    await changeRole({ maxKeySeconds: 10 });
+    const both = () => Promise.all([long, short].map(({ AccessKey }) => reads(AccessKey.AccessKeyId)));
+    await cluster.time.sleep(5_000);
+    expect(await both()).toEqual(['OK', 'AccessDenied']);
+    await cluster.time.sleep(5_000);
+    expect([await both(), await listed(session)]).toEqual([['AccessDenied', 'AccessDenied'], []]);
+    const next = await create(session);
+    expect(stored()).toEqual([next]);
+  });
+
+  story('has keys of an earlier release, which expire 30 days after their creation', async () => {
+    const key = await create(await person('alice'));
+    const endMs = node.parts.nowMs() + 5_000;
+    await node.metadata.accessKeys.change(key, ({ expires: _expires, ...record }) => ({
+      ...record,
+      created: new Date(endMs - 30 * 86_400_000).toISOString(),
+    }));
+    const { keys } = await node.admin.list({ access_key_id: key });
+    expect([await reads(key), keys[0].expires]).toEqual(['OK', new Date(endMs).toISOString()]);
+    await cluster.time.sleep(5_000);
+    expect(await reads(key)).toBe('AccessDenied');
+  });
+
+  story('gives its issue time to its keys; before finalize they have that of their creation', async () => {
+    const unfinalized = await nodeOf(1, { finalized: false });
+    const denyOlder = () => {
+      const Condition = {
+        DateLessThan: { 'aws:TokenIssueTime': new Date(node.parts.nowMs()).toISOString() },
+      };
+      const deny = { ...allow('s3:*'), Effect: 'Deny', Condition };
+      return changeRole({ policy: policyOf(allow(['s3:*', 'iam:*']), deny) });
+    };
+    const session = await person('alice');
+    await cluster.time.sleep(1_000);
+    await denyOlder();
+    const [key, early] = [await create(session), await create(session, unfinalized)];
+    expect(node.metadata.accessKeys.get(early).derived).not.toHaveProperty('issuedMs');
+    expect([await reads(key), await reads(await create(await person('alice')))]).toEqual([
+      'AccessDenied',
+      'OK',
+    ]);
+    await cluster.time.sleep(1_000);
+    await denyOlder();
+    expect(await reads(early)).toBe('AccessDenied');
   });
 
   story('sees only the keys of its person, whatever its name is', async () => {
@@ -426,12 +511,13 @@ describe('a session of a role', () => {
     expect(await outcome(create(session))).toBe('AccessDenied');
   });
 
-  story('creates no key after the key that assumed the role has expired', async () => {
+  story('has no key after the key that assumed the role has expired', async () => {
     const expires = new Date(node.parts.nowMs() + 5_000).toISOString();
     const session = await sessionOf({ assumedBy: arnOf(await firstKey({ expires })) });
-    expect(await outcome(create(session))).toBe('OK');
+    const key = await create(session);
+    expect(await reads(key)).toBe('OK');
     await cluster.time.sleep(5_000);
-    expect(await outcome(create(session))).toBe('AccessDenied');
+    expect([await reads(key), await outcome(create(session))]).toEqual(['AccessDenied', 'AccessDenied']);
   });
 
   story('loses its keys, and creates no more, when the key that assumed the role is revoked', async () => {

@@ -54,6 +54,7 @@ beforeEach(() => {
       id === 'CONFIGURED' ? userArn(id) : [...keys.keys()].find((arn) => arn.endsWith(`/${id}`)),
     isSpinifexRole: async ({ name }) => name === 'spinifex',
     missingSupport: () => undefined,
+    isFinalized: () => true,
     clock: systemClock,
     random: systemRandom,
     log: silentLogger,
@@ -319,6 +320,14 @@ describe('a role is refused', () => {
     expect((await admin.revokeSessions(ROLE)).generation).toBe(1);
     await admin.delete(ROLE);
     expect(stored.size).toBe(0);
+  });
+
+  test('with a limit on the age of keys, until the upgrade is finalized', async () => {
+    parts.isFinalized = () => false;
+    await expect(create({ trust, max_key_seconds: 7_200 })).rejects.toThrow('upgrade finalize');
+    parts.isFinalized = () => true;
+    await create({ trust, max_key_seconds: 7_200 });
+    expect(await admin.set({ ...ROLE, description: 'kept' })).toMatchObject({ max_key_seconds: 7_200 });
   });
 
   test('under a name that is taken, and beyond the limit, at which the list has every role once', async () => {
