@@ -56,7 +56,8 @@ const FAMILIES: Readonly<Record<string, Family>> = {
     title: 'settings of buckets',
     description: `Every S3 operation on a sub-resource of a bucket as request and reply. ${CONVENTIONS}`,
     has: (name) =>
-      (/^(Get|Put|Delete)Bucket./.test(name) && name !== 'GetBucketLocation') || name === 'OptionsObject',
+      (/^(Get|Put|Delete)Bucket./.test(name) && name !== 'GetBucketLocation') ||
+      /^(OptionsObject|(Tag|Untag)Resource)$/.test(name),
   },
   's3-operations': {
     title: 'S3 operations',

@@ -157,6 +157,9 @@ const NAMES: ReadonlyMap<string, string> = new Map([
   ['UploadPartCopy', 'REST.COPY.PART'],
   ['PostObject', 'REST.POST.OBJECT'],
   ['OptionsObject', 'REST.OPTIONS.PREFLIGHT'],
+  ['ListTagsForResource', 'REST.GET.TAGGING'],
+  ['TagResource', 'REST.POST.TAGGING'],
+  ['UntagResource', 'REST.DELETE.TAGGING'],
   ['ExpireObject', 'S3.EXPIRE.OBJECT'],
   ['CreateDeleteMarker', 'S3.CREATE.DELETEMARKER'],
 ]);

@@ -44,6 +44,7 @@ import { isAdminCall, adminCall, type OperatorCheck } from './admin-calls.ts';
 import { protocolOf } from './query/protocol.ts';
 import { readQueryCall } from './query/query-call.ts';
 import { queryErrorReply } from './query/replies.ts';
+import { readControlCall } from './query/s3-control.ts';
 import { withoutDraining } from './request-document.ts';
 import { RequestGate } from './request-gate.ts';
 import { readableHeaders, requireHeaderSize, signedHeaders } from './request-headers.ts';
@@ -258,7 +259,9 @@ class RequestHandler {
     const { headers, rawHeaders } = exchange.request;
     this.#refuseUnderPressure(exchange.response);
     requireHeaderSize(rawHeaders);
-    const { operation, target, authentication } = await readQueryCall(exchange, entry, body, this.#verifier);
+    const { operation, target, authentication } = await (exchange.protocol?.format === 'control'
+      ? readControlCall(exchange, entry, this.#verifier)
+      : readQueryCall(exchange, entry, body, this.#verifier));
     const context = contextOf(exchange, authentication, this.#options.clock.nowMs());
     await this.#perform(exchange, entry, operation, { target, headers, authentication, context, body });
   }

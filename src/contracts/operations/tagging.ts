@@ -52,6 +52,23 @@ export const deleteBucketTagging = operation('DeleteBucketTagging', {
   reply: {},
 });
 
+export const tagResource = operation('TagResource', {
+  about: 'Adds tags to a bucket, or changes their values, and keeps its other tags.',
+  support: { remark: 'S3 Control, like ListTagsForResource and UntagResource; for buckets only' },
+  action: 's3:PutBucketTagging',
+  errors: [...BUCKET_CHANGE_ERRORS, 'BadRequest', 'InvalidTag'],
+  request: { ...ofBucket, Tags: list(1000, tag, 'The tags to set.').wrapping('Tag') },
+  reply: {},
+});
+
+export const untagResource = operation('UntagResource', {
+  about: 'Removes some tags of a bucket; succeeds if it does not have them.',
+  action: 's3:PutBucketTagging',
+  errors: BUCKET_CHANGE_ERRORS,
+  request: { ...ofBucket, TagKeys: list(50, text([1, 128], 'Name of a tag.'), 'The tags to remove.') },
+  reply: {},
+});
+
 export const getObjectTagging = operation('GetObjectTagging', {
   about: 'Returns the tags of an object.',
   http: 'GET object?tagging',

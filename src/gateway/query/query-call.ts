@@ -27,6 +27,7 @@ import { queryReply } from './replies.ts';
 
 /** The largest request has a web identity token of 20,000 characters and a percent-encoded policy. */
 const FORM_BYTES_MAX = 64 * 1024;
+const PATH_SEGMENTS_SHOWN_MAX = 6;
 
 export interface QueryCall {
   readonly operation: Operation;
@@ -51,13 +52,7 @@ export async function readQueryCall(
   const form = await readForm(request, body);
   entry.receivedBytes = form.length;
   const { format, service: signedFor } = present(protocol, 'the protocol of a query call');
-  if (format === 'json') {
-    const name = shown(String(request.headers['x-amz-target']));
-    throw new S3Error(
-      'InvalidAction',
-      `Predastore does not support ${name}. It serves S3 and parts of STS and IAM.`,
-    );
-  }
+  if (format !== 'query') throw unsupportedService(request);
   const target = parseTarget(request.url ?? '/');
   const queryAt = target.raw.indexOf('?');
   const parameters = parseForms(queryAt < 0 ? '' : target.raw.slice(queryAt + 1), form.toString('latin1'));
@@ -69,6 +64,20 @@ export async function readQueryCall(
     entry.principal = authentication.credential.principalArn;
   }
   return { operation: operationOf(action, parameters), target, authentication };
+}
+
+function unsupportedService({ method = 'GET', url = '/', headers }: IncomingMessage): S3Error {
+  const action = headers['x-amz-target'];
+  const name = action === undefined ? `this service (${method} ${shownPath(url)})` : shown(String(action));
+  return new S3Error(
+    'InvalidAction',
+    `Predastore does not support ${name}. It serves S3 and parts of S3 Control, STS and IAM.`,
+  );
+}
+
+/** The beginning of a path, for a message. The query is left out, because it may have a signature. */
+export function shownPath(url: string): string {
+  return url.replace(/\?.*/, '').split('/', PATH_SEGMENTS_SHOWN_MAX).map(shown).join('/');
 }
 
 async function readForm({ headers }: IncomingMessage, body: SocketBody): Promise<Buffer> {

@@ -1,4 +1,4 @@
-// Writes the results and errors of STS and IAM, and the errors of services that use AWS's JSON protocol.
+// Writes the results and errors of STS and IAM, and the errors of other services in their formats.
 //
 // Source: https://docs.aws.amazon.com/STS/latest/APIReference/CommonErrors.html.
 
@@ -42,6 +42,15 @@ const JSON_ERRORS: Partial<Record<S3ErrorCode, WireError>> = {
   SlowDown: { code: 'ThrottlingException', status: 400 },
 };
 
+const RENAMED: Readonly<Record<QueryProtocol['format'], Partial<Record<S3ErrorCode, WireError>>>> = {
+  query: QUERY_ERRORS,
+  ec2: QUERY_ERRORS,
+  'rest-xml': QUERY_ERRORS,
+  json: JSON_ERRORS,
+  cbor: JSON_ERRORS,
+  control: {},
+};
+
 export function queryReply(
   service: QueryService,
   name: OperationName,
@@ -80,22 +89,50 @@ export function queryErrorReply(
   error: S3Error,
   requestId: string,
 ): GatewayReply {
-  const renamed = (format === 'json' ? JSON_ERRORS : QUERY_ERRORS)[error.code];
-  const { code, status, message = error.message } = renamed ?? error;
+  const { code, status, message = error.message } = RENAMED[format][error.code] ?? error;
   const headers = {
     ...error.headers,
     ...headersOf(requestId),
     ...(error.code === 'RequestTimeout' && { Connection: 'close' }),
   };
-  if (format === 'json') {
-    const text = Buffer.from(JSON.stringify({ __type: code, message }));
-    const described = { 'Content-Type': 'application/x-amz-json-1.1', 'Content-Length': String(text.length) };
-    return { status, headers: { ...headers, ...described, 'x-amzn-ErrorType': code }, stream: bodyOf(text) };
+  if (format === 'json' || format === 'cbor') {
+    const { bytes, described } = serialized(format, { __type: code, message });
+    const more = { 'Content-Length': String(bytes.length), 'x-amzn-ErrorType': code };
+    return { status, headers: { ...headers, ...described, ...more }, stream: bodyOf(bytes) };
   }
   const type = leaf('Type', status < 500 ? 'Sender' : 'Receiver');
-  const content =
-    element('Error', type, leaf('Code', code), leaf('Message', message)) + leaf('RequestId', requestId);
-  return { status, headers, xml: root(service, 'ErrorResponse', content) };
+  const detail = element('Error', type, leaf('Code', code), leaf('Message', message));
+  if (format === 'ec2')
+    return {
+      status,
+      headers,
+      xml: element('Response', element('Errors', detail), leaf('RequestID', requestId)),
+    };
+  const content = detail + leaf('RequestId', requestId);
+  const xml =
+    format === 'query' ? root(service, 'ErrorResponse', content) : element('ErrorResponse', content);
+  return { status, headers, xml };
+}
+
+function serialized(
+  format: 'json' | 'cbor',
+  members: Readonly<Record<string, string>>,
+): { readonly bytes: Buffer; readonly described: Record<string, string> } {
+  if (format === 'json')
+    return {
+      bytes: Buffer.from(JSON.stringify(members)),
+      described: { 'Content-Type': 'application/x-amz-json-1.1' },
+    };
+  // RFC 8949: a short map of text strings, each with a 16-bit length.
+  const entries = Object.entries(members);
+  const texts = entries.flat().flatMap((text) => {
+    const utf8 = Buffer.from(text);
+    return [Buffer.of(0x79, utf8.length >> 8, utf8.length & 0xff), utf8];
+  });
+  return {
+    bytes: Buffer.concat([Buffer.of(0xa0 + entries.length), ...texts]),
+    described: { 'Content-Type': 'application/cbor', 'smithy-protocol': 'rpc-v2-cbor' },
+  };
 }
 
 function headersOf(requestId: string): Record<string, string> {

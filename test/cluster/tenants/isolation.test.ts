@@ -175,6 +175,8 @@ test('every operation is generated or has a test of its own', () => {
     [
       ...covered,
       ...TESTED_BY_NAME,
+      // test/integration/gateway/other-services.test.ts sends them as another tenant.
+      ...['TagResource', 'UntagResource'],
       ...SIGN_IN,
       ...OF_STS,
       ...OF_IAM,

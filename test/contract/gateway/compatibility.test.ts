@@ -9,7 +9,8 @@ import { routedOperations } from '../../../src/gateway/routes.ts';
 test('every operation of S3 that is declared has a route, and every route is on the page', () => {
   const routed = new Set([...routedOperations(), ...Object.keys({ ...STS.actions, ...IAM.actions })]);
   const unrouted = operationNames.filter((name) => !/^Admin|SignIn/.test(name) && !routed.has(name));
-  expect(unrouted).toEqual(['ResolveWebsite']);
+  // S3 Control has its own paths.
+  expect(unrouted).toEqual(['TagResource', 'UntagResource', 'ResolveWebsite']);
   const named = new Set(readFileSync('docs/s3-compatibility.md', 'utf8').match(/\b[A-Z]\w+/g));
   expect([...routed].filter((name) => !named.has(name))).toEqual([]);
 });

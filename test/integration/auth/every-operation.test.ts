@@ -205,6 +205,9 @@ const ELSEWHERE: readonly OperationName[] = [
   'DeleteObjects',
   'OptionsObject',
   'ResolveWebsite',
+  // See test/integration/gateway/other-services.test.ts.
+  'TagResource',
+  'UntagResource',
   // See test/integration/watch/change-feed.test.ts.
   'Watch',
   // See test/cluster/console/sign-in-api.test.ts.
