@@ -59,6 +59,11 @@ export interface AccessRequest {
   readonly endpoint?: EndpointCheck | undefined;
 }
 
+/** A denied request. `reason` is set if `denialOf` cannot explain it. */
+export interface Refusal extends AccessRequest {
+  readonly reason?: string;
+}
+
 /** An endpoint policy judges the signer of a request, even one that acts as the owner of every bucket. */
 export interface EndpointCheck {
   readonly policy: Policy;

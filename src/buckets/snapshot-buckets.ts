@@ -1,23 +1,31 @@
 // Finds the bucket of a snapshot by its derived name, with the access settings that its source has now.
 //
-// If the source was deleted, the snapshot has no settings at all, so only the owning account can read it. A
-// new bucket of the same name has another id and does not count.
+// A deleted source has only its last policy. A new bucket of the same name has another id and does not count.
 
 import type { BucketRecord } from '../contracts/records.ts';
-import type { SnapshotBucketRecord, SnapshotBuckets } from '../contracts/snapshot-buckets.ts';
-import { snapshotBucketName, snapshotNumberIn, type SnapshotRecord } from '../contracts/snapshots.ts';
+import {
+  absentBucket,
+  type SnapshotBucketRecord,
+  type SnapshotBuckets,
+  type SourceRecord,
+} from '../contracts/snapshot-buckets.ts';
+import {
+  snapshotBucketName,
+  snapshotNumberIn,
+  type SnapshotBucket,
+  type SnapshotRecord,
+} from '../contracts/snapshots.ts';
 import type { MetadataStore } from '../metadata/metadata-store.ts';
 
+type Metadata = Pick<MetadataStore, 'snapshots' | 'viewedBucket'>;
+
 interface Entry {
-  readonly covered: SnapshotRecord['buckets'][number];
+  readonly covered: SnapshotBucket;
   /** Reused while the source is unchanged, because policies are compiled once for each record. */
   built?: { readonly source: BucketRecord | undefined; readonly bucket: SnapshotBucketRecord };
 }
 
-export function createSnapshotBuckets(
-  metadata: Pick<MetadataStore, 'snapshots' | 'viewedBucket'>,
-  region: string,
-): SnapshotBuckets {
+export function createSnapshotBuckets(metadata: Metadata, region: string): SnapshotBuckets {
   const entriesByName = new WeakMap<SnapshotRecord, ReadonlyMap<string, Entry>>();
   const entryOf = (snapshot: SnapshotRecord, name: string): Entry | undefined => {
     const entries =
@@ -31,10 +39,12 @@ export function createSnapshotBuckets(
     const snapshot = number === undefined ? undefined : metadata.snapshots.viewed(number);
     const entry = snapshot && entryOf(snapshot, name);
     if (snapshot === undefined || entry === undefined) return undefined;
-    const named = metadata.viewedBucket(entry.covered.name)?.record;
-    const source = named?.id === entry.covered.id ? named : undefined;
+    const source = liveSource(metadata, entry.covered);
     if (entry.built === undefined || entry.built.source !== source) {
-      const record = source === undefined ? deletedSource(entry, snapshot, region) : frozen(source);
+      const record =
+        source === undefined
+          ? { ...deletedSource(metadata, entry.covered), region, created: snapshot.created }
+          : frozen(source);
       entry.built = { source, bucket: { ...record, snapshot: snapshot.number } };
     }
     return entry.built.bucket;
@@ -56,7 +66,19 @@ function frozen(source: BucketRecord): BucketRecord {
   return { ...source, settings };
 }
 
-function deletedSource({ covered }: Entry, { created }: SnapshotRecord, region: string): BucketRecord {
-  const { id, name, account } = covered;
-  return { v: 1, id, name, account, region, created, state: 'active', public: false, declared: false };
+/** Reads the local view. */
+export function sourceIn(metadata: Metadata, covered: SnapshotBucket): SourceRecord {
+  return liveSource(metadata, covered) ?? deletedSource(metadata, covered);
+}
+
+function liveSource(metadata: Metadata, { id, name }: SnapshotBucket): BucketRecord | undefined {
+  const named = metadata.viewedBucket(name)?.record;
+  return named?.id === id ? named : undefined;
+}
+
+function deletedSource({ snapshots }: Metadata, covered: SnapshotBucket): SourceRecord {
+  const last = snapshots.viewedLastPolicy(covered.id);
+  if (last === undefined) return { ...absentBucket(covered), deleted: 'policy-unknown' };
+  const { v: _version, ...settings } = last;
+  return { ...absentBucket(covered), settings, deleted: 'policy-kept' };
 }

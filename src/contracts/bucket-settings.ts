@@ -161,6 +161,7 @@ export type PublicAccessBlock = TypeOf<typeof publicAccessBlock>;
 
 const OWNERSHIPS = ['BucketOwnerEnforced', 'BucketOwnerPreferred', 'ObjectWriter'] as const;
 export type ObjectOwnership = (typeof OWNERSHIPS)[number];
+export const storedOwnership = oneOf(...OWNERSHIPS, 'Deleted');
 
 const grant = fields({ to: text, may: oneOf('FULL_CONTROL', 'READ', 'WRITE', 'READ_ACP', 'WRITE_ACP') }, {});
 const acl: Check<AclRecord> = fields({ owner: text, grants: list(grant) }, {});
@@ -223,7 +224,7 @@ export const settings = fields(
     policy: policyText,
     publicAccessBlock,
     /** `Deleted`: taken away, which leaves a bucket of the old kind. Absent: the default. */
-    ownership: oneOf(...OWNERSHIPS, 'Deleted'),
+    ownership: storedOwnership,
     acl,
     /** Versions can be locked. Once set it is never absent again, and versioning stays `Enabled`. */
     objectLock,

@@ -7,6 +7,7 @@
 //   p.<bucket id>.<upload id>.<part number>      _g.<node id>.<number> (guards)
 //   s.<bucket id>.<snapshot number>.<key>        _m.snapshot.<number>, _m.snapshot-counter
 //   _x.<write id> (orphan marks)                 _w.<store id> (earlier versions only)
+//   _m.last-policy.<bucket id>
 //   _m.floor, _m.succession, _m.truncation, _m.lifecycle, _m.cluster, _m.version
 //   _m.quota.<account>, _m.rate.<account>, _m.site.<name>, _m.schedule.<account>.<name>, _m.webhook.<name>
 //   _m.role.<account>.<name>, _m.oidc.<account>.<issuer>, _m.revoked.<access key id>, _m.revocation-clock
@@ -74,6 +75,7 @@ const QUOTAS = `${NOTES}quota.`;
 const RATE_LIMITS = `${NOTES}rate.`;
 const SITES = `${NOTES}site.`;
 const SNAPSHOTS = `${NOTES}snapshot.`;
+const LAST_POLICIES = `${NOTES}last-policy.`;
 const SCHEDULES = `${NOTES}schedule.`;
 const WEBHOOKS = `${NOTES}webhook.`;
 const ROLES = `${NOTES}role.`;
@@ -177,6 +179,8 @@ export const isRetainedSubject = (subject: string): boolean => subject.startsWit
 export function snapshotSubject(number: number): string {
   return SNAPSHOTS + String(number);
 }
+
+export const lastPolicySubject = (bucketId: string): string => LAST_POLICIES + bucketId;
 
 /** Which snapshot a subject names. */
 export function snapshotNumberOf(subject: string): number | undefined {
@@ -322,8 +326,8 @@ export const isOperatorNote = (subject: string): boolean =>
   subject === CLUSTER_SUBJECT ||
   subject === VERSION_SUBJECT ||
   subject === SNAPSHOT_COUNTER_SUBJECT ||
-  [QUOTAS, RATE_LIMITS, SITES, SCHEDULES, SNAPSHOTS, WEBHOOKS, ROLES, PROVIDERS].some((start) =>
-    subject.startsWith(start),
+  [QUOTAS, RATE_LIMITS, SITES, SCHEDULES, SNAPSHOTS, LAST_POLICIES, WEBHOOKS, ROLES, PROVIDERS].some(
+    (start) => subject.startsWith(start),
   );
 
 /** Where a write is marked as an orphan (blob-ledger.ts). */

@@ -32,7 +32,7 @@ export function isPublicPolicy(policy: Policy): boolean {
   return policy.statements.some(isPublicStatement);
 }
 
-function isPublicStatement({ effect, principals, conditions }: Statement): boolean {
+export function isPublicStatement({ effect, principals, conditions }: Statement): boolean {
   if (effect !== 'Allow' || principals === undefined) return false;
   const everyone = principals.inverted || principals.list.includesEveryone;
   return everyone && !conditions.some(fixesCaller);

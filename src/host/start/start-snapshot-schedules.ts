@@ -1,5 +1,6 @@
 // Connects the snapshot operations to the metadata, and runs the scheduler as long as the service does.
 
+import { sourceIn } from '../../buckets/snapshot-buckets.ts';
 import type { OperationServer } from '../../bus/rpc/operation-server.ts';
 import type { Runtime } from '../../config/node-settings.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
@@ -13,7 +14,7 @@ export function snapshotParts(metadata: MetadataPlane): SnapshotParts {
     schedules: metadata.schedules,
     historyProblem: () => metadata.history.problem(),
     allBuckets: async () => (await metadata.buckets.list()).map(({ record }) => record),
-    viewedBucket: (name) => metadata.viewedBucket(name)?.record,
+    sourceOf: (covered) => sourceIn(metadata, covered),
     streamTimeMs: () => metadata.kmsKeys.streamTimeMs(),
   };
 }

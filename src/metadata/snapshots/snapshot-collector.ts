@@ -17,6 +17,7 @@ import type { Logger } from '../../platform/log.ts';
 import type { CounterMetric, GaugeMetric, Metrics } from '../../platform/metrics.ts';
 import { TimeSlice } from '../../platform/steps.ts';
 import { snapshotSubject } from '../subjects.ts';
+import { unneededPolicies } from './last-policies.ts';
 import type { SnapshotParts } from './snapshot-table.ts';
 import { unneededRows } from './unneeded-rows.ts';
 
@@ -130,6 +131,7 @@ export class SnapshotCollector {
       } else if (slice.isOver) await slice.pause();
       this.#signal.throwIfAborted();
     }
+    for (const subject of unneededPolicies(view, deleted.buckets)) await this.#remove([subject], isSound);
     await this.#remove([snapshotSubject(deleted.number)], isSound);
     logger.info('Released the records of a deleted snapshot', { snapshot: deleted.number, released });
   }

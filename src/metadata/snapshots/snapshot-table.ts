@@ -8,6 +8,7 @@
 //      stream order, and `decide` has seen every earlier snapshot.
 //   2. A snapshot is deleted only on a view that a majority of the nodes has confirmed.
 
+import type { LastPolicyRecord } from '../../contracts/snapshot-buckets.ts';
 import { SNAPSHOT_NUMBER_MAX, type SnapshotRecord, type StoredSnapshot } from '../../contracts/snapshots.ts';
 import type { BlobRecord, ObjectRecord } from '../../contracts/records.ts';
 import { assert } from '../../core/assert.ts';
@@ -18,11 +19,12 @@ import type { Expectation, Versioned } from '../log/commits.ts';
 import type { ViewComparison } from '../quorum/view-comparison.ts';
 import { decoded, decodeObject } from '../records/record-codec.ts';
 import type { MetadataCapacity } from '../space/metadata-capacity.ts';
-import { SNAPSHOT_COUNTER_SUBJECT, snapshotSubject } from '../subjects.ts';
+import { lastPolicySubject, SNAPSHOT_COUNTER_SUBJECT, snapshotSubject } from '../subjects.ts';
 import type { ObjectAddress } from '../tables/object-table.ts';
 import { commitAndAwaitView, type TableParts } from '../tables/table-parts.ts';
 import type { ListPage, ListQuery } from '../view/listing.ts';
 import { decodedRow } from '../view/view-rows.ts';
+import { decodeLastPolicy } from './last-policies.ts';
 import { decodeCounter, decodeSnapshot, encodeCounter, encodeSnapshot } from './snapshot-codec.ts';
 import { diffPage, type ChangesPage, type ChangesQuery } from './snapshot-diff.ts';
 import { limitExceededBy } from './snapshot-limits.ts';
@@ -74,6 +76,11 @@ export class SnapshotTable {
   /** The snapshots that cover a bucket, in ascending order of their numbers. */
   viewedOf(bucketId: string): readonly SnapshotRecord[] {
     return this.#parts.view.decoded.snapshots.of(bucketId);
+  }
+
+  /** Of a deleted bucket. Undefined if it is unknown. */
+  viewedLastPolicy(bucketId: string): LastPolicyRecord | undefined {
+    return decoded(this.#parts.peek(lastPolicySubject(bucketId)), decodeLastPolicy)?.record;
   }
 
   async get(number: number): Promise<SnapshotRecord | undefined> {

@@ -6,6 +6,7 @@ import { leaseMsOf, type ChangeHolds } from '../leases/change-holds.ts';
 import { endLeases } from '../leases/lease-shortening.ts';
 import type { CommitOutcome, Expectation, RequestBarrier, Versioned } from '../log/commits.ts';
 import { encodeRecord } from '../records/record-codec.ts';
+import { removeKeepingPolicy } from '../snapshots/last-policies.ts';
 import { bucketSubject } from '../subjects.ts';
 import type { TableParts } from './table-parts.ts';
 
@@ -68,14 +69,18 @@ export function bucketTable(parts: BucketTableParts) {
 }
 
 async function commitBucket(
-  { log, view, holds }: BucketTableParts,
+  parts: BucketTableParts,
   name: string,
   record: BucketRecord | undefined,
   expected: Expectation,
 ): Promise<CommitOutcome> {
-  const commit = (next: BucketRecord | undefined, over: Expectation): Promise<CommitOutcome> =>
-    log.commit({ subject: bucketSubject(name), record: next && encodeRecord(next), expected: over });
+  const { log, view, holds } = parts;
   const current = view.decoded.buckets.get(name);
+  const commit = (next: BucketRecord | undefined, over: Expectation): Promise<CommitOutcome> => {
+    const change = { subject: bucketSubject(name), record: next && encodeRecord(next), expected: over };
+    const isRemoval = next === undefined && current !== undefined;
+    return isRemoval ? removeKeepingPolicy(parts, current.record, change) : log.commit(change);
+  };
   if (current === undefined || expected === 'absent' || leaseMsOf(record) >= leaseMsOf(current.record))
     return commit(record, expected);
   // The caller has read the record that it expects from the view, so another one there is newer.

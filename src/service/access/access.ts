@@ -13,7 +13,7 @@
 import type { CallContext, OperationCall } from '../../bus/rpc/operation.ts';
 import { invalidArgument, S3Error } from '../../contracts/s3-errors.ts';
 import type { BucketRecord, KmsUse, ObjectRecord } from '../../contracts/records.ts';
-import { isSnapshotBucket, isSnapshotBucketName } from '../../contracts/snapshot-buckets.ts';
+import { isSnapshotBucketName } from '../../contracts/snapshot-buckets.ts';
 import { isBucketName } from '../../core/bucket-name.ts';
 import {
   authorize,
@@ -32,7 +32,7 @@ import { isRemoving } from '../account-removal/remover.ts';
 import { leasedRecordOf } from '../fast-reads/leased-reads.ts';
 import { definedFields, type ServiceParts } from '../handler.ts';
 import { requireFinished } from '../restore/unfinished-fork.ts';
-import { decidingRecords } from '../snapshot-reads/current-grants.ts';
+import { checkSnapshotAccess, concernsSnapshots } from '../snapshot-reads/snapshot-check.ts';
 import { requireSnapshotRead, resolveReadable, sourceNameOf } from '../snapshot-reads/snapshot-names.ts';
 import { accessDenied } from './access-denied.ts';
 import { requestValuesOf, type KeyUse, encryptionOfUpload, kmsKeyOfWrite } from './request-values.ts';
@@ -221,7 +221,8 @@ export async function isAllowedOnKey(
   return (await refusalOnKey(parts, call, bucket, request)) === undefined;
 }
 
-async function refusalOnKey(
+/** Like `isAllowedOnKey`, but returns the denied check. */
+export async function refusalOnKey(
   parts: ServiceParts,
   call: OperationCall,
   bucket: BucketRecord,
@@ -393,6 +394,10 @@ async function firstRefusal(
   call: OperationCall,
   question: Question,
 ): Promise<AccessRequest | undefined> {
+  if (concernsSnapshots(question))
+    return checkSnapshotAccess(parts.objects, question, (action, request, object) =>
+      questionOf(parts, call, { ...question, action, request }, object),
+    );
   const actions = requiredActions(question.action, question.request);
   const creates = question.action === 's3:PutObject';
   for (const action of actions) {
@@ -419,13 +424,6 @@ async function refusalOfObject(
   question: Question,
 ): Promise<AccessRequest | undefined> {
   const object = await storedObject(parts, call, question);
-  const { bucket } = question;
-  if (object !== undefined && isSnapshotBucket(bucket)) {
-    const records = await decidingRecords(parts.objects, bucket, String(question.request['Key']), object);
-    return records
-      .map((one) => questionOf(parts, call, question, one))
-      .find((one) => authorize(one) !== 'allow');
-  }
   const asked = questionOf(parts, call, question, object);
   if (authorize(asked) === 'allow') return undefined;
   if (object !== undefined || endpointVerdict(asked) !== 'allow') return asked;
@@ -452,7 +450,7 @@ function questionOf(
   call: OperationCall,
   { identity, bucket, action, request }: Question,
   object: ObjectRecord | 'new' | 'unknown' | undefined,
-): AccessRequest {
+): AccessRequest & { readonly bucket: BucketRecord; readonly access: BucketAccess } {
   const stored = typeof object === 'object' ? object : undefined;
   const key = request['Key'];
   const sources = { identity, request, bucket, object: stored };

@@ -22,6 +22,11 @@ const OF_VERSION: ReadonlyMap<string, string> = new Map([
   ['s3:GetObjectAttributes', 's3:GetObjectVersionAttributes'],
 ]);
 
+/** The permission that the same request needs for old versions; undefined if there is no separate one. */
+export function versionActionOf(action: string): string | undefined {
+  return action === 's3:ListBucket' ? 's3:ListBucketVersions' : OF_VERSION.get(action);
+}
+
 const ACL_FIELD = /^(ACL|Grant(FullControl|Read|ReadACP|Write|WriteACP))$/;
 
 /** Fields of a request for a new object that need a permission of their own. */

@@ -12,23 +12,20 @@ import { RESTORE_COMMITS_AT_ONCE, RESTORE_KEYS_MAX } from '../../contracts/resto
 import { S3Error } from '../../contracts/s3-errors.ts';
 import type { SnapshotBucketRecord } from '../../contracts/snapshot-buckets.ts';
 import { inParallel } from '../../platform/parallel.ts';
-import {
-  isAllowedOnKey,
-  noSuchBucket,
-  requireAccount,
-  requireBucketName,
-  requireKmsKey,
-} from '../access/access.ts';
+import { noSuchBucket, requireAccount, requireBucketName } from '../access/access.ts';
 import { changeBucket, currentBucket } from '../bucket-settings.ts';
 import { defaultSettings } from '../buckets/operations.ts';
 import { requestedKmsKey } from '../encryption/rules.ts';
 import type { ServiceParts } from '../handler.ts';
 import type { SnapshotCaller } from '../snapshots/caller.ts';
-import { findSnapshot, findSource, noSuchSnapshot } from '../snapshots/find-snapshot.ts';
-import { pageToken, positionIn, requireActions, restorerOf } from './pages.ts';
+import { noSuchSnapshot } from '../snapshots/find-snapshot.ts';
+import { openSource, requireReadable } from '../snapshots/snapshot-source.ts';
+import { pageToken, positionIn, restorerOf } from './pages.ts';
 import { requireForkWrite } from './restore-permissions.ts';
 
 type Request = Readonly<RequestOf<'ForkBucket'>>;
+
+const UNREADABLE_REMEDY = 'Repeat the fork with that permission, or delete the unfinished bucket.';
 
 interface Fork {
   readonly bucket: BucketRecord;
@@ -44,10 +41,13 @@ export async function forkBucket(
 ): Promise<ReplyOf<'ForkBucket'>> {
   requireBucketName(request.Bucket);
   if (caller.call !== undefined) await requireAccount(parts, caller.call, 's3:CreateBucket', request.Bucket);
-  const snapshot = await findSnapshot(parts, caller, request.Snapshot);
-  const { bucket: live, isDeleted } = findSource(parts, caller, snapshot, request.SourceBucket);
-  const source: SnapshotBucketRecord = { ...live, snapshot: snapshot.number };
-  await requireActions(caller, source, ['s3:SnapshotFork', 's3:ListBucket'], '');
+  const { source } = await openSource(parts, caller, {
+    action: 's3:SnapshotFork',
+    reference: request.Snapshot,
+    bucketName: request.SourceBucket,
+    prefix: '',
+    listsLive: false,
+  });
   const before = forkOf(await openBucket(parts, request, source), source);
   const wasComplete = before.progress.state === 'complete';
   if (!wasComplete)
@@ -56,11 +56,11 @@ export async function forkBucket(
   if (current?.id !== before.bucket.id) throw noSuchBucket(request.Bucket);
   const { state, objects, bytes } = forkOf(current, source).progress;
   return {
-    Snapshot: snapshot.number,
+    Snapshot: source.snapshot,
     Objects: objects,
     Bytes: bytes,
     DefaultEncryption: requestedKmsKey(current, {})?.algorithm ?? 'AES256',
-    SourceDeleted: isDeleted,
+    SourceDeleted: source.deleted !== undefined,
     WasComplete: wasComplete,
     ...(state === 'copying' && { ContinuationToken: pageToken(current.id, '') }),
   };
@@ -135,8 +135,9 @@ async function copyPage(
   const copy = async ([index, { key }]: [number, { readonly key: string }]): Promise<void> => {
     call.signal.throwIfAborted();
     const permitRead = async (record: ObjectRecord): Promise<void> => {
-      await requireReadable(parts, caller, { source, key, record });
-      if (caller.call !== undefined) await requireForkWrite(parts, caller.call, { bucket, key }, record);
+      if (caller.call === undefined) return;
+      await requireReadable(parts, caller.call, { source, key, remedy: UNREADABLE_REMEDY }, record);
+      await requireForkWrite(parts, caller.call, { bucket, key }, record);
     };
     const requestId = `${call.context.requestId}-${index}`;
     const { kind } = await restorerOf(parts).forkKey({
@@ -165,28 +166,4 @@ async function copyPage(
       ? { ...current, fork }
       : undefined,
   );
-}
-
-/** The rules of the source do not apply in the fork, so the caller must be able to read all that it gets. */
-async function requireReadable(
-  parts: ServiceParts,
-  { call }: SnapshotCaller,
-  {
-    source,
-    key,
-    record,
-  }: { readonly source: SnapshotBucketRecord; readonly key: string; readonly record: ObjectRecord },
-): Promise<void> {
-  if (call === undefined) return;
-  const hasTags = Object.keys(record.tags ?? {}).length > 0;
-  for (const action of hasTags ? ['s3:GetObject', 's3:GetObjectTagging'] : ['s3:GetObject']) {
-    if (await isAllowedOnKey(parts, call, source, { action, Key: key })) continue;
-    throw new S3Error(
-      'AccessDenied',
-      `A fork needs ${action} on every object of the snapshot, and it is denied for ${JSON.stringify(key)}. Repeat the fork with that permission, or delete the unfinished bucket.`,
-    );
-  }
-  const object = { bucketName: source.name, key };
-  if (record.kms !== undefined)
-    await requireKmsKey(parts, call, { action: 'kms:Decrypt', use: record.kms, object });
 }

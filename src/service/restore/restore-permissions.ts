@@ -12,8 +12,9 @@ import type { RestoreKeyRequest } from '../../objects/restore/restorer.ts';
 import { accessOf, isAllowedOnKey, requireKmsKey } from '../access/access.ts';
 import { requireCustomerKeysAllowed } from '../encryption/rules.ts';
 import type { ServiceParts } from '../handler.ts';
-import { liveVersion } from '../snapshot-reads/current-grants.ts';
+import { liveVersion } from '../snapshot-reads/snapshot-check.ts';
 import type { ChangedKey } from '../snapshots/snapshot-parts.ts';
+import { requireReadable } from '../snapshots/snapshot-source.ts';
 
 type Fields = Readonly<Record<string, string | undefined>>;
 
@@ -30,7 +31,7 @@ const URIS = new Map([...GROUP_URIS].map(([uri, group]) => [group, uri]));
 export function restorePermissions(
   parts: ServiceParts,
   call: OperationCall | undefined,
-  bucket: BucketRecord,
+  { bucket, snapshot }: { readonly bucket: BucketRecord; readonly snapshot: number },
   change: ChangedKey,
 ): Pick<RestoreKeyRequest, 'permittedAcl' | 'permitWrite' | 'permitRemoval'> {
   const { key } = change;
@@ -46,6 +47,8 @@ export function restorePermissions(
     permittedAcl: (acl) => permittedAcl(parts, bucket, acl),
     permitRemoval: () => requireAllowed('DeleteObject'),
     permitWrite: async (record, isNew) => {
+      if (call !== undefined)
+        await requireReadable(parts, call, { source: { ...bucket, snapshot }, key }, record);
       await requireAllowed('PutObject', {
         ...putFieldsOf(record, bucket),
         IfNoneMatch: isNew ? '*' : undefined,
@@ -55,8 +58,11 @@ export function restorePermissions(
       if (use === undefined && customerKey !== undefined) requireCustomerKeysAllowed(bucket);
       if (use === undefined || call === undefined) return;
       // As for a copy of the object onto itself.
-      for (const action of ['kms:Decrypt', 'kms:GenerateDataKey'] as const)
-        await requireKmsKey(parts, call, { action, use, object: { bucketName: bucket.name, key } });
+      await requireKmsKey(parts, call, {
+        action: 'kms:GenerateDataKey',
+        use,
+        object: { bucketName: bucket.name, key },
+      });
     },
   };
 }

@@ -4,7 +4,7 @@
 // same as if the whole restore had happened when the undo snapshot was taken, and all later writes after it.
 // Without one, it reverts what each page finds.
 //
-// A key that the caller may not write, or that does not fit the quota, is reported, and the restore goes on.
+// A key that the caller may not read or write, or that does not fit the quota, is reported, and the restore goes on.
 // A failure of the cluster fails the call, which can be repeated.
 
 import type { OperationCall } from '../../bus/rpc/operation.ts';
@@ -24,9 +24,10 @@ import { noSuchBucket } from '../access/access.ts';
 import type { ServiceParts } from '../handler.ts';
 import { fitting } from '../listing/listing.ts';
 import type { SnapshotCaller } from '../snapshots/caller.ts';
-import { findSnapshot, findSource, noSuchSnapshot } from '../snapshots/find-snapshot.ts';
+import { findSnapshot, noSuchSnapshot } from '../snapshots/find-snapshot.ts';
 import { snapshotPartsOf, type ChangedKey } from '../snapshots/snapshot-parts.ts';
-import { pageToken, positionIn, requireActions, restorerOf } from './pages.ts';
+import { openSource } from '../snapshots/snapshot-source.ts';
+import { pageToken, positionIn, restorerOf } from './pages.ts';
 import { restorePermissions } from './restore-permissions.ts';
 
 type Request = Readonly<RequestOf<'RestoreSnapshot'>>;
@@ -64,7 +65,7 @@ export async function restoreSnapshot(
   const restoreOne = async ([index, change]: [number, ChangedKey]): Promise<void> => {
     const { key, after } = change;
     call.signal.throwIfAborted();
-    const permissions = restorePermissions(parts, caller.call, bucket, change);
+    const permissions = restorePermissions(parts, caller.call, { bucket, snapshot }, change);
     const requestId = `${call.context.requestId}-${index}`;
     const asked = { bucket, key, snapshot, expected: after?.record, dryRun, requestId, ...permissions };
     outcomes.set(key, await restorerOf(parts).restoreKey(asked).catch(refusalOf));
@@ -82,11 +83,14 @@ async function authorizedRestore(
   request: Request,
 ): Promise<Restore> {
   const { Bucket: name, Prefix: prefix = '', DryRun: dryRun = false, UndoSnapshot: undoName } = request;
-  const snapshot = await findSnapshot(parts, caller, request.Snapshot);
-  const { bucket, isDeleted } = findSource(parts, caller, snapshot, name);
-  // The reply names keys, so the caller must be allowed to list them.
-  await requireActions(caller, bucket, ['s3:SnapshotRestore', 's3:ListBucket'], prefix);
-  if (isDeleted) {
+  const { snapshot, bucket } = await openSource(parts, caller, {
+    action: 's3:SnapshotRestore',
+    reference: request.Snapshot,
+    bucketName: name,
+    prefix,
+    listsLive: true,
+  });
+  if (bucket.deleted !== undefined) {
     const message = `The bucket in snapshot ${snapshot.number} was deleted. Fork the snapshot to get it back.`;
     throw new S3Error('NoSuchBucket', message, { fields: { BucketName: name } });
   }

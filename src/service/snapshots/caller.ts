@@ -3,15 +3,20 @@
 // Invariants:
 //   1. Only principals of the bucket's own account are ever allowed, whatever the bucket policy grants to
 //      others. A snapshot uses the owner's quota, and a lock cannot be undone.
-//   2. Within that account, identity, bucket and VPC endpoint policies apply as to any other action.
+//   2. Within that account, identity, bucket and VPC endpoint policies apply (auth/snapshot-access.ts).
 //   3. No policy applies to an operator.
 
+import type { Refusal } from '../../auth/authorize.ts';
 import type { OperationCall } from '../../bus/rpc/operation.ts';
-import type { BucketRecord } from '../../contracts/records.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
+import type { SourceRecord } from '../../contracts/snapshot-buckets.ts';
 import { OPERATOR_OWNER } from '../../contracts/snapshot-schedules.ts';
-import { accountOf, isAllowedOnKey, isOfEveryAccount } from '../access/access.ts';
+import { reasonFor } from '../access/access-denied.ts';
+import { accountOf, isOfEveryAccount, refusalOnKey } from '../access/access.ts';
 import type { ServiceParts } from '../handler.ts';
+
+/** The denied check, or only the action if the bucket belongs to another account. */
+type Denied = Refusal | { readonly action: string };
 
 export interface SnapshotCaller {
   /** The owner of the snapshots and schedules that the caller creates: an account or OPERATOR_OWNER. */
@@ -20,8 +25,8 @@ export interface SnapshotCaller {
   readonly call: OperationCall | undefined;
   /** Whether the caller acts in the buckets of this account. */
   reaches(account: string): boolean;
-  /** `prefix` is the value of `s3:prefix` for a listing. */
-  may(action: string, bucket: BucketRecord, prefix?: string): Promise<boolean>;
+  /** Undefined if the action is allowed. `prefix` is the value of `s3:prefix` for a listing. */
+  refusal(action: string, bucket: SourceRecord, prefix?: string): Promise<Denied | undefined>;
 }
 
 /** The caller of an `s3.*` operation. Anonymous callers are refused. */
@@ -33,8 +38,8 @@ export function tenantCaller(parts: ServiceParts, call: OperationCall): Snapshot
     account,
     call,
     reaches,
-    may: async (action, bucket, prefix) =>
-      reaches(bucket.account) && (await isAllowedOnKey(parts, call, bucket, { action, Prefix: prefix })),
+    refusal: async (action, bucket, prefix) =>
+      reaches(bucket.account) ? refusalOnKey(parts, call, bucket, { action, Prefix: prefix }) : { action },
   };
 }
 
@@ -45,7 +50,7 @@ export function operatorCaller(account: string = OPERATOR_OWNER): SnapshotCaller
     account,
     call: undefined,
     reaches,
-    may: (_action, bucket) => Promise.resolve(reaches(bucket.account)),
+    refusal: (action, bucket) => Promise.resolve(reaches(bucket.account) ? undefined : { action }),
   };
 }
 
@@ -58,29 +63,27 @@ export function controls(caller: SnapshotCaller, owner: string): boolean {
 export async function requireOnAll(
   caller: SnapshotCaller,
   action: string,
-  buckets: readonly BucketRecord[],
+  buckets: readonly SourceRecord[],
 ): Promise<void> {
-  for (const bucket of buckets) {
-    if (!(await caller.may(action, bucket)))
-      throw new S3Error('AccessDenied', `The caller needs ${action} on every bucket concerned.`);
-  }
+  for (const bucket of buckets)
+    await requireAction(caller, action, bucket, { what: 'every bucket concerned' });
 }
 
-/** What policies are evaluated against if no bucket exists: it has a name and an owner, but no settings. */
-export function absentBucket({
-  id,
-  name,
-  account,
-}: Pick<BucketRecord, 'id' | 'name' | 'account'>): BucketRecord {
-  return {
-    v: 1,
-    id,
-    name,
-    account,
-    region: '',
-    created: '',
-    state: 'active',
-    public: false,
-    declared: false,
-  };
+export async function requireAction(
+  caller: SnapshotCaller,
+  action: string,
+  bucket: SourceRecord,
+  { what, prefix }: { readonly what: string; readonly prefix?: string | undefined },
+): Promise<void> {
+  const refusal = await caller.refusal(action, bucket, prefix);
+  if (refusal !== undefined) throw denied(refusal, what);
+}
+
+export function denied(refusal: Denied, what: string, remedy = ''): S3Error {
+  const reason = 'caller' in refusal ? reasonFor(refusal) : undefined;
+  const cause = reason === undefined ? '' : ` It is refused ${reason}.`;
+  return new S3Error(
+    'AccessDenied',
+    `The caller needs ${refusal.action} on ${what}.${cause} ${remedy}`.trim(),
+  );
 }

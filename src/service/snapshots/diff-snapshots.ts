@@ -4,7 +4,6 @@
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import type { BucketRecord, ObjectRecord } from '../../contracts/records.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
-import type { SnapshotBucketRecord } from '../../contracts/snapshot-buckets.ts';
 import type { SnapshotRecord } from '../../contracts/snapshots.ts';
 import { LIST_KEYS_MAX, LIST_PAGE_BYTES_MAX } from '../../core/limits.ts';
 import { definedFields, invalidRequest, type ServiceParts } from '../handler.ts';
@@ -12,12 +11,10 @@ import { decodeToken, encodeToken } from '../listing/listing.ts';
 import type { SnapshotCaller } from './caller.ts';
 import { findSnapshot, findSource, noSuchSnapshot } from './find-snapshot.ts';
 import { snapshotPartsOf, type ChangedKey } from './snapshot-parts.ts';
+import { openSource } from './snapshot-source.ts';
 
 type Request = Readonly<RequestOf<'DiffSnapshots'>>;
 type Change = ReplyOf<'DiffSnapshots'>['Changes'][number];
-
-/** A diff reveals keys, as a listing does. */
-const ACTIONS = ['s3:ListSnapshotChanges', 's3:ListBucket'];
 
 interface Sides {
   readonly bucket: BucketRecord;
@@ -54,21 +51,20 @@ async function authorizedSides(
   caller: SnapshotCaller,
   request: Request,
 ): Promise<Sides> {
-  const from = await findSnapshot(parts, caller, request.From);
+  const { snapshot: from, bucket } = await openSource(parts, caller, {
+    action: 's3:ListSnapshotChanges',
+    reference: request.From,
+    bucketName: request.BucketName,
+    prefix: request.Prefix,
+    listsLive: request.To === undefined,
+  });
   const to = request.To === undefined ? undefined : await findSnapshot(parts, caller, request.To);
-  const { bucket, isDeleted } = findSource(parts, caller, from, request.BucketName);
-  // A policy that denies listing snapshots also denies this.
-  const listed: SnapshotBucketRecord = { ...bucket, snapshot: from.number };
-  for (const action of ACTIONS) {
-    if (!(await caller.may(action, listed, request.Prefix)))
-      throw new S3Error('AccessDenied', `A diff needs ${action} on the bucket.`);
-  }
   if (caller.call !== undefined) parts.rateLimits?.admitTo(caller.call, bucket, true);
-  if (to === undefined && isDeleted)
+  if (to === undefined && bucket.deleted !== undefined)
     throw new S3Error('NoSuchBucket', 'The bucket was deleted. Compare two of its snapshots instead.', {
       fields: { BucketName: bucket.name },
     });
-  if (to !== undefined && findSource(parts, caller, to, request.BucketName).bucket.id !== bucket.id)
+  if (to !== undefined && findSource(parts, caller, to, request.BucketName).id !== bucket.id)
     throw invalidRequest('The bucket was deleted and created again between these snapshots.');
   return { bucket, from, to };
 }

@@ -2,18 +2,12 @@
 //
 // Invariant: a snapshot without any of the caller's buckets gives the same error as a missing one.
 
-import type { BucketRecord } from '../../contracts/records.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
-import type { SnapshotBucket, SnapshotRecord } from '../../contracts/snapshots.ts';
+import type { SourceRecord } from '../../contracts/snapshot-buckets.ts';
+import type { SnapshotRecord } from '../../contracts/snapshots.ts';
 import type { ServiceParts } from '../handler.ts';
-import { absentBucket, type SnapshotCaller } from './caller.ts';
+import type { SnapshotCaller } from './caller.ts';
 import { snapshotPartsOf } from './snapshot-parts.ts';
-
-export interface SnapshotSource {
-  /** The current record of the bucket, or one without settings if the bucket was deleted. */
-  readonly bucket: BucketRecord;
-  readonly isDeleted: boolean;
-}
 
 const NUMBER = /^[1-9]\d{0,14}$/;
 
@@ -39,20 +33,12 @@ export function findSource(
   caller: SnapshotCaller,
   snapshot: SnapshotRecord,
   bucketName: string,
-): SnapshotSource {
+): SourceRecord {
   const member = snapshot.buckets.find(({ name, account }) => name === bucketName && caller.reaches(account));
-  if (member !== undefined) return sourceOf(parts, member);
+  if (member !== undefined) return snapshotPartsOf(parts).sourceOf(member);
   throw new S3Error('NoSuchBucket', `Snapshot ${snapshot.number} does not contain this bucket.`, {
     fields: { BucketName: bucketName },
   });
-}
-
-/** Reads the local view. A new bucket of the same name is another bucket. */
-export function sourceOf(parts: ServiceParts, member: SnapshotBucket): SnapshotSource {
-  const bucket = snapshotPartsOf(parts).viewedBucket(member.name);
-  return bucket?.id === member.id
-    ? { bucket, isDeleted: false }
-    : { bucket: absentBucket(member), isDeleted: true };
 }
 
 export function noSuchSnapshot(reference: string): S3Error {

@@ -10,7 +10,7 @@ import { snapshotBucketName, type SnapshotBucket, type SnapshotRecord } from '..
 import { definedFields, type ServiceParts } from '../handler.ts';
 import { decodeToken, encodeToken } from '../listing/listing.ts';
 import { controls, type SnapshotCaller } from './caller.ts';
-import { findSnapshot, sourceOf } from './find-snapshot.ts';
+import { findSnapshot } from './find-snapshot.ts';
 import { snapshotPartsOf } from './snapshot-parts.ts';
 
 type Described = ReplyOf<'CreateSnapshot'>;
@@ -64,7 +64,7 @@ export function describeSnapshot(
     Buckets: buckets.slice(0, SNAPSHOT_BUCKETS_PER_PAGE_MAX).map((member) => ({
       Name: member.name,
       Alias: snapshotBucketName(member, number),
-      ...(sourceOf(parts, member).isDeleted && { Deleted: true }),
+      ...(snapshotPartsOf(parts).sourceOf(member).deleted !== undefined && { Deleted: true }),
     })),
   });
 }
@@ -89,7 +89,8 @@ function visibility(
     const reached = buckets.filter(({ name, account }) => (only ?? name) === name && caller.reaches(account));
     for (const member of reached) {
       if (verdicts.has(member.id)) continue;
-      verdicts.set(member.id, await caller.may('s3:ListSnapshots', sourceOf(parts, member).bucket));
+      const refusal = await caller.refusal('s3:ListSnapshots', snapshotPartsOf(parts).sourceOf(member));
+      verdicts.set(member.id, refusal === undefined);
     }
     return reached.filter(({ id }) => verdicts.get(id) === true);
   };

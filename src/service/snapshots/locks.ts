@@ -12,7 +12,7 @@ import type { SnapshotRecord } from '../../contracts/snapshots.ts';
 import { DAY_MS } from '../../platform/clock.ts';
 import type { ServiceParts } from '../handler.ts';
 import { controls, requireOnAll, type SnapshotCaller } from './caller.ts';
-import { noSuchSnapshot, sourceOf } from './find-snapshot.ts';
+import { noSuchSnapshot } from './find-snapshot.ts';
 import { snapshotPartsOf } from './snapshot-parts.ts';
 
 const TIME_WITH_ZONE = /^(\d{4}-\d\d-\d\d)T\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:\d\d)$/;
@@ -84,8 +84,7 @@ async function requireControl(
 ): Promise<void> {
   if (!controls(caller, account))
     throw new S3Error('AccessDenied', 'An operator took this snapshot. Ask an operator to change it.');
-  const sources = buckets.map((member) => sourceOf(parts, member).bucket);
-  await requireOnAll(caller, action, sources);
+  await requireOnAll(caller, action, buckets.map(snapshotPartsOf(parts).sourceOf));
 }
 
 function locked({ number, lockedUntil = '' }: SnapshotRecord, consequence: string): S3Error {

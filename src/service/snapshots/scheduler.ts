@@ -18,7 +18,6 @@ import type { CounterMetric, Metrics } from '../../platform/metrics.ts';
 import { isRefusal } from '../access/current-view.ts';
 import { definedFields, type ServiceParts } from '../handler.ts';
 import { operatorCaller, tenantCaller, type SnapshotCaller } from './caller.ts';
-import { sourceOf } from './find-snapshot.ts';
 import { deleteSnapshot } from './locks.ts';
 import { CLOCK_DIFFERENCE_MAX_MS, expiredSnapshots, isDue } from './schedule-rules.ts';
 import { snapshotPartsOf, type SnapshotParts } from './snapshot-parts.ts';
@@ -152,7 +151,8 @@ export class SnapshotScheduler {
 
   /** Deletes the expired snapshots, and returns the first refusal. */
   async #expire(schedule: ScheduleRecord, caller: SnapshotCaller): Promise<S3Error | undefined> {
-    const exists = (bucket: SnapshotBucket): boolean => !sourceOf(this.#parts, bucket).isDeleted;
+    const exists = (bucket: SnapshotBucket): boolean =>
+      this.#snapshots.sourceOf(bucket).deleted === undefined;
     const expired = (): ReturnType<typeof expiredSnapshots> =>
       this.#current(schedule) === undefined
         ? []
@@ -162,7 +162,7 @@ export class SnapshotScheduler {
       if (this.#stopping.signal.aborted) break;
       const isExpired = (): boolean => expired().some(({ number }) => number === snapshot.number);
       try {
-        await deleteSnapshot(this.#parts, caller, snapshot, isExpired);
+        await deleteSnapshot(this.#parts, expiring(caller), snapshot, isExpired);
       } catch (error) {
         if (!isS3Error(error) || !isRefusal(error)) throw error;
         // A snapshot that was locked or deleted meanwhile is no failure.
@@ -198,6 +198,17 @@ export class SnapshotScheduler {
     this.#failures.add(1, { code });
     this.#runtime.log.warn('a snapshot schedule failed', { code, ...fields });
   }
+}
+
+/**
+ * A schedule took its snapshots itself, so its creator's grant for the name of a bucket still lets it delete
+ * them after the bucket was deleted.
+ */
+function expiring(caller: SnapshotCaller): SnapshotCaller {
+  return {
+    ...caller,
+    refusal: (action, bucket) => caller.refusal(action, { ...bucket, deleted: undefined }),
+  };
 }
 
 function fieldsOf({ account, name }: ScheduleRecord): Readonly<Record<string, string>> {

@@ -6,6 +6,7 @@
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import type { BucketRecord } from '../../contracts/records.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
+import { absentBucket } from '../../contracts/snapshot-buckets.ts';
 import {
   SCHEDULES_MAX,
   SCHEDULES_PER_ACCOUNT_MAX,
@@ -17,7 +18,7 @@ import { SNAPSHOTS_PER_BUCKET_MAX, type SnapshotRecord } from '../../contracts/s
 import { identityOf } from '../access/access.ts';
 import { definedFields, invalidRequest, type ServiceParts } from '../handler.ts';
 import { decodeToken, encodeToken } from '../listing/listing.ts';
-import { absentBucket, controls, requireOnAll, type SnapshotCaller } from './caller.ts';
+import { controls, requireOnAll, type SnapshotCaller } from './caller.ts';
 import { isOverdue, lastRunOf } from './schedule-rules.ts';
 import { namesIn, resolveScope } from './scope.ts';
 import { snapshotPartsOf } from './snapshot-parts.ts';
@@ -192,8 +193,10 @@ export async function listSchedules(
   const snapshots = catalog.viewedAll();
   const visible: Described[] = [];
   for (const schedule of page) {
-    const verdicts = bucketsOf(caller, schedule, buckets).map((one) => caller.may('s3:ListSnapshots', one));
-    if ((await Promise.all(verdicts)).every(Boolean))
+    const refusals = bucketsOf(caller, schedule, buckets).map((one) =>
+      caller.refusal('s3:ListSnapshots', one),
+    );
+    if ((await Promise.all(refusals)).every((refusal) => refusal === undefined))
       visible.push(described(schedule, snapshots, parts.nowMs()));
   }
   const last = rest.length > page.length ? page.at(-1) : undefined;

@@ -9,7 +9,7 @@ import { S3Error } from '../../contracts/s3-errors.ts';
 import { requireBucketName } from '../access/access.ts';
 import { invalidRequest, type ServiceParts } from '../handler.ts';
 import { forkIncomplete } from '../restore/unfinished-fork.ts';
-import { controls, type SnapshotCaller } from './caller.ts';
+import { controls, denied, type SnapshotCaller } from './caller.ts';
 import { snapshotPartsOf } from './snapshot-parts.ts';
 
 export interface Scope {
@@ -51,11 +51,12 @@ export async function resolveScope(
   let problem = missing === undefined ? undefined : missingBucket(missing);
   const buckets: BucketRecord[] = [];
   for (const bucket of existing) {
-    const action = await firstDenied(caller, actions, bucket);
-    if (action === undefined && isUnfinishedFork(bucket)) problem ??= forkIncomplete(bucket);
-    else if (action === undefined) buckets.push(bucket);
     // The caller may not be allowed to know the names that it did not send.
-    else problem ??= denied(action, names === undefined ? 'every bucket of the account' : bucket.name);
+    const what = names === undefined ? 'every bucket of the account' : bucket.name;
+    const refusal = await firstDenied(caller, actions, bucket, what);
+    if (refusal !== undefined) problem ??= refusal;
+    else if (isUnfinishedFork(bucket)) problem ??= forkIncomplete(bucket);
+    else buckets.push(bucket);
   }
   return { buckets, problem };
 }
@@ -64,15 +65,15 @@ async function firstDenied(
   caller: SnapshotCaller,
   actions: readonly string[],
   bucket: BucketRecord,
-): Promise<string | undefined> {
-  for (const action of actions) if (!(await caller.may(action, bucket))) return action;
+  what: string,
+): Promise<S3Error | undefined> {
+  for (const action of actions) {
+    const refusal = await caller.refusal(action, bucket);
+    if (refusal !== undefined) return denied(refusal, what);
+  }
   return undefined;
 }
 
 function missingBucket(name: string): S3Error {
   return new S3Error('NoSuchBucket', `The bucket ${name} does not exist.`, { fields: { BucketName: name } });
-}
-
-function denied(action: string, what: string): S3Error {
-  return new S3Error('AccessDenied', `The caller needs ${action} on ${what}.`);
 }

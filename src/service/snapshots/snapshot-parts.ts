@@ -2,8 +2,9 @@
 
 import type { BucketRecord, ObjectRecord } from '../../contracts/records.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
+import type { SourceRecord } from '../../contracts/snapshot-buckets.ts';
 import type { ScheduleTable } from '../../contracts/snapshot-schedules.ts';
-import type { SnapshotRecord } from '../../contracts/snapshots.ts';
+import type { SnapshotBucket, SnapshotRecord } from '../../contracts/snapshots.ts';
 
 export interface ChangedKey {
   readonly key: string;
@@ -46,8 +47,8 @@ export interface SnapshotParts {
   readonly historyProblem: () => string | undefined;
   /** The buckets of all accounts in name order, with every change acknowledged before the call. */
   readonly allBuckets: () => Promise<readonly BucketRecord[]>;
-  /** By name, from the local view. */
-  readonly viewedBucket: (name: string) => BucketRecord | undefined;
+  /** From the local view. A new bucket of the same name is another bucket. */
+  readonly sourceOf: (covered: SnapshotBucket) => SourceRecord;
   /** The time by the clock of the metadata stream's leader. It costs a commit. */
   readonly streamTimeMs: () => Promise<number>;
 }

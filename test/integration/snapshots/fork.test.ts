@@ -166,7 +166,7 @@ test('a fork needs its permissions, and the right to read every object', async (
     await expect(bench.fork(request, user)).rejects.toThrow(missing);
   }
   await bench.deny(request.SourceBucket, { Action: 's3:GetObject', key: 'b' });
-  await expect(bench.fork(request)).rejects.toThrow(/denied for "b"/);
+  await expect(bench.fork(request)).rejects.toThrow(/s3:GetObject on "b".*Repeat the fork/);
   expect(await bench.base.read(request.Bucket, 'a')).toBe('ForkIncomplete');
   await bench.ask('DeleteBucketPolicy', { Bucket: request.SourceBucket });
   expect(await bench.fork(request, bench.userWith(...needed))).toMatchObject({ Objects: 3 });

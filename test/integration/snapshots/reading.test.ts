@@ -12,6 +12,7 @@ import { verifiableBytes } from '../../support/verifiable-bytes.ts';
 const ANONYMOUS = { account: undefined };
 const OTHER = { account: OTHER_ACCOUNT };
 const VERSIONED = { VersioningConfiguration: { Status: 'Enabled' } };
+const IN_SNAPSHOT = { Bool: { 'predastore:IsSnapshot': 'true' } };
 let bench: SnapshotReadBench;
 
 beforeAll(async () => {
@@ -222,7 +223,7 @@ describe('access to a snapshot', () => {
     await bench.put(Bucket, 'key', 'text');
     const { alias } = await bench.snapshot(Bucket);
     expect(await bench.read(alias, 'key', ANONYMOUS)).toBe('AccessDenied');
-    await putPolicy(Bucket, { Effect: 'Allow' });
+    await putPolicy(Bucket, { Effect: 'Allow', Condition: IN_SNAPSHOT });
     expect(await bench.read(alias, 'key', ANONYMOUS)).toBe('text');
     expect(await bench.read(alias, 'missing', ANONYMOUS)).toBe('AccessDenied');
     await bench.ask('PutBucketRequestPayment', {
@@ -261,7 +262,7 @@ describe('access to a snapshot', () => {
     });
   });
 
-  test('is not granted by an ACL that was withdrawn, or by that of a newer object', async () => {
+  test('is not granted by an ACL', async () => {
     const Bucket = await bench.newBucket({ ObjectOwnership: 'ObjectWriter' });
     const open = { ACL: 'public-read' };
     for (const key of ['kept', 'withdrawn', 'deleted', 'replaced']) await bench.put(Bucket, key, key, open);
@@ -269,8 +270,7 @@ describe('access to a snapshot', () => {
     await bench.ask('PutObjectAcl', { Bucket, Key: 'withdrawn', ACL: 'private' });
     await bench.ask('DeleteObject', { Bucket, Key: 'deleted' });
     await bench.put(Bucket, 'replaced', 'new', open);
-    expect(await bench.read(alias, 'kept', ANONYMOUS)).toBe('kept');
-    for (const key of ['withdrawn', 'deleted', 'replaced'])
+    for (const key of ['kept', 'withdrawn', 'deleted', 'replaced'])
       expect([await bench.read(alias, key, ANONYMOUS), await bench.read(alias, key)]).toEqual([
         'AccessDenied',
         key,
@@ -284,7 +284,7 @@ describe('access to a snapshot', () => {
     const tagged = (value) => ({ StringEquals: { 's3:ExistingObjectTag/is': value } });
     await putPolicy(
       Bucket,
-      { Effect: 'Allow', Condition: tagged('public') },
+      { Effect: 'Allow', Condition: { ...tagged('public'), ...IN_SNAPSHOT } },
       { Effect: 'Deny', Condition: tagged('secret') },
     );
     const { alias } = await bench.snapshot(Bucket);
@@ -298,7 +298,7 @@ describe('access to a snapshot', () => {
   test('of a deleted bucket is for the owning account, whoever has the name now', async () => {
     const Bucket = await bench.newBucket();
     await bench.put(Bucket, 'key', 'mine');
-    await putPolicy(Bucket, { Effect: 'Allow' });
+    await putPolicy(Bucket, { Effect: 'Allow', Condition: IN_SNAPSHOT });
     const { alias } = await bench.snapshot(Bucket);
     await bench.ask('DeleteObject', { Bucket, Key: 'key' });
     await bench.ask('DeleteBucket', { Bucket });
@@ -314,7 +314,8 @@ describe('access to a snapshot', () => {
     const principalArn = `arn:aws:iam::${ACCOUNT}:user/ann`;
     for (const [bucket, answer] of [
       ['another', 'AccessDenied'],
-      [Bucket, 'mine'],
+      [Bucket, 'AccessDenied'],
+      ['*', 'mine'],
     ]) {
       bench.services[1].policies.set(principalArn, [{ bucket, actions: ['s3:GetObject'] }]);
       expect(await bench.read(alias, 'key', { principalArn })).toBe(answer);
@@ -352,17 +353,16 @@ describe('access to a snapshot', () => {
   });
 
   test('follows the public access block of the source', async () => {
-    const Bucket = await bench.newBucket({ ObjectOwnership: 'ObjectWriter' });
-    await bench.put(Bucket, 'by-acl', 'text', { ACL: 'public-read' });
-    await bench.put(Bucket, 'by-policy', 'text');
-    await putPolicy(Bucket, { Effect: 'Allow', Resource: `arn:aws:s3:::${Bucket}/by-policy` });
+    const Bucket = await bench.newBucket();
+    await bench.put(Bucket, 'key', 'text');
+    await putPolicy(Bucket, { Effect: 'Allow', Condition: IN_SNAPSHOT });
     const { alias } = await bench.snapshot(Bucket);
-    const readsWith = async (PublicAccessBlockConfiguration) => {
+    const readWith = async (PublicAccessBlockConfiguration) => {
       await bench.ask('PutPublicAccessBlock', { Bucket, PublicAccessBlockConfiguration });
-      return Promise.all(['by-acl', 'by-policy'].map((key) => bench.read(alias, key, ANONYMOUS)));
+      return bench.read(alias, 'key', ANONYMOUS);
     };
-    expect(await readsWith({ IgnorePublicAcls: true })).toEqual(['AccessDenied', 'text']);
-    expect(await readsWith({ RestrictPublicBuckets: true })).toEqual(['text', 'AccessDenied']);
+    expect(await readWith({ IgnorePublicAcls: true })).toBe('text');
+    expect(await readWith({ RestrictPublicBuckets: true })).toBe('AccessDenied');
   });
 
   test('follows the policy of a VPC endpoint, which names the source', async () => {
