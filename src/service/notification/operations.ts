@@ -2,10 +2,13 @@
 // them, and reading an empty one is not an error.
 
 import { createHash } from 'node:crypto';
+import { unescape } from 'node:querystring';
+import { requireListing } from '../access/sent-keys.ts';
 import { onBucket, storeSetting } from '../bucket-settings.ts';
 import type { ServiceParts } from '../handler.ts';
-import type { NotificationSettings } from '../../contracts/bucket-settings.ts';
+import type { NotificationFilter, NotificationSettings } from '../../contracts/bucket-settings.ts';
 import { invalidArgument, S3Error } from '../../contracts/s3-errors.ts';
+import { webhookNameOf } from '../../contracts/webhooks.ts';
 import { NOTIFICATIONS_MAX, RULE_ID_CHARACTERS_MAX } from '../../core/limits.ts';
 import type { RequestOf } from '../../contracts/operations.ts';
 import { requireUsableWebhooks, type WebhookSource } from './webhook-operations.ts';
@@ -16,9 +19,11 @@ export const notificationOperations = (parts: ServiceParts & WebhookSource) =>
       const { EventBridgeConfiguration: everything, ...targets } = settings?.notification ?? {};
       return everything === undefined ? targets : { ...targets, EventBridgeConfiguration: {} };
     },
-    PutBucketNotificationConfiguration: (bucket, request) => {
+    PutBucketNotificationConfiguration: async (bucket, request, call) => {
       const notification = checkedNotification(request.NotificationConfiguration);
       requireUsableWebhooks(parts, bucket.account, notification);
+      for (const prefix of webhookPrefixesOf(notification))
+        await requireListing(parts, call, bucket, { sender: 'A webhook target', prefix });
       const isEmpty = Object.keys(notification).length === 0;
       return storeSetting(parts, bucket, 'notification', isEmpty ? undefined : notification);
     },
@@ -147,8 +152,18 @@ function sharesKeys(a: GivenTarget, b: GivenTarget): boolean {
   );
 }
 
-function ruleOf({ Filter }: GivenTarget, name: string): string {
+function ruleOf({ Filter }: { readonly Filter?: NotificationFilter }, name: string): string {
   return Filter?.Key?.FilterRules?.find((rule) => rule.Name.toLowerCase() === name)?.Value ?? '';
+}
+
+/** The prefixes of the keys that webhooks would receive. A filter matches both literally and URL-decoded. */
+function webhookPrefixesOf(notification: NotificationSettings): ReadonlySet<string> {
+  const { TopicConfigurations = [], QueueConfigurations = [] } = notification;
+  const prefixes = [
+    ...TopicConfigurations.filter(({ TopicArn }) => webhookNameOf(TopicArn) !== undefined),
+    ...QueueConfigurations.filter(({ QueueArn }) => webhookNameOf(QueueArn) !== undefined),
+  ].map((target) => ruleOf(target, 'prefix'));
+  return new Set(prefixes.flatMap((prefix) => [prefix, unescape(prefix.replaceAll('+', ' '))]));
 }
 
 /** The id is deterministic, so that a repeated request changes nothing. */

@@ -1,8 +1,8 @@
 // Authorizes the callers that configure replication and those that send replicas.
 //
 // A rule belongs to its bucket and outlives the key that installed it. The caller of PutBucketReplication
-// must therefore be able to read and decrypt everything that the rule can ever copy, including objects and
-// KMS keys that are created later.
+// must therefore be able to list, read and decrypt everything that the rule can ever copy, including objects
+// and KMS keys that are created later. A replica has the tags of its original, so those count too.
 
 import { authorize, type AccessRequest, type EndpointCheck } from '../../auth/authorize.ts';
 import { accountOfArn, type Identity } from '../../auth/identity.ts';
@@ -23,11 +23,17 @@ import {
   type BucketRequest,
   type KeyRequest,
 } from '../access/access.ts';
+import { requireListing } from '../access/sent-keys.ts';
 import type { ServiceParts } from '../handler.ts';
 import { requestValuesOf } from '../access/request-values.ts';
 import { namesAction } from '../../auth/policy/statement.ts';
 
-const READ_ACTIONS = ['s3:GetObject', 's3:GetObjectVersion'];
+const READ_ACTIONS = [
+  's3:GetObject',
+  's3:GetObjectVersion',
+  's3:GetObjectTagging',
+  's3:GetObjectVersionTagging',
+];
 const WRITE_ACTIONS = ['s3:putobject', 's3:deleteobject'];
 const EXISTING_TAG = 's3:existingobjecttag/';
 /** Condition keys whose value depends on the object or on its KMS key. */
@@ -55,7 +61,10 @@ export async function requireInstaller(
   const installer = { identity, values, bucket, endpoint };
   requireRole(installer, role);
   const enabled = rules.filter(({ Status }) => Status === 'Enabled');
-  for (const rule of enabled) requireRead(parts, installer, rule);
+  for (const rule of enabled) {
+    requireRead(parts, installer, rule);
+    await requireListing(parts, call, bucket, { sender: 'A replication rule', prefix: prefixOf(rule) });
+  }
   if (enabled.some((rule) => rule.SourceSelectionCriteria?.SseKmsEncryptedObjects?.Status === 'Enabled'))
     requireDecrypt(installer, parts.region);
   return account;

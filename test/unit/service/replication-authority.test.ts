@@ -260,10 +260,11 @@ describe('sites that are added at run time', () => {
 });
 
 describe('the installer of a rule', () => {
-  const configure = allow('s3:PutReplicationConfiguration');
+  const configure = allow(['s3:PutReplicationConfiguration', 's3:ListBucket']);
   const ALL = allow(['s3:*', 'kms:*']);
   const under = (Prefix) => ({ Filter: { Prefix } });
   const tagged = { Condition: { StringEquals: { 's3:ExistingObjectTag/class': 'open' } } };
+  const notInA = { Condition: { StringNotLike: { 's3:prefix': 'a/*' } } };
   const KMS = {
     SourceSelectionCriteria: { SseKmsEncryptedObjects: { Status: 'Enabled' } },
     Destination: { Bucket: 'arn:aws:s3:::there', EncryptionConfiguration: { ReplicaKmsKeyID: 'alias/k' } },
@@ -316,6 +317,9 @@ describe('the installer of a rule', () => {
     ],
     ['names no bucket', [ALL], { Destination: { Bucket: 'arn:aws:s3:::-' } }, 'InvalidArgument'],
     ['is denied by tag', [ALL, deny('s3:Get*', '*', tagged)], {}, 'AccessDenied'],
+    ['cannot read tags', [allow(['s3:GetObject', 's3:GetObjectVersion'])], {}, 'AccessDenied'],
+    ['cannot list the prefix', [ALL, deny('s3:ListBucket', '*', notInA)], under('b/'), 'AccessDenied'],
+    ['can list the prefix', [ALL, deny('s3:ListBucket', '*', notInA)], under('a/'), 'ok'],
     ['can decrypt', [ALL], KMS, 'ok'],
     ['cannot decrypt', [allow('s3:*')], KMS, 'AccessDenied'],
     ['can decrypt with one key', [allow('s3:*'), allow('kms:Decrypt', oneKey)], KMS, 'AccessDenied'],
