@@ -10,6 +10,7 @@
 //   C4. `subscribe` logs and drops a message whose handler throws. An exception that reached the library
 //       would stop its read loop, and any sender can make header parsing throw.
 //   C5. On a shared system, `subscribe` drops a message whose reply subject is not allowed there.
+//   C6. Tenants' messages never share a connection with control messages: `openPaced` opens a separate bus.
 
 import {
   credsAuthenticator,
@@ -76,7 +77,9 @@ export interface BusOptions {
   readonly inboxPrefix?: string;
   /** How long the first connection may take, all attempts together. */
   readonly connectTimeoutMs?: number;
-  /** For a NATS system that is not the cluster's own. Reads from it are paced (read-pacer.ts). */
+  /** For connections that untrusted senders reach (read-pacer.ts). */
+  readonly isPaced?: true;
+  /** For a NATS system that is not the cluster's own. */
   readonly shared?: {
     /** A peer may have us publish only to subjects that begin with one of these. */
     readonly replyPrefixes: readonly string[];
@@ -160,7 +163,7 @@ export class BusConnection {
     return this.#connected;
   }
 
-  /** Whether the server of a shared system has left much unread. */
+  /** Whether the server of a paced connection has left much unread. */
   get isBacklogged(): boolean {
     return this.#pacing.pacer?.isBacklogged === true;
   }
@@ -334,6 +337,7 @@ export class Bus {
   readonly log: Logger;
   readonly #options: BusOptions;
   readonly #bulk = new Set<BusConnection>();
+  readonly #paced: Bus[] = [];
   #closed = false;
 
   constructor(control: BusConnection, options: BusOptions) {
@@ -356,15 +360,38 @@ export class Bus {
     return connection;
   }
 
+  /** Another bus to the same servers, whose reads are paced. It moves and closes together with this one. */
+  async openPaced(purpose: string): Promise<Bus> {
+    const options = this.#options;
+    const bus = await connectBus({
+      ...options,
+      name: `${options.name} ${purpose}`,
+      isPaced: true,
+      get servers() {
+        return options.servers;
+      },
+    });
+    if (this.#closed) {
+      await bus.close();
+      throw new PredastoreError('store-closed', 'the bus is closed');
+    }
+    this.#paced.push(bus);
+    return bus;
+  }
+
+  #connections(): readonly BusConnection[] {
+    return [this.control, ...this.#bulk, ...this.#paced.flatMap((bus) => bus.#connections())];
+  }
+
   /** Makes the current `servers` of the options the ones to reconnect to. No connection is interrupted. */
   refreshServers(): void {
-    for (const { nats } of [this.control, ...this.#bulk])
+    for (const { nats } of this.#connections())
       if (!nats.isClosed()) nats.setServers([...this.#options.servers]);
   }
 
   /** The connections to a server whose name `isWanted` rejects. */
   connectionsOutside(isWanted: (serverName: string) => boolean): readonly BusConnection[] {
-    return [this.control, ...this.#bulk].filter(
+    return this.#connections().filter(
       ({ connected, nats: { info } }) => connected && info !== undefined && !isWanted(info.server_name),
     );
   }
@@ -372,7 +399,7 @@ export class Bus {
   /** Closes every connection. Servers and clients on the bus are stopped before. */
   async close(): Promise<void> {
     this.#closed = true;
-    await Promise.all([...this.#bulk].map((connection) => connection.close()));
+    await Promise.all([...this.#bulk, ...this.#paced].map((opened) => opened.close()));
     await this.control.close();
   }
 }
@@ -411,10 +438,13 @@ async function openConnection(options: BusOptions, wire?: ChunkWire): Promise<Bu
 }
 
 async function connectOnce(options: BusOptions, wire?: ChunkWire): Promise<BusConnection> {
-  const { shared, clock } = options;
+  const { shared, isPaced, clock } = options;
   const pacing: Pacing = {};
   const onSocket = (pacer: ReadPacer): void => void (pacing.pacer = pacer);
-  const guards = shared && { checkServer: shared.checkServer, pacing: { clock, onSocket } };
+  const guards = {
+    ...(shared && { checkServer: shared.checkServer }),
+    ...(isPaced && { pacing: { clock, onSocket } }),
+  };
   return new BusConnection(
     await connectWired({ ...connectionOptions(options), ...guards }, wire),
     options,

@@ -87,3 +87,8 @@ export function natsEncrypted(config: Pick<Config, 'nodes' | 'nats'>): boolean {
   if (servers.length === 0) return false;
   return config.nats.embeddedTls ?? servers.some(({ natsServer }) => !isLoopback(natsServer.host));
 }
+
+/** Never with external servers, where anyone might publish to the subjects of a login. */
+export function hasNatsLogins({ nats }: Pick<Config, 'nats'>): boolean {
+  return nats.logins && nats.urls.length === 0;
+}

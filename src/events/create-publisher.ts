@@ -1,6 +1,6 @@
 // Assembles the publisher of bucket events from a connection and the metadata.
 
-import type { BusConnection } from '../bus/connection.ts';
+import type { Bus, BusConnection } from '../bus/connection.ts';
 import { KvBucket } from '../bus/jetstream/kv-bucket.ts';
 import { StreamAdmin } from '../bus/jetstream/stream-admin.ts';
 import type { NodeId } from '../core/ids.ts';
@@ -13,14 +13,14 @@ export interface PublisherPlan {
   readonly connection: BusConnection;
   readonly self: NodeId;
   readonly replicas: number;
-  /** The NATS servers are embedded, so tenants can log in. */
-  readonly hasLogins: boolean;
+  /** Set if tenants can log in to the servers of this bus. */
+  readonly loginBus?: Bus | undefined;
   readonly metadata: Pick<MetadataPlane, 'buckets' | 'leases' | 'localSequence'>;
   readonly webhooks: WebhookSink;
 }
 
 export function createPublisher(
-  { connection, self, replicas, hasLogins, metadata, webhooks }: PublisherPlan,
+  { connection, self, replicas, loginBus, metadata, webhooks }: PublisherPlan,
   { clock, random, log, metrics }: Pick<EventPublisherParts, 'clock' | 'random' | 'log' | 'metrics'>,
 ): EventPublisher {
   const values = new KvBucket({ connection, settings: leaseSettings(replicas), clock, random });
@@ -32,7 +32,7 @@ export function createPublisher(
     holds: metadata.leases.holds,
     localSequence: () => metadata.localSequence,
     lease: new LeaderLease({ values, clock, holder }),
-    events: new EventLog(connection, replicas, hasLogins),
+    events: new EventLog(connection, replicas, loginBus),
     webhooks,
     clock,
     random,

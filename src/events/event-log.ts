@@ -4,8 +4,9 @@
 // so a consumer that falls too far behind loses events but never blocks writes.
 //
 // Logins cannot read the stream. Each event is published again for them, and that copy is not stored.
+// The copies have a connection of their own, because NATS delays the publisher for a slow subscriber.
 
-import type { BusConnection } from '../bus/connection.ts';
+import type { Bus, BusConnection } from '../bus/connection.ts';
 import { StreamAdmin, type StreamSettings } from '../bus/jetstream/stream-admin.ts';
 import { StreamClient } from '../bus/jetstream/stream-client.ts';
 import { EVENTS_AGE_MAX_MS, EVENTS_BYTES_MAX, METADATA_REQUEST_TIMEOUT_MS } from '../core/limits.ts';
@@ -30,11 +31,12 @@ export class EventLog {
   readonly #connection: BusConnection;
   readonly #replicas: number;
   readonly #client: StreamClient;
-  readonly #hasLogins: boolean;
+  readonly #loginBus: Bus | undefined;
+  #toLogins: Promise<Bus> | undefined;
   #opened = false;
 
-  constructor(connection: BusConnection, replicas: number, hasLogins = false) {
-    this.#hasLogins = hasLogins;
+  constructor(connection: BusConnection, replicas: number, loginBus?: Bus) {
+    this.#loginBus = loginBus;
     this.#connection = connection;
     this.#replicas = replicas;
     this.#client = new StreamClient(connection, EVENT_STREAM);
@@ -43,14 +45,23 @@ export class EventLog {
   /** On a quorum of disks when it resolves; rejects when that is not known. */
   async publish({ subject, accountSubject, messageId, document }: OutgoingEvent): Promise<void> {
     await this.#open();
+    const toLogins = await this.#loginConnection();
     const payload = Buffer.from(JSON.stringify(document));
     const outcome = await this.#client.append({ subject, messageId, payload }, METADATA_REQUEST_TIMEOUT_MS);
     if (outcome.kind === 'stored') {
-      if (this.#hasLogins) this.#connection.publish(accountSubject, payload);
+      if (toLogins?.isBacklogged === false) toLogins.publish(accountSubject, payload);
       return;
     }
     const reason = outcome.kind === 'unanswered' ? outcome.reason : outcome.kind;
     throw new PredastoreError('metadata-unavailable', `an event was not stored: ${reason}`);
+  }
+
+  async #loginConnection(): Promise<BusConnection | undefined> {
+    this.#toLogins ??= this.#loginBus?.openPaced('tenant events').catch((error: unknown) => {
+      this.#toLogins = undefined;
+      throw error;
+    });
+    return (await this.#toLogins)?.control;
   }
 
   async #open(): Promise<void> {

@@ -17,7 +17,7 @@ export interface AccessKeyLogin {
 export const TOKEN_SEPARATOR = ':';
 /** NATS tells a client no reason. */
 export const REFUSAL_CAUSES =
-  'The access key may be wrong, expired or revoked, or lack its session token. Keys of Spinifex cannot log in, external NATS servers need their own credentials, and every node must be upgraded. The log of the NATS server has the reason';
+  'The access key may be wrong, expired or revoked, or lack its session token. Keys of Spinifex cannot log in, external NATS servers need their own credentials, every node must be upgraded, and [nats] logins must not be false. The log of the NATS server has the reason';
 
 /** As `natsServerName` writes it. */
 const EMBEDDED_NAME = /^predastore-\d/;

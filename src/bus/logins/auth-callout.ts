@@ -1,5 +1,5 @@
 // Speaks the auth callout protocol of NATS (ADR-26) with the one server that a system connection is attached
-// to, and lists and closes that server's connections.
+// to, lists and closes that server's connections, and lists the routes between servers.
 
 import { sign } from 'node:crypto';
 import type { AuthorizationRequest, ClaimsData, KeyPair } from '@nats-io/jwt';
@@ -23,6 +23,32 @@ export interface ConnectionId {
   readonly server: string;
   readonly cid: number;
 }
+
+/** Byte counts are those of the client, since it connected. */
+export interface ConnectionState {
+  readonly subscriptions: number;
+  readonly sent: number;
+  readonly received: number;
+  /** What the server holds because the client has not read it. */
+  readonly unread: number;
+}
+
+/** A connection from one server to another. */
+export interface Route {
+  readonly id: string;
+  /** The id of the other server. */
+  readonly to: string;
+  readonly pendingBytes: number;
+  readonly receivedBytes: number;
+}
+
+type Counters<Name extends string> = Readonly<Record<Name, number>>;
+type ListedConnection = Counters<'cid' | 'subscriptions' | 'in_bytes' | 'out_bytes' | 'pending_bytes'>;
+type ListedRoute = Counters<'rid' | 'pending_size' | 'in_bytes'> & {
+  readonly remote_id: string;
+  /** Set if the route is dedicated to one account. */
+  readonly account?: string;
+};
 
 /** A client that waits to be admitted. */
 export interface LoginAttempt {
@@ -64,14 +90,38 @@ export class AuthCallout {
     await this.#system.nats.flush();
   }
 
-  /** Returns a lookup of a connection's number of subscriptions, which is undefined if it is closed. */
-  async listConnections(): Promise<(connection: ConnectionId) => number | undefined> {
-    const own = this.#system.nats.info?.server_id ?? '';
+  get id(): string {
+    return this.#system.nats.info?.server_id ?? '';
+  }
+
+  /** Returns a lookup of a connection's state, which is undefined if it is closed. */
+  async listConnections(): Promise<(connection: ConnectionId) => ConnectionState | undefined> {
+    const own = this.id;
     const { connections } = (await this.#ask(own, 'CONNZ', { limit: LISTED_MAX })) as {
-      readonly connections: readonly { readonly cid: number; readonly subscriptions: number }[];
+      readonly connections: readonly ListedConnection[];
     };
-    const counts = new Map(connections.map(({ cid, subscriptions }) => [cid, subscriptions]));
-    return ({ server, cid }) => (server === own ? counts.get(cid) : undefined);
+    const states = new Map(
+      connections.map(
+        ({ cid, subscriptions, in_bytes: sent, out_bytes: received, pending_bytes: unread }) => [
+          cid,
+          { subscriptions, sent, received, unread },
+        ],
+      ),
+    );
+    return ({ server, cid }) => (server === own ? states.get(cid) : undefined);
+  }
+
+  /** The routes of `server` that can carry the messages of logins. */
+  async listRoutes(server: string): Promise<readonly Route[]> {
+    const { routes } = (await this.#ask(server, 'ROUTEZ', {})) as { readonly routes: readonly ListedRoute[] };
+    return routes
+      .filter(({ account }) => account === undefined)
+      .map((route) => ({
+        id: `${server} ${route.rid}`,
+        to: route.remote_id,
+        pendingBytes: route.pending_size,
+        receivedBytes: route.in_bytes,
+      }));
   }
 
   /** The next `listConnections` shows whether it has worked. */

@@ -33,7 +33,6 @@ import {
   type HeaderMap,
 } from './envelope.ts';
 import type { AcceptHeader, BodyHeader, GrantHeader } from '../../contracts/messages.ts';
-import type { BulkLink } from '../body/bulk-link.ts';
 import { ownerOf } from '../logins/login-subjects.ts';
 import { LazyBytes } from '../body/lazy-bytes.ts';
 import type { CallContext, OperationCall, OperationReply } from './operation.ts';
@@ -141,10 +140,6 @@ export class OperationExchange {
     this.#context = checked instanceof Promise ? await checked : checked;
   }
 
-  #link(): Promise<BulkLink> {
-    return (this.#login === undefined ? this.#parts.bulk : this.#parts.loginBulk).get();
-  }
-
   async #readCall({ admission }: Permit): Promise<OperationCall> {
     const { description } = this.#operation;
     const { takesBody, name } = description;
@@ -201,7 +196,7 @@ export class OperationExchange {
 
   /** Creates the receiver for the request body and sends the grant to the caller. */
   async #grant(body: RequestBody & { kind: 'stream' }): Promise<BodyReceiver> {
-    const link = await this.#link();
+    const link = await this.#parts.bulk.get();
     const { shape, release } = link.receiving.take(this.#context.accountId, link.shape);
     let receiver: BodyReceiver;
     const ticket = this.#ticketFor({
@@ -299,7 +294,7 @@ export class OperationExchange {
     let window: StreamWindow | undefined;
     let ticket: GrantedTicket | undefined;
     try {
-      const link = await this.#link();
+      const link = await this.#parts.bulk.get();
       window = link.offering.take(this.#context.accountId, link.shape);
       sender = new BodySender(link, body, 'receiver', { shape: window.shape, login: this.#login });
       const taker = sender;

@@ -4,6 +4,7 @@ import type { MsgHdrs } from '@nats-io/transport-node';
 import type { Admission } from '../../admission/admission.ts';
 import type { BodyAdmission } from '../../core/body-admission.ts';
 import type { LazyBulkLink } from '../body/bulk-link.ts';
+import type { Sender } from '../logins/floods.ts';
 import type { HeaderMap } from './envelope.ts';
 import type { CallContext, OperationHandler } from './operation.ts';
 import type { TicketRegistry } from '../body/ticket-registry.ts';
@@ -53,8 +54,6 @@ export interface ServerParts {
   /** Bounds the checks of callers, which come before admission because admission needs the account. */
   readonly callerChecks: Limiter;
   readonly bulk: LazyBulkLink;
-  /** For the body streams of logins. */
-  readonly loginBulk: LazyBulkLink;
   /** Undefined if direct transfers over QUIC are disabled. */
   readonly tickets: TicketRegistry | undefined;
   /** Absent: callers are who their headers say. */
@@ -63,7 +62,7 @@ export interface ServerParts {
   maxPayloadBytes(): number;
   allowsReplyTo(subject: string): boolean;
   newRequestId(): string;
-  /** Publishes on the control connection; a reply that cannot be sent is logged, not thrown. */
+  /** Publishes on the connection of the request; a reply that cannot be sent is logged, not thrown. */
   publish(subject: string, payload: Uint8Array | string, headers: MsgHdrs): void;
 }
 
@@ -80,6 +79,8 @@ export interface UncheckedCall {
 /** Returns the caller of a request on the subjects of a login; throws an S3Error if it is invalid. */
 export interface LoginCallers {
   callerOf(login: string, call: UncheckedCall): Promise<CallContext>;
+  /** Until this node has checked the login, the login stands in for its account. */
+  senderOf(login: string): Sender;
 }
 
 /** Returns the caller; throws an S3Error for an identity that is not proven. */

@@ -12,7 +12,8 @@
 //   O6. While `cannotServe` returns a reason, the node leaves the queue groups of user operations, so NATS
 //       routes those requests to other nodes. It still serves admin operations and its node-specific
 //       subjects.
-//   O7. The subjects of logins are served only with `logins`, and only for user operations.
+//   O7. The subjects of logins are served only with `logins`, and only for user operations. Their
+//       requests, replies and bodies have paced connections that carry nothing else.
 //   O8. With `held`, a request above its limits gets SlowDown before anything of it is parsed.
 
 import type { Msg, MsgHdrs, Subscription } from '@nats-io/transport-node';
@@ -36,7 +37,7 @@ import { Limiter } from '../../platform/limiter.ts';
 import { LATENCY_BUCKETS_S, noMetrics, type HistogramMetric, type Metrics } from '../../platform/metrics.ts';
 import { settled, supervise } from '../../platform/supervise.ts';
 import { isReplySubject } from '../body/body-stream.ts';
-import { LazyBulkLink } from '../body/bulk-link.ts';
+import { LazyBulkLink, type LoginMeter } from '../body/bulk-link.ts';
 import {
   type CallerCheck,
   isAdminOperation,
@@ -44,10 +45,11 @@ import {
   type ServedOperation,
   type ServerParts,
 } from './operation-parts.ts';
-import type { Bus } from '../connection.ts';
+import type { Bus, BusConnection } from '../connection.ts';
+import { BacklogMeter, reportFlood } from '../logins/floods.ts';
 import { LOGIN_STREAMS, ownerOf, requestSubjectOf } from '../logins/login-subjects.ts';
 import { callDirectly, type DirectCalls, type DirectOptions, type DirectReply } from './direct-call.ts';
-import type { HeldRequests } from './held-requests.ts';
+import { HeldRequests, LOGIN_LIMITS, sizeOf } from './held-requests.ts';
 import { MicroService, type EndpointStats } from './micro-service.ts';
 import { OperationExchange } from './operation-exchange.ts';
 import { Sweep } from '../sweep.ts';
@@ -91,9 +93,19 @@ interface Listening {
   readonly stats: EndpointStats;
 }
 
+/** A connection on which requests arrive and are answered. */
+interface Channel {
+  readonly connection: BusConnection;
+  readonly parts: ServerParts;
+  readonly held: HeldRequests | undefined;
+  readonly count?: ReturnType<LoginMeter>;
+}
+
 export class OperationServer implements DirectCalls {
   readonly #options: OperationServerOptions;
   readonly #parts: ServerParts;
+  readonly #main: Channel;
+  #logins: Channel | undefined;
   readonly #exchanges = new Set<OperationExchange>();
   readonly #subscriptions: Subscription[] = [];
   /** The queue subscriptions of user operations; undefined while the node has left them. */
@@ -117,15 +129,15 @@ export class OperationServer implements DirectCalls {
       operators: new Limiter(ADMIN_OPERATIONS_RUNNING_MAX, ADMIN_OPERATIONS_WAITING_MAX, wait),
       callerChecks: new Limiter(OPERATIONS_RUNNING_MAX, CALLS_PENDING_MAX, wait),
       bulk: new LazyBulkLink(bus, `s3.io.${node}`),
-      loginBulk: new LazyBulkLink(bus, `${LOGIN_STREAMS}.${node}`),
       tickets: options.tickets,
       callers: options.callers,
-      logins: options.logins,
+      logins: undefined,
       maxPayloadBytes: () => bus.control.maxPayloadBytes,
       allowsReplyTo: (subject) => bus.control.allowsReplyTo(subject),
       newRequestId: () => bus.random.bytes(8).toString('hex').toUpperCase(),
-      publish: (subject, payload, headers) => this.#publish(subject, payload, headers),
+      publish: (subject, payload, headers) => this.#publish(bus.control, subject, payload, headers),
     };
+    this.#main = { connection: bus.control, parts: this.#parts, held: options.held };
     this.#sweep = new Sweep(bus.clock, SWEEP_MS, (nowMs) => this.#sayAlive(nowMs));
     const untilCheckMs = (): number => untilTickMs(bus.clock, SERVING_CHECK_MS);
     this.#servingCheck = new Sweep(bus.clock, untilCheckMs, () => {
@@ -186,11 +198,43 @@ export class OperationServer implements DirectCalls {
 
   /** Begins to listen; resolves when the server knows every subscription. */
   async start(): Promise<void> {
+    const { logins } = this.#options;
+    this.#logins = logins && (await this.#openLoginChannel(logins));
     for (const operation of this.#options.operations) this.#listen(operation);
     this.#updateQueueGroups();
     if (this.#options.cannotServe !== undefined) this.#servingCheck.start();
     this.#service.start();
-    await this.#options.bus.control.nats.flush();
+    await Promise.all(this.#channels().map(({ connection }) => connection.nats.flush()));
+  }
+
+  async #openLoginChannel(logins: LoginCallers): Promise<Channel> {
+    const { bus: own, node, metrics = noMetrics } = this.#options;
+    const bus = await own.openPaced('tenants');
+    const meter: LoginMeter = ({ nats }) => {
+      const backlog = new BacklogMeter(
+        () => nats.flush(),
+        (flood) => reportFlood(own.control, flood),
+      );
+      return (login, bytes) => backlog.count(logins.senderOf(login), bytes);
+    };
+    const refused = metrics.counter(
+      'predastore_nats_login_refused_total',
+      'Requests of NATS logins that got SlowDown because the node held too many of their account',
+    );
+    const wait = { clock: bus.clock, waitMaxMs: OPERATION_WAIT_MAX_MS };
+    const parts: ServerParts = {
+      ...this.#parts,
+      logins,
+      callerChecks: new Limiter(OPERATIONS_RUNNING_MAX, CALLS_PENDING_MAX, wait),
+      bulk: new LazyBulkLink(bus, `${LOGIN_STREAMS}.${node}`, meter),
+      publish: (subject, payload, headers) => this.#publish(bus.control, subject, payload, headers),
+    };
+    const held = new HeldRequests(refused, LOGIN_LIMITS);
+    return { connection: bus.control, parts, held, count: meter(bus.control) };
+  }
+
+  #channels(): readonly Channel[] {
+    return this.#logins === undefined ? [this.#main] : [this.#main, this.#logins];
   }
 
   /**
@@ -210,14 +254,16 @@ export class OperationServer implements DirectCalls {
     await settledWithin(clock, rest(), drained);
     this.#options.endLongPolls?.();
     await settledWithin(clock, rest(), this.#idle());
-    for (const { opened: link } of [this.#parts.bulk, this.#parts.loginBulk]) {
+    for (const { parts } of this.#channels()) {
+      const link = parts.bulk.opened;
       if (link === undefined) continue;
       await settledWithin(clock, rest(), link.idle());
       link.abortAll(new PredastoreError('store-closed', 'the node is shutting down'));
     }
-    const { control } = this.#options.bus;
-    await control.outbox.turn();
-    await settledWithin(clock, rest(), control.nats.flush());
+    for (const { connection } of this.#channels()) {
+      await connection.outbox.turn();
+      await settledWithin(clock, rest(), connection.nats.flush());
+    }
     this.#sweep.stop();
   }
 
@@ -235,7 +281,7 @@ export class OperationServer implements DirectCalls {
     if (!isShared(operation)) this.#subscriptions.push(...this.#subscribeGeneral(listening));
     if (this.#options.generalSubjectsOnly === true) return;
     const own = subjectAtNode(description, this.#options.node);
-    this.#subscriptions.push(this.#subscribe(own, undefined, listening));
+    this.#subscriptions.push(this.#subscribe(this.#main, own, undefined, listening));
   }
 
   #updateQueueGroups(): void {
@@ -265,27 +311,34 @@ export class OperationServer implements DirectCalls {
   #subscribeGeneral(listening: Listening): readonly Subscription[] {
     const { subject, aliases } = listening.operation.description;
     const queue = this.#queueGroupOf(listening.operation);
-    const servesLogins = this.#options.logins !== undefined && isShared(listening.operation);
-    const ofLogins = servesLogins ? [requestSubjectOf('*', subject)] : [];
-    return [subject, ...aliases, ...ofLogins].map((name) => this.#subscribe(name, queue, listening));
+    const general = [subject, ...aliases].map((name) => this.#subscribe(this.#main, name, queue, listening));
+    if (this.#logins === undefined || !isShared(listening.operation)) return general;
+    return [...general, this.#subscribe(this.#logins, requestSubjectOf('*', subject), queue, listening)];
   }
 
-  #subscribe(subject: string, queue: string | undefined, listening: Listening): Subscription {
-    return this.#options.bus.control.subscribe(subject, {
+  #subscribe(
+    channel: Channel,
+    subject: string,
+    queue: string | undefined,
+    listening: Listening,
+  ): Subscription {
+    return channel.connection.subscribe(subject, {
       ...(queue === undefined ? {} : { queue }),
-      onMessage: (msg) => this.#receive(listening, msg),
+      onMessage: (msg) => this.#receive(channel, listening, msg),
       onError: (error) => this.#parts.log.error('a subscription failed', { subject, error }),
     });
   }
 
-  #receive(listening: Listening, msg: Msg): void {
-    if (!isReplySubject(msg.reply, ownerOf(msg.subject))) {
+  #receive({ parts, held, count }: Channel, listening: Listening, msg: Msg): void {
+    const login = ownerOf(msg.subject);
+    if (login !== undefined) count?.(login, sizeOf(msg));
+    if (!isReplySubject(msg.reply, login)) {
       this.#parts.log.debug('a request without a usable reply subject was dropped', { subject: msg.subject });
       return;
     }
-    const exchange = new OperationExchange(this.#parts, listening.operation, msg, msg.reply);
-    const { held } = this.#options;
-    const release = held?.tryHold(msg, listening.operation.description.longPoll === true);
+    const exchange = new OperationExchange(parts, listening.operation, msg, msg.reply);
+    const account = login === undefined ? undefined : parts.logins?.senderOf(login).account;
+    const release = held?.tryHold(msg, listening.operation.description.longPoll === true, account);
     if (held !== undefined && release === undefined) {
       listening.stats.record(0, exchange.refuse(TOO_MANY));
       return;
@@ -306,12 +359,11 @@ export class OperationServer implements DirectCalls {
     }
   }
 
-  #publish(subject: string, payload: Uint8Array | string, headers: MsgHdrs): void {
-    const { control } = this.#options.bus;
-    if (!control.connected) return;
-    control.outbox.post(() => {
+  #publish(on: BusConnection, subject: string, payload: Uint8Array | string, headers: MsgHdrs): void {
+    if (!on.connected) return;
+    on.outbox.post(() => {
       try {
-        control.nats.publish(subject, payload, { headers });
+        on.nats.publish(subject, payload, { headers });
       } catch (error) {
         this.#parts.log.error('a reply could not be sent', { subject, error });
       }

@@ -103,7 +103,7 @@ export class SharedSystem {
   async #run(): Promise<void> {
     const { connect, replyPrefixes } = this.#options;
     const { signal } = this.#stopping;
-    const options = { ...connect, shared: { replyPrefixes, checkServer } };
+    const options: BusOptions = { ...connect, isPaced: true, shared: { replyPrefixes, checkServer } };
     for (;;) {
       const bus = await keepConnecting(options, signal, (reason) => (this.#problem = reason));
       if (bus === undefined) return;

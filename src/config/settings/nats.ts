@@ -100,6 +100,7 @@ const SETTINGS = {
     defaultText: 'true unless all addresses are loopback',
     as: 'embeddedTls',
   }),
+  logins: flag('Let access keys and sessions log in to the embedded servers.', { default: true }),
   trust: choice(
     'Authentication of NATS requests: "header" trusts any publisher, "signed" requires signatures.',
     ['header', 'signed'],
@@ -192,6 +193,7 @@ function checkExternal(nats: Fields<typeof SETTINGS>, section: Section): void {
       'Set sync_interval_always = true when they do, or accept the loss with allow_unsafe_sync = true.',
     );
   }
+  section.noEffect('logins', 'only embedded servers accept access keys');
   section.noEffect('max_file_store_bytes', 'set the limit on the servers named in urls');
 }
 

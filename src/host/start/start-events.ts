@@ -2,7 +2,7 @@
 
 import type { Bus } from '../../bus/connection.ts';
 import { KvBucket } from '../../bus/jetstream/kv-bucket.ts';
-import type { Config } from '../../config/config.ts';
+import { hasNatsLogins, type Config } from '../../config/config.ts';
 import type { NodeId } from '../../core/ids.ts';
 import { createPublisher } from '../../events/create-publisher.ts';
 import type { EventPublisher, WebhookSink } from '../../events/event-publisher.ts';
@@ -46,7 +46,7 @@ export function startEvents(
   runtime: Runtime,
 ): Promise<EventPublisher> {
   const { config, bus } = plan;
-  const servers = { replicas: streamReplicas(config), hasLogins: config.nats.urls.length === 0 };
+  const servers = { replicas: streamReplicas(config), loginBus: hasNatsLogins(config) ? bus : undefined };
   const publisher = createPublisher({ ...plan, ...servers, connection: bus.control, webhooks }, runtime);
   publisher.start();
   return Promise.resolve(publisher);

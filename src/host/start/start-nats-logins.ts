@@ -3,7 +3,7 @@
 import type { Bus } from '../../bus/connection.ts';
 import { answerLoginChecks } from '../../bus/logins/login-checks.ts';
 import type { OperationServer } from '../../bus/rpc/operation-server.ts';
-import type { Config } from '../../config/config.ts';
+import { hasNatsLogins, type Config } from '../../config/config.ts';
 import { missingSupport } from '../../contracts/cluster-version.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import { NatsLogins } from '../../service/access/nats-logins.ts';
@@ -18,12 +18,11 @@ interface NatsLoginsPlan {
   readonly identities: Identities;
 }
 
-/** Undefined with external servers, where anyone might publish to the subjects of a login. */
 export function natsLoginsOf(
   { config, metadata, identities }: NatsLoginsPlan,
   parts: ServiceParts,
 ): NatsLogins | undefined {
-  if (config.nats.urls.length > 0) return undefined;
+  if (!hasNatsLogins(config)) return undefined;
   return new NatsLogins({
     parts,
     credentials: identities.ownCredentials,

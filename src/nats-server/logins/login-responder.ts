@@ -4,13 +4,14 @@
 //
 // Invariants:
 //   1. A client is admitted only on the verdict of a storage node.
-//   2. If no node answers, or too many clients wait, the callout gets no answer. The client times out and
-//      tries again, whereas a refusal would tell it that its credentials are wrong.
+//   2. If no node answers, too many clients wait, or the key is locked out, the callout gets no answer. The
+//      client times out and tries again, whereas a refusal would tell it that its credentials are wrong.
 //   3. At most one callout is decrypted every ATTEMPT_SPACING_MS, which bounds the cost of failed logins.
 
 import { connectBus, type Bus, type BusOptions } from '../../bus/connection.ts';
 import { AuthCallout, type LoginAttempt } from '../../bus/logins/auth-callout.ts';
 import { deriveCalloutKeys, type CalloutKeys } from '../../bus/logins/callout-keys.ts';
+import { onFloodReport, reportFlood } from '../../bus/logins/floods.ts';
 import { askNodes, type LoginCheck, type LoginVerdict } from '../../bus/logins/login-checks.ts';
 import { LOGIN_ID, loginOf, permissionsOf } from '../../bus/logins/login-subjects.ts';
 import { isLoopback } from '../../config/address.ts';
@@ -103,7 +104,16 @@ export class LoginResponder {
     if (system === undefined || this.#stopping.signal.aborted) return;
     const { clock, log } = system;
     const server = new AuthCallout(system.control, this.#parts.keys);
-    const logins = new ConnectedLogins({ server, check: (checks) => this.#check(checks), clock, log });
+    const logins = new ConnectedLogins({
+      server,
+      check: (checks) => this.#check(checks),
+      report: (flood) => {
+        const reporting = this.#openNodeBus().then((bus) => bus && reportFlood(bus.control, flood));
+        supervise(reporting, log, 'reporting a NATS login');
+      },
+      clock,
+      log,
+    });
     this.#logins = logins;
     await server.listen((open) => {
       this.#answer(open, logins).catch((error: unknown) => {
@@ -118,16 +128,13 @@ export class LoginResponder {
     const { user = '', password } = attempt;
     if (password === undefined || !LOGIN_ID.test(user))
       return attempt.refuse('the client presented neither an NKEY of this cluster nor an access key');
-    // The password also crosses the routes, so one exposed server is enough.
-    const isExposed = natsNodes(this.#parts.config).some(({ natsServer }) => !isLoopback(natsServer.host));
-    if (isExposed && !attempt.isEncrypted)
-      return attempt.refuse(
-        'access keys cannot log in, because NATS is reachable from the network without TLS',
-      );
+    const obstacle = obstacleTo(attempt, this.#parts.config);
+    if (obstacle !== undefined) return attempt.refuse(`access keys cannot log in, because ${obstacle}`);
     const [verdict] = await this.#check([{ user, password }]);
     if (verdict === undefined) return undefined;
     if ('refusal' in verdict) return attempt.refuse(verdict.refusal);
     const { account, events, expiresMs } = verdict;
+    if (logins.isLockedOut({ user, account })) return undefined;
     const refusal = logins.add(attempt.connection, account, { user, password, events });
     if (refusal !== undefined) return attempt.refuse(refusal);
     return attempt.accept(permissionsOf(loginOf(user), account, events), expiresMs);
@@ -135,8 +142,22 @@ export class LoginResponder {
 
   /** No verdicts once the responder is stopped. */
   async #check(logins: readonly LoginCheck[]): Promise<readonly LoginVerdict[]> {
-    this.#nodeBus ??= this.#connect(this.#parts.node);
-    const bus = await this.#nodeBus;
+    const bus = await this.#openNodeBus();
     return bus === undefined ? [] : askNodes(bus.control, logins);
   }
+
+  #openNodeBus(): Promise<Bus | undefined> {
+    this.#nodeBus ??= this.#connect(this.#parts.node).then((bus) => {
+      if (bus !== undefined) onFloodReport(bus.control, (flood) => this.#logins?.lockOut(flood));
+      return bus;
+    });
+    return this.#nodeBus;
+  }
+}
+
+function obstacleTo({ isEncrypted }: LoginAttempt, config: Config): string | undefined {
+  if (!config.nats.logins) return '[nats] logins is false';
+  // The password also crosses the routes, so one exposed server is enough.
+  const isExposed = natsNodes(config).some(({ natsServer }) => !isLoopback(natsServer.host));
+  return isExposed && !isEncrypted ? 'NATS is reachable from the network without TLS' : undefined;
 }

@@ -9,8 +9,9 @@
 import { hash, timingSafeEqual } from 'node:crypto';
 import { callerFieldsOf, type Credential, type CredentialSource } from '../../auth/credentials.ts';
 import { TOKEN_SEPARATOR } from '../../bus/logins/access-key-login.ts';
+import type { Sender } from '../../bus/logins/floods.ts';
 import { EVENT_BUCKETS_MAX, type LoginCheck, type LoginVerdict } from '../../bus/logins/login-checks.ts';
-import { accessKeyIdOfLogin, type EventGrant } from '../../bus/logins/login-subjects.ts';
+import { accessKeyIdOfLogin, loginOf, type EventGrant } from '../../bus/logins/login-subjects.ts';
 import { HEADER, NAME } from '../../bus/rpc/envelope.ts';
 import type { LoginCallers, UncheckedCall } from '../../bus/rpc/operation-parts.ts';
 import type { CallContext, OperationCall } from '../../bus/rpc/operation.ts';
@@ -21,6 +22,7 @@ import { identityOf, isAllowedOnKey } from './access.ts';
 import { isRefusal } from './current-view.ts';
 
 const UNKNOWN = 'the access key is unknown, expired or revoked, or its secret is wrong';
+const SENDERS_MAX = 16_384;
 const NEVER = new AbortController().signal;
 
 export interface NatsLoginsOptions {
@@ -34,9 +36,19 @@ export interface NatsLoginsOptions {
 
 export class NatsLogins implements LoginCallers {
   readonly #options: NatsLoginsOptions;
+  readonly #senders = new Map<string, Sender>();
 
   constructor(options: NatsLoginsOptions) {
     this.#options = options;
+  }
+
+  senderOf(login: string): Sender {
+    return this.#senders.get(login) ?? { user: accessKeyIdOfLogin(login), account: login };
+  }
+
+  #remember(sender: Sender): void {
+    if (this.#senders.size >= SENDERS_MAX) this.#senders.clear();
+    this.#senders.set(loginOf(sender.user), sender);
   }
 
   /** The caller of a request that arrived on the subjects of `login`. */
@@ -55,6 +67,7 @@ export class NatsLogins implements LoginCallers {
       throw new S3Error('InvalidAccessKeyId', message);
     }
     const { accountId, principalArn } = credential;
+    this.#remember({ user: id, account: accountId });
     if (
       (context.accountId ?? accountId) !== accountId ||
       (context.principalArn ?? principalArn) !== principalArn
@@ -90,6 +103,7 @@ export class NatsLogins implements LoginCallers {
     const context = { requestId: '', ...callerFieldsOf(credential) };
     const identity = await identityOf(parts, context);
     const { accountId: account } = credential;
+    this.#remember({ user: login.user, account });
     const own = buckets.filter((bucket) => bucket.account === account);
     if (login.events !== undefined) {
       const { hidden } = await this.#byListing(context, coveredBy(login.events, own));

@@ -299,6 +299,70 @@ describe('events', () => {
   });
 });
 
+describe('a flood', () => {
+  const CHUNK = Buffer.alloc(512 * 1024);
+
+  /** Never has more than a few messages unsent, and ends when the server closes the connection. */
+  async function floodUntilClosed(connection, subject, options) {
+    while (!connection.isClosed()) {
+      for (let count = 0; count < 16; count += 1) connection.publish(subject, CHUNK, options);
+      await Promise.race([Promise.allSettled([connection.flush()]), connection.closed()]);
+    }
+  }
+
+  test('of requests disconnects its sender, and neither a node nor another tenant', async () => {
+    const key = await createKey('444444444444', { read_only: true });
+    const [loud, quiet] = [await plain(key, 1), await plain(bob, 1)];
+    await floodUntilClosed(loud, `s3.as.${key.id}.putobject`, {
+      reply: `s3.inbox.${key.id}.r`,
+      headers: headersOf({ 'S3-Params': '{"Bucket":"none","Key":"k"}' }),
+    });
+    await until(
+      async () => (await quiet.request(`s3.as.${bob.id}.listbuckets`, '{}')).json().Buckets,
+      20_000,
+    );
+    for (const node of [1, 2, 3]) {
+      const log = await readFile(join(cluster.directory, `node-${node}`, 'nats', 'nats.log'), 'utf8');
+      expect(log).not.toMatch(/predastore-\d" .*Slow Consumer/);
+    }
+  });
+
+  test('of chunks for a stream that does not exist disconnects its sender', async () => {
+    const key = await createKey('555555555555');
+    const [store, loud] = [await storeOf(key), await plain(key)];
+    await store.createBucket({ Bucket: 'chunks' });
+    await store.close();
+    const send = JSON.stringify({ v: 1, kind: 'stream', length: 1, ack: `s3.inbox.${key.id}.ack` });
+    const grant = await loud.request(`s3.as.${key.id}.putobject`, '{"Bucket":"chunks","Key":"k"}', {
+      headers: headersOf({ 'S3-Send': send }),
+      timeout: 10_000,
+    });
+    await floodUntilClosed(loud, `${JSON.parse(grant.headers.get('S3-Grant')).to}unknown`, {});
+    await until(async () => (await cluster.log(2)).includes('555555555555'), 10_000);
+  });
+
+  test('shares no connection with control messages, and no route with Raft', async () => {
+    const system = await withNkey(await cluster.masterKey(), 'system');
+    const ask = async (verb, options) => {
+      const subject = `$SYS.REQ.SERVER.${system.info.server_id}.${verb}`;
+      return (await system.request(subject, JSON.stringify(options), { timeout: 10_000 })).json().data;
+    };
+    const holdersOf = (all, prefix) =>
+      all.filter(({ subscriptions_list: subjects = [] }) => subjects.some((one) => one.startsWith(prefix)));
+    const { connections } = await ask('CONNZ', { subscriptions: true });
+    const serving = holdersOf(connections, 's3.as.');
+    expect(serving.length).toBeGreaterThan(0);
+    for (const { subscriptions_list: subjects } of serving)
+      expect(subjects.filter((subject) => !subject.startsWith('s3.as.'))).toEqual([]);
+    const { routes } = await ask('ROUTEZ', { subscriptions: true });
+    const accountsOf = (prefix) => holdersOf(routes, prefix).map(({ account }) => account);
+    expect([accountsOf('$NRG.'), accountsOf('s3.as.')]).toEqual([
+      ['$SYS', '$SYS'],
+      [undefined, undefined],
+    ]);
+  });
+});
+
 describe('the end of a login', () => {
   test('a revoked key is refused at once, disconnected, and cannot return', async () => {
     const key = await createKey(ALICE);
