@@ -9,6 +9,11 @@ import { crc32, crc32c } from '@node-rs/crc32';
 import type { DigestAlgorithm } from '../core/body.ts';
 import { nativeCore, type Checksum, type NativeCore } from '../native/addon.ts';
 
+/** For small inputs that cannot wait for `createDigest`. */
+export function crc32cOf(bytes: Uint8Array): number {
+  return crc32c(bytes);
+}
+
 export interface Digest {
   update(bytes: Uint8Array): void;
   /** The digest, big-endian where it is a number; call once. */

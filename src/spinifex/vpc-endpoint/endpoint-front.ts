@@ -3,7 +3,8 @@
 // guest's own TLS. Both TLS layers show the S3 certificate.
 //
 // Invariants:
-//   1. The gateway gets a socket only after the endpoint of that socket is recorded.
+//   1. The gateway gets a socket only after the endpoint of that socket is recorded. A connection of the
+//      relay itself (LOCAL), such as a health check, has no endpoint and is served as on the S3 port.
 //   2. A connection whose policy cannot be enforced is closed before the guest's first byte is read.
 //   3. Peers that have not sent a valid header yet are limited in number and in time.
 
@@ -25,12 +26,7 @@ import {
   type FrontCertificate,
   type FrontOptions,
 } from '../../platform/tls-front.ts';
-import {
-  parseProxyPayload,
-  PROXY_PREFIX_BYTES,
-  proxyPayloadBytes,
-  type ProxyHeader,
-} from './proxy-header.ts';
+import { parseProxyHeader, PROXY_PREFIX_BYTES, proxyPayloadBytes, type ProxyHeader } from './proxy-header.ts';
 import { Rejections, type RejectionParts, type RejectionReason } from './rejections.ts';
 
 /** For the relay's handshake and header together, and again for the guest's handshake. */
@@ -49,7 +45,7 @@ interface Relayed {
   readonly key: string;
   readonly peer: string | undefined;
   deadline: Timer;
-  header?: ProxyHeader;
+  header?: ProxyHeader | 'local';
   /** The HTTP server has it, and decides when it ends. */
   isServed: boolean;
 }
@@ -166,21 +162,19 @@ export class EndpointFront implements ListenerFront {
 
   /** Reads exactly the header. The guest's bytes that arrived with it stay in the buffer of the socket. */
   #readHeader(connection: Relayed, relay: TLSSocket): void {
-    let payloadBytes: number | undefined;
-    const read = (): ProxyHeader | undefined => {
-      if (payloadBytes === undefined) {
-        const prefix = relay.read(PROXY_PREFIX_BYTES) as Buffer | null;
-        if (prefix === null) return undefined;
-        payloadBytes = proxyPayloadBytes(prefix);
-      }
-      const payload = relay.read(payloadBytes) as Buffer | null;
+    let prefix: Buffer | null = null;
+    const read = (): Relayed['header'] => {
+      prefix ??= relay.read(PROXY_PREFIX_BYTES) as Buffer | null;
+      if (prefix === null) return undefined;
+      const payloadBytes = proxyPayloadBytes(prefix);
+      const payload = payloadBytes === 0 ? Buffer.alloc(0) : (relay.read(payloadBytes) as Buffer | null);
       if (payload === null) return undefined;
       // At the end of the stream, `read` returns fewer bytes.
       if (payload.length < payloadBytes) throw new PredastoreError('peer-protocol', 'the header is cut off');
-      return parseProxyPayload(payload);
+      return parseProxyHeader(prefix, payload);
     };
     const onReadable = (): void => {
-      let header: ProxyHeader | undefined;
+      let header: Relayed['header'];
       try {
         header = read();
       } catch (error) {
@@ -194,9 +188,10 @@ export class EndpointFront implements ListenerFront {
     relay.on('readable', onReadable);
   }
 
-  #startGuest(connection: Relayed, relay: TLSSocket, header: ProxyHeader): void {
+  #startGuest(connection: Relayed, relay: TLSSocket, header: ProxyHeader | 'local'): void {
     if (!this.#pending.has(connection)) return;
-    const { id, policy } = header.endpoint;
+    const guest = header === 'local' ? undefined : header;
+    const { id = '', policy } = guest?.endpoint ?? {};
     try {
       if (policy !== undefined) endpointPolicyOf(policy);
     } catch (error) {
@@ -207,7 +202,11 @@ export class EndpointFront implements ListenerFront {
     connection.header = header;
     connection.deadline.cancel();
     connection.deadline = this.#deadline(() => {
-      this.#options.onRefused({ peer: header.guestAddress, reason: 'timeout', detail: id });
+      this.#options.onRefused({
+        peer: guest?.guestAddress ?? connection.peer,
+        reason: 'timeout',
+        detail: id,
+      });
       this.#drop(connection);
     });
     this.#guests.emit('connection', relay);
@@ -221,7 +220,8 @@ export class EndpointFront implements ListenerFront {
     }
     connection.deadline.cancel();
     connection.isServed = true;
-    recordEndpoint(guest, connection.header.guestAddress, connection.header.endpoint);
+    const { header } = connection;
+    if (header !== 'local') recordEndpoint(guest, header.guestAddress, header.endpoint);
     this.onSocket(guest);
   }
 

@@ -9,6 +9,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { connect } from 'node:tls';
 import { afterAll, afterEach, beforeAll, expect, test } from '@jest/globals';
+import { crc32c } from '@node-rs/crc32';
 import { silentLogger } from '../../../src/platform/log.ts';
 import { noMetrics } from '../../../src/platform/metrics.ts';
 import { EndpointFront } from '../../../src/spinifex/vpc-endpoint/endpoint-front.ts';
@@ -114,6 +115,40 @@ test('forwarding headers do not count, and the routes of the node are not served
     expect(await ask(proxyHeader(), { path })).toBe(400);
 });
 
+test('LOCAL is a connection of the relay itself, whatever follows the command', async () => {
+  const { ask, origins, reasons } = await start();
+  const empty = Buffer.from('0d0a0d0a000d0a515549540a20000000', 'hex');
+  for (const header of [empty, proxyHeader({ policy: 'no policy' }).fill(0x20, 12, 13)]) {
+    expect(await ask(header, { method: 'GET', path: '/-/healthz' })).toBe(200);
+    expect(await ask(header)).toBe(200);
+  }
+  expect(origins.map(({ sourceIp, endpoint }) => [sourceIp, endpoint])).toEqual(
+    Array(2).fill(['127.0.0.1', undefined]),
+  );
+  expect(await ask(empty, { relay: {} })).toBe('closed');
+  expect(reasons).toEqual(['certificate']);
+});
+
+test('a CRC32C is verified, wherever it stands', async () => {
+  const { ask, warnings } = await start();
+  const [crc, padding] = [
+    [0x03, [0, 0, 0, 0]],
+    [0x04, 'x'],
+  ] as const;
+  for (const tlvs of [
+    [crc, ...tlvsOf()],
+    [...tlvsOf(), padding, padding, crc],
+  ]) {
+    const header = proxyHeader({}, tlvs);
+    header.writeUInt32BE(crc32c(header), tlvs[0] === crc ? 31 : header.length - 4);
+    expect(await ask(header)).toBe(200);
+    // Another guest address.
+    expect(await ask(header.fill(6, 19, 20))).toBe('closed');
+  }
+  expect(warnings[0].detail).toContain('does not match its CRC32C');
+  expect(await ask(proxyHeader({}, [...tlvsOf(), [0x03, [0]]]))).toBe('closed');
+});
+
 test('only a relay with TLS 1.3 and a client-auth certificate of the CA is served', async () => {
   const { ask, origins, reasons, warnings } = await start();
   const untrusted = await (await createAuthority()).issue('host');
@@ -142,7 +177,7 @@ test('an invalid header closes the connection, and is logged once a minute', asy
     replaced(0xe4, [0xff]),
     replaced(0xe4, policyOf({}).padEnd(20_481)),
   ].map((tlvs) => proxyHeader({}, tlvs));
-  invalid.push(Buffer.alloc(0), proxyHeader({ guest: '127.0.0.1' }), proxyHeader().fill(0x20, 12, 13));
+  invalid.push(Buffer.alloc(0), proxyHeader({ guest: '127.0.0.1' }), proxyHeader().fill(0x22, 12, 13));
   for (const header of invalid) expect(await ask(header)).toBe('closed');
   expect(reasons).toEqual(invalid.map(() => 'header'));
   await clock.advance(60_000);

@@ -2,15 +2,13 @@
 
 import { endpointPolicyOf } from '../../../src/auth/policy/endpoint-policy.ts';
 import {
-  parseProxyPayload,
+  parseProxyHeader,
   PROXY_PREFIX_BYTES,
   proxyPayloadBytes,
 } from '../../../src/spinifex/vpc-endpoint/proxy-header.ts';
 import { policyOf, proxyHeader, tlvsOf } from '../proxy-header.ts';
 import { Wrong, type FuzzTarget } from './target.ts';
 
-/** Where the value of the first TLV lies. */
-const VERSION_AT = 31;
 const policy = policyOf(
   {},
   { Effect: 'Deny', Condition: { NotIpAddress: { 'aws:VpcSourceIp': '10.0.0.0/8' } } },
@@ -21,10 +19,13 @@ export const PROXY_TARGETS: readonly FuzzTarget[] = [
     name: 'proxy-header',
     seeds: [proxyHeader(), proxyHeader({ policy }), proxyHeader({}, [...tlvsOf(), [0x04, 'padding']])],
     parse: (input) => {
-      const length = proxyPayloadBytes(input.subarray(0, PROXY_PREFIX_BYTES));
+      const prefix = input.subarray(0, PROXY_PREFIX_BYTES);
+      const length = proxyPayloadBytes(prefix);
       const payload = input.subarray(PROXY_PREFIX_BYTES, PROXY_PREFIX_BYTES + length);
-      const { endpoint } = parseProxyPayload(payload);
-      if (input[VERSION_AT] !== (endpoint.policy === undefined ? 1 : 2))
+      const header = parseProxyHeader(prefix, payload);
+      if (header === 'local') return;
+      const { endpoint } = header;
+      if (!payload.includes(Buffer.from([0xe0, 0, 1, endpoint.policy === undefined ? 1 : 2])))
         throw new Wrong('the policy does not fit the version');
       if (!Object.values(endpoint).every((text: string) => payload.includes(text)))
         throw new Wrong('a value is not in the header');
