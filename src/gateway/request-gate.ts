@@ -150,6 +150,7 @@ export function refuseAsWaiting(response: ServerResponse): void {
   const headers = {
     'Content-Type': 'application/xml',
     'Content-Length': REFUSAL.length,
+    'Retry-After': '1',
     Connection: 'close',
   };
   response.writeHead(503, headers).end(REFUSAL);

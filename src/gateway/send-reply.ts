@@ -10,6 +10,18 @@ import { endWith, sendBody } from './send-body.ts';
 import { endAfterDraining, unreadBodyOf } from './socket-body.ts';
 import { escapeXml, leaf } from './xml.ts';
 
+/** Where AWS's differ from those of Node.js. Without a body, the SDK for Java finds `SlowDown` only here. */
+const REASON_PHRASES: Readonly<Record<string, string>> = {
+  SlowDown: 'Slow Down',
+  InvalidRange: 'Requested Range Not Satisfiable',
+  InvalidPartNumber: 'Requested Range Not Satisfiable',
+};
+
+function setReasonPhrase({ response }: HttpExchange, code: string): void {
+  const phrase = REASON_PHRASES[code];
+  if (phrase !== undefined) response.statusMessage = phrase;
+}
+
 /** Sends a reply; resolves when its last byte is handed to the socket. */
 export async function sendReply(
   exchange: HttpExchange,
@@ -18,6 +30,8 @@ export async function sendReply(
 ): Promise<void> {
   const headers: OutgoingHttpHeaders = { ...reply.headers, ...extraHeaders };
   if (exchange.crossOrigin !== undefined) Object.assign(headers, await exchange.crossOrigin);
+  // The error pages of websites name their code in a header.
+  if (reply.status >= 400) setReasonPhrase(exchange, reply.headers?.['x-amz-error-code'] ?? '');
   if (reply.stream === undefined) {
     await sendWhole(exchange, reply.status, headers, reply.xml);
     return;
@@ -44,6 +58,7 @@ export async function sendError(exchange: HttpExchange, error: S3Error, resource
   Object.assign(headers, await exchange.crossOrigin);
   // A sender that stalled or broke off will not make sense of the connection any more.
   if (error.code === 'RequestTimeout') headers['Connection'] = 'close';
+  setReasonPhrase(exchange, error.code);
   const bodiless = error.status === 304;
   await sendWhole(
     exchange,

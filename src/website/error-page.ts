@@ -30,7 +30,19 @@ export function errorPage(error: S3Error, requestId: string, ofDocument?: S3Erro
   ];
   const page = Buffer.from(lines.join('\n'));
   const content = { 'Content-Type': 'text/html; charset=utf-8', 'Content-Length': String(page.length) };
-  return { status, headers: { ...headers, ...content, 'x-amz-error-code': code }, stream: bodyOf(page) };
+  return { status, headers: { ...headers, ...content, ...errorHeadersOf(error) }, stream: bodyOf(page) };
+}
+
+/** A reply to HEAD and a custom error document say nothing else about the error. */
+export function errorHeadersOf({ code, message, fields }: S3Error): Readonly<Record<string, string>> {
+  const details = Object.entries(fields)
+    .filter(([, value]) => value !== '')
+    .map(([name, value]): [string, string] => [`x-amz-error-detail-${name}`, sendableText(value)]);
+  return {
+    'x-amz-error-code': code,
+    'x-amz-error-message': sendableText(message),
+    ...Object.fromEntries(details),
+  };
 }
 
 function listOf({ code, message, fields }: S3Error, more: Readonly<Record<string, string>> = {}): string {

@@ -16,7 +16,7 @@ import { nameOf } from '../gateway/host-names.ts';
 import type { GatewayReply, GatewayRequest, Operation, Site } from '../gateway/operation.ts';
 import { getObject, headObject } from '../gateway/operations/read-object.ts';
 import { checkKey, parseTarget, type RequestTarget } from '../gateway/request-target.ts';
-import { errorPage } from './error-page.ts';
+import { errorHeadersOf, errorPage } from './error-page.ts';
 import { redirectAll, redirectByRule, redirectTo, redirectToFolder, type Visit } from './redirects.ts';
 
 const REDIRECT_HEADER = 'x-amz-website-redirect-location';
@@ -120,7 +120,7 @@ async function errorReply(
   if (isS3Error(found)) return errorPage(error, request.context.requestId, found);
   const reply = await orRedirect(found);
   if (reply !== found) return reply;
-  return { ...found, status: error.status, headers: { ...found.headers, 'x-amz-error-code': error.code } };
+  return { ...found, status: error.status, headers: { ...found.headers, ...errorHeadersOf(error) } };
 }
 
 async function attempt(read: Read, request: GatewayRequest): Promise<GatewayReply | S3Error> {

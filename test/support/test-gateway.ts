@@ -56,6 +56,7 @@ export async function startGateway(
 
 export interface RawReply {
   readonly status: number;
+  readonly reason: string;
   /** Lower-case names. */
   readonly headers: Readonly<Record<string, string>>;
   readonly body: string;
@@ -108,7 +109,7 @@ export class RawConnection {
     await this.#until(() => (this.#received.length >= end ? end : -1));
     const body = this.#received.toString('utf8', headEnd + 4, end);
     this.#received = this.#received.subarray(end);
-    return { status, headers, body };
+    return { status, reason: head[0].slice('HTTP/1.1 200 '.length), headers, body };
   }
 
   /** Waits until the other side has hung up. */

@@ -15,6 +15,8 @@ import {
 
 const owner = identity('Owner of what is listed.');
 
+const bucketArn = text(256, 'Amazon resource name of the bucket.');
+
 export const listBuckets = operation('ListBuckets', {
   about: 'Lists the buckets of the calling account.',
   support: { remark: 'at most 4000 a page' },
@@ -41,6 +43,7 @@ export const listBuckets = operation('ListBuckets', {
         Name: text([1, 255], 'Name.'),
         CreationDate: timestamp,
         BucketRegion: text(64, 'Region.'),
+        BucketArn: bucketArn.optional(),
       }),
       'In name order.',
     ).wrapping('Bucket'),
@@ -99,7 +102,7 @@ export const createBucket = operation('CreateBucket', {
   },
   reply: {
     Location: text([1, 256], '`/` and the name.').header('location'),
-    BucketArn: text(256, 'Amazon resource name of the bucket.').header('x-amz-bucket-arn').optional(),
+    BucketArn: bucketArn.header('x-amz-bucket-arn').optional(),
   },
 });
 
@@ -110,7 +113,11 @@ export const headBucket = operation('HeadBucket', {
   readOnly: true,
   errors: BUCKET_ERRORS,
   request: ofBucket,
-  reply: { BucketRegion: text(64, 'Region.').header('x-amz-bucket-region') },
+  reply: {
+    BucketArn: bucketArn.header('x-amz-bucket-arn').optional(),
+    BucketRegion: text(64, 'Region.').header('x-amz-bucket-region'),
+    AccessPointAlias: flag('Always false.').header('x-amz-access-point-alias').optional(),
+  },
 });
 
 export const deleteBucket = operation('DeleteBucket', {

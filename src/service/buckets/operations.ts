@@ -31,7 +31,11 @@ export const bucketOperations = (parts: ServiceParts) => ({
   CreateBucket: untyped(createBucket(parts)),
   ...onBucket(parts, {
     DeleteBucket: (bucket) => deleteBucket(parts, bucket),
-    HeadBucket: ({ region }) => ({ BucketRegion: region }),
+    HeadBucket: ({ name, region }) => ({
+      BucketArn: arnOf(name),
+      BucketRegion: region,
+      AccessPointAlias: false,
+    }),
   }),
   GetBucketLocation: untyped<'GetBucketLocation'>(async (request, call) => {
     const { region } = await authorizeBucket(parts, call, request, 's3:GetBucketLocation');
@@ -89,6 +93,7 @@ function listBuckets(parts: ServiceParts): TypedHandler<'ListBuckets'> {
         Name: name,
         CreationDate: created,
         BucketRegion: region,
+        BucketArn: arnOf(name),
       })),
       Owner: describeAccount(parts, account),
       Prefix: request.Prefix,
@@ -139,7 +144,11 @@ function existingBucketReply(
 }
 
 function bucketFields(name: string): ReplyOf<'CreateBucket'> {
-  return { Location: `/${name}`, BucketArn: `arn:aws:s3:::${name}` };
+  return { Location: `/${name}`, BucketArn: arnOf(name) };
+}
+
+function arnOf(name: string): string {
+  return `arn:aws:s3:::${name}`;
 }
 
 function requireRegion(region: string, asked: string): void {

@@ -157,11 +157,12 @@ function invalidRange(sizeBytes: number, asked: string): S3Error {
 
 /** The headers that a 304 must repeat (RFC 9110, section 15.4.5). */
 function validatorsOf(record: ObjectRecord): Record<string, string> {
-  const cacheControl = record.headers['cache-control'];
+  const { 'cache-control': cacheControl, expires } = record.headers;
   return {
     ETag: quoted(record.etag),
     'Last-Modified': new Date(record.modified).toUTCString(),
     ...(cacheControl === undefined ? {} : { 'Cache-Control': cacheControl }),
+    ...(expires === undefined ? {} : { Expires: expires }),
   };
 }
 

@@ -23,3 +23,36 @@ test.each(AWS_OPERATIONS.filter(({ name }) => isOperationName(name)))(
     expect([...wrong, ...misplaced(reply, replies)]).toEqual([]);
   },
 );
+
+/** Members of AWS's replies that no reply of this store can have, as `Operation.Path`. */
+const NEVER_RETURNED = {
+  'directory buckets': /^(HeadBucket\.BucketLocation(Type|Name)|PutObject\.Size)$/,
+  'archived objects': /\.(Restore|ArchiveStatus|RestoreOutputPath|RestoreStatus\.\w+)$/,
+  'parts of settings that are refused': /\.(TargetGrants\[\]|ReplicationTime)\./,
+  'event holds': /EventHold/,
+  'settings that are refused':
+    /^(ListBucket\w+Configurations\.|GetBucketVersioning\.MFADelete|GetBucketAccelerateConfiguration\.Status)/,
+  'charges for calls on the settings of a bucket':
+    /^(GetBucketAccelerate|PutObjectLock)Configuration\.RequestCharged$/,
+  'headers of errors only': /^(GetObject|HeadObject|GetObjectAttributes)\.DeleteMarker$/,
+  'metadata that was written through SOAP': /\.MissingMeta$/,
+  "the SDK's second name for Expires": /\.ExpiresString$/,
+};
+
+function isDeclared(schema, path) {
+  const steps = path.split(/\.|(?=\[\])/);
+  return (
+    steps.reduce((at, step) => (step === '[]' ? at?.items : at?.properties?.[step]), schema) !== undefined
+  );
+}
+
+test("every member of AWS's replies is declared, or cannot occur here", () => {
+  const missing = AWS_OPERATIONS.filter(({ name }) => isOperationName(name)).flatMap(({ name, replies }) =>
+    replies
+      .filter(({ path }) => path !== '' && !isDeclared(operations[name].reply.schema, path))
+      .map(({ path }) => `${name}.${path}`),
+  );
+  const reasons = Object.values(NEVER_RETURNED);
+  expect(missing.filter((path) => !reasons.some((reason) => reason.test(path)))).toEqual([]);
+  expect(reasons.filter((reason) => !missing.some((path) => reason.test(path)))).toEqual([]);
+});

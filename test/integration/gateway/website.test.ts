@@ -112,6 +112,15 @@ test.each([
   ['/moved', { 'if-none-match': '*' }, { status: 301 }],
   ['/-/metrics', {}, { status: 200, body: 'page -/metrics' }],
   ['/-/console', {}, { status: 404, 'x-amz-error-code': 'NoSuchKey' }],
+  [
+    '/%C3%BC%0A',
+    { method: 'HEAD' },
+    {
+      status: 404,
+      'x-amz-error-message': 'The specified key does not exist.',
+      'x-amz-error-detail-key': '=?UTF-8?B?w7wK?=',
+    },
+  ],
   ['/%3Cb%3E', {}, { status: 404, body: expect.stringContaining('<li>Key: &lt;b&gt;</li>') }],
   ['/missing', { method: 'HEAD' }, { status: 404, body: '', 'content-type': 'text/html; charset=utf-8' }],
   ['/secret/x', {}, { status: 403 }],

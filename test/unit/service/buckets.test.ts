@@ -106,7 +106,9 @@ describe('DeleteBucket', () => {
 
 describe('HeadBucket and GetBucketLocation', () => {
   test('name the region', async () => {
-    expect((await bench.ask('HeadBucket', { Bucket: 'photos' })).result).toEqual({ BucketRegion: REGION });
+    expect((await bench.ask('HeadBucket', { Bucket: 'photos' })).result).toMatchObject({
+      BucketRegion: REGION,
+    });
     const location = await bench.ask('GetBucketLocation', { Bucket: 'photos' });
     expect(location.result).toEqual({ LocationConstraint: REGION });
   });
@@ -114,7 +116,7 @@ describe('HeadBucket and GetBucketLocation', () => {
   test('us-east-1 has no location constraint', async () => {
     const eastern = await benchWithBucket({ region: 'us-east-1' });
     expect((await eastern.ask('GetBucketLocation', { Bucket: 'photos' })).result).toEqual({});
-    expect((await eastern.ask('HeadBucket', { Bucket: 'photos' })).result).toEqual({
+    expect((await eastern.ask('HeadBucket', { Bucket: 'photos' })).result).toMatchObject({
       BucketRegion: 'us-east-1',
     });
   });
@@ -125,7 +127,14 @@ describe('ListBuckets', () => {
     await bench.ask('CreateBucket', { Bucket: 'others' }, { account: OTHER_ACCOUNT });
     await bench.buckets.declare({ name: 'system', account: ACCOUNT, region: REGION, public: true });
     expect((await bench.ask('ListBuckets', {})).result).toEqual({
-      Buckets: [{ Name: 'photos', CreationDate: '2026-11-22T09:00:00.000Z', BucketRegion: REGION }],
+      Buckets: [
+        {
+          Name: 'photos',
+          CreationDate: '2026-11-22T09:00:00.000Z',
+          BucketRegion: REGION,
+          BucketArn: 'arn:aws:s3:::photos',
+        },
+      ],
       Owner: { ID: ACCOUNT, DisplayName: ACCOUNT },
     });
   });
