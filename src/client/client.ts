@@ -11,10 +11,16 @@
 //   T4. A body takes the cheapest available path: a direct call within the process, inline in the message, or
 //       as a flow-controlled stream. A stream uses QUIC only if the client enables it and the node grants a
 //       ticket.
+//   T5. The inline bodies of a login wait in the client, below the amount that counts as a flood.
 
 import { PredastoreError } from '../core/errors.ts';
 import type { NodeId } from '../core/ids.ts';
-import { CALL_ALIVE_INTERVAL_MS, CALL_SILENCE_TIMEOUT_MS, LONG_POLL_ALIVE_MS } from '../core/limits.ts';
+import {
+  CALL_ALIVE_INTERVAL_MS,
+  CALL_SILENCE_TIMEOUT_MS,
+  INLINE_BODY_BYTES_MAX,
+  LONG_POLL_ALIVE_MS,
+} from '../core/limits.ts';
 import { LazyBulkLink } from '../bus/body/bulk-link.ts';
 import type { Bus } from '../bus/connection.ts';
 import type { AccessKeyLogin } from '../bus/logins/access-key-login.ts';
@@ -35,6 +41,7 @@ import { ReplyInbox, type BusHeaders } from '../bus/rpc/reply-inbox.ts';
 import { operations, subjectAtNode, type OperationName } from '../contracts/operations.ts';
 import { s3ErrorOf } from '../contracts/s3-error-of.ts';
 import { S3Error } from '../contracts/s3-errors.ts';
+import { Limiter } from '../platform/limiter.ts';
 import type { CallOptions, CallReply, ClientParts } from './call.ts';
 import { PendingExchange } from './pending-exchange.ts';
 import type { QuicBodyClient } from './quic-body-client.ts';
@@ -64,7 +71,12 @@ interface Liveness {
   readonly silenceTimeoutMs: number;
 }
 
+/** A login has at most 8 MiB of inline bodies unanswered: half of the limit in bus/logins/floods.ts. */
+const INLINE_SLOTS = 256;
+const INLINE_SLOT_BYTES = 32 * 1024;
+
 export class Client {
+  readonly #inlineSlots = new Limiter(INLINE_SLOTS, Infinity);
   readonly #parts: ClientParts;
   readonly #node: NodeId | undefined;
   readonly #direct: DirectCalls | undefined;
@@ -138,9 +150,23 @@ export class Client {
   }
 
   async #call(operation: OperationName, parameters: object, options: CallOptions): Promise<CallReply> {
-    const { context, body, signal, node } = options;
+    const { body, node } = options;
     const direct = node === undefined ? this.#direct?.direct(operation, parameters, options) : undefined;
     if (direct !== undefined) return direct;
+    if (this.#login === undefined || body === undefined || body.lengthBytes > INLINE_BODY_BYTES_MAX)
+      return this.#send(operation, parameters, options);
+    // The queue is in order, so calls that each need several slots cannot block one another.
+    const length = Math.ceil(body.lengthBytes / INLINE_SLOT_BYTES);
+    const releases = await Promise.all(Array.from({ length }, () => this.#inlineSlots.acquire()));
+    try {
+      return await this.#send(operation, parameters, options);
+    } finally {
+      for (const release of releases) release();
+    }
+  }
+
+  async #send(operation: OperationName, parameters: object, options: CallOptions): Promise<CallReply> {
+    const { context, body, signal, node } = options;
     const headers = this.#headersOf(operation, context);
     const { accept, silenceTimeoutMs } =
       operations[operation].longPoll === true ? this.#longPoll : this.#usual;

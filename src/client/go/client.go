@@ -44,6 +44,8 @@ type Client struct {
 	inbox    *inbox
 	subjects string // precedes the name of an operation
 	ownsConn bool
+	// inlineSlots limits the unanswered inline bodies of a login, which is disconnected for a flood.
+	inlineSlots chan struct{}
 }
 
 const (
@@ -51,6 +53,9 @@ const (
 	minPartSize     = 5 << 20
 	maxResultBytes  = 64 << 20
 	loginInboxes    = "s3.inbox."
+	// A message above smallMessageBytes takes one of a login's slots: 8 MiB in all.
+	loginSlots        = 16
+	smallMessageBytes = 16 << 10
 )
 
 // New returns a client on a connection that the caller keeps owning. It fails if the server does
@@ -72,6 +77,7 @@ func New(ctx context.Context, conn *nats.Conn, options Options) (*Client, error)
 	client := &Client{options: options, inbox: inbox, subjects: "s3."}
 	if login, ok := strings.CutPrefix(conn.Opts.InboxPrefix, loginInboxes); ok {
 		client.subjects = "s3.as." + login + "."
+		client.inlineSlots = make(chan struct{}, loginSlots)
 	}
 	return client, nil
 }

@@ -57,6 +57,14 @@ func (c *Client) send(ctx context.Context, x *exchange, req request) (*nats.Msg,
 		return nil, canceled(ctx)
 	}
 	msg, streamed, err := c.messageOf(ctx, x, req)
+	if err == nil && c.inlineSlots != nil && len(msg.Data) > smallMessageBytes {
+		select {
+		case c.inlineSlots <- struct{}{}:
+			defer func() { <-c.inlineSlots }()
+		case <-ctx.Done():
+			return nil, canceled(ctx)
+		}
+	}
 	if err == nil {
 		err = x.publish(msg)
 	}

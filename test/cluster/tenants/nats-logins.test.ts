@@ -341,6 +341,15 @@ describe('a flood', () => {
     await until(async () => (await cluster.log(2)).includes('555555555555'), 10_000);
   });
 
+  test('is not what the client library sends, however many uploads a program starts', async () => {
+    const store = await storeOf(alice);
+    const upload = () =>
+      store.putObject({ Bucket: 'missing', Key: 'k', Body: CHUNK }).catch(({ code }) => code);
+    expect(new Set(await Promise.all(Array.from({ length: 300 }, upload)))).toEqual(
+      new Set(['NoSuchBucket']),
+    );
+  });
+
   test('shares no connection with control messages, and no route with Raft', async () => {
     const system = await withNkey(await cluster.masterKey(), 'system');
     const ask = async (verb, options) => {
