@@ -14,6 +14,14 @@ export type CrossOriginHeaders = Readonly<Record<string, string>>;
 
 const NONE: CrossOriginHeaders = {};
 
+/** Every origin may call STS, as at AWS. A call proves its caller itself, and never with a cookie. */
+export const STS_CROSS_ORIGIN: CrossOriginHeaders = {
+  'Access-Control-Allow-Origin': '*',
+  // SDKs correct their clock by `Date`.
+  'Access-Control-Expose-Headers': 'x-amzn-RequestId, Date, Retry-After',
+};
+const STS_PREFLIGHT_SECONDS = 86_400;
+
 /**
  * Asks which headers the reply to a request gets. Resolves with none when the bucket allows nothing, or
  * cannot be asked.
@@ -59,6 +67,18 @@ export async function optionsObject(request: GatewayRequest): Promise<GatewayRep
     RequestHeaders: [...requestedHeaders(headers)],
   });
   return { status: 200, headers: crossOriginHeaders(result) };
+}
+
+/** The answer to a preflight at `/`. Only the replies of STS are then readable, not those of S3 or IAM. */
+export function optionsOfSts({ headers }: GatewayRequest): Promise<GatewayReply> {
+  const allowed = {
+    ...STS_CROSS_ORIGIN,
+    'Access-Control-Allow-Methods': 'GET, POST',
+    ...list('Access-Control-Allow-Headers', requestedHeaders(headers)),
+    'Access-Control-Max-Age': String(STS_PREFLIGHT_SECONDS),
+    Vary: 'Access-Control-Request-Headers',
+  };
+  return Promise.resolve({ status: 200, headers: allowed });
 }
 
 /** RFC 9110, 5.6.2. */

@@ -24,7 +24,7 @@ import type { PressureGauge } from '../platform/pressure.ts';
 import type { Random } from '../platform/random.ts';
 import type { SpanAttributes, Tracer } from '../platform/tracer.ts';
 import { supervise } from '../platform/supervise.ts';
-import { crossOriginHeadersOf, type CrossOriginHeaders } from './cross-origin.ts';
+import { crossOriginHeadersOf, STS_CROSS_ORIGIN, type CrossOriginHeaders } from './cross-origin.ts';
 import { messageClassesOf } from './express-messages.ts';
 import { accessRecordOf, type AccessRecord } from './access-record.ts';
 import { GatewayMetrics, type InFlight, InFlightWatch, RequestIds } from './running-requests.ts';
@@ -41,6 +41,7 @@ import {
   type Site,
 } from './operation.ts';
 import { isAdminCall, adminCall, type OperatorCheck } from './admin-calls.ts';
+import { STS } from './query/actions.ts';
 import { protocolOf } from './query/protocol.ts';
 import { readQueryCall } from './query/query-call.ts';
 import { queryErrorReply } from './query/replies.ts';
@@ -257,9 +258,11 @@ class RequestHandler {
 
   async #answerQuery(exchange: HttpExchange, entry: InFlight, body: SocketBody): Promise<void> {
     const { headers, rawHeaders } = exchange.request;
+    const { format, service } = exchange.protocol ?? {};
+    if (format === 'query' && service === STS) exchange.crossOrigin = Promise.resolve(STS_CROSS_ORIGIN);
     this.#refuseUnderPressure(exchange.response);
     requireHeaderSize(rawHeaders);
-    const { operation, target, authentication } = await (exchange.protocol?.format === 'control'
+    const { operation, target, authentication } = await (format === 'control'
       ? readControlCall(exchange, entry, this.#verifier)
       : readQueryCall(exchange, entry, body, this.#verifier));
     const context = contextOf(exchange, authentication, this.#options.clock.nowMs());
@@ -487,7 +490,7 @@ function checkAccess(operation: Operation, target: RequestTarget, authentication
   if (operation.ofOperators === true) return;
   // The store decides about buckets: a policy or an access control list may allow anonymous requests.
   if (target.level === 'service') {
-    if (authentication.kind === 'anonymous' && operation.name !== UNSUPPORTED)
+    if (authentication.kind === 'anonymous' && operation.name !== UNSUPPORTED && operation.unsigned !== true)
       throw new S3Error('AccessDenied');
     return;
   }

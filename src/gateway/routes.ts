@@ -3,7 +3,7 @@
 
 import { operationNames, operations, type OperationName } from '../contracts/operations.ts';
 import { invalidArgument, S3Error } from '../contracts/s3-errors.ts';
-import { optionsObject } from './cross-origin.ts';
+import { optionsObject, optionsOfSts } from './cross-origin.ts';
 import { declaredHandler } from './declared-operation.ts';
 import type { Handler, Operation } from './operation.ts';
 import { aclReader, aclWriter } from './operations/acl.ts';
@@ -63,6 +63,7 @@ interface Route {
 /** A browser form is a PutObject whose signer stands in the form, beside its policy. */
 const POST_OBJECT: Operation = { name: 'PostObject', signedInBody: true, handle: postObject };
 const OPTIONS_OBJECT: Operation = { name: 'OptionsObject', unsigned: true, handle: optionsObject };
+const OPTIONS_OF_STS: Operation = { ...OPTIONS_OBJECT, handle: optionsOfSts };
 
 /**
  * `METHOD level` or `METHOD level?sub-resource`; the method of a PUT with `x-amz-copy-source` is `PUT+copy`.
@@ -155,8 +156,8 @@ export function routeOf(
   headers: Readonly<Record<string, unknown>> = {},
 ): Operation {
   const { level, query } = target;
-  // A preflight asks about the request that is to come, whatever that is.
-  if (method === 'OPTIONS' && level !== 'service') return OPTIONS_OBJECT;
+  const preflight = method === 'OPTIONS' ? preflightOf(level, headers) : undefined;
+  if (preflight !== undefined) return preflight;
   const subResource = query.size === 0 ? undefined : subResourceOf(level, query);
   const verb = verbOf(method, level, headers);
   const route = ROUTES.get(
@@ -179,6 +180,15 @@ export function routeOf(
 function unservedName(query: ReadonlyMap<string, string>): string | undefined {
   const name = query.get('x-id');
   return name === undefined || !OPERATION_NAME.test(name) || SERVED.has(name) ? undefined : name;
+}
+
+/** A preflight asks about the request that is to come, whatever that is. */
+function preflightOf(
+  level: RequestTarget['level'],
+  headers: Readonly<Record<string, unknown>>,
+): Operation | undefined {
+  if (level !== 'service') return OPTIONS_OBJECT;
+  return headers['access-control-request-method'] === undefined ? undefined : OPTIONS_OF_STS;
 }
 
 function verbOf(
