@@ -86,6 +86,7 @@ export const S3_ERRORS = {
     status: 403,
     message: "The operation is not valid for the object's storage class",
   },
+  InvalidParameterValue: { status: 400, message: 'A parameter has an invalid value.' },
   InvalidPart: {
     status: 400,
     message:
@@ -193,7 +194,7 @@ export const S3_ERRORS = {
     message: 'A conflicting conditional operation is currently in progress against this resource. Try again.',
   },
   OwnershipControlsNotFoundError: { status: 404, message: 'The bucket ownership controls were not found.' },
-  PackedPolicyTooLarge: { status: 400, message: 'The session policy is too large.' },
+  PackedPolicyTooLarge: { status: 400, message: 'The session policy and the session tags are too large.' },
   PositionExpired: { status: 410, message: 'The position has expired. List the bucket again.' },
   PreconditionFailed: {
     status: 412,

@@ -1,6 +1,6 @@
 // Declares the claims of a session token (docs/formats.md), and the limits of sessions.
 
-import { count, fields, text, type TypeOf } from './stored-fields.ts';
+import { count, fields, flag, list, text, type TypeOf } from './stored-fields.ts';
 
 /** Spinifex's sessions begin with `ASIA`, and the cluster's long-lived keys with `PDSK`. */
 export const SESSION_ID_PREFIX = 'PDSS';
@@ -8,6 +8,20 @@ export const SESSION_ID_PREFIX = 'PDSS';
 export const SESSION_ID = `${SESSION_ID_PREFIX}[A-Z2-7]{16}`;
 /** Half of the limit for all headers of a request. A session policy of 2,048 characters fits. */
 export const SESSION_TOKEN_CHARS_MAX = 4_096;
+
+/** The limits of AWS. A source identity has the form of a session name. */
+export const SESSION_TAGS_MAX = 50;
+export const SESSION_NAME = '[A-Za-z0-9_+=,.@-]{2,64}';
+
+const sessionTagFields = fields({ key: text, value: text }, { transitive: flag });
+export type SessionTag = TypeOf<typeof sessionTagFields>;
+
+/** What the caller or its provider has stated about a session. Written only after `upgrade finalize`. */
+export interface SessionAttributes {
+  /** Never empty. */
+  readonly tags?: readonly SessionTag[];
+  readonly sourceIdentity?: string;
+}
 
 export const assumedRoleFields = fields(
   {
@@ -26,16 +40,22 @@ export const assumedRoleFields = fields(
     assumedBy: text,
     /** The id of that caller, if it was a session. The session of a key has the ARN of the key. */
     assumedBySession: text,
+    tags: list(sessionTagFields),
+    sourceIdentity: text,
   },
 );
 export type AssumedRole = TypeOf<typeof assumedRoleFields>;
+
+const federatedUserFields = fields({ name: text }, { tags: list(sessionTagFields) });
+/** The user of a session from GetFederationToken. Written only after `upgrade finalize`. */
+export type FederatedUser = TypeOf<typeof federatedUserFields>;
 
 export const sessionFields = fields(
   { id: text, account: text, issuedMs: count, expiresMs: count, epoch: text },
   {
     role: assumedRoleFields,
     /** `secretDigest` ends the session when the configuration gives the key another secret. */
-    key: fields({ id: text, secretDigest: text }, { policy: text }),
+    key: fields({ id: text, secretDigest: text }, { policy: text, federatedUser: federatedUserFields }),
   },
 );
 
@@ -45,6 +65,14 @@ export type SessionClaims = TypeOf<typeof sessionFields>;
 /** The ARN of a role's session. */
 export function assumedRoleArn(account: string, { name, sessionName }: AssumedRole): string {
   return `arn:aws:sts::${account}:assumed-role/${name}/${sessionName}`;
+}
+
+export function federatedUserArn(account: string, { name }: FederatedUser): string {
+  return `arn:aws:sts::${account}:federated-user/${name}`;
+}
+
+export function sessionTagValue(tags: readonly SessionTag[], lowerCaseKey: string): string | undefined {
+  return tags.find(({ key }) => key.toLowerCase() === lowerCaseKey)?.value;
 }
 
 /** The `aws:userid` and `AssumedRoleId` of a role's session. */

@@ -6,7 +6,7 @@ import { SignatureVerifier } from '../../src/auth/sigv4.ts';
 import { operationNames } from '../../src/contracts/operations.ts';
 import { S3Error } from '../../src/contracts/s3-errors.ts';
 import { nodeId } from '../../src/core/ids.ts';
-import { startIdentities } from '../../src/host/start/start-identities.ts';
+import { accessKeyCipher, startIdentities } from '../../src/host/start/start-identities.ts';
 import { systemClock } from '../../src/platform/clock.ts';
 import { silentLogger } from '../../src/platform/log.ts';
 import { createMetrics } from '../../src/platform/prometheus.ts';
@@ -35,9 +35,9 @@ export const keysOf = ({ Credentials }) => ({
   sessionToken: Credentials.SessionToken,
 });
 
-async function verifyWebIdentity(token) {
+async function verifyWebIdentity(token, claims) {
   if (token !== WEB_TOKEN) throw new S3Error('InvalidIdentityToken');
-  return { provider: PROVIDER, subject: 'system:serviceaccount:ci:build', audience: 'store', claims: {} };
+  return { provider: PROVIDER, subject: 'system:serviceaccount:ci:build', audience: 'store', claims };
 }
 
 function memoryRoles() {
@@ -72,13 +72,32 @@ function serviceParts({ identities, guests, roles, hooks, audit }) {
     identities: new IdentityChain([guests, identities.identities]),
     accounts,
     sessions,
-    verifyWebIdentity,
+    verifyWebIdentity: (token) => verifyWebIdentity(token, hooks.claims),
     view: { barrier: () => ({ pass: async () => hooks.onBarrier() }), accessState: () => '' },
-    sts: { sessions, ownKeys, roles, audit, missingSupport: () => hooks.missingSupport },
+    sts: {
+      sessions,
+      ownKeys,
+      roles,
+      audit,
+      missingSupport: () => hooks.missingSupport,
+      isFinalized: () => hooks.isFinalized,
+    },
   };
 }
 
-export async function startStsBench() {
+const CLUSTER_KEY = Buffer.alloc(32, 7);
+
+function memoryKeys(keys) {
+  const cipher = accessKeyCipher(CLUSTER_KEY);
+  const records = keys.map(({ accessKeyId: id, secretAccessKey, policy }) => {
+    return { id, account: ACCOUNT, policy, secret: cipher.encrypt(id, secretAccessKey, systemRandom) };
+  });
+  const get = (id) => records.find((record) => record.id === id);
+  return { get, current: async (id) => get(id), hasAccount: () => false };
+}
+
+/** `limitedKeys` are access keys of ACCOUNT, each with a `policy` in JSON. */
+export async function startStsBench(limitedKeys = []) {
   const nats = await startNats();
   const fixture = new BusFixture(nats.urls);
   const bus = await fixture.bus('node');
@@ -93,15 +112,16 @@ export async function startStsBench() {
   ];
   const revokedSessions = { has: () => false, epoch: () => '' };
   const sessionTables = { roles, providers: { get: () => PROVIDER }, revokedSessions };
+  const tables = { sessionTables, accessKeys: memoryKeys(limitedKeys) };
   const identities = await startIdentities(
-    { config: { credentials: keys }, bus, clusterKey: Buffer.alloc(32, 7), name: 'test', sessionTables },
+    { config: { credentials: keys }, bus, clusterKey: CLUSTER_KEY, name: 'test', ...tables },
     { clock: systemClock, random: systemRandom, log: silentLogger },
   );
   const guests = new ConfiguredCredentials([{ ...GUEST, accountId: ACCOUNT }]);
   const credentials = {
     find: (id, token) => guests.find(id, token) ?? identities.credentials.find(id, token),
   };
-  const hooks = { onBarrier: () => {}, missingSupport: undefined };
+  const hooks = { onBarrier: () => {}, missingSupport: undefined, isFinalized: true, claims: {} };
   const audit = new SessionAudit({ clock: systemClock, log, metrics });
   const service = await benchWithBucket(serviceParts({ identities, guests, roles, hooks, audit }));
   await service.ask('PutBucketTagging', {

@@ -17,6 +17,8 @@ interface KeyRule {
   readonly actions?: readonly string[];
   /** Its values are addresses, whatever operator compares them. */
   readonly addresses?: true;
+  /** It is supported only in statements whose actions are all of STS. */
+  readonly ofSts?: true;
 }
 
 /** An extension: whether the request reads a snapshot of the bucket. */
@@ -26,6 +28,10 @@ export const TOKEN_ISSUE_TIME_KEY = 'aws:tokenissuetime';
 /** `HOST[:PORT][/PATH]:sub` and `:aud`. The name of an AWS service has no dot, port or path. */
 const PROVIDER_KEY = /^[a-z0-9-]+[.:/]\S*:(?:sub|aud)$/;
 const SUPPORTED: KeyRule = { supported: true };
+const OF_STS: KeyRule = { supported: false, ofSts: true };
+
+export const SOURCE_IDENTITY_KEY = 'aws:sourceidentity';
+export const PRINCIPAL_TAG_PREFIX = 'aws:principaltag/';
 
 const LISTINGS = ['s3:listbucket', 's3:listbucketversions'];
 const ACL_WRITES = [
@@ -90,8 +96,11 @@ const RULES: ReadonlyMap<string, KeyRule> = new Map([
   ),
   ...known(true, undefined, 'aws:sourcearn', 'aws:sourceaccount', 'aws:principalisawsservice'),
   ...known(true, undefined, 'aws:principalservicename', 'aws:principalservicenameslist'),
-  ...known(true, undefined, IS_SNAPSHOT_KEY, TOKEN_ISSUE_TIME_KEY),
+  ...known(true, undefined, IS_SNAPSHOT_KEY, TOKEN_ISSUE_TIME_KEY, SOURCE_IDENTITY_KEY),
   ...known(true, ['sts:*'], 'sts:externalid', 'sts:rolesessionname'),
+  ['sts:sourceidentity', OF_STS],
+  ['sts:transitivetagkeys', OF_STS],
+  ['aws:tagkeys', OF_STS],
   ['aws:sourceip', { supported: true, addresses: true }],
   // Without `addresses`: a stored policy with a malformed address here must stay readable.
   ...known(true, undefined, 'aws:sourcevpc', 'aws:sourcevpce', 'aws:vpcsourceip'),
@@ -137,18 +146,11 @@ const RULES: ReadonlyMap<string, KeyRule> = new Map([
   ...known(true, LOCK_WRITES, 's3:object-lock-remaining-retention-days'),
   ...known(true, ['s3:createbucket'], 's3:locationconstraint'),
   ...known(true, ['s3:createbucket', 's3:putbucketownershipcontrols'], 's3:x-amz-object-ownership'),
-  ...known(false, undefined, 'aws:multifactorauthage', 'aws:multifactorauthpresent', 'aws:tagkeys'),
+  ...known(false, undefined, 'aws:multifactorauthage', 'aws:multifactorauthpresent'),
   ...known(false, undefined, 'aws:sourcevpcarn', 'aws:sourceowner', 'aws:sourceorgid', 'aws:sourceorgpaths'),
   ...known(false, undefined, 'aws:principalorgid', 'aws:principalorgpaths', 'aws:calledvia'),
   ...known(false, undefined, 'aws:calledviafirst'),
-  ...known(
-    false,
-    undefined,
-    'aws:calledvialast',
-    'aws:viaawsservice',
-    'aws:federatedprovider',
-    'aws:sourceidentity',
-  ),
+  ...known(false, undefined, 'aws:calledvialast', 'aws:viaawsservice', 'aws:federatedprovider'),
   ...known(false, undefined, 'aws:resourceorgid', 'aws:resourceorgpaths', 'aws:ec2instancesourcevpc'),
   ...known(
     false,
@@ -165,8 +167,8 @@ const FAMILIES: readonly (readonly [string, KeyRule])[] = [
   ['s3:existingobjecttag/', { supported: true }],
   ['s3:requestobjecttag/', { supported: true, actions: TAG_WRITES }],
   ['kms:encryptioncontext:', { supported: true, actions: KEY_USES }],
-  ['aws:principaltag/', { supported: false }],
-  ['aws:requesttag/', { supported: false }],
+  [PRINCIPAL_TAG_PREFIX, SUPPORTED],
+  ['aws:requesttag/', OF_STS],
   ['aws:resourcetag/', { supported: false }],
   ['s3:buckettag/', { supported: false }],
 ];
@@ -183,6 +185,17 @@ export function ruleOfKey(key: string): KeyRule | undefined {
 export function isSessionKey(key: string): boolean {
   if (key === TOKEN_ISSUE_TIME_KEY) return true;
   return PROVIDER_KEY.test(key) && !FAMILIES.some(([prefix]) => key.startsWith(prefix));
+}
+
+/** Whether the caller's account chooses the value of a key when it obtains a session. */
+export function isChosenKey(key: string): boolean {
+  return key === SOURCE_IDENTITY_KEY || key.startsWith(PRINCIPAL_TAG_PREFIX);
+}
+
+/** Whether a key has a value in the requests of STS. */
+export function isSupportedInSts(key: string): boolean {
+  const rule = ruleOfKey(key);
+  return rule?.supported === true || rule?.ofSts === true;
 }
 
 /** Whether AWS lets a key go with an action in lower case. */

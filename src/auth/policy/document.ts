@@ -6,7 +6,13 @@
 
 import { BUCKET_POLICY_BYTES_MAX, POLICY_STATEMENTS_MAX, POLICY_VALUES_MAX } from '../../core/limits.ts';
 import { actionsNamedBy, levelOfAction } from './actions.ts';
-import { keyAppliesTo, needsStoredObject, ruleOfKey } from './condition-keys.ts';
+import {
+  isChosenKey,
+  isSupportedInSts,
+  keyAppliesTo,
+  needsStoredObject,
+  ruleOfKey,
+} from './condition-keys.ts';
 import { compileCondition, parseOperator, type Condition, type ConditionText } from './condition.ts';
 import { parseIpRange } from '../../core/ip-range.ts';
 import { Pattern } from './pattern.ts';
@@ -127,7 +133,13 @@ function endpointStatement(statement: Json, variables: boolean): Statement {
   if (list?.namesOnlyAccounts !== true)
     throw new PolicyProblem('Principal must be "*" or accounts. Name users and roles with aws:PrincipalArn.');
   const compiled = identityStatement(rest, variables);
-  if (compiled.unsupported || compiled.conditions.some(({ wanted }) => wanted.length === 0))
+  const { conditions, resources } = compiled;
+  const keys = [
+    ...conditions.map(({ key }) => key),
+    ...[...conditions, ...resources.entries].flatMap((one) => one.variables ?? []),
+  ];
+  // The callers of an endpoint are Spinifex's, whose tags the store does not know.
+  if (compiled.unsupported || keys.some(isChosenKey) || conditions.some(({ wanted }) => wanted.length === 0))
     throw new PolicyProblem('A statement has an unsupported element, condition, variable or value.');
   return { ...compiled, principals: { inverted: false, list } };
 }
@@ -310,7 +322,8 @@ function identityStatement(statement: Json, variables: boolean): Statement {
   const actions = list('Action', actionPattern);
   const resources = list('Resource', (text) => new Pattern(text, { wildcards: true, variables }));
   const texts = lenientConditions(statement['Condition']) ?? doubt();
-  const compiled = compiledConditions(texts, variables);
+  const isOfSts = textsOf(statement['Action'])?.every((action) => /^sts:/i.test(action)) === true;
+  const compiled = compiledConditions(texts, variables, isOfSts ? isSupportedInSts : undefined);
   return {
     ...sidOf(statement),
     effect,
@@ -337,8 +350,9 @@ function actionPattern(text: string): Pattern {
 function compiledConditions(
   texts: readonly ConditionText[],
   variables: boolean,
+  isSupported?: (key: string) => boolean,
 ): { conditions: readonly Condition[]; unsupported: boolean } {
-  const conditions = texts.map((text) => compileCondition(text, variables));
+  const conditions = texts.map((text) => compileCondition(text, variables, isSupported));
   return { conditions, unsupported: conditions.some((condition) => condition.unsupported) };
 }
 

@@ -102,7 +102,7 @@ export class Pattern {
     if (this.#units !== undefined) return this.#units;
     const units: number[] = [];
     for (const piece of this.#pieces) {
-      const filled = piece.kind === 'units' ? piece.units : fill(piece, values);
+      const filled = piece.kind === 'units' ? piece.units : fill(piece, values, this.#ignoreCase);
       if (filled === undefined) return undefined;
       units.push(...filled);
     }
@@ -116,10 +116,14 @@ export function fillVariables(pattern: Pattern, values: RequestValues): string |
   return units === undefined ? undefined : String.fromCharCode(...units.filter((unit) => unit >= 0));
 }
 
-function fill(piece: Piece & { kind: 'variable' }, values: RequestValues): PatternUnits | undefined {
+function fill(
+  piece: Piece & { kind: 'variable' },
+  values: RequestValues,
+  ignoreCase: boolean,
+): PatternUnits | undefined {
   const value = values(piece.name);
   const text = typeof value === 'string' ? value : piece.fallback;
-  return text === undefined ? undefined : patternUnits(text, false);
+  return text === undefined ? undefined : patternUnits(ignoreCase ? text.toLowerCase() : text, false);
 }
 
 function unitsOfPiece(piece: Piece): PatternUnits {

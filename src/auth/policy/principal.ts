@@ -14,6 +14,8 @@ export interface Caller {
   readonly service?: string;
   /** A user or role of Spinifex. The store does not know the attributes of its sessions. */
   readonly ofSpinifex?: true;
+  /** The ARN of a federated user. The holder of the key chooses it freely, so only a Deny applies to it. */
+  readonly federatedArn?: string;
 }
 
 /** The service principal that delivers access logs. */

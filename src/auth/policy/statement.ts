@@ -3,7 +3,7 @@
 // Invariant: an unsupported element never widens access. An Allow that contains one matches nothing, and a
 // Deny matches as if the element were true.
 
-import { isSessionKey } from './condition-keys.ts';
+import { isChosenKey, isSessionKey } from './condition-keys.ts';
 import type { Condition } from './condition.ts';
 import type { RequestValues } from './pattern.ts';
 import { ANONYMOUS, type Caller, type Principals, type Reach } from './principal.ts';
@@ -56,9 +56,30 @@ export function reachOfStatement(statement: Statement, question: PolicyRequest):
   if (reach === 'none') return 'none';
   const speaks =
     includes(statement, 'actions', question) &&
-    includesResource(statement, question) &&
-    statement.conditions.every((condition) => holds(condition, statement, question));
+    appliesWith(unknownKeysOf(statement, question), statement, question);
   return speaks ? reach : 'none';
+}
+
+type KeyTest = (key: string) => boolean;
+
+const isSpinifexSessionKey: KeyTest = (key) => isSessionKey(key) || isChosenKey(key);
+
+/**
+ * The keys that are unsupported for this caller. The store does not know the attributes of Spinifex's
+ * sessions. Any account can tag its own sessions, so a statement for everyone believes only the owner's.
+ */
+function unknownKeysOf({ principals }: Statement, { caller, values }: PolicyRequest): KeyTest | undefined {
+  if (caller.ofSpinifex === true) return isSpinifexSessionKey;
+  const isForEveryone = principals !== undefined && (principals.inverted || principals.list.includesEveryone);
+  return isForEveryone && caller.accountId !== values('aws:resourceaccount') ? isChosenKey : undefined;
+}
+
+function appliesWith(isUnknown: KeyTest | undefined, statement: Statement, question: PolicyRequest): boolean {
+  const holds = (condition: Condition): boolean =>
+    condition.unsupported || (isUnknown && (isUnknown(condition.key) || condition.variables.some(isUnknown)))
+      ? statement.effect === 'Deny'
+      : condition.holds(question.values);
+  return includesResource(isUnknown, statement, question) && statement.conditions.every(holds);
 }
 
 /** Whether an Allow applies through an action pattern that is too narrow to match any of `ordinary`. */
@@ -76,23 +97,19 @@ export function namesAction(
   });
 }
 
-/** For Spinifex's principals, a variable that is an attribute of a session is unsupported. */
-function includesResource(statement: Statement, question: PolicyRequest): boolean {
-  if (question.caller.ofSpinifex !== true) return includes(statement, 'resources', question);
+function includesResource(
+  isUnknown: KeyTest | undefined,
+  statement: Statement,
+  question: PolicyRequest,
+): boolean {
+  if (isUnknown === undefined) return includes(statement, 'resources', question);
   const { inverted, entries } = statement.resources;
-  const known = entries.filter(({ variables = [] }) => !variables.some(isSessionKey));
+  const known = entries.filter(({ variables = [] }) => !variables.some(isUnknown));
   if (known.length === entries.length) return includes(statement, 'resources', question);
   if (statement.effect === 'Allow') return false;
   return (
     !inverted || includes({ ...statement, resources: { inverted, entries: known } }, 'resources', question)
   );
-}
-
-function holds(condition: Condition, { effect }: Statement, { caller, values }: PolicyRequest): boolean {
-  const isUnknown =
-    condition.unsupported ||
-    (caller.ofSpinifex === true && (isSessionKey(condition.key) || condition.variables.some(isSessionKey)));
-  return isUnknown ? effect === 'Deny' : condition.holds(values);
 }
 
 /** Whether a statement allows anonymous callers the action on some resource, under some condition. */
@@ -101,9 +118,13 @@ export function mayAllowAnonymous(statement: Statement, action: string): boolean
   return includes(statement, 'actions', { action, resource: '', caller: ANONYMOUS, values: () => undefined });
 }
 
-function reachOfPrincipals({ principals }: Statement, caller: Caller): Reach {
+function reachOfPrincipals({ principals, effect }: Statement, caller: Caller): Reach {
   if (principals === undefined) return 'principal';
-  const reach = principals.list.reachOf(caller);
+  const { federatedArn } = caller;
+  const addsName = federatedArn !== undefined && effect === 'Deny' && !principals.inverted;
+  const reach = principals.list.reachOf(
+    addsName ? { ...caller, arns: [federatedArn, ...caller.arns] } : caller,
+  );
   if (!principals.inverted) return reach;
   return reach === 'none' ? 'principal' : 'none';
 }

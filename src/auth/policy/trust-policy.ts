@@ -7,7 +7,7 @@
 import { isNestedTooDeeply } from '../../contracts/document-limits.ts';
 import { parseProviderArn, ROLE_NAME } from '../../contracts/roles.ts';
 import { matchesWildcard } from '../../core/wildcard.ts';
-import { ruleOfKey } from './condition-keys.ts';
+import { isSupportedInSts } from './condition-keys.ts';
 import { compileCondition, type Condition, type ConditionText } from './condition.ts';
 import {
   checkFields,
@@ -25,8 +25,10 @@ import { Principals } from './principal.ts';
 
 export const ASSUME_ROLE = 'sts:assumerole';
 export const ASSUME_ROLE_WITH_WEB_IDENTITY = 'sts:assumerolewithwebidentity';
-/** Policies written for AWS name the last two. No request here needs them. */
-const ACTIONS = [ASSUME_ROLE, ASSUME_ROLE_WITH_WEB_IDENTITY, 'sts:tagsession', 'sts:setsourceidentity'];
+export const TAG_SESSION = 'sts:tagsession';
+export const SET_SOURCE_IDENTITY = 'sts:setsourceidentity';
+const ADMISSIONS = [ASSUME_ROLE, ASSUME_ROLE_WITH_WEB_IDENTITY];
+const ACTIONS = [...ADMISSIONS, TAG_SESSION, SET_SOURCE_IDENTITY];
 
 const ACCOUNT = /^(\*|\d{12}|arn:aws:iam::\d{12}:root)$/;
 const KEY_OR_ROLE = new RegExp(
@@ -76,7 +78,7 @@ function trustStatement(
     throw new PolicyProblem(`A trust policy cannot have the field ${prohibited}.`);
   const effect = strictEffect(statement);
   const named = principalsOf(statement['Principal']);
-  const actions = actionsOf(statement);
+  const actions = actionsOf(statement, effect);
   const coversAnyProvider = effect === 'Deny' && named.principals?.includesEveryone === true;
   if (!coversAnyProvider) requireFittingActions(named, actions);
   const providers = coversAnyProvider ? allProviders : named.providers;
@@ -119,16 +121,20 @@ function namesOf(
   throw new PolicyProblem(`Invalid principal in policy: "${invalid.slice(0, 200)}". It must be ${expected}.`);
 }
 
-function actionsOf(statement: Json): readonly string[] {
+/** An Allow must name the actions that set tags and the source identity: `sts:*` does not include them. */
+function actionsOf(statement: Json, effect: TrustStatement['effect']): readonly string[] {
   const { inverted, value } = oneOf(statement, 'Action', 'NotAction');
-  const named = (textsOf(value) ?? ['']).flatMap((pattern) => {
+  const matches = (textsOf(value) ?? ['']).map((pattern) => {
     const matched = ACTIONS.filter((action) => matchesWildcard(pattern.toLowerCase(), action));
     if (matched.length > 0) return matched;
     throw new PolicyProblem(
       `A trust policy cannot have the action "${pattern.slice(0, 100)}". Use sts:AssumeRole or sts:AssumeRoleWithWebIdentity.`,
     );
   });
-  return ACTIONS.filter((action) => named.includes(action) !== inverted);
+  const covered = ACTIONS.filter((action) => matches.flat().includes(action) !== inverted);
+  if (effect === 'Deny') return covered;
+  const named = matches.filter((matched) => !ADMISSIONS.some((action) => matched.includes(action))).flat();
+  return covered.filter((action) => ADMISSIONS.includes(action) || named.includes(action));
 }
 
 /** A statement that pairs a principal with the action of the other kind would apply to no caller. */
@@ -150,7 +156,7 @@ function strictCondition(
 ): Condition {
   const key = text.key.toLowerCase();
   const shown = text.key.slice(0, 300);
-  if (!isClaim(key) && (ruleOfKey(key)?.supported !== true || VALUELESS_KEY.test(key))) {
+  if (!isClaim(key) && (!isSupportedInSts(key) || VALUELESS_KEY.test(key))) {
     throw new PolicyProblem(
       `The condition key ${shown} has no value in this statement. The key of a claim is the issuer of the statement's Federated principal without https:// and a last slash, then a colon and the claim.`,
     );

@@ -15,6 +15,7 @@
 import { providerArn, roleArn, type ProviderRecord, type RoleRecord } from '../../contracts/roles.ts';
 import type { Identity } from '../identity.ts';
 import { conditionValueOf, UNREADABLE } from './claims.ts';
+import { ruleOfKey } from './condition-keys.ts';
 import { evaluate, PolicyProblem, type PolicyVerdict } from './document.ts';
 import type { RequestValue, RequestValues } from './pattern.ts';
 import type { Reach } from './principal.ts';
@@ -30,6 +31,8 @@ type TrustValue = RequestValue | typeof UNREADABLE;
 type TrustValues = (key: string) => TrustValue;
 
 interface TrustRequest {
+  /** In lower case. Absent: the action that admits the caller to the role. */
+  readonly action?: string | undefined;
   readonly sessionName: string;
   /** The global condition keys of the request, such as `aws:SourceIp` and `aws:PrincipalArn`. */
   readonly values: RequestValues;
@@ -54,18 +57,18 @@ export interface WebIdentityRequest extends TrustRequest {
 const parsed = new WeakMap<RoleRecord, readonly TrustStatement[]>();
 
 export function mayAssumeRole(role: RoleRecord, request: AssumeRoleRequest): boolean {
-  const { identity, principalId } = request;
+  const { identity, principalId, action = ASSUME_ROLE } = request;
   const { caller } = identity;
   // An identity has no policies if its policy cannot be read, and that may have had a Deny.
   if (caller.accountId === undefined || identity.policies?.length === 0) return false;
   const values: RequestValues = (key) =>
     key === 'sts:externalid' ? request.externalId : commonValue(request, key);
   const arns = caller.arns.filter((arn) => role.trustedIds[arn] === (principalId(arn) ?? ''));
-  const trust = verdictOf(role, ASSUME_ROLE, values, ({ effect, principals }) =>
+  const trust = verdictOf(role, action, values, ({ effect, principals }) =>
     principals?.reachOf(effect === 'Deny' ? caller : { ...caller, arns }),
   );
   if (trust === 'deny' || trust === 'none') return false;
-  const question = { action: ASSUME_ROLE, resource: roleArn(role), caller, values };
+  const question = { action, resource: roleArn(role), caller, values };
   const own = (identity.policies ?? []).map((policy) => evaluate(policy, question));
   if (own.includes('deny')) return false;
   return !own.includes('none') || (trust === 'allow' && caller.accountId === role.account);
@@ -78,11 +81,20 @@ export function mayAssumeRoleWithWebIdentity(role: RoleRecord, request: WebIdent
     const claim = claimOfKey(key, arn);
     return claim === undefined ? commonValue(request, key) : claimValue(request, claim);
   };
-  const verdict = verdictOf(role, ASSUME_ROLE_WITH_WEB_IDENTITY, values, (statement) => {
+  const verdict = verdictOf(role, request.action ?? ASSUME_ROLE_WITH_WEB_IDENTITY, values, (statement) => {
     const deniesEveryone = statement.effect === 'Deny' && statement.principals?.includesEveryone === true;
     return deniesEveryone || statement.providers.includes(arn) ? 'principal' : 'none';
   });
   return verdict === 'allow';
+}
+
+/** Whether the trust policy allows an action to anyone, or has a condition on the attributes of a request. */
+export function usesAttributes(role: RoleRecord, action: string): boolean {
+  return trustStatementsOf(role).some(
+    ({ effect, actions, conditions }) =>
+      (effect === 'Allow' && actions.includes(action)) ||
+      conditions.some(({ key }) => ruleOfKey(key)?.ofSts === true),
+  );
 }
 
 /** Empty if the policy cannot be read. */

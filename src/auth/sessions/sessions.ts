@@ -15,7 +15,13 @@ import {
   type RoleTable,
 } from '../../contracts/roles.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
-import { SESSION_ID_PREFIX, type AssumedRole, type SessionClaims } from '../../contracts/sessions.ts';
+import {
+  federatedUserArn,
+  SESSION_ID_PREFIX,
+  type AssumedRole,
+  type FederatedUser,
+  type SessionClaims,
+} from '../../contracts/sessions.ts';
 import { assert } from '../../core/assert.ts';
 import { whenResolved, type MaybePromise } from '../../core/maybe-promise.ts';
 import type { Clock } from '../../platform/clock.ts';
@@ -49,6 +55,7 @@ interface KeySessionRequest {
   readonly accessKeyId: string;
   /** A session policy, as JSON. */
   readonly policy?: string | undefined;
+  readonly federatedUser?: FederatedUser;
 }
 
 export type SessionRequest = { readonly account: string; readonly durationSeconds: number } & (
@@ -130,7 +137,7 @@ export class Sessions {
 
   async #keyClaim(
     account: string,
-    { accessKeyId: id, policy }: KeySessionRequest,
+    { accessKeyId: id, policy, federatedUser }: KeySessionRequest,
   ): Promise<Pick<SessionClaims, 'key'>> {
     const credential = await this.#options.keys.find(id);
     if (credential?.accountId !== account)
@@ -138,7 +145,8 @@ export class Sessions {
         'AccessDenied',
         'Only a long-lived access key of this store can get a session token.',
       );
-    return { key: { id, secretDigest: secretDigestOf(credential), ...(policy !== undefined && { policy }) } };
+    const limits = { ...(policy !== undefined && { policy }), ...(federatedUser && { federatedUser }) };
+    return { key: { id, secretDigest: secretDigestOf(credential), ...limits } };
   }
 
   /** A string is the reason for which the session has ended, according to the view. */
@@ -177,11 +185,13 @@ export class Sessions {
 
   async #deriveFromKey(session: OpenedSession, ofKey: Identity): Promise<Identity> {
     const { keys, log } = this.#options;
-    const { key } = session.claims;
+    const { account, key } = session.claims;
     const credential = key && (await keys.find(key.id));
     if (credential === undefined || secretDigestOf(credential) !== key?.secretDigest)
       throw sessionEnded(KEY_ENDED);
-    return this.#remember(session, ofKey, withSessionPolicy(ofKey, key.policy, log));
+    const federated = key.federatedUser && { federatedArn: federatedUserArn(account, key.federatedUser) };
+    const identity = { ...ofKey, caller: { ...ofKey.caller, ...federated } };
+    return this.#remember(session, ofKey, withSessionPolicy(identity, key.policy, log));
   }
 
   #cached(credential: OpenedSession | AccessKeyRecord, source: Derived['source']): Identity | undefined {

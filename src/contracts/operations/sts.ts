@@ -2,23 +2,34 @@
 //
 // Source: https://docs.aws.amazon.com/STS/latest/APIReference/API_Operations.html.
 
+import { TAG_KEY_CHARACTERS_MAX, TAG_VALUE_CHARACTERS_MAX } from '../../core/limits.ts';
 import { operation } from '../declaration.ts';
 import { ROLE_SESSION_SECONDS, SESSION_SECONDS_MAX } from '../roles.ts';
-import { SESSION_TOKEN_CHARS_MAX } from '../sessions.ts';
+import { SESSION_TAGS_MAX, SESSION_TOKEN_CHARS_MAX } from '../sessions.ts';
 import { integer, list, object, text } from '../shape.ts';
 import { WEB_IDENTITY_TOKEN_CHARS_MAX } from '../web-identity.ts';
 
 const DURATION_SECONDS_MIN = 900;
 const ISSUE_ERRORS = ['ExpiredToken', 'InvalidToken', 'ServiceUnavailable'] as const;
-const POLICY_ERRORS = ['MalformedPolicyDocument', 'PackedPolicyTooLarge'] as const;
+const POLICY_ERRORS = ['InvalidParameterValue', 'MalformedPolicyDocument', 'PackedPolicyTooLarge'] as const;
 
 const arn = (about: string) => text([20, 2048], about);
 
+const name = (charsMax: number, about: string) => text([2, charsMax], about, '^[A-Za-z0-9_+=,.@-]+$');
+const tagKey = text([1, TAG_KEY_CHARACTERS_MAX]);
+
+const tags = list(
+  SESSION_TAGS_MAX,
+  object({ Key: tagKey, Value: text(TAG_VALUE_CHARACTERS_MAX) }),
+  'Session tags, the values of `aws:PrincipalTag`. They need `sts:TagSession`.',
+).optional();
+const sourceIdentity = name(64, 'The value of `aws:SourceIdentity`, also in chained sessions.').optional();
+const keyDuration = integer([DURATION_SECONDS_MIN, SESSION_SECONDS_MAX], 'Default: 43200.').optional();
+
 const sessionOptions = {
-  RoleSessionName: text(
-    [2, 64],
+  RoleSessionName: name(
+    64,
     'Ends the ARN of the session. Default: a name derived from the caller.',
-    '^[A-Za-z0-9_+=,.@-]+$',
   ).optional(),
   DurationSeconds: integer(
     [DURATION_SECONDS_MIN, ROLE_SESSION_SECONDS.max],
@@ -46,7 +57,7 @@ const assumedRoleUser = object({
 
 export const assumeRole = operation('AssumeRole', {
   about: 'Returns temporary credentials for a role whose trust policy admits the caller.',
-  support: { partly: 'STS; no session tags, source identity or MFA' },
+  support: { partly: 'STS; no MFA' },
   action: 'sts:AssumeRole',
   readOnly: true,
   returnsSecret: true,
@@ -55,13 +66,20 @@ export const assumeRole = operation('AssumeRole', {
     RoleArn: arn("Absent: the session has the rights of the caller's access key, as in MinIO.").optional(),
     ...sessionOptions,
     ExternalId: text([2, 1224], 'The value of `sts:ExternalId`.', '^[A-Za-z0-9_+=,.@:/-]+$').optional(),
+    Tags: tags,
+    TransitiveTagKeys: list(SESSION_TAGS_MAX, tagKey, 'The tags that chained sessions inherit.').optional(),
+    SourceIdentity: sourceIdentity,
   },
-  reply: { Credentials: credentials, AssumedRoleUser: assumedRoleUser.optional() },
+  reply: {
+    Credentials: credentials,
+    AssumedRoleUser: assumedRoleUser.optional(),
+    SourceIdentity: sourceIdentity,
+  },
 });
 
 export const assumeRoleWithWebIdentity = operation('AssumeRoleWithWebIdentity', {
   about: 'Exchanges an OpenID Connect token for temporary credentials of a role. It needs no signature.',
-  support: { partly: 'STS; no session tags, source identity or OAuth 2.0 access tokens' },
+  support: { partly: 'STS; no OAuth 2.0 access tokens' },
   action: 'sts:AssumeRoleWithWebIdentity',
   readOnly: true,
   returnsSecret: true,
@@ -83,6 +101,7 @@ export const assumeRoleWithWebIdentity = operation('AssumeRoleWithWebIdentity', 
     AssumedRoleUser: assumedRoleUser,
     Provider: text(2048, 'The ARN of the provider.'),
     Audience: text(2048, 'The audience of the token that the provider is registered with.'),
+    SourceIdentity: sourceIdentity,
   },
 });
 
@@ -93,10 +112,31 @@ export const getSessionToken = operation('GetSessionToken', {
   readOnly: true,
   returnsSecret: true,
   errors: ISSUE_ERRORS,
-  request: {
-    DurationSeconds: integer([DURATION_SECONDS_MIN, SESSION_SECONDS_MAX], 'Default: 43200.').optional(),
-  },
+  request: { DurationSeconds: keyDuration },
   reply: { Credentials: credentials },
+});
+
+export const getFederationToken = operation('GetFederationToken', {
+  about: "Returns temporary credentials with what both the caller's access key and a session policy allow.",
+  support: { remark: 'STS; a bucket policy that names the federated user can only deny' },
+  action: 'sts:GetFederationToken',
+  readOnly: true,
+  returnsSecret: true,
+  errors: [...ISSUE_ERRORS, ...POLICY_ERRORS],
+  request: {
+    Name: name(32, 'The name of the federated user.'),
+    DurationSeconds: keyDuration,
+    Policy: sessionOptions.Policy,
+    PolicyArns: sessionOptions.PolicyArns,
+    Tags: tags,
+  },
+  reply: {
+    Credentials: credentials,
+    FederatedUser: object({
+      FederatedUserId: text(96, 'The account, a colon and the name.'),
+      Arn: arn('The principal of the session.'),
+    }),
+  },
 });
 
 export const getCallerIdentity = operation('GetCallerIdentity', {

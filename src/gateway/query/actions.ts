@@ -27,6 +27,7 @@ export const STS: QueryService = {
     AssumeRole: {},
     AssumeRoleWithWebIdentity: { unsigned: true },
     GetCallerIdentity: {},
+    GetFederationToken: {},
     GetSessionToken: {},
   },
 };

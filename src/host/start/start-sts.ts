@@ -21,6 +21,7 @@ export function stsParts({ config, metadata, identities }: StsPlan, runtime: Run
     roles: metadata.roles,
     ownKeys: identities.ownKeys,
     missingSupport: () => missingSupport(metadata.members, storageNodes(config)),
+    isFinalized: () => metadata.members.isFinalized,
     audit: new SessionAudit({ ...runtime, log: runtime.log.child({ part: 'sts' }) }),
   };
 }

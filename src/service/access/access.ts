@@ -348,7 +348,8 @@ export function effectiveIdentity(
   bucket: BucketRecord,
 ): Identity | undefined {
   if (identity === undefined || !isOfEveryAccount(parts, context)) return identity;
-  return { ...identity, caller: accountCaller(bucket.account, identity.caller.arns), signer: identity };
+  const caller = { ...identity.caller, ...accountCaller(bucket.account, identity.caller.arns) };
+  return { ...identity, caller, signer: identity };
 }
 
 /** The fast path: an account in its own bucket, with no setting that could change the decision. */

@@ -7,9 +7,15 @@ import type { CallContext } from '../../bus/rpc/operation.ts';
 import { parseCopySource } from '../../contracts/copy-source.ts';
 import type { RequestOf } from '../../contracts/operations.ts';
 import type { BucketRecord, ObjectRecord } from '../../contracts/records.ts';
+import { sessionTagValue } from '../../contracts/sessions.ts';
 import { isSnapshotBucket } from '../../contracts/snapshot-buckets.ts';
 import type { Identity } from '../../auth/identity.ts';
-import { IS_SNAPSHOT_KEY, TOKEN_ISSUE_TIME_KEY } from '../../auth/policy/condition-keys.ts';
+import {
+  IS_SNAPSHOT_KEY,
+  PRINCIPAL_TAG_PREFIX,
+  SOURCE_IDENTITY_KEY,
+  TOKEN_ISSUE_TIME_KEY,
+} from '../../auth/policy/condition-keys.ts';
 import type { RequestValue, RequestValues } from '../../auth/policy/pattern.ts';
 import { parseTagging } from '../tagging/tags.ts';
 import { DAY_MS } from '../../platform/clock.ts';
@@ -94,6 +100,7 @@ const READERS: ReadonlyMap<string, Reader> = new Map<string, Reader>([
   ['aws:username', ({ identity }) => identity?.userName],
   ['aws:userid', unlessService(({ identity }) => identity?.userId ?? identity?.caller.accountId)],
   [TOKEN_ISSUE_TIME_KEY, ({ identity }) => timeText(identity?.session?.issuedMs ?? identity?.keyIssuedMs)],
+  [SOURCE_IDENTITY_KEY, ({ identity }) => identity?.assumedRole?.sourceIdentity],
   ['aws:requestedregion', ({ region }) => region],
   ['aws:resourceaccount', ({ bucket }) => bucket?.account],
   ['s3:resourceaccount', ({ bucket }) => bucket?.account],
@@ -152,8 +159,15 @@ export function requestValuesOf(sources: ValueSources): RequestValues {
       const tags = new Map(Object.entries(sources.object?.tags ?? {}));
       return tagValue(tags, key.slice(EXISTING_TAG.length));
     }
+    if (key.startsWith(PRINCIPAL_TAG_PREFIX))
+      return principalTag(sources.identity, key.slice(PRINCIPAL_TAG_PREFIX.length));
     return webIdentityValue(sources.identity, key);
   };
+}
+
+function principalTag(identity: Identity | undefined, lowerCaseKey: string): string | undefined {
+  const tagged = identity?.assumedRole ?? identity?.session?.key?.federatedUser;
+  return sessionTagValue(tagged?.tags ?? [], lowerCaseKey);
 }
 
 /** The value of `PROVIDER:sub` or `PROVIDER:aud`. */

@@ -6,8 +6,12 @@
 //   2. A role that does not exist and a role that does not admit the caller get the same answer. Only an
 //      admitted caller learns the role's limit on the duration.
 //   3. Spinifex's users and sessions get no session.
+//   4. A session has tags or a source identity only if a policy names the action that sets them.
 
-import { mayAssumeRole, mayAssumeRoleWithWebIdentity } from '../../auth/policy/trust.ts';
+import { mayAssumeRole, mayAssumeRoleWithWebIdentity, usesAttributes } from '../../auth/policy/trust.ts';
+import { evaluate } from '../../auth/policy/document.ts';
+import { namesAction } from '../../auth/policy/statement.ts';
+import { ASSUME_ROLE } from '../../auth/policy/trust-policy.ts';
 import type { Identity } from '../../auth/identity.ts';
 import type { RequestValues } from '../../auth/policy/pattern.ts';
 import type { OpenedSession } from '../../auth/sessions/session-tokens.ts';
@@ -21,22 +25,24 @@ import {
   type RoleRecord,
 } from '../../contracts/roles.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
-import type { AssumedRole } from '../../contracts/sessions.ts';
+import { federatedUserArn, type AssumedRole } from '../../contracts/sessions.ts';
 import type { WebIdentity } from '../../contracts/web-identity.ts';
 import { identityOf } from '../access/access.ts';
 import { isAuthenticated } from '../access/bus-callers.ts';
 import { accessKeyIdOf } from '../access/current-view.ts';
 import { requestValuesOf } from '../access/request-values.ts';
 import type { ServiceParts } from '../handler.ts';
+import { actionsFor, attributesOf, attributesOfToken, withAttributes } from './session-attributes.ts';
 import { DenialReason } from './session-audit.ts';
-import { sessionPolicyOf } from './session-policy.ts';
-import { requireSts, type StsParts, type StsSource } from './sts-parts.ts';
+import { federationPolicyOf, sessionPolicyOf } from './session-policy.ts';
+import { requireFinalized, requireSts, type StsParts, type StsSource } from './sts-parts.ts';
 
 /** AWS's defaults, and its limit for a role that the session of another role assumes. */
 const ROLE_SECONDS_DEFAULT = 3_600;
 const KEY_SECONDS_DEFAULT = 43_200;
 const CHAINED_SECONDS_MAX = 3_600;
 const SESSION_NAME_CHARS_MAX = 64;
+const WITH_WEB_IDENTITY = 'sts:AssumeRoleWithWebIdentity';
 
 type Parts = ServiceParts & StsSource;
 
@@ -67,8 +73,7 @@ export async function assumeRole(
   } = request;
   const policy = sessionPolicyOf(request);
   if (arn === undefined) {
-    if ((externalId ?? request.RoleSessionName) !== undefined)
-      throw invalid('ExternalId and RoleSessionName need a RoleArn.');
+    refuseAttributes(request);
     return keySession(parts, call, { durationSeconds, policy });
   }
   const named = roleNamedBy(arn);
@@ -76,15 +81,17 @@ export async function assumeRole(
   const sessionName = request.RoleSessionName ?? sessionNameOf(accessKeyIdOf(call));
   const { roles } = sts;
   const role = roles.get(named.account, named.name);
-  const values = valuesOf(parts, call, identity);
+  const attributes = attributesOf(request, identity.assumedRole);
+  const actions = actionsFor(attributes);
+  if (actions.length > 0) requireFinalized(sts, 'A session with tags or a source identity');
+  const values = withAttributes(valuesOf(parts, call, identity), attributes);
   const principalId = (principal: string): string | undefined => roles.principalId(principal);
-  if (
-    role === undefined ||
-    !mayAssumeRole(role, { identity, sessionName, externalId, values, principalId })
-  ) {
-    const message = `User: ${principalArn} is not authorized to perform: sts:AssumeRole on resource: ${arn}`;
-    throw denied(message, role, 'the caller');
-  }
+  const asked = { identity, sessionName, externalId, values, principalId };
+  const refusal = (action: string): S3Error =>
+    denied(notAuthorized(principalArn, action, arn), role, `${action} of the caller`);
+  if (role === undefined) throw refusal('sts:AssumeRole');
+  for (const action of ['sts:AssumeRole', ...actions])
+    if (!mayAssumeRole(role, { ...asked, action: action.toLowerCase() })) throw refusal(action);
   if (identity.assumedRole !== undefined && durationSeconds > CHAINED_SECONDS_MAX)
     throw invalid(
       'The requested DurationSeconds exceeds the 1 hour session limit for roles assumed by role chaining.',
@@ -92,12 +99,21 @@ export async function assumeRole(
   return roleSession(sts, role, durationSeconds, {
     sessionName,
     assumedBy: principalArn,
+    ...attributes,
     ...(identity.session !== undefined && { assumedBySession: identity.session.id }),
     ...(policy !== undefined && { policy }),
   });
 }
 
-/** `identity` is the content of a verified token. */
+function refuseAttributes(request: Readonly<RequestOf<'AssumeRole'>>): void {
+  if (actionsFor(attributesOf(request)).length > 0)
+    throw invalid('Tags and SourceIdentity need a RoleArn. Without a role, GetFederationToken takes Tags.');
+}
+
+/**
+ * `identity` is the content of a verified token. Unlike at AWS, a role whose trust policy does not use tags
+ * or a source identity ignores those claims, so that one token serves roles of both kinds.
+ */
 export async function assumeRoleAsWebIdentity(
   parts: Parts,
   call: OperationCall,
@@ -108,13 +124,24 @@ export async function assumeRoleAsWebIdentity(
   const sts = requireSts(parts);
   const sessionName = request.sessionName ?? sessionNameOf(subject);
   const role = sts.roles.get(named.account, named.name);
-  const values = valuesOf(parts, call, undefined);
-  if (role === undefined || !mayAssumeRoleWithWebIdentity(role, { ...identity, sessionName, values }))
-    throw denied('Not authorized to perform sts:AssumeRoleWithWebIdentity', role, `the subject ${subject}`);
+  const refusal = (action: string): S3Error =>
+    denied(`Not authorized to perform ${action}`, role, `${action} of the subject ${subject}`);
+  if (role === undefined) throw refusal(WITH_WEB_IDENTITY);
+  const attributes = attributesOfToken(identity, (action) => usesAttributes(role, action));
+  const asked = {
+    ...identity,
+    sessionName,
+    values: withAttributes(valuesOf(parts, call, undefined), attributes),
+  };
+  for (const action of [WITH_WEB_IDENTITY, ...actionsFor(attributes)])
+    if (!mayAssumeRoleWithWebIdentity(role, { ...asked, action: action.toLowerCase() }))
+      throw refusal(action);
   const webIdentity = { provider: providerName(provider.issuer), providerId: provider.id, subject, audience };
   return roleSession(sts, role, durationSeconds, {
     sessionName,
     webIdentity,
+    // The previous release ignores these claims, so a refusal would stop its users.
+    ...(sts.isFinalized() && attributes),
     ...(policy !== undefined && { policy }),
   });
 }
@@ -125,12 +152,48 @@ export async function keySession(
   call: OperationCall,
   { durationSeconds = KEY_SECONDS_DEFAULT, policy }: Omit<RoleSessionOptions, 'sessionName'>,
 ): Promise<OpenedSession> {
-  const { sts, identity, account } = await ownCaller(parts, call);
+  const { sts, account } = await keyCaller(parts, call);
+  return sts.sessions.issueSession({ account, accessKeyId: accessKeyIdOf(call), durationSeconds, policy });
+}
+
+/**
+ * A session of the caller's access key for one of its users. It has no more rights than `keySession`, so it
+ * needs no Allow either. Tags can add rights, so a key with a policy needs one that names `sts:TagSession`.
+ */
+export async function federatedSession(
+  parts: Parts,
+  call: OperationCall,
+  request: Readonly<RequestOf<'GetFederationToken'>>,
+): Promise<OpenedSession> {
+  const { Name: name, DurationSeconds: durationSeconds = KEY_SECONDS_DEFAULT } = request;
+  const policy = federationPolicyOf(request);
+  const attributes = attributesOf(request);
+  const { sts, identity, account, principalArn } = await keyCaller(parts, call);
+  requireFinalized(sts, call.operation);
+  const federatedUser = { name, ...attributes };
+  const resource = federatedUserArn(account, federatedUser);
+  const values = withAttributes(valuesOf(parts, call, identity), attributes);
+  const { caller, policies } = identity;
+  const needingAllow = actionsFor(attributes);
+  for (const action of ['sts:GetFederationToken', ...needingAllow]) {
+    const question = { action: action.toLowerCase(), resource, caller, values };
+    const isNamed = policies?.some(({ statements }) => namesAction(statements, question, [ASSUME_ROLE]));
+    const isDenied = policies?.some((one) => evaluate(one, question) === 'deny');
+    if (isDenied === true || (isNamed === false && needingAllow.includes(action)))
+      throw new S3Error('AccessDenied', notAuthorized(principalArn, action, resource));
+  }
+  const accessKeyId = accessKeyIdOf(call);
+  return sts.sessions.issueSession({ account, accessKeyId, durationSeconds, policy, federatedUser });
+}
+
+async function keyCaller(parts: Parts, call: OperationCall): Promise<OwnCaller> {
+  const caller = await ownCaller(parts, call);
+  const { identity } = caller;
   if (identity.session !== undefined || identity.assumedRole !== undefined) {
     const what = call.operation === 'AssumeRole' ? 'AssumeRole without a RoleArn' : call.operation;
     throw new S3Error('AccessDenied', `Cannot call ${what} with session credentials`);
   }
-  return sts.sessions.issueSession({ account, accessKeyId: accessKeyIdOf(call), durationSeconds, policy });
+  return caller;
 }
 
 export function roleNamedBy(arn: string): NameInAccount {
@@ -197,12 +260,16 @@ function valuesOf(
   });
 }
 
+function notAuthorized(principalArn: string, action: string, resource: string): string {
+  return `User: ${principalArn} is not authorized to perform: ${action} on resource: ${resource}`;
+}
+
 /** Only the log of the node gets the reason. */
-function denied(message: string, role: RoleRecord | undefined, caller: string): S3Error {
+function denied(message: string, role: RoleRecord | undefined, request: string): S3Error {
   const reason =
     role === undefined
       ? 'the role does not exist'
-      : `the policies do not admit ${caller} to ${roleArn(role)}`;
+      : `the policies do not allow ${request} on ${roleArn(role)}`;
   return new S3Error('AccessDenied', message, {}, new DenialReason(reason));
 }
 

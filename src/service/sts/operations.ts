@@ -5,15 +5,16 @@ import type { OperationCall, OperationHandler } from '../../bus/rpc/operation.ts
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import { providerArn } from '../../contracts/roles.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
-import { assumedRoleId } from '../../contracts/sessions.ts';
+import { assumedRoleId, federatedUserArn, type FederatedUser } from '../../contracts/sessions.ts';
 import { present } from '../../core/assert.ts';
 import { identityOf } from '../access/access.ts';
 import { resultHandlers, type ServiceParts } from '../handler.ts';
-import { assumeRole, assumeRoleAsWebIdentity, keySession, roleNamedBy } from './issue.ts';
+import { assumeRole, assumeRoleAsWebIdentity, federatedSession, keySession, roleNamedBy } from './issue.ts';
 import { sessionPolicyOf } from './session-policy.ts';
 import { requireSts, type StsSource } from './sts-parts.ts';
 
-type Names = 'AssumeRole' | 'AssumeRoleWithWebIdentity' | 'GetCallerIdentity' | 'GetSessionToken';
+type Names =
+  'AssumeRole' | 'AssumeRoleWithWebIdentity' | 'GetCallerIdentity' | 'GetFederationToken' | 'GetSessionToken';
 type Parts = ServiceParts & StsSource;
 type WebIdentityReply = ReplyOf<'AssumeRoleWithWebIdentity'>;
 
@@ -22,7 +23,7 @@ export function stsOperations(parts: Parts): Record<Names, OperationHandler> {
     AssumeRole: async (request, call) => {
       const session = await audited(parts, call, assumeRole(parts, call, request));
       const user = session.claims.role && { AssumedRoleUser: assumedRoleUserOf(session) };
-      return { Credentials: credentialsOf(session), ...user };
+      return { Credentials: credentialsOf(session), ...user, ...sourceIdentityOf(session) };
     },
     AssumeRoleWithWebIdentity: async (request, call) => {
       const session = await audited(parts, call, exchangeToken(parts, call, request));
@@ -34,15 +35,26 @@ export function stsOperations(parts: Parts): Record<Names, OperationHandler> {
         AssumedRoleUser: assumedRoleUserOf(session),
         Provider: providerArn({ account, issuer: provider }),
         Audience: audience,
+        ...sourceIdentityOf(session),
       };
     },
     GetSessionToken: async ({ DurationSeconds: durationSeconds }, call) => ({
       Credentials: credentialsOf(await audited(parts, call, keySession(parts, call, { durationSeconds }))),
     }),
+    GetFederationToken: async (request, call) => {
+      const session = await audited(parts, call, federatedSession(parts, call, request));
+      const user = federatedUserOf(session.claims.account, { name: request.Name });
+      return { Credentials: credentialsOf(session), FederatedUser: user };
+    },
     GetCallerIdentity: async (_request, { context }) => {
       const identity = await identityOf(parts, context);
       const account = identity?.caller.accountId;
       if (identity === undefined || account === undefined) throw new S3Error('AccessDenied');
+      const federated = identity.session?.key?.federatedUser;
+      if (federated !== undefined) {
+        const { FederatedUserId: UserId, Arn } = federatedUserOf(account, federated);
+        return { UserId, Account: account, Arn };
+      }
       const arn = identity.caller.arns[0] ?? `arn:aws:iam::${account}:root`;
       return { UserId: identity.userId ?? account, Account: account, Arn: arn };
     },
@@ -93,6 +105,17 @@ function credentialsOf({ claims, credential }: OpenedSession): WebIdentityReply[
     SessionToken: credential.sessionToken,
     Expiration: new Date(claims.expiresMs).toISOString().replace('.000', ''),
   };
+}
+
+function sourceIdentityOf({ claims: { role } }: OpenedSession): Pick<WebIdentityReply, 'SourceIdentity'> {
+  return role?.sourceIdentity === undefined ? {} : { SourceIdentity: role.sourceIdentity };
+}
+
+function federatedUserOf(
+  account: string,
+  user: FederatedUser,
+): ReplyOf<'GetFederationToken'>['FederatedUser'] {
+  return { FederatedUserId: `${account}:${user.name}`, Arn: federatedUserArn(account, user) };
 }
 
 function assumedRoleUserOf({ claims, credential }: OpenedSession): WebIdentityReply['AssumedRoleUser'] {

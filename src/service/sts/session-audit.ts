@@ -47,6 +47,8 @@ export class SessionAudit {
       principal: credential.principalArn,
       provider: claims.role?.webIdentity?.provider,
       subject: claims.role?.webIdentity?.subject,
+      sourceIdentity: claims.role?.sourceIdentity,
+      federatedUser: claims.key?.federatedUser?.name,
       expires: new Date(claims.expiresMs).toISOString(),
     });
   }

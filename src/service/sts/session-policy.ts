@@ -9,16 +9,23 @@ import { openEnforceable } from '../../auth/policy/enforceable.ts';
 import type { RequestOf } from '../../contracts/operations.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
 
+type Policies = Pick<RequestOf<'AssumeRole'>, 'Policy' | 'PolicyArns'>;
+
 /** Undefined if the request does not restrict its session. */
-export function sessionPolicyOf({
-  Policy: text,
-  PolicyArns: arns = [],
-}: Pick<RequestOf<'AssumeRole'>, 'Policy' | 'PolicyArns'>): string | undefined {
-  if (text === undefined && arns.length === 0) return undefined;
+export function sessionPolicyOf(request: Policies): string | undefined {
+  return request.Policy === undefined && !request.PolicyArns?.length ? undefined : combined(request);
+}
+
+/** As at AWS, a federated user may do nothing without a policy, and never manages keys or assumes roles. */
+export function federationPolicyOf(request: Policies): string {
+  return combined(request, { Effect: 'Deny', Action: ['iam:*', 'sts:*'], Resource: '*' });
+}
+
+function combined({ Policy: text, PolicyArns: arns = [] }: Policies, ...more: readonly object[]): string {
   const { version, statements } =
     text === undefined ? { version: VERSION_WITH_VARIABLES, statements: [] } : inlinePolicyOf(text);
   const managed = arns.map(({ arn }) => managedStatement(arn) ?? unknownPolicy());
-  return JSON.stringify({ Version: version, Statement: [...statements, ...managed] });
+  return JSON.stringify({ Version: version, Statement: [...statements, ...managed, ...more] });
 }
 
 /** A statement that cannot be enforced as it is written is refused now, instead of denying requests later. */

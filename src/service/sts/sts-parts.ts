@@ -14,6 +14,8 @@ export interface StsParts {
   readonly ownKeys: CredentialSource;
   /** Why the cluster cannot use sessions yet; undefined if it can. */
   readonly missingSupport: () => string | undefined;
+  /** Until then, a node of the previous release may get the token, and would ignore its newer claims. */
+  readonly isFinalized: () => boolean;
   readonly audit: SessionAudit;
 }
 
@@ -22,6 +24,11 @@ export interface StsSource {
   readonly sts?: StsParts;
   /** Absent: every web identity token is refused. */
   readonly verifyWebIdentity?: VerifyWebIdentity;
+}
+
+export function requireFinalized({ isFinalized }: StsParts, feature: string): void {
+  if (isFinalized()) return;
+  throw new S3Error('InvalidRequest', `${feature} is available after "predastore upgrade finalize".`);
 }
 
 /** Throws unless every node enforces the limits of sessions. */

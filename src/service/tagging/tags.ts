@@ -94,7 +94,7 @@ function requireTags(tags: readonly Tag[]): void {
   }
 }
 
-function isTagText(text: string, charactersMax: number): boolean {
+export function isTagText(text: string, charactersMax: number): boolean {
   return text.length <= charactersMax && TAG_TEXT.test(text);
 }
 

@@ -118,7 +118,8 @@ describe('what is served', () => {
     const names = others.filter(({ subject }) => !subject.startsWith('s3.admin.')).map(({ name }) => name);
     expect(names.sort().join(' ')).toBe(
       'AssumeRole AssumeRoleWithWebIdentity CreateAccessKey DeleteAccessKey FinishSignIn GetCallerIdentity ' +
-        'GetSessionToken ListAccessKeys ListSignInProviders OptionsObject ResolveWebsite StartSignIn UpdateAccessKey',
+        'GetFederationToken GetSessionToken ListAccessKeys ListSignInProviders OptionsObject ResolveWebsite ' +
+        'StartSignIn UpdateAccessKey',
     );
     expect(others).toEqual(
       expect.arrayContaining(Object.values(operations).filter(({ name }) => /^Admin/.test(name))),

@@ -1,4 +1,4 @@
-// Who gets a session from the four STS operations, with AWS's SDK and over NATS.
+// Who gets a session from the STS operations, with AWS's SDK and over NATS.
 
 import { createHash } from 'node:crypto';
 import { GetBucketTaggingCommand, DeleteBucketCorsCommand, S3Client } from '@aws-sdk/client-s3';
@@ -41,7 +41,9 @@ let bench;
 beforeAll(async () => {
   bench = await startStsBench();
 });
-afterEach(() => Object.assign(bench.hooks, { onBarrier: () => {}, missingSupport: undefined }));
+afterEach(() =>
+  Object.assign(bench.hooks, { onBarrier: () => {}, missingSupport: undefined, isFinalized: true }),
+);
 afterAll(() => bench.close());
 
 const assume = (keys, RoleArn, more = {}) =>
@@ -129,15 +131,20 @@ describe('AssumeRole', () => {
     expect(await rightsOf(reply)).toEqual({ reads: 'ok', writes: DENIED });
   });
 
+  test('accepts parameters that ask for nothing, as Iceberg catalogs and SDKs send them', async () => {
+    const empty = { Tags: [], TransitiveTagKeys: [], PolicyArns: [] };
+    bench.hooks.isFinalized = false;
+    expect(await outcomeOf(assume(OWNER, bench.roles.add(OWN_ACCOUNT), empty))).toBe('ok');
+    const reply = await assume(OWNER, undefined, { ...empty, RoleSessionName: 'iceberg', ExternalId: 'id' });
+    expect(await identityOf(keysOf(reply))).toMatchObject({ Arn: OWNER_ARN });
+  });
+
   test.each([
     [{ DurationSeconds: 899 }, INVALID],
     [{ RoleSessionName: 'a/b' }, INVALID],
     [{ RoleSessionName: 'a' }, INVALID],
     [{ RoleArn: 'arn:xxx:xxx:xxx:xxxx' }, INVALID],
-    [{ RoleArn: undefined }, INVALID],
-    [{ Tags: [{ Key: 'team', Value: 'a' }] }, INVALID],
     [{ SerialNumber: 'GAHT12345678', TokenCode: '123456' }, INVALID],
-    [{ SourceIdentity: 'alice' }, INVALID],
     [{ Policy: ' '.repeat(2049) }, INVALID],
     [{ Policy: policyOf({ ...allow('*'), Effect: 'allow' }) }, '400 MalformedPolicyDocumentException'],
     [{ Policy: policyOf({ ...allow('*'), Principal: '*' }) }, '400 MalformedPolicyDocumentException'],

@@ -4,8 +4,8 @@ import { once } from 'node:events';
 import { createServer } from 'node:net';
 import { CreateUserCommand, IAMClient } from '@aws-sdk/client-iam';
 import {
+  GetAccessKeyInfoCommand,
   GetCallerIdentityCommand,
-  GetFederationTokenCommand,
   GetSessionTokenCommand,
 } from '@aws-sdk/client-sts';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
@@ -136,8 +136,8 @@ test('S3 requests keep their meaning', async () => {
 
 describe('other calls get an error that SDKs parse', () => {
   test('STS and IAM', async () => {
-    const federation = bench.sts(OWNER).send(new GetFederationTokenCommand({ Name: 'bob' }));
-    expect(await outcomeOf(federation)).toBe('400 InvalidAction');
+    const info = bench.sts(OWNER).send(new GetAccessKeyInfoCommand({ AccessKeyId: OWNER.accessKeyId }));
+    expect(await outcomeOf(info)).toBe('400 InvalidAction');
     await expect(
       bench.sdk(IAMClient, OWNER).send(new CreateUserCommand({ UserName: 'bob' })),
     ).rejects.toMatchObject({
@@ -202,4 +202,36 @@ test('a VPC endpoint issues no credentials', async () => {
 
 test('a web identity token in a URL is removed from access logs', () => {
   expect(redacted('/?WebIdentityToken=a.b.c&RoleArn=r')).toBe('/?WebIdentityToken=XXXX&RoleArn=r');
+});
+
+describe('a web page', () => {
+  const origin = 'https://notebook.example.org';
+  const allowedOrigin = async (request) => (await send(await request)).headers['access-control-allow-origin'];
+
+  test('gets an answer to its preflight', async () => {
+    const asked = 'authorization, x-amz-date';
+    const headers = {
+      origin,
+      'access-control-request-method': 'POST',
+      'access-control-request-headers': asked,
+    };
+    const reply = await send(requestOf({ method: 'OPTIONS', headers }));
+    expect(reply).toMatchObject({
+      status: 200,
+      headers: {
+        'access-control-allow-origin': '*',
+        'access-control-allow-methods': 'GET, POST',
+        'access-control-allow-headers': asked,
+      },
+    });
+    expect(reply.headers).not.toHaveProperty('access-control-allow-credentials');
+  });
+
+  test('reads the results and errors of STS, but not the replies of IAM or ListBuckets', async () => {
+    const form = { headers: { ...FORM, origin }, body: WHO };
+    expect(await allowedOrigin(signed('sts', form))).toBe('*');
+    expect(await allowedOrigin(requestOf(form))).toBe('*');
+    expect(await allowedOrigin(signed('iam', { ...form, body: 'Action=ListAccessKeys' }))).toBeUndefined();
+    expect(await allowedOrigin(signed('s3', { method: 'GET', headers: { origin } }))).toBeUndefined();
+  });
 });

@@ -25,7 +25,7 @@ async function start() {
 
 /** These have tests of their own. */
 const UNUSUAL =
-  /^(Admin|\w+SignIn|AssumeRole|GetCallerIdentity$|GetSessionToken$|OptionsObject$|DeleteObjects$|ListBucketUsage$|ForkBucket$|(Create|List|Delete|Lock|Diff|Put|Restore)Snapshot)/;
+  /^(Admin|\w+SignIn|AssumeRole|GetCallerIdentity$|Get(Session|Federation)Token$|OptionsObject$|DeleteObjects$|ListBucketUsage$|ForkBucket$|(Create|List|Delete|Lock|Diff|Put|Restore)Snapshot)/;
 
 test.each(operationNames.filter((name) => !UNUSUAL.test(name)))('%s needs an Allow', async (name) => {
   const file = name.replace(/(?<=[a-z])(?=[A-Z])/g, '-').toLowerCase();
