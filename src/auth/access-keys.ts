@@ -12,6 +12,7 @@
 //   3. A credential depends only on the key's own record, so that a gateway needs no other. Only the identity
 //      shows whether the key's user still exists.
 
+import { userIdOf } from '../contracts/iam.ts';
 import { isFirstKeyOf, type KeyDerivation } from '../contracts/key-derivation.ts';
 import type { AccessKeyRecord } from '../contracts/records.ts';
 import type { AssumedRole } from '../contracts/sessions.ts';
@@ -122,10 +123,11 @@ export class AccessKeys implements CredentialSource, IdentitySource {
       if (!hasConfiguredUser(record, this.#options)) return undefined;
       return this.#options.configured.identityOf(account, principalArnOf(account, derived.user));
     }
-    const arns = [principalArnOf(account, id)];
+    const [userName, userId] = record.iam === undefined ? [id, id] : [record.name, userIdOf(record)];
+    const arns = [principalArnOf(account, userName)];
     const caller = { accountId: account, arns, actsAsAccount: policy === undefined };
     const expiry = expires !== undefined && { keyExpiresMs: Date.parse(expires) };
-    const user = { caller, userName: id, userId: id, ...expiry };
+    const user = { caller, userName, userId, ...expiry };
     return policy === undefined ? user : { ...user, policies: this.#policies(id, policy) };
   }
 

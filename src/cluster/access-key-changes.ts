@@ -209,7 +209,9 @@ function originOf(account: string, { user, creators, role }: KeyDerivation): Par
 }
 
 /** A limit on one key would have no effect: its holder could use or create another key of the user. */
-function refuseDerived({ id, derived }: AccessKeyRecord): void {
+function refuseDerived({ id, name, derived, iam }: AccessKeyRecord): void {
+  if (iam !== undefined)
+    throw refusal(`${id} is the user ${name}, whose policies its account manages. End it with key revoke.`);
   if (derived === undefined) return;
   const role = derived.role?.name;
   if (role !== undefined) throw refusal(`${id} has the permissions of the role ${role}. Change that role.`);

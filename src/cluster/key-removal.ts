@@ -36,7 +36,9 @@ export async function deleteKey(keys: AccessKeyTable, id: string): Promise<Acces
 export async function removeUnusedUser(keys: AccessKeyTable, removed: AccessKeyRecord): Promise<void> {
   const id = removed.derived?.user ?? removed.id;
   const isUnused = (first: AccessKeyRecord | undefined): boolean =>
-    first?.status === 'deleted' && !keys.ofAccount(first.account).some((key) => isFirstKeyOf(key, first));
+    first?.status === 'deleted' &&
+    first.iam === undefined &&
+    !keys.ofAccount(first.account).some((key) => isFirstKeyOf(key, first));
   if (isUnused(keys.get(id))) await keys.change(id, (first) => (isUnused(first) ? undefined : first));
 }
 

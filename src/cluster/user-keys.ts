@@ -64,10 +64,15 @@ export class UserKeys implements UserKeyStore {
     this.#parts = parts;
   }
 
-  keysOf(caller: KeyCaller): KeysOfUser {
-    const user = this.#userOf(caller);
+  keysOf(caller: KeyCaller, other?: AccessKeyRecord): KeysOfUser {
+    const own = this.#userOf(caller);
+    const user = other === undefined ? own : grantedUser(other, own.derived);
+    const { role, userCreated } = user.derived;
+    const record = userCreated === undefined ? undefined : this.#parts.keys.get(user.derived.user);
     return {
-      userName: user.derived.role?.sessionName ?? user.derived.user,
+      account: user.account,
+      userName: role?.sessionName ?? (record?.iam === undefined ? user.derived.user : record.name),
+      record,
       list: () => this.#list(user),
       create: (confirm) => this.#create(user, confirm),
       setActive: (id, isActive) => this.#setActive(user, id, isActive),
@@ -82,7 +87,7 @@ export class UserKeys implements UserKeyStore {
     const own = keys.get(id);
     if (own !== undefined && own.status === undefined) return undefined;
     const successor = descendantsOf(keys.ofAccount(account), id, own).find(
-      (key) => key.status === undefined && !this.hasEnded(key) && !isThroughRole(key, id),
+      (key) => key.status === undefined && !this.hasEnded(key) && !isOfOtherUser(key, id),
     );
     return successor && principalArnOf(account, successor.id);
   }
@@ -287,10 +292,21 @@ function personIn({ id, generation }: AssumedRole, person: readonly string[]): s
   return hash('sha256', JSON.stringify([id, generation, ...person]), 'base64url');
 }
 
-/** Whether `creator` assumed a role to create the key, which therefore has other permissions. */
-function isThroughRole({ derived }: AccessKeyRecord, creator: string): boolean {
+/** A user from CreateUser. Its keys descend from their creator, so that `key revoke` of the creator ends them. */
+function grantedUser(
+  { id, account, created }: AccessKeyRecord,
+  { root, creators, omitted }: KeyDerivation,
+): User {
+  const grantedBy = creators.at(-1) ?? root;
+  return { account, derived: { user: id, userCreated: created, root, creators, omitted, grantedBy } };
+}
+
+/** Whether the key has other permissions than `creator`, which assumed a role or named a user to create it. */
+function isOfOtherUser({ derived }: AccessKeyRecord, creator: string): boolean {
   const creators = derived?.creators ?? [];
-  return creators.slice(creators.indexOf(creator) + 1).some((id) => id.startsWith(SESSION_ID_PREFIX));
+  const position = creators.indexOf(creator);
+  if (derived?.grantedBy !== undefined && position <= creators.indexOf(derived.grantedBy)) return true;
+  return creators.slice(position + 1).some((id) => id.startsWith(SESSION_ID_PREFIX));
 }
 
 /** A created key never has the admin API, so a rotation of this key could lock the operator out. */

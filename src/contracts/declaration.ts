@@ -142,5 +142,5 @@ function inHttp({
 
 /** `list-objects-v2` of `ListObjectsV2`. */
 function kebabCase(name: string): string {
-  return name.replace(/(?<=[a-z])(?=[A-Z])/g, '-').toLowerCase();
+  return name.replace(/(?<=[a-z])(?=[A-Z])|(?<=[A-Z])(?=[A-Z][a-z])/g, '-').toLowerCase();
 }

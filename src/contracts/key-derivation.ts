@@ -18,6 +18,8 @@ const unchecked = fields(
   {
     /** The first key has a record with this `created`. A later key with the same id is another user. */
     userCreated: text,
+    /** The user is from CreateUser, and this creator is the last one that is not a key of that user. */
+    grantedBy: text,
     /** The first key is in the configuration file, with the secret that this encrypted digest is of. */
     userSecret: text,
     /** The user is a person in a role. This is copied from the session that created its key. */

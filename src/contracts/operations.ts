@@ -15,6 +15,9 @@ import * as doctor from './operations/doctor.ts';
 import * as encryption from './operations/encryption.ts';
 import * as erasure from './operations/erasure.ts';
 import * as fastReads from './operations/fast-reads.ts';
+import * as iamProviders from './operations/iam-providers.ts';
+import * as iamRoles from './operations/iam-roles.ts';
+import * as iamUsers from './operations/iam-users.ts';
 import * as joinTokens from './operations/join-tokens.ts';
 import * as lifecycle from './operations/lifecycle.ts';
 import * as listing from './operations/listing.ts';
@@ -61,6 +64,9 @@ const declared = [
   ...Object.values(encryption),
   ...Object.values(erasure),
   ...Object.values(fastReads),
+  ...Object.values(iamProviders),
+  ...Object.values(iamRoles),
+  ...Object.values(iamUsers),
   ...Object.values(joinTokens),
   ...Object.values(lifecycle),
   ...Object.values(listing),

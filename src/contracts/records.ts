@@ -8,6 +8,7 @@ import type { NodeId, WriteId } from '../core/ids.ts';
 import type { AclRecord } from './acl-record.ts';
 import type { BucketSettings, Quota, RateLimit } from './bucket-settings.ts';
 import type { ForkRecord } from './forks.ts';
+import type { IamIdentity } from './iam.ts';
 import type { KeyDerivation } from './key-derivation.ts';
 
 export type { AclRecord } from './acl-record.ts';
@@ -234,6 +235,8 @@ export interface AccessKeyRecord {
   readonly status?: 'inactive' | 'deleted';
   /** Set if a tenant created the key. It then has no `policy`, and `expires` only if it is of a role. */
   readonly derived?: KeyDerivation;
+  /** Set if this is no key, but the user `name` that CreateUser created. Its status is `deleted`. */
+  readonly iam?: IamIdentity;
 }
 
 /** A key of the cluster's key service, under which objects are encrypted. */

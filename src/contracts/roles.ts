@@ -1,6 +1,7 @@
 // The roles, OIDC providers and session revocations that are stored in the metadata, their ARNs, and the
 // limits on them.
 
+import { iamIdentityFields, iamProviderFields } from './iam.ts';
 import { count, fields, list, mapOf, text, type TypeOf } from './stored-fields.ts';
 
 /** Of one cluster. Every node keeps these records in memory. */
@@ -46,6 +47,8 @@ export const roleFields = fields(
   {
     /** How long an access key lasts that a session creates. Written only in a finalized cluster. */
     maxKeySeconds: count,
+    /** Set if the tenant manages the role. */
+    iam: iamIdentityFields,
   },
 );
 export type RoleRecord = TypeOf<typeof roleFields> & { readonly v: 1 };
@@ -61,6 +64,8 @@ export const providerFields = fields(
     created: text,
   },
   {
+    /** Set if the tenant manages the provider. */
+    iam: iamProviderFields,
     /** CA certificates in PEM format. */
     ca: text,
     /** Where its JWKS is, if discovery is not to be used. */

@@ -32,6 +32,8 @@ export const S3_ERRORS = {
     status: 409,
     message: 'A conflicting operation occurred during the request. Please retry.',
   },
+  DeleteConflict: { status: 409, message: 'The entity cannot be deleted while something is attached to it.' },
+  EntityAlreadyExists: { status: 409, message: 'An entity with this name already exists.' },
   EntityTooLarge: { status: 400, message: 'Your proposed upload exceeds the maximum allowed object size.' },
   EntityTooSmall: {
     status: 400,
@@ -81,6 +83,7 @@ export const S3_ERRORS = {
     message: 'The encryption request that you specified is not valid. The valid value is AES256.',
   },
   InvalidIdentityToken: { status: 400, message: 'The web identity token is not valid.' },
+  InvalidInput: { status: 400, message: 'A parameter has an invalid value.' },
   InvalidLocationConstraint: { status: 400, message: 'The specified location-constraint is not valid' },
   InvalidObjectState: {
     status: 403,

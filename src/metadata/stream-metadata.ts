@@ -7,6 +7,7 @@ import type { StreamAdmin, StreamState } from '../bus/jetstream/stream-admin.ts'
 import type { BusConnection } from '../bus/connection.ts';
 import { StreamTail } from '../bus/jetstream/stream-tail.ts';
 import type { BucketRecord } from '../contracts/records.ts';
+import type { KeyUseTable } from '../contracts/iam.ts';
 import type { RateLimitTable } from '../contracts/rate-limits.ts';
 import type { ProviderTable, RoleTable } from '../contracts/roles.ts';
 import type { SiteTable } from '../contracts/sites.ts';
@@ -54,6 +55,7 @@ import { joinTokenTable, type JoinTokenTable } from './tables/join-token-table.t
 import { accessKeyTable, kmsKeyTable, type AccessKeyTable, type KmsKeyTable } from './tables/key-tables.ts';
 import { memberTable, type MemberTable } from './tables/member-table.ts';
 import {
+  keyUseTable,
   lifecycleTable,
   rateLimitTable,
   scheduleTable,
@@ -152,6 +154,7 @@ export class StreamMetadata {
   readonly version: VersionKeeper;
   readonly joinTokens: JoinTokenTable;
   readonly accessKeys: AccessKeyTable;
+  readonly keyUses: KeyUseTable;
   readonly kmsKeys: KmsKeyTable;
   readonly keyErasure: KeyErasureSteps;
   readonly lifecycle: LifecycleTable;
@@ -207,6 +210,7 @@ export class StreamMetadata {
     this.uploads = uploadTable(tables);
     this.joinTokens = joinTokenTable(tables);
     this.accessKeys = accessKeyTable(tables, holds);
+    this.keyUses = keyUseTable(tables);
     this.kmsKeys = kmsKeyTable(tables, admin);
     this.keyErasure = new KeyErasureSteps(parts);
     this.lifecycle = lifecycleTable(tables);

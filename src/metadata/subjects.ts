@@ -8,7 +8,7 @@
 //   s.<bucket id>.<snapshot number>.<key>        _m.snapshot.<number>, _m.snapshot-counter
 //   _x.<write id> (orphan marks)                 _w.<store id> (earlier versions only)
 //   _m.last-policy.<bucket id>
-//   _m.floor, _m.succession, _m.truncation, _m.lifecycle, _m.cluster, _m.version
+//   _m.floor, _m.succession, _m.truncation, _m.lifecycle, _m.cluster, _m.version, _m.key-use.<group>
 //   _m.quota.<account>, _m.rate.<account>, _m.site.<name>, _m.schedule.<account>.<name>, _m.webhook.<name>
 //   _m.role.<account>.<name>, _m.oidc.<account>.<issuer>, _m.revoked.<access key id>, _m.revocation-clock
 //
@@ -80,6 +80,7 @@ const SCHEDULES = `${NOTES}schedule.`;
 const WEBHOOKS = `${NOTES}webhook.`;
 const ROLES = `${NOTES}role.`;
 const PROVIDERS = `${NOTES}oidc.`;
+const KEY_USES = `${NOTES}key-use.`;
 const REVOKED_SESSIONS = `${NOTES}revoked.`;
 
 /** Every note of the cluster about itself. */
@@ -306,6 +307,8 @@ export const providerSubject = (account: string, name: string): string =>
 /** Which OIDC provider a subject names, as `ACCOUNT/NAME`. */
 export const providerIn = (subject: string): string | undefined => nameAfter(PROVIDERS, subject);
 
+export const keyUsesSubject = (group: string): string => KEY_USES + group;
+
 export const revokedSessionSubject = (accessKeyId: string): string =>
   REVOKED_SESSIONS + encodeName(accessKeyId);
 
@@ -321,14 +324,23 @@ function nameAfter(start: string, subject: string): string | undefined {
   return subject.startsWith(start) ? decodeName(subject.slice(start.length))?.toString('utf8') : undefined;
 }
 
-/** Notes that an operator has set. Unlike the others, they belong in backups. */
+/** Notes that do not describe one particular stream. Unlike the others, they belong in backups. */
 export const isOperatorNote = (subject: string): boolean =>
   subject === CLUSTER_SUBJECT ||
   subject === VERSION_SUBJECT ||
   subject === SNAPSHOT_COUNTER_SUBJECT ||
-  [QUOTAS, RATE_LIMITS, SITES, SCHEDULES, SNAPSHOTS, LAST_POLICIES, WEBHOOKS, ROLES, PROVIDERS].some(
-    (start) => subject.startsWith(start),
-  );
+  [
+    QUOTAS,
+    RATE_LIMITS,
+    SITES,
+    SCHEDULES,
+    SNAPSHOTS,
+    LAST_POLICIES,
+    WEBHOOKS,
+    ROLES,
+    PROVIDERS,
+    KEY_USES,
+  ].some((start) => subject.startsWith(start));
 
 /** Where a write is marked as an orphan (blob-ledger.ts). */
 export function orphanMarkSubject(write: WriteId): string {

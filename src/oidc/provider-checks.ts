@@ -4,7 +4,6 @@ import { trustStatementsOf } from '../auth/policy/trust.ts';
 import type { SecretCipher } from '../auth/secret-cipher.ts';
 import type { ReplyOf } from '../contracts/operations.ts';
 import { providerArn, type ProviderRecord, type RoleRecord, type RoleTable } from '../contracts/roles.ts';
-import type { Clock } from '../platform/clock.ts';
 import type { Random } from '../platform/random.ts';
 import {
   createOAuthClient,
@@ -14,22 +13,21 @@ import {
   type OAuthClient,
 } from './oauth-client.ts';
 import { fetchDiscovery, fetchKeySet, type Discovery } from './provider-connections.ts';
-import { ProviderHttp, reasonOf } from './provider-http.ts';
+import { ProviderHttp, reasonOf, type HttpParts } from './provider-http.ts';
 
 type Check = ReplyOf<'AdminTestOidcProvider'>['checks'][number];
 type Finding = Omit<Check, 'name'>;
 
-export interface CheckParts {
+export interface CheckParts extends HttpParts {
   readonly roles: Pick<RoleTable, 'list'>;
   readonly cipher: SecretCipher;
-  readonly clock: Clock;
   readonly random: Random;
 }
 
 const DETAIL_CHARS_MAX = 2048;
 
 export async function checkProvider(record: ProviderRecord, parts: CheckParts): Promise<Check[]> {
-  const http = new ProviderHttp(record.ca, parts.clock);
+  const http = new ProviderHttp(record, parts);
   let discovery: Promise<Discovery> | undefined;
   const discover = (): Promise<Discovery> => (discovery ??= fetchDiscovery(http, record));
   const checks = [check('keys', () => checkKeys(http, record, discover))];

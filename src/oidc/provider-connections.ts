@@ -1,11 +1,10 @@
 // Keeps what this node has fetched from each provider: the discovery document and the signing keys.
 //
-// Invariant: every URL comes from the operator's record, or from the discovery document of the registered
+// Invariant: every URL comes from the provider's record, or from the discovery document of the registered
 // issuer. None comes from a token.
 
 import type { JWTVerifyGetKey } from 'jose';
 import { providerArn, type ProviderRecord, type ProviderTable } from '../contracts/roles.ts';
-import type { Clock } from '../platform/clock.ts';
 import { Limiter } from '../platform/limiter.ts';
 import type { Logger } from '../platform/log.ts';
 import { CachedDocument } from './cached-document.ts';
@@ -16,6 +15,7 @@ import {
   PROVIDER_TIMEOUT_MS,
   ProviderHttp,
   reasonOf,
+  type HttpParts,
   type JsonObject,
 } from './provider-http.ts';
 
@@ -32,9 +32,8 @@ export interface ProviderConnection {
   readonly exchanges: Limiter;
 }
 
-interface Parts {
+interface Parts extends HttpParts {
   readonly providers: Pick<ProviderTable, 'list'>;
-  readonly clock: Clock;
   readonly log: Logger;
 }
 
@@ -59,7 +58,7 @@ export class ProviderConnections {
 
   #connect(record: ProviderRecord): ProviderConnection {
     const { clock, log } = this.#parts;
-    const http = new ProviderHttp(record.ca, clock);
+    const http = new ProviderHttp(record, this.#parts);
     const cached = <T>(document: string, fetch: () => Promise<T>): CachedDocument<T> => {
       const fields = { provider: providerArn(record), document };
       return new CachedDocument({

@@ -1,10 +1,12 @@
 // Sends requests to an OpenID Connect provider: only over HTTPS, with a deadline and a size limit, and
 // without following redirects.
 
+import type { ProviderRecord } from '../contracts/roles.ts';
 import { messageOf, PredastoreError } from '../core/errors.ts';
 import { fetchText, type HttpOptions, type TextResponse } from '../outbound/http.ts';
 import { lagFree, type Clock } from '../platform/clock.ts';
 import { trustedContext } from '../platform/trusted-authorities.ts';
+import { publicOnly } from './public-addresses.ts';
 
 /** For the whole exchange, from the connection to the end of the response. */
 export const PROVIDER_TIMEOUT_MS = 5_000;
@@ -18,24 +20,41 @@ export interface ProviderRequest {
   readonly body?: string | undefined;
 }
 
+export interface HttpParts {
+  readonly clock: Clock;
+  /** `[s3] internal_oidc_hosts`. */
+  readonly internalHosts?: readonly string[];
+}
+
 export class ProviderHttp {
   readonly #ca: string | undefined;
   readonly #clock: Clock;
+  /** Undefined for the provider of an operator, which may have any address. */
+  readonly #internalHosts: readonly string[] | undefined;
 
   /** Without `ca` it trusts the CAs of the system. */
-  constructor(ca: string | undefined, clock: Clock) {
+  constructor({ ca, iam }: Pick<ProviderRecord, 'ca' | 'iam'>, { clock, internalHosts = [] }: HttpParts) {
     this.#ca = ca;
     this.#clock = clock;
+    this.#internalHosts = iam && internalHosts;
   }
 
   async send(address: string, { method, headers, body }: ProviderRequest): Promise<TextResponse> {
     if (!isHttpsUrl(address)) throw badAnswer('the provider names an endpoint that is not an https URL');
     const url = new URL(address);
+    const limited = this.#internalHosts && publicOnly(url, this.#internalHosts);
     const trust = this.#ca === undefined ? { secureContext: await trustedContext() } : { ca: this.#ca };
     const deadline = new AbortController();
     const timer = lagFree(this.#clock).after(PROVIDER_TIMEOUT_MS, () => deadline.abort());
     // Requests are rare, so each has its own connection.
-    const options: HttpOptions = { ...trust, method, body, agent: false, signal: deadline.signal };
+    const options: HttpOptions = {
+      ...trust,
+      ...limited,
+      method,
+      body,
+      agent: false,
+      signal: deadline.signal,
+    };
     try {
       const identified = { ...headers, 'user-agent': 'Predastore' };
       return await fetchText(url, { ...options, headers: identified }, RESPONSE_BYTES_MAX);

@@ -62,7 +62,7 @@ export class RoleAdmin {
   }
 
   readonly create = async (request: Settings): Promise<Description> => {
-    const { roles, isSpinifexRole, clock, random, log } = this.#parts;
+    const { roles, isSpinifexRole, log } = this.#parts;
     const { account, name } = request;
     if ((request.trust ?? request.trust_policy) === undefined)
       throw invalidRequest('A role needs a trust policy, or the keys, roles, accounts or subjects to trust.');
@@ -73,20 +73,7 @@ export class RoleAdmin {
       throw invalidRequest(
         `Spinifex has a role ${name} in account ${account}, or has suspended the account.`,
       );
-    const blank: RoleRecord = {
-      v: 1,
-      id: ROLE_ID_PREFIX + random.bytes(ROLE_ID_BYTES).toString('hex').toUpperCase(),
-      account,
-      name,
-      description: '',
-      created: new Date(clock.nowMs()).toISOString(),
-      trustPolicy: '',
-      trustedIds: {},
-      policy: '',
-      maxSessionSeconds: ROLE_SESSION_SECONDS.min,
-      generation: 0,
-    };
-    const role = this.#withSettings(blank, request);
+    const role = this.withSettings(this.newRole(request), request);
     await roles.change(account, name, (before) => {
       if (before !== undefined)
         throw invalidRequest(`Account ${account} already has a role ${name}. Change it with role set.`);
@@ -100,7 +87,7 @@ export class RoleAdmin {
 
   readonly set = async (request: Settings): Promise<Description> => {
     await this.#requireSupport();
-    return this.#change(request, 'a role was changed', (before) => this.#withSettings(before, request));
+    return this.#change(request, 'a role was changed', (before) => this.withSettings(before, request));
   };
 
   readonly list = async (request: RequestOf<'AdminListRoles'>): Promise<ReplyOf<'AdminListRoles'>> => {
@@ -180,18 +167,40 @@ export class RoleAdmin {
     return this.#describe(result);
   }
 
-  #withSettings(before: RoleRecord, request: Settings): RoleRecord {
+  /** A record without policies, which is not stored yet. */
+  newRole({ account, name }: NameInAccount): RoleRecord {
+    const { clock, random } = this.#parts;
+    return {
+      v: 1,
+      id: ROLE_ID_PREFIX + random.bytes(ROLE_ID_BYTES).toString('hex').toUpperCase(),
+      account,
+      name,
+      description: '',
+      created: new Date(clock.nowMs()).toISOString(),
+      trustPolicy: '',
+      trustedIds: {},
+      policy: '',
+      maxSessionSeconds: ROLE_SESSION_SECONDS.min,
+      generation: 0,
+    };
+  }
+
+  withSettings(before: RoleRecord, request: Settings): RoleRecord {
     const { account, trust, trust_policy: given, max_key_seconds: maxKeySeconds } = request;
     if (maxKeySeconds !== undefined) this.#requireFinalized('A limit on the age of keys');
     if (trust !== undefined && given !== undefined)
       throw invalidRequest('Send either trust or trust_policy, but not both.');
     const trustPolicy = trust === undefined ? given : trustPolicyOf(account, trust, this.#parts);
+    const { iam, ...kept } = before;
+    const policy = rolePolicyAfter(request, before.policy);
     return {
-      ...before,
+      ...kept,
+      // An operator who replaces the policy of a tenant's role takes the role over.
+      ...(iam !== undefined && policy === before.policy && { iam }),
       description: request.description ?? before.description,
       maxSessionSeconds: request.max_session_seconds ?? before.maxSessionSeconds,
       ...(maxKeySeconds !== undefined && { maxKeySeconds }),
-      policy: rolePolicyAfter(request, before.policy),
+      policy,
       ...(trustPolicy !== undefined && { trustPolicy, trustedIds: this.#trustedIds(before, trustPolicy) }),
     };
   }

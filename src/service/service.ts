@@ -11,6 +11,9 @@ import { adminOperations } from './admin/operations.ts';
 import { bucketOperations } from './buckets/operations.ts';
 import { corsOperations } from './cors/operations.ts';
 import { encryptionOperations } from './encryption/operations.ts';
+import { iamProviderOperations } from './iam/providers.ts';
+import { iamRoleOperations } from './iam/roles.ts';
+import { iamUserOperations } from './iam/users.ts';
 import { lifecycleOperations } from './lifecycle/operations.ts';
 import { loggingOperations } from './logging/operations.ts';
 import { minorSettingOperations } from './minor-settings/operations.ts';
@@ -54,6 +57,9 @@ export function createService(parts: ServiceParts): OperationTable {
     ...bucketOperations(parts),
     ...corsOperations(parts),
     ...encryptionOperations(parts),
+    ...iamProviderOperations(parts),
+    ...iamRoleOperations(parts),
+    ...iamUserOperations(parts),
     ...lifecycleOperations(parts),
     ...lockReportOperations(parts),
     ...loggingOperations(parts),

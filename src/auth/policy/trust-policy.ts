@@ -32,7 +32,7 @@ const ACTIONS = [...ADMISSIONS, TAG_SESSION, SET_SOURCE_IDENTITY];
 
 const ACCOUNT = /^(\*|\d{12}|arn:aws:iam::\d{12}:root)$/;
 const KEY_OR_ROLE = new RegExp(
-  `^arn:aws:(iam::\\d{12}:(user/[A-Za-z0-9._@+-]{3,128}|role/${ROLE_NAME})|sts::\\d{12}:assumed-role/${ROLE_NAME}/${ROLE_NAME})$`,
+  `^arn:aws:(iam::\\d{12}:(user/[A-Za-z0-9_+=,.@-]{1,128}|role/${ROLE_NAME})|sts::\\d{12}:assumed-role/${ROLE_NAME}/${ROLE_NAME})$`,
 );
 /** Supported elsewhere, but without a value when a role is assumed. */
 const VALUELESS_KEY = /^(s3:|kms:|predastore:|aws:resourceaccount$)|:(sub|aud)$/;

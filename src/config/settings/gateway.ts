@@ -91,6 +91,17 @@ const SETTINGS = {
     'Only a policy that names s3:ReplicateObject or s3:ReplicateDelete allows replicas; s3:* does not.',
     { default: false },
   ),
+  internal_oidc_hosts: list(
+    'HOST or HOST:PORT without a public address that OIDC providers of tenants may use (docs/iam.md).',
+    {
+      default: [],
+      check: each(
+        /^([a-z0-9._-]+|\[[0-9a-f:]+\])(:\d{1,5})?$/,
+        'a host in lower case, with or without a port',
+        'Write it like "id.example.org:8443".',
+      ),
+    },
+  ),
   object_ownership: choice(
     'Object Ownership of new buckets. "ObjectWriter" enables ACLs, for software from before 2023.',
     ['BucketOwnerEnforced', 'BucketOwnerPreferred', 'ObjectWriter'],

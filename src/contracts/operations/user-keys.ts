@@ -1,15 +1,21 @@
-// Declares the operations with which a user manages its own access keys. The names are those of AWS IAM.
+// Declares the operations that manage the access keys of a user. The names are those of AWS IAM.
 
 import { operation } from '../declaration.ts';
 import { flag, integer, list, object, oneOf, text } from '../shape.ts';
 
 const PAGE_MAX = 1000;
 
-const ownName = text([1, 128], "The caller's own user name, which is also the default.").optional();
+const ownName = text(
+  [1, 128],
+  "The caller's own user, which is the default, or one from CreateUser.",
+).optional();
 const accessKeyId = text([3, 128], 'The id of the key.', '^[A-Za-z0-9._@+-]+$');
 const status = oneOf(['Active', 'Inactive'], 'Requests that are signed with an inactive key are refused.');
 const accessKey = {
-  UserName: text([1, 128], "The id of the user's first key. For the key of a role, the session name."),
+  UserName: text(
+    [1, 128],
+    "The name from CreateUser, or the id of the user's first key. For the key of a role, the session name.",
+  ),
   AccessKeyId: accessKeyId,
   Status: status,
   Expiration: text(64, 'An extension: when the key of a role expires, ISO 8601.').optional(),
@@ -25,11 +31,11 @@ const CHANGE_ERRORS = [
 
 export const createAccessKey = operation('CreateAccessKey', {
   about:
-    "Creates another access key for the caller's user. It shares that user's permissions and expiry. The key of a role expires after the role's limit.",
-  support: { remark: 'IAM; at most 10 for a user, and only for the caller' },
+    "Creates another access key for a user. It shares that user's permissions and expiry. The key of a role expires after the role's limit.",
+  support: { remark: 'IAM; at most 10 for a user' },
   action: 'iam:CreateAccessKey',
   returnsSecret: true,
-  errors: ['InsufficientStorage', 'InvalidRequest', 'LimitExceeded', 'ServiceUnavailable'],
+  errors: ['InsufficientStorage', 'InvalidRequest', 'LimitExceeded', 'NoSuchEntity', 'ServiceUnavailable'],
   request: { UserName: ownName },
   reply: {
     AccessKey: object({
@@ -41,11 +47,10 @@ export const createAccessKey = operation('CreateAccessKey', {
 });
 
 export const listAccessKeys = operation('ListAccessKeys', {
-  about: "Lists the access keys of the caller's user, without their secrets.",
-  support: { remark: 'IAM; only the keys of the caller' },
+  about: 'Lists the access keys of a user, without their secrets.',
   action: 'iam:ListAccessKeys',
   readOnly: true,
-  errors: ['ServiceUnavailable'],
+  errors: ['NoSuchEntity', 'ServiceUnavailable'],
   request: {
     UserName: ownName,
     Marker: text([1, 320], 'Marker of the previous page.').optional(),
@@ -63,8 +68,7 @@ export const listAccessKeys = operation('ListAccessKeys', {
 });
 
 export const updateAccessKey = operation('UpdateAccessKey', {
-  about: "Activates or deactivates an access key of the caller's user, on every node at once.",
-  support: { remark: 'IAM; only the keys of the caller' },
+  about: 'Activates or deactivates an access key of a user, on every node at once.',
   action: 'iam:UpdateAccessKey',
   errors: CHANGE_ERRORS,
   request: { UserName: ownName, AccessKeyId: accessKeyId, Status: status },
@@ -72,8 +76,7 @@ export const updateAccessKey = operation('UpdateAccessKey', {
 });
 
 export const deleteAccessKey = operation('DeleteAccessKey', {
-  about: "Deletes an access key of the caller's user. The user's other keys keep working.",
-  support: { remark: 'IAM; only the keys of the caller' },
+  about: "Deletes an access key of a user. The user's other keys keep working.",
   action: 'iam:DeleteAccessKey',
   errors: CHANGE_ERRORS,
   request: { UserName: ownName, AccessKeyId: accessKeyId },

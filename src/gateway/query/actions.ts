@@ -3,7 +3,7 @@
 // An action has the name of its operation. Its parameters and its result are the members of the operation's
 // declaration, under AWS's names (parameters.ts, replies.ts), so an action needs no code in the gateway.
 
-import type { OperationName } from '../../contracts/operations.ts';
+import { operationNames, operations, type OperationName } from '../../contracts/operations.ts';
 
 export interface QueryAction {
   /** The request proves its caller in another way. A signature that it carries is ignored, as at AWS. */
@@ -36,5 +36,7 @@ export const IAM: QueryService = {
   name: 'iam',
   version: '2010-05-08',
   namespace: 'https://iam.amazonaws.com/doc/2010-05-08/',
-  actions: { CreateAccessKey: {}, DeleteAccessKey: {}, ListAccessKeys: {}, UpdateAccessKey: {} },
+  actions: Object.fromEntries(
+    operationNames.filter((name) => operations[name].action?.startsWith('iam:')).map((name) => [name, {}]),
+  ),
 };

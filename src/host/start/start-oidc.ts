@@ -28,7 +28,15 @@ export function createOidc({ config, metadata, clusterKey }: OidcPlan, runtime: 
   const { clock, random } = runtime;
   const { providers, roles, members } = metadata;
   const cipher = new SecretCipher(deriveSecret(clusterKey, 'oidc client secrets v1'));
-  const common = { providers, cipher, clock, random, log: runtime.log.child({ part: 'oidc' }) };
+  const internalHosts = config.s3.internalOidcHosts;
+  const common = {
+    providers,
+    internalHosts,
+    cipher,
+    clock,
+    random,
+    log: runtime.log.child({ part: 'oidc' }),
+  };
   const connections = new ProviderConnections(common);
   const verifier = new TokenVerifier({ ...common, connections });
   return {

@@ -16,12 +16,12 @@ interface RolesPlan {
 
 type RoleOperation = Extract<keyof ClusterAdmin, `${string}Role${string}`> | 'AdminRevokeSession';
 
-export function roleHandlers(
+export function createRoleAdmin(
   { config, metadata, identities }: RolesPlan,
   { clock, random, log }: Runtime,
-): Pick<ClusterAdmin, RoleOperation> {
+): RoleAdmin {
   const { roles, providers, revokedSessions, members } = metadata;
-  const admin = new RoleAdmin({
+  return new RoleAdmin({
     roles,
     providers,
     revokedSessions,
@@ -37,6 +37,10 @@ export function roleHandlers(
     random,
     log: log.child({ part: 'roles' }),
   });
+}
+
+export function roleHandlers(plan: RolesPlan, runtime: Runtime): Pick<ClusterAdmin, RoleOperation> {
+  const admin = createRoleAdmin(plan, runtime);
   return {
     AdminCreateRole: admin.create,
     AdminSetRole: admin.set,

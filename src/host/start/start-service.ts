@@ -33,6 +33,7 @@ import type { KeyService } from '../../service/handler.ts';
 import { logDelivery } from '../../service/logging/delivery.ts';
 import { withNoEffectWarnings } from '../../service/no-effect/warnings.ts';
 import type { WebhookSource } from '../../service/notification/webhook-operations.ts';
+import type { IamSource } from '../../service/iam/iam-parts.ts';
 import type { OidcSource } from '../../service/oidc/operations.ts';
 import { createService, type OperationTable, type ServiceParts } from '../../service/service.ts';
 import type { StsSource } from '../../service/sts/sts-parts.ts';
@@ -42,6 +43,7 @@ import type { NodeSettings, Runtime } from '../../config/node-settings.ts';
 import { predastoreVersion } from '../../platform/version.ts';
 import type { ChangeFeed } from '../../watch/change-feed.ts';
 import type { AccessLog } from './start-access-log.ts';
+import { startIam, withKeyUses } from './start-iam.ts';
 import type { Identities } from './start-identities.ts';
 import { withLoginChecks, natsLoginsOf } from './start-nats-logins.ts';
 import type { Stores } from './start-objects.ts';
@@ -90,13 +92,15 @@ export async function startService(
   runtime: Runtime,
 ): Promise<Pick<OperationServer, 'direct' | 'stop'>> {
   const { config, stores } = plan;
-  const parts: ServiceParts & ClusterSource & OidcSource & StsSource & WebhookSource = {
+  const iam = startIam(plan, runtime);
+  const parts: ServiceParts & ClusterSource & IamSource & OidcSource & StsSource & WebhookSource = {
     ...stores,
     snapshotBuckets: createSnapshotBuckets(plan.metadata, config.region),
     leases: plan.metadata.leases,
     identities: plan.identities.identities,
     sessions: plan.identities.sessions,
     sts: stsParts(plan, runtime),
+    iam,
     oidc: plan.oidc,
     verifyWebIdentity: plan.oidc.verifyWebIdentity,
     accounts: plan.identities.accounts,
@@ -137,13 +141,13 @@ export async function startService(
     clock: runtime.clock,
     log: runtime.log,
   });
-  const checked = withCapacityCheck(table, plan.metadata.room);
+  const checked = withCapacityCheck(iam.keyUses.tracking(table), plan.metadata.room);
   plan.accessLog.deliverWith(logDelivery(checked.PutObject));
   // What was done while there was room is answered again without any.
   const answered = withIdempotency(checked, startAnswerBook(plan, runtime), parts.sessions);
   const logins = natsLoginsOf(plan, parts);
   const server = await serveEverywhere({ ...plan, logins }, withAccessLog(answered, plan.accessLog), runtime);
-  return withLoginChecks(withScheduler(server, parts, runtime), plan.bus, logins);
+  return withLoginChecks(withScheduler(withKeyUses(server, iam), parts, runtime), plan.bus, logins);
 }
 
 /** With `[iam]`, a node takes part in the removal of accounts, and its status says so. */

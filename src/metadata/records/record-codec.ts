@@ -12,6 +12,7 @@ import { quota, rateLimit, settings } from '../../contracts/bucket-settings.ts';
 import { clusterFields, machineFields, type ClusterRecord } from '../../contracts/cluster-record.ts';
 import type { VersionRecord } from '../../contracts/cluster-version.ts';
 import { forkFields } from '../../contracts/forks.ts';
+import { iamIdentityFields, keyUsesFields, type KeyUsesRecord } from '../../contracts/iam.ts';
 import { keyDerivationFields } from '../../contracts/key-derivation.ts';
 import type {
   AccessKeyRecord,
@@ -76,6 +77,7 @@ export function encodeRecord(
     | BucketRecord
     | ClusterRecord
     | FloorRecord
+    | KeyUsesRecord
     | KmsKeyRecord
     | LifecycleRecord
     | NodeRecord
@@ -214,7 +216,13 @@ const kmsKey = fields(
 );
 const accessKey = fields(
   { id: text, account: text, name: text, secret: text, created: text },
-  { expires: text, policy: text, status: oneOf('inactive', 'deleted'), derived: keyDerivationFields },
+  {
+    expires: text,
+    policy: text,
+    status: oneOf('inactive', 'deleted'),
+    derived: keyDerivationFields,
+    iam: iamIdentityFields,
+  },
 );
 const weight = is((value) => typeof value === 'number' && value > 0);
 const ringMember = fields(
@@ -267,6 +275,8 @@ export const decodeAccessKey = (bytes: Uint8Array) =>
     if (record['v'] !== 2) requireFirstVersion(record);
     return checked(accessKey, record, 'access key');
   }) as AccessKeyRecord;
+export const decodeKeyUses = (bytes: Uint8Array) =>
+  decode('uses of access keys', keyUsesFields, bytes) as KeyUsesRecord;
 export const decodeRing = (bytes: Uint8Array) => decode('ring', ring, bytes) as RingRecord;
 export const decodeCluster = (bytes: Uint8Array) => decode('cluster', clusterFields, bytes) as ClusterRecord;
 export const decodeLifecycle = (bytes: Uint8Array) =>

@@ -1,7 +1,8 @@
 // Provides the tables for the cluster's own records ("notes"): the lease for running lifecycle rules,
-// replication sites, snapshot schedules, and the quotas and rate limits of accounts. The usage table also
-// reports the usage of buckets.
+// replication sites, snapshot schedules, the last uses of access keys, and the quotas and rate limits of
+// accounts. The usage table also reports the usage of buckets.
 
+import type { KeyUseTable } from '../../contracts/iam.ts';
 import type { RateLimitTable } from '../../contracts/rate-limits.ts';
 import type { LifecycleRecord } from '../../contracts/records.ts';
 import type { UsageTable } from '../../contracts/usage.ts';
@@ -10,6 +11,7 @@ import { deletedBucketsIn } from '../quota/deleted-buckets.ts';
 import type { CommitOutcome, Versioned } from '../log/commits.ts';
 import {
   decoded,
+  decodeKeyUses,
   decodeLifecycle,
   decodeSchedule,
   decodeSite,
@@ -17,6 +19,7 @@ import {
 } from '../records/record-codec.ts';
 import type { MetadataCapacity } from '../space/metadata-capacity.ts';
 import {
+  keyUsesSubject,
   LIFECYCLE_SUBJECT,
   quotaSubject,
   rateLimitSubject,
@@ -127,6 +130,13 @@ export function scheduleTable(parts: TableParts, room: Pick<MetadataCapacity, 'r
         if (before === undefined) room.require('change');
         return after;
       }),
+  };
+}
+
+export function keyUseTable(parts: TableParts): KeyUseTable {
+  return {
+    read: async (group) => decoded(await parts.read(keyUsesSubject(group)), decodeKeyUses)?.record,
+    change: (group, changed) => changeNote(parts, keyUsesSubject(group), decodeKeyUses, changed),
   };
 }
 

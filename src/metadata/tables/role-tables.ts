@@ -1,6 +1,7 @@
-// Stores the roles and OIDC providers that operators have created. Older nodes keep these notes without
-// reading them.
+// Stores the roles and OIDC providers of operators and tenants. Older nodes keep these notes without reading
+// them.
 
+import { userRecordId } from '../../contracts/iam.ts';
 import type { ProviderTable, RoleTable } from '../../contracts/roles.ts';
 import { decodeProvider, decodeRole } from '../records/record-codec.ts';
 import { providerSubject, roleSubject } from '../subjects.ts';
@@ -24,7 +25,9 @@ export function roleTable(parts: TableParts, catchUp: RoleTable['catchUp']): Rol
       // An operator can import a key under the id of a revoked one.
       const key = accessKeys.get(name)?.record;
       // A key that a tenant created is no principal: its user is.
-      return key?.account === account && key.derived === undefined ? key.created : undefined;
+      if (key?.account === account) return key.derived === undefined ? key.created : undefined;
+      const user = accessKeys.get(userRecordId(account, name))?.record;
+      return user?.name === name ? user.created : undefined;
     },
   };
 }

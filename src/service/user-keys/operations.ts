@@ -1,8 +1,9 @@
-// Handles the IAM operations with which a user manages its own access keys.
+// Handles the IAM operations that manage the access keys of a user.
 //
 // Invariants:
 //   1. The caller has proved its identity with a long-lived key or a role session of this store.
-//   2. It sees and changes only the keys of its own user, even if it has no policy.
+//   2. It sees and changes only the keys of its own user. The administrator of an account also manages
+//      those of the users from CreateUser (../iam/administrator.ts), but never those of operators.
 //   3. Of a role, only a session creates keys, and only if the role's policy names the action.
 
 import { keyIdOfArn } from '../../auth/access-keys.ts';
@@ -10,11 +11,16 @@ import type { Identity } from '../../auth/identity.ts';
 import { evaluate } from '../../auth/policy/document.ts';
 import { isNamedByRole } from '../../auth/sessions/role-identity.ts';
 import type { OperationCall } from '../../bus/rpc/operation.ts';
+import type { AccessKeyRecord } from '../../contracts/records.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
 import { accountOf, identityOf } from '../access/access.ts';
 import { isAuthenticated } from '../access/bus-callers.ts';
 import { requestValuesOf } from '../access/request-values.ts';
 import { resultHandlers, type ServiceParts } from '../handler.ts';
+import { administratorOf } from '../iam/administrator.ts';
+import { existing } from '../iam/entities.ts';
+import type { IamSource } from '../iam/iam-parts.ts';
+import { isNameOfOtherUser, userSlot } from '../iam/user-slot.ts';
 import type { KeyCaller, KeysOfUser, UserKey } from './user-key-store.ts';
 
 const DEFAULT_PAGE_KEYS = 100;
@@ -60,8 +66,9 @@ function described({ userName }: KeysOfUser, { id, isActive, created, expires }:
   };
 }
 
-async function authorizedKeys(
-  parts: ServiceParts,
+/** The keys of the named user, or of the caller's, if the caller may use the call's operation on them. */
+export async function authorizedKeys(
+  parts: ServiceParts & IamSource,
   call: OperationCall,
   userName: string | undefined,
 ): Promise<KeysOfUser> {
@@ -71,14 +78,25 @@ async function authorizedKeys(
   const [account, identity] = [accountOf(context), await identityOf(parts, context)];
   if (account === undefined || identity === undefined || parts.userKeys === undefined)
     throw new S3Error('AccessDenied');
-  const keys = parts.userKeys.keysOf(callerOf(call, account, identity));
+  const caller = callerOf(call, account, identity);
+  const keys = parts.userKeys.keysOf(caller);
   if (userName !== undefined && userName !== keys.userName)
-    throw denied(`A caller manages only its own access keys. Omit UserName, or send ${keys.userName}.`);
+    return parts.userKeys.keysOf(caller, await otherUser(parts, call, userName));
   // The role is part of the path, so that a session cannot pass for a user by its name.
   const role = identity.assumedRole?.name;
   const path = role === undefined ? keys.userName : `${role}/${keys.userName}`;
   requireAllowed(parts, call, identity, `arn:aws:iam::${account}:user/${path}`);
   return keys;
+}
+
+async function otherUser(parts: ServiceParts, call: OperationCall, name: string): Promise<AccessKeyRecord> {
+  const administrator = await administratorOf(parts, call);
+  const slot = userSlot(administrator, name);
+  if (slot.get() === undefined && (await isNameOfOtherUser(administrator, name)))
+    throw denied(
+      'A caller manages only its own access keys and those of users from CreateUser. Omit UserName.',
+    );
+  return existing(slot);
 }
 
 function callerOf({ context }: OperationCall, account: string, { session }: Identity): KeyCaller {

@@ -1,5 +1,6 @@
 // Declares what the service needs from the store of the keys that tenants manage (cluster/user-keys.ts).
 
+import type { AccessKeyRecord } from '../../contracts/records.ts';
 import type { AssumedRole } from '../../contracts/sessions.ts';
 
 /** What signed a request: a long-lived key, or the session of a role. */
@@ -19,7 +20,10 @@ export interface UserKey {
 
 /** The keys of one user. A key of another user is `NoSuchEntity`. */
 export interface KeysOfUser {
+  readonly account: string;
   readonly userName: string;
+  /** The record that holds the user's policy. Undefined for a role, and for a key of the configuration file. */
+  readonly record: AccessKeyRecord | undefined;
   /** By id, from the view. */
   list(): readonly UserKey[];
   /** `confirm` runs after the key is stored. If it throws, the key is removed again. */
@@ -31,8 +35,11 @@ export interface KeysOfUser {
 }
 
 export interface UserKeyStore {
-  /** Throws `AccessDenied` for a caller that cannot have keys here. */
-  keysOf(caller: KeyCaller): KeysOfUser;
+  /**
+   * The keys of the caller's user, or of `other`, a user from CreateUser that the caller may manage. Throws
+   * `AccessDenied` for a caller that cannot have keys here.
+   */
+  keysOf(caller: KeyCaller, other?: AccessKeyRecord): KeysOfUser;
   /** For the ARN of a key that no longer works: that of a key which replaced it in a rotation, if any. */
   successorOf(account: string, principalArn: string): string | undefined;
   /** Throws `PolicyProblem` if a policy names a key that a tenant created: only its user is a principal. */

@@ -219,7 +219,7 @@ describe.each(CLIENTS.filter(({ isPresent }) => isPresent))('with $name', ({ sta
 
   test('unsupported calls end with an error that the client can parse', async () => {
     const expected = {
-      'iam:ListUsers': 'InvalidAction',
+      'iam:ListGroups': 'InvalidAction',
       ...(hasKms && { 'kms:ListKeys': 'UnsupportedOperationException' }),
     };
     const outcomes = Object.keys(expected).map((action) => outcomeOf(signedAt(1, OWNER)(action)));

@@ -50,8 +50,8 @@ const TENANT_TRANSPORTS = [...TRANSPORTS, ...SESSIONS_AND_LOGINS];
 const ADMIN_OPERATIONS = Object.values(operations).filter(({ subject }) => subject.startsWith('s3.admin.'));
 /** They name no bucket. test/integration/sts/ has the callers of other accounts. */
 const OF_STS = Object.keys(operations).filter((name) => operations[name].action?.startsWith('sts:'));
-/** They name no bucket either. user-keys.test.ts has the callers of other accounts. */
-const OF_IAM = ['CreateAccessKey', 'DeleteAccessKey', 'ListAccessKeys', 'UpdateAccessKey'];
+/** They name no bucket either. user-keys.test.ts and iam.test.ts have the callers of other accounts. */
+const OF_IAM = Object.keys(operations).filter((name) => operations[name].action?.startsWith('iam:'));
 /** Operations without a bucket or without a route. Each has a test of its own below. */
 const TESTED_BY_NAME = ['ListBuckets', 'ListBucketUsage', 'OptionsObject', 'ResolveWebsite'];
 

@@ -115,11 +115,15 @@ describe('what is served', () => {
     const others = Object.values(operations).filter(
       (description) => !isServedOnSharedSystem({ description }),
     );
-    const names = others.filter(({ subject }) => !subject.startsWith('s3.admin.')).map(({ name }) => name);
+    const ofIam = Object.values(operations).filter(({ action }) => action?.startsWith('iam:'));
+    expect(others).toEqual(expect.arrayContaining(ofIam));
+    const names = others
+      .filter((one) => !one.subject.startsWith('s3.admin.') && !ofIam.includes(one))
+      .map(({ name }) => name);
     expect(names.sort().join(' ')).toBe(
-      'AssumeRole AssumeRoleWithWebIdentity CreateAccessKey DeleteAccessKey FinishSignIn GetCallerIdentity ' +
-        'GetFederationToken GetSessionToken ListAccessKeys ListSignInProviders OptionsObject ResolveWebsite ' +
-        'StartSignIn UpdateAccessKey',
+      'AssumeRole AssumeRoleWithWebIdentity FinishSignIn GetCallerIdentity ' +
+        'GetFederationToken GetSessionToken ListSignInProviders OptionsObject ResolveWebsite ' +
+        'StartSignIn',
     );
     expect(others).toEqual(
       expect.arrayContaining(Object.values(operations).filter(({ name }) => /^Admin/.test(name))),

@@ -2,7 +2,7 @@
 
 import { once } from 'node:events';
 import { createServer } from 'node:net';
-import { CreateUserCommand, IAMClient } from '@aws-sdk/client-iam';
+import { CreateGroupCommand, IAMClient } from '@aws-sdk/client-iam';
 import {
   GetAccessKeyInfoCommand,
   GetCallerIdentityCommand,
@@ -139,10 +139,10 @@ describe('other calls get an error that SDKs parse', () => {
     const info = bench.sts(OWNER).send(new GetAccessKeyInfoCommand({ AccessKeyId: OWNER.accessKeyId }));
     expect(await outcomeOf(info)).toBe('400 InvalidAction');
     await expect(
-      bench.sdk(IAMClient, OWNER).send(new CreateUserCommand({ UserName: 'bob' })),
+      bench.sdk(IAMClient, OWNER).send(new CreateGroupCommand({ GroupName: 'bob' })),
     ).rejects.toMatchObject({
       name: 'InvalidAction',
-      message: expect.stringContaining('CreateUser'),
+      message: expect.stringContaining('CreateGroup'),
       $metadata: { httpStatusCode: 400, requestId: expect.stringMatching(/^[0-9A-F]{16}$/) },
     });
   });

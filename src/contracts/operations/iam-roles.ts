@@ -1,0 +1,161 @@
+// Declares the IAM operations with which a tenant manages the roles of its account.
+
+import { ROLE_SESSION_SECONDS } from '../roles.ts';
+import { integer, object, text } from '../shape.ts';
+import {
+  alwaysEmpty,
+  arn,
+  date,
+  document,
+  encodedDocument,
+  iamChange,
+  iamName,
+  iamRead,
+  page,
+  pageReply,
+  pageRequest,
+  path,
+  pathPrefix,
+  policyName,
+  tagKeys,
+  tags,
+} from './iam-shared.ts';
+
+const RoleName = iamName(64, 'The name of the role.');
+const description = text(1000, 'Free-form description.', '^[^\\u0000-\\u001f\\u007f]*$');
+const settings = {
+  Description: description.optional(),
+  MaxSessionDuration: integer(
+    [ROLE_SESSION_SECONDS.min, ROLE_SESSION_SECONDS.max],
+    'The longest session, in seconds. Default: 3600.',
+  ).optional(),
+};
+const Role = object({
+  Path: path,
+  RoleName,
+  RoleId: text(128),
+  Arn: arn,
+  CreateDate: date,
+  AssumeRolePolicyDocument: encodedDocument,
+  ...settings,
+  Tags: tags.optional(),
+});
+
+export const createRole = iamChange(
+  'CreateRole',
+  {
+    about: 'Creates a role. Its sessions may do nothing until it has an inline policy.',
+    request: {
+      RoleName,
+      Path: path.optional(),
+      AssumeRolePolicyDocument: document,
+      ...settings,
+      Tags: tags.optional(),
+    },
+    reply: { Role },
+  },
+  'EntityAlreadyExists',
+  'MalformedPolicyDocument',
+);
+
+export const getRole = iamRead('GetRole', {
+  about: 'Describes a role.',
+  request: { RoleName },
+  reply: { Role },
+});
+
+export const listRoles = iamRead('ListRoles', {
+  about: 'Lists the roles of the account, without their tags. A page of large roles ends early.',
+  request: { PathPrefix: pathPrefix, ...pageRequest },
+  reply: { Roles: page(Role), ...pageReply },
+});
+
+export const updateRole = iamChange('UpdateRole', {
+  about: 'Changes the description or the longest session of a role.',
+  request: { RoleName, ...settings },
+  reply: { Role },
+});
+
+export const updateRoleDescription = iamChange('UpdateRoleDescription', {
+  about: 'Changes the description of a role.',
+  request: { RoleName, Description: description },
+  reply: { Role },
+});
+
+export const updateAssumeRolePolicy = iamChange(
+  'UpdateAssumeRolePolicy',
+  {
+    about: 'Replaces the trust policy of a role. Its present sessions continue.',
+    request: { RoleName, PolicyDocument: document },
+    reply: {},
+  },
+  'MalformedPolicyDocument',
+);
+
+export const deleteRole = iamChange(
+  'DeleteRole',
+  {
+    about: 'Deletes a role that has no inline policies, and ends its sessions.',
+    request: { RoleName },
+    reply: {},
+  },
+  'DeleteConflict',
+);
+
+export const listInstanceProfilesForRole = iamRead('ListInstanceProfilesForRole', {
+  about: 'Returns an empty list, because there are no instance profiles.',
+  request: { RoleName, ...pageRequest },
+  reply: { InstanceProfiles: alwaysEmpty, ...pageReply },
+});
+
+export const putRolePolicy = iamChange(
+  'PutRolePolicy',
+  {
+    about: 'Adds or replaces an inline policy of a role. It applies on every node at once.',
+    request: { RoleName, PolicyName: policyName, PolicyDocument: document },
+    reply: {},
+  },
+  'MalformedPolicyDocument',
+);
+
+export const getRolePolicy = iamRead('GetRolePolicy', {
+  about: 'Returns an inline policy of a role.',
+  request: { RoleName, PolicyName: policyName },
+  reply: { RoleName, PolicyName: policyName, PolicyDocument: encodedDocument },
+});
+
+export const listRolePolicies = iamRead('ListRolePolicies', {
+  about: 'Lists the names of the inline policies of a role.',
+  request: { RoleName, ...pageRequest },
+  reply: { PolicyNames: page(policyName), ...pageReply },
+});
+
+export const deleteRolePolicy = iamChange('DeleteRolePolicy', {
+  about: 'Deletes an inline policy of a role.',
+  request: { RoleName, PolicyName: policyName },
+  reply: {},
+});
+
+export const listAttachedRolePolicies = iamRead('ListAttachedRolePolicies', {
+  about: 'Returns an empty list, because there are no managed policies.',
+  request: { RoleName, PathPrefix: pathPrefix, ...pageRequest },
+  reply: { AttachedPolicies: alwaysEmpty, ...pageReply },
+});
+
+export const tagRole = iamChange('TagRole', {
+  about: 'Adds tags to a role, or replaces their values.',
+  request: { RoleName, Tags: tags },
+  reply: {},
+});
+
+export const untagRole = iamChange('UntagRole', {
+  about: 'Removes tags from a role.',
+  request: { RoleName, TagKeys: tagKeys },
+  reply: {},
+});
+
+export const listRoleTags = iamRead('ListRoleTags', {
+  about: 'Lists the tags of a role.',
+  request: { RoleName, ...pageRequest },
+  reply: { Tags: tags, ...pageReply },
+});

@@ -1,0 +1,60 @@
+// What the declarations of the IAM operations have in common. Names and bounds are those of AWS.
+
+import { operation } from '../declaration.ts';
+import { IAM_NAME, IAM_TAGS_MAX } from '../iam.ts';
+import type { S3ErrorCode } from '../s3-errors.ts';
+import { flag, integer, list, object, text, type Members, type Shape } from '../shape.ts';
+
+const PAGE_MAX = 1000;
+const DOCUMENT_CHARACTERS_MAX = 131_072;
+const TAG_TEXT = '^[\\p{L}\\p{Z}\\p{N}_.:/=+@-]*$';
+
+export const iamName = (length: number, about: string): Shape<string> =>
+  text([1, length], about, `^${IAM_NAME}$`);
+export const arn = text([20, 2048]);
+export const date = text(64, 'ISO 8601.');
+export const path = text([1, 512], 'Always `/`.');
+export const pathPrefix = text([1, 512], 'Every path is `/`, so another prefix matches nothing.').optional();
+export const document = text([1, DOCUMENT_CHARACTERS_MAX], 'JSON.');
+export const encodedDocument = text([1, DOCUMENT_CHARACTERS_MAX], 'JSON, percent-encoded.');
+export const policyName = iamName(128, 'The name of the inline policy.');
+
+const tagKey = text([1, 128], undefined, TAG_TEXT);
+export const tags = list(IAM_TAGS_MAX, object({ Key: tagKey, Value: text(256, undefined, TAG_TEXT) }));
+export const tagKeys = list(IAM_TAGS_MAX, tagKey);
+
+export const pageRequest = {
+  Marker: text([1, 320], 'Marker of the previous page.').optional(),
+  MaxItems: integer([1, PAGE_MAX], 'The most entries in the reply. Default: 100.').optional(),
+};
+export const pageReply = {
+  IsTruncated: flag('There is another page.'),
+  Marker: text([1, 320], 'Where the next page begins.').optional(),
+};
+export const page = <T>(item: Shape<T>): Shape<T[]> => list(PAGE_MAX, item);
+export const alwaysEmpty = list(0, text(0), 'Always empty.');
+
+const READ_ERRORS: readonly S3ErrorCode[] = ['InvalidInput', 'NoSuchEntity', 'ServiceUnavailable'];
+const CHANGE_ERRORS: readonly S3ErrorCode[] = [
+  ...READ_ERRORS,
+  'InsufficientStorage',
+  'InvalidRequest',
+  'LimitExceeded',
+  'UnmodifiableEntity',
+];
+
+export function iamRead<const Name extends string, Request extends Members, Reply extends Members>(
+  name: Name,
+  declaration: { readonly about: string; readonly request: Request; readonly reply: Reply },
+) {
+  return operation(name, { ...declaration, action: `iam:${name}`, readOnly: true, errors: READ_ERRORS });
+}
+
+/** `errors` are those beside the errors of every change. */
+export function iamChange<const Name extends string, Request extends Members, Reply extends Members>(
+  name: Name,
+  declaration: { readonly about: string; readonly request: Request; readonly reply: Reply },
+  ...errors: readonly S3ErrorCode[]
+) {
+  return operation(name, { ...declaration, action: `iam:${name}`, errors: [...CHANGE_ERRORS, ...errors] });
+}
