@@ -1,18 +1,20 @@
 // Turns requests into lines for the buckets that have logging enabled (PutBucketLogging).
 
 import type { BucketRecord } from '../contracts/records.ts';
+import type { SnapshotRecord } from '../contracts/snapshots.ts';
 import type { AccessRecord } from '../gateway/access-record.ts';
 import { batchDeletionsOf, copySourceOf, errorDocumentOf, requestAccessOf } from './accesses.ts';
 import { objectLineOf, requestLineOf } from './aws-lines.ts';
 import type { LogQueues } from './log-queues.ts';
+import { snapshotSourceOf, usesOneOf } from './snapshot-sources.ts';
 
-/** `bucketOf` reads the local view. */
+/** `bucketOf` and `snapshotsOf` read the local view. */
 export function bucketLogWriter(
   bucketOf: (name: string) => BucketRecord | undefined,
   queues: LogQueues,
+  snapshotsOf: (bucketId: string) => readonly SnapshotRecord[],
 ): (record: AccessRecord) => void {
-  const addRequest = (record: AccessRecord): void => {
-    const bucket = record.bucket === '' ? undefined : bucketOf(record.bucket);
+  const addRequest = (record: AccessRecord, bucket: BucketRecord | undefined): void => {
     const logging = bucket?.settings?.logging;
     if (bucket === undefined || logging === undefined || isWithheld(record, bucket)) return;
     queues.add(bucket, logging, requestLineOf(record, requestAccessOf(record), bucket));
@@ -20,8 +22,14 @@ export function bucketLogWriter(
       if (access !== undefined) queues.add(bucket, logging, objectLineOf(record, access, bucket));
     }
   };
+  const addSnapshotUse = (record: AccessRecord): void => {
+    const name = snapshotSourceOf(record.call)?.bucket;
+    const bucket = name === undefined || name === record.bucket ? undefined : bucketOf(name);
+    if (bucket !== undefined && usesOneOf(record, snapshotsOf(bucket.id))) addRequest(record, bucket);
+  };
   return (record) => {
-    addRequest(record);
+    addRequest(record, record.bucket === '' ? undefined : bucketOf(record.bucket));
+    addSnapshotUse(record);
     const source = copySourceOf(record);
     if (source === undefined) return;
     const bucket = bucketOf(source.bucket);

@@ -14,6 +14,7 @@ import type { CounterMetric, Metrics } from '../platform/metrics.ts';
 import { settled } from '../platform/supervise.ts';
 import { batchDeletionsOf, copySourceOf, type Access } from './accesses.ts';
 import { redacted, redactedName } from './redact.ts';
+import { snapshotSourceOf } from './snapshot-sources.ts';
 
 const STANDARD_OUTPUT = '-';
 const FILE_MODE = 0o640;
@@ -113,6 +114,7 @@ export class JsonLines {
 /** What is undefined is left out. */
 function lineOf(record: AccessRecord): string {
   const source = copySourceOf(record);
+  const snapshot = snapshotSourceOf(record.call);
   const line = {
     time: new Date(record.endedMs).toISOString(),
     request_id: record.requestId,
@@ -127,6 +129,7 @@ function lineOf(record: AccessRecord): string {
     key: redactedName(record.key, record),
     version_id: optional(redacted(parameterOf(record.call, 'VersionId'))),
     copy_source: source && { bucket: redactedName(source.bucket, source), ...objectOf(source) },
+    snapshot_source: snapshot && { bucket: redacted(snapshot.bucket), snapshot: redacted(snapshot.snapshot) },
     delete_keys: batchDeletionsOf(record)?.map((one) => ({ ...objectOf(one), error: optional(one.error) })),
     status: record.status,
     error: optional(record.error),

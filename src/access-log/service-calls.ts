@@ -1,5 +1,6 @@
 // Records the calls that no gateway logs in buckets: those of NATS clients, and those of gateways that have
-// no view of the metadata and therefore do not know which buckets have logging enabled.
+// no view of the metadata and therefore do not know which buckets have logging enabled. It also records what
+// operators do with the snapshots of a bucket.
 
 import type { OperationCall, OperationHandler, OperationReply } from '../bus/rpc/operation.ts';
 import { operationNames, operations, type OperationName } from '../contracts/operations.ts';
@@ -7,6 +8,7 @@ import { s3ErrorOf } from '../contracts/s3-error-of.ts';
 import { parameterOf, type AccessRecord } from '../gateway/access-record.ts';
 import type { S3Client } from '../gateway/s3-client.ts';
 import type { Clock } from '../platform/clock.ts';
+import { snapshotSourceOf } from './snapshot-sources.ts';
 
 type Table = Readonly<Record<OperationName, OperationHandler>>;
 type Outcome = Pick<AccessRecord, 'status' | 'error'> & { readonly reply?: OperationReply };
@@ -34,12 +36,28 @@ export function loggedByNodes(client: S3Client): S3Client {
 export function withAccessLog(table: Table, sink: AccessSink): Table {
   const entries = operationNames.map((name): [OperationName, OperationHandler] => {
     const handler = table[name];
-    const method = operations[name].http?.split(/[ +]/, 1)[0];
-    if (method === undefined) return [name, handler];
-    const logged = loggedHandler(handler, { method, status: operations[name].status }, sink);
+    if (name === 'AdminSnapshots') return [name, loggedAsMember(handler, sink)];
+    if (operations[name].http === undefined) return [name, handler];
+    const logged = loggedHandler(handler, name, sink);
     return [name, (call) => (isLoggedByGateway(call) ? handler(call) : logged(call))];
   });
   return Object.fromEntries(entries) as Table;
+}
+
+/** Records AdminSnapshots as the operation that its request contains, if that one names a bucket. */
+function loggedAsMember(handler: OperationHandler, sink: AccessSink): OperationHandler {
+  return (call) => {
+    const operation = operationNames.find((name) => name in call.parameters);
+    if (operation === undefined) return handler(call);
+    // The bus has validated the member against the declaration of its operation.
+    const member = {
+      ...call,
+      operation,
+      parameters: call.parameters[operation] as OperationCall['parameters'],
+    };
+    if (parameterOf(member, 'Bucket') === '' && snapshotSourceOf(member) === undefined) return handler(call);
+    return loggedHandler(() => handler(call), operation, sink)(member);
+  };
 }
 
 function isLoggedByGateway({ context: { origin } }: OperationCall): boolean {
@@ -48,14 +66,17 @@ function isLoggedByGateway({ context: { origin } }: OperationCall): boolean {
 
 function loggedHandler(
   handler: OperationHandler,
-  { method, status }: Pick<AccessRecord, 'method' | 'status'>,
+  name: OperationName,
   { add, isLogged, clock }: AccessSink,
 ): OperationHandler {
+  const { http = '', status } = operations[name];
+  const [method = ''] = http.split(/[ +]/, 1);
   return async (call) => {
     const startedMs = clock.monotonicMs();
     const record = (outcome: Outcome): void => {
-      // A copy is also logged in the bucket of its source.
-      if (call.parameters['CopySource'] === undefined && !isLogged(parameterOf(call, 'Bucket'))) return;
+      // Copies, forks and diffs are also logged in the bucket of their source.
+      const hasSource = call.parameters['CopySource'] !== undefined || snapshotSourceOf(call) !== undefined;
+      if (!hasSource && !isLogged(parameterOf(call, 'Bucket'))) return;
       const elapsedMs = clock.monotonicMs() - startedMs;
       add(recordOf(call, outcome, { method, endedMs: clock.nowMs(), elapsedMs }));
     };

@@ -48,7 +48,7 @@ export function startAccessLog({ file, metadata, peers }: AccessLogPlan, runtime
     metrics,
   });
   const bucketOf = metadata && loggedBuckets(metadata);
-  const addToBuckets = bucketOf && bucketLogWriter(bucketOf, queues);
+  const addToBuckets = bucketOf && bucketLogWriter(bucketOf, queues, (id) => metadata.snapshots.viewedOf(id));
   const flush = (): Promise<void> => settledWithin(clock, FLUSH_LIMIT_MS, queues.flush());
   const stopAnswering = peers && answerFlushRequests(peers, flush, logger);
   const flushCluster = async (): Promise<void> => {

@@ -235,16 +235,30 @@ testIf(isInstalled('rclone', 'version'))(
   CLIENT_LIMIT_MS,
 );
 
-test('reads appear in the access log of the source', async () => {
+test('reads, restores, forks and diffs appear in the access log of the source', async () => {
   await newBucket('logs', {});
   const LoggingEnabled = { TargetBucket: 'logs', TargetPrefix: '' };
   await send('PutBucketLogging', { Bucket, BucketLoggingStatus: { LoggingEnabled } });
   await bytesOf(send('GetObject', { Bucket: alias, Key: 'deleted' }));
+  const [, Snapshot] = /-snap-(\d+)/.exec(alias);
+  const store = await connectStore(optionsFrom(await clientEnvironment(cluster)));
+  for (const [name, requestOf] of Object.entries({
+    DiffSnapshots: () => ({ BucketName: Bucket, From: Snapshot }),
+    RestoreSnapshot: () => ({ Bucket, Snapshot, DryRun: true }),
+    ForkBucket: (by) => ({ Bucket: `by-${by}`, SourceBucket: Bucket, Snapshot }),
+  })) {
+    await store[name[0].toLowerCase() + name.slice(1)](requestOf('tenant'));
+    await cluster.ask(1, 'AdminSnapshots', { [name]: requestOf('operator') });
+  }
+  await store.close();
   // A node delivers its logs when it stops.
   await cluster.stop(1);
   await cluster.restart(1);
   s3 = cluster.s3();
-  const [{ Key }] = (await send('ListObjectsV2', { Bucket: 'logs' })).Contents;
-  const log = String(await bytesOf(send('GetObject', { Bucket: 'logs', Key })));
+  const { Contents } = await send('ListObjectsV2', { Bucket: 'logs' });
+  const parts = Contents.map(({ Key }) => bytesOf(send('GetObject', { Bucket: 'logs', Key })));
+  const log = (await Promise.all(parts)).join('');
   expect(log).toContain(`GET /${alias}/deleted`);
+  for (const operation of ['GET.SNAPSHOT_DIFF', 'POST.RESTORE_SNAPSHOT', 'POST.FORK'])
+    expect(log.split('\n').filter((line) => line.includes(` REST.${operation} - "-" 200 `))).toHaveLength(2);
 }, 60_000);

@@ -30,9 +30,31 @@ test.each([
 ])('%s', (_, account, change, count) => {
   const lines = [];
   const bucket = { name: 'photos', account, settings: { logging: {} } };
-  bucketLogWriter(() => bucket, { add: (_bucket, _logging, line) => lines.push(line) })({
+  bucketLogWriter(
+    () => bucket,
+    { add: (_bucket, _logging, line) => lines.push(line) },
+    () => [],
+  )({
     ...request,
     ...change,
   });
   expect(lines).toEqual(Array(count).fill(expect.stringContaining(GUEST)));
+});
+
+test("a fork is logged in its source, and not in a new bucket that has the source's name", () => {
+  const call = { operation: 'ForkBucket', parameters: { SourceBucket: 'photos', Snapshot: '7' } };
+  const fork = { ...request, endpoint: undefined, operation: 'ForkBucket', bucket: '', call };
+  const bucket = { name: 'photos', account: OTHER, settings: { logging: {} } };
+  const linesWith = (snapshots) => {
+    const lines = [];
+    const queues = { add: (_bucket, _logging, line) => lines.push(line) };
+    bucketLogWriter(
+      () => bucket,
+      queues,
+      () => snapshots,
+    )(fork);
+    return lines;
+  };
+  expect(linesWith([{ number: 7 }])).toEqual([expect.stringContaining('REST.POST.FORK')]);
+  expect(linesWith([{ number: 8 }])).toEqual([]);
 });
