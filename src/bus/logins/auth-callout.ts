@@ -17,6 +17,10 @@ const ACCOUNT = '$G';
 const REQUEST_TIMEOUT_MS = 2_000;
 /** NATS's limit of connections. */
 const LISTED_MAX = 64 * 1024;
+/** A server counts a message's subjects in a backlog, but not in the bytes of its sender. */
+const SUBJECT_BYTES = 256;
+/** The end of the name that `OperationServer` gives to its connection for logins. */
+const TENANTS = ' tenants';
 
 /** A server numbers its connections from 1 at every start, and has a new id then. */
 export interface ConnectionId {
@@ -43,7 +47,9 @@ export interface Route {
 }
 
 type Counters<Name extends string> = Readonly<Record<Name, number>>;
-type ListedConnection = Counters<'cid' | 'subscriptions' | 'in_bytes' | 'out_bytes' | 'pending_bytes'>;
+type ListedConnection = Counters<
+  'cid' | 'subscriptions' | 'in_bytes' | 'in_msgs' | 'out_bytes' | 'pending_bytes'
+> & { readonly name?: string };
 type ListedRoute = Counters<'rid' | 'pending_size' | 'in_bytes'> & {
   readonly remote_id: string;
   /** Set if the route is dedicated to one account. */
@@ -65,8 +71,10 @@ export class AuthCallout {
   readonly #system: BusConnection;
   readonly #xkey: KeyPair;
   readonly #issuer: KeyPair;
+  readonly #nodeKey: string;
 
-  constructor(system: BusConnection, { issuer, xkey }: CalloutKeys) {
+  constructor(system: BusConnection, { issuer, xkey, nodeKey }: CalloutKeys) {
+    this.#nodeKey = nodeKey;
     this.#system = system;
     this.#xkey = fromCurveSeed(xkey.seed);
     // `encode` needs only these two methods. The library's own take a hundred times as long.
@@ -101,14 +109,32 @@ export class AuthCallout {
       readonly connections: readonly ListedConnection[];
     };
     const states = new Map(
-      connections.map(
-        ({ cid, subscriptions, in_bytes: sent, out_bytes: received, pending_bytes: unread }) => [
-          cid,
-          { subscriptions, sent, received, unread },
-        ],
-      ),
+      connections.map((one) => [
+        one.cid,
+        {
+          subscriptions: one.subscriptions,
+          sent: one.in_bytes + SUBJECT_BYTES * one.in_msgs,
+          received: one.out_bytes,
+          unread: one.pending_bytes,
+        },
+      ]),
     );
     return ({ server, cid }) => (server === own ? states.get(cid) : undefined);
+  }
+
+  /** The connections on which nodes receive the requests of logins from this server, as routes. */
+  async listNodeConnections(): Promise<readonly Route[]> {
+    const { connections } = (await this.#ask(this.id, 'CONNZ', { user: this.#nodeKey })) as {
+      readonly connections: readonly ListedConnection[];
+    };
+    return connections
+      .filter(({ name = '' }) => name.endsWith(TENANTS))
+      .map(({ cid, pending_bytes }) => ({
+        id: `${cid}`,
+        to: '',
+        pendingBytes: pending_bytes,
+        receivedBytes: 0,
+      }));
   }
 
   /** The routes of `server` that can carry the messages of logins. */

@@ -1,11 +1,11 @@
-// Derives the two keys of the NATS auth callout from the cluster key.
+// Derives the keys of the NATS auth callout from the cluster key.
 
 import { createPrivateKey, type KeyObject } from 'node:crypto';
 import { Prefix } from '@nats-io/nkeys';
 import { Codec } from '@nats-io/nkeys/lib/codec.js';
 import { ed25519KeyOf } from '../../platform/ed25519.ts';
 import { deriveSecret } from '../../platform/master-key.ts';
-import { publicNkeyOf } from '../nkey.ts';
+import { deriveNkey, publicNkeyOf } from '../nkey.ts';
 
 /** PKCS#8 around the secret: SEQUENCE { 0, SEQUENCE { OID 1.3.101.110 }, OCTET STRING { secret } } */
 const X25519_PKCS8_PREFIX = Buffer.from('302e020100300506032b656e04220420', 'hex');
@@ -15,6 +15,8 @@ export interface CalloutKeys {
   readonly issuer: { readonly privateKey: KeyObject; readonly publicKey: string };
   /** The servers encrypt their requests, which contain passwords, for this key. */
   readonly xkey: { readonly seed: Uint8Array; readonly publicKey: string };
+  /** The public NKEY with which nodes connect. */
+  readonly nodeKey: string;
 }
 
 export function deriveCalloutKeys(clusterKey: Uint8Array): CalloutKeys {
@@ -23,6 +25,7 @@ export function deriveCalloutKeys(clusterKey: Uint8Array): CalloutKeys {
   const der = Buffer.concat([X25519_PKCS8_PREFIX, secret]);
   const curveKey = createPrivateKey({ key: der, format: 'der', type: 'pkcs8' });
   return {
+    nodeKey: deriveNkey(clusterKey, 'node').publicKey,
     issuer: { privateKey, publicKey: publicNkeyOf(Prefix.Account, privateKey) },
     xkey: { seed: Codec.encodeSeed(Prefix.Curve, secret), publicKey: publicNkeyOf(Prefix.Curve, curveKey) },
   };

@@ -4,7 +4,12 @@
 // A server answers a ping after everything that it has queued for the connection. What arrives between a
 // ping and its pong was therefore waiting at the same time. A client that awaits its replies never has more
 // waiting than it has requests in flight, however fast it is.
+//
+// Other tenants' requests wait behind a backlog, so the node gets through it quickly: it refuses the requests
+// of an account that has many waiting, and drops those of a reported login.
 
+import type { Subscription } from '@nats-io/transport-node';
+import type { Clock } from '../../platform/clock.ts';
 import type { BusConnection } from '../connection.ts';
 import { parseObject, textOf } from '../rpc/envelope.ts';
 
@@ -15,8 +20,12 @@ const MIB = 1024 * 1024;
 const WAITING_BYTES_MAX = 16 * MIB;
 /** Small messages cost a node more than their size suggests. */
 const MESSAGE_BYTES_MIN = 1024;
+/** Of the requests that one account has waiting at the same time. */
+const SERVED_MESSAGES_MAX = 1024;
 /** A node sends at most one ping for this much traffic. */
-const PING_AFTER_BYTES = MIB / 2;
+const PING_AFTER_BYTES = MIB / 8;
+/** The backlog of a reported login has ended after a silence this long. It is shorter than a lockout. */
+const SILENCE_MS = 2_000;
 
 export interface Sender {
   /** The access key id. */
@@ -32,8 +41,8 @@ export function reportFlood(connection: BusConnection, flood: Flood): void {
   connection.publish(SUBJECT, JSON.stringify({ v: VERSION, ...flood }));
 }
 
-export function onFloodReport(connection: BusConnection, listener: (flood: Flood) => void): void {
-  connection.subscribe(SUBJECT, {
+export function onFloodReport(connection: BusConnection, listener: (flood: Flood) => void): Subscription {
+  return connection.subscribe(SUBJECT, {
     onMessage: ({ data }) => {
       const { v, user, account, reason } = parseObject(textOf(data)) ?? {};
       if (v === VERSION && typeof user === 'string' && typeof account === 'string')
@@ -65,24 +74,48 @@ export class SenderTotals {
   }
 }
 
+export type Treatment = 'serve' | 'refuse' | 'drop';
+
 /** Measures the backlog of one connection of a node. */
 export class BacklogMeter {
   readonly #ping: () => Promise<void>;
   readonly #report: (flood: Flood) => void;
+  readonly #clock: Pick<Clock, 'monotonicMs'>;
+  /** For each reported access key, when it was reported or last seen. */
+  readonly #dropped = new Map<string, number>();
+  readonly #messages = new Map<string, number>();
   #waiting = new SenderTotals();
   #bytesSincePong = 0;
   #isPinging = false;
 
-  constructor(ping: () => Promise<void>, report: (flood: Flood) => void) {
+  constructor(ping: () => Promise<void>, report: (flood: Flood) => void, clock: Pick<Clock, 'monotonicMs'>) {
+    this.#clock = clock;
     this.#ping = ping;
     this.#report = report;
   }
 
-  count(sender: Sender, messageBytes: number): void {
-    const bytes = Math.max(messageBytes, MESSAGE_BYTES_MIN);
+  count(sender: Sender, messageBytes: number): Treatment {
+    this.#measure(sender, Math.max(messageBytes, MESSAGE_BYTES_MIN));
+    const seenMs = this.#dropped.get(sender.user);
+    if (seenMs !== undefined && this.#clock.monotonicMs() - seenMs < SILENCE_MS) {
+      this.#dropped.set(sender.user, this.#clock.monotonicMs());
+      return 'drop';
+    }
+    return (this.#messages.get(sender.account) ?? 0) > SERVED_MESSAGES_MAX ? 'refuse' : 'serve';
+  }
+
+  dropBacklogOf({ user }: Sender): void {
+    const nowMs = this.#clock.monotonicMs();
+    for (const [other, seenMs] of this.#dropped)
+      if (nowMs - seenMs >= SILENCE_MS) this.#dropped.delete(other);
+    this.#dropped.set(user, nowMs);
+  }
+
+  #measure(sender: Sender, bytes: number): void {
     this.#bytesSincePong += bytes;
     if (this.#bytesSincePong < PING_AFTER_BYTES) return;
     if (!this.#isPinging) this.#startPing();
+    this.#messages.set(sender.account, (this.#messages.get(sender.account) ?? 0) + 1);
     if (this.#waiting.add(sender, bytes) <= WAITING_BYTES_MAX) return;
     const { user, account } = this.#waiting.largest(0) ?? sender;
     this.#waiting = new SenderTotals();
@@ -96,10 +129,14 @@ export class BacklogMeter {
       () => {
         this.#isPinging = false;
         this.#bytesSincePong = 0;
+        this.#messages.clear();
         this.#waiting = new SenderTotals();
       },
       // The sums are kept, because the server may have closed the connection for its backlog.
-      () => (this.#isPinging = false),
+      () => {
+        this.#isPinging = false;
+        this.#messages.clear();
+      },
     );
   }
 }

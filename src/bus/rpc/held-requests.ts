@@ -31,6 +31,10 @@ export class HeldRequests {
     refused.add(0);
   }
 
+  countRefusal(): void {
+    this.#refused.add(1);
+  }
+
   /**
    * Returns the function to call once the request is answered, or undefined if there is no room. Accounts
    * share the bytes fairly; without `account`, a request may take whatever is free.
@@ -38,10 +42,7 @@ export class HeldRequests {
   tryHold(msg: Msg, isLongPoll: boolean, account = SYSTEM_ACCOUNT): (() => void) | undefined {
     const kind = isLongPoll ? 'polls' : 'requests';
     const bytes = sizeOf(msg);
-    if (this.#held[kind] >= this.#limits[kind] || !this.#bytes.fits(account, bytes)) {
-      this.#refused.add(1);
-      return undefined;
-    }
+    if (this.#held[kind] >= this.#limits[kind] || !this.#bytes.fits(account, 1)) return undefined;
     this.#held[kind] += 1;
     this.#bytes.add(account, bytes);
     return () => {

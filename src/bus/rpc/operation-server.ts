@@ -37,7 +37,7 @@ import { Limiter } from '../../platform/limiter.ts';
 import { LATENCY_BUCKETS_S, noMetrics, type HistogramMetric, type Metrics } from '../../platform/metrics.ts';
 import { settled, supervise } from '../../platform/supervise.ts';
 import { isReplySubject } from '../body/body-stream.ts';
-import { LazyBulkLink, type LoginMeter } from '../body/bulk-link.ts';
+import { LazyBulkLink } from '../body/bulk-link.ts';
 import {
   type CallerCheck,
   isAdminOperation,
@@ -46,7 +46,7 @@ import {
   type ServerParts,
 } from './operation-parts.ts';
 import type { Bus, BusConnection } from '../connection.ts';
-import { BacklogMeter, reportFlood } from '../logins/floods.ts';
+import { BacklogMeter, onFloodReport, reportFlood, type Treatment } from '../logins/floods.ts';
 import { LOGIN_STREAMS, ownerOf, requestSubjectOf } from '../logins/login-subjects.ts';
 import { callDirectly, type DirectCalls, type DirectOptions, type DirectReply } from './direct-call.ts';
 import { HeldRequests, LOGIN_LIMITS, sizeOf } from './held-requests.ts';
@@ -98,7 +98,8 @@ interface Channel {
   readonly connection: BusConnection;
   readonly parts: ServerParts;
   readonly held: HeldRequests | undefined;
-  readonly count?: ReturnType<LoginMeter>;
+  /** Set on the channel of logins. */
+  readonly count?: (login: string, bytes: number) => Treatment;
 }
 
 export class OperationServer implements DirectCalls {
@@ -210,11 +211,13 @@ export class OperationServer implements DirectCalls {
   async #openLoginChannel(logins: LoginCallers): Promise<Channel> {
     const { bus: own, node, metrics = noMetrics } = this.#options;
     const bus = await own.openPaced('tenants');
-    const meter: LoginMeter = ({ nats }) => {
+    const meter = ({ nats }: BusConnection): NonNullable<Channel['count']> => {
       const backlog = new BacklogMeter(
         () => nats.flush(),
         (flood) => reportFlood(own.control, flood),
+        bus.clock,
       );
+      this.#subscriptions.push(onFloodReport(own.control, (flood) => backlog.dropBacklogOf(flood)));
       return (login, bytes) => backlog.count(logins.senderOf(login), bytes);
     };
     const refused = metrics.counter(
@@ -329,17 +332,19 @@ export class OperationServer implements DirectCalls {
     });
   }
 
-  #receive({ parts, held, count }: Channel, listening: Listening, msg: Msg): void {
+  #receive(channel: Channel, listening: Listening, msg: Msg): void {
+    const { parts, held, count } = channel;
     const login = ownerOf(msg.subject);
-    if (login !== undefined) count?.(login, sizeOf(msg));
+    const treatment = count?.(login ?? '', sizeOf(msg));
+    if (treatment === 'drop') return;
     if (!isReplySubject(msg.reply, login)) {
       this.#parts.log.debug('a request without a usable reply subject was dropped', { subject: msg.subject });
       return;
     }
     const exchange = new OperationExchange(parts, listening.operation, msg, msg.reply);
-    const account = login === undefined ? undefined : parts.logins?.senderOf(login).account;
-    const release = held?.tryHold(msg, listening.operation.description.longPoll === true, account);
+    const release = treatment === 'refuse' ? undefined : holdFor(channel, listening, msg);
     if (held !== undefined && release === undefined) {
+      held.countRefusal();
       listening.stats.record(0, exchange.refuse(TOO_MANY));
       return;
     }
@@ -383,6 +388,11 @@ export class OperationServer implements DirectCalls {
     if (this.inFlight === 0) return Promise.resolve();
     return new Promise((resolve) => this.#whenIdle.push(resolve));
   }
+}
+
+function holdFor({ held, parts }: Channel, { operation }: Listening, msg: Msg): (() => void) | undefined {
+  const account = parts.logins?.senderOf(ownerOf(msg.subject) ?? '').account;
+  return held?.tryHold(msg, operation.description.longPoll === true, account);
 }
 
 /** Whether any one node answers this operation for users. */

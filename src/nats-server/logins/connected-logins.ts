@@ -16,7 +16,7 @@ import type { Clock, Timer } from '../../platform/clock.ts';
 import type { Logger } from '../../platform/log.ts';
 import { supervise } from '../../platform/supervise.ts';
 import { Lockouts } from './lockouts.ts';
-import { RouteBacklogs } from './route-backlogs.ts';
+import { RouteBacklogs, type RoutedServer } from './route-backlogs.ts';
 
 const CHECK_INTERVAL_MS = 2_000;
 const ROUTE_CHECK_INTERVAL_MS = 500;
@@ -31,7 +31,7 @@ const UNREAD_BYTES_MAX = 48 * 1024 * 1024;
 const UNREAD_BYTES_PER_ACCOUNT_MAX = 256 * 1024 * 1024;
 
 export interface ConnectedLoginsParts {
-  readonly server: Pick<AuthCallout, 'id' | 'listConnections' | 'listRoutes' | 'disconnect'>;
+  readonly server: Pick<AuthCallout, 'listConnections' | 'disconnect'> & RoutedServer;
   /** Has every server, including this one, call `lockOut`. */
   readonly report: (flood: Flood) => void;
   readonly check: (logins: readonly LoginCheck[]) => Promise<readonly LoginVerdict[]>;
@@ -118,7 +118,7 @@ export class ConnectedLogins {
       const traffic = await this.#readConnections();
       for (const direction of ['sent', 'received'] as const) {
         const sender = growth[direction] > 0 ? traffic[direction].largest(growth[direction] / 2) : undefined;
-        this.#report(sender, `its account ${direction} more than a route between NATS servers could carry`);
+        this.#report(sender, `its account ${direction} more than NATS could pass on`);
       }
     } catch (error) {
       // `#checkAll` warns if the server does not answer.

@@ -1,4 +1,5 @@
-// Detects a growing backlog on the routes between this node's NATS server and the others.
+// Detects a growing backlog on the routes between this node's NATS server and the others, and on its
+// connections to nodes that read too slowly to find the sender themselves.
 //
 // Raft has routes of its own, those of the system account. Commits and their replies share the others with
 // logins. NATS queues without a limit for a route, and behind a slow link no node notices a backlog.
@@ -18,18 +19,22 @@ export interface BacklogGrowth {
   readonly received: number;
 }
 
+export type RoutedServer = Pick<AuthCallout, 'id' | 'listRoutes' | 'listNodeConnections'>;
+
 export class RouteBacklogs {
-  readonly #server: Pick<AuthCallout, 'id' | 'listRoutes'>;
+  readonly #server: RoutedServer;
   #outgoing: readonly Route[] = [];
   #incoming: readonly Route[] = [];
 
-  constructor(server: Pick<AuthCallout, 'id' | 'listRoutes'>) {
+  constructor(server: RoutedServer) {
     this.#server = server;
   }
 
   async read(): Promise<BacklogGrowth> {
     const own = this.#server.id;
-    const outgoing = await this.#server.listRoutes(own);
+    const outgoing = (
+      await Promise.all([this.#server.listRoutes(own), this.#server.listNodeConnections()])
+    ).flat();
     const busy = outgoing.filter(
       (route) => route.receivedBytes - (earlier(this.#outgoing, route)?.receivedBytes ?? 0) >= BUSY_BYTES_MIN,
     );

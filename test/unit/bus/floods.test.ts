@@ -3,6 +3,7 @@
 import { expect, test } from '@jest/globals';
 import { BacklogMeter } from '../../../src/bus/logins/floods.ts';
 import { HeldRequests, LOGIN_LIMITS } from '../../../src/bus/rpc/held-requests.ts';
+import { ManualClock } from '../../support/manual-clock.ts';
 
 const MIB = 1024 * 1024;
 const [LOUD, SIBLING, OTHER] = [
@@ -13,15 +14,17 @@ const [LOUD, SIBLING, OTHER] = [
 
 function setUp() {
   const reported = [];
+  const clock = new ManualClock();
   let ping;
   const meter = new BacklogMeter(
     () => new Promise((resolve, reject) => (ping = { resolve, reject })),
     ({ user }) => reported.push(user),
+    clock,
   );
   const send = (sender, count, bytes = MIB) => {
     for (let sent = 0; sent < count; sent += 1) meter.count(sender, bytes);
   };
-  return { reported, send, endPing: async (how) => ping[how]() };
+  return { clock, meter, reported, send, endPing: async (how) => ping[how]() };
 }
 
 test('any amount is allowed while the node keeps up', async () => {
@@ -48,6 +51,23 @@ test('empty messages count, and a lost connection forgives nothing', async () =>
   await endPing('reject');
   send(LOUD, 10_000, 0);
   expect(reported).toEqual(['loud']);
+});
+
+test("a node refuses an account's backlog, drops that of a reported key, and serves the others", async () => {
+  const { clock, meter, send, endPing } = setUp();
+  const treatments = () => [LOUD, SIBLING, OTHER].map((sender) => meter.count(sender, 0));
+  send(LOUD, 1000, 0);
+  expect(treatments()).toEqual(['serve', 'serve', 'serve']);
+  send(LOUD, 1000, 0);
+  expect(treatments()).toEqual(['refuse', 'refuse', 'serve']);
+  meter.dropBacklogOf(LOUD);
+  await endPing('resolve');
+  for (const silenceMs of [1_500, 1_500]) {
+    await clock.advance(silenceMs);
+    expect(treatments()).toEqual(['drop', 'serve', 'serve']);
+  }
+  await clock.advance(2_000);
+  expect(treatments()).toEqual(['serve', 'serve', 'serve']);
 });
 
 test('an account that holds all it can leaves room for another', () => {

@@ -12,7 +12,7 @@ function setUp(check = async (logins) => logins.map(() => ({ account: 'a' }))) {
   const clock = new ManualClock();
   const open = new Set();
   const traffic = new Map();
-  const routes = { N: [], M: [] };
+  const routes = { N: [], M: [], node: [] };
   const stateOf = (cid) => ({ subscriptions: 1, sent: 0, received: 0, unread: 0, ...traffic.get(cid) });
   const server = {
     id: 'N',
@@ -20,7 +20,8 @@ function setUp(check = async (logins) => logins.map(() => ({ account: 'a' }))) {
       async () =>
       ({ cid }) =>
         open.has(cid) ? stateOf(cid) : undefined,
-    listRoutes: async (id) => routes[id],
+    listNodeConnections: async () => routes.node,
+    listRoutes: async (id) => routes[id] ?? [],
     disconnect: ({ cid }) => void open.delete(cid),
   };
   const report = (flood) => logins.lockOut(flood);
@@ -75,24 +76,28 @@ test('a flood locks out its key, a second key its account, and a repetition last
 
 test.each([
   ['sent', 'N', 'M'],
+  ['sent', 'node', ''],
   ['received', 'M', 'N'],
-])('a backlog on a route disconnects the account that %s it, and no other', async (direction, from, to) => {
-  const { clock, open, add, traffic, routes } = setUp();
-  add(1, 'a', 'loud');
-  add(2, 'b', 'quiet');
-  let receivedBytes = 0;
-  const readWith = async (pendingMib, loudMib) => {
-    receivedBytes += MIB;
-    routes.N = [{ id: 'N 1', to: 'M', pendingBytes: 0, receivedBytes }];
-    routes[from] = [{ id: `${from} 1`, to, pendingBytes: pendingMib * MIB, receivedBytes }];
-    traffic.set(1, { [direction]: loudMib * MIB }).set(2, { [direction]: receivedBytes });
-    await clock.advance(500);
-    return [...open];
-  };
-  expect(await readWith(50, 0)).toEqual([1, 2]);
-  expect(await readWith(30, 100)).toEqual([1, 2]);
-  expect(await readWith(60, 200)).toEqual([2]);
-});
+])(
+  'a backlog on a route disconnects the account that %s it (from %s), and no other',
+  async (direction, from, to) => {
+    const { clock, open, add, traffic, routes } = setUp();
+    add(1, 'a', 'loud');
+    add(2, 'b', 'quiet');
+    let receivedBytes = 0;
+    const readWith = async (pendingMib, loudMib) => {
+      receivedBytes += MIB;
+      routes.N = [{ id: 'N 1', to: 'M', pendingBytes: 0, receivedBytes }];
+      routes[from] = [{ id: `${from} 1`, to, pendingBytes: pendingMib * MIB, receivedBytes }];
+      traffic.set(1, { [direction]: loudMib * MIB }).set(2, { [direction]: receivedBytes });
+      await clock.advance(500);
+      return [...open];
+    };
+    expect(await readWith(50, 0)).toEqual([1, 2]);
+    expect(await readWith(30, 100)).toEqual([1, 2]);
+    expect(await readWith(60, 200)).toEqual([2]);
+  },
+);
 
 test('a login that leaves its messages unread is disconnected, also if it spreads them', async () => {
   const { clock, open, add, traffic } = setUp();
