@@ -11,7 +11,7 @@
 //   T4. A body takes the cheapest available path: a direct call within the process, inline in the message, or
 //       as a flow-controlled stream. A stream uses QUIC only if the client enables it and the node grants a
 //       ticket.
-//   T5. The inline bodies of a login wait in the client, below the amount that counts as a flood.
+//   T5. The requests of a login wait in the client, below the amount that counts as a flood.
 
 import { PredastoreError } from '../core/errors.ts';
 import type { NodeId } from '../core/ids.ts';
@@ -24,7 +24,7 @@ import {
 import { LazyBulkLink } from '../bus/body/bulk-link.ts';
 import type { Bus } from '../bus/connection.ts';
 import type { AccessKeyLogin } from '../bus/logins/access-key-login.ts';
-import { loginOf, requestSubjectOf } from '../bus/logins/login-subjects.ts';
+import { loginOf, requestSubjectOf, withAddress } from '../bus/logins/login-subjects.ts';
 import { isAdminOperation } from '../bus/rpc/operation-parts.ts';
 import {
   HEADER,
@@ -61,6 +61,8 @@ export interface ClientOptions {
   readonly quic?: QuicBodyClient;
   /** Signs every request, as clusters with `[nats] trust = "signed"` require. */
   readonly signing?: SigningOptions;
+  /** A login names its address in each request, for policies with `aws:SourceIp`. */
+  readonly sendsAddress?: boolean;
   /** How long to wait for an answer or a sign of life. */
   readonly silenceTimeoutMs?: number;
 }
@@ -71,18 +73,19 @@ interface Liveness {
   readonly silenceTimeoutMs: number;
 }
 
-/** A login has at most 8 MiB of inline bodies unanswered: half of the limit in bus/logins/floods.ts. */
-const INLINE_SLOTS = 256;
-const INLINE_SLOT_BYTES = 32 * 1024;
+/** A login has at most 1,024 requests or 8 MiB of inline bodies unanswered (bus/logins/floods.ts). */
+const LOGIN_SLOTS = 1024;
+const SLOT_BYTES = 8 * 1024;
 
 export class Client {
-  readonly #inlineSlots = new Limiter(INLINE_SLOTS, Infinity);
+  readonly #slots = new Limiter(LOGIN_SLOTS, Infinity);
   readonly #parts: ClientParts;
   readonly #node: NodeId | undefined;
   readonly #direct: DirectCalls | undefined;
   readonly #originSigner: OriginSigner | undefined;
   readonly #signing: SigningOptions | undefined;
   readonly #login: AccessKeyLogin | undefined;
+  readonly #sendsAddress: boolean;
   readonly #usual: Liveness;
   readonly #longPoll: Liveness;
   readonly #subjects = new Map<OperationName, string>();
@@ -94,6 +97,7 @@ export class Client {
     this.#direct = options.direct;
     this.#originSigner = options.originSigner;
     this.#login = bus.control.login;
+    this.#sendsAddress = options.sendsAddress === true;
     // The connection of a login already proves what a signature would.
     this.#signing = this.#login === undefined ? options.signing : undefined;
     this.#parts = {
@@ -153,11 +157,12 @@ export class Client {
     const { body, node } = options;
     const direct = node === undefined ? this.#direct?.direct(operation, parameters, options) : undefined;
     if (direct !== undefined) return direct;
-    if (this.#login === undefined || body === undefined || body.lengthBytes > INLINE_BODY_BYTES_MAX)
+    if (this.#login === undefined || operations[operation].longPoll === true)
       return this.#send(operation, parameters, options);
+    const bytes = body?.lengthBytes ?? 0;
     // The queue is in order, so calls that each need several slots cannot block one another.
-    const length = Math.ceil(body.lengthBytes / INLINE_SLOT_BYTES);
-    const releases = await Promise.all(Array.from({ length }, () => this.#inlineSlots.acquire()));
+    const length = bytes > INLINE_BODY_BYTES_MAX ? 1 : Math.max(1, Math.ceil(bytes / SLOT_BYTES));
+    const releases = await Promise.all(Array.from({ length }, () => this.#slots.acquire()));
     try {
       return await this.#send(operation, parameters, options);
     } finally {
@@ -198,6 +203,8 @@ export class Client {
   }
 
   #subjectOf(operation: OperationName): string {
+    // The address can change when the client reconnects.
+    if (this.#sendsAddress) return this.#subjectAt(operation, this.#node);
     const known = this.#subjects.get(operation);
     if (known !== undefined) return known;
     const subject = this.#subjectAt(operation, this.#node);
@@ -215,7 +222,9 @@ export class Client {
         'On NATS, an access key cannot call admin operations or a chosen node. Use an operator key.';
       throw new S3Error('AccessDenied', message);
     }
-    return requestSubjectOf(loginOf(this.#login.accessKeyId), description.subject);
+    const login = loginOf(this.#login.accessKeyId);
+    const address = this.#sendsAddress ? this.#parts.bus.control.nats.info?.client_ip : undefined;
+    return requestSubjectOf(address === undefined ? login : withAddress(login, address), description.subject);
   }
 }
 

@@ -32,6 +32,7 @@ export async function connectClient(options: ConnectOptions): Promise<ConnectedC
   });
   const client = createClient({
     bus,
+    sendsAddress: options.sendsAddress === true,
     ...(quic === undefined ? {} : { quic }),
     ...(options.signing === undefined ? {} : { signing: options.signing }),
   });
@@ -73,5 +74,10 @@ export interface ConnectOptions {
    * NATS otherwise. Default: false.
    */
   readonly quic?: boolean;
+  /**
+   * A login names its address in each request, so that conditions on `aws:SourceIp` can be evaluated. Every
+   * node must be upgraded. Default: false.
+   */
+  readonly sendsAddress?: boolean;
   readonly log?: Logger;
 }

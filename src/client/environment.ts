@@ -42,6 +42,7 @@ export function optionsFrom(environment: Environment): FoundOptions {
     ...(signing === undefined ? {} : { signing }),
     ...(caFile === undefined ? {} : { tls: { caFile } }),
     ...(inboxPrefix === undefined ? {} : { inboxPrefix }),
+    ...(given('PREDASTORE_SEND_ADDRESS') === '1' && { sendsAddress: true }),
     quic: given('PREDASTORE_QUIC') === '1',
   };
 }

@@ -12,6 +12,9 @@ import { ANY_ONE, ANY_RUN, matchesUnits, patternUnits, type PatternUnits } from 
 export type RequestValue = string | readonly string[] | undefined;
 export type RequestValues = (key: string) => RequestValue;
 
+/** The request has a value, but the store does not know it. Compare by identity; operators find it absent. */
+export const UNKNOWN_VALUE: readonly string[] = [];
+
 export interface PatternRules {
   /** `*` and `?` are wildcards. */
   readonly wildcards: boolean;

@@ -5,7 +5,7 @@
 
 import { isChosenKey, isSessionKey } from './condition-keys.ts';
 import type { Condition } from './condition.ts';
-import type { RequestValues } from './pattern.ts';
+import { UNKNOWN_VALUE, type RequestValues } from './pattern.ts';
 import { ANONYMOUS, type Caller, type Principals, type Reach } from './principal.ts';
 
 /** What is asked of a policy. */
@@ -56,7 +56,7 @@ export function reachOfStatement(statement: Statement, question: PolicyRequest):
   if (reach === 'none') return 'none';
   const speaks =
     includes(statement, 'actions', question) &&
-    appliesWith(unknownKeysOf(statement, question), statement, question);
+    appliesWith(withAddress(unknownKeysOf(statement, question), question), statement, question);
   return speaks ? reach : 'none';
 }
 
@@ -72,6 +72,12 @@ function unknownKeysOf({ principals }: Statement, { caller, values }: PolicyRequ
   if (caller.ofSpinifex === true) return isSpinifexSessionKey;
   const isForEveryone = principals !== undefined && (principals.inverted || principals.list.includesEveryone);
   return isForEveryone && caller.accountId !== values('aws:resourceaccount') ? isChosenKey : undefined;
+}
+
+/** Adds the key of the caller's address, if the address is unknown. */
+function withAddress(isUnknown: KeyTest | undefined, { values }: PolicyRequest): KeyTest | undefined {
+  if (values('aws:sourceip') !== UNKNOWN_VALUE) return isUnknown;
+  return (key) => key === 'aws:sourceip' || isUnknown?.(key) === true;
 }
 
 function appliesWith(isUnknown: KeyTest | undefined, statement: Statement, question: PolicyRequest): boolean {

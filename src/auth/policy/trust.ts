@@ -10,14 +10,14 @@
 //   1. A trust policy that cannot be read admits no caller.
 //   2. An Allow that names a key or role does not apply to a later one with the same ARN. A Deny does.
 //   3. Only a Federated principal admits a web identity. A Deny for `*` also applies to it.
-//   4. A condition on a claim that cannot be read is false in an Allow and true in a Deny.
+//   4. A condition on an unreadable claim or an unknown address is false in an Allow and true in a Deny.
 
 import { providerArn, roleArn, type ProviderRecord, type RoleRecord } from '../../contracts/roles.ts';
 import type { Identity } from '../identity.ts';
 import { conditionValueOf, UNREADABLE } from './claims.ts';
 import { ruleOfKey } from './condition-keys.ts';
 import { evaluate, PolicyProblem, type PolicyVerdict } from './document.ts';
-import type { RequestValue, RequestValues } from './pattern.ts';
+import { UNKNOWN_VALUE, type RequestValue, type RequestValues } from './pattern.ts';
 import type { Reach } from './principal.ts';
 import {
   ASSUME_ROLE,
@@ -128,14 +128,16 @@ function verdictOf(
   return verdict;
 }
 
+function isUnknown(value: TrustValue): boolean {
+  return value === UNREADABLE || value === UNKNOWN_VALUE;
+}
+
 function conditionsHold({ effect, conditions }: TrustStatement, values: TrustValues): boolean {
   const readable: RequestValues = (key) => {
     const value = values(key);
     return value === UNREADABLE ? undefined : value;
   };
-  return conditions.every((one) =>
-    values(one.key) === UNREADABLE ? effect === 'Deny' : one.holds(readable),
-  );
+  return conditions.every((one) => (isUnknown(values(one.key)) ? effect === 'Deny' : one.holds(readable)));
 }
 
 function commonValue({ sessionName, values }: TrustRequest, key: string): RequestValue {

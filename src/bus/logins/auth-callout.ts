@@ -62,6 +62,7 @@ export interface LoginAttempt {
   readonly user: string | undefined;
   readonly password: string | undefined;
   readonly isEncrypted: boolean;
+  readonly address: string | undefined;
   accept(permissions: LoginPermissions, expiresMs: number | undefined): Promise<void>;
   /** The server logs the reason, and does not tell it to the client. */
   refuse(reason: string): Promise<void>;
@@ -185,6 +186,7 @@ export class AuthCallout {
       connection: { server: server.id, cid: client.id ?? 0 },
       user: options.user,
       password: options.pass,
+      address: client.host,
       isEncrypted: request.client_tls !== undefined,
       accept: async (permissions, expiresMs) => {
         const exp = expiresMs === undefined ? undefined : Math.floor(expiresMs / 1000);

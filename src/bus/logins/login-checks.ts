@@ -23,6 +23,8 @@ export const EVENT_BUCKETS_MAX = 500;
 export interface LoginCheck {
   readonly user: string;
   readonly password: string;
+  /** Where the connection comes from. The release 4a6b62f neither sends nor reads it. */
+  readonly address?: string | undefined;
   /** What a connected login has been granted. It is refused if it may no longer have all of that. */
   readonly events?: EventGrant;
 }

@@ -2,7 +2,8 @@
 // (docs/decisions/0050-nats-logins.md).
 //
 // NATS does not tell a subscriber who published a message. Each subject of a login therefore contains its
-// access key id, and the server's permissions keep everyone else away from it.
+// access key id, and the server's permissions keep everyone else away from it. A request subject may
+// also contain the client's address, because a connection is permitted only the address that it comes from.
 //
 // Invariant: all these subjects are below `s3.` and outside `s3.io.`. No shared key may publish or subscribe
 // to them, and no node accepts them as the reply subject of another caller (`isReplySubject`).
@@ -15,6 +16,8 @@ export const LOGIN_STREAMS = 's3.streams';
 const REQUESTS = 's3.as.';
 const INBOXES = 's3.inbox.';
 const OPERATIONS = 's3.';
+/** No id contains it. */
+const BEFORE_ADDRESS = '=';
 
 /** The buckets of its own account whose events a login receives. */
 export interface EventGrant {
@@ -41,13 +44,24 @@ export function requestSubjectOf(login: string, operationSubject: string): strin
   return `${REQUESTS}${login}.${operationSubject.slice(OPERATIONS.length)}`;
 }
 
+/** `<login>=192~0~2~1`, which a request subject may have in place of the login. */
+export function withAddress(login: string, address: string): string {
+  return login + BEFORE_ADDRESS + address.replaceAll('.', '~');
+}
+
+/** The address in a login's request subject. */
+export function addressIn(subject: string): string | undefined {
+  return subject.split('.', 3)[2]?.split(BEFORE_ADDRESS)[1]?.replaceAll('~', '.');
+}
+
 export function inboxPrefixOf(login: string): string {
   return INBOXES + login;
 }
 
 /** The login that a request subject or an inbox belongs to; undefined for any other subject. */
 export function ownerOf(subject: string): string | undefined {
-  return subject.startsWith(REQUESTS) || subject.startsWith(INBOXES) ? subject.split('.', 3)[2] : undefined;
+  if (!subject.startsWith(REQUESTS) && !subject.startsWith(INBOXES)) return undefined;
+  return subject.split('.', 3)[2]?.split(BEFORE_ADDRESS, 1)[0];
 }
 
 /**
@@ -58,11 +72,17 @@ export function accountEventsOf(account: string, bucket: string): string {
   return `s3.account.${account}.events.${bucket.replaceAll('.', '_')}`;
 }
 
-export function permissionsOf(login: string, account: string, events: EventGrant): LoginPermissions {
+export function permissionsOf(
+  login: string,
+  account: string,
+  events: EventGrant,
+  address: string | undefined,
+): LoginPermissions {
+  const senders = address === undefined ? [login] : [login, withAddress(login, address)];
   const named = events.buckets.map((bucket) => `${accountEventsOf(account, bucket)}.*`);
   const [allow, deny] = events.kind === 'only' ? [named, []] : [[accountEventsOf(account, '>')], named];
   return {
-    pub: { allow: [`${REQUESTS}${login}.*`, `${LOGIN_STREAMS}.*.*.${login}.>`] },
+    pub: { allow: [...senders.map((sender) => `${REQUESTS}${sender}.*`), `${LOGIN_STREAMS}.*.*.${login}.>`] },
     sub: { allow: [`${inboxPrefixOf(login)}.>`, ...allow], deny },
   };
 }

@@ -33,7 +33,7 @@ import {
   type HeaderMap,
 } from './envelope.ts';
 import type { AcceptHeader, BodyHeader, GrantHeader } from '../../contracts/messages.ts';
-import { ownerOf } from '../logins/login-subjects.ts';
+import { addressIn, ownerOf } from '../logins/login-subjects.ts';
 import { LazyBytes } from '../body/lazy-bytes.ts';
 import type { CallContext, OperationCall, OperationReply } from './operation.ts';
 import {
@@ -136,7 +136,7 @@ export class OperationExchange {
     const checked =
       this.#login === undefined
         ? (callers?.check(call) ?? this.#context)
-        : present(logins, 'the check of logins').callerOf(this.#login, call);
+        : present(logins, 'the check of logins').callerOf(this.#login, call, addressIn(this.#msg.subject));
     this.#context = checked instanceof Promise ? await checked : checked;
   }
 

@@ -78,7 +78,7 @@ export interface UncheckedCall {
 
 /** Returns the caller of a request on the subjects of a login; throws an S3Error if it is invalid. */
 export interface LoginCallers {
-  callerOf(login: string, call: UncheckedCall): Promise<CallContext>;
+  callerOf(login: string, call: UncheckedCall, address: string | undefined): Promise<CallContext>;
   /** Until this node has checked the login, the login stands in for its account. */
   senderOf(login: string): Sender;
 }

@@ -23,6 +23,16 @@ export interface CallContext {
   readonly traceparent?: string;
   readonly tracestate?: string;
   readonly origin?: RequestOrigin;
+  /**
+   * Set for a NATS client that is not trusted. `address` is the one that its NATS server vouches for. Without
+   * it the address is unknown, so a Deny on an address applies.
+   */
+  readonly natsClient?: { readonly address?: string | undefined };
+}
+
+/** The address of the caller, if it is known. */
+export function addressOf({ origin, natsClient }: CallContext): string | undefined {
+  return origin?.sourceIp ?? natsClient?.address;
 }
 
 /** What a handler is given: parameters already validated against the operation's schema, nulls removed. */

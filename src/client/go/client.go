@@ -34,6 +34,9 @@ type Options struct {
 	// PartSize is the most bytes that PutObject buffers of a body that cannot seek: at least 5 MiB,
 	// and 8 MiB by default. An object has at most 10,000 parts.
 	PartSize int64
+	// SendAddress makes a login name its address in each request, so that conditions on aws:SourceIp
+	// can be evaluated. Every node must be upgraded.
+	SendAddress bool
 	// Trace may add the headers traceparent and tracestate to a request.
 	Trace func(context.Context, nats.Header)
 }
@@ -80,6 +83,17 @@ func New(ctx context.Context, conn *nats.Conn, options Options) (*Client, error)
 		client.inlineSlots = make(chan struct{}, loginSlots)
 	}
 	return client, nil
+}
+
+// subjectOf returns the subject of an operation. The address can change when the client reconnects.
+func (c *Client) subjectOf(name string) string {
+	if c.options.SendAddress && c.subjects != "s3." {
+		if address, err := c.inbox.conn.GetClientIP(); err == nil {
+			token := strings.ReplaceAll(address.String(), ".", "~")
+			return strings.TrimSuffix(c.subjects, ".") + "=" + token + "." + name
+		}
+	}
+	return c.subjects + name
 }
 
 // Close ends the calls in progress. It closes the connection only if Connect opened it.

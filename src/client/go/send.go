@@ -104,7 +104,7 @@ func (c *Client) messageOf(ctx context.Context, x *exchange, req request) (*nats
 	}
 	name := strings.ToLower(req.operation)
 	header := nats.Header{"S3-Accept": {`{"v":1,"stream":true,"alive":2000}`}}
-	msg := &nats.Msg{Subject: c.subjects + name, Reply: x.subject, Header: header, Data: parameters}
+	msg := &nats.Msg{Subject: c.subjectOf(name), Reply: x.subject, Header: header, Data: parameters}
 	room := c.inbox.conn.MaxPayload() - headerRoom
 	streamed, kind := req.body, `"kind":"stream"`
 	switch body := req.body; {

@@ -125,19 +125,19 @@ export class LoginResponder {
   async #answer(open: () => LoginAttempt, logins: ConnectedLogins): Promise<void> {
     this.#parts.system.clock.after(ATTEMPT_SPACING_MS, await this.#pace.acquire());
     const attempt = open();
-    const { user = '', password } = attempt;
+    const { user = '', password, address } = attempt;
     if (password === undefined || !LOGIN_ID.test(user))
       return attempt.refuse('the client presented neither an NKEY of this cluster nor an access key');
     const obstacle = obstacleTo(attempt, this.#parts.config);
     if (obstacle !== undefined) return attempt.refuse(`access keys cannot log in, because ${obstacle}`);
-    const [verdict] = await this.#check([{ user, password }]);
+    const [verdict] = await this.#check([{ user, password, address }]);
     if (verdict === undefined) return undefined;
     if ('refusal' in verdict) return attempt.refuse(verdict.refusal);
     const { account, events, expiresMs } = verdict;
     if (logins.isLockedOut({ user, account })) return undefined;
-    const refusal = logins.add(attempt.connection, account, { user, password, events });
+    const refusal = logins.add(attempt.connection, account, { user, password, address, events });
     if (refusal !== undefined) return attempt.refuse(refusal);
-    return attempt.accept(permissionsOf(loginOf(user), account, events), expiresMs);
+    return attempt.accept(permissionsOf(loginOf(user), account, events, address), expiresMs);
   }
 
   /** No verdicts once the responder is stopped. */

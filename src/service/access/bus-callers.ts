@@ -7,6 +7,8 @@
 //  2. A request signed for one account never yields the identity of another.
 //  3. Only gateways are trusted to state how a request arrived (`RequestOrigin`).
 //  4. A session token counts only with a signature. It is no secret from the holder of a presigned URL.
+//  5. The address of any other caller is unknown. Only the unsigned requests of trusted programs on the
+//     cluster's own NATS system are exempt from conditions on it.
 
 import { createHash, timingSafeEqual } from 'node:crypto';
 import { callerFieldsOf } from '../../auth/credentials.ts';
@@ -23,13 +25,14 @@ export type BusTrust = 'header' | 'signed';
 
 export interface BusCallersOptions {
   readonly trust: BusTrust;
-  /** Absent where no gateway sends requests: origins are then ignored. */
+  /** Absent on a shared NATS system, where no gateway sends requests: origins are then ignored. */
   readonly originSigner?: OriginSigner;
   readonly verifier: SignatureVerifier;
 }
 
 const SIGNED_NAMES = /SignedHeaders=([^,\s]+)/;
 const SHA256 = /^[0-9a-f]{64}$/;
+const WITHOUT_ADDRESS = { natsClient: {} } as const;
 const NO_QUERY: ReadonlyMap<string, string> = new Map();
 
 export class BusCallers implements CallerCheck {
@@ -48,11 +51,16 @@ export class BusCallers implements CallerCheck {
       const origin = this.#options.originSigner?.verify(signed, operation, claimed);
       if (origin !== undefined) return { ...claimed, origin };
     }
-    if (headers.has('authorization')) return this.#signed(call);
-    if (sessionToken !== undefined)
+    return headers.has('authorization') ? this.#signed(call) : this.#unsigned(call);
+  }
+
+  #unsigned({ headers, context }: UncheckedCall): CallContext {
+    if (headers.has(NAME.sessionToken))
       throw new S3Error('AccessDenied', `A request with ${HEADER.sessionToken} must be signed.`);
     const isNamed = context.accountId !== undefined || context.principalArn !== undefined;
-    if (this.#options.trust === 'header' || !isNamed) return context;
+    const { trust, originSigner } = this.#options;
+    if (trust === 'header' && originSigner !== undefined) return context;
+    if (trust === 'header' || !isNamed) return Object.assign({}, context, WITHOUT_ADDRESS);
     throw new S3Error('AccessDenied', `This store takes ${HEADER.accountId} from signed requests only.`);
   }
 
@@ -77,7 +85,7 @@ export class BusCallers implements CallerCheck {
       (context.principalArn ?? principalArn) !== principalArn;
     if (isOther)
       throw new S3Error('AccessDenied', 'The signature does not belong to the caller named in the headers.');
-    return { ...context, ...callerFieldsOf(authentication.credential), isVerified: true };
+    return { ...context, ...callerFieldsOf(authentication.credential), ...WITHOUT_ADDRESS, isVerified: true };
   }
 }
 

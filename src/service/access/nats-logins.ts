@@ -52,7 +52,11 @@ export class NatsLogins implements LoginCallers {
   }
 
   /** The caller of a request that arrived on the subjects of `login`. */
-  async callerOf(login: string, { headers, context }: UncheckedCall): Promise<CallContext> {
+  async callerOf(
+    login: string,
+    { headers, context }: UncheckedCall,
+    address: string | undefined,
+  ): Promise<CallContext> {
     const { credentials, parts } = this.#options;
     const id = accessKeyIdOfLogin(login);
     const token = headers.get(NAME.sessionToken);
@@ -76,7 +80,11 @@ export class NatsLogins implements LoginCallers {
         'AccessDenied',
         'The request names another caller than the access key of its connection.',
       );
-    return Object.assign({ isVerified: true } as const, context, callerFieldsOf(credential));
+    return Object.assign(
+      { isVerified: true, natsClient: { address } } as const,
+      context,
+      callerFieldsOf(credential),
+    );
   }
 
   /** Decides on the current records, and throws if they are not available. */
@@ -100,7 +108,7 @@ export class NatsLogins implements LoginCallers {
     if (credential === undefined) return { refusal: UNKNOWN };
     const unsupported = missingSupport();
     if (unsupported !== undefined) return { refusal: unsupported };
-    const context = { requestId: '', ...callerFieldsOf(credential) };
+    const context = { requestId: '', natsClient: { address: login.address }, ...callerFieldsOf(credential) };
     const identity = await identityOf(parts, context);
     const { accountId: account } = credential;
     this.#remember({ user: login.user, account });

@@ -16,7 +16,7 @@ import {
   SOURCE_IDENTITY_KEY,
   TOKEN_ISSUE_TIME_KEY,
 } from '../../auth/policy/condition-keys.ts';
-import type { RequestValue, RequestValues } from '../../auth/policy/pattern.ts';
+import { UNKNOWN_VALUE, type RequestValue, type RequestValues } from '../../auth/policy/pattern.ts';
 import { parseTagging } from '../tagging/tags.ts';
 import { DAY_MS } from '../../platform/clock.ts';
 import { MULTIPART_PARTS_MAX } from '../../core/limits.ts';
@@ -80,7 +80,7 @@ const CREATIONS: ReadonlyMap<string, boolean> = new Map([
 ]);
 
 const READERS: ReadonlyMap<string, Reader> = new Map<string, Reader>([
-  ['aws:sourceip', ({ context: { origin } }) => (origin?.endpoint ? undefined : origin?.sourceIp)],
+  ['aws:sourceip', sourceIpOf],
   ['aws:vpcsourceip', ({ context: { origin } }) => origin?.endpoint && origin.sourceIp],
   ['aws:sourcevpce', ({ context }) => context.origin?.endpoint?.id],
   ['aws:sourcevpc', ({ context }) => context.origin?.endpoint?.vpcId],
@@ -177,6 +177,11 @@ function webIdentityValue(identity: Identity | undefined, key: string): string |
   const provider = webIdentity.provider.toLowerCase();
   if (key === `${provider}:sub`) return webIdentity.subject;
   return key === `${provider}:aud` ? webIdentity.audience : undefined;
+}
+
+function sourceIpOf({ context: { origin, natsClient } }: ValueSources): RequestValue {
+  if (natsClient !== undefined) return natsClient.address ?? UNKNOWN_VALUE;
+  return origin?.endpoint ? undefined : origin?.sourceIp;
 }
 
 function flag(value: boolean | undefined): string | undefined {

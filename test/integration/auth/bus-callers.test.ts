@@ -12,6 +12,7 @@ import { Client } from '../../../src/client/client.ts';
 import { storeOver } from '../../../src/client/store.ts';
 import { nodeId } from '../../../src/core/ids.ts';
 import { systemClock } from '../../../src/platform/clock.ts';
+import { BusCallers } from '../../../src/service/access/bus-callers.ts';
 import { AccessBench, outcomeOf } from '../../support/access-bench.ts';
 import { patternBytes } from '../../support/bus-fixture.ts';
 import { awsSigner } from '../../support/aws-signer.ts';
@@ -208,6 +209,31 @@ describe('headers without a signature', () => {
 
 describe('how a request came in', () => {
   const FROM_HERE = { IpAddress: { 'aws:SourceIp': '127.0.0.0/8' } };
+
+  test('is unknown for a signed message, so that every Deny on an address applies', async () => {
+    const Resource = 'arn:aws:s3:::photos/*';
+    const everyone = { Principal: '*', Action: 's3:GetObject', Resource };
+    const elsewhere = { IpAddress: { 'aws:SourceIp': '192.0.2.0/24' } };
+    for (const [node, { bench }] of [
+      [1, trusting],
+      [2, strict],
+    ] as const) {
+      const Statement = [
+        { Effect: 'Allow', ...everyone },
+        { Effect: 'Deny', ...everyone, Condition: elsewhere },
+      ];
+      await bench.ask('PutBucketPolicy', { Bucket: 'photos', Policy: JSON.stringify({ Statement }) });
+      expect(await get(node, await signed('s3.getobject', GET))).toBe('AccessDenied');
+      expect(await get(node, {})).toBe(node === 1 ? 'ok' : 'AccessDenied');
+      await bench.ask('DeleteBucketPolicy', { Bucket: 'photos' });
+    }
+  });
+
+  test('is unknown for every message on a shared NATS system', () => {
+    const callers = new BusCallers({ trust: 'header' } as never);
+    const call = { headers: new Map(), context: { requestId: 'r', accountId: ACCOUNT } };
+    expect(callers.check(call as never)).toEqual({ ...call.context, natsClient: {} });
+  });
 
   test('is known to every operation of the gateway, also over the bus', async () => {
     await allowEverybody(strict, FROM_HERE);

@@ -2,6 +2,7 @@
 
 import { beforeEach, describe, expect, test } from '@jest/globals';
 import { parseBucketPolicy, parseIdentityPolicy } from '../../../src/auth/policy/document.ts';
+import { UNKNOWN_VALUE } from '../../../src/auth/policy/pattern.ts';
 import { mayAssumeRole, mayAssumeRoleWithWebIdentity } from '../../../src/auth/policy/trust.ts';
 import { roleIdentity } from '../../../src/auth/sessions/role-identity.ts';
 import { providerName, ROLES_MAX } from '../../../src/contracts/roles.ts';
@@ -97,6 +98,15 @@ const admits = (subject, claims = {}, from = provider) =>
   });
 
 describe('AssumeRole', () => {
+  test('is refused by a Deny on an address if the address is unknown', async () => {
+    const allowed = { Effect: 'Allow', Action: 'sts:AssumeRole', Principal: { AWS: OWN } };
+    const Condition = { IpAddress: { 'aws:SourceIp': '192.0.2.0/24' } };
+    await trusting(allowed, { ...allowed, Effect: 'Deny', Condition });
+    expect(assumes(userArn('ALICE'), { own: 'none' })).toBe(true);
+    const values = (key) => (key === 'aws:sourceip' ? UNKNOWN_VALUE : undefined);
+    expect(assumes(userArn('ALICE'), { own: 'none', values })).toBe(false);
+  });
+
   test.each([
     ['named, in the account', userArn('ALICE'), userArn('ALICE'), ['none', 'silent', 'allows']],
     ['through its account', OWN, userArn('ALICE'), ['none', 'allows']],
