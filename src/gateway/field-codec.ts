@@ -211,8 +211,10 @@ function spelled(header: string): string {
   return header === 'etag' ? 'ETag' : header.replace(/\b[a-z]/g, (letter) => letter.toUpperCase());
 }
 
-/** AWS omits the other flags when they are false. */
-const SENT_WHEN_FALSE = 'x-amz-access-point-alias';
+/** AWS omits a flag that is false, with one exception. */
+function isOmitted(header: string, value: unknown): boolean {
+  return value === undefined || (value === false && header !== 'x-amz-access-point-alias');
+}
 
 export function replyHeaders(name: OperationName, reply: object): Record<string, string> {
   const result = reply as Readonly<Record<string, string | number | boolean | undefined>>;
@@ -220,7 +222,7 @@ export function replyHeaders(name: OperationName, reply: object): Record<string,
   const headers: Record<string, string> = {};
   for (const { member, header, isDate } of fields) {
     const value = result[member];
-    if (value === undefined || (value === false && header !== SENT_WHEN_FALSE)) continue;
+    if (isOmitted(header, value)) continue;
     headers[header] = isDate ? new Date(String(value)).toUTCString() : sendableText(String(value));
   }
   // What has no key of its client has one of the store, which is AES-256 too.
