@@ -127,7 +127,7 @@ export class AccessKeys implements CredentialSource, IdentitySource {
     const arns = [principalArnOf(account, userName)];
     const caller = { accountId: account, arns, actsAsAccount: policy === undefined };
     const expiry = expires !== undefined && { keyExpiresMs: Date.parse(expires) };
-    const user = { caller, userName, userId, ...expiry };
+    const user = { caller, userName, userId, userRecordId: id, ...expiry };
     return policy === undefined ? user : { ...user, policies: this.#policies(id, policy) };
   }
 

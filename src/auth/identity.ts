@@ -14,6 +14,8 @@ export interface Identity {
   /** Of a user; sessions have none. */
   readonly userName?: string;
   readonly userId?: string;
+  /** Of a key that was created at run time: the id of the record that holds its user's policy. */
+  readonly userRecordId?: string;
   /** Set if the caller acts as one of the cluster's roles. */
   readonly assumedRole?: AssumedRole;
   /** Set if the caller used a session that the cluster issued. */

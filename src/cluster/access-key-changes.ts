@@ -33,6 +33,7 @@ export interface AccessKeyChangesParts {
   /** Whether the user or role of a key that a tenant created is gone. */
   readonly hasEnded: (record: AccessKeyRecord) => boolean;
   readonly roleKeyExpiry: (record: AccessKeyRecord) => string | undefined;
+  readonly endRoleSessions: (id: string, revoked: readonly AccessKeyRecord[]) => Promise<void>;
   readonly clock: Clock;
   readonly random: Random;
   readonly log: Logger;
@@ -116,10 +117,9 @@ export class AccessKeyChanges implements AdminKeys {
     // A thief may have deleted the key after creating others with it.
     const created = keepsCreated ? [] : await this.#revokeDescendants(id, removed);
     const also_revoked = created.slice(0, ACCESS_KEYS_PER_PAGE_MAX).map((record) => record.id);
-    if (removed !== undefined) {
-      await removeUnusedUser(keys, removed);
-      return { ...describe(removed), ...(created.length > 0 && { also_revoked }) };
-    }
+    if (removed !== undefined) await removeUnusedUser(keys, removed);
+    if (!keepsCreated) await this.#endRoleSessions(id, removed, created);
+    if (removed !== undefined) return { ...describe(removed), ...(created.length > 0 && { also_revoked }) };
     if (isConfigured(id)) throw configuredKey(id, created.length);
     const account = created[0]?.account;
     if (account === undefined) throw noSuchKey(id);
@@ -127,8 +127,15 @@ export class AccessKeyChanges implements AdminKeys {
     return { access_key_id: id, account, ...unknown, status: 'deleted', also_revoked };
   };
 
-  readonly revokeCreatedBy = async (id: string): Promise<readonly string[]> =>
-    (await this.#revokeDescendants(id, undefined)).map((record) => record.id);
+  async #endRoleSessions(
+    id: string,
+    removed: AccessKeyRecord | undefined,
+    created: readonly AccessKeyRecord[],
+  ): Promise<void> {
+    const { isConfigured, endRoleSessions } = this.#parts;
+    const revoked = removed === undefined ? created : [removed, ...created];
+    if (revoked.length > 0 || isConfigured(id)) await endRoleSessions(id, revoked);
+  }
 
   async #revokeDescendants(
     id: string,

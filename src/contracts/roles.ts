@@ -87,7 +87,7 @@ export const providerFields = fields(
 );
 export type ProviderRecord = TypeOf<typeof providerFields> & { readonly v: 1 };
 
-/** The note of a revoked session, or of the revocation clock (metadata/tables/revoked-sessions.ts). */
+/** The note of a revoked session or holder, or of the revocation clock (metadata/tables/revoked-sessions.ts). */
 export interface RevocationRecord {
   readonly v: 1;
   readonly hour: number;
@@ -129,10 +129,12 @@ export interface RoleTable extends AccountTable<RoleRecord> {
 /** The name of a provider is `providerName(issuer)`. */
 export type ProviderTable = AccountTable<ProviderRecord>;
 
-/** `has`, `epoch` and `revision` answer from the local view, without a barrier. */
+/** `has`, `revisionOf`, `epoch` and `revision` answer from the local view, without a barrier. */
 export interface RevokedSessionTable {
-  /** Whether the session with this access key id was revoked singly. */
-  has(accessKeyId: string): boolean;
+  /** Whether the session with this access key id was revoked singly, or the holder with this name. */
+  has(id: string): boolean;
+  /** Of a revocation that the table has. It changes whenever the revocation is repeated. */
+  revisionOf(id: string): number;
   /**
    * A session is valid only in the epoch in which it was issued. A restore of the metadata may have lost
    * revocations, so it begins a new epoch. The value is a short text, and empty before the first restore.
@@ -141,7 +143,9 @@ export interface RevokedSessionTable {
   /** Changes whenever a role, a provider, a revocation or the epoch does. */
   revision(): number;
   /** Returns `full` at REVOKED_SESSIONS_MAX. The revocation is in the view when this resolves. */
-  add(accessKeyId: string): Promise<'added' | 'present' | 'full'>;
+  add(id: string): Promise<'added' | 'present' | 'full'>;
+  /** Like `add`, but also writes a revocation that is present. Needs a finalized cluster. */
+  addHolder(id: string): Promise<'added' | 'full'>;
 }
 
 export function roleArn({ account, name }: NameInAccount): string {

@@ -54,6 +54,11 @@ export const sessionFields = fields(
   { id: text, account: text, issuedMs: count, expiresMs: count, epoch: text },
   {
     role: assumedRoleFields,
+    /**
+     * With `role`: who began its chain of sessions (auth/sessions/holders.ts), and the revision of the last
+     * revocation of that holder before the session, or 0. Written only after `upgrade finalize`.
+     */
+    holder: fields({ id: text, revocation: count }, {}),
     /** `secretDigest` ends the session when the configuration gives the key another secret. */
     key: fields({ id: text, secretDigest: text }, { policy: text, federatedUser: federatedUserFields }),
   },

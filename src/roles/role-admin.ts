@@ -1,5 +1,5 @@
-// Answers the admin operations for roles and for the revocation of sessions. It validates an operator's
-// request and writes the result to the metadata.
+// Answers the admin operations for roles. It validates an operator's request and writes the result to the
+// metadata.
 //
 // Deleting and revoking only take rights away, so they also work while a node of an earlier release is a
 // member.
@@ -12,18 +12,15 @@ import { policyAfter } from '../cluster/access-key-changes.ts';
 import type { ReplyOf, RequestOf } from '../contracts/operations.ts';
 import {
   parseProviderArn,
-  REVOKED_SESSIONS_MAX,
   ROLE_SESSION_SECONDS,
   ROLE_WARNINGS_MAX,
   roleArn,
   ROLES_MAX,
   ROLES_PER_PAGE_MAX,
   type NameInAccount,
-  type RevokedSessionTable,
   type RoleRecord,
   type RoleTable,
 } from '../contracts/roles.ts';
-import { SESSION_ID, SESSION_ID_PREFIX } from '../contracts/sessions.ts';
 import type { Clock } from '../platform/clock.ts';
 import type { Logger } from '../platform/log.ts';
 import type { Random } from '../platform/random.ts';
@@ -34,12 +31,10 @@ import { trustWarnings } from './trust-warnings.ts';
 /** Spinifex's role ids begin with `AROA`. */
 const ROLE_ID_PREFIX = 'PDSR';
 const ROLE_ID_BYTES = 12;
-const IS_SESSION_ID = new RegExp(`^${SESSION_ID}$`);
 const KEY_ARN = /^arn:aws:iam::\d{12}:user\/(.+)$/;
 
 export interface RoleAdminParts extends ShorthandSources {
   readonly roles: RoleTable;
-  readonly revokedSessions: Pick<RevokedSessionTable, 'add'>;
   /** Also true if Spinifex has suspended the account. Rejects if its records cannot be read. */
   readonly isSpinifexRole: (role: NameInAccount) => Promise<boolean>;
   /** Why the cluster cannot use roles yet. */
@@ -119,25 +114,6 @@ export class RoleAdmin {
       ...before,
       generation: before.generation + 1,
     }));
-
-  readonly revokeSession = async ({
-    access_key_id: id,
-  }: RequestOf<'AdminRevokeSession'>): Promise<ReplyOf<'AdminRevokeSession'>> => {
-    // The message omits the text, which may be a secret that was pasted by mistake.
-    if (!IS_SESSION_ID.test(id)) {
-      throw invalidRequest(
-        `The access key id of a session has 20 characters and begins with ${SESSION_ID_PREFIX}. To revoke a long-lived key and its sessions, use key revoke.`,
-      );
-    }
-    const outcome = await this.#parts.revokedSessions.add(id);
-    if (outcome === 'full') {
-      throw invalidRequest(
-        `${REVOKED_SESSIONS_MAX} sessions were revoked in the last two days, which is the limit. Revoke all sessions of the role, or the key that the session came from.`,
-      );
-    }
-    this.#parts.log.warn('a session was revoked', { id });
-    return { already_revoked: outcome === 'present' };
-  };
 
   async #requireSupport(): Promise<void> {
     await this.#parts.roles.catchUp();

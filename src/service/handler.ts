@@ -29,8 +29,6 @@ export interface AdminKeys {
   readonly list: AdminAnswer<'AdminListKeys'>;
   readonly limit: AdminAnswer<'AdminLimitKey'>;
   readonly revoke: AdminAnswer<'AdminRevokeKey'>;
-  /** Revokes the keys that a key or a session has created, directly or not, and returns their ids. */
-  readonly revokeCreatedBy: (id: string) => Promise<readonly string[]>;
 }
 
 export interface AdminReplication {

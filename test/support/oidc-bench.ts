@@ -39,7 +39,8 @@ export class OidcBench {
       roles: { list: () => this.roles },
       members: { list: () => this.members },
     } as unknown as OidcPlan['metadata'];
-    const plan = { config: { nodes: [] } as unknown as Config, metadata, clusterKey: this.#clusterKey };
+    const config = { nodes: [], s3: { internalOidcHosts: [] } } as unknown as Config;
+    const plan = { config, metadata, clusterKey: this.#clusterKey };
     return createOidc(plan, { clock: this.#clock(), random: systemRandom, log } as Runtime);
   }
 

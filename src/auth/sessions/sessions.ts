@@ -4,6 +4,7 @@
 //   1. Only a token yields the identity of a session. Its ARN alone yields nothing of the role.
 //   2. Nothing derived from a role or a key is used after its record has changed.
 //   3. A session of a role is refused only by a current view, so it works at once on a node whose view lags.
+//   4. A session does not outlast the credential that obtained it, so chaining roles extends no access.
 
 import { hash } from 'node:crypto';
 import type { AccessKeyRecord } from '../../contracts/records.ts';
@@ -28,7 +29,8 @@ import type { Clock } from '../../platform/clock.ts';
 import type { Logger } from '../../platform/log.ts';
 import type { Random } from '../../platform/random.ts';
 import type { Credential, CredentialSource } from '../credentials.ts';
-import type { Identity, IdentitySource } from '../identity.ts';
+import { expiryOf, type Identity, type IdentitySource } from '../identity.ts';
+import { holderOfCaller, holderOfRole } from './holders.ts';
 import type { OpenedSession, SessionTokens } from './session-tokens.ts';
 import { assumedRecord, roleIdentity, roleKeyExpiryMs, withSessionPolicy } from './role-identity.ts';
 
@@ -36,7 +38,7 @@ import { assumedRecord, roleIdentity, roleKeyExpiryMs, withSessionPolicy } from 
 export interface SessionTables {
   readonly roles: Pick<RoleTable, 'get' | 'catchUp'>;
   readonly providers: Pick<ProviderTable, 'get'>;
-  readonly revokedSessions: Pick<RevokedSessionTable, 'has' | 'epoch'>;
+  readonly revokedSessions: Pick<RevokedSessionTable, 'has' | 'revisionOf' | 'epoch'>;
 }
 
 export interface SessionsOptions {
@@ -58,9 +60,18 @@ interface KeySessionRequest {
   readonly federatedUser?: FederatedUser;
 }
 
-export type SessionRequest = { readonly account: string; readonly durationSeconds: number } & (
-  { readonly role: AssumedRole } | KeySessionRequest
-);
+interface RoleSessionRequest {
+  readonly role: AssumedRole;
+  /** Whether the token may name its holder. */
+  readonly isFinalized?: boolean;
+}
+
+export type SessionRequest = {
+  readonly account: string;
+  readonly durationSeconds: number;
+  /** Who asks for it. Absent for a web identity and for the node itself. */
+  readonly caller?: Identity | undefined;
+} & (RoleSessionRequest | KeySessionRequest);
 
 /** `source` is the role's record or the key's identity, from which the identity was derived. */
 interface Derived {
@@ -87,12 +98,14 @@ export class Sessions {
    */
   async issueSession(request: SessionRequest): Promise<OpenedSession> {
     const { tokens, tables, clock, random } = this.#options;
-    const { account, durationSeconds } = request;
+    const { account, durationSeconds, caller } = request;
     assert(durationSeconds > 0 && durationSeconds <= SESSION_SECONDS_MAX, 'a session has a limited duration');
-    const source = 'role' in request ? { role: request.role } : await this.#keyClaim(account, request);
+    const source =
+      'role' in request ? this.#roleClaims(request, caller) : await this.#keyClaim(account, request);
     const issuedMs = Math.floor(clock.nowMs());
     // Clients are told the end in whole seconds.
-    const expiresMs = (Math.floor(issuedMs / 1000) + durationSeconds) * 1000;
+    const endMs = Math.min(issuedMs + durationSeconds * 1000, (caller && expiryOf(caller)) ?? Infinity);
+    const expiresMs = Math.floor(endMs / 1000) * 1000;
     const epoch = tables.revokedSessions.epoch();
     return tokens.create(
       { id: newSessionId(random), account, issuedMs, expiresMs, epoch, ...source },
@@ -135,6 +148,26 @@ export class Sessions {
     return identity;
   }
 
+  #roleClaims(
+    { role, isFinalized }: RoleSessionRequest,
+    caller: Identity | undefined,
+  ): Pick<SessionClaims, 'role' | 'holder'> {
+    // A revocation that has arrived since the caller was checked must also end the new session.
+    const inherited = caller?.session?.holder;
+    if (inherited !== undefined) return { role, holder: inherited };
+    const id = caller === undefined ? holderOfRole(role) : holderOfCaller(caller);
+    const revocation = this.#revocationOf(id);
+    // Only a finalized cluster has the revocation of a holder.
+    return isFinalized === true || revocation !== undefined
+      ? { role, holder: { id, revocation: revocation ?? 0 } }
+      : { role };
+  }
+
+  #revocationOf(holder: string): number | undefined {
+    const { revokedSessions } = this.#options.tables;
+    return revokedSessions.has(holder) ? revokedSessions.revisionOf(holder) : undefined;
+  }
+
   async #keyClaim(
     account: string,
     { accessKeyId: id, policy, federatedUser }: KeySessionRequest,
@@ -153,10 +186,13 @@ export class Sessions {
   #resolve(session: OpenedSession): MaybePromise<Identity> | string {
     const { tables } = this.#options;
     const { revokedSessions } = tables;
-    const { id, account, epoch, role } = session.claims;
+    const { id, account, epoch, role, holder } = session.claims;
     if (revokedSessions.has(id)) return 'it was revoked';
     if (revokedSessions.epoch() !== epoch) return 'the metadata was restored after it was issued';
     if (role === undefined) return this.#ofKey(session);
+    const revocation = this.#revocationOf(holder?.id ?? holderOfRole(role));
+    if (revocation !== undefined && revocation !== holder?.revocation)
+      return 'its subject or key was revoked';
     const record = assumedRecord(tables, account, role);
     return typeof record === 'string' ? record : this.#ofRole(session, role, record);
   }

@@ -37,10 +37,27 @@ export function role(input: Input<'role'>): Promise<number> {
 }
 
 export function session(input: Input<'session'>): Promise<number> {
+  if (input.subcommand === 'revoke-subject') return revokeSubject(input);
   const [id = ''] = input.args;
   return withCalls(input, async (calls) => {
     const reply = await calls.askAny('AdminRevokeSession', { access_key_id: id });
     report(input.flags, reply, [`${id}  ${reply.already_revoked ? 'was already revoked' : 'is revoked'}`]);
+    return EXIT.ok;
+  });
+}
+
+function revokeSubject(input: Input<'session'>): Promise<number> {
+  const { flags, args } = input;
+  const { provider, account } = flags;
+  const [subject = ''] = args;
+  if (provider === undefined) throw misuse('the provider of the subject is missing: pass --provider ISSUER');
+  const identity = { provider, subject, ...(account !== undefined && { account: checkedAccount(account) }) };
+  return withCalls(input, async (calls) => {
+    const reply = await calls.askAny('AdminRevokeSession', { web_identity: identity });
+    report(flags, reply, [
+      `${subject}  all sessions are revoked; revoked keys: ${reply.revoked_keys ?? 0}`,
+      'The subject can sign in again while the provider issues its tokens and a role trusts it.',
+    ]);
     return EXIT.ok;
   });
 }

@@ -47,12 +47,21 @@ present sessions continue until revoke-sessions. For a Kubernetes service accoun
 
 export const SESSION = {
   ...OPERATOR,
-  summary: 'revoke a session of STS or of the console',
+  summary: 'revoke sessions of STS or of the console',
   subcommands: {
     revoke: { args: 'ACCESS_KEY_ID', summary: 'end one session on every node at once' },
+    'revoke-subject': {
+      args: 'SUBJECT',
+      summary: 'end all sessions and keys of the sub claim of an OIDC provider, in every role',
+      options: {
+        '--provider ISSUER': 'the issuer or ARN of the provider',
+        '--account DIGITS': 'only in this account; default: every account with that provider',
+      },
+    },
   },
   options: JSON_OPTION,
   details: `Sessions are not stored, so there is no list, and any well-formed id is accepted. Sessions that the
-revoked one has obtained from other roles continue; end those with role revoke-sessions.`,
+revoked one has obtained from other roles continue until its own expiry; revoke-subject ends those too.
+A subject can sign in again, so first remove it at the provider or from the trust policies.`,
   load: async () => (await import('../commands/role.ts')).session,
 } as const;

@@ -129,9 +129,22 @@ export const adminRevokeRoleSessions = operation('AdminRevokeRoleSessions', {
 
 export const adminRevokeSession = operation('AdminRevokeSession', {
   about:
-    'Ends one session on every node at once. Sessions are not stored, so any well-formed id is accepted.',
+    'Ends one session, or all sessions of a subject, and the keys that they created, on every node at once. Sessions are not stored, so any well-formed id or subject is accepted.',
   subject: 's3.admin.revokesession',
   errors: CHANGE_ERRORS,
-  request: { access_key_id: text([1, 128], 'The `AccessKeyId` of the session.') },
-  reply: { already_revoked: flag('An earlier request has revoked it.') },
+  request: {
+    access_key_id: text([1, 128], 'The `AccessKeyId` of the session.').optional(),
+    web_identity: object(
+      {
+        provider: text([1, 512], 'The issuer or ARN of an OIDC provider.'),
+        subject: text([1, 255], 'The `sub` claim, exactly.'),
+        account: text([12, 12], 'Default: every account with that provider.', '^[0-9]{12}$').optional(),
+      },
+      'Instead of `access_key_id`: its sessions in all roles, also chained ones. Needs a finalized upgrade.',
+    ).optional(),
+  },
+  reply: {
+    already_revoked: flag('An earlier request has revoked the session. False for a subject.'),
+    revoked_keys: integer(Number.MAX_SAFE_INTEGER, 'For a subject: how many keys it had.').optional(),
+  },
 });

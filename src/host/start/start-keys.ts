@@ -16,6 +16,7 @@ import type { DataDirectory } from '../../data-directory/data-directory.ts';
 import { natsStoreOf } from '../../nats-server/nats-conf.ts';
 import type { NodeSettings, Runtime } from '../../config/node-settings.ts';
 import { deriveSecret } from '../../platform/master-key.ts';
+import { Revocations } from '../../roles/revocations.ts';
 import { PositionTokens } from '../../watch/position-tokens.ts';
 import { accessKeyCipher, kmsKeyCipher } from './start-identities.ts';
 
@@ -64,6 +65,7 @@ export function startKeys(
     isConfigured: (id) => configured.find(id) !== undefined,
     hasEnded: userKeys.hasEnded,
     roleKeyExpiry: userKeys.roleKeyExpiry,
+    endRoleSessions: new Revocations(metadata, common.log).endRoleSessions,
   });
   const runtime = { clock, random, metrics, log: log.child({ part: 'key service' }) };
   const vault = config.vault && new VaultTransit(config.vault, runtime);

@@ -4,13 +4,17 @@ import { storageNodes, type Config } from '../../config/config.ts';
 import type { Runtime } from '../../config/node-settings.ts';
 import { missingSupport } from '../../contracts/cluster-version.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
+import { Revocations } from '../../roles/revocations.ts';
 import { RoleAdmin } from '../../roles/role-admin.ts';
 import type { ClusterAdmin } from '../../service/admin/operations.ts';
 import type { Identities } from './start-identities.ts';
 
 interface RolesPlan {
   readonly config: Config;
-  readonly metadata: Pick<MetadataPlane, 'roles' | 'providers' | 'revokedSessions' | 'members'>;
+  readonly metadata: Pick<
+    MetadataPlane,
+    'roles' | 'providers' | 'revokedSessions' | 'accessKeys' | 'members'
+  >;
   readonly identities: Pick<Identities, 'accounts' | 'identities'>;
 }
 
@@ -20,11 +24,10 @@ export function createRoleAdmin(
   { config, metadata, identities }: RolesPlan,
   { clock, random, log }: Runtime,
 ): RoleAdmin {
-  const { roles, providers, revokedSessions, members } = metadata;
+  const { roles, providers, members } = metadata;
   return new RoleAdmin({
     roles,
     providers,
-    revokedSessions,
     arnOfKey: (id) => identities.accounts.principalOf(id),
     // Only Spinifex resolves the ARN of an assumed role. That also finds its roles that have a path.
     isSpinifexRole: async ({ account, name }) => {
@@ -47,6 +50,6 @@ export function roleHandlers(plan: RolesPlan, runtime: Runtime): Pick<ClusterAdm
     AdminListRoles: admin.list,
     AdminDeleteRole: admin.delete,
     AdminRevokeRoleSessions: admin.revokeSessions,
-    AdminRevokeSession: admin.revokeSession,
+    AdminRevokeSession: new Revocations(plan.metadata, runtime.log.child({ part: 'roles' })).revoke,
   };
 }

@@ -1,4 +1,4 @@
-// Stores the sessions that were revoked singly, and removes each note once its session must have expired.
+// Stores the revocations of sessions and of holders, and removes each once its sessions must have expired.
 //
 // No wall clock decides that, because one that ran ahead would remove a note early and revive the session.
 // The revocation clock is a note that counts hours. A node advances it by compare-and-set after it has seen
@@ -42,6 +42,11 @@ export class RevokedSessions implements RevokedSessionTable {
     return this.#parts.view.decoded.sessions.isRevoked(accessKeyId);
   }
 
+  revisionOf(id: string): number {
+    // No session from before the damage has this revision.
+    return this.#parts.view.decoded.sessions.revocations.get(id)?.revision ?? Number.MAX_SAFE_INTEGER;
+  }
+
   epoch(): string {
     return this.#parts.view.decoded.sessions.epoch;
   }
@@ -51,11 +56,22 @@ export class RevokedSessions implements RevokedSessionTable {
   }
 
   async add(accessKeyId: string): Promise<'added' | 'present' | 'full'> {
-    const { read, view } = this.#parts;
-    const hour = decoded(await read(REVOCATION_CLOCK_SUBJECT), decodeRevocation)?.record ?? 0;
-    if (this.has(accessKeyId)) return 'present';
-    if (view.decoded.sessions.revokedCount >= REVOKED_SESSIONS_MAX) return 'full';
-    const subject = revokedSessionSubject(accessKeyId);
+    const hour = await this.#hour();
+    return this.has(accessKeyId) ? 'present' : this.#write(accessKeyId, hour);
+  }
+
+  async addHolder(id: string): Promise<'added' | 'full'> {
+    return this.#write(id, await this.#hour());
+  }
+
+  async #hour(): Promise<number> {
+    return decoded(await this.#parts.read(REVOCATION_CLOCK_SUBJECT), decodeRevocation)?.record ?? 0;
+  }
+
+  async #write(id: string, hour: number): Promise<'added' | 'full'> {
+    if (!this.has(id) && this.#parts.view.decoded.sessions.revokedCount >= REVOKED_SESSIONS_MAX)
+      return 'full';
+    const subject = revokedSessionSubject(id);
     await commitAndAwaitView(this.#parts, { subject, record: encodeRecord({ v: 1, hour }), expected: 'any' });
     return 'added';
   }

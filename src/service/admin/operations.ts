@@ -40,21 +40,9 @@ export type ClusterAdmin = {
 };
 
 export const adminOperations = (parts: ServiceParts & ClusterSource) => ({
-  ...resultHandlers<ClusterOperation>(withSessionKeys(parts, parts.clusterAdmin ?? withoutCluster())),
+  ...resultHandlers<ClusterOperation>(parts.clusterAdmin ?? withoutCluster()),
   ...nodeOperations(parts),
 });
-
-/** The access keys that a session has created are revoked with it. */
-function withSessionKeys({ adminKeys }: ServiceParts, admin: ClusterAdmin): ClusterAdmin {
-  return {
-    ...admin,
-    AdminRevokeSession: async (request) => {
-      const reply = await admin.AdminRevokeSession(request);
-      await adminKeys.revokeCreatedBy(request.access_key_id);
-      return reply;
-    },
-  };
-}
 
 function withoutCluster(): ClusterAdmin {
   const refuse = (): never => {

@@ -15,6 +15,7 @@ import { ASSUME_ROLE } from '../../auth/policy/trust-policy.ts';
 import type { Identity } from '../../auth/identity.ts';
 import type { RequestValues } from '../../auth/policy/pattern.ts';
 import type { OpenedSession } from '../../auth/sessions/session-tokens.ts';
+import type { SessionRequest } from '../../auth/sessions/sessions.ts';
 import type { OperationCall } from '../../bus/rpc/operation.ts';
 import type { RequestOf } from '../../contracts/operations.ts';
 import {
@@ -96,13 +97,18 @@ export async function assumeRole(
     throw invalid(
       'The requested DurationSeconds exceeds the 1 hour session limit for roles assumed by role chaining.',
     );
-  return roleSession(sts, role, durationSeconds, {
-    sessionName,
-    assumedBy: principalArn,
-    ...attributes,
-    ...(identity.session !== undefined && { assumedBySession: identity.session.id }),
-    ...(policy !== undefined && { policy }),
-  });
+  return roleSession(
+    sts,
+    role,
+    { durationSeconds, caller: identity },
+    {
+      sessionName,
+      assumedBy: principalArn,
+      ...attributes,
+      ...(identity.session !== undefined && { assumedBySession: identity.session.id }),
+      ...(policy !== undefined && { policy }),
+    },
+  );
 }
 
 function refuseAttributes(request: Readonly<RequestOf<'AssumeRole'>>): void {
@@ -137,13 +143,18 @@ export async function assumeRoleAsWebIdentity(
     if (!mayAssumeRoleWithWebIdentity(role, { ...asked, action: action.toLowerCase() }))
       throw refusal(action);
   const webIdentity = { provider: providerName(provider.issuer), providerId: provider.id, subject, audience };
-  return roleSession(sts, role, durationSeconds, {
-    sessionName,
-    webIdentity,
-    // The previous release ignores these claims, so a refusal would stop its users.
-    ...(sts.isFinalized() && attributes),
-    ...(policy !== undefined && { policy }),
-  });
+  return roleSession(
+    sts,
+    role,
+    { durationSeconds },
+    {
+      sessionName,
+      webIdentity,
+      // The previous release ignores these claims, so a refusal would stop its users.
+      ...(sts.isFinalized() && attributes),
+      ...(policy !== undefined && { policy }),
+    },
+  );
 }
 
 /** A session with the rights of the caller's access key. As at AWS, it needs no permission. */
@@ -152,8 +163,9 @@ export async function keySession(
   call: OperationCall,
   { durationSeconds = KEY_SECONDS_DEFAULT, policy }: Omit<RoleSessionOptions, 'sessionName'>,
 ): Promise<OpenedSession> {
-  const { sts, account } = await keyCaller(parts, call);
-  return sts.sessions.issueSession({ account, accessKeyId: accessKeyIdOf(call), durationSeconds, policy });
+  const { sts, identity: caller, account } = await keyCaller(parts, call);
+  const accessKeyId = accessKeyIdOf(call);
+  return sts.sessions.issueSession({ account, caller, accessKeyId, durationSeconds, policy });
 }
 
 /**
@@ -183,7 +195,14 @@ export async function federatedSession(
       throw new S3Error('AccessDenied', notAuthorized(principalArn, action, resource));
   }
   const accessKeyId = accessKeyIdOf(call);
-  return sts.sessions.issueSession({ account, accessKeyId, durationSeconds, policy, federatedUser });
+  return sts.sessions.issueSession({
+    account,
+    caller: identity,
+    accessKeyId,
+    durationSeconds,
+    policy,
+    federatedUser,
+  });
 }
 
 async function keyCaller(parts: Parts, call: OperationCall): Promise<OwnCaller> {
@@ -225,16 +244,17 @@ async function ownCaller(parts: Parts, call: OperationCall): Promise<OwnCaller> 
 }
 
 function roleSession(
-  { sessions }: StsParts,
+  { sessions, isFinalized }: StsParts,
   { account, name, id, generation, maxSessionSeconds }: RoleRecord,
-  durationSeconds: number,
+  { durationSeconds, caller }: Pick<SessionRequest, 'durationSeconds' | 'caller'>,
   session: Omit<AssumedRole, 'name' | 'id' | 'generation'>,
 ): Promise<OpenedSession> {
   if (durationSeconds > maxSessionSeconds)
     throw invalid(
       `The requested DurationSeconds exceeds the MaxSessionDuration set for this role: ${maxSessionSeconds}.`,
     );
-  return sessions.issueSession({ account, durationSeconds, role: { name, id, generation, ...session } });
+  const role = { name, id, generation, ...session };
+  return sessions.issueSession({ account, durationSeconds, caller, role, isFinalized: isFinalized() });
 }
 
 function sessionNameOf(caller: string): string {

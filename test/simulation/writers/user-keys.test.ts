@@ -12,6 +12,7 @@ const { accessKeyCipher, startIdentities } = await import('../../../src/host/sta
 const { decodeAccessKey, encodeRecord } = await import('../../../src/metadata/records/record-codec.ts');
 const { silentLogger: log } = await import('../../../src/platform/log.ts');
 const { systemRandom: random } = await import('../../../src/platform/random.ts');
+const { Revocations } = await import('../../../src/roles/revocations.ts');
 const { isOperator } = await import('../../../src/service/access/operators.ts');
 const { ServiceBench } = await import('../../support/service-bench.ts');
 
@@ -39,8 +40,10 @@ async function nodeOf(index, { credentials = [], missingSupport = () => undefine
     isFinalized: () => finalized,
   });
   const isConfigured = (id) => configured.find(id) !== undefined;
+  const revocations = new Revocations({ ...metadata, members: { isFinalized: finalized } }, log);
   const admin = new AccessKeyChanges({
     ...common,
+    endRoleSessions: revocations.endRoleSessions,
     isConfigured,
     hasEnded: userKeys.hasEnded,
     roleKeyExpiry: userKeys.roleKeyExpiry,
@@ -50,7 +53,7 @@ async function nodeOf(index, { credentials = [], missingSupport = () => undefine
   );
   const parts = { ...found, userKeys, everyAccountPrincipals, nowMs: () => clock.nowMs() };
   const bench = new ServiceBench({ ...parts, objects, multipart, buckets, view });
-  return { bench, admin, parts, metadata, process };
+  return { bench, admin, revocations, parts, metadata, process };
 }
 
 const arnOf = (id) => `arn:aws:iam::${account}:user/${id}`;
@@ -385,9 +388,21 @@ describe('a key of the configuration', () => {
 describe('a session of a role', () => {
   const changeRole = (fields) =>
     node.metadata.roles.change(account, 'staff', (role) => fields && { ...role, ...fields });
-  async function sessionOf(fields) {
+  const revokeSubject = (subject, at = node, provider = 'https://id.test') =>
+    at.revocations.revoke({ web_identity: { provider, subject, account } });
+  /** `more` has further fields of the request. */
+  async function sessionOf(fields, more = {}) {
     const role = { name: 'staff', id: 'role-1', generation: 0, sessionName: 'same', ...fields };
-    return (await node.parts.sessions.issueSession({ account, role, durationSeconds: 900 })).credential;
+    return (await node.parts.sessions.issueSession({ account, role, durationSeconds: 900, ...more }))
+      .credential;
+  }
+  async function chainedBy(credential, durationSeconds = 900) {
+    const { sessionToken, principalArn = arnOf(credential) } = credential;
+    const { sessions, identities } = node.parts;
+    const caller = await (sessionToken
+      ? sessions.identityOf(sessionToken)
+      : identities.identityOf(account, principalArn));
+    return sessionOf({ assumedBy: principalArn }, { caller, durationSeconds, isFinalized: true });
   }
   const person = (subject, fields = {}) =>
     sessionOf({ webIdentity: { provider: 'id.test', providerId: 'p', subject, audience: 'a' }, ...fields });
@@ -510,7 +525,8 @@ describe('a session of a role', () => {
     'the role is deleted': () => changeRole(undefined),
     "the role's sessions are revoked": () => changeRole({ generation: 1 }),
     'the provider is removed': () => node.metadata.providers.change(account, 'id.test', () => undefined),
-    'the session is revoked': (session) => node.admin.revokeCreatedBy(session.accessKeyId),
+    'the session is revoked': (session) => node.revocations.revoke({ access_key_id: session.accessKeyId }),
+    'the subject is revoked': () => revokeSubject('alice'),
   })) {
     story(`loses its keys when ${what}`, async () => {
       const session = await person('alice');
@@ -520,6 +536,62 @@ describe('a session of a role', () => {
       expect(await reads(key)).toBe('AccessDenied');
     });
   }
+
+  story(
+    'ends with its subject, as do the chains that it and its keys began, but no later session',
+    async () => {
+      const [alice, bob] = [await person('alice'), await person('bob')];
+      const [key, ofBob] = [await create(alice), await create(bob)];
+      const held = [alice, key, await chainedBy(await chainedBy(alice)), await chainedBy(key)];
+      const others = [bob, ofBob, await chainedBy(bob)];
+      const outcomes = async (callers) => [
+        ...new Set(await Promise.all(callers.map((one) => reads(one, lagging)))),
+      ];
+      expect(await outcomes(held)).toEqual(['OK']);
+      expect(await revokeSubject('alice')).toMatchObject({ revoked_keys: 1 });
+      const again = await person('alice');
+      const later = [again, await chainedBy(again)];
+      expect([await outcomes(held), await outcomes([...others, ...later])]).toEqual([
+        ['AccessDenied'],
+        ['OK'],
+      ]);
+      await revokeSubject('alice');
+      expect(await outcomes(later)).toEqual(['AccessDenied']);
+    },
+  );
+
+  story('continues if its subject is revoked before finalize or at an unknown provider', async () => {
+    const alice = await person('alice');
+    await expect(revokeSubject('alice', await nodeOf(1, { finalized: false }))).rejects.toThrow('finalize');
+    await expect(revokeSubject('alice', node, 'https://other.test')).rejects.toThrow('no provider');
+    expect(await reads(alice)).toBe('OK');
+  });
+
+  story('ends with the key that began its chain, even through a key that was deleted', async () => {
+    const [stolen, other] = [await firstKey(), await firstKey()];
+    const between = await create(stolen);
+    const sessions = [await chainedBy(await chainedBy(between)), await chainedBy(other)];
+    await remove(between, between);
+    expect(await reads(sessions[0])).toBe('OK');
+    await revoke(stolen);
+    expect([await reads(sessions[0]), await reads(sessions[1])]).toEqual(['AccessDenied', 'OK']);
+  });
+
+  story('expires with the session or key that obtained it', async () => {
+    const expires = new Date(node.parts.nowMs() + 5_000).toISOString();
+    const callers = [
+      await sessionOf({}, { durationSeconds: 5 }),
+      await firstKey({ expires }),
+      await firstKey(),
+    ];
+    const sessions = await Promise.all(callers.map(async (caller) => chainedBy(await chainedBy(caller))));
+    await cluster.time.sleep(5_000);
+    expect(await Promise.all(sessions.map((one) => reads(one)))).toEqual([
+      'ExpiredToken',
+      'ExpiredToken',
+      'OK',
+    ]);
+  });
 
   story('creates no key if the key of a role assumed it', async () => {
     const session = await sessionOf({ assumedBy: arnOf(await create(await person('alice'))) });

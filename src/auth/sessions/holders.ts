@@ -1,0 +1,34 @@
+// Names the holder of a role's session: the subject or user with whom its chain of sessions began. One
+// revocation under that name ends all sessions that the holder has at that moment.
+
+import { hash } from 'node:crypto';
+import type { AssumedRole } from '../../contracts/sessions.ts';
+import { keyIdOfArn } from '../access-keys.ts';
+import type { Identity } from '../identity.ts';
+
+const DIGEST_CHARACTERS = 22;
+
+export function subjectHolder(providerId: string, subject: string): string {
+  return digestOf(['web', providerId, subject]);
+}
+
+/** `id` is that of a user's first key. */
+export function userHolder(id: string): string {
+  return digestOf(['key', id]);
+}
+
+/** The holder as far as the role shows it, which is all that a token from before finalize has. */
+export function holderOfRole({ webIdentity, assumedBy = '' }: AssumedRole): string {
+  if (webIdentity !== undefined) return subjectHolder(webIdentity.providerId, webIdentity.subject);
+  return userHolder(keyIdOfArn(assumedBy) ?? assumedBy);
+}
+
+/** The holder of the sessions that a caller obtains. */
+export function holderOfCaller({ session, assumedRole, userRecordId, userId = '' }: Identity): string {
+  if (assumedRole === undefined) return userHolder(userRecordId ?? userId);
+  return session?.holder?.id ?? holderOfRole(assumedRole);
+}
+
+function digestOf(names: readonly string[]): string {
+  return hash('sha256', JSON.stringify(names), 'base64url').slice(0, DIGEST_CHARACTERS);
+}
