@@ -158,16 +158,17 @@ export function parseRoleArn(arn: string): NameInAccount | undefined {
   return account === undefined || name === undefined ? undefined : { account, name };
 }
 
-/** The issuer without its scheme and last slash. It ends the provider's ARN and begins its condition keys. */
+/** The issuer without its scheme and last slash. ARNs and condition keys have it with or without that slash. */
 export function providerName(issuer: string): string {
   return issuer.replace(/^https?:\/\//, '').replace(/\/$/, '');
 }
 
+/** As at AWS, it keeps the last slash of an issuer such as Auth0's. */
 export function providerArn({ account, issuer }: Pick<ProviderRecord, 'account' | 'issuer'>): string {
-  return `arn:aws:iam::${account}:oidc-provider/${providerName(issuer)}`;
+  return `arn:aws:iam::${account}:oidc-provider/${issuer.replace(/^https?:\/\//, '')}`;
 }
 
 export function parseProviderArn(arn: string): NameInAccount | undefined {
   const [, account, name] = PROVIDER_ARN.exec(arn) ?? [];
-  return account === undefined || name === undefined ? undefined : { account, name };
+  return account === undefined || name === undefined ? undefined : { account, name: name.replace(/\/$/, '') };
 }

@@ -13,7 +13,7 @@ export const GROUP_ROLES_MAX = 100;
 export interface WebIdentity {
   readonly provider: ProviderRecord;
   readonly subject: string;
-  /** The first audience of the token that is registered for the provider. */
+  /** The claim `azp`, or else the first `aud` of the token that is registered for the provider. */
   readonly audience: string;
   readonly claims: Readonly<Record<string, unknown>>;
 }

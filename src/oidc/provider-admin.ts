@@ -42,7 +42,9 @@ export class ProviderAdmin {
     const record = withSettings({ v: 1, id, account, issuer, audiences: [], created }, settings, this.#parts);
     await providers.change(account, providerName(issuer), (before) => {
       if (before === undefined || before.id === id) return this.#withUniqueName(record);
-      throw invalid(`${providerArn(record)} exists. Change it with \`predastore oidc set\`.`);
+      throw invalid(
+        `${providerArn(before)} exists. Change it with \`predastore oidc set\`. An account registers an issuer once, so give a second Kubernetes cluster its own --service-account-issuer.`,
+      );
     });
     log.info('an OIDC provider was added', { provider: providerArn(record) });
     return describe(record);

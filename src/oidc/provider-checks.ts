@@ -1,5 +1,6 @@
 // Runs the checks of `predastore oidc test`. They bypass the caches and report what the provider answers.
 
+import { namesProvider } from '../auth/policy/trust-policy.ts';
 import { trustStatementsOf } from '../auth/policy/trust.ts';
 import type { SecretCipher } from '../auth/secret-cipher.ts';
 import type { ReplyOf } from '../contracts/operations.ts';
@@ -87,7 +88,7 @@ function checkRoles(record: ProviderRecord, roles: readonly RoleRecord[]): Findi
   const arn = providerArn(record);
   const trusts = (role: RoleRecord): boolean =>
     role.account === record.account &&
-    trustStatementsOf(role).some(({ effect, providers }) => effect === 'Allow' && providers.includes(arn));
+    trustStatementsOf(role).some((one) => one.effect === 'Allow' && namesProvider(one, record));
   const trusting = roles.filter(trusts).map(({ name }) => name);
   const mapped = new Set(record.console?.roles.map(({ role }) => role));
   const unusable = [...mapped].filter((role) => !trusting.includes(role));

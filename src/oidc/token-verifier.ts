@@ -25,6 +25,9 @@ export const ALGORITHMS = [
 ];
 /** The limit of OpenID Connect. */
 const SUBJECT_CHARS_MAX = 255;
+const AUDIENCE_CHARS_MAX = 255;
+/** Google documents that its tokens have the issuer with or without the scheme. */
+const GOOGLE = 'accounts.google.com';
 /** How many keys are tried for a token that names none. */
 const CANDIDATE_KEYS_MAX = 8;
 
@@ -77,7 +80,7 @@ export class TokenVerifier {
     audiences: readonly string[],
     beforeWaiting?: () => void,
   ): Promise<WebIdentity> {
-    if (claims['iss'] !== provider.issuer) throw unknownIssuer();
+    checkIssuer(claims, provider);
     const identity = {
       provider,
       audience: audienceOf(claims, audiences),
@@ -119,10 +122,26 @@ async function decode(token: string): Promise<Decoded> {
   return { text, namesKey: header.kid !== undefined, claims };
 }
 
-function audienceOf({ aud }: JsonObject, accepted: readonly string[]): string {
-  const audience = [aud].flat().find((one) => typeof one === 'string' && accepted.includes(one));
-  if (typeof audience === 'string') return audience;
-  throw invalidToken('Incorrect token audience: it is not registered for the provider.');
+function checkIssuer({ iss }: JsonObject, { issuer }: ProviderRecord): void {
+  if (iss === issuer || (iss === GOOGLE && issuer === `https://${GOOGLE}`)) return;
+  throw invalidToken(
+    'The issuer of the token differs from that of the provider in its scheme or last slash. Register it exactly as in the iss claim.',
+  );
+}
+
+/**
+ * As at AWS, the audience is the client in `azp`, and `aud` only without it. Unlike at AWS, a token for a
+ * registered `aud` is also accepted if its client is not registered.
+ */
+function audienceOf({ aud, azp }: JsonObject, accepted: readonly string[]): string {
+  const registered = [azp, aud].flat().find((one) => typeof one === 'string' && accepted.includes(one));
+  if (typeof registered !== 'string')
+    throw invalidToken(
+      'Incorrect token audience: neither its azp nor its aud is registered for the provider.',
+    );
+  const audience = azp ?? registered;
+  if (typeof audience === 'string' && audience.length <= AUDIENCE_CHARS_MAX) return audience || registered;
+  throw invalidToken(`The azp claim must be a text of at most ${AUDIENCE_CHARS_MAX} characters.`);
 }
 
 function subjectOf({ sub }: JsonObject): string {

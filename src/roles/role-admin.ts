@@ -7,11 +7,11 @@
 import { PolicyProblem } from '../auth/policy/document.ts';
 import { openEnforceable } from '../auth/policy/enforceable.ts';
 import { scopeOf } from '../auth/policy/key-scope.ts';
-import { parseTrustPolicy, type TrustStatement } from '../auth/policy/trust-policy.ts';
+import { sharedTrustProblem } from '../auth/policy/open-trust.ts';
+import { newSpellingIn, parseTrustPolicy, type TrustStatement } from '../auth/policy/trust-policy.ts';
 import { policyAfter } from '../cluster/access-key-changes.ts';
 import type { ReplyOf, RequestOf } from '../contracts/operations.ts';
 import {
-  parseProviderArn,
   ROLE_SESSION_SECONDS,
   ROLE_WARNINGS_MAX,
   roleArn,
@@ -184,11 +184,7 @@ export class RoleAdmin {
   /** Also checks that everything exists that the policy names, so a misspelled Deny is not accepted. */
   #trustedIds(role: RoleRecord, trustPolicy: string): RoleRecord['trustedIds'] {
     const statements = statementsIn(trustPolicy);
-    for (const arn of statements.flatMap(({ providers }) => providers)) {
-      const { account, name = '' } = parseProviderArn(arn) ?? {};
-      if (account !== role.account || this.#parts.providers.get(account, name) === undefined)
-        throw invalidRequest(`There is no provider ${arn} in account ${role.account}. Add it first.`);
-    }
+    for (const statement of statements) this.#checkProviders(role, statement);
     const ids = statements
       .flatMap(({ namedArns }) => namedArns)
       .map((arn) => {
@@ -197,6 +193,17 @@ export class RoleAdmin {
         return [arn, id] as const;
       });
     return Object.fromEntries(ids);
+  }
+
+  #checkProviders(role: RoleRecord, statement: TrustStatement): void {
+    for (const { principal, account = role.account, name } of statement.providers) {
+      if (account !== role.account || this.#parts.providers.get(account, name) === undefined)
+        throw invalidRequest(`There is no provider ${principal} in account ${role.account}. Add it first.`);
+      const problem = sharedTrustProblem(statement, name);
+      if (problem !== undefined) throw invalidRequest(`Invalid trust policy: ${problem}`);
+    }
+    const spelling = newSpellingIn(statement);
+    if (spelling !== undefined) this.#requireFinalized(`A trust policy with ${spelling}`);
   }
 
   /** Empty for a key of the configuration file. Undefined if nothing has the ARN. */

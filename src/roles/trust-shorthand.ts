@@ -2,6 +2,7 @@
 //
 // Invariant: the result never admits every subject of a provider.
 
+import { isOpenSubject } from '../auth/policy/open-trust.ts';
 import type { RequestOf } from '../contracts/operations.ts';
 import {
   parseProviderArn,
@@ -11,7 +12,6 @@ import {
   type ProviderTable,
 } from '../contracts/roles.ts';
 import { invalidRequest } from '../service/handler.ts';
-import { isOpenSubject } from './trust-warnings.ts';
 
 type Shorthand = NonNullable<RequestOf<'AdminCreateRole'>['trust']>;
 
@@ -59,7 +59,8 @@ function providerStatements(account: string, trust: Shorthand, { providers }: Sh
   ];
   const allow = {
     Effect: 'Allow',
-    Principal: { Federated: providerArn(provider) },
+    // Without the last slash of the issuer, which earlier releases would not read.
+    Principal: { Federated: providerArn({ account, issuer: name }) },
     Action: 'sts:AssumeRoleWithWebIdentity',
   };
   return conditions.flatMap((Condition) => (Condition === undefined ? [] : [{ ...allow, Condition }]));

@@ -1,24 +1,19 @@
 // Explains to operators which statements of a trust policy admit far more than one party, or do not admit
 // the one they name.
 
-import type { Condition } from '../auth/policy/condition.ts';
 import { parseIdentityPolicy, PolicyProblem } from '../auth/policy/document.ts';
-import { ASSUME_ROLE, ASSUME_ROLE_WITH_WEB_IDENTITY, claimOfKey } from '../auth/policy/trust-policy.ts';
+import {
+  admitsEverySubject,
+  hasNoName,
+  requiresValue,
+  sharedTrustProblem,
+} from '../auth/policy/open-trust.ts';
+import { ASSUME_ROLE, ASSUME_ROLE_WITH_WEB_IDENTITY } from '../auth/policy/trust-policy.ts';
 import type { TrustStatement } from '../auth/policy/trust-policy.ts';
 import { trustStatementsOf } from '../auth/policy/trust.ts';
-import { parseProviderArn, type ProviderTable, type RoleRecord, type RoleTable } from '../contracts/roles.ts';
+import type { ProviderTable, RoleRecord, RoleTable } from '../contracts/roles.ts';
 
-/** The claims of common providers that say who a subject is. Others, such as a branch, anyone can choose. */
-const IDENTIFYING_CLAIMS: ReadonlySet<string> = new Set([
-  ...['sub', 'email', 'groups', 'roles', 'hd', 'tid', 'oid', 'cognito:groups'],
-  ...['repository', 'repository_id', 'repository_owner', 'repository_owner_id'],
-  ...['project_path', 'project_id', 'namespace_path', 'namespace_id'],
-]);
 const IDENTIFYING_KEYS = /^(aws:(principalarn|principalaccount|userid|username)|sts:externalid)$/;
-/** With `IfExists` or `ForAllValues`, a condition also holds for a caller without the value. */
-const REQUIRING_OPERATOR = /^(ForAnyValue:)?(StringEquals(IgnoreCase)?|StringLike|ArnEquals|ArnLike)$/;
-/** How every subject of GitHub, GitLab and Kubernetes begins. */
-const COMMON_STARTS = ['repo:', 'project_path:', 'system:serviceaccount:'];
 const ROLE_OF_ARN = /^arn:aws:\w+::(\d{12}):(?:assumed-)?role\/([^/]+)/;
 
 export interface WarningSources {
@@ -34,17 +29,11 @@ export function trustWarnings(role: RoleRecord, sources: WarningSources): readon
   const allowing = statements.filter(({ effect }) => effect === 'Allow');
   const warnings = [
     ...allowing.flatMap(openAccountWarnings),
-    ...allowing.flatMap((statement) => providerWarnings(statement, sources)),
+    ...allowing.flatMap((statement) => providerWarnings(role, statement, sources)),
     ...allowing.flatMap(({ namedArns }) => namedArns.flatMap((arn) => staleWarnings(role, arn, sources))),
     ...allowing.flatMap(({ namedArns }) => namedArns.flatMap((arn) => chainingWarnings(arn, sources))),
   ];
   return [...new Set(warnings)];
-}
-
-/** Whether a pattern for `sub` has a wildcard before the part that names an owner. */
-export function isOpenSubject(pattern: string): boolean {
-  const wildcard = pattern.search(/[*?]/);
-  return wildcard >= 0 && COMMON_STARTS.some((start) => start.startsWith(pattern.slice(0, wildcard)));
 }
 
 function openAccountWarnings({ principals, actions, conditions }: TrustStatement): readonly string[] {
@@ -53,22 +42,21 @@ function openAccountWarnings({ principals, actions, conditions }: TrustStatement
   return ['The principal "*" admits every account of this cluster. Name the accounts, keys or roles.'];
 }
 
-function providerWarnings(statement: TrustStatement, { providers }: WarningSources): readonly string[] {
+function providerWarnings(
+  role: RoleRecord,
+  statement: TrustStatement,
+  { providers }: WarningSources,
+): readonly string[] {
   if (!statement.actions.includes(ASSUME_ROLE_WITH_WEB_IDENTITY)) return [];
-  return statement.providers.flatMap((arn) => {
-    const { account = '', name = '' } = parseProviderArn(arn) ?? {};
+  return statement.providers.flatMap(({ account = role.account, name }) => {
     const provider = providers.get(account, name);
     if (provider === undefined)
       return [`The trusted provider ${name} was removed. Adding it restores the trust.`];
-    const isRestricted = statement.conditions.some((condition) => {
-      const claim = claimOfKey(condition.key, arn) ?? '';
-      if (!IDENTIFYING_CLAIMS.has(claim) && claim !== provider.console?.groupsClaim.toLowerCase())
-        return false;
-      return requiresValue(condition, claim === 'sub' ? isOpenSubject : hasNoName);
-    });
-    if (isRestricted) return [];
+    const problem = sharedTrustProblem(statement, name);
+    if (problem !== undefined) return [`A statement of the trust policy admits no one. ${problem}`];
+    if (!admitsEverySubject(statement, name, provider.console?.groupsClaim)) return [];
     return [
-      `The trust policy admits every subject of ${name}. If others can get its tokens, as with GitHub or Google, they can assume this role. Add a condition on the claim sub or groups.`,
+      `The trust policy admits every subject of ${name}, or those of more than one owner. If others can get its tokens, they can assume this role. Add a condition on the claim sub or groups, with the owner in full before any wildcard.`,
     ];
   });
 }
@@ -98,13 +86,4 @@ function mayAllowAssumeRole(policy: string): boolean {
     if (error instanceof PolicyProblem) return false;
     throw error;
   }
-}
-
-function requiresValue({ operator, wanted }: Condition, isOpen: (pattern: string) => boolean): boolean {
-  return REQUIRING_OPERATOR.test(operator) && (operator.includes('StringEquals') || !wanted.some(isOpen));
-}
-
-/** Such as `*`, `*@*` and `arn:aws:iam::*:*`. */
-function hasNoName(pattern: string): boolean {
-  return !/[\p{L}\p{N}]/u.test(pattern.replaceAll(/^arn:aws:(iam|sts)|:(user|role)\//g, ''));
 }

@@ -5,7 +5,7 @@
 // Source: https://docs.aws.amazon.com/IAM/latest/UserGuide/reference_policies_iam-condition-keys.html.
 
 import { isNestedTooDeeply } from '../../contracts/document-limits.ts';
-import { parseProviderArn, ROLE_NAME } from '../../contracts/roles.ts';
+import { parseProviderArn, providerName, ROLE_NAME, type ProviderRecord } from '../../contracts/roles.ts';
 import { matchesWildcard } from '../../core/wildcard.ts';
 import { isSupportedInSts } from './condition-keys.ts';
 import { compileCondition, type Condition, type ConditionText } from './condition.ts';
@@ -37,6 +37,22 @@ const KEY_OR_ROLE = new RegExp(
 /** Supported elsewhere, but without a value when a role is assumed. */
 const VALUELESS_KEY = /^(s3:|kms:|predastore:|aws:resourceaccount$)|:(sub|aud)$/;
 
+/** AWS has these providers built in, so its policies name them without an ARN. */
+const BUILT_IN_PROVIDERS = ['accounts.google.com', 'cognito-identity.amazonaws.com'];
+/** Whether the token lists the role in its claim `https://aws.amazon.com/roles`. */
+export const AUTHORIZED_BY_IDP_KEY = 'sts:roleauthorizedbyidp';
+/** AWS's name for the claim `google.organization_number`. */
+export const GOOGLE_ORGANIZATION = 'google/organization_number';
+
+interface TrustedProvider {
+  /** As the policy writes it. */
+  readonly principal: string;
+  /** The `providerName`. */
+  readonly name: string;
+  /** Absent: that of the role. */
+  readonly account?: string;
+}
+
 export interface TrustStatement {
   readonly effect: 'Allow' | 'Deny';
   /** In lower case, with wildcards and `NotAction` resolved. */
@@ -45,8 +61,8 @@ export interface TrustStatement {
   readonly principals: Principals | undefined;
   /** The ARNs of the keys, roles and assumed roles among `principals`. */
   readonly namedArns: readonly string[];
-  /** The ARNs of the `Federated` principals. */
-  readonly providers: readonly string[];
+  /** The `Federated` principals. */
+  readonly providers: readonly TrustedProvider[];
   readonly conditions: readonly Condition[];
 }
 
@@ -58,19 +74,41 @@ export function parseTrustPolicy(text: string): readonly TrustStatement[] {
   return statements.map((one) => trustStatement(one, version === VERSION_WITH_VARIABLES, providers));
 }
 
-/** The claim that a condition key in lower case names, if the key belongs to the provider with this ARN. */
+/** The claim that a condition key in lower case names, if the key belongs to the provider of this name. */
 export function claimOfKey(key: string, provider: string): string | undefined {
-  const name = parseProviderArn(provider)?.name.toLowerCase();
-  if (name === undefined || !key.startsWith(`${name}:`)) return undefined;
-  const claim = key.slice(name.length + 1);
+  const name = provider.toLowerCase();
+  const start = [`${name}:`, `${name}/:`].find((one) => key.startsWith(one));
+  if (start === undefined) return undefined;
+  const claim = key.slice(start.length);
   // The key of an issuer with a port begins like a key of the same host without one.
   return claim === '' || /^\d+[/:]/.test(claim) ? undefined : claim;
+}
+
+/** The provider must be of the role's account. */
+export function namesProvider(
+  { providers }: TrustStatement,
+  provider: Pick<ProviderRecord, 'account' | 'issuer'>,
+): boolean {
+  const wanted = providerName(provider.issuer);
+  return providers.some(
+    ({ name, account = provider.account }) => name === wanted && account === provider.account,
+  );
+}
+
+/** A principal or condition key of the statement that 4a6b62f would misread. */
+export function newSpellingIn({ providers, conditions }: TrustStatement): string | undefined {
+  const isNewKey = (key: string): boolean =>
+    key === AUTHORIZED_BY_IDP_KEY || key.includes('/:') || key.endsWith(`:${GOOGLE_ORGANIZATION}`);
+  const provider = providers.find(
+    ({ principal, account }) => account === undefined || principal.endsWith('/'),
+  );
+  return provider?.principal ?? conditions.map(({ key }) => key).find(isNewKey);
 }
 
 function trustStatement(
   statement: Json,
   variables: boolean,
-  allProviders: readonly string[],
+  allProviders: readonly TrustedProvider[],
 ): TrustStatement {
   checkFields(statement);
   const prohibited = ['Resource', 'NotResource', 'NotPrincipal'].find((name) => name in statement);
@@ -82,7 +120,8 @@ function trustStatement(
   const coversAnyProvider = effect === 'Deny' && named.principals?.includesEveryone === true;
   if (!coversAnyProvider) requireFittingActions(named, actions);
   const providers = coversAnyProvider ? allProviders : named.providers;
-  const isClaim = (key: string): boolean => providers.some((arn) => claimOfKey(key, arn) !== undefined);
+  const isClaim = (key: string): boolean =>
+    providers.some(({ name }) => key === AUTHORIZED_BY_IDP_KEY || claimOfKey(key, name) !== undefined);
   const conditions = conditionTexts(statement['Condition']).map((text) =>
     strictCondition(text, variables, isClaim),
   );
@@ -100,9 +139,11 @@ function principalsOf(value: unknown): Named {
   const names = namesOf(byKind['AWS'], (name) => ACCOUNT.test(name) || KEY_OR_ROLE.test(name), {
     expected: 'an account, "*", or an ARN such as arn:aws:iam::ACCOUNT:user/ACCESS_KEY_ID or …:role/NAME',
   });
-  const providers = namesOf(byKind['Federated'], (name) => parseProviderArn(name) !== undefined, {
-    expected: 'an ARN such as arn:aws:iam::ACCOUNT:oidc-provider/HOST/PATH',
-  });
+  const isProvider = (name: string): boolean =>
+    BUILT_IN_PROVIDERS.includes(name) || parseProviderArn(name) !== undefined;
+  const providers = namesOf(byKind['Federated'], isProvider, {
+    expected: `an ARN such as arn:aws:iam::ACCOUNT:oidc-provider/HOST/PATH, or ${BUILT_IN_PROVIDERS.join(' or ')}`,
+  }).map((principal) => ({ principal, name: principal, ...parseProviderArn(principal) }));
   const principals = Principals.parse({ AWS: names });
   if (names.length > 0 && principals === undefined)
     throw new PolicyProblem('The principal "*" cannot be listed together with other principals.');
@@ -158,7 +199,7 @@ function strictCondition(
   const shown = text.key.slice(0, 300);
   if (!isClaim(key) && (!isSupportedInSts(key) || VALUELESS_KEY.test(key))) {
     throw new PolicyProblem(
-      `The condition key ${shown} has no value in this statement. The key of a claim is the issuer of the statement's Federated principal without https:// and a last slash, then a colon and the claim.`,
+      `The condition key ${shown} has no value in this statement. The key of a claim is the issuer of the statement's Federated principal without https://, then a colon and the claim.`,
     );
   }
   const condition = compileCondition(text, variables, () => true);

@@ -11,18 +11,23 @@
 //   2. An Allow that names a key or role does not apply to a later one with the same ARN. A Deny does.
 //   3. Only a Federated principal admits a web identity. A Deny for `*` also applies to it.
 //   4. A condition on an unreadable claim or an unknown address is false in an Allow and true in a Deny.
+//   5. An Allow that admits strangers of a shared provider admits no one. Earlier releases stored those.
 
-import { providerArn, roleArn, type ProviderRecord, type RoleRecord } from '../../contracts/roles.ts';
+import { providerName, roleArn, type ProviderRecord, type RoleRecord } from '../../contracts/roles.ts';
 import type { Identity } from '../identity.ts';
 import { conditionValueOf, UNREADABLE } from './claims.ts';
 import { ruleOfKey } from './condition-keys.ts';
 import { evaluate, PolicyProblem, type PolicyVerdict } from './document.ts';
+import { sharedTrustProblem } from './open-trust.ts';
 import { UNKNOWN_VALUE, type RequestValue, type RequestValues } from './pattern.ts';
 import type { Reach } from './principal.ts';
 import {
   ASSUME_ROLE,
   ASSUME_ROLE_WITH_WEB_IDENTITY,
+  AUTHORIZED_BY_IDP_KEY,
   claimOfKey,
+  GOOGLE_ORGANIZATION,
+  namesProvider,
   parseTrustPolicy,
   type TrustStatement,
 } from './trust-policy.ts';
@@ -49,10 +54,12 @@ export interface AssumeRoleRequest extends TrustRequest {
 export interface WebIdentityRequest extends TrustRequest {
   readonly provider: Pick<ProviderRecord, 'account' | 'issuer'>;
   readonly subject: string;
-  /** The audience of the token that the provider's record accepts. */
+  /** `WebIdentity.audience`. */
   readonly audience: string;
   readonly claims: Readonly<Record<string, unknown>>;
 }
+
+const ROLES_CLAIM = 'https://aws.amazon.com/roles';
 
 const parsed = new WeakMap<RoleRecord, readonly TrustStatement[]>();
 
@@ -76,16 +83,28 @@ export function mayAssumeRole(role: RoleRecord, request: AssumeRoleRequest): boo
 
 export function mayAssumeRoleWithWebIdentity(role: RoleRecord, request: WebIdentityRequest): boolean {
   if (request.provider.account !== role.account) return false;
-  const arn = providerArn(request.provider);
+  const name = providerName(request.provider.issuer);
   const values: TrustValues = (key) => {
-    const claim = claimOfKey(key, arn);
+    if (key === AUTHORIZED_BY_IDP_KEY) return String(listsRole(request.claims, roleArn(role)) === true);
+    const claim = claimOfKey(key, name);
     return claim === undefined ? commonValue(request, key) : claimValue(request, claim);
   };
   const verdict = verdictOf(role, request.action ?? ASSUME_ROLE_WITH_WEB_IDENTITY, values, (statement) => {
-    const deniesEveryone = statement.effect === 'Deny' && statement.principals?.includesEveryone === true;
-    return deniesEveryone || statement.providers.includes(arn) ? 'principal' : 'none';
+    const isNamed = namesProvider(statement, request.provider);
+    const applies =
+      statement.effect === 'Deny'
+        ? isNamed || statement.principals?.includesEveryone === true
+        : isNamed && sharedTrustProblem(statement, name) === undefined;
+    return applies ? 'principal' : 'none';
   });
   return verdict === 'allow';
+}
+
+/** Whether the provider has issued a token for the role with this ARN. Undefined if the token lists no roles. */
+export function listsRole(claims: WebIdentityRequest['claims'], arn: string): boolean | undefined {
+  const roles = claims[ROLES_CLAIM];
+  if (roles === undefined) return undefined;
+  return [roles].flat().some((listed) => typeof listed === 'string' && listed.split(';').includes(arn));
 }
 
 /** Whether the trust policy allows an action to anyone, or has a condition on the attributes of a request. */
@@ -146,6 +165,12 @@ function commonValue({ sessionName, values }: TrustRequest, key: string): Reques
 
 function claimValue({ subject, audience, claims }: WebIdentityRequest, claim: string): TrustValue {
   if (claim === 'sub') return subject;
-  if (claim === 'aud' || claim === 'app_id') return audience;
+  if (claim === 'aud') return audience;
+  if (claim === 'app_id') return claims['azp'] === undefined ? audience : conditionValueOf(claims, 'aud');
+  if (claim === GOOGLE_ORGANIZATION)
+    return (
+      conditionValueOf(claims, 'google.organization_number') ??
+      conditionValueOf(claims, 'google:organization_number')
+    );
   return conditionValueOf(claims, claim === 'oaud' ? 'aud' : claim);
 }

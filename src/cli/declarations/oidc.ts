@@ -5,7 +5,7 @@ import { JSON_OPTION, OPERATOR } from '../shared-options.ts';
 const ACCOUNT = { '--account DIGITS': 'the account whose roles may trust the provider' } as const;
 const SETTINGS = {
   ...ACCOUNT,
-  '--audience AUD...': 'the aud values that workloads may present (replaces the list), or "none"',
+  '--audience AUD...': 'the azp or aud values that workloads may present (replaces the list), or "none"',
   '--provider-ca FILE': 'the CA certificate of the provider; default, or "none": the CAs of the system',
   '--jwks-url URL': 'where the keys are; default, or "none": as the discovery document says',
   '--jwks-file FILE': 'a static key set, so that no keys are fetched; "none" removes it',

@@ -11,7 +11,11 @@ const CHANGE_ERRORS = ['InsufficientStorage', 'InvalidRequest', 'ServiceUnavaila
 
 const account = text(12, 'The account whose roles may trust the provider.', '^\\d{12}$');
 const issuer = text([1, 255], 'The `https` URL that is the `iss` claim of its tokens, exactly.');
-const audiences = list(100, text([1, 255]), 'The `aud` values that AssumeRoleWithWebIdentity accepts.');
+const audiences = list(
+  100,
+  text([1, 255]),
+  'The `azp` or `aud` values that AssumeRoleWithWebIdentity accepts.',
+);
 const jwksUrl = text([1, 2048], 'The `https` URL of the key set; by default the discovered one.').optional();
 const signIn = {
   name: text([1, 64], 'The name on the sign-in button. It is public, and unique in the cluster.'),

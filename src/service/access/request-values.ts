@@ -17,6 +17,7 @@ import {
   TOKEN_ISSUE_TIME_KEY,
 } from '../../auth/policy/condition-keys.ts';
 import { UNKNOWN_VALUE, type RequestValue, type RequestValues } from '../../auth/policy/pattern.ts';
+import { claimOfKey } from '../../auth/policy/trust-policy.ts';
 import { parseTagging } from '../tagging/tags.ts';
 import { DAY_MS } from '../../platform/clock.ts';
 import { MULTIPART_PARTS_MAX } from '../../core/limits.ts';
@@ -174,9 +175,9 @@ function principalTag(identity: Identity | undefined, lowerCaseKey: string): str
 function webIdentityValue(identity: Identity | undefined, key: string): string | undefined {
   const webIdentity = identity?.assumedRole?.webIdentity;
   if (webIdentity === undefined) return undefined;
-  const provider = webIdentity.provider.toLowerCase();
-  if (key === `${provider}:sub`) return webIdentity.subject;
-  return key === `${provider}:aud` ? webIdentity.audience : undefined;
+  const claim = claimOfKey(key, webIdentity.provider);
+  if (claim === 'sub') return webIdentity.subject;
+  return claim === 'aud' ? webIdentity.audience : undefined;
 }
 
 function sourceIpOf({ context: { origin, natsClient } }: ValueSources): RequestValue {

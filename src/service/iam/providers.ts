@@ -1,5 +1,6 @@
 // Handles the IAM operations on OIDC providers. None of them sends a request to the provider.
 
+import { namesProvider } from '../../auth/policy/trust-policy.ts';
 import { trustStatementsOf } from '../../auth/policy/trust.ts';
 import { CLIENT_IDS_MAX } from '../../contracts/iam.ts';
 import type { RequestOf } from '../../contracts/operations.ts';
@@ -96,7 +97,7 @@ async function createProvider(
   };
   const named = { OpenIDConnectProviderArn: providerArn(provider) };
   const slot = slotOf(caller, named);
-  if (slot.get() === undefined) refuseTrustOfOperators(caller, named);
+  if (slot.get() === undefined) refuseTrustOfOperators(caller, provider);
   await createEntity(caller, slot, provider, {
     noun: 'OIDC providers',
     accountMax: PROVIDERS_PER_ACCOUNT_MAX,
@@ -108,14 +109,11 @@ async function createProvider(
 }
 
 /** Trust policies match a provider by its name, so adding one would undo an operator's `oidc remove`. */
-function refuseTrustOfOperators(
-  { iam, account }: Administrator,
-  { OpenIDConnectProviderArn: arn }: Named,
-): void {
+function refuseTrustOfOperators({ iam, account }: Administrator, provider: ProviderRecord): void {
   const trusting = iam.roles
     .list()
     .filter((role) => role.account === account && role.iam === undefined)
-    .find((role) => trustStatementsOf(role).some(({ providers }) => providers.includes(arn)));
+    .find((role) => trustStatementsOf(role).some((statement) => namesProvider(statement, provider)));
   if (trusting === undefined) return;
   throw new S3Error(
     'AccessDenied',

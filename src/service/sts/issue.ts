@@ -8,7 +8,12 @@
 //   3. Spinifex's users and sessions get no session.
 //   4. A session has tags or a source identity only if a policy names the action that sets them.
 
-import { mayAssumeRole, mayAssumeRoleWithWebIdentity, usesAttributes } from '../../auth/policy/trust.ts';
+import {
+  listsRole,
+  mayAssumeRole,
+  mayAssumeRoleWithWebIdentity,
+  usesAttributes,
+} from '../../auth/policy/trust.ts';
 import { evaluate } from '../../auth/policy/document.ts';
 import { namesAction } from '../../auth/policy/statement.ts';
 import { ASSUME_ROLE } from '../../auth/policy/trust-policy.ts';
@@ -128,6 +133,8 @@ export async function assumeRoleAsWebIdentity(
   const { role: named, identity, policy, durationSeconds = ROLE_SECONDS_DEFAULT } = request;
   const { provider, subject, audience } = identity;
   const sts = requireSts(parts);
+  if (listsRole(identity.claims, roleArn(named)) === false)
+    throw new S3Error('InvalidIdentityToken', 'The roles claim of the token does not list this role.');
   const sessionName = request.sessionName ?? sessionNameOf(subject);
   const role = sts.roles.get(named.account, named.name);
   const refusal = (action: string): S3Error =>

@@ -6,6 +6,7 @@ import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import { providerArn } from '../../contracts/roles.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
 import { assumedRoleId, federatedUserArn, type FederatedUser } from '../../contracts/sessions.ts';
+import type { WebIdentity } from '../../contracts/web-identity.ts';
 import { present } from '../../core/assert.ts';
 import { identityOf } from '../access/access.ts';
 import { resultHandlers, type ServiceParts } from '../handler.ts';
@@ -27,13 +28,12 @@ export function stsOperations(parts: Parts): Record<Names, OperationHandler> {
     },
     AssumeRoleWithWebIdentity: async (request, call) => {
       const session = await audited(parts, call, exchangeToken(parts, call, request));
-      const { account, role } = session.claims;
-      const { provider, subject, audience } = present(role?.webIdentity, 'the web identity of a session');
+      const { provider, subject, audience } = session.identity;
       return {
         Credentials: credentialsOf(session),
         SubjectFromWebIdentityToken: subject,
         AssumedRoleUser: assumedRoleUserOf(session),
-        Provider: providerArn({ account, issuer: provider }),
+        Provider: providerArn(provider),
         Audience: audience,
         ...sourceIdentityOf(session),
       };
@@ -69,7 +69,7 @@ async function exchangeToken(
   parts: Parts,
   call: OperationCall,
   request: Readonly<RequestOf<'AssumeRoleWithWebIdentity'>>,
-): Promise<OpenedSession> {
+): Promise<OpenedSession & { readonly identity: WebIdentity }> {
   const { WebIdentityToken: token, RoleSessionName: sessionName, DurationSeconds: durationSeconds } = request;
   const role = roleNamedBy(request.RoleArn);
   const policy = sessionPolicyOf(request);
@@ -79,15 +79,16 @@ async function exchangeToken(
   const identity = await parts.verifyWebIdentity(token.trim(), role.account, () =>
     call.admission?.yieldSlot(),
   );
-  return assumeRoleAsWebIdentity(parts, call, { role, identity, sessionName, durationSeconds, policy });
+  const asked = { role, identity, sessionName, durationSeconds, policy };
+  return { ...(await assumeRoleAsWebIdentity(parts, call, asked)), identity };
 }
 
 /** Logs and counts the outcome of a request for a session. */
-export async function audited(
+export async function audited<Session extends OpenedSession>(
   { sts }: StsSource,
   call: OperationCall,
-  issuing: Promise<OpenedSession>,
-): Promise<OpenedSession> {
+  issuing: Promise<Session>,
+): Promise<Session> {
   try {
     const session = await issuing;
     sts?.audit.issued(call, session);

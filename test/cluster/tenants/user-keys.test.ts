@@ -4,7 +4,9 @@ import { IAM } from '@aws-sdk/client-iam';
 import { CreateBucketCommand, ListObjectsV2Command } from '@aws-sdk/client-s3';
 import { STS } from '@aws-sdk/client-sts';
 import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
+import { exportJWK, generateKeyPair, SignJWT } from 'jose';
 import { TEST_CREDENTIALS, TEST_REGION, TestCluster } from '../../support/cluster.ts';
+import { allow, policyOf } from '../../support/session-fixtures.ts';
 
 jest.setTimeout(60_000);
 const ACCOUNT = '111122223333';
@@ -102,7 +104,6 @@ test('a trust policy cannot name a created key, which it would never match', asy
 });
 
 test('the session of a key cannot get a long-lived key through a role', async () => {
-  const policyOf = (Statement) => JSON.stringify({ Version: '2012-10-17', Statement });
   await cluster.ask(1, 'AdminCreateRole', {
     account: ACCOUNT,
     name: 'chained',
@@ -118,7 +119,6 @@ test('the session of a key cannot get a long-lived key through a role', async ()
 });
 
 test('revoking the session of a role ends the key that it created', async () => {
-  const policyOf = (Statement) => JSON.stringify({ Version: '2012-10-17', Statement });
   await cluster.ask(1, 'AdminCreateRole', {
     account: ACCOUNT,
     name: 'staff',
@@ -134,4 +134,82 @@ test('revoking the session of a role ends the key that it created', async () => 
   expect(await reads(key)).toBe('OK');
   await cluster.ask(1, 'AdminRevokeSession', { access_key_id: Credentials.AccessKeyId });
   expect(await reads(key)).toBe('InvalidAccessKeyId');
+});
+
+test('a person gets nothing permanent, and one command ends what the person holds', async () => {
+  const issuer = 'https://acme.auth0.example/';
+  const { publicKey, privateKey } = await generateKeyPair('ES256');
+  const keys = JSON.stringify({ keys: [await exportJWK(publicKey)] });
+  const { arn } = await cluster.ask(1, 'AdminAddOidcProvider', {
+    account: ACCOUNT,
+    issuer,
+    audiences: ['app'],
+    keys,
+  });
+  const RoleArn = `arn:aws:iam::${ACCOUNT}:role/people`;
+  const trusted = [
+    { Effect: 'Allow', Principal: { Federated: arn }, Action: 'sts:AssumeRoleWithWebIdentity' },
+    { Effect: 'Allow', Principal: { AWS: RoleArn }, Action: 'sts:AssumeRole' },
+  ];
+  await cluster.ask(1, 'AdminCreateRole', {
+    account: ACCOUNT,
+    name: 'people',
+    trust_policy: policyOf(...trusted),
+    policy: policyOf(allow(['*', 'iam:*'])),
+  });
+  const limited = await cluster.predastore('role', 'set', RoleArn, '--max-key-age', '2d');
+  expect(limited.text).toContain('keys of up to 2d');
+  const signIn = async (claims = {}) =>
+    new STS(optionsOf(undefined)).assumeRoleWithWebIdentity({
+      RoleArn,
+      RoleSessionName: 'ann',
+      DurationSeconds: 900,
+      WebIdentityToken: await new SignJWT({ iss: issuer, sub: 'ann', aud: 'app', ...claims })
+        .setProtectedHeader({ alg: 'ES256' })
+        .setExpirationTime('1h')
+        .sign(privateKey),
+    });
+  const first = await signIn();
+  expect(first.Provider).toBe(arn);
+  const forOtherRole = signIn({ 'https://aws.amazon.com/roles': [`${RoleArn}2`] });
+  expect(await outcome(forOtherRole)).toBe('InvalidIdentityTokenException');
+  const session = credentialsOf(first.Credentials);
+  const chained = await new STS(optionsOf(session)).assumeRole({ RoleArn, RoleSessionName: 'again' });
+  expect(chained.Credentials.Expiration).toEqual(first.Credentials.Expiration);
+  const held = [session, credentialsOf(chained.Credentials), await create(session)];
+  for (const credentials of held) {
+    const refusals = [
+      iam(credentials).createUser({ UserName: 'permanent' }),
+      iam(credentials).createRole({ RoleName: 'permanent', AssumeRolePolicyDocument: policyOf(trusted[0]) }),
+      iam(credentials).createOpenIDConnectProvider({ Url: 'https://own.example' }),
+      new STS(optionsOf(credentials)).getSessionToken({}),
+      new STS(optionsOf(credentials)).getFederationToken({ Name: 'permanent', Policy: policyOf(allow('*')) }),
+    ];
+    expect(new Set(await Promise.all(refusals.map(outcome)))).toEqual(new Set(['AccessDenied']));
+    expect(await reads(credentials)).toBe('OK');
+  }
+
+  const { text } = await cluster.predastore('session', 'revoke-subject', 'ann', '--provider', issuer);
+  expect(text).toContain('revoked keys: 1');
+  expect(await Promise.all(held.map(reads))).toEqual(['AccessDenied', 'AccessDenied', 'InvalidAccessKeyId']);
+  expect(await reads(credentialsOf((await signIn()).Credentials))).toBe('OK');
+});
+
+test('the sessions of an expiring key end with it, and its federated user obtains nothing', async () => {
+  const expires = new Date((Math.floor(Date.now() / 1000) + 600) * 1000);
+  const key = await cluster.ask(1, 'AdminCreateKey', { account: ACCOUNT, expires: expires.toISOString() });
+  const credentials = { accessKeyId: key.access_key_id, secretAccessKey: key.secret_access_key };
+  const role = { account: ACCOUNT, name: 'brief', buckets: ['*'], trust: { accounts: [ACCOUNT] } };
+  const request = { RoleArn: (await cluster.ask(1, 'AdminCreateRole', role)).arn, RoleSessionName: 'job' };
+  const sts = new STS(optionsOf(credentials));
+  const federated = await sts.getFederationToken({ Name: 'web', Policy: policyOf(allow('*')) });
+  for (const { Credentials } of [federated, await sts.getSessionToken({}), await sts.assumeRole(request)])
+    expect(Credentials.Expiration).toEqual(expires);
+  const ofUser = credentialsOf(federated.Credentials);
+  const refusals = [
+    iam(credentials).createUser({ UserName: 'permanent' }),
+    iam(ofUser).createAccessKey({}),
+    new STS(optionsOf(ofUser)).assumeRole(request),
+  ];
+  expect(await Promise.all(refusals.map(outcome))).toEqual(Array(3).fill('AccessDenied'));
 });

@@ -58,6 +58,27 @@ test('a Kubernetes token has a list of audiences, of which the registered one co
   });
 });
 
+test.each([
+  [{ azp: 'predastore', aud: 'account' }, 'predastore'],
+  [{ azp: 'wiki', aud: ['predastore', 'account'] }, 'wiki'],
+])('the audience of a token with %j is its client', async (claims, audience) => {
+  expect(await bench.node.verifyWebIdentity(await provider.sign(claims), ACCOUNT)).toMatchObject({
+    audience,
+  });
+});
+
+test("only Google's issuer may lack the scheme", async () => {
+  const outcomes = [];
+  for (const iss of ['accounts.google.com', 'id.example.org']) {
+    await register(
+      { ...provider, issuer: `https://${iss}`, clientId: provider.clientId },
+      { keys: provider.jwks },
+    );
+    outcomes.push(await outcomeOf(provider.sign({ iss })));
+  }
+  expect(outcomes).toEqual(['accepted', 'InvalidIdentityToken']);
+});
+
 test('clocks may differ a little', async () => {
   expect(await outcomeOf(provider.sign({ nbf: now() + 20 }))).toBe('accepted');
   expect(await outcomeOf(provider.sign({ exp: now() - 1 }))).toBe('accepted');
@@ -73,6 +94,8 @@ describe('a bad token is refused without a request to the provider', () => {
     ['exp as text', () => provider.sign({ exp: String(now() + 60) }), 'InvalidIdentityToken'],
     ['without sub', () => provider.sign({ sub: undefined }), 'InvalidIdentityToken'],
     ['wrong audience', () => provider.sign({ aud: ['predastore2'] }), 'InvalidIdentityToken'],
+    ['wrong audience and client', () => provider.sign({ aud: 'a', azp: 'b' }), 'InvalidIdentityToken'],
+    ['a list of clients', () => provider.sign({ azp: ['predastore'] }), 'InvalidIdentityToken'],
     ['without audience', () => provider.sign({ aud: undefined }), 'InvalidIdentityToken'],
     ['unregistered issuer', () => other.sign(), 'InvalidIdentityToken'],
     ['issuer with a slash', () => provider.sign({ iss: `${provider.issuer}/` }), 'InvalidIdentityToken'],
