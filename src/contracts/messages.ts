@@ -129,14 +129,27 @@ export const objectEvent = message(
             '^[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9:.]{12}Z$',
           ),
           eventName: oneOf(EVENT_NAMES, 'What happened, without `s3:`.'),
-          userIdentity: object({ principalId: text(64, 'Account id of 12 digits.') }, 'Bucket owner.'),
+          userIdentity: object(
+            {
+              principalId: text(
+                256,
+                '`AWS:` and the `UserId` of the caller, `Anonymous`, or `s3.amazonaws.com` for the store itself. The account id of the bucket owner if the caller is not known.',
+              ),
+            },
+            'The caller.',
+          ),
           requestParameters: object(
-            { sourceIPAddress: text(64, 'Empty: it is not kept.') },
+            {
+              sourceIPAddress: text(
+                64,
+                'Address of the caller; `s3.amazonaws.com` for the store itself, `0.0.0.0` if it is not known or not shown.',
+              ),
+            },
             'The causing request.',
           ),
           responseElements: object(
             {
-              'x-amz-request-id': text(128, 'Request id; empty where it is not kept.'),
+              'x-amz-request-id': text(128, 'Request id; empty if it is not known.'),
               'x-amz-id-2': text(128, 'Empty.'),
             },
             'The response.',

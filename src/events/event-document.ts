@@ -5,6 +5,7 @@
 import { accountEventsOf } from '../bus/logins/login-subjects.ts';
 import type { ObjectEvent } from '../contracts/messages.ts';
 import type { BucketRecord, ObjectRecord } from '../contracts/records.ts';
+import { serviceCaller, type EventCaller } from '../metadata/log/event-caller.ts';
 import type { EventNote } from '../metadata/log/event-note.ts';
 import { versionName } from '../metadata/subjects.ts';
 
@@ -18,6 +19,8 @@ export interface ObjectChange {
   /** Absent: the object was removed. */
   readonly record?: ObjectRecord;
   readonly note?: EventNote;
+  /** Absent if the commit does not have it, as before the upgrade is finalized. */
+  readonly caller?: EventCaller | undefined;
   /** Place in the metadata stream: orders the changes of a key. */
   readonly sequence: number;
   readonly storedMs: number;
@@ -26,6 +29,8 @@ export interface ObjectChange {
 const VERSION = '2.1';
 const SCHEMA_VERSION = '1.0';
 const SEQUENCER_DIGITS = 16;
+/** Parsers of events demand an address. */
+const UNKNOWN_ADDRESS = '0.0.0.0';
 
 /** `undefined`: nothing that a client would call an event. */
 export function eventNameOf({ record, note }: Pick<ObjectChange, 'record' | 'note'>): EventName | undefined {
@@ -62,7 +67,8 @@ function kindOf(name: EventName): string {
 }
 
 export function eventDocument(change: ObjectChange, name: EventName, configurationId: string): ObjectEvent {
-  const { bucket, record } = change;
+  const { bucket } = change;
+  const { principalId, address = UNKNOWN_ADDRESS, requestId } = change.caller ?? presumedCaller(change, name);
   const owner = { principalId: bucket.account };
   const time = new Date(change.storedMs).toISOString();
   return {
@@ -73,12 +79,9 @@ export function eventDocument(change: ObjectChange, name: EventName, configurati
         awsRegion: bucket.region,
         eventTime: time,
         eventName: name,
-        userIdentity: owner,
-        requestParameters: { sourceIPAddress: '' },
-        responseElements: {
-          'x-amz-request-id': isRemoval(name) ? '' : (record?.request ?? ''),
-          'x-amz-id-2': '',
-        },
+        userIdentity: { principalId },
+        requestParameters: { sourceIPAddress: address },
+        responseElements: { 'x-amz-request-id': requestId, 'x-amz-id-2': '' },
         s3: {
           s3SchemaVersion: SCHEMA_VERSION,
           configurationId,
@@ -88,6 +91,18 @@ export function eventDocument(change: ObjectChange, name: EventName, configurati
       },
     ],
   };
+}
+
+/** The bare id of the bucket's account, which earlier releases always sent, stands for an unknown caller. */
+function presumedCaller({ bucket, record, note }: ObjectChange, name: EventName): EventCaller {
+  const requestId = isRemoval(name) ? '' : (record?.request ?? '');
+  return note?.kind === 'expired' ? serviceCaller(requestId) : { principalId: bucket.account, requestId };
+}
+
+/** The event as logins get it. They need only the right to list the bucket, which reveals no addresses. */
+export function withoutAddress({ Records }: ObjectEvent): ObjectEvent {
+  const requestParameters = { sourceIPAddress: UNKNOWN_ADDRESS };
+  return { Records: Records.map((record) => ({ ...record, requestParameters })) };
 }
 
 /** A removal has no record of its own: what the commit carries is the version that became current instead. */

@@ -9,8 +9,10 @@
 import type { Bus, BusConnection } from '../bus/connection.ts';
 import { StreamAdmin, type StreamSettings } from '../bus/jetstream/stream-admin.ts';
 import { StreamClient } from '../bus/jetstream/stream-client.ts';
+import type { ObjectEvent } from '../contracts/messages.ts';
 import { EVENTS_AGE_MAX_MS, EVENTS_BYTES_MAX, METADATA_REQUEST_TIMEOUT_MS } from '../core/limits.ts';
 import { PredastoreError } from '../core/errors.ts';
+import { withoutAddress } from './event-document.ts';
 
 /** @internal */
 export const EVENT_STREAM = 'S3_EVENTS';
@@ -24,7 +26,7 @@ export interface OutgoingEvent {
   readonly subject: string;
   readonly accountSubject: string;
   readonly messageId: string;
-  readonly document: object;
+  readonly document: ObjectEvent;
 }
 
 export class EventLog {
@@ -49,7 +51,8 @@ export class EventLog {
     const payload = Buffer.from(JSON.stringify(document));
     const outcome = await this.#client.append({ subject, messageId, payload }, METADATA_REQUEST_TIMEOUT_MS);
     if (outcome.kind === 'stored') {
-      if (toLogins?.isBacklogged === false) toLogins.publish(accountSubject, payload);
+      if (toLogins?.isBacklogged === false)
+        toLogins.publish(accountSubject, Buffer.from(JSON.stringify(withoutAddress(document))));
       return;
     }
     const reason = outcome.kind === 'unanswered' ? outcome.reason : outcome.kind;

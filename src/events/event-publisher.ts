@@ -19,6 +19,7 @@
 // (metadata/space/stream-truncation.ts); the publisher counts the commits that it missed.
 
 import { createHash } from 'node:crypto';
+import { decodeCaller } from '../metadata/log/event-caller.ts';
 import { decodeNote } from '../metadata/log/event-note.ts';
 import { decodeBucket, decodeObject } from '../metadata/records/record-codec.ts';
 import { METADATA_STREAM, METADATA_SUBJECTS, parseSubject, type RecordName } from '../metadata/subjects.ts';
@@ -370,7 +371,8 @@ class Following {
     const record = message.payload.length === 0 ? undefined : decodeObject(message.payload);
     const { sequence, storedMs = this.#parts.clock.nowMs() } = message;
     const key = name.key.toString('utf8');
-    return { bucket, key, sequence, storedMs, ...(record && { record }), ...(note && { note }) };
+    const caller = decodeCaller(message.caller);
+    return { bucket, key, sequence, storedMs, caller, ...(record && { record }), ...(note && { note }) };
   }
 }
 

@@ -11,6 +11,7 @@
 
 import type { LifecycleRule } from '../contracts/bucket-settings.ts';
 import type { BucketRecord, LifecyclePosition } from '../contracts/records.ts';
+import { serviceCaller } from '../metadata/log/event-caller.ts';
 import type { Versioned } from '../metadata/log/commits.ts';
 import {
   coveredPrefixes,
@@ -261,10 +262,10 @@ export class BucketWalk {
   async #remove(
     what: Pick<RemoveRequest, 'key' | 'versionId'> & Required<Pick<RemoveRequest, 'expiry'>>,
   ): Promise<{ readonly versionId?: string } | undefined> {
-    const { objects, requestId } = this.#parts;
+    const requestId = this.#parts.requestId();
     const expiry = { isInForce: this.#isInForce, ...what.expiry };
-    const request = { bucket: this.#bucket, conditions: {}, requestId: requestId(), ...what, expiry };
-    const outcome = await objects.remove(request);
+    const request = { bucket: this.#bucket, conditions: {}, requestId, ...what, expiry };
+    const outcome = await this.#parts.objects.remove({ ...request, caller: serviceCaller(requestId) });
     return outcome.kind === 'removed' ? outcome : undefined;
   }
 

@@ -44,6 +44,7 @@ export type MetadataStore = Pick<
   | 'buckets'
   | 'uploads'
   | 'snapshots'
+  | 'members'
   | 'quotas'
   | 'room'
   | 'enqueueRepair'

@@ -7,6 +7,7 @@
 import type { BodyAdmission } from '../core/body-admission.ts';
 import type { ByteRange, DigestAlgorithm, IncomingBody, OutgoingBody } from '../core/body.ts';
 import type { BucketRecord, ObjectProperties, ObjectRecord } from '../contracts/records.ts';
+import type { Requested } from './commit/commit-note.ts';
 import type { CustomerKey, KeyRefusal, DecryptionKeys } from './customer-key.ts';
 import type { EventNote } from '../metadata/log/event-note.ts';
 import type {
@@ -78,7 +79,7 @@ export interface Replica {
   readonly sources?: NonNullable<ObjectRecord['sources']>;
 }
 
-export interface PutRequest extends ObjectLocator {
+export interface PutRequest extends ObjectLocator, Requested {
   readonly conditions: Conditions;
   /** Lower-case content headers that are kept with the object. */
   readonly headers: Readonly<Record<string, string>>;
@@ -154,7 +155,7 @@ export type ReadRefusal =
 export type HeadOutcome = FoundObject | ReadRefusal;
 export type GetOutcome = (FoundObject & FoundBody) | ReadRefusal;
 
-export interface RemoveRequest extends VersionLocator {
+export interface RemoveRequest extends VersionLocator, Requested {
   readonly conditions: Conditions;
   /** Where a lifecycle rule removes it, and no client. */
   readonly expiry?: Expiry;

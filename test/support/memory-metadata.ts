@@ -37,6 +37,7 @@ export type Step =
   | 'putPart';
 
 export class MemoryMetadata implements MetadataStore {
+  readonly members = { isFinalized: true };
   revision = 0;
   readonly owed: RepairEntry[] = [];
   /** Writes that the orphan collector has marked. */

@@ -34,7 +34,9 @@ export interface OutgoingMessage {
   /** Marks a tombstone the way NATS KV does, so that `nats kv` shows a deleted key. */
   readonly tombstone?: boolean;
   /** A note for followers of the stream (`TailMessage.note`). */
-  readonly note?: string;
+  readonly note?: string | undefined;
+  /** Who asked for the message (`TailMessage.caller`). */
+  readonly caller?: string | undefined;
   /** Another note for them (`TailMessage.wasAbsent`). */
   readonly wasAbsent?: boolean | undefined;
   /** Asked immediately before the message is sent. If it is true, nothing is sent. */
@@ -157,6 +159,7 @@ const FINAL_ERRORS: ReadonlySet<string> = new Set([
 ]);
 /** What `OutgoingMessage.note` travels in. */
 export const NOTE_HEADER = 'Predastore-Note';
+export const CALLER_HEADER = 'Predastore-Caller';
 export const WAS_ABSENT_HEADER = 'Predastore-Was-Absent';
 export const MESSAGE_ID_HEADER = 'Nats-Msg-Id';
 /** The same of every message of a batch, where a server takes each `Nats-Msg-Id` once only. */
@@ -355,8 +358,9 @@ export class StreamClient {
 }
 
 function headersOf(message: OutgoingMessage): MsgHdrs | undefined {
-  const { messageId, label, expectedSequence, tombstone, note } = message;
-  const isPlain = (messageId ?? label) === undefined && expectedSequence === undefined && note === undefined;
+  const { messageId, label, expectedSequence, tombstone, note, caller } = message;
+  const isPlain =
+    (messageId ?? label) === undefined && expectedSequence === undefined && (note ?? caller) === undefined;
   if (isPlain && tombstone !== true && message.wasAbsent !== true) return undefined;
   const lines = headers();
   if (messageId !== undefined) lines.append(MESSAGE_ID_HEADER, messageId);
@@ -367,7 +371,8 @@ function headersOf(message: OutgoingMessage): MsgHdrs | undefined {
   return lines;
 }
 
-function appendNotes(lines: MsgHdrs, { note, wasAbsent }: OutgoingMessage): void {
+function appendNotes(lines: MsgHdrs, { note, caller, wasAbsent }: OutgoingMessage): void {
+  if (caller !== undefined) lines.append(CALLER_HEADER, caller);
   if (note !== undefined) lines.append(NOTE_HEADER, note);
   if (wasAbsent === true) lines.append(WAS_ABSENT_HEADER, '1');
 }

@@ -16,7 +16,13 @@ import { TAIL_PULL_BYTES, TAIL_PULL_MESSAGES } from '../../core/limits.ts';
 import { untilTickMs, type Clock, type Timer } from '../../platform/clock.ts';
 import type { StreamAdmin } from './stream-admin.ts';
 import type { BusConnection } from '../connection.ts';
-import { BATCH_ID_HEADER, MESSAGE_ID_HEADER, NOTE_HEADER, WAS_ABSENT_HEADER } from './stream-client.ts';
+import {
+  BATCH_ID_HEADER,
+  CALLER_HEADER,
+  MESSAGE_ID_HEADER,
+  NOTE_HEADER,
+  WAS_ABSENT_HEADER,
+} from './stream-client.ts';
 
 const NANOS_PER_MS = 1_000_000;
 const HEARTBEAT_MS = 1_000;
@@ -43,6 +49,8 @@ export interface TailMessage {
   readonly storedMs?: number;
   /** What the writer noted (`OutgoingMessage.note`); empty: nothing. */
   readonly note?: string;
+  /** `OutgoingMessage.caller`; empty: there is none. */
+  readonly caller?: string;
   /** The writer noted that no listing showed the record before. */
   readonly wasAbsent?: boolean;
   /** That of the append or of the batch; empty when the message has none. */
@@ -238,6 +246,10 @@ class DeliveredMessage implements TailMessage {
 
   get note(): string {
     return this.#message.headers?.get(NOTE_HEADER) ?? '';
+  }
+
+  get caller(): string {
+    return this.#message.headers?.get(CALLER_HEADER) ?? '';
   }
 
   get wasAbsent(): boolean {

@@ -8,7 +8,7 @@ import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
 import { isBucketSubResource, isServiceSubResource } from '../routes.ts';
 import { IAM, STS, type QueryService } from './actions.ts';
 
-/** Decides how errors are written. Only calls in the formats `query` and `control` (S3 Control) are served. */
+/** Decides how errors are written. Only `query` and `control` (S3 Control) have calls that are served. */
 type Format = 'query' | 'control' | 'ec2' | 'json' | 'cbor' | 'rest-xml';
 
 export interface QueryProtocol {

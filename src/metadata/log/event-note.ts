@@ -1,6 +1,8 @@
 // Encodes the note that tells the publisher of bucket events what caused a commit, where the record alone
 // does not show it. The note is a header of the commit's message, so both are stored atomically.
 
+import type { EventCaller } from './event-caller.ts';
+
 /** Header value, written into the stream: published once, its meanings stay. */
 const NONE = 'none';
 const COPIED = 'copied';
@@ -8,7 +10,11 @@ const POSTED = 'posted';
 const REMOVED = 'removed ';
 const EXPIRED = 'expired';
 
-export type EventNote =
+export type EventNote = Cause & { readonly caller?: EventCaller };
+
+type Cause =
+  /** The record shows what happened. */
+  | { readonly kind?: undefined }
   /**
    * The record was written again: tags, grants, places of shards. Nothing happened that a client would call
    * an event.
@@ -28,7 +34,9 @@ export type EventNote =
 
 export const REVISED: EventNote = { kind: 'revised' };
 
-export function encodeNote(note: EventNote): string {
+/** The caller has a header of its own (event-caller.ts). */
+export function encodeNote(note: EventNote): string | undefined {
+  if (note.kind === undefined) return undefined;
   if (note.kind === 'revised') return NONE;
   if (note.kind === 'copied') return COPIED;
   if (note.kind === 'posted') return POSTED;

@@ -31,6 +31,7 @@ import type { Logger } from '../../platform/log.ts';
 import type { CounterMetric, Metrics } from '../../platform/metrics.ts';
 import type { Random } from '../../platform/random.ts';
 import { Attempt } from './attempt.ts';
+import { encodeCaller } from './event-caller.ts';
 import { encodeNote } from './event-note.ts';
 import {
   EVERY_PENDING_WRITE,
@@ -465,7 +466,7 @@ function messageFor({ subject, record, note, wasAbsent, over, asOf }: Place): Ou
     expectedStreamSequence: asOf,
     wasAbsent,
     ...(over !== undefined && { expectedSequence: over }),
-    ...(note !== undefined && { note: encodeNote(note) }),
+    ...(note !== undefined && { note: encodeNote(note), caller: note.caller && encodeCaller(note.caller) }),
   };
 }
 

@@ -11,6 +11,7 @@
 // their nodes are still in the ring (removed-nodes.ts). Otherwise the result is `raced`.
 
 import { bucketSurvivedCommit, bucketUnchanged, enforceVersioning } from './bucket-condition.ts';
+import { withCaller, type Requested } from './commit-note.ts';
 import { evaluateWriteConditions, unconditional, type WriteVerdict } from '../conditions.ts';
 import { addressOf, lookUpVersion } from '../read/find-record.ts';
 import { isLive, nextVersion, versioningOf, type NextVersion } from './next-version.ts';
@@ -27,7 +28,7 @@ import type { Conditions, ObjectLocator } from '../object-store.ts';
 import { compareVersionIds, NULL_VERSION } from '../../core/ids.ts';
 import { withVersionId } from './null-version-id.ts';
 
-export interface CommitTarget extends QuotaTarget {
+export interface CommitTarget extends QuotaTarget, Requested {
   readonly conditions: Conditions;
   readonly requestId: string;
   /** Where the record alone does not say what happened. */
@@ -118,7 +119,7 @@ async function commitRecord(
     address,
     record,
     { expected: basis.expected, condition, asOf: basis.asOf },
-    target.note,
+    withCaller(context, target, target.note),
   );
   if (outcome.kind === 'conflict') return { kind: 'raced' };
   const { revision } = outcome;
@@ -148,10 +149,11 @@ async function commitVersion(
   if (placed !== undefined && placed.kind !== 'new') return placed;
   const change =
     placed?.change ?? (await nextVersion(context, { object: target, versioning, record, current }));
+  const note = withCaller(context, target, target.note);
   const outcome = await metadata.objects.change(address, {
     condition,
     wasAbsent: current === undefined || !isLive(current.record),
-    ...(target.note && { note: target.note }),
+    ...(note && { note }),
     ...change,
   });
   if (outcome.kind === 'committed')

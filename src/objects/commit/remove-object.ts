@@ -5,6 +5,7 @@
 // Each node deletes the shards later, from the reclaim queue of its view.
 
 import { bucketUnchanged } from './bucket-condition.ts';
+import { withCaller } from './commit-note.ts';
 import {
   commitOnce,
   decideCommit,
@@ -59,7 +60,7 @@ async function removeOnly(context: ObjectContext, request: RemoveRequest): Promi
     address,
     request.requestId,
     { expected, condition },
-    noteOf(request),
+    withCaller(context, request, noteOf(request)),
   );
   return { kind: outcome.kind === 'committed' ? 'removed' : 'raced' };
 }
@@ -132,7 +133,7 @@ async function removeVersion(
   if (decision.kind === 'refused') return { kind: decision.verdict };
   // The removal is conditional on this very record, so that no lock can come in between.
   if (isLocked(context, request, found.record)) return { kind: 'locked' };
-  const outcome = await withdrawVersion(context, address, found, request.expiry);
+  const outcome = await withdrawVersion(context, address, found, request);
   if (outcome.kind === 'conflict' && request.expiry !== undefined) return outcome;
   return outcome.kind === 'conflict' ? { kind: 'raced' } : removedVersion(found.record);
 }

@@ -6,7 +6,8 @@ import { REVISED, type EventNote } from '../../metadata/log/event-note.ts';
 import type { CommitOutcome, ObjectAddress, Versioned } from '../../metadata/metadata-store.ts';
 import type { FoundRecord } from '../read/find-record.ts';
 import type { ObjectContext } from '../object-context.ts';
-import type { Expiry } from '../object-store.ts';
+import { withCaller } from './commit-note.ts';
+import type { RemoveRequest } from '../object-store.ts';
 import type { ObjectRecord } from '../../contracts/records.ts';
 
 /** A `conflict` changed nothing: the version moved or was changed since it was found. */
@@ -14,12 +15,14 @@ export async function withdrawVersion(
   context: ObjectContext,
   address: ObjectAddress,
   { record, revision, isCurrent }: FoundRecord,
-  expiry?: Expiry,
+  request?: RemoveRequest,
 ): Promise<CommitOutcome> {
   const { objects, versions } = context.metadata;
   const expected = { revision };
   const version = versionName(record);
-  const note: EventNote = { kind: expiry === undefined ? 'removed' : 'expired', version };
+  const expiry = request?.expiry;
+  const cause: EventNote = { kind: expiry === undefined ? 'removed' : 'expired', version };
+  const note = (request && withCaller(context, request, cause)) ?? cause;
   const condition = expiry?.isInForce;
   if (!isCurrent) return versions.remove({ ...address, version }, expected, note, condition);
   const next = await versions.newest(address.bucketId, address.key);

@@ -195,7 +195,7 @@ export async function copyThrough(
 }
 
 function putOf(request: CopyRequest, source: ObjectRecord): PutRequest {
-  const { bucket, key, conditions, requestId, customerKey } = request;
+  const { bucket, key, conditions, requestId, caller, customerKey } = request;
   const { headers, meta } = request.replace ?? source;
   const tags = request.tags ?? source.tags;
   const checksum = request.checksum ?? algorithmOf(source.checksums);
@@ -209,6 +209,7 @@ function putOf(request: CopyRequest, source: ObjectRecord): PutRequest {
     ...(customerKey && { customerKey }),
     ...(checksum && { checksum }),
     note: { kind: 'copied' },
+    caller,
     requestId,
   };
 }

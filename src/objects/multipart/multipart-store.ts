@@ -11,6 +11,7 @@ import type {
 import type { BodyAdmission } from '../../core/body-admission.ts';
 import type { ByteRange, DigestAlgorithm, IncomingBody, OutgoingBody } from '../../core/body.ts';
 import type { PartPage, UploadPage, UploadQuery } from '../../metadata/metadata-store.ts';
+import type { Requested } from '../commit/commit-note.ts';
 import type { CustomerKey, KeyRefusal, DecryptionKeys } from '../customer-key.ts';
 import type {
   Conditions,
@@ -127,7 +128,7 @@ export interface CompletedPart {
 }
 
 /** The keys of the upload are needed where it has a checksum, as at AWS. */
-export interface CompleteUploadRequest extends UploadLocator, DecryptionKeys {
+export interface CompleteUploadRequest extends UploadLocator, DecryptionKeys, Requested {
   /** As listed by the client; empty: all parts (a habit of MinIO's that warp relies on). */
   readonly parts: readonly CompletedPart[];
   readonly conditions: Conditions;
@@ -185,7 +186,7 @@ export type ListPartsOutcome =
   | { readonly kind: 'page'; readonly upload: UploadRecord; readonly page: PartPage }
   | { readonly kind: 'no-such-upload' };
 
-export interface CopyRequest extends ObjectLocator {
+export interface CopyRequest extends ObjectLocator, Requested {
   readonly source: CopySource;
   readonly conditions: Conditions;
   /** Replaces headers and metadata of the source; absent: they are copied. */

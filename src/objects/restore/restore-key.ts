@@ -12,6 +12,7 @@ import { isDeepStrictEqual } from 'node:util';
 import type { ObjectRecord } from '../../contracts/records.ts';
 import type { SnapshotAddress, Versioned, ViewCondition } from '../../metadata/metadata-store.ts';
 import { bucketUnchanged } from '../commit/bucket-condition.ts';
+import { withCaller } from '../commit/commit-note.ts';
 import { commitOnce, type CommitBasis, type CommitResult } from '../commit/commit-object.ts';
 import { isLive, versioningOf } from '../commit/next-version.ts';
 import { deleteMarker } from '../commit/remove-object.ts';
@@ -103,13 +104,14 @@ async function remove(
     return ending.kind === 'committed' ? { kind: 'removed' } : ending;
   }
   const expectation = { expected: basisOf(current).expected, condition: bucketUnchanged(metadata, bucket) };
-  const outcome = await metadata.objects.remove(addressOf(request), requestId, expectation);
+  const note = withCaller(context, request, undefined);
+  const outcome = await metadata.objects.remove(addressOf(request), requestId, expectation, note);
   return { kind: outcome.kind === 'committed' ? 'removed' : 'raced' };
 }
 
 function commit(
   context: ObjectContext,
-  { bucket, key, requestId }: RestoreKeyRequest,
+  { bucket, key, requestId, caller }: RestoreKeyRequest,
   record: ObjectRecord,
   {
     current,
@@ -118,7 +120,7 @@ function commit(
 ): Promise<CommitResult> {
   const note = isLive(record) ? ({ kind: 'copied' } as const) : undefined;
   const target = { bucket, key, requestId, conditions: {}, note, condition, keepsNullVersion: true } as const;
-  return commitOnce(context, { ...target, shardsNeeded: 'none' }, record, basisOf(current));
+  return commitOnce(context, { ...target, caller, shardsNeeded: 'none' }, record, basisOf(current));
 }
 
 function basisOf(current: Versioned<ObjectRecord> | undefined): CommitBasis {

@@ -5,9 +5,10 @@
 // after a deletion of the snapshot, moved by repair, or replaced by re-encoding.
 
 import type { AclRecord, BucketRecord, ObjectRecord } from '../../contracts/records.ts';
+import type { Requested } from '../commit/commit-note.ts';
 import type { ObjectLocator } from '../object-store.ts';
 
-export interface RestoreKeyRequest extends ObjectLocator {
+export interface RestoreKeyRequest extends ObjectLocator, Requested {
   readonly snapshot: number;
   /** The object that may be replaced or deleted; undefined: the key must be absent. */
   readonly expected: ObjectRecord | undefined;

@@ -10,6 +10,7 @@
 import { LRUCache } from 'lru-cache';
 import type { BucketRecord } from '../../contracts/records.ts';
 import { CONCURRENT_DELETIONS_MAX } from '../../core/limits.ts';
+import { serviceCaller } from '../../metadata/log/event-caller.ts';
 import { lockVerdict } from '../../objects/object-lock.ts';
 import { versionName } from '../../objects/object-store.ts';
 import { inParallel } from '../../platform/parallel.ts';
@@ -63,13 +64,14 @@ export class BucketEmptier {
     emptied: Emptied,
   ): Promise<void> {
     const { objects, nowMs } = this.#parts;
+    const caller = serviceCaller(requestId);
     /** Keys that have, or may have, older versions left. */
     const kept = new Set([next?.keyMarker]);
     const remove = async ({ key, record }: Version): Promise<void> => {
       if (isOver()) return;
       // The store recognizes a retried commit by its request id, so each deletion needs its own.
       const id = `${requestId}-${(this.#deletions += 1)}`;
-      const request = { bucket, key, versionId: versionName(record), conditions: {}, requestId: id };
+      const request = { bucket, key, versionId: versionName(record), conditions: {}, requestId: id, caller };
       const isFree = lockVerdict(record, nowMs()) === 'free';
       const { kind } = isFree ? await objects.remove(request) : { kind: 'locked' };
       if (kind === 'removed') emptied.removed += 1;

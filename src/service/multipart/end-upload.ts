@@ -22,6 +22,7 @@ import { conditionsOf, quoted } from '../reading/object-reading.ts';
 import { customerKeyOf, encryptionOf, partKeyErrorOf } from '../encryption/customer-key.ts';
 import { definedFields, type ServiceParts, type TypedHandler, invalidRequest } from '../handler.ts';
 import { expirationFieldOf } from '../lifecycle/expiration.ts';
+import { eventCallerOf } from '../notification/event-caller.ts';
 import { replicaIn } from '../replication/replica.ts';
 import { writtenVersionOf } from '../versioning/version-id.ts';
 import { locateUpload, noSuchUpload, requirePartNumber, uploadPermit } from './upload-locator.ts';
@@ -45,6 +46,7 @@ export function completeMultipartUpload(parts: ServiceParts): TypedHandler<'Comp
       checksum,
       checksumType: request.ChecksumType,
       sizeBytes: request.MpuObjectSize,
+      caller: await eventCallerOf(parts, call),
       requestId: call.context.requestId,
     });
     const outcome = await parts.multipart.complete(completion);

@@ -11,6 +11,7 @@ import { encryptionOf } from '../encryption/customer-key.ts';
 import { contextOf, writeEncryptionOf } from '../encryption/kms.ts';
 import { definedFields, type ServiceParts, type TypedHandler, invalidRequest } from '../handler.ts';
 import { expirationFieldOf } from '../lifecycle/expiration.ts';
+import { eventCallerOf } from '../notification/event-caller.ts';
 import { requestedLock, requireLockable } from '../object-lock/object-lock.ts';
 import { taggingOf } from '../tagging/tags.ts';
 import { writtenVersionOf } from '../versioning/version-id.ts';
@@ -54,6 +55,7 @@ export function copyObject(parts: ServiceParts): TypedHandler<'CopyObject'> {
         acl: newObjectAcl(parts, call, bucket, request),
         kms: key.kms,
       }),
+      caller: await eventCallerOf(parts, call),
       requestId: call.context.requestId,
     });
     const outcome = await parts.multipart.copy(copy, call.signal);

@@ -8,6 +8,7 @@ import type { Conditions, RemoveOutcome, RemoveRequest } from '../../objects/obj
 import { Limiter } from '../../platform/limiter.ts';
 import { authorizeBucket, findBucket, noSuchBucket, refusedKeys } from '../access/access.ts';
 import { definedFields, type ServiceParts, type TypedHandler } from '../handler.ts';
+import { eventCallerOf } from '../notification/event-caller.ts';
 import { objectLocked, bypassesGovernance } from '../object-lock/object-lock.ts';
 import { replicaIn } from '../replication/replica.ts';
 import { versionOf } from '../versioning/version-id.ts';
@@ -30,10 +31,11 @@ export function deleteObjects(parts: ServiceParts): TypedHandler<'DeleteObjects'
     }));
     const refused = await refusedKeys(parts, call, bucket, { action: 's3:DeleteObject', keys });
     const { BypassGovernanceRetention = false } = request;
+    const caller = await eventCallerOf(parts, call);
     const remove = async (target: Target, id: string): Promise<Removed | S3Error> => {
       const asked = { ...target, BypassGovernanceRetention };
       const bypassGovernance = await bypassesGovernance(parts, call, bucket, asked);
-      return removeOne(parts, target, { bucket, bypassGovernance, requestId: id });
+      return removeOne(parts, target, { bucket, bypassGovernance, caller, requestId: id });
     };
     const limiter = new Limiter(CONCURRENT_DELETIONS_MAX, DELETIONS_PER_REQUEST_MAX);
     const outcomes = await Promise.all(
@@ -51,7 +53,7 @@ export function deleteObjects(parts: ServiceParts): TypedHandler<'DeleteObjects'
 async function removeOne(
   parts: ServiceParts,
   target: Target,
-  common: Pick<RemoveRequest, 'bucket' | 'bypassGovernance' | 'requestId'>,
+  common: Pick<RemoveRequest, 'bucket' | 'bypassGovernance' | 'caller' | 'requestId'>,
 ): Promise<Removed | S3Error> {
   try {
     const { Key: key } = target;
@@ -120,6 +122,7 @@ export function deleteObject(parts: ServiceParts): TypedHandler<'DeleteObject'> 
       ...version,
       conditions,
       bypassGovernance,
+      caller: await eventCallerOf(parts, call),
       requestId,
       ...replica,
     };

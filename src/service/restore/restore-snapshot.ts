@@ -22,6 +22,7 @@ import type { RestoreKeyOutcome } from '../../objects/restore/restorer.ts';
 import { inParallel } from '../../platform/parallel.ts';
 import { noSuchBucket } from '../access/access.ts';
 import type { ServiceParts } from '../handler.ts';
+import { eventCallerOf } from '../notification/event-caller.ts';
 import { fitting } from '../listing/listing.ts';
 import type { SnapshotCaller } from '../snapshots/caller.ts';
 import { findSnapshot, noSuchSnapshot } from '../snapshots/find-snapshot.ts';
@@ -62,13 +63,19 @@ export async function restoreSnapshot(
   if (changes === 'gone') throw noSuchSnapshot(request.Snapshot);
   const page = fitting<ChangedKey>({ entries: changes.entries, truncated: false }, ({ key }) => key);
   const outcomes = new Map<string, Outcome>();
+  const eventCaller = await eventCallerOf(parts, call);
   const restoreOne = async ([index, change]: [number, ChangedKey]): Promise<void> => {
     const { key, after } = change;
     call.signal.throwIfAborted();
     const permissions = restorePermissions(parts, caller.call, { bucket, snapshot }, change);
     const requestId = `${call.context.requestId}-${index}`;
     const asked = { bucket, key, snapshot, expected: after?.record, dryRun, requestId, ...permissions };
-    outcomes.set(key, await restorerOf(parts).restoreKey(asked).catch(refusalOf));
+    outcomes.set(
+      key,
+      await restorerOf(parts)
+        .restoreKey({ ...asked, caller: eventCaller })
+        .catch(refusalOf),
+    );
   };
   await inParallel(page.entries.entries(), restoreOne, RESTORE_COMMITS_AT_ONCE);
   await waitForLeases(parts, restore, call);

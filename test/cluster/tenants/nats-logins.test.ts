@@ -6,6 +6,7 @@ import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import { promisify } from 'node:util';
+import { PutObjectCommand } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, describe, expect, jest, test } from '@jest/globals';
 import { connect, headers, nkeyAuthenticator } from '@nats-io/transport-node';
 import { ConfiguredCredentials } from '../../../src/auth/credentials.ts';
@@ -241,6 +242,22 @@ describe('a node', () => {
 });
 
 describe('events', () => {
+  test('name the caller, but not its address', async () => {
+    await createNotifiedBucket(alice.store, 'attributed');
+    const heard = await listen(await plain(alice), `s3.account.${ALICE}.events.attributed.*`);
+    const s3 = cluster.s3(1, 5, { accessKeyId: alice.id, secretAccessKey: alice.secret });
+    await s3.send(new PutObjectCommand({ Bucket: 'attributed', Key: 'k', Body: '' }));
+    await alice.store.deleteObject({ Bucket: 'attributed', Key: 'k' });
+    const records = () => heard.messages.map((message) => message.json().Records[0]);
+    await until(async () => records().some(({ eventName }) => eventName === 'ObjectRemoved:Delete'), 20_000);
+    for (const record of records())
+      expect(record).toMatchObject({
+        userIdentity: { principalId: `AWS:${alice.id}` },
+        requestParameters: { sourceIPAddress: '0.0.0.0' },
+        responseElements: { 'x-amz-request-id': expect.stringMatching(/^\S+$/) },
+      });
+  });
+
   test('stay with the owner when a bucket name changes hands', async () => {
     await createNotifiedBucket(alice.store, 'handed-over');
     const [before, after] = [await plain(alice), await plain(bob)];

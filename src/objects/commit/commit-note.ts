@@ -1,0 +1,26 @@
+// Adds the caller to the note of a commit, if an event may need it.
+
+import type { BucketRecord } from '../../contracts/records.ts';
+import type { EventCaller } from '../../metadata/log/event-caller.ts';
+import type { EventNote } from '../../metadata/log/event-note.ts';
+import type { ObjectContext } from '../object-context.ts';
+
+export interface Requested {
+  readonly bucket: BucketRecord;
+  /** Who asked for the change; absent: no event follows from it. */
+  readonly caller?: EventCaller | undefined;
+}
+
+/**
+ * The caller is stored only for a bucket with notifications, and after the upgrade is finalized. The view
+ * decides, because a small PUT reads its bucket before its barrier.
+ */
+export function withCaller(
+  { metadata }: ObjectContext,
+  { bucket, caller }: Requested,
+  note: EventNote | undefined,
+): EventNote | undefined {
+  if (caller === undefined) return note;
+  const isNotified = metadata.viewedBucket(bucket.name)?.record.settings?.notification !== undefined;
+  return isNotified && metadata.members.isFinalized ? { caller, ...note } : note;
+}
