@@ -116,11 +116,13 @@ const notificationFilter = fields({}, { Key: fields({}, { FilterRules: filterRul
 export type NotificationFilter = TypeOf<typeof notificationFilter>;
 const notified = { Id: text, Events: texts };
 const filtered = { Filter: notificationFilter };
+/** `webhook`: the name of the webhook that an SQS, SNS or MinIO ARN selected when it was added. */
+const selecting = { ...filtered, webhook: text };
 const notification = fields(
   {},
   {
-    TopicConfigurations: list(fields({ ...notified, TopicArn: text }, filtered)),
-    QueueConfigurations: list(fields({ ...notified, QueueArn: text }, filtered)),
+    TopicConfigurations: list(fields({ ...notified, TopicArn: text }, selecting)),
+    QueueConfigurations: list(fields({ ...notified, QueueArn: text }, selecting)),
     LambdaFunctionConfigurations: list(fields({ ...notified, LambdaFunctionArn: text }, filtered)),
     EventBridgeConfiguration: anyFields,
   },

@@ -1,5 +1,8 @@
 // Lists the bucket events that the store publishes, and identifies the targets that receive them.
 
+import type { NotificationFilter, NotificationSettings } from './bucket-settings.ts';
+import { webhookNameOf } from './webhooks.ts';
+
 /** Without `s3:`, as event messages name them. */
 export const EVENT_NAMES = [
   'ObjectCreated:Put',
@@ -12,9 +15,38 @@ export const EVENT_NAMES = [
   'LifecycleExpiration:DeleteMarkerCreated',
 ] as const;
 
+export interface Destination {
+  readonly Id: string;
+  readonly Events: readonly string[];
+  readonly Filter?: NotificationFilter;
+  readonly arn: string;
+  /** The name of the webhook that it selects. */
+  readonly webhook: string | undefined;
+}
+
+export function queuesAndTopicsOf(notification: NotificationSettings | undefined): readonly Destination[] {
+  const { TopicConfigurations = [], QueueConfigurations = [] } = notification ?? {};
+  return [
+    ...TopicConfigurations.map((topic) => ({ arn: topic.TopicArn, ...topic })),
+    ...QueueConfigurations.map((queue) => ({ arn: queue.QueueArn, ...queue })),
+  ].map((one) => ({ webhook: webhookNameOf(one.arn), ...one }));
+}
+
 /** Topics and queues such as `arn:predastore:nats:::events` receive events over NATS. */
-export function isNatsTarget(arn: string): boolean {
-  return arn.startsWith('arn:predastore:nats:');
+export function receivesEvents({ arn, webhook }: Destination): boolean {
+  return webhook !== undefined || arn.startsWith('arn:predastore:nats:');
+}
+
+/** The destinations that receive nothing. Functions and EventBridge never do. */
+export function unreachableOf(
+  notification: NotificationSettings | undefined,
+): readonly Pick<Destination, 'Id' | 'arn'>[] {
+  const { LambdaFunctionConfigurations = [], EventBridgeConfiguration } = notification ?? {};
+  return [
+    ...queuesAndTopicsOf(notification).filter((one) => !receivesEvents(one)),
+    ...LambdaFunctionConfigurations.map(({ Id, LambdaFunctionArn }) => ({ Id, arn: LambdaFunctionArn })),
+    ...(EventBridgeConfiguration === undefined ? [] : [{ Id: '', arn: 'EventBridge' }]),
+  ];
 }
 
 /**

@@ -2,17 +2,14 @@
 
 import { unescape } from 'node:querystring';
 import type { BucketSettings, NotificationFilter } from '../contracts/bucket-settings.ts';
-import { coversEvent, isNatsTarget } from '../contracts/event-types.ts';
+import {
+  coversEvent,
+  queuesAndTopicsOf,
+  receivesEvents,
+  type Destination,
+} from '../contracts/event-types.ts';
 import type { BucketRecord } from '../contracts/records.ts';
-import { webhookNameOf } from '../contracts/webhooks.ts';
 import type { EventName } from './event-document.ts';
-
-interface Target {
-  readonly Id: string;
-  readonly Events: readonly string[];
-  readonly Filter?: NotificationFilter;
-  readonly arn: string;
-}
 
 /** Whether a bucket has any target that we deliver to. */
 export function isNotified(settings: BucketSettings | undefined): boolean {
@@ -34,17 +31,13 @@ interface Delivery {
 export function deliveriesOf(settings: BucketSettings | undefined, name: EventName, key: string): Delivery[] {
   const deliveries = targetsOf(settings)
     .filter(({ Events, Filter }) => Events.some((wanted) => coversEvent(wanted, name)) && passes(Filter, key))
-    .map(({ Id, arn }) => ({ id: Id, name, webhook: webhookNameOf(arn) }));
+    .map(({ Id, webhook }) => ({ id: Id, name, webhook }));
   const fallsBack = deliveries.length === 0 && name === 'ObjectCreated:Post';
   return fallsBack ? deliveriesOf(settings, 'ObjectCreated:Put', key) : deliveries;
 }
 
-function targetsOf(settings: BucketSettings | undefined): readonly Target[] {
-  const { TopicConfigurations = [], QueueConfigurations = [] } = settings?.notification ?? {};
-  return [
-    ...TopicConfigurations.map((topic) => ({ arn: topic.TopicArn, ...topic })),
-    ...QueueConfigurations.map((queue) => ({ arn: queue.QueueArn, ...queue })),
-  ].filter(({ arn }) => isNatsTarget(arn) || webhookNameOf(arn) !== undefined);
+function targetsOf(settings: BucketSettings | undefined): readonly Destination[] {
+  return queuesAndTopicsOf(settings?.notification).filter(receivesEvents);
 }
 
 /** AWS wants the value of a rule URL-encoded, and other stores take it literally. Both spellings match. */

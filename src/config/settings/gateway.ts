@@ -102,6 +102,11 @@ const SETTINGS = {
       ),
     },
   ),
+  validate_notifications: choice(
+    'When unreachable event targets are refused: "always", "with-webhooks" or "never" (docs/events.md).',
+    ['always', 'with-webhooks', 'never'],
+    { default: 'with-webhooks' },
+  ),
   object_ownership: choice(
     'Object Ownership of new buckets. "ObjectWriter" enables ACLs, for software from before 2023.',
     ['BucketOwnerEnforced', 'BucketOwnerPreferred', 'ObjectWriter'],

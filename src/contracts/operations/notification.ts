@@ -60,7 +60,7 @@ export const getBucketNotificationConfiguration = operation('GetBucketNotificati
 
 export const putBucketNotificationConfiguration = operation('PutBucketNotificationConfiguration', {
   about: 'Sets the event notifications of a bucket; an empty configuration disables them.',
-  support: { remark: '[to NATS and webhooks](events.md); others only stored' },
+  support: { remark: '[to NATS and webhooks](events.md); others are refused or only stored' },
   http: 'PUT bucket?notification',
   action: 's3:PutBucketNotification',
   errors: BUCKET_RULES_ERRORS,
@@ -69,7 +69,7 @@ export const putBucketNotificationConfiguration = operation('PutBucketNotificati
     NotificationConfiguration: object(configurations(id.optional()), 'The configuration.').document(
       'NotificationConfiguration',
     ),
-    SkipDestinationValidation: flag('Ignored: no destination is contacted.')
+    SkipDestinationValidation: flag('Stores a destination although it receives nothing.')
       .header('x-amz-skip-destination-validation')
       .optional(),
   },

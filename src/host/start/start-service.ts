@@ -128,6 +128,8 @@ export async function startService(
     adminReplication: plan.adminReplication,
     sites: plan.sites,
     webhooks: plan.webhooks,
+    isFinalized: () => plan.metadata.members.isFinalized,
+    validateNotifications: config.s3.validateNotifications,
     explicitReplicaPermission: config.s3.explicitReplicaPermission,
     changeFeed: plan.changeFeed,
     usage: plan.usage,
@@ -136,6 +138,7 @@ export async function startService(
   };
   const table = withNoEffectWarnings(createService(parts), {
     accounts: parts.accounts,
+    viewedBucket: (name) => plan.metadata.viewedBucket(name),
     runsLifecycle: config.maintenance.lifecycle.enabled,
     servesWebsites: config.website !== undefined,
     clock: runtime.clock,

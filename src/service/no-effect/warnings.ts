@@ -11,8 +11,8 @@ import type { Logger } from '../../platform/log.ts';
 import { mapHandlers, type OperationTable } from '../handler.ts';
 import type { AccountDirectory } from '../../auth/identity.ts';
 import { parseBucketPolicy } from '../../auth/policy/document.ts';
-import { coversEvent, EVENT_NAMES, isNatsTarget } from '../../contracts/event-types.ts';
-import { isWebhookTarget } from '../../contracts/webhooks.ts';
+import { coversEvent, EVENT_NAMES, queuesAndTopicsOf, unreachableOf } from '../../contracts/event-types.ts';
+import type { BucketRecord } from '../../contracts/records.ts';
 import { claimedChecksum } from '../objects/checksums.ts';
 import { STORAGE_CLASS_DEFAULT } from '../objects/object-headers.ts';
 
@@ -82,7 +82,7 @@ const NO_EFFECT = {
   'log-event-time': 'Access logs are partitioned by the time of delivery, not by EventTime.',
   'notification-event': `An event type is never published. The store publishes ${EVENT_NAMES.join(', ')}.`,
   'notification-target':
-    'A target receives nothing. Use a topic or queue with the ARN arn:predastore:nats:::events or that of a webhook.',
+    'A target receives nothing. Add it with a new Id, as a topic or queue with the ARN arn:predastore:nats:::events or that of a webhook.',
   'policy-condition':
     'A statement has a condition that the store cannot evaluate. As Allow it grants nothing; as Deny it takes that condition to be true.',
   'remove-self-access': 'The account that owns a bucket can always change its policy.',
@@ -102,6 +102,8 @@ type NoEffectCode = keyof typeof NO_EFFECT;
 /** What the rules need to know about this node. */
 interface NoEffectContext {
   readonly accounts: AccountDirectory;
+  /** The local view, which has the change of a request that succeeded. */
+  readonly viewedBucket: (name: string) => { readonly record: BucketRecord } | undefined;
   readonly runsLifecycle: boolean;
   readonly servesWebsites: boolean;
 }
@@ -154,17 +156,13 @@ const RULES: Rules = {
     'log-event-time':
       LoggingEnabled?.TargetObjectKeyFormat?.PartitionedPrefix?.PartitionDateSource === 'EventTime',
   }),
-  PutBucketNotificationConfiguration: ({ NotificationConfiguration }) => {
-    const { TopicConfigurations: topics = [], QueueConfigurations: queues = [] } = NotificationConfiguration;
-    const { LambdaFunctionConfigurations = [], EventBridgeConfiguration } = NotificationConfiguration;
-    const arns = [...topics.map(({ TopicArn }) => TopicArn), ...queues.map(({ QueueArn }) => QueueArn)];
-    const events = [...topics, ...queues].flatMap(({ Events }) => Events);
+  // What an ARN selects depends on the webhooks and on the earlier configuration.
+  PutBucketNotificationConfiguration: ({ Bucket }, _, { viewedBucket }) => {
+    const stored = viewedBucket(Bucket)?.record.settings?.notification;
+    const events = queuesAndTopicsOf(stored).flatMap(({ Events }) => Events);
     return {
       'notification-event': !events.every((wanted) => EVENT_NAMES.some((name) => coversEvent(wanted, name))),
-      'notification-target':
-        !arns.every((arn) => isNatsTarget(arn) || isWebhookTarget(arn)) ||
-        LambdaFunctionConfigurations.length > 0 ||
-        EventBridgeConfiguration !== undefined,
+      'notification-target': unreachableOf(stored).length > 0,
     };
   },
   PutBucketPolicy: ({ Bucket: bucket, Policy, ConfirmRemoveSelfBucketAccess }, _, { accounts }) => {

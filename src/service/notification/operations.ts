@@ -8,20 +8,31 @@ import { onBucket, storeSetting } from '../bucket-settings.ts';
 import type { ServiceParts } from '../handler.ts';
 import type { NotificationFilter, NotificationSettings } from '../../contracts/bucket-settings.ts';
 import { invalidArgument, S3Error } from '../../contracts/s3-errors.ts';
-import { webhookNameOf } from '../../contracts/webhooks.ts';
+import { queuesAndTopicsOf } from '../../contracts/event-types.ts';
 import { NOTIFICATIONS_MAX, RULE_ID_CHARACTERS_MAX } from '../../core/limits.ts';
 import type { RequestOf } from '../../contracts/operations.ts';
-import { requireUsableWebhooks, type WebhookSource } from './webhook-operations.ts';
+import { requireReachable, withWebhooks } from './destinations.ts';
+import type { WebhookSource } from './webhook-operations.ts';
 
 export const notificationOperations = (parts: ServiceParts & WebhookSource) =>
   onBucket(parts, {
     GetBucketNotificationConfiguration: ({ settings }) => {
-      const { EventBridgeConfiguration: everything, ...targets } = settings?.notification ?? {};
-      return everything === undefined ? targets : { ...targets, EventBridgeConfiguration: {} };
+      const stored = settings?.notification ?? {};
+      const { TopicConfigurations: topics, QueueConfigurations: queues, EventBridgeConfiguration } = stored;
+      return {
+        ...stored,
+        ...(topics && { TopicConfigurations: topics.map(({ webhook: _selected, ...topic }) => topic) }),
+        ...(queues && { QueueConfigurations: queues.map(({ webhook: _selected, ...queue }) => queue) }),
+        ...(EventBridgeConfiguration && { EventBridgeConfiguration: {} }),
+      };
     },
     PutBucketNotificationConfiguration: async (bucket, request, call) => {
-      const notification = checkedNotification(request.NotificationConfiguration);
-      requireUsableWebhooks(parts, bucket.account, notification);
+      const notification = withWebhooks(
+        parts,
+        bucket,
+        checkedNotification(request.NotificationConfiguration),
+      );
+      requireReachable(parts, bucket, notification, request.SkipDestinationValidation === true);
       for (const prefix of webhookPrefixesOf(notification))
         await requireListing(parts, call, bucket, { sender: 'A webhook target', prefix });
       const isEmpty = Object.keys(notification).length === 0;
@@ -53,6 +64,8 @@ const SINGLE_EVENTS: ReadonlySet<string> = new Set([
   's3:IntelligentTiering',
   's3:ObjectAcl:Put',
 ]);
+/** `mc event add` asks for MinIO's reads by default. They are accepted beside other events. */
+const MINIO_READS = 's3:ObjectAccessed:*';
 const EVENT = /^s3:([A-Za-z]+):([A-Za-z]+|\*)$/;
 
 /** Validates the configuration and assigns missing ids. Throws AWS's errors. */
@@ -93,7 +106,8 @@ function checkTarget(target: GivenTarget, destination: string): void {
   if ((target.Id?.length ?? 0) > RULE_ID_CHARACTERS_MAX)
     throw invalidArgument(`ID length should not exceed allowed limit of ${RULE_ID_CHARACTERS_MAX}`, 'Id');
   if (target.Events.length === 0) throw new S3Error('MalformedXML');
-  const unknown = target.Events.find((event) => !isEvent(event));
+  const hasKnown = target.Events.some(isEvent);
+  const unknown = target.Events.find((event) => !isEvent(event) && !(hasKnown && event === MINIO_READS));
   if (unknown !== undefined)
     throw invalidArgument('A specified event is not supported for notifications.', 'Event', unknown);
   checkFilter(target);
@@ -158,11 +172,9 @@ function ruleOf({ Filter }: { readonly Filter?: NotificationFilter }, name: stri
 
 /** The prefixes of the keys that webhooks would receive. A filter matches both literally and URL-decoded. */
 function webhookPrefixesOf(notification: NotificationSettings): ReadonlySet<string> {
-  const { TopicConfigurations = [], QueueConfigurations = [] } = notification;
-  const prefixes = [
-    ...TopicConfigurations.filter(({ TopicArn }) => webhookNameOf(TopicArn) !== undefined),
-    ...QueueConfigurations.filter(({ QueueArn }) => webhookNameOf(QueueArn) !== undefined),
-  ].map((target) => ruleOf(target, 'prefix'));
+  const prefixes = queuesAndTopicsOf(notification)
+    .filter(({ webhook }) => webhook !== undefined)
+    .map((target) => ruleOf(target, 'prefix'));
   return new Set(prefixes.flatMap((prefix) => [prefix, unescape(prefix.replaceAll('+', ' '))]));
 }
 

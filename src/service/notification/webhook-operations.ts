@@ -1,10 +1,6 @@
-// Handles the operations on webhooks by delegating to src/webhooks/, and checks the webhook ARNs of a
-// notification configuration.
+// Handles the operations on webhooks by delegating to src/webhooks/.
 
-import type { NotificationSettings } from '../../contracts/bucket-settings.ts';
 import type { OperationName, ReplyOf, RequestOf } from '../../contracts/operations.ts';
-import { invalidArgument } from '../../contracts/s3-errors.ts';
-import { isWebhookTarget } from '../../contracts/webhooks.ts';
 import type { OperationCall } from '../../bus/rpc/operation.ts';
 import { onBucket } from '../bucket-settings.ts';
 import { invalidRequest, resultHandlers, type ServiceParts } from '../handler.ts';
@@ -26,6 +22,9 @@ interface WebhookService {
 export interface WebhookSource {
   /** Absent in a service that is not part of a cluster. */
   readonly webhooks?: WebhookService;
+  readonly isFinalized?: () => boolean;
+  /** `[s3] validate_notifications`. */
+  readonly validateNotifications?: 'always' | 'with-webhooks' | 'never';
 }
 
 export const webhookOperations = (parts: ServiceParts & WebhookSource) => ({
@@ -47,38 +46,6 @@ export const webhookOperations = (parts: ServiceParts & WebhookSource) => ({
     ListBucketWebhooks: ({ account }) => parts.webhooks?.listFor(account) ?? { Webhooks: [] },
   }),
 });
-
-/** The refusal is the same for a webhook that does not exist and for one of another account. */
-export function requireUsableWebhooks(
-  { webhooks }: WebhookSource,
-  account: string,
-  notification: NotificationSettings,
-): void {
-  const {
-    TopicConfigurations = [],
-    QueueConfigurations = [],
-    LambdaFunctionConfigurations = [],
-  } = notification;
-  const misplaced = LambdaFunctionConfigurations.map((one) => one.LambdaFunctionArn).find(isWebhookTarget);
-  if (misplaced !== undefined)
-    throw invalidArgument('A webhook belongs in a queue or topic configuration.', 'ARN', misplaced);
-  const usable = webhooks?.arnsFor(account) ?? [];
-  const arns = [
-    ...TopicConfigurations.map((one) => one.TopicArn),
-    ...QueueConfigurations.map((one) => one.QueueArn),
-  ];
-  const unknown = arns.find((arn) => isWebhookTarget(arn) && !usable.includes(arn));
-  if (unknown === undefined) return;
-  const remedy =
-    usable.length === 0
-      ? 'An operator registers one with `predastore webhook add`.'
-      : `It may use ${usable.join(', ')}.`;
-  throw invalidArgument(
-    `No webhook with this ARN is registered for the bucket's account. ${remedy}`,
-    'ARN',
-    unknown,
-  );
-}
 
 /** Replies to idempotent requests are stored in a stream, and a secret must not be. */
 function refuseIdempotencyKey({ context }: OperationCall): void {

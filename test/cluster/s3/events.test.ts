@@ -3,26 +3,35 @@
 
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import {
+  CompleteMultipartUploadCommand,
+  CopyObjectCommand,
   CreateBucketCommand,
+  CreateMultipartUploadCommand,
   DeleteObjectCommand,
+  DeleteObjectsCommand,
   ListObjectsV2Command,
   PutBucketLifecycleConfigurationCommand,
   PutBucketNotificationConfigurationCommand,
+  PutBucketVersioningCommand,
   PutObjectCommand,
+  UploadPartCommand,
   type S3Client,
 } from '@aws-sdk/client-s3';
 import type { Bus } from '../../../src/bus/connection.ts';
 import { StreamAdmin } from '../../../src/bus/jetstream/stream-admin.ts';
 import { EVENT_STREAM } from '../../../src/events/event-log.ts';
 import { systemClock } from '../../../src/platform/clock.ts';
-import { TestCluster } from '../../support/cluster.ts';
+import { TEST_CREDENTIALS, TEST_REGION, TestCluster } from '../../support/cluster.ts';
 import { until } from '../../support/until.ts';
+import { validateMessage } from '../../support/validate-message.ts';
+import { WebhookReceiver } from '../../support/webhook-receiver.ts';
 
 interface Told {
   readonly subject: string;
   readonly name: string;
   readonly key: string;
   readonly sequencer: string;
+  readonly caller: readonly string[];
 }
 
 let cluster: TestCluster;
@@ -39,6 +48,12 @@ afterAll(async () => {
   await bus.close();
   await cluster.close();
 }, 60_000);
+
+const callerIn = ({ userIdentity, requestParameters, responseElements }) => [
+  userIdentity.principalId,
+  requestParameters.sourceIPAddress,
+  responseElements['x-amz-request-id'],
+];
 
 /** Reads the stream until `isAll`. */
 async function told(isAll: (events: readonly Told[]) => boolean): Promise<readonly Told[]> {
@@ -60,7 +75,13 @@ async function told(isAll: (events: readonly Told[]) => boolean): Promise<readon
     }>().Records;
     if (record === undefined) throw new Error('an event has a record');
     const { key, sequencer } = record.s3.object;
-    found.push({ subject: message.subject, name: record.eventName, key, sequencer });
+    found.push({
+      subject: message.subject,
+      name: record.eventName,
+      key,
+      sequencer,
+      caller: callerIn(record),
+    });
   }
   return found;
 }
@@ -81,6 +102,59 @@ async function put(s3: S3Client, key: string): Promise<boolean> {
     return false; // not acknowledged: it may be there or not
   }
 }
+
+/** Makes one event of every kind. Returns their names and request ids in order. */
+async function changeInEveryWay(s3, Bucket) {
+  const changes = [];
+  const change = async (name, command) => {
+    const reply = await s3.send(command);
+    changes.push([name, reply.$metadata.requestId]);
+    return reply;
+  };
+  const at = { Bucket, Key: 'k' };
+  const batch = () => new DeleteObjectsCommand({ Bucket, Delete: { Objects: [{ Key: 'k' }] } });
+  await change('ObjectCreated:Put', new PutObjectCommand({ ...at, Body: 'x' }));
+  await change('ObjectRemoved:Delete', batch());
+  await s3.send(new PutBucketVersioningCommand({ Bucket, VersioningConfiguration: { Status: 'Enabled' } }));
+  const { UploadId } = await s3.send(new CreateMultipartUploadCommand(at));
+  const { ETag } = await s3.send(new UploadPartCommand({ ...at, UploadId, PartNumber: 1, Body: 'x' }));
+  const completion = { ...at, UploadId, MultipartUpload: { Parts: [{ PartNumber: 1, ETag }] } };
+  const older = await change(
+    'ObjectCreated:CompleteMultipartUpload',
+    new CompleteMultipartUploadCommand(completion),
+  );
+  const copy = { ...at, CopySource: `${Bucket}/k`, MetadataDirective: 'REPLACE' };
+  await change('ObjectCreated:Copy', new CopyObjectCommand(copy));
+  const { Deleted } = await change('ObjectRemoved:DeleteMarkerCreated', batch());
+  for (const VersionId of [older.VersionId, Deleted[0].DeleteMarkerVersionId])
+    await change('ObjectRemoved:Delete', new DeleteObjectCommand({ ...at, VersionId }));
+  return changes;
+}
+
+test('a webhook that an SQS ARN selects learns who made each change, from where and in which request', async () => {
+  const { accountId, accessKeyId } = TEST_CREDENTIALS;
+  const [Bucket, s3] = ['audited', cluster.s3(1)];
+  const receiver = await new WebhookReceiver().start();
+  try {
+    await cluster.s3(1, 5).send(new CreateBucketCommand({ Bucket }));
+    await cluster.ask(1, 'AdminAddWebhook', { name: 'audit', url: receiver.url, accounts: [accountId] });
+    const QueueArn = `arn:aws:sqs:${TEST_REGION}:${accountId}:audit`;
+    const QueueConfigurations = [{ QueueArn, Events: ['s3:ObjectCreated:*', 's3:ObjectRemoved:*'] }];
+    const configuration = { Bucket, NotificationConfiguration: { QueueConfigurations } };
+    await cluster.s3(2, 5).send(new PutBucketNotificationConfigurationCommand(configuration));
+    const changes = await changeInEveryWay(s3, Bucket);
+    const documents = () => [
+      ...new Map(receiver.accepted.map(({ id, body }) => [id, JSON.parse(body)])).values(),
+    ];
+    await until(async () => documents().length === changes.length, 60_000);
+    expect(documents().map(({ Records: [one] }) => [one.eventName, ...callerIn(one)])).toEqual(
+      changes.map(([name, id]) => [name, `AWS:${accessKeyId}`, expect.stringMatching(/^127\./), id]),
+    );
+    for (const document of documents()) expect(validateMessage('object-event.v1', document)).toBeUndefined();
+  } finally {
+    await receiver.stop();
+  }
+}, 120_000);
 
 test('no acknowledged write goes untold when the publishing machine loses power under load', async () => {
   const first = cluster.s3(1, 5);
@@ -162,6 +236,11 @@ test('what a lifecycle rule ends on a cluster with a node away is gone, and told
   const events = await told((seen) => seen.some(({ name }) => name.startsWith('LifecycleExpiration')));
   const expired = events.filter(({ name }) => name === 'LifecycleExpiration:Delete');
   expect(expired.map(({ key, subject }) => [key, subject])).toEqual([['logs/a', 's3.events.brief.removed']]);
+  expect(expired[0].caller).toEqual([
+    's3.amazonaws.com',
+    's3.amazonaws.com',
+    expect.stringMatching(/^lifecycle-/),
+  ]);
   const { Contents } = await s3.send(new ListObjectsV2Command({ Bucket }));
   expect(Contents?.map(({ Key }) => Key)).toEqual(['kept']);
   await until(async () => {

@@ -68,7 +68,7 @@ test('an operator registers an endpoint, which is trusted only with its CA', asy
   expect((await webhook('test', 'absent')).code).toBe(3);
 }, 120_000);
 
-test('a tenant can name only the webhooks of its account, and foreign ARNs stay accepted', async () => {
+test('a tenant can name only the webhooks of its account', async () => {
   await cluster.ask(2, 'AdminAddWebhook', { name: 'private', url: receiver.url, accounts: ['999999999999'] });
   for (const arn of [
     `${ARN}private`,
@@ -81,7 +81,7 @@ test('a tenant can name only the webhooks of its account, and foreign ARNs stay 
   }
   const asFunction = { LambdaFunctionConfigurations: [{ LambdaFunctionArn: `${ARN}hook`, Events }] };
   await expect(configure(asFunction)).rejects.toMatchObject({ name: 'InvalidArgument' });
-  await configure(queue('arn:minio:sqs::1:webhook'));
+  await expect(configure(queue('arn:minio:sqs::private:webhook'))).rejects.toThrow('would receive no events');
   const listing = await httpText(cluster, TEST_CREDENTIALS, { path: `/${Bucket}`, query: 'webhooks=' });
   expect(listing.match(/<Arn>[^<]*/g)).toEqual([`<Arn>${ARN}hook`]);
 }, 120_000);

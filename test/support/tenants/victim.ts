@@ -64,6 +64,11 @@ const OVERRIDES = {
   PutBucketLogging: ({ Bucket }) => ({
     BucketLoggingStatus: { LoggingEnabled: { TargetBucket: Bucket, TargetPrefix: 'logs/' } },
   }),
+  PutBucketNotificationConfiguration: () => ({
+    NotificationConfiguration: {
+      QueueConfigurations: [{ QueueArn: 'arn:predastore:nats:::events', Events: ['s3:ObjectTagging:*'] }],
+    },
+  }),
   PutBucketPolicy: ({ Bucket }) => ({
     Policy: exampleOf(operations.PutBucketPolicy).Policy.replace('photos', Bucket),
   }),

@@ -18,7 +18,18 @@ async function start(runsLifecycle, servesWebsites = false) {
   lines = [];
   const log = { ...silentLogger, warn: (_message, fields) => lines.push(fields) };
   const accounts = new ConfiguredCredentials([]);
-  bench.table = withNoEffectWarnings(bench.table, { accounts, runsLifecycle, servesWebsites, clock, log });
+  const revise = bench.buckets.revise.bind(bench.buckets);
+  let revised;
+  bench.buckets.revise = async (...change) => (revised = await revise(...change));
+  const viewedBucket = () => revised;
+  bench.table = withNoEffectWarnings(bench.table, {
+    accounts,
+    viewedBucket,
+    runsLifecycle,
+    servesWebsites,
+    clock,
+    log,
+  });
 }
 beforeEach(() => start(true));
 

@@ -22,6 +22,8 @@ test.each([
   [WEBHOOK, '', 'AccessDenied'],
   [WEBHOOK, 'secret/', 'AccessDenied'],
   [WEBHOOK, 'secret%2F', 'AccessDenied'],
+  ['arn:minio:sqs::thumbs:webhook', 'open/', 'ok'],
+  ['arn:minio:sqs::thumbs:webhook', 'secret/', 'AccessDenied'],
   // A subscriber of these events is authorized when it logs in.
   ['arn:predastore:nats:::events', '', 'ok'],
 ])(
@@ -32,6 +34,7 @@ test.each([
     const bench = await benchWithBucket({
       identities: { identityOf: (_account, arn) => arn && { caller, policies } },
       webhooks: { arnsFor: () => [WEBHOOK] },
+      isFinalized: () => true,
     });
     const Filter = { Key: { FilterRules: [{ Name: 'prefix', Value }] } };
     const NotificationConfiguration = {
