@@ -4,7 +4,8 @@
 // same as if the whole restore had happened when the undo snapshot was taken, and all later writes after it.
 // Without one, it reverts what each page finds.
 //
-// A key that the caller may not read or write, or that does not fit the quota, is reported, and the restore goes on.
+// A key that the caller may not read or write, or that does not fit the quota, is reported, and the restore
+// goes on.
 // A failure of the cluster fails the call, which can be repeated.
 
 import type { OperationCall } from '../../bus/rpc/operation.ts';
