@@ -107,13 +107,17 @@ export function listsRole(claims: WebIdentityRequest['claims'], arn: string): bo
   return [roles].flat().some((listed) => typeof listed === 'string' && listed.split(';').includes(arn));
 }
 
-/** Whether the trust policy allows an action to anyone, or has a condition on the attributes of a request. */
-export function usesAttributes(role: RoleRecord, action: string): boolean {
+export function hasAllowFor(role: RoleRecord, action: string): boolean {
   return trustStatementsOf(role).some(
-    ({ effect, actions, conditions }) =>
-      (effect === 'Allow' && actions.includes(action)) ||
-      conditions.some(({ key }) => ruleOfKey(key)?.ofSts === true),
+    ({ effect, actions }) => effect === 'Allow' && actions.includes(action),
   );
+}
+
+/** Whether one of the role's policies reads the tags or the source identity of its sessions. */
+export function dependsOnAttributes(role: RoleRecord): boolean {
+  if (/aws:(principaltag|sourceidentity)/i.test(role.policy)) return true;
+  const conditions = trustStatementsOf(role).flatMap((statement) => statement.conditions);
+  return conditions.some(({ key }) => ruleOfKey(key)?.ofSts === true);
 }
 
 /** Empty if the policy cannot be read. */

@@ -12,7 +12,8 @@ import {
   listsRole,
   mayAssumeRole,
   mayAssumeRoleWithWebIdentity,
-  usesAttributes,
+  dependsOnAttributes,
+  hasAllowFor,
 } from '../../auth/policy/trust.ts';
 import { evaluate } from '../../auth/policy/document.ts';
 import { namesAction } from '../../auth/policy/statement.ts';
@@ -122,7 +123,7 @@ function refuseAttributes(request: Readonly<RequestOf<'AssumeRole'>>): void {
 }
 
 /**
- * `identity` is the content of a verified token. Unlike at AWS, a role whose trust policy does not use tags
+ * `identity` is the content of a verified token. Unlike at AWS, a role whose policies do not use tags
  * or a source identity ignores those claims, so that one token serves roles of both kinds.
  */
 export async function assumeRoleAsWebIdentity(
@@ -140,7 +141,8 @@ export async function assumeRoleAsWebIdentity(
   const refusal = (action: string): S3Error =>
     denied(`Not authorized to perform ${action}`, role, `${action} of the subject ${subject}`);
   if (role === undefined) throw refusal(WITH_WEB_IDENTITY);
-  const attributes = attributesOfToken(identity, (action) => usesAttributes(role, action));
+  const isDependent = dependsOnAttributes(role);
+  const attributes = attributesOfToken(identity, (action) => isDependent || hasAllowFor(role, action));
   const asked = {
     ...identity,
     sessionName,
@@ -149,6 +151,7 @@ export async function assumeRoleAsWebIdentity(
   for (const action of [WITH_WEB_IDENTITY, ...actionsFor(attributes)])
     if (!mayAssumeRoleWithWebIdentity(role, { ...asked, action: action.toLowerCase() }))
       throw refusal(action);
+  if (isDependent) requireFinalized(sts, 'A role that depends on tags or a source identity');
   const webIdentity = { provider: providerName(provider.issuer), providerId: provider.id, subject, audience };
   return roleSession(
     sts,

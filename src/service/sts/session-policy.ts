@@ -16,9 +16,17 @@ export function sessionPolicyOf(request: Policies): string | undefined {
   return request.Policy === undefined && !request.PolicyArns?.length ? undefined : combined(request);
 }
 
-/** As at AWS, a federated user may do nothing without a policy, and never manages keys or assumes roles. */
+/**
+ * As at AWS, a federated user may do nothing without a policy, and never manages keys or assumes roles.
+ * Policies see the user as its key, so one that names the user's id would give all users the same rights.
+ */
 export function federationPolicyOf(request: Policies): string {
-  return combined(request, { Effect: 'Deny', Action: ['iam:*', 'sts:*'], Resource: '*' });
+  const policy = combined(request, { Effect: 'Deny', Action: ['iam:*', 'sts:*'], Resource: '*' });
+  if (!/aws:user(id|name)/i.test(policy)) return policy;
+  throw new S3Error(
+    'MalformedPolicyDocument',
+    'aws:userid and aws:username are the same for all federated users of a key. Write the name into the policy.',
+  );
 }
 
 function combined({ Policy: text, PolicyArns: arns = [] }: Policies, ...more: readonly object[]): string {

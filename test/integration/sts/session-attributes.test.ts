@@ -34,6 +34,11 @@ const tags = (values) => ({ Tags: Object.entries(values).map(([Key, Value]) => (
 const when = (key, value, operator = 'StringEquals') => ({ Condition: { [operator]: { [key]: value } } });
 const BLUE = tags({ Team: 'blue' });
 const IS_BLUE = when('aws:PrincipalTag/team', 'blue');
+const ONLY_BLUE = {
+  Effect: 'Deny',
+  Principal: '*',
+  ...when('aws:PrincipalTag/team', 'blue', 'StringNotEquals'),
+};
 const FOR_BLUE = { policy: policyOf({ ...allow('*'), ...IS_BLUE }) };
 
 const keyWith = (accessKeyId, ...statements) => ({
@@ -165,9 +170,9 @@ describe('AssumeRoleWithWebIdentity', () => {
   const PLAIN = { Principal, Action: 'sts:AssumeRoleWithWebIdentity' };
   const TAGGED = { Principal, Action: [PLAIN.Action, ...EXTRAS] };
 
-  function exchange(trusted, claims) {
+  function exchange(trusted, claims, role = FOR_BLUE) {
     bench.hooks.claims = claims;
-    const input = { RoleArn: bench.roles.add(trusted, FOR_BLUE), WebIdentityToken: WEB_TOKEN };
+    const input = { RoleArn: bench.roles.add(trusted, role), WebIdentityToken: WEB_TOKEN };
     return bench.sts().send(new AssumeRoleWithWebIdentityCommand(input));
   }
 
@@ -179,13 +184,16 @@ describe('AssumeRoleWithWebIdentity', () => {
   });
 
   test('a role that does not use them admits the token as before, without them', async () => {
-    const reply = await exchange(PLAIN, { ...NESTED, [SOURCE]: 'not valid' });
+    await setBucketPolicy(ONLY_BLUE);
+    const reply = await exchange(PLAIN, { ...NESTED, [SOURCE]: 'not valid' }, {});
     expect([reply.SourceIdentity, await read(reply)]).toEqual([undefined, DENIED]);
   });
 
   test('a role with a condition on tags needs sts:TagSession', async () => {
     const trusted = { ...PLAIN, ...when('aws:RequestTag/Team', 'red', 'StringNotEquals') };
-    await expect(exchange(trusted, NESTED)).rejects.toThrow('Not authorized to perform sts:TagSession');
+    const refusal = 'Not authorized to perform sts:TagSession';
+    await expect(exchange(trusted, NESTED, {})).rejects.toThrow(refusal);
+    await expect(exchange(PLAIN, NESTED, FOR_BLUE)).rejects.toThrow(refusal);
   });
 
   test.each([
@@ -199,9 +207,11 @@ describe('AssumeRoleWithWebIdentity', () => {
     expect(await outcomeOf(exchange(TAGGED, claims))).toBe('400 InvalidIdentityTokenException');
   });
 
-  test('issues a session without them until the upgrade is finalized', async () => {
+  test('until the upgrade is finalized, only a role that does not depend on them has sessions', async () => {
     bench.hooks.isFinalized = false;
-    const reply = await exchange(TAGGED, { ...NESTED, [SOURCE]: 'ann' });
+    await setBucketPolicy(ONLY_BLUE);
+    await expect(exchange(TAGGED, NESTED, FOR_BLUE)).rejects.toThrow('upgrade finalize');
+    const reply = await exchange(TAGGED, { ...NESTED, [SOURCE]: 'ann' }, {});
     expect([reply.SourceIdentity, await read(reply)]).toEqual([undefined, DENIED]);
   });
 });
@@ -218,6 +228,11 @@ describe('GetFederationToken', () => {
     expect(await read(federate(OWNER, {}))).toBe(DENIED);
     expect(await read(federate(READER))).toBe(DENIED);
     expect(await outcomeOf(federate(BARRED))).toBe(DENIED);
+  });
+
+  test('refuses a policy that would give all users of a key one folder', async () => {
+    const Policy = policyOf(allow('s3:*', `${BUCKET}/home/\${aws:userid}/*`));
+    expect(await outcomeOf(federate(OWNER, { Policy }))).toBe('400 MalformedPolicyDocumentException');
   });
 
   test('its session gets no other session, and no session gets one', async () => {
@@ -258,8 +273,7 @@ describe('a bucket policy', () => {
     const grant = { Effect: 'Allow', Principal: { AWS: OTHER_ACCOUNT } };
     await setBucketPolicy({ ...grant, ...IS_BLUE });
     expect([await read(blue(FOREIGNER)), await readWith(FOREIGNER)]).toEqual(['ok', DENIED]);
-    const notBlue = when('aws:PrincipalTag/team', 'blue', 'StringNotEquals');
-    await setBucketPolicy(grant, { Effect: 'Deny', Principal: '*', ...notBlue });
+    await setBucketPolicy(grant, ONLY_BLUE);
     expect([await read(blue(OWNER)), await read(blue(FOREIGNER))]).toEqual(['ok', DENIED]);
   });
 
