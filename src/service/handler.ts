@@ -150,6 +150,8 @@ export interface ServiceParts {
   readonly usage?: UsageTable;
   /** Absent: the snapshot operations are refused. */
   readonly snapshots?: SnapshotParts;
+  /** The longest lock that a tenant may set on a snapshot. Absent: as long as an operator. */
+  readonly maxSnapshotLockDays?: number;
   /** Present if `snapshots` is. */
   readonly restorer?: Restorer;
   /** Absent: no account or bucket has a rate limit. */

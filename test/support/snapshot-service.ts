@@ -27,6 +27,8 @@ export class SnapshotService {
   policies = new Map();
   /** The error codes that the schedulers have counted. */
   failures = [];
+  /** The configured limit of locks. */
+  lockDays;
   #planes = new MetadataPlanes();
   #nats;
   #accounts = 0;
@@ -67,6 +69,7 @@ export class SnapshotService {
       region: REGION,
       nowMs: () => this.nowMs + node.skewMs,
     };
+    Object.defineProperty(parts, 'maxSnapshotLockDays', { get: () => this.lockDays });
     const sleep = (_delayMs, signal) =>
       new Promise((resolve) => {
         node.wake = resolve;

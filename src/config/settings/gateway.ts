@@ -1,5 +1,6 @@
 // Declares the settings of the HTTP gateway: `[s3]`, `[website]` and `[ratelimit]`.
 
+import { LOCK_DAYS_MAX } from '../../contracts/snapshot-schedules.ts';
 import { operationNames, operations } from '../../contracts/operations.ts';
 import { parseIpRange } from '../../core/ip-range.ts';
 import { isLoopback, listenHost, PORT } from '../address.ts';
@@ -107,6 +108,11 @@ const SETTINGS = {
     ['always', 'with-webhooks', 'never'],
     { default: 'with-webhooks' },
   ),
+  max_snapshot_lock_days: integer('The longest snapshot lock of a tenant.', {
+    min: 0,
+    max: LOCK_DAYS_MAX,
+    default: LOCK_DAYS_MAX,
+  }),
   object_ownership: choice(
     'Object Ownership of new buckets. "ObjectWriter" enables ACLs, for software from before 2023.',
     ['BucketOwnerEnforced', 'BucketOwnerPreferred', 'ObjectWriter'],

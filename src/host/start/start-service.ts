@@ -134,6 +134,7 @@ export async function startService(
     changeFeed: plan.changeFeed,
     usage: plan.usage,
     snapshots: snapshotParts(plan.metadata),
+    maxSnapshotLockDays: config.s3.maxSnapshotLockDays,
     rateLimits: plan.rateLimits,
   };
   const table = withNoEffectWarnings(createService(parts), {

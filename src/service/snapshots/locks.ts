@@ -17,8 +17,19 @@ import { snapshotPartsOf } from './snapshot-parts.ts';
 
 const TIME_WITH_ZONE = /^(\d{4}-\d\d-\d\d)T\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:\d\d)$/;
 
+/** The longest lock that the caller may set, in days. The configured limit does not apply to operators. */
+export function lockDaysOf(parts: ServiceParts, { call }: SnapshotCaller): number {
+  return (call && parts.maxSnapshotLockDays) ?? LOCK_DAYS_MAX;
+}
+
+export function lockLimitMessage(days: number): string {
+  if (days === 0) return 'The operator does not allow tenants to lock snapshots (max_snapshot_lock_days).';
+  return `A lock can end at most ${days} days from now. It can be extended later.`;
+}
+
 /** Checks the requested end of a lock, and returns it in UTC. */
-export function lockEndIn(text: string, nowMs: number): string {
+export function lockEndIn(parts: ServiceParts, caller: SnapshotCaller, text: string): string {
+  const [nowMs, days] = [parts.nowMs(), lockDaysOf(parts, caller)];
   const refusal = (message: string): S3Error => invalidArgument(message, 'locked-until', text);
   const [, day = ''] = TIME_WITH_ZONE.exec(text) ?? [];
   const untilMs = Date.parse(text);
@@ -26,8 +37,7 @@ export function lockEndIn(text: string, nowMs: number): string {
   if (day === '' || Number.isNaN(untilMs) || !new Date(day).toISOString().startsWith(day))
     throw refusal('The end of a lock must be a time such as 2027-01-31T00:00:00Z.');
   if (untilMs <= nowMs) throw refusal('The end of a lock must be in the future.');
-  if (untilMs > nowMs + LOCK_DAYS_MAX * DAY_MS)
-    throw refusal(`A lock can end at most ${LOCK_DAYS_MAX} days from now. It can be extended later.`);
+  if (untilMs > nowMs + days * DAY_MS) throw refusal(lockLimitMessage(days));
   return new Date(untilMs).toISOString();
 }
 

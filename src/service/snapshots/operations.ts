@@ -28,7 +28,7 @@ type Implementations = {
 const HANDLERS: Implementations = {
   CreateSnapshot: async (parts, caller, request) => {
     const { Name: name, LockedUntil: until } = request;
-    const lockedUntil = until === undefined ? undefined : lockEndIn(until, parts.nowMs());
+    const lockedUntil = until === undefined ? undefined : lockEndIn(parts, caller, until);
     const { snapshot } = await takeSnapshot(parts, caller, { names: namesIn(request), name, lockedUntil });
     return describeSnapshot(parts, caller, snapshot, snapshot.buckets);
   },
@@ -39,7 +39,7 @@ const HANDLERS: Implementations = {
   },
   LockSnapshot: async (parts, caller, request) => {
     const snapshot = await findSnapshot(parts, caller, request.Snapshot);
-    const lockedUntil = lockEndIn(request.LockedUntil, parts.nowMs());
+    const lockedUntil = lockEndIn(parts, caller, request.LockedUntil);
     await lockSnapshot(parts, caller, snapshot, lockedUntil);
     return { Number: snapshot.number, LockedUntil: lockedUntil };
   },

@@ -12,13 +12,13 @@ import type { ScheduleRecord, ScheduleRun } from '../../contracts/snapshot-sched
 import type { SnapshotBucket } from '../../contracts/snapshots.ts';
 import { s3ErrorOf } from '../../contracts/s3-error-of.ts';
 import { messageOf } from '../../core/errors.ts';
-import type { Clock } from '../../platform/clock.ts';
+import { DAY_MS, type Clock } from '../../platform/clock.ts';
 import type { Logger } from '../../platform/log.ts';
 import type { CounterMetric, Metrics } from '../../platform/metrics.ts';
 import { isRefusal } from '../access/current-view.ts';
-import { definedFields, type ServiceParts } from '../handler.ts';
+import { definedFields, invalidRequest, type ServiceParts } from '../handler.ts';
 import { operatorCaller, tenantCaller, type SnapshotCaller } from './caller.ts';
-import { deleteSnapshot } from './locks.ts';
+import { deleteSnapshot, lockDaysOf, lockLimitMessage } from './locks.ts';
 import { CLOCK_DIFFERENCE_MAX_MS, expiredSnapshots, isDue } from './schedule-rules.ts';
 import { snapshotPartsOf, type SnapshotParts } from './snapshot-parts.ts';
 import { takeSnapshot } from './take-snapshot.ts';
@@ -131,18 +131,24 @@ export class SnapshotScheduler {
   }
 
   async #take(schedule: ScheduleRecord, caller: SnapshotCaller): Promise<RunResult> {
-    const { buckets: names, name, lockSeconds } = schedule;
-    const endMs = lockSeconds === undefined ? undefined : this.#parts.nowMs() + lockSeconds * 1000;
+    const { buckets: names, name, lockSeconds = 0 } = schedule;
+    // The operator may have lowered the limit since the schedule was created.
+    const days = lockDaysOf(this.#parts, caller);
+    const lockMs = Math.min(lockSeconds * 1000, days * DAY_MS);
+    const shortened =
+      lockMs < lockSeconds * 1000
+        ? invalidRequest(`The lock was shortened. ${lockLimitMessage(days)}`)
+        : undefined;
     try {
       const { snapshot, problem } = await takeSnapshot(this.#parts, caller, {
         names,
         schedule: name,
-        lockedUntil: endMs === undefined ? undefined : new Date(endMs).toISOString(),
+        lockedUntil: lockMs === 0 ? undefined : new Date(this.#parts.nowMs() + lockMs).toISOString(),
         check: (existing) => {
           if (!this.#isDue(schedule, () => existing)) throw new RunSuperseded();
         },
       });
-      return { snapshot: snapshot.number, at: snapshot.created, problem };
+      return { snapshot: snapshot.number, at: snapshot.created, problem: problem ?? shortened };
     } catch (error) {
       if (!isS3Error(error) || !isRefusal(error) || error.code === 'OperationAborted') throw error;
       return { at: new Date(this.#parts.nowMs()).toISOString(), problem: error };

@@ -15,10 +15,12 @@ import {
   type ScheduleRun,
 } from '../../contracts/snapshot-schedules.ts';
 import { SNAPSHOTS_PER_BUCKET_MAX, type SnapshotRecord } from '../../contracts/snapshots.ts';
+import { DAY_MS } from '../../platform/clock.ts';
 import { identityOf } from '../access/access.ts';
 import { definedFields, invalidRequest, type ServiceParts } from '../handler.ts';
 import { decodeToken, encodeToken } from '../listing/listing.ts';
 import { controls, requireOnAll, type SnapshotCaller } from './caller.ts';
+import { lockDaysOf, lockLimitMessage } from './locks.ts';
 import { isOverdue, lastRunOf } from './schedule-rules.ts';
 import { namesIn, resolveScope } from './scope.ts';
 import { snapshotPartsOf } from './snapshot-parts.ts';
@@ -79,6 +81,8 @@ async function requireRunnable(
   if (names === undefined)
     for (const action of actions) await requireOnAll(caller, action, [standIn(caller.account, ANY_NAME)]);
   requireRetention(request);
+  const days = lockDaysOf(parts, caller);
+  if ((request.LockSeconds ?? 0) * 1000 > days * DAY_MS) throw invalidRequest(lockLimitMessage(days));
 }
 
 /** A run takes its snapshot before it deletes one, so a schedule that fills the limit would take no more. */

@@ -45,7 +45,7 @@ beforeAll(async () => {
     nodes: 1,
     dataShards: 1,
     parityShards: 0,
-    s3: `domains = ["${DOMAIN}"]`,
+    s3: `domains = ["${DOMAIN}"]\nmax_snapshot_lock_days = 7`,
   });
   s3 = cluster.s3();
   authority = join(cluster.directory, 'certs/ca.pem');
@@ -234,6 +234,13 @@ testIf(isInstalled('rclone', 'version'))(
   },
   CLIENT_LIMIT_MS,
 );
+
+test("the configuration limits a tenant's locks", async () => {
+  const LockedUntil = new Date(Date.now() + 8 * 86_400_000).toISOString();
+  const store = await connectStore(optionsFrom(await clientEnvironment(cluster)));
+  const locked = store.createSnapshot({ Buckets: [Bucket], LockedUntil }).finally(() => store.close());
+  await expect(locked).rejects.toThrow('at most 7 days');
+});
 
 test('reads, restores, forks and diffs appear in the access log of the source', async () => {
   await newBucket('logs', {});

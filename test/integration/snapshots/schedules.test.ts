@@ -21,6 +21,7 @@ beforeEach(async () => {
   tenant = await service.tenant();
   service.nowMs = START_MS;
   service.failures = [];
+  service.lockDays = undefined;
 });
 afterEach(async () => {
   jest.restoreAllMocks();
@@ -62,6 +63,31 @@ test('the schedule of a session outlasts it, and ends with all sessions of its r
   await service.tick(HOUR_MS);
   expect(await hours()).toEqual([0, 1]);
   expect(await listed()).toMatchObject({ ErrorCode: 'AccessDenied' });
+});
+
+test("the operator's limit applies to the locks of tenants, also to those of existing schedules", async () => {
+  const inDays = (days) => new Date(START_MS + days * DAY_MS).toISOString();
+  const month = { KeepCount: 10, LockSeconds: 30 * 86_400 };
+  await put(month);
+  service.lockDays = 7;
+  await run(0);
+  const [{ Number: number, LockedUntil }] = await snapshots();
+  expect(LockedUntil).toBe(inDays(7));
+  expect((await listed()).ErrorMessage).toContain('The lock was shortened');
+  const lock = { Snapshot: String(number), LockedUntil: inDays(8) };
+  const create = { Buckets: [tenant.a], LockedUntil: inDays(8) };
+  await expect(put(month)).rejects.toThrow('at most 7 days');
+  await expect(tenant.ask('LockSnapshot', lock)).rejects.toThrow('at most 7 days');
+  await expect(tenant.ask('CreateSnapshot', create)).rejects.toThrow('at most 7 days');
+  expect(await outcomeOf(service.operator()('LockSnapshot', lock))).toBe('ok');
+});
+
+test('the schedule of a key for one bucket still expires its snapshots after that bucket is replaced', async () => {
+  await put({ KeepCount: 1 }, tenant.key(policyWithScope('', { buckets: [tenant.a] })));
+  await run(0);
+  for (const operation of ['DeleteBucket', 'CreateBucket']) await tenant.ask(operation, { Bucket: tenant.a });
+  await service.tick(HOUR_MS);
+  expect(await hours()).toEqual([1]);
 });
 
 test('two nodes take one snapshot in each interval, and one after downtime', async () => {
