@@ -292,7 +292,7 @@ function personIn({ id, generation }: AssumedRole, person: readonly string[]): s
   return hash('sha256', JSON.stringify([id, generation, ...person]), 'base64url');
 }
 
-/** A user from CreateUser. Its keys descend from their creator, so that `key revoke` of the creator ends them. */
+/** A user from CreateUser. Its keys descend from their creator, so `key revoke` of that key ends them. */
 function grantedUser(
   { id, account, created }: AccessKeyRecord,
   { root, creators, omitted }: KeyDerivation,
@@ -301,7 +301,7 @@ function grantedUser(
   return { account, derived: { user: id, userCreated: created, root, creators, omitted, grantedBy } };
 }
 
-/** Whether the key has other permissions than `creator`, which assumed a role or named a user to create it. */
+/** Whether the key has other permissions than `creator`, which assumed a role or named another user. */
 function isOfOtherUser({ derived }: AccessKeyRecord, creator: string): boolean {
   const creators = derived?.creators ?? [];
   const position = creators.indexOf(creator);

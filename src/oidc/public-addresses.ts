@@ -5,7 +5,7 @@
 // differently for the check and for the request.
 // Source: https://www.iana.org/assignments/iana-ipv4-special-registry and iana-ipv6-special-registry.
 
-import { lookup } from 'node:dns';
+import { lookup, type LookupAddress } from 'node:dns';
 import { isIP, isIPv4, type LookupFunction } from 'node:net';
 import { PredastoreError } from '../core/errors.ts';
 import { parseIpRange, type IpRange } from '../core/ip-range.ts';
@@ -43,12 +43,15 @@ export function publicOnly(url: URL, internalHosts: readonly string[]): { readon
   return {
     lookup: (name, options, done) =>
       lookup(name, options, (error, found, family) => {
-        // One message for both, so that a tenant does not learn which internal names exist.
-        if (error !== null) return done(notPublic(url, error), []);
-        const addresses = typeof found === 'string' ? [found] : found.map(({ address }) => address);
-        return addresses.every(isPublicAddress) ? done(null, found, family) : done(notPublic(url), []);
+        // A failed lookup gets the same message, so that a tenant learns no internal names.
+        if (error === null && addressesIn(found).every(isPublicAddress)) done(null, found, family);
+        else done(notPublic(url, error ?? undefined), []);
       }),
   };
+}
+
+function addressesIn(found: string | readonly LookupAddress[]): readonly string[] {
+  return typeof found === 'string' ? [found] : found.map(({ address }) => address);
 }
 
 function notPublic({ host }: URL, cause?: unknown): PredastoreError {

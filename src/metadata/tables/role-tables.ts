@@ -14,6 +14,14 @@ const PRINCIPAL = /^arn:aws:(?:iam|sts)::(\d{12}):(user|role|assumed-role)\/([^/
 export function roleTable(parts: TableParts, catchUp: RoleTable['catchUp']): RoleTable {
   const { sessions, accessKeys } = parts.view.decoded;
   const get: RoleTable['get'] = (account, name) => sessions.roles.get(`${account}/${name}`)?.record;
+  const userCreated = (account: string, name: string): string | undefined => {
+    // An operator can import a key under the id of a revoked one.
+    const key = accessKeys.get(name)?.record;
+    // A key that a tenant created is no principal: its user is.
+    if (key?.account === account) return key.derived === undefined ? key.created : undefined;
+    const user = accessKeys.get(userRecordId(account, name))?.record;
+    return user?.name === name ? user.created : undefined;
+  };
   return {
     get,
     list: () => [...sessions.roles.records().values()],
@@ -21,13 +29,7 @@ export function roleTable(parts: TableParts, catchUp: RoleTable['catchUp']): Rol
     change: (account, name, changed) => changeNote(parts, roleSubject(account, name), decodeRole, changed),
     principalId: (arn) => {
       const [, account = '', kind, name = ''] = PRINCIPAL.exec(arn) ?? [];
-      if (kind !== 'user') return get(account, name)?.id;
-      // An operator can import a key under the id of a revoked one.
-      const key = accessKeys.get(name)?.record;
-      // A key that a tenant created is no principal: its user is.
-      if (key?.account === account) return key.derived === undefined ? key.created : undefined;
-      const user = accessKeys.get(userRecordId(account, name))?.record;
-      return user?.name === name ? user.created : undefined;
+      return kind === 'user' ? userCreated(account, name) : get(account, name)?.id;
     },
   };
 }

@@ -1,9 +1,9 @@
 // Decides who may manage the users, roles and OIDC providers of an account, and wraps the handlers in that
 // decision.
 //
-// Whoever writes a policy or a trust policy can give itself every right of the account, for ever. So the
-// caller must have those rights already: it is a long-lived key of this store without a policy and without an
-// expiry. No policy and no session grants these operations (docs/decisions/0054-iam-api.md).
+// A caller who writes a policy or a trust policy can permanently obtain every right of the account. So it
+// must have those rights already: it is a long-lived key of this store without a policy and without an
+// expiry. No policy and no session grants these operations (docs/decisions/0051-iam-api.md).
 
 import { keyIdOfArn } from '../../auth/access-keys.ts';
 import { expiryOf } from '../../auth/identity.ts';

@@ -51,7 +51,7 @@ export class KeyUses {
     });
   }
 
-  /** A request counts even if it is refused. One of a session does not count for the key that it came from. */
+  /** A request counts even if it is refused. That of a session does not count for any key. */
   tracking(table: OperationTable): OperationTable {
     const { clock } = this.#parts;
     return mapHandlers(table, (handler, name) => {

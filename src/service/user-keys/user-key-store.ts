@@ -22,7 +22,7 @@ export interface UserKey {
 export interface KeysOfUser {
   readonly account: string;
   readonly userName: string;
-  /** The record that holds the user's policy. Undefined for a role, and for a key of the configuration file. */
+  /** The record that holds the user's policy. Undefined for a role and for a configured key. */
   readonly record: AccessKeyRecord | undefined;
   /** By id, from the view. */
   list(): readonly UserKey[];

@@ -462,8 +462,10 @@ test('GetUser and GetAccessKeyLastUsed serve a key rotation', async () => {
   expect((await lastUse(configured, accessKeyId)).ServiceName).toBe('iam');
 });
 
-/** A directory with the AWS provider, as for `tofu init -plugin-dir`. */
+/** For `tofu init -plugin-dir`, such as PREFIX/plugins of conda-forge's package terraform-provider-aws. */
 const PLUGINS = process.env['PREDASTORE_TOFU_PLUGINS'];
+const SOURCE =
+  'terraform {\nrequired_providers {\naws = { source = "registry.terraform.io/hashicorp/aws" }\n}\n}';
 const hasTofu = isInstalled('tofu', 'version') && PLUGINS !== undefined;
 
 /** An HTTPS proxy that stands in for the wildcard DNS name. It connects to nothing but the node. */
@@ -488,11 +490,16 @@ async function startNameProxy() {
     const blockOf = async (page) => /```hcl\n(.*?)```/s.exec(await readFile(`docs/${page}.md`, 'utf8'))[1];
     const write = (name, text) => writeFile(join(project, `${name}.tf`), text);
     const example = await blockOf('iam');
-    await Promise.all([write('provider', await blockOf('clients')), write('main', example)]);
+    await Promise.all([
+      write('provider', await blockOf('clients')),
+      write('source', SOURCE),
+      write('main', example),
+    ]);
     const proxy = await startNameProxy();
     const environment = {
       HTTPS_PROXY: `http://127.0.0.1:${proxy.address().port}`,
       CHECKPOINT_DISABLE: '1',
+      TF_CLI_CONFIG_FILE: '/dev/null',
       AWS_CA_BUNDLE: caFileOf(cluster),
       AWS_ACCESS_KEY_ID: TEST_CREDENTIALS.accessKeyId,
       AWS_SECRET_ACCESS_KEY: TEST_CREDENTIALS.secretAccessKey,

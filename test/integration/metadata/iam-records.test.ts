@@ -1,7 +1,10 @@
 // The stored records of the IAM API.
 
 import { readFileSync } from 'node:fs';
-import { expect, test } from '@jest/globals';
+import { afterAll, beforeAll, expect, test } from '@jest/globals';
+import { ConfiguredCredentials, principalArnOf } from '../../../src/auth/credentials.ts';
+import { SecretCipher } from '../../../src/auth/secret-cipher.ts';
+import { UserKeys } from '../../../src/cluster/user-keys.ts';
 import { keyUseGroupOf, userRecordId } from '../../../src/contracts/iam.ts';
 import { isFirstKeyOf } from '../../../src/contracts/key-derivation.ts';
 import {
@@ -11,10 +14,25 @@ import {
   decodeRole,
 } from '../../../src/metadata/records/record-codec.ts';
 import { isOperatorNote, keyUsesSubject } from '../../../src/metadata/subjects.ts';
+import { systemClock as clock } from '../../../src/platform/clock.ts';
+import { silentLogger as log } from '../../../src/platform/log.ts';
+import { systemRandom as random } from '../../../src/platform/random.ts';
 import { MetadataPlanes } from '../../support/metadata-planes.ts';
 import { startNats } from '../../support/nats-server.ts';
 
 const golden = (name) => readFileSync(`test/golden/iam/${name}.json`);
+
+const planes = new MetadataPlanes();
+let nats;
+let one;
+beforeAll(async () => {
+  nats = await startNats();
+  one = (await planes.open(nats.urls, 1)).plane;
+});
+afterAll(async () => {
+  await planes.closeAll();
+  await nats.stop();
+});
 
 test('the golden records still decode, and are found under the same names', () => {
   const [user, key] = ['user-v2', 'user-key-v2'].map((name) => decodeAccessKey(golden(name)));
@@ -26,15 +44,34 @@ test('the golden records still decode, and are found under the same names', () =
 });
 
 test('the uses of keys reach other nodes and backups', async () => {
-  const [nats, planes] = [await startNats(), new MetadataPlanes()];
-  try {
-    const [one, two] = [await planes.open(nats.urls, 1), await planes.open(nats.urls, 2)];
-    const record = decodeKeyUses(golden('key-uses-v1'));
-    await one.plane.keyUses.change('0a', () => record);
-    expect(await two.plane.keyUses.read('0a')).toEqual(record);
-    expect(isOperatorNote(keyUsesSubject('0a'))).toBe(true);
-  } finally {
-    await planes.closeAll();
-    await nats.stop();
-  }
+  const two = (await planes.open(nats.urls, 2)).plane;
+  const record = decodeKeyUses(golden('key-uses-v1'));
+  await one.keyUses.change('0a', () => record);
+  expect(await two.keyUses.read('0a')).toEqual(record);
+  expect(isOperatorNote(keyUsesSubject('0a'))).toBe(true);
+});
+
+test('the key of a user succeeds a key of that user, but not the key that created it', async () => {
+  const user = decodeAccessKey(golden('user-v2'));
+  const { account, created } = user;
+  const userKeys = new UserKeys({
+    keys: one.accessKeys,
+    roleTables: one,
+    configured: new ConfiguredCredentials([]),
+    cipher: new SecretCipher(Buffer.alloc(32, 1)),
+    missingSupport: () => undefined,
+    isFinalized: () => true,
+    ...{ clock, random, log },
+  });
+  const keysOf = (keyId, other) => userKeys.keysOf({ account, keyId }, other);
+  await one.accessKeys.add(user);
+  await one.accessKeys.add({ v: 1, id: 'CREATOR', account, name: '', secret: '', created });
+  const granted = (await keysOf('CREATOR', user).create(async () => {})).id;
+  const rotated = (await keysOf(granted).create(async () => {})).id;
+  await keysOf(rotated).delete(granted);
+  await keysOf('CREATOR').delete('CREATOR');
+  const successors = [granted, 'CREATOR'].map((id) =>
+    userKeys.successorOf(account, principalArnOf(account, id)),
+  );
+  expect(successors).toEqual([principalArnOf(account, rotated), undefined]);
 });

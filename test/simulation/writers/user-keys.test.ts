@@ -143,21 +143,6 @@ story(
   },
 );
 
-story('the key of a user from CreateUser replaces only keys of that user', async () => {
-  const { accessKeys } = node.metadata;
-  const { userKeys } = node.parts;
-  const user = { ...decodeAccessKey(readFileSync('test/golden/iam/user-v2.json')), account };
-  await accessKeys.add(user);
-  const creator = await firstKey();
-  const granted = (await userKeys.keysOf({ account, keyId: creator }, user).create(async () => {})).id;
-  const rotated = (await userKeys.keysOf({ account, keyId: granted }).create(async () => {})).id;
-  await userKeys.keysOf({ account, keyId: rotated }).delete(granted);
-  await remove(creator, creator);
-  expect(userKeys.successorOf(account, arnOf(granted))).toBe(arnOf(rotated));
-  expect(userKeys.successorOf(account, arnOf(creator))).toBeUndefined();
-  expect(await outcome(node.admin.limit({ access_key_id: user.id, policy: '' }))).toBe('InvalidRequest');
-});
-
 story('a key follows the later policy and expiry of its user, and a Deny that names the user', async () => {
   const first = await firstKey();
   const third = await create(await create(first));

@@ -40,7 +40,7 @@ function twoNodes() {
     const { GetObject } = uses.tracking({ GetObject: () => undefined });
     return {
       request: (id = 'KEY', more = {}) =>
-        GetObject({ context: { principalArn: arnOf(id), isVerified: true, ...more } }),
+        void GetObject({ context: { principalArn: arnOf(id), isVerified: true, ...more } }),
       lastMs: async (id = 'KEY') => (await uses.lastUseOf(ACCOUNT, id))?.atMs,
       stop: () => uses.stop(),
     };
