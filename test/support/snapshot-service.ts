@@ -27,8 +27,6 @@ export class SnapshotService {
   policies = new Map();
   /** The error codes that the schedulers have counted. */
   failures = [];
-  /** The configured limit of locks. */
-  lockDays;
   #planes = new MetadataPlanes();
   #nats;
   #accounts = 0;
@@ -69,7 +67,7 @@ export class SnapshotService {
       region: REGION,
       nowMs: () => this.nowMs + node.skewMs,
     };
-    Object.defineProperty(parts, 'maxSnapshotLockDays', { get: () => this.lockDays });
+    node.parts = parts;
     const sleep = (_delayMs, signal) =>
       new Promise((resolve) => {
         node.wake = resolve;
@@ -89,6 +87,14 @@ export class SnapshotService {
     if (!this.policies.has(arn)) return undefined;
     const caller = { accountId, arns: [arn], actsAsAccount: false };
     return { caller, policies: [parseIdentityPolicy(this.policies.get(arn))] };
+  }
+
+  /** Changes the configured limit of locks. */
+  limitLocks(days) {
+    for (const node of this.nodes) {
+      node.parts.maxSnapshotLockDays = days;
+      node.bench = new ServiceBench(node.parts);
+    }
   }
 
   /** Moves the time, and lets the schedulers look once, concurrently. */

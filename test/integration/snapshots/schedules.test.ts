@@ -21,7 +21,7 @@ beforeEach(async () => {
   tenant = await service.tenant();
   service.nowMs = START_MS;
   service.failures = [];
-  service.lockDays = undefined;
+  service.limitLocks(undefined);
 });
 afterEach(async () => {
   jest.restoreAllMocks();
@@ -69,7 +69,7 @@ test("the operator's limit applies to the locks of tenants, also to those of exi
   const inDays = (days) => new Date(START_MS + days * DAY_MS).toISOString();
   const month = { KeepCount: 10, LockSeconds: 30 * 86_400 };
   await put(month);
-  service.lockDays = 7;
+  service.limitLocks(7);
   await run(0);
   const [{ Number: number, LockedUntil }] = await snapshots();
   expect(LockedUntil).toBe(inDays(7));
