@@ -87,7 +87,7 @@ export const providerFields = fields(
 );
 export type ProviderRecord = TypeOf<typeof providerFields> & { readonly v: 1 };
 
-/** The note of a revoked session or holder, or of the revocation clock (metadata/tables/revoked-sessions.ts). */
+/** The note of a revocation, or of the revocation clock (metadata/tables/revoked-sessions.ts). */
 export interface RevocationRecord {
   readonly v: 1;
   readonly hour: number;
@@ -158,7 +158,7 @@ export function parseRoleArn(arn: string): NameInAccount | undefined {
   return account === undefined || name === undefined ? undefined : { account, name };
 }
 
-/** The issuer without its scheme and last slash. ARNs and condition keys have it with or without that slash. */
+/** The issuer without its scheme and last slash. ARNs and condition keys may keep that slash. */
 export function providerName(issuer: string): string {
   return issuer.replace(/^https?:\/\//, '').replace(/\/$/, '');
 }

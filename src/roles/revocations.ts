@@ -53,7 +53,7 @@ export class Revocations {
     throw invalidRequest('Send either access_key_id or web_identity.');
   };
 
-  /** After the key `id` was revoked with these records: ends the sessions that its user obtained from roles. */
+  /** After the key `id` was revoked with these records: ends the role sessions of its user. */
   readonly endRoleSessions = async (id: string, revoked: readonly AccessKeyRecord[]): Promise<void> => {
     const { roles, revokedSessions, members } = this.#tables;
     if (!members.isFinalized || roles.list().length === 0) return;

@@ -61,7 +61,10 @@ const COMMON_STARTS = ['repo:', 'project_path:', 'system:serviceaccount:'];
 const OWNED_SUBJECT =
   /^(?!environment:|ref:|repository_visibility:)(system:serviceaccount|(?!system:)[^:/]+):[^:/@*]+[:/@]/;
 
-/** Why a statement admits strangers, with the remedy. Undefined if it does not, or the provider is private. */
+/** Anyone can get an address in these domains of Google. */
+const PUBLIC_DOMAIN = /@(gmail|googlemail|(developer|appspot)\.gserviceaccount)\.com$/i;
+
+/** Why a statement admits other customers of a shared provider, with the remedy. Undefined otherwise. */
 export function sharedTrustProblem(
   { effect, actions, conditions }: TrustStatement,
   provider: string,
@@ -123,7 +126,7 @@ export function hasNoName(pattern: string): boolean {
 }
 
 function spellsOwner(claim: string, pattern: string): boolean {
-  if (claim === 'email') return /@[^*@]+$/.test(pattern);
+  if (claim === 'email') return /@[^*@]+$/.test(pattern) && !PUBLIC_DOMAIN.test(pattern);
   const literal = pattern.slice(0, pattern.indexOf('*'));
   if (claim === 'sub') return OWNED_SUBJECT.test(literal);
   return PATH_CLAIMS.includes(claim) && /^[^/]+\//.test(literal);

@@ -11,7 +11,7 @@
 //   2. An Allow that names a key or role does not apply to a later one with the same ARN. A Deny does.
 //   3. Only a Federated principal admits a web identity. A Deny for `*` also applies to it.
 //   4. A condition on an unreadable claim or an unknown address is false in an Allow and true in a Deny.
-//   5. An Allow that admits strangers of a shared provider admits no one. Earlier releases stored those.
+//   5. An Allow for a shared provider that names no owner admits no one. Earlier releases stored those.
 
 import { providerName, roleArn, type ProviderRecord, type RoleRecord } from '../../contracts/roles.ts';
 import type { Identity } from '../identity.ts';
@@ -100,7 +100,7 @@ export function mayAssumeRoleWithWebIdentity(role: RoleRecord, request: WebIdent
   return verdict === 'allow';
 }
 
-/** Whether the provider has issued a token for the role with this ARN. Undefined if the token lists no roles. */
+/** Whether a token lists the role with this ARN. Undefined if it has no list of roles. */
 export function listsRole(claims: WebIdentityRequest['claims'], arn: string): boolean | undefined {
   const roles = claims[ROLES_CLAIM];
   if (roles === undefined) return undefined;

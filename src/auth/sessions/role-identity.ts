@@ -40,7 +40,7 @@ export function assumedRecord(
   return record;
 }
 
-/** The role's present limit also applies, so it covers the keys that earlier releases stored without expiry. */
+/** The role's present limit also applies, which covers keys that were stored without an expiry. */
 export function roleKeyExpiryMs(
   { created, expires }: Pick<AccessKeyRecord, 'created' | 'expires'>,
   { maxKeySeconds = ROLE_KEY_SECONDS.default }: RoleRecord,

@@ -144,6 +144,7 @@ describe('trust in a shared provider', () => {
     ['gitlab.com', 'StringLike', 'sub', 'project_path:acme*'],
     ['app.terraform.io', 'StringLike', 'sub', 'organization:*:project:web:*'],
     [GOOGLE, 'StringLike', 'email', '*@example.*'],
+    [GOOGLE, 'StringLike', 'email', '*@gmail.com'],
     [COGNITO, 'ForAnyValue:StringLike', 'amr', 'authenticated'],
   ])('is refused: %s %s %s %j', async (host, operator, claim, value) => {
     const refusal = trusting(host, { [operator]: { [`${host}:${claim}`]: value } });
