@@ -1,116 +1,36 @@
 // Tenants manage their own access keys on nodes with real metadata. A key never has more rights than its user.
 
 import { readFileSync } from 'node:fs';
-import { afterAll, beforeAll, beforeEach, describe, expect, test } from '@jest/globals';
-import '../metadata/real-io.ts';
+import { describe, expect, test } from '@jest/globals';
+import {
+  account,
+  allow,
+  arnOf,
+  ask,
+  attempt,
+  Bucket,
+  cluster,
+  contextOf,
+  create,
+  firstKey,
+  lagging,
+  listed,
+  node,
+  nodeOf,
+  outcome,
+  policyOf,
+  reads,
+  remove,
+  revoke,
+  setBucketPolicy,
+  stored,
+  story,
+  update,
+  useAccount,
+} from './key-bench.ts';
 
-const { Cluster } = await import('./cluster.ts');
-const { ConfiguredCredentials } = await import('../../../src/auth/credentials.ts');
-const { AccessKeyChanges } = await import('../../../src/cluster/access-key-changes.ts');
-const { UserKeys } = await import('../../../src/cluster/user-keys.ts');
-const { accessKeyCipher, startIdentities } = await import('../../../src/host/start/start-identities.ts');
 const { decodeAccessKey, encodeRecord } = await import('../../../src/metadata/records/record-codec.ts');
-const { silentLogger: log } = await import('../../../src/platform/log.ts');
-const { systemRandom: random } = await import('../../../src/platform/random.ts');
-const { Revocations } = await import('../../../src/roles/revocations.ts');
 const { isOperator } = await import('../../../src/service/access/operators.ts');
-const { ServiceBench } = await import('../../support/service-bench.ts');
-
-const clusterKey = Buffer.alloc(32, 1);
-const cluster = new Cluster(1_000_000);
-let account;
-let Bucket;
-let accounts = 0;
-let node;
-let lagging;
-
-async function nodeOf(index, { credentials = [], missingSupport = () => undefined, finalized = true } = {}) {
-  const { metadata, process, objects, multipart, buckets, view } = cluster.nodes[index];
-  const { clock } = process;
-  const keys = metadata.accessKeys;
-  const plan = { config: { credentials }, bus: {}, clusterKey, accessKeys: keys, sessionTables: metadata };
-  const found = await startIdentities(plan, { clock, random, log });
-  const configured = new ConfiguredCredentials(credentials);
-  const common = { keys, cipher: accessKeyCipher(clusterKey), clock, random, log };
-  const userKeys = new UserKeys({
-    ...common,
-    configured,
-    roleTables: metadata,
-    missingSupport,
-    isFinalized: () => finalized,
-  });
-  const isConfigured = (id) => configured.find(id) !== undefined;
-  const revocations = new Revocations({ ...metadata, members: { isFinalized: finalized } }, log);
-  const admin = new AccessKeyChanges({
-    ...common,
-    endRoleSessions: revocations.endRoleSessions,
-    isConfigured,
-    hasEnded: userKeys.hasEnded,
-    roleKeyExpiry: userKeys.roleKeyExpiry,
-  });
-  const everyAccountPrincipals = new Set(
-    credentials.filter((one) => one.everyAccount).map((one) => arnOf(one.accessKeyId)),
-  );
-  const parts = { ...found, userKeys, everyAccountPrincipals, nowMs: () => clock.nowMs() };
-  const bench = new ServiceBench({ ...parts, objects, multipart, buckets, view });
-  return { bench, admin, revocations, parts, metadata, process };
-}
-
-const arnOf = (id) => `arn:aws:iam::${account}:user/${id}`;
-const policyOf = (...Statement) => JSON.stringify({ Version: '2012-10-17', Statement });
-const allow = (Action, Resource = '*') => ({ Effect: 'Allow', Action, Resource });
-
-/** `caller` is the id of a key, or the credential of a session. */
-function contextOf(caller) {
-  const { principalArn = arnOf(caller), sessionToken } = caller;
-  return { requestId: 'r', accountId: account, principalArn, sessionToken, isVerified: true };
-}
-async function ask(caller, operation, parameters = {}, { bench } = node) {
-  const call = { operation, parameters, context: contextOf(caller), signal: new AbortController().signal };
-  return (await bench.table[operation](call)).result;
-}
-const outcome = (answer) =>
-  answer.then(
-    () => 'OK',
-    (error) => error.code ?? error,
-  );
-const attempt = (...call) => outcome(ask(...call));
-const reads = (caller, at) => attempt(caller, 'ListObjectsV2', { Bucket }, at);
-const create = async (caller, at) => (await ask(caller, 'CreateAccessKey', {}, at)).AccessKey.AccessKeyId;
-const remove = (caller, AccessKeyId) => ask(caller, 'DeleteAccessKey', { AccessKeyId });
-const update = (caller, AccessKeyId, Status) => ask(caller, 'UpdateAccessKey', { AccessKeyId, Status });
-const listed = async (caller) =>
-  (await ask(caller, 'ListAccessKeys')).AccessKeyMetadata.map((key) => key.AccessKeyId);
-const firstKey = async (limits = {}) => (await node.admin.create({ account, ...limits })).access_key_id;
-const revoke = (access_key_id, options = {}) => node.admin.revoke({ access_key_id, ...options });
-const stored = () =>
-  node.metadata.accessKeys
-    .ofAccount(account)
-    .map(({ id }) => id)
-    .sort();
-const story = (name, steps) => test(name, () => cluster.run(steps));
-
-function setBucketPolicy(Effect, AWS) {
-  const Policy = policyOf({
-    Effect,
-    Principal: { AWS },
-    Action: 's3:ListBucket',
-    Resource: `arn:aws:s3:::${Bucket}`,
-  });
-  return node.bench.ask('PutBucketPolicy', { Bucket, Policy }, { account });
-}
-
-beforeAll(async () => {
-  await cluster.start();
-  [lagging, node] = [await nodeOf(0), await nodeOf(1)];
-});
-afterAll(() => cluster.close());
-beforeEach(() => {
-  accounts += 1;
-  account = String(500_000_000_000 + accounts);
-  Bucket = `bucket-${accounts}`;
-  return cluster.run(() => node.bench.ask('CreateBucket', { Bucket }, { account }));
-});
 
 story(
   'after a rotation the new key has the grants of the first, and the last deletion leaves no record',
@@ -304,7 +224,7 @@ story('concurrent requests on two nodes create ten keys, which are listed in pag
 });
 
 story('a key with the admin API is neither deleted nor deactivated through IAM', async () => {
-  account = '000000000000';
+  useAccount('000000000000');
   const withActions = (...actions) => firstKey({ policy: policyOf(allow(['iam:*', ...actions])) });
   for (const admin of [await firstKey(), await withActions('predastore:Admin')]) {
     const second = await create(admin);
@@ -350,7 +270,7 @@ describe('a key of the configuration', () => {
 
   story('passes on neither every_account nor the admin API', async () => {
     const foreign = Bucket;
-    account = '000000000000';
+    useAccount('000000000000');
     const at = await configured({ everyAccount: true });
     const powers = async (key) => [
       await attempt(key, 'ListObjectsV2', { Bucket: foreign }, at),
@@ -367,237 +287,6 @@ describe('a key of the configuration', () => {
       'AccessDenied',
       'OK',
     ]);
-  });
-});
-
-describe('a session of a role', () => {
-  const changeRole = (fields) =>
-    node.metadata.roles.change(account, 'staff', (role) => fields && { ...role, ...fields });
-  const revokeSubject = (subject, at = node, provider = 'https://id.test') =>
-    at.revocations.revoke({ web_identity: { provider, subject, account } });
-  /** `more` has further fields of the request. */
-  async function sessionOf(fields, more = {}) {
-    const role = { name: 'staff', id: 'role-1', generation: 0, sessionName: 'same', ...fields };
-    return (await node.parts.sessions.issueSession({ account, role, durationSeconds: 900, ...more }))
-      .credential;
-  }
-  async function chainedBy(credential, durationSeconds = 900) {
-    const { sessionToken, principalArn = arnOf(credential) } = credential;
-    const { sessions, identities } = node.parts;
-    const caller = await (sessionToken
-      ? sessions.identityOf(sessionToken)
-      : identities.identityOf(account, principalArn));
-    return sessionOf({ assumedBy: principalArn }, { caller, durationSeconds, isFinalized: true });
-  }
-  const person = (subject, fields = {}) =>
-    sessionOf({ webIdentity: { provider: 'id.test', providerId: 'p', subject, audience: 'a' }, ...fields });
-
-  beforeEach(() =>
-    cluster.run(async () => {
-      const common = { v: 1, account, created: '' };
-      const provider = { ...common, id: 'p', issuer: 'https://id.test', audiences: ['a'] };
-      await node.metadata.providers.change(account, 'id.test', () => provider);
-      const role = { id: 'role-1', name: 'staff', description: '', trustPolicy: '{}', trustedIds: {} };
-      await changeRole({
-        ...common,
-        ...role,
-        policy: policyOf(allow(['s3:*', 'iam:*'])),
-        maxSessionSeconds: 3600,
-        generation: 0,
-      });
-    }),
-  );
-
-  story("creates keys that outlive it, within its session policy and the role's present policy", async () => {
-    expect(await outcome(create(await person('alice', { policy: policyOf(allow('s3:*')) })))).toBe(
-      'AccessDenied',
-    );
-    const policy = policyOf(allow(['iam:CreateAccessKey', 's3:ListBucket']));
-    const key = await create(await person('alice', { policy }));
-    await cluster.time.sleep(901_000);
-    expect([await reads(key), await attempt(key, 'ListBuckets')]).toEqual(['OK', 'AccessDenied']);
-    await changeRole({ policy: policyOf(allow('iam:*')) });
-    expect(await reads(key)).toBe('AccessDenied');
-  });
-
-  story('creates keys only if the role names the action, whatever the session policy names', async () => {
-    const policy = policyOf(allow('iam:CreateAccessKey'));
-    const outcomes = [];
-    for (const statement of [
-      allow('*'),
-      { Effect: 'Allow', NotAction: 's3:DeleteBucket', Resource: '*' },
-      allow(['*', 'iam:CreateAccessKey']),
-    ]) {
-      await changeRole({ policy: policyOf(statement) });
-      outcomes.push(await outcome(create(await person('alice', { policy }))));
-    }
-    expect(outcomes).toEqual(['AccessDenied', 'AccessDenied', 'OK']);
-  });
-
-  story('creates keys that create no keys, and that can delete themselves', async () => {
-    const key = await create(await person('alice'));
-    await expect(create(key)).rejects.toThrow('cannot create keys');
-    await remove(key, key);
-    expect(stored()).toEqual([]);
-  });
-
-  story("creates keys that expire after the role's limit, which a later limit only shortens", async () => {
-    const lifetimeMs = ({ AccessKey }) => Date.parse(AccessKey.Expiration) - Date.parse(AccessKey.CreateDate);
-    const session = await person('alice');
-    const long = await ask(session, 'CreateAccessKey');
-    await changeRole({ maxKeySeconds: 5 });
-    const short = await ask(session, 'CreateAccessKey');
-    expect([long, short].map(lifetimeMs)).toEqual([30 * 86_400_000, 5_000]);
-    await changeRole({ maxKeySeconds: 10 });
-    const both = () => Promise.all([long, short].map(({ AccessKey }) => reads(AccessKey.AccessKeyId)));
-    await cluster.time.sleep(5_000);
-    expect(await both()).toEqual(['OK', 'AccessDenied']);
-    await cluster.time.sleep(5_000);
-    expect([await both(), await listed(session)]).toEqual([['AccessDenied', 'AccessDenied'], []]);
-    const next = await create(session);
-    expect(stored()).toEqual([next]);
-  });
-
-  story('has keys of an earlier release, which expire 30 days after their creation', async () => {
-    const key = await create(await person('alice'));
-    const endMs = node.parts.nowMs() + 5_000;
-    await node.metadata.accessKeys.change(key, ({ expires: _expires, ...record }) => ({
-      ...record,
-      created: new Date(endMs - 30 * 86_400_000).toISOString(),
-    }));
-    const { keys } = await node.admin.list({ access_key_id: key });
-    expect([await reads(key), keys[0].expires]).toEqual(['OK', new Date(endMs).toISOString()]);
-    await cluster.time.sleep(5_000);
-    expect(await reads(key)).toBe('AccessDenied');
-  });
-
-  story('gives its issue time to its keys; before finalize they have that of their creation', async () => {
-    const unfinalized = await nodeOf(1, { finalized: false });
-    const denyOlder = () => {
-      const Condition = {
-        DateLessThan: { 'aws:TokenIssueTime': new Date(node.parts.nowMs()).toISOString() },
-      };
-      const deny = { ...allow('s3:*'), Effect: 'Deny', Condition };
-      return changeRole({ policy: policyOf(allow(['s3:*', 'iam:*']), deny) });
-    };
-    const session = await person('alice');
-    await cluster.time.sleep(1_000);
-    await denyOlder();
-    const [key, early] = [await create(session), await create(session, unfinalized)];
-    expect(node.metadata.accessKeys.get(early).derived).not.toHaveProperty('issuedMs');
-    expect([await reads(key), await reads(await create(await person('alice')))]).toEqual([
-      'AccessDenied',
-      'OK',
-    ]);
-    await cluster.time.sleep(1_000);
-    await denyOlder();
-    expect(await reads(early)).toBe('AccessDenied');
-  });
-
-  story('sees only the keys of its person, whatever its name is', async () => {
-    const [one, other] = [arnOf(await firstKey()), arnOf(await firstKey())];
-    for (const [own, foreign] of [
-      [() => person('alice'), await person('bob')],
-      [() => sessionOf({ assumedBy: one }), await sessionOf({ assumedBy: other })],
-    ]) {
-      const key = await create(await own());
-      expect([await listed(await own()), await listed(foreign)]).toEqual([[key], []]);
-      expect(await outcome(remove(foreign, key))).toBe('NoSuchEntity');
-    }
-  });
-
-  for (const [what, end] of Object.entries({
-    'the role is deleted': () => changeRole(undefined),
-    "the role's sessions are revoked": () => changeRole({ generation: 1 }),
-    'the provider is removed': () => node.metadata.providers.change(account, 'id.test', () => undefined),
-    'the session is revoked': (session) => node.revocations.revoke({ access_key_id: session.accessKeyId }),
-    'the subject is revoked': () => revokeSubject('alice'),
-  })) {
-    story(`loses its keys when ${what}`, async () => {
-      const session = await person('alice');
-      const key = await create(session);
-      expect(await reads(key)).toBe('OK');
-      await end(session);
-      expect(await reads(key)).toBe('AccessDenied');
-    });
-  }
-
-  story(
-    'ends with its subject, as do the chains that it and its keys began, but no later session',
-    async () => {
-      const [alice, bob] = [await person('alice'), await person('bob')];
-      const [key, ofBob] = [await create(alice), await create(bob)];
-      const held = [alice, key, await chainedBy(await chainedBy(alice)), await chainedBy(key)];
-      const others = [bob, ofBob, await chainedBy(bob)];
-      const outcomes = async (callers) => [
-        ...new Set(await Promise.all(callers.map((one) => reads(one, lagging)))),
-      ];
-      expect(await outcomes(held)).toEqual(['OK']);
-      expect(await revokeSubject('alice')).toMatchObject({ revoked_keys: 1 });
-      const again = await person('alice');
-      const later = [again, await chainedBy(again)];
-      expect([await outcomes(held), await outcomes([...others, ...later])]).toEqual([
-        ['AccessDenied'],
-        ['OK'],
-      ]);
-      await revokeSubject('alice');
-      expect(await outcomes(later)).toEqual(['AccessDenied']);
-    },
-  );
-
-  story('continues if its subject is revoked before finalize or at an unknown provider', async () => {
-    const alice = await person('alice');
-    await expect(revokeSubject('alice', await nodeOf(1, { finalized: false }))).rejects.toThrow('finalize');
-    await expect(revokeSubject('alice', node, 'https://other.test')).rejects.toThrow('no provider');
-    expect(await reads(alice)).toBe('OK');
-  });
-
-  story('ends with the key that began its chain, even through a key that was deleted', async () => {
-    const [stolen, other] = [await firstKey(), await firstKey()];
-    const between = await create(stolen);
-    const sessions = [await chainedBy(await chainedBy(between)), await chainedBy(other)];
-    await remove(between, between);
-    expect(await reads(sessions[0])).toBe('OK');
-    await revoke(stolen);
-    expect([await reads(sessions[0]), await reads(sessions[1])]).toEqual(['AccessDenied', 'OK']);
-  });
-
-  story('expires with the session or key that obtained it', async () => {
-    const expires = new Date(node.parts.nowMs() + 5_000).toISOString();
-    const callers = [
-      await sessionOf({}, { durationSeconds: 5 }),
-      await firstKey({ expires }),
-      await firstKey(),
-    ];
-    const sessions = await Promise.all(callers.map(async (caller) => chainedBy(await chainedBy(caller))));
-    await cluster.time.sleep(5_000);
-    expect(await Promise.all(sessions.map((one) => reads(one)))).toEqual([
-      'ExpiredToken',
-      'ExpiredToken',
-      'OK',
-    ]);
-  });
-
-  story('creates no key if the key of a role assumed it', async () => {
-    const session = await sessionOf({ assumedBy: arnOf(await create(await person('alice'))) });
-    expect(await outcome(create(session))).toBe('AccessDenied');
-  });
-
-  story('has no key after the key that assumed the role has expired', async () => {
-    const expires = new Date(node.parts.nowMs() + 5_000).toISOString();
-    const session = await sessionOf({ assumedBy: arnOf(await firstKey({ expires })) });
-    const key = await create(session);
-    expect(await reads(key)).toBe('OK');
-    await cluster.time.sleep(5_000);
-    expect([await reads(key), await outcome(create(session))]).toEqual(['AccessDenied', 'AccessDenied']);
-  });
-
-  story('loses its keys, and creates no more, when the key that assumed the role is revoked', async () => {
-    const stolen = await firstKey();
-    const session = await sessionOf({ assumedBy: arnOf(stolen) });
-    const key = await create(session);
-    expect((await revoke(stolen)).also_revoked).toEqual([key]);
-    expect(await outcome(create(session))).toBe('AccessDenied');
   });
 });
 

@@ -1,0 +1,255 @@
+// The keys and sessions that the session of a role obtains expire, and end with their subject or user.
+
+import { beforeEach, describe, expect } from '@jest/globals';
+import {
+  account,
+  allow,
+  arnOf,
+  ask,
+  attempt,
+  cluster,
+  create,
+  firstKey,
+  lagging,
+  listed,
+  node,
+  nodeOf,
+  outcome,
+  policyOf,
+  reads,
+  remove,
+  revoke,
+  stored,
+  story,
+} from './key-bench.ts';
+
+describe('a session of a role', () => {
+  const changeRole = (fields) =>
+    node.metadata.roles.change(account, 'staff', (role) => fields && { ...role, ...fields });
+  const revokeSubject = (subject, at = node, provider = 'https://id.test') =>
+    at.revocations.revoke({ web_identity: { provider, subject, account } });
+  /** `more` has further fields of the request. */
+  async function sessionOf(fields, more = {}) {
+    const role = { name: 'staff', id: 'role-1', generation: 0, sessionName: 'same', ...fields };
+    return (await node.parts.sessions.issueSession({ account, role, durationSeconds: 900, ...more }))
+      .credential;
+  }
+  async function chainedBy(credential, durationSeconds = 900) {
+    const { sessionToken, principalArn = arnOf(credential) } = credential;
+    const { sessions, identities } = node.parts;
+    const caller = await (sessionToken
+      ? sessions.identityOf(sessionToken)
+      : identities.identityOf(account, principalArn));
+    return sessionOf({ assumedBy: principalArn }, { caller, durationSeconds, isFinalized: true });
+  }
+  const person = (subject, fields = {}) =>
+    sessionOf({ webIdentity: { provider: 'id.test', providerId: 'p', subject, audience: 'a' }, ...fields });
+
+  beforeEach(() =>
+    cluster.run(async () => {
+      const common = { v: 1, account, created: '' };
+      const provider = { ...common, id: 'p', issuer: 'https://id.test', audiences: ['a'] };
+      await node.metadata.providers.change(account, 'id.test', () => provider);
+      const role = { id: 'role-1', name: 'staff', description: '', trustPolicy: '{}', trustedIds: {} };
+      await changeRole({
+        ...common,
+        ...role,
+        policy: policyOf(allow(['s3:*', 'iam:*'])),
+        maxSessionSeconds: 3600,
+        generation: 0,
+      });
+    }),
+  );
+
+  story("creates keys that outlive it, within its session policy and the role's present policy", async () => {
+    expect(await outcome(create(await person('alice', { policy: policyOf(allow('s3:*')) })))).toBe(
+      'AccessDenied',
+    );
+    const policy = policyOf(allow(['iam:CreateAccessKey', 's3:ListBucket']));
+    const key = await create(await person('alice', { policy }));
+    await cluster.time.sleep(901_000);
+    expect([await reads(key), await attempt(key, 'ListBuckets')]).toEqual(['OK', 'AccessDenied']);
+    await changeRole({ policy: policyOf(allow('iam:*')) });
+    expect(await reads(key)).toBe('AccessDenied');
+  });
+
+  story('creates keys only if the role names the action, whatever the session policy names', async () => {
+    const policy = policyOf(allow('iam:CreateAccessKey'));
+    const outcomes = [];
+    for (const statement of [
+      allow('*'),
+      { Effect: 'Allow', NotAction: 's3:DeleteBucket', Resource: '*' },
+      allow(['*', 'iam:CreateAccessKey']),
+    ]) {
+      await changeRole({ policy: policyOf(statement) });
+      outcomes.push(await outcome(create(await person('alice', { policy }))));
+    }
+    expect(outcomes).toEqual(['AccessDenied', 'AccessDenied', 'OK']);
+  });
+
+  story('creates keys that create no keys, and that can delete themselves', async () => {
+    const key = await create(await person('alice'));
+    await expect(create(key)).rejects.toThrow('cannot create keys');
+    await remove(key, key);
+    expect(stored()).toEqual([]);
+  });
+
+  story("creates keys that expire after the role's limit, which a later limit only shortens", async () => {
+    const lifetimeMs = ({ AccessKey }) => Date.parse(AccessKey.Expiration) - Date.parse(AccessKey.CreateDate);
+    const session = await person('alice');
+    const long = await ask(session, 'CreateAccessKey');
+    await changeRole({ maxKeySeconds: 5 });
+    const short = await ask(session, 'CreateAccessKey');
+    expect([long, short].map(lifetimeMs)).toEqual([30 * 86_400_000, 5_000]);
+    await changeRole({ maxKeySeconds: 10 });
+    const both = () => Promise.all([long, short].map(({ AccessKey }) => reads(AccessKey.AccessKeyId)));
+    await cluster.time.sleep(5_000);
+    expect(await both()).toEqual(['OK', 'AccessDenied']);
+    await cluster.time.sleep(5_000);
+    expect([await both(), await listed(session)]).toEqual([['AccessDenied', 'AccessDenied'], []]);
+    const next = await create(session);
+    expect(stored()).toEqual([next]);
+  });
+
+  story('has keys of an earlier release, which expire 30 days after their creation', async () => {
+    const key = await create(await person('alice'));
+    const endMs = node.parts.nowMs() + 5_000;
+    await node.metadata.accessKeys.change(key, ({ expires: _expires, ...record }) => ({
+      ...record,
+      created: new Date(endMs - 30 * 86_400_000).toISOString(),
+    }));
+    const { keys } = await node.admin.list({ access_key_id: key });
+    expect([await reads(key), keys[0].expires]).toEqual(['OK', new Date(endMs).toISOString()]);
+    await cluster.time.sleep(5_000);
+    expect(await reads(key)).toBe('AccessDenied');
+  });
+
+  story('gives its issue time to its keys; before finalize they have that of their creation', async () => {
+    const unfinalized = await nodeOf(1, { finalized: false });
+    const denyOlder = () => {
+      const Condition = {
+        DateLessThan: { 'aws:TokenIssueTime': new Date(node.parts.nowMs()).toISOString() },
+      };
+      const deny = { ...allow('s3:*'), Effect: 'Deny', Condition };
+      return changeRole({ policy: policyOf(allow(['s3:*', 'iam:*']), deny) });
+    };
+    const session = await person('alice');
+    await cluster.time.sleep(1_000);
+    await denyOlder();
+    const [key, early] = [await create(session), await create(session, unfinalized)];
+    expect(node.metadata.accessKeys.get(early).derived).not.toHaveProperty('issuedMs');
+    expect([await reads(key), await reads(await create(await person('alice')))]).toEqual([
+      'AccessDenied',
+      'OK',
+    ]);
+    await cluster.time.sleep(1_000);
+    await denyOlder();
+    expect(await reads(early)).toBe('AccessDenied');
+  });
+
+  story('sees only the keys of its person, whatever its name is', async () => {
+    const [one, other] = [arnOf(await firstKey()), arnOf(await firstKey())];
+    for (const [own, foreign] of [
+      [() => person('alice'), await person('bob')],
+      [() => sessionOf({ assumedBy: one }), await sessionOf({ assumedBy: other })],
+    ]) {
+      const key = await create(await own());
+      expect([await listed(await own()), await listed(foreign)]).toEqual([[key], []]);
+      expect(await outcome(remove(foreign, key))).toBe('NoSuchEntity');
+    }
+  });
+
+  for (const [what, end] of Object.entries({
+    'the role is deleted': () => changeRole(undefined),
+    "the role's sessions are revoked": () => changeRole({ generation: 1 }),
+    'the provider is removed': () => node.metadata.providers.change(account, 'id.test', () => undefined),
+    'the session is revoked': (session) => node.revocations.revoke({ access_key_id: session.accessKeyId }),
+    'the subject is revoked': () => revokeSubject('alice'),
+  })) {
+    story(`loses its keys when ${what}`, async () => {
+      const session = await person('alice');
+      const key = await create(session);
+      expect(await reads(key)).toBe('OK');
+      await end(session);
+      expect(await reads(key)).toBe('AccessDenied');
+    });
+  }
+
+  story(
+    'ends with its subject, as do the chains that it and its keys began, but no later session',
+    async () => {
+      const [alice, bob] = [await person('alice'), await person('bob')];
+      const [key, ofBob] = [await create(alice), await create(bob)];
+      const held = [alice, key, await chainedBy(await chainedBy(alice)), await chainedBy(key)];
+      const others = [bob, ofBob, await chainedBy(bob)];
+      const outcomes = async (callers) => [
+        ...new Set(await Promise.all(callers.map((one) => reads(one, lagging)))),
+      ];
+      expect(await outcomes(held)).toEqual(['OK']);
+      expect(await revokeSubject('alice')).toMatchObject({ revoked_keys: 1 });
+      const again = await person('alice');
+      const later = [again, await chainedBy(again)];
+      expect([await outcomes(held), await outcomes([...others, ...later])]).toEqual([
+        ['AccessDenied'],
+        ['OK'],
+      ]);
+      await revokeSubject('alice');
+      expect(await outcomes(later)).toEqual(['AccessDenied']);
+    },
+  );
+
+  story('continues if its subject is revoked before finalize or at an unknown provider', async () => {
+    const alice = await person('alice');
+    await expect(revokeSubject('alice', await nodeOf(1, { finalized: false }))).rejects.toThrow('finalize');
+    await expect(revokeSubject('alice', node, 'https://other.test')).rejects.toThrow('no provider');
+    expect(await reads(alice)).toBe('OK');
+  });
+
+  story('ends with the key that began its chain, even through a key that was deleted', async () => {
+    const [stolen, other] = [await firstKey(), await firstKey()];
+    const between = await create(stolen);
+    const sessions = [await chainedBy(await chainedBy(between)), await chainedBy(other)];
+    await remove(between, between);
+    expect(await reads(sessions[0])).toBe('OK');
+    await revoke(stolen);
+    expect([await reads(sessions[0]), await reads(sessions[1])]).toEqual(['AccessDenied', 'OK']);
+  });
+
+  story('expires with the session or key that obtained it', async () => {
+    const expires = new Date(node.parts.nowMs() + 5_000).toISOString();
+    const callers = [
+      await sessionOf({}, { durationSeconds: 5 }),
+      await firstKey({ expires }),
+      await firstKey(),
+    ];
+    const sessions = await Promise.all(callers.map(async (caller) => chainedBy(await chainedBy(caller))));
+    await cluster.time.sleep(5_000);
+    expect(await Promise.all(sessions.map((one) => reads(one)))).toEqual([
+      'ExpiredToken',
+      'ExpiredToken',
+      'OK',
+    ]);
+  });
+
+  story('creates no key if the key of a role assumed it', async () => {
+    const session = await sessionOf({ assumedBy: arnOf(await create(await person('alice'))) });
+    expect(await outcome(create(session))).toBe('AccessDenied');
+  });
+
+  story('has no key after the key that assumed the role has expired', async () => {
+    const expires = new Date(node.parts.nowMs() + 5_000).toISOString();
+    const session = await sessionOf({ assumedBy: arnOf(await firstKey({ expires })) });
+    const key = await create(session);
+    expect(await reads(key)).toBe('OK');
+    await cluster.time.sleep(5_000);
+    expect([await reads(key), await outcome(create(session))]).toEqual(['AccessDenied', 'AccessDenied']);
+  });
+
+  story('loses its keys, and creates no more, when the key that assumed the role is revoked', async () => {
+    const stolen = await firstKey();
+    const session = await sessionOf({ assumedBy: arnOf(stolen) });
+    const key = await create(session);
+    expect((await revoke(stolen)).also_revoked).toEqual([key]);
+    expect(await outcome(create(session))).toBe('AccessDenied');
+  });
+});
