@@ -6,6 +6,8 @@ import * as sdk from '@aws-sdk/client-s3';
 export const PLAIN = 'plain';
 const VERSIONED = 'versioned';
 const SIZES = [100, 5_000, 70_000, 300_000];
+/** A connection for each of a thousand objects would time out in the handshake on a busy machine. */
+const READERS = 64;
 const PART_BYTES = 5 * 1024 * 1024;
 
 /** What a GET has to return. */
@@ -71,11 +73,16 @@ export class Ledger {
 
   /** Reads everything, and returns what differs. */
   async check(s3): Promise<Finding[]> {
-    const findings = [...this.#entries.values()].map(async (entry) => {
-      const outcome = await outcomeOf(s3, entry);
-      return outcome === undefined ? [] : [{ ...entry.at, outcome }];
-    });
-    return (await Promise.all(findings)).flat();
+    const findings: Finding[] = [];
+    const entries = [...this.#entries.values()].values();
+    const read = async () => {
+      for (const entry of entries) {
+        const outcome = await outcomeOf(s3, entry);
+        if (outcome !== undefined) findings.push({ ...entry.at, outcome });
+      }
+    };
+    await Promise.all(Array.from({ length: READERS }, read));
+    return findings;
   }
 
   async #uploadInParts(s3): Promise<void> {
