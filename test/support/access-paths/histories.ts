@@ -12,9 +12,10 @@ export const FOLDERS = ['a/', 'b/'];
 export const CALLERS = ['key', 'session', 'stranger', 'anonymous'];
 const KEYS = ['a/name-1', 'a/name-2', 'b/name-3'];
 
+/** Only the wildcard closes both kinds of listing, so it is drawn more often. */
 const READS = [
   ...['s3:GetObject', 's3:GetObjectVersion', 's3:GetObjectTagging', 's3:GetObject*'],
-  ...['s3:ListBucket', 's3:ListBucketVersions', 's3:ListBucket*'],
+  ...['s3:ListBucket', 's3:ListBucketVersions', 's3:ListBucket*', 's3:ListBucket*', 's3:ListBucket*'],
 ];
 const DECLARED = Object.values(operations).flatMap(({ action }) => (action?.startsWith('s3:') ? action : []));
 const EVERYTHING = ['s3:*', 's3:Snapshot*'];

@@ -218,7 +218,8 @@ function diff(attempt, { call, world: { bucket: BucketName, snapshot } }) {
  *   - `ifCurrent`: those that these requests would reveal if every object of the history were still current.
  *   - `snapshot`: `direct`, and those that the same requests reveal in the snapshot.
  *   - `HTTP`: those that `run` returns.
- * `live` paths need the bucket. Other accounts try those `forOutsiders` more often. `operations` are those that the path covers.
+ * `live` paths need the bucket. A check samples the paths, except those that are cheap. Other accounts try
+ * those `forOutsiders` more often. `operations` are those that the path covers.
  */
 export const PATHS = {
   NATS: { within: 'HTTP', live: true, run: nats },
@@ -249,14 +250,21 @@ export const PATHS = {
   fork: { within: 'snapshot', operations: ['ForkBucket'], run: fork },
   restore: { within: 'snapshot', operations: ['RestoreSnapshot'], run: dryRestore },
   watch: { within: 'ifCurrent', live: true, run: watch },
-  events: { within: 'ifCurrent', live: true, run: events },
+  events: { isCheap: true, within: 'ifCurrent', live: true, run: events },
   webhook: {
+    isCheap: true,
     within: 'ifCurrent',
     live: true,
     operations: ['PutBucketNotificationConfiguration'],
     run: webhook,
   },
-  replication: { within: 'ifCurrent', live: true, operations: ['PutBucketReplication'], run: replication },
+  replication: {
+    isCheap: true,
+    within: 'ifCurrent',
+    live: true,
+    operations: ['PutBucketReplication'],
+    run: replication,
+  },
   website: { within: 'direct', forOutsiders: true, live: true, operations: ['ResolveWebsite'], run: website },
 };
 

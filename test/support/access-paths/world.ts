@@ -331,9 +331,9 @@ export class World {
 
   async #checkPaths(caller, { direct, inSnapshot, ifCurrent }) {
     const bounds = { direct: [direct], ifCurrent: [ifCurrent], snapshot: [direct, inSnapshot] };
-    for (const [path, { within, live, forOutsiders, run }] of Object.entries(PATHS)) {
+    for (const [path, { within, live, isCheap, forOutsiders, run }] of Object.entries(PATHS)) {
       const likelihood = OUTSIDERS.includes(caller.name) && !forOutsiders ? 0.15 : 0.5;
-      if (!caller.chance.chance(likelihood) || (live && this.#isDeleted)) continue;
+      if (!(isCheap || caller.chance.chance(likelihood)) || (live && this.#isDeleted)) continue;
       const attempt = new Attempt();
       const ownBound = await run(attempt, caller);
       this.#record(path, attempt);
