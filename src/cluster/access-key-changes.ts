@@ -203,6 +203,7 @@ function describeInList(record: AccessKeyRecord): Description {
 function summarize(record: AccessKeyRecord): Description {
   const { id, account, name, created, expires = '', policy, status, derived } = record;
   const own = { access_key_id: id, account, name, created, expires, limited: policy !== undefined };
+  if (record.iam !== undefined) return { ...own, is_user: true };
   return { ...own, ...(status && { status }), ...(derived && originOf(account, derived)) };
 }
 

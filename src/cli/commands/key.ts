@@ -190,6 +190,7 @@ function describe(key: Omit<Key, 'policy'>): string {
   const person = subject === undefined ? '' : ` (subject ${JSON.stringify(subject)})`;
   return [
     `account ${account}`,
+    ...(key.is_user === true ? ['a user from IAM'] : []),
     ...(status === undefined ? [] : [STATUS_TEXTS[status]]),
     ...(user === undefined ? describeLimits(key) : [`created by ${creator}`, `acts as ${user}${person}`]),
     ...(user !== undefined && key.expires !== '' ? [`ends ${key.expires}`] : []),

@@ -36,7 +36,13 @@ async function keyTable(session: Session, reload: () => void): Promise<Child> {
   const names = ['Name', 'Key', 'Account', 'Permissions', 'Expires', ''];
   const rows = keys.map((key): readonly Child[] => [
     key.name === '' ? '–' : key.name,
-    h('div', {}, h('code', {}, key.access_key_id), key.status && h('small', {}, STATUS_TEXTS[key.status])),
+    h(
+      'div',
+      {},
+      h('code', {}, key.access_key_id),
+      key.status && h('small', {}, STATUS_TEXTS[key.status]),
+      key.is_user === true ? h('small', {}, 'a user from IAM') : undefined,
+    ),
     key.account,
     permissionsOf(key),
     key.expires === '' ? 'never' : dayText(key.expires),

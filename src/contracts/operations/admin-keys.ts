@@ -39,6 +39,7 @@ const accessKey = {
     ['inactive', 'deleted', 'ended'],
     "Absent: active. `deleted`: it still holds the policy and expiry of its user's other keys. `ended`: its user or role is gone, the role's sessions were revoked, or it is of a role and has expired.",
   ).optional(),
+  is_user: flag('This is no key, but the user `name` that a tenant created with CreateUser.').optional(),
   created_by: text(128, 'For a key that a tenant created: the key or session that did.').optional(),
   user: text(
     512,

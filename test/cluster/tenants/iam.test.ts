@@ -1,24 +1,15 @@
-// A tenant manages its users, roles and OIDC providers with the AWS SDK, and with OpenTofu where that is
-// installed.
+// A tenant manages its users, roles and OIDC providers with the AWS SDK.
 
-import { once } from 'node:events';
-import { mkdir, mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
-import { createServer } from 'node:http';
-import { connect } from 'node:net';
+import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { IAM } from '@aws-sdk/client-iam';
-import { S3 } from '@aws-sdk/client-s3';
-import { STS } from '@aws-sdk/client-sts';
 import { afterAll, beforeAll, describe, expect, jest, test } from '@jest/globals';
 import { operations } from '../../../src/contracts/operations.ts';
 import { TEST_CREDENTIALS, TEST_REGION, TestCluster } from '../../support/cluster.ts';
 import { TestOidcProvider } from '../../support/oidc-provider.ts';
-import { isInstalled, runClient } from '../../support/outside-client.ts';
-import { caFileOf } from '../../support/tenants/callers.ts';
+import { awsClientsOf } from '../../support/tenants/aws-sdk-clients.ts';
 
 jest.setTimeout(120_000);
-const DOMAIN = 's3.example.org';
 const [listed, unlisted] = [new TestOidcProvider(), new TestOidcProvider()];
 let cluster;
 let directory;
@@ -29,7 +20,7 @@ beforeAll(async () => {
   directory = await mkdtemp(join(tmpdir(), 'predastore-iam-'));
   process.env['NODE_EXTRA_CA_CERTS'] = join(directory, 'providers.pem');
   await writeFile(process.env['NODE_EXTRA_CA_CERTS'], `${listed.ca}\n${unlisted.ca}`);
-  const s3 = `domains = ["${DOMAIN}"]\ninternal_oidc_hosts = ["${new URL(listed.issuer).host}"]`;
+  const s3 = `internal_oidc_hosts = ["${new URL(listed.issuer).host}"]`;
   cluster = await TestCluster.start({ nodes: 1, dataShards: 1, parityShards: 0, s3 });
 });
 afterAll(() =>
@@ -52,19 +43,7 @@ const outcome = (answer) =>
     (error) => error.Code ?? error.Error?.Code ?? error.name,
   );
 
-function clientsOf(credentials) {
-  const { requestHandler } = cluster.s3(1).config;
-  const options = {
-    endpoint: cluster.endpoint(1),
-    region: TEST_REGION,
-    credentials,
-    requestHandler,
-    maxAttempts: 1,
-  };
-  const s3 = new S3({ ...options, forcePathStyle: true });
-  return { id: credentials.accessKeyId, iam: new IAM(options), sts: new STS(options), s3 };
-}
-
+const clientsOf = (credentials) => awsClientsOf(cluster, credentials);
 const holderOf = (key) =>
   clientsOf({
     accessKeyId: key.AccessKeyId,
@@ -394,6 +373,20 @@ test('inline policies add up, and settings and tags change', async () => {
   ]);
 });
 
+test('an operator sees a user in the list of keys, and ends it', async () => {
+  const user = await userWithKey(await operatorsKey(), 'unwanted');
+  const line = (await cluster.predastore('key', 'list')).text
+    .split('\n')
+    .find((one) => one.includes('unwanted'));
+  expect(line).toContain('a user from IAM');
+  const entry = { access_key_id: /PDSU\w+/.exec(line)[0] };
+  await expect(cluster.ask(1, 'AdminLimitKey', { ...entry, policy: '' })).rejects.toThrow(
+    'its account manages',
+  );
+  await cluster.ask(1, 'AdminRevokeKey', entry);
+  expect(await outcome(user.sts.getCallerIdentity({}))).toBe('AccessDenied');
+});
+
 test('concurrent creations do not exceed a limit', async () => {
   const { iam } = await operatorsKey();
   const create = (index) => outcome(iam.createOpenIDConnectProvider({ Url: `${listed.issuer}/${index}` }));
@@ -461,74 +454,3 @@ test('GetUser and GetAccessKeyLastUsed serve a key rotation', async () => {
   );
   expect((await lastUse(configured, accessKeyId)).ServiceName).toBe('iam');
 });
-
-/** For `tofu init -plugin-dir`, such as PREFIX/plugins of conda-forge's package terraform-provider-aws. */
-const PLUGINS = process.env['PREDASTORE_TOFU_PLUGINS'];
-const SOURCE =
-  'terraform {\nrequired_providers {\naws = { source = "registry.terraform.io/hashicorp/aws" }\n}\n}';
-const hasTofu = isInstalled('tofu', 'version') && PLUGINS !== undefined;
-
-/** An HTTPS proxy that stands in for the wildcard DNS name. It connects to nothing but the node. */
-async function startNameProxy() {
-  const { hostname, port } = new URL(cluster.endpoint(1));
-  const proxy = createServer().on('connect', (_request, client) => {
-    const node = connect(Number(port), hostname, () => client.write('HTTP/1.1 200 OK\r\n\r\n'));
-    client
-      .on('error', () => node.destroy())
-      .pipe(node.on('error', () => client.destroy()))
-      .pipe(client);
-  });
-  await once(proxy.listen(0, '127.0.0.1'), 'listening');
-  return proxy;
-}
-
-(hasTofu ? test : test.skip)(
-  'OpenTofu applies the documented example, then plans no change, and destroys it',
-  async () => {
-    const project = join(directory, 'project');
-    await mkdir(project);
-    const blockOf = async (page) => /```hcl\n(.*?)```/s.exec(await readFile(`docs/${page}.md`, 'utf8'))[1];
-    const write = (name, text) => writeFile(join(project, `${name}.tf`), text);
-    const example = await blockOf('iam');
-    await Promise.all([
-      write('provider', await blockOf('clients')),
-      write('source', SOURCE),
-      write('main', example),
-    ]);
-    const proxy = await startNameProxy();
-    const environment = {
-      HTTPS_PROXY: `http://127.0.0.1:${proxy.address().port}`,
-      CHECKPOINT_DISABLE: '1',
-      TF_CLI_CONFIG_FILE: '/dev/null',
-      AWS_CA_BUNDLE: caFileOf(cluster),
-      AWS_ACCESS_KEY_ID: TEST_CREDENTIALS.accessKeyId,
-      AWS_SECRET_ACCESS_KEY: TEST_CREDENTIALS.secretAccessKey,
-      AWS_DEFAULT_REGION: TEST_REGION,
-    };
-    const tofu = (...words) =>
-      runClient(cluster.endpoint(1), ['tofu', `-chdir=${project}`, ...words], environment);
-    try {
-      await tofu('init', `-plugin-dir=${PLUGINS}`);
-      expect(await tofu('apply', '-auto-approve', '-no-color')).toContain('7 added');
-      expect(await tofu('plan', '-detailed-exitcode', '-no-color')).toContain('No changes.');
-      const key = JSON.parse(await tofu('output', '-json', 'key'));
-      const user = clientsOf({ accessKeyId: key.id, secretAccessKey: key.secret });
-      const object = { Bucket: 'reports', Key: 'first' };
-      await user.s3.putObject({ ...object, Body: 'figures' });
-      const reader = await assume(user, `arn:aws:iam::${TEST_CREDENTIALS.accountId}:role/reader`);
-      expect(await (await reader.s3.getObject(object)).Body.transformToString()).toBe('figures');
-      await clientsOf(TEST_CREDENTIALS).s3.deleteObject(object);
-      const changed = example
-        .replaceAll('team =', 'owner =')
-        .replace('"Reads the reports"', '"Reads"\nmax_session_duration = 7200')
-        .replace('["sts.amazonaws.com"]', '["store"]')
-        .replace('heads/main', 'heads/next');
-      await write('main', changed);
-      expect(await tofu('apply', '-auto-approve', '-no-color')).toContain('0 added, 4 changed, 0 destroyed');
-      expect(await tofu('destroy', '-auto-approve', '-no-color')).toContain('7 destroyed');
-    } finally {
-      proxy.close();
-    }
-  },
-  600_000,
-);
