@@ -1,4 +1,4 @@
-// A snapshot gives no caller more than the owner intended, whichever operation uses it and whatever is deleted.
+// A snapshot gives no caller more than the owner intended, in any operation and after any deletion.
 
 import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, jest, test } from '@jest/globals';
