@@ -20,7 +20,6 @@ import {
 } from '../contracts/roles.ts';
 import type { S3Error } from '../contracts/s3-errors.ts';
 import { SESSION_ID, SESSION_ID_PREFIX } from '../contracts/sessions.ts';
-import type { AccessKeyTable } from '../metadata/metadata-store.ts';
 import type { Logger } from '../platform/log.ts';
 import { invalidRequest } from '../service/handler.ts';
 
@@ -34,7 +33,7 @@ interface Tables {
   readonly roles: Pick<RoleTable, 'list'>;
   readonly providers: Pick<ProviderTable, 'list' | 'catchUp'>;
   readonly revokedSessions: Pick<RevokedSessionTable, 'add' | 'addHolder'>;
-  readonly accessKeys: AccessKeyTable;
+  readonly accessKeys: Parameters<typeof revokeDescendants>[0];
   readonly members: { readonly isFinalized: boolean };
 }
 
