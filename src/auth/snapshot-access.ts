@@ -159,13 +159,12 @@ function wildcardRefusal(request: SnapshotRequest): Refusal | undefined {
   if (typeof access.policy === 'object' && names(access.policy)) return undefined;
   if (identity?.some((policy) => policy.boundary !== 'session' && names(policy)) === true) return undefined;
   // A session policy or an endpoint policy that names the action lifts only its own limits.
-  const others = identity?.filter((policy) => !names(policy));
   const scope = { prefix: `${resource}/`, values, varies: isOfObject };
   const ofObjects = withPolicies(
     {
       ...request,
       resource,
-      identity: others?.length === 0 && identity?.length !== 0 ? undefined : others,
+      identity: identity && without(identity, names),
       endpoint: endpoint && names(endpoint.policy) ? undefined : endpoint,
     },
     // A grant of deletions on the bucket's own ARN is enough. A Deny for any of its keys counts.
@@ -181,6 +180,15 @@ function wildcardRefusal(request: SnapshotRequest): Refusal | undefined {
     ...request,
     reason: `because the caller may not delete objects, and no policy names ${action}`,
   };
+}
+
+/** Undefined, which means no limits, if that removes the last policy. */
+function without(
+  policies: readonly Policy[],
+  isLifted: (policy: Policy) => boolean,
+): readonly Policy[] | undefined {
+  const others = policies.filter((policy) => !isLifted(policy));
+  return others.length === 0 && policies.length > 0 ? undefined : others;
 }
 
 function isOfObject(key: string): boolean {
