@@ -115,8 +115,6 @@ const BUCKET_PERMISSIONS: ReadonlyMap<string, AclPermission> = new Map([
   ['s3:putobject', 'WRITE'],
   ['s3:deleteobject', 'WRITE'],
   ['s3:deleteobjectversion', 'WRITE'],
-  ['s3:abortmultipartupload', 'WRITE'],
-  ['s3:listmultipartuploadparts', 'WRITE'],
   ['s3:getbucketacl', 'READ_ACP'],
   ['s3:putbucketacl', 'WRITE_ACP'],
 ]);

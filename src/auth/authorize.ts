@@ -307,8 +307,6 @@ function ownerMay(decision: Decision, isRoot: boolean): boolean {
 function listGrants(decision: Decision): boolean {
   const { access, object, action, caller } = decision;
   if (!access.aclsEnabled) return false;
-  // Uploads are begun by accounts only, so that none belongs to an anonymous caller.
-  if (caller.accountId === undefined && UPLOAD_ACTIONS.has(action)) return false;
   // The creator of an object owns it, and sets its list.
   if (object === 'new' && CREATION_EXTRAS.has(action)) return grantedBy(access.acl, 'WRITE', decision);
   const ofObject = objectPermissionFor(action);
@@ -331,8 +329,4 @@ function grantedBy(
   });
 }
 
-const UPLOAD_ACTIONS: ReadonlySet<string> = new Set([
-  's3:abortmultipartupload',
-  's3:listmultipartuploadparts',
-]);
 const CREATION_EXTRAS: ReadonlySet<string> = new Set(['s3:putobjectacl', 's3:putobjecttagging']);

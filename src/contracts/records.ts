@@ -413,6 +413,8 @@ export interface UploadRecord extends ObjectProperties {
   readonly headers: Readonly<Record<string, string>>;
   readonly meta: Readonly<Record<string, string>>;
   readonly account: string;
+  /** The ARN of the user or session that began it, unless the account itself did. */
+  readonly initiator?: string;
   readonly checksum?: { readonly algorithm: DigestAlgorithm; readonly type: 'COMPOSITE' | 'FULL_OBJECT' };
   readonly request: string;
 }

@@ -46,7 +46,13 @@ import {
   copySourceVersion,
 } from './shared.ts';
 
-const initiator = identity('Upload initiator.');
+const initiator = object(
+  {
+    ID: text(2048, 'Account, or the ARN of a user or session.'),
+    DisplayName: text(2048, 'Its name.').optional(),
+  },
+  'Upload initiator.',
+);
 
 const owner = identity('Who will own the object.');
 

@@ -161,7 +161,7 @@ const plainBlobs = fields({ blobs: list(blob) }, { parts: list(part) });
 
 const upload = fields(
   { ...described, id: text, key: text, initiated: text, account: text },
-  { ...properties, checksum: texts },
+  { ...properties, checksum: texts, initiator: text },
 );
 const uploadedPart = fields(
   {

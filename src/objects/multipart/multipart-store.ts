@@ -30,6 +30,7 @@ export interface CreateUploadRequest extends ObjectLocator {
   readonly headers: Readonly<Record<string, string>>;
   readonly meta: Readonly<Record<string, string>>;
   readonly account: string;
+  readonly initiator?: string;
   readonly properties?: ObjectProperties;
   readonly checksum?: UploadRecord['checksum'];
   /** Enciphers the parts, every one of which has to bring it again. */

@@ -52,7 +52,7 @@ async function createUpload(
   request: CreateUploadRequest,
 ): Promise<CreateUploadOutcome> {
   const { clock, random, self } = context;
-  const { key, headers, meta, account, checksum, requestId } = request;
+  const { key, headers, meta, account, initiator, checksum, requestId } = request;
   const nowMs = clock.nowMs();
   // Time-ordered and unique, like a write.
   const id: string = composeWriteId(nowMs, self, random.bytes(CHANCE_BYTES));
@@ -64,6 +64,7 @@ async function createUpload(
     headers,
     meta,
     account,
+    ...(initiator === undefined || !context.metadata.members.isFinalized ? {} : { initiator }),
     ...request.properties,
     ...(request.customerKey && { customerKey: newKeyRecord(random, request.customerKey) }),
     ...(checksum === undefined ? {} : { checksum }),

@@ -31,6 +31,7 @@ import { accountCaller, ANONYMOUS, LOGGING_SERVICE } from '../../auth/policy/pri
 import { isRemoving } from '../account-removal/remover.ts';
 import { leasedRecordOf } from '../fast-reads/leased-reads.ts';
 import { definedFields, type ServiceParts } from '../handler.ts';
+import { hasDefaultGrants, isGrantedByDefault } from '../multipart/default-grants.ts';
 import { requireFinished } from '../restore/unfinished-fork.ts';
 import { checkSnapshotAccess, concernsSnapshots } from '../snapshot-reads/snapshot-check.ts';
 import { requireSnapshotRead, resolveReadable, sourceNameOf } from '../snapshot-reads/snapshot-names.ts';
@@ -383,6 +384,11 @@ async function refusalOf(
 ): Promise<AccessRequest | undefined> {
   const refusal = await firstRefusal(parts, call, question);
   if (refusal === undefined || (await isRemoving(parts, call, question.bucket.account))) return undefined;
+  if (hasDefaultGrants(question.action)) {
+    const mayWrite = async (): Promise<boolean> =>
+      (await refusalOf(parts, call, { ...question, action: 's3:PutObject' })) === undefined;
+    return (await isGrantedByDefault(parts, question, refusal, mayWrite)) ? undefined : refusal;
+  }
   if (question.action !== 's3:PutObject') return refusal;
   // Parts carry no encryption headers, so policies are evaluated against those of their upload.
   const encryption = await encryptionOfUpload(parts, question);
@@ -405,7 +411,7 @@ async function firstRefusal(
     const asked = action === question.action ? question : { ...question, action };
     // A condition on the object that a new one replaces is a question to the old one.
     const isNew = creates && action !== 's3:GetObject';
-    const first = questionOf(parts, call, asked, isNew ? 'new' : 'unknown');
+    const first = questionOf(parts, call, asked, isNew || hasDefaultGrants(action) ? 'new' : 'unknown');
     const verdict = authorize(first);
     if (verdict === 'allow') continue;
     const refusal = verdict === 'deny' ? first : await refusalOfObject(parts, call, asked);

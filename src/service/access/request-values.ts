@@ -20,7 +20,7 @@ import { UNKNOWN_VALUE, type RequestValue, type RequestValues } from '../../auth
 import { claimOfKey } from '../../auth/policy/trust-policy.ts';
 import { parseTagging } from '../tagging/tags.ts';
 import { DAY_MS } from '../../platform/clock.ts';
-import { MULTIPART_PARTS_MAX } from '../../core/limits.ts';
+import { namedUpload } from '../multipart/default-grants.ts';
 import { requestedKmsKey, type RequestedEncryption } from '../encryption/rules.ts';
 import type { ServiceParts } from '../handler.ts';
 
@@ -313,14 +313,12 @@ export function kmsKeyOfWrite(
 
 /** The encryption that an upload was created with. Undefined if there is no upload or it uses SSE-C. */
 export async function encryptionOfUpload(
-  { multipart }: Pick<ServiceParts, 'multipart'>,
-  { bucket, request }: Write & { readonly bucket: BucketRecord },
+  parts: Pick<ServiceParts, 'multipart'>,
+  write: Write & { readonly bucket: BucketRecord },
 ): Promise<RequestedEncryption | undefined> {
-  const { Key: key, UploadId: uploadId } = request;
-  if (typeof key !== 'string' || typeof uploadId !== 'string') return undefined;
-  const found = await multipart.listParts({ bucket, key, uploadId }, MULTIPART_PARTS_MAX, 1);
-  if (found.kind !== 'page') return undefined;
-  const { kms, customerKey } = found.upload;
+  const upload = await namedUpload(parts, write);
+  if (upload === undefined) return undefined;
+  const { kms, customerKey } = upload;
   if (kms !== undefined) return { ServerSideEncryption: kms.algorithm, SSEKMSKeyId: kms.key };
   return customerKey === undefined ? { ServerSideEncryption: 'AES256' } : undefined;
 }

@@ -1,11 +1,12 @@
 // Handles CreateMultipartUpload. It fixes the key, metadata, encryption and checksum algorithm of the future
 // object.
 
+import type { Identity } from '../../auth/identity.ts';
 import type { RequestOf } from '../../contracts/operations.ts';
 import type { ObjectProperties } from '../../contracts/records.ts';
 import type { CreateUploadRequest } from '../../objects/multipart/multipart-store.ts';
 import { newObjectAcl } from '../acl/access-lists.ts';
-import { authorizeBucket, noSuchBucket } from '../access/access.ts';
+import { authorizeBucket, identityOf, noSuchBucket } from '../access/access.ts';
 import { digestOf, type ChecksumAlgorithm, type ChecksumType } from '../objects/checksums.ts';
 import { encryptionOf } from '../encryption/customer-key.ts';
 import { contextOf, writeEncryptionOf } from '../encryption/kms.ts';
@@ -44,6 +45,7 @@ export function createMultipartUpload(parts: ServiceParts): TypedHandler<'Create
       ...(key.customerKey && { customerKey: key.customerKey }),
       properties,
       account,
+      ...initiatorOf(await identityOf(parts, call.context)),
       requestId,
       ...(checksum && {
         checksum: { algorithm: digestOf(checksum.ChecksumAlgorithm), type: checksum.ChecksumType },
@@ -55,6 +57,12 @@ export function createMultipartUpload(parts: ServiceParts): TypedHandler<'Create
     const aborted = abortFieldsOf(bucket, { key: Key, initiated: outcome.initiated });
     return { result: { Bucket, Key, UploadId: outcome.uploadId, ...checksum, ...encryption, ...aborted } };
   };
+}
+
+/** A caller without policies acts as its account. */
+function initiatorOf(identity: Identity | undefined): { initiator?: string } {
+  const arn = identity?.policies === undefined ? undefined : identity.caller.arns[0];
+  return arn === undefined ? {} : { initiator: arn };
 }
 
 interface UploadChecksum {

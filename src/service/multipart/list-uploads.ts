@@ -13,7 +13,8 @@ import { fitting } from '../listing/listing.ts';
 import { algorithmOf, checksumFieldsOf } from '../objects/checksums.ts';
 import { storageClassOf } from '../objects/object-headers.ts';
 import { quoted } from '../reading/object-reading.ts';
-import { isUploadId, locateUpload, noSuchUpload, pageLimit, partPagingOf } from './upload-locator.ts';
+import { isUploadId } from './default-grants.ts';
+import { locateUpload, noSuchUpload, pageLimit, partPagingOf } from './upload-locator.ts';
 
 type Part = NonNullable<ReplyOf<'ListParts'>['Parts']>[number];
 
@@ -129,8 +130,12 @@ function describeUpload(
   upload: UploadRecord,
   bucket: BucketRecord,
 ): UploadFields {
+  const { initiator: arn } = upload;
   const fields: UploadFields = {
-    Initiator: describeAccount(parts, upload.account),
+    Initiator:
+      arn === undefined
+        ? describeAccount(parts, upload.account)
+        : { ID: arn, DisplayName: displayNameOf(arn) },
     Owner: describeOwner(parts, bucket, upload),
     StorageClass: storageClassOf(upload),
   };
@@ -138,4 +143,12 @@ function describeUpload(
   const algorithm = checksum === undefined ? undefined : algorithmOf(checksum.algorithm);
   if (checksum === undefined || algorithm === undefined) return fields;
   return { ...fields, ChecksumAlgorithm: algorithm, ChecksumType: checksum.type };
+}
+
+/** The name of a user without its path, or `role/session`. */
+function displayNameOf(arn: string): string {
+  return arn
+    .split('/')
+    .slice(arn.includes(':assumed-role/') ? -2 : -1)
+    .join('/');
 }

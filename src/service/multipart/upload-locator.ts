@@ -9,15 +9,9 @@ import { authorizeBucket, type BucketRequest } from '../access/access.ts';
 import { kmsPermit } from '../encryption/kms.ts';
 import type { ServiceParts } from '../handler.ts';
 import { requireKey } from '../objects/object-headers.ts';
+import { isUploadId } from './default-grants.ts';
 
 type UploadRequest = BucketRequest & { readonly Key: string; readonly UploadId: string };
-
-/** The format of this store's upload ids. */
-const UPLOAD_ID = /^[0-9a-f]{32}$/;
-
-export function isUploadId(text: string): boolean {
-  return UPLOAD_ID.test(text);
-}
 
 export async function locateUpload(
   parts: ServiceParts,

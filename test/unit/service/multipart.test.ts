@@ -1,11 +1,13 @@
 // Multipart uploads in AWS words, over the real objects room on memory peers.
 
 import { createHash, randomBytes } from 'node:crypto';
+import { readFileSync } from 'node:fs';
 import { crc32 } from 'node:zlib';
 import { beforeEach, describe, expect, test } from '@jest/globals';
+import { parseIdentityPolicy } from '../../../src/auth/policy/document.ts';
 import { bodyOf, collect } from '../../../src/core/body.ts';
 import { PART_BYTES_MAX } from '../../../src/core/limits.ts';
-import { decodeObject, encodeObject } from '../../../src/metadata/records/record-codec.ts';
+import { decodeObject, decodeUpload, encodeObject } from '../../../src/metadata/records/record-codec.ts';
 import { ObjectBench } from '../../support/object-bench.ts';
 import { ACCOUNT, benchOn, OTHER_ACCOUNT, type ServiceBench } from '../../support/service-bench.ts';
 
@@ -444,5 +446,99 @@ describe('access', () => {
     for (const UploadId of ['../x', 'F'.repeat(32), NOBODY]) {
       expect(await bench.refusalCode('ListParts', { ...WHERE, UploadId })).toBe('NoSuchUpload');
     }
+  });
+});
+
+describe('without a statement that allows it', () => {
+  const arnOf = (name, account = ACCOUNT) => `arn:aws:iam::${account}:user/${name}`;
+  const as = (name, account = ACCOUNT) => ({ account, principalArn: arnOf(name, account) });
+  const policyOf = (...Statement) => JSON.stringify({ Version: '2012-10-17', Statement });
+  const allow = (Action) => ({ Effect: 'Allow', Action, Resource: 'arn:aws:s3:::photos/*' });
+  const setPolicy = (...all) => bench.ask('PutBucketPolicy', { Bucket: 'photos', Policy: policyOf(...all) });
+  const beginAs = async (asked) => ({
+    ...WHERE,
+    UploadId: (await bench.ask('CreateMultipartUpload', WHERE, asked)).result.UploadId,
+  });
+  const outcomes = async (at, asked) => {
+    const outcomeOf = (name) =>
+      bench.ask(name, at, asked).then(
+        () => 'ok',
+        ({ code }) => code,
+      );
+    return [await outcomeOf('ListParts'), await outcomeOf('AbortMultipartUpload')];
+  };
+  const [OK, DENIED] = [
+    ['ok', 'ok'],
+    ['AccessDenied', 'AccessDenied'],
+  ];
+  let policies;
+
+  beforeEach(async () => {
+    policies = [parseIdentityPolicy(policyOf(allow('s3:PutObject')))];
+    const identityOf = (accountId, arn) =>
+      arn && { caller: { accountId, arns: [arn], actsAsAccount: false }, policies };
+    bench = await benchOn(stores, { identities: { identityOf } });
+  });
+
+  test('the initiator lists parts and aborts, and another writer does not', async () => {
+    const at = await beginAs(as('writer'));
+    const { Initiator } = (await bench.ask('ListParts', at)).result;
+    expect(Initiator).toEqual({ ID: arnOf('writer'), DisplayName: 'writer' });
+    expect(await outcomes(at, as('other'))).toEqual(DENIED);
+    expect(await outcomes(at, as('writer'))).toEqual(OK);
+    expect(await outcomes(at, as('writer'))).toEqual(['NoSuchUpload', 'NoSuchUpload']);
+  });
+
+  test("so do the initiator's account and the bucket's, but no third one that may write", async () => {
+    await setPolicy({ ...allow('s3:PutObject'), Principal: '*' });
+    const Rules = [{ ObjectOwnership: 'ObjectWriter' }];
+    await bench.ask('PutBucketOwnershipControls', { Bucket: 'photos', OwnershipControls: { Rules } });
+    await bench.ask('PutBucketAcl', { Bucket: 'photos', ACL: 'public-read-write' });
+    const foreign = as('writer', OTHER_ACCOUNT);
+    for (const asked of [foreign, { account: OTHER_ACCOUNT }, { account: ACCOUNT }])
+      expect(await outcomes(await beginAs(foreign), asked)).toEqual(OK);
+    for (const account of ['555555555555', undefined])
+      expect(await outcomes(await beginAs(foreign), { account })).toEqual(DENIED);
+  });
+
+  test('a Deny prevails, and an endpoint policy must allow it', async () => {
+    const at = await beginAs(as('writer'));
+    const endpoint = {
+      id: 'vpce-1',
+      vpcId: 'vpc-1',
+      accountId: ACCOUNT,
+      policy: policyOf({ ...allow('s3:PutObject'), Principal: '*' }),
+    };
+    expect(await outcomes(at, { ...as('writer'), origin: { endpoint } })).toEqual(DENIED);
+    await setPolicy({ ...allow('s3:AbortMultipartUpload'), Effect: 'Deny', Principal: '*' });
+    expect(await outcomes(at, as('writer'))).toEqual(['ok', 'AccessDenied']);
+  });
+
+  test('a session of the same name must still be allowed to write the key', async () => {
+    const limitTo = (Action) =>
+      (policies = [{ ...parseIdentityPolicy(policyOf(allow(Action))), boundary: 'session' }]);
+    const at = await beginAs(as('writer'));
+    limitTo('s3:GetObject');
+    expect(await outcomes(at, as('writer'))).toEqual(DENIED);
+    limitTo('s3:PutObject');
+    expect(await outcomes(at, as('writer'))).toEqual(OK);
+  });
+
+  test('the right to list the bucket gives nothing, also under a condition on tags', async () => {
+    const at = await beginAs(as('writer'));
+    const Condition = { StringEquals: { 's3:ExistingObjectTag/a': 'b' } };
+    policies = [
+      parseIdentityPolicy(
+        policyOf({ ...allow('s3:ListBucket'), Resource: '*' }, { ...allow('s3:GetObject'), Condition }),
+      ),
+    ];
+    expect(await outcomes(at, as('reader'))).toEqual(DENIED);
+  });
+
+  test('no initiator is stored before the upgrade is finalized, and a stored one keeps opening', async () => {
+    stores.metadata.members.isFinalized = false;
+    const { Initiator } = (await bench.ask('ListParts', await beginAs(as('writer')))).result;
+    expect(Initiator.ID).toBe(ACCOUNT);
+    expect(decodeUpload(readFileSync('test/golden/uploads/upload-v1.json')).initiator).toBe(arnOf('writer'));
   });
 });
