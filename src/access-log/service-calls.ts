@@ -2,7 +2,12 @@
 // no view of the metadata and therefore do not know which buckets have logging enabled. It also records what
 // operators do with the snapshots of a bucket.
 
-import type { OperationCall, OperationHandler, OperationReply } from '../bus/rpc/operation.ts';
+import {
+  addressOf,
+  type OperationCall,
+  type OperationHandler,
+  type OperationReply,
+} from '../bus/rpc/operation.ts';
 import { operationNames, operations, type OperationName } from '../contracts/operations.ts';
 import { s3ErrorOf } from '../contracts/s3-error-of.ts';
 import { parameterOf, type AccessRecord } from '../gateway/access-record.ts';
@@ -118,6 +123,7 @@ function recordOf(
     origin,
     call: { operation, parameters, context, bodyBytes: body?.lengthBytes, reply },
     ...clientOf(origin),
+    remote: addressOf(context) ?? '',
   };
 }
 
@@ -125,11 +131,9 @@ function lengthOf(body: { readonly lengthBytes: number } | undefined): number {
   return body?.lengthBytes ?? 0;
 }
 
-function clientOf({
-  sourceIp = '',
-  referer = '',
-  userAgent = '',
-  endpoint,
-}: AccessRecord['origin'] = {}): Pick<AccessRecord, 'remote' | 'endpoint' | 'referer' | 'userAgent'> {
-  return { remote: sourceIp, endpoint, referer, userAgent };
+function clientOf({ referer = '', userAgent = '', endpoint }: AccessRecord['origin'] = {}): Pick<
+  AccessRecord,
+  'endpoint' | 'referer' | 'userAgent'
+> {
+  return { endpoint, referer, userAgent };
 }

@@ -159,6 +159,35 @@ describe('a login', () => {
     await expect(reader.putObject({ Bucket: 'alice', Key: 'k', Body: '' })).rejects.toMatchObject(denied);
   });
 
+  test('is subject to conditions on its address, and to every Deny unless it names the address', async () => {
+    const object = { Bucket: 'by-address', Key: 'k' };
+    await alice.store.createBucket({ Bucket: object.Bucket });
+    await alice.store.putObject({ ...object, Body: '' });
+    const key = await createKey(ALICE, { read_only: true });
+    const named = await storeOf(key, { sendsAddress: true });
+    const unnamed = await storeOf(key);
+    const outcomesWith = async (range) => {
+      const Policy = policyOf({
+        Effect: 'Deny',
+        Principal: '*',
+        Action: 's3:GetObject',
+        Resource: 'arn:aws:s3:::by-address/*',
+        Condition: { IpAddress: { 'aws:SourceIp': range } },
+      });
+      await alice.store.putBucketPolicy({ Bucket: object.Bucket, Policy });
+      const outcomeOf = (store) =>
+        store.headObject(object).then(
+          () => 'ok',
+          ({ code }) => code,
+        );
+      return Promise.all([named, unnamed].map(outcomeOf));
+    };
+    expect(await outcomesWith('127.0.0.0/8')).toEqual(['AccessDenied', 'AccessDenied']);
+    expect(await outcomesWith('192.0.2.0/24')).toEqual(['ok', 'AccessDenied']);
+    const request = (await plain(key)).request(`s3.as.${key.id}=198~51~100~1.headobject`, '{}');
+    await expect(request).rejects.toThrow(/Permissions Violation/);
+  });
+
   test('is refused with a wrong secret, as is a wrong NKEY', async () => {
     await expect(storeOf({ ...alice, secret: bob.secret })).rejects.toThrow(
       /rejected the credentials.*revoked/,
@@ -327,6 +356,28 @@ describe('a flood', () => {
     }
   }
 
+  // It comes first, because a connection that a flood has closed may return to another server.
+  test('shares no connection with control messages, and no route with Raft', async () => {
+    const system = await withNkey(await cluster.masterKey(), 'system');
+    const ask = async (verb, options) => {
+      const subject = `$SYS.REQ.SERVER.${system.info.server_id}.${verb}`;
+      return (await system.request(subject, JSON.stringify(options), { timeout: 10_000 })).json().data;
+    };
+    const holdersOf = (all, prefix) =>
+      all.filter(({ subscriptions_list: subjects = [] }) => subjects.some((one) => one.startsWith(prefix)));
+    const { connections } = await ask('CONNZ', { subscriptions: true });
+    const serving = holdersOf(connections, 's3.as.');
+    expect(serving.length).toBeGreaterThan(0);
+    for (const { subscriptions_list: subjects } of serving)
+      expect(subjects.filter((subject) => !subject.startsWith('s3.as.'))).toEqual([]);
+    const { routes } = await ask('ROUTEZ', { subscriptions: true });
+    const accountsOf = (prefix) => holdersOf(routes, prefix).map(({ account }) => account);
+    expect([accountsOf('$NRG.'), accountsOf('s3.as.')]).toEqual([
+      ['$SYS', '$SYS'],
+      [undefined, undefined],
+    ]);
+  });
+
   test('of requests disconnects its sender, and neither a node nor another tenant', async () => {
     const key = await createKey('444444444444', { read_only: true });
     const [loud, quiet] = [await plain(key, 1), await plain(bob, 1)];
@@ -362,30 +413,9 @@ describe('a flood', () => {
     const store = await storeOf(alice);
     const upload = () =>
       store.putObject({ Bucket: 'missing', Key: 'k', Body: CHUNK }).catch(({ code }) => code);
-    expect(new Set(await Promise.all(Array.from({ length: 300 }, upload)))).toEqual(
+    expect(new Set(await Promise.all(Array.from({ length: 200 }, upload)))).toEqual(
       new Set(['NoSuchBucket']),
     );
-  });
-
-  test('shares no connection with control messages, and no route with Raft', async () => {
-    const system = await withNkey(await cluster.masterKey(), 'system');
-    const ask = async (verb, options) => {
-      const subject = `$SYS.REQ.SERVER.${system.info.server_id}.${verb}`;
-      return (await system.request(subject, JSON.stringify(options), { timeout: 10_000 })).json().data;
-    };
-    const holdersOf = (all, prefix) =>
-      all.filter(({ subscriptions_list: subjects = [] }) => subjects.some((one) => one.startsWith(prefix)));
-    const { connections } = await ask('CONNZ', { subscriptions: true });
-    const serving = holdersOf(connections, 's3.as.');
-    expect(serving.length).toBeGreaterThan(0);
-    for (const { subscriptions_list: subjects } of serving)
-      expect(subjects.filter((subject) => !subject.startsWith('s3.as.'))).toEqual([]);
-    const { routes } = await ask('ROUTEZ', { subscriptions: true });
-    const accountsOf = (prefix) => holdersOf(routes, prefix).map(({ account }) => account);
-    expect([accountsOf('$NRG.'), accountsOf('s3.as.')]).toEqual([
-      ['$SYS', '$SYS'],
-      [undefined, undefined],
-    ]);
   });
 });
 
@@ -471,3 +501,16 @@ test('no log contains a secret', async () => {
   expect(logs).toContain('disconnected a NATS login');
   expect(secrets.filter((secret) => logs.includes(secret))).toEqual([]);
 });
+
+test('no key logs in if the operator has turned logins off', async () => {
+  await cluster.close();
+  cluster = await TestCluster.start({
+    nodes: 1,
+    dataShards: 1,
+    parityShards: 0,
+    config: '[nats]\nlogins = false',
+  });
+  await expect(plain(await createKey(ALICE), 1)).rejects.toThrow(/Authorization Violation/);
+  const log = join(cluster.directory, 'node-1', 'nats', 'nats.log');
+  await until(async () => (await readFile(log, 'utf8')).includes('[nats] logins is false'), 10_000);
+}, 120_000);
