@@ -26,7 +26,11 @@ jest.setTimeout(60_000);
 const [ALICE, BOB] = ['222222222222', '333333333333'];
 const NOTIFY = {
   QueueConfigurations: [
-    { Id: 'all', QueueArn: 'arn:predastore:nats:::events', Events: ['s3:ObjectCreated:*'] },
+    {
+      Id: 'all',
+      QueueArn: 'arn:predastore:nats:::events',
+      Events: ['s3:ObjectCreated:*', 's3:ObjectRemoved:*'],
+    },
   ],
 };
 
