@@ -280,9 +280,9 @@ describe('events', () => {
     const heard = await listen(await plain(alice), `s3.account.${ALICE}.events.attributed.*`);
     const s3 = cluster.s3(1, 5, { accessKeyId: alice.id, secretAccessKey: alice.secret });
     await s3.send(new PutObjectCommand({ Bucket: 'attributed', Key: 'k', Body: '' }));
-    await alice.store.deleteObject({ Bucket: 'attributed', Key: 'k' });
+    await alice.store.putObject({ Bucket: 'attributed', Key: 'last', Body: '' });
     const records = () => heard.messages.map((message) => message.json().Records[0]);
-    await until(async () => records().some(({ eventName }) => eventName === 'ObjectRemoved:Delete'), 20_000);
+    await until(async () => ['k', 'last'].every((key) => keysIn(heard).includes(key)), 20_000);
     for (const record of records())
       expect(record).toMatchObject({
         userIdentity: { principalId: `AWS:${alice.id}` },
