@@ -5,7 +5,7 @@
 import { accountEventsOf } from '../bus/logins/login-subjects.ts';
 import type { ObjectEvent } from '../contracts/messages.ts';
 import type { BucketRecord, ObjectRecord } from '../contracts/records.ts';
-import { serviceCaller, type EventCaller } from '../metadata/log/event-caller.ts';
+import { serviceCaller, type EventCaller } from '../contracts/event-caller.ts';
 import type { EventNote } from '../metadata/log/event-note.ts';
 import { versionName } from '../metadata/subjects.ts';
 

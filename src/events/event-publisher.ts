@@ -19,7 +19,7 @@
 // (metadata/space/stream-truncation.ts); the publisher counts the commits that it missed.
 
 import { createHash } from 'node:crypto';
-import { decodeCaller } from '../metadata/log/event-caller.ts';
+import { decodeCaller } from '../contracts/event-caller.ts';
 import { decodeNote } from '../metadata/log/event-note.ts';
 import { decodeBucket, decodeObject } from '../metadata/records/record-codec.ts';
 import { METADATA_STREAM, METADATA_SUBJECTS, parseSubject, type RecordName } from '../metadata/subjects.ts';

@@ -11,7 +11,7 @@
 
 import type { LifecycleRule } from '../contracts/bucket-settings.ts';
 import type { BucketRecord, LifecyclePosition } from '../contracts/records.ts';
-import { serviceCaller } from '../metadata/log/event-caller.ts';
+import { serviceCaller } from '../contracts/event-caller.ts';
 import type { Versioned } from '../metadata/log/commits.ts';
 import {
   coveredPrefixes,

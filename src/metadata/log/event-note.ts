@@ -1,7 +1,7 @@
 // Encodes the note that tells the publisher of bucket events what caused a commit, where the record alone
 // does not show it. The note is a header of the commit's message, so both are stored atomically.
 
-import type { EventCaller } from './event-caller.ts';
+import type { EventCaller } from '../../contracts/event-caller.ts';
 
 /** Header value, written into the stream: published once, its meanings stay. */
 const NONE = 'none';
@@ -34,7 +34,7 @@ type Cause =
 
 export const REVISED: EventNote = { kind: 'revised' };
 
-/** The caller has a header of its own (event-caller.ts). */
+/** The caller has a header of its own (contracts/event-caller.ts). */
 export function encodeNote(note: EventNote): string | undefined {
   if (note.kind === undefined) return undefined;
   if (note.kind === 'revised') return NONE;

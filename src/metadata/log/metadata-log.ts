@@ -31,7 +31,7 @@ import type { Logger } from '../../platform/log.ts';
 import type { CounterMetric, Metrics } from '../../platform/metrics.ts';
 import type { Random } from '../../platform/random.ts';
 import { Attempt } from './attempt.ts';
-import { encodeCaller } from './event-caller.ts';
+import { encodeCaller } from '../../contracts/event-caller.ts';
 import { encodeNote } from './event-note.ts';
 import {
   EVERY_PENDING_WRITE,

@@ -1,7 +1,7 @@
 // Adds the caller to the note of a commit, if an event may need it.
 
 import type { BucketRecord } from '../../contracts/records.ts';
-import type { EventCaller } from '../../metadata/log/event-caller.ts';
+import type { EventCaller } from '../../contracts/event-caller.ts';
 import type { EventNote } from '../../metadata/log/event-note.ts';
 import type { ObjectContext } from '../object-context.ts';
 

@@ -10,7 +10,7 @@
 import { LRUCache } from 'lru-cache';
 import type { BucketRecord } from '../../contracts/records.ts';
 import { CONCURRENT_DELETIONS_MAX } from '../../core/limits.ts';
-import { serviceCaller } from '../../metadata/log/event-caller.ts';
+import { serviceCaller } from '../../contracts/event-caller.ts';
 import { lockVerdict } from '../../objects/object-lock.ts';
 import { versionName } from '../../objects/object-store.ts';
 import { inParallel } from '../../platform/parallel.ts';

@@ -3,7 +3,7 @@
 // Source: https://docs.aws.amazon.com/AmazonS3/latest/userguide/notification-content-structure.html.
 
 import { addressOf, type OperationCall } from '../../bus/rpc/operation.ts';
-import { serviceCaller, type EventCaller } from '../../metadata/log/event-caller.ts';
+import { serviceCaller, type EventCaller } from '../../contracts/event-caller.ts';
 import { identityOf } from '../access/access.ts';
 import type { ServiceParts } from '../handler.ts';
 

@@ -3,7 +3,7 @@
 import { readFileSync } from 'node:fs';
 import { expect, test } from '@jest/globals';
 import { eventDocument, eventNameOf } from '../../../src/events/event-document.ts';
-import { decodeCaller, encodeCaller } from '../../../src/metadata/log/event-caller.ts';
+import { decodeCaller, encodeCaller } from '../../../src/contracts/event-caller.ts';
 import { withCaller } from '../../../src/objects/commit/commit-note.ts';
 import { eventCallerOf } from '../../../src/service/notification/event-caller.ts';
 import { someBucket, someObject } from '../../support/metadata-planes.ts';
