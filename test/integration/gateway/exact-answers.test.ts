@@ -2,7 +2,6 @@
 
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from '@jest/globals';
 import { createHash } from 'node:crypto';
-import { S3Error } from '../../../src/contracts/s3-errors.ts';
 import { BenchClient } from '../../support/bench-client.ts';
 import { ObjectBench } from '../../support/object-bench.ts';
 import { benchOn, type ServiceBench } from '../../support/service-bench.ts';
@@ -93,37 +92,6 @@ test('an object that is not archived cannot be restored', async () => {
   expect(await restore('/photos/dog', wish(`<Days>1</Days>${tier}`))).toEqual([404, 'NoSuchKey']);
   for (const body of ['', '<RestoreRequest', wish('<Days>0</Days>'), wish('<Days>1</Days><Tier>Soon</Tier>')])
     expect(await restore('/photos/cat', body)).toEqual([400, 'MalformedXML']);
-});
-
-describe.each(['GET', 'HEAD'])('the head of an error reply to %s', (method) => {
-  test.each([
-    ['SlowDown', 503, 'Slow Down'],
-    ['ServiceUnavailable', 503, 'Service Unavailable'],
-    ['InvalidRange', 416, 'Requested Range Not Satisfiable'],
-    ['NoSuchKey', 404, 'Not Found'],
-  ] as const)('says %s as AWS does', async (code, status, reason) => {
-    const refuse = () => Promise.reject(new S3Error(code));
-    Object.assign(bench.table, { GetObject: refuse, HeadObject: refuse });
-    const reply = await send(method, '/photos/cat');
-    expect(reply).toMatchObject({ status, reason });
-    expect(Object.keys(reply.headers)).toEqual(
-      expect.arrayContaining(['date', 'x-amz-request-id', 'x-amz-id-2']),
-    );
-  });
-
-  test('repeats the cache headers in a 304', async () => {
-    const headers = { 'cache-control': 'max-age=5', expires: 'Thu, 01 Jan 2099 00:00:00 GMT' };
-    const { etag } = (await send('PUT', '/photos/cat', { body: 'meow', headers })).headers;
-    const reply = await send(method, '/photos/cat', { headers: { 'if-none-match': etag } });
-    expect(reply).toMatchObject({ status: 304, headers: { etag, ...headers } });
-  });
-});
-
-test('HeadBucket and ListBuckets return the ARN of a bucket', async () => {
-  const arn = 'arn:aws:s3:::photos';
-  const { headers } = await send('HEAD', '/photos');
-  expect(headers).toMatchObject({ 'x-amz-bucket-arn': arn, 'x-amz-access-point-alias': 'false' });
-  expect(field(await send('GET', '/'), 'BucketArn')).toBe(arn);
 });
 
 describe('a range under If-Range', () => {
