@@ -6,7 +6,7 @@ ARG NATIVE=on
 WORKDIR /core
 RUN mkdir /native && if [ "$NATIVE" = on ]; then \
     apt-get update && apt-get install --yes --no-install-recommends ca-certificates cargo gcc libc6-dev; fi
-COPY src/native/core .
+COPY src/base/native/core .
 # The loader verifies the checksum at the end of the binary.
 RUN if [ "$NATIVE" = on ]; then cargo build --release --locked \
  && library=target/release/libpredastore_core.so \

@@ -7,7 +7,7 @@ SECONDS ?= 300
 LONG_TESTS := 'test/cluster/(console|growth|recovery|snapshots)/' 'test/cluster/sessions/(aws-clients|every-node)' \
 	'test/cluster/tenants/(access-paths|feature-matrix|isolation|nats-logins)' 'test/cluster/host/(rolling-restart|vpc-endpoint)' \
 	'test/cluster/s3/(gateway-workers|kms|membership|metadata-loss|repair|replication|snapshot-reads|watch)' \
-	'test/faults/cluster/' 'test/integration/snapshots/(fork|restore)' 'test/simulation/([a-z]+/canaries|segments/faults)'
+	'test/faults/cluster/' 'test/integration/features/snapshots/(fork|restore)' 'test/simulation/([a-z]+/canaries|segments/faults)'
 
 .DEFAULT_GOAL := help
 .PHONY: help build dev test-tools test test-long test-without-core test-faults test-growth test-recovery test-kills test-bit-flips test-simulation test-sanitized check preflight audit certs bench bench-overload clean \
@@ -56,7 +56,7 @@ test-recovery: build ## every cluster shape under every kind of loss, restore an
 	./scripts/test-recovery.sh $(ARGS)
 
 test-kills: build ## kill -9 a storage engine under load, KILLS (250) times
-	KILLS=$(or $(KILLS),250) npm test -- test/faults/segments/kill -w 1
+	KILLS=$(or $(KILLS),250) npm test -- test/faults/storage/segments/kill -w 1
 
 test-bit-flips: build ## flip one bit in a view or a store, in RUNS (10000) trials each
 	BIT_FLIPS=$(or $(RUNS),10000) FLIPS=$(or $(RUNS),10000) npm test -- bit-flips -w 1

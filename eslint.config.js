@@ -48,19 +48,19 @@ export default tseslint.config(
   {
     files: ['src/**/*.ts'],
     ignores: [
-      'src/platform/**',
-      'src/native/**',
+      'src/base/platform/**',
+      'src/base/native/**',
       'src/bin/**',
-      'src/cli/**',
-      'src/console/**',
-      'src/gateway-workers/worker-entry.ts',
+      'src/tools/cli/**',
+      'src/tools/console/**',
+      'src/s3/gateway-workers/worker-entry.ts',
     ],
     rules: {
       'no-restricted-properties': [
         'error',
         banned('Date', 'now', 'Use the Clock from platform/.'),
         banned('Math', 'random', 'Use Random from platform/.'),
-        banned('process', 'env', 'Only entry points and src/cli read the environment.'),
+        banned('process', 'env', 'Only entry points and src/tools/cli read the environment.'),
         banned('performance', 'now', 'Use the Clock from platform/.'),
       ],
       'no-restricted-globals': ['error', ...bannedGlobals],
@@ -69,8 +69,8 @@ export default tseslint.config(
   },
   {
     // What handles headers, URLs and forms as bytes. Documents are text.
-    files: ['src/auth/*.ts', 'src/gateway/*.ts'],
-    ignores: ['src/gateway/{declared-operation,document-codec,xml,acl-parameters,cross-origin}.ts'],
+    files: ['src/auth/*.ts', 'src/s3/gateway/*.ts'],
+    ignores: ['src/s3/gateway/{declared-operation,document-codec,xml,acl-parameters,cross-origin}.ts'],
     rules: {
       'no-restricted-syntax': [
         'error',

@@ -1,4 +1,4 @@
-// Builds the native core (src/native/core) into dist/native, where src/native/addon.ts looks for it.
+// Builds the native core (src/base/native/core) into dist/native, where src/base/native/addon.ts looks for it.
 //
 // Usage: node dist/scripts/build-native.js [--beside | --all | --cached]
 //   (nothing)  for this machine, once for each state of the sources; without cargo the TypeScript twins do its work
@@ -11,9 +11,9 @@ import { spawn, spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, readFileSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { checksumOf, platformName } from '../src/native/addon.ts';
+import { checksumOf, platformName } from '../src/base/native/addon.ts';
 
-const SOURCES = 'src/native/core';
+const SOURCES = 'src/base/native/core';
 const CACHE = '.cache/native';
 const TARGET = 'dist/native';
 const LIBRARY = 'libpredastore_core.so';

@@ -12,7 +12,7 @@ import { copyFile, readFile, rm, writeFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import { dirname, join, relative } from 'node:path';
 import { build, type Plugin } from 'esbuild';
-import { PROJECT_DIRECTORY } from '../src/platform/version.ts';
+import { PROJECT_DIRECTORY } from '../src/base/platform/version.ts';
 import { bundledLicences } from './bundled-licences.ts';
 
 const COMPILED = join(PROJECT_DIRECTORY, 'dist/src');
@@ -26,9 +26,9 @@ const CACHED_COMMANDS = ['status', 'key', 'du', 'ls'];
 const ENTRY_POINTS = `
   program.run = () => require('./bin/predastore.js');
   program.loadCommonModules = () => {
-    const { COMMANDS } = require('./cli/command-table.js');
-    require('./cli/run-command.js');
-    require('./pki/nats-certificates.js');
+    const { COMMANDS } = require('./tools/cli/command-table.js');
+    require('./tools/cli/run-command.js');
+    require('./net/pki/nats-certificates.js');
     return Promise.all(${JSON.stringify(CACHED_COMMANDS)}.map((name) => COMMANDS[name].load()));
   };`;
 

@@ -5,7 +5,7 @@ import { writeFileSync } from 'node:fs';
 import { buildSync } from 'esbuild';
 import { bundledLicences } from './bundled-licences.ts';
 
-const MODULE = 'src/observability/tracing/opentelemetry';
+const MODULE = 'src/base/platform/tracing/opentelemetry';
 
 const { metafile } = buildSync({
   entryPoints: [`${MODULE}.ts`],

@@ -5,7 +5,7 @@ cd "$(dirname "$0")/.."
 
 # These scripts are older than the check.
 unchecked='audit|bench|clean|compile|fetch-test-clients|make-launchers|prepare-package|soak|start|stop|test-sanitized'
-crate=(--manifest-path src/native/core/Cargo.toml)
+crate=(--manifest-path src/base/native/core/Cargo.toml)
 
 has() {
   "$@" --version >/dev/null 2>&1 && return

@@ -8,8 +8,8 @@ tsc=node_modules/typescript7/bin/tsc
 ./scripts/record-commit.sh
 node dist/scripts/bundle-opentelemetry.js
 node dist/scripts/bundle-cli.js
-"$tsc" -p src/console
-cp src/console/*.html src/console/*.css src/console/*.svg dist/src/console/
+"$tsc" -p src/tools/console
+cp src/tools/console/*.html src/tools/console/*.css src/tools/console/*.svg dist/src/tools/console/
 # The console imports these modules of @noble/hashes through the import map in index.html.
-for file in sha2.js hmac.js utils.js _md.js _u64.js; do cp "node_modules/@noble/hashes/$file" dist/src/console/; done
-cp node_modules/@noble/hashes/LICENSE dist/src/console/noble-hashes.LICENSE
+for file in sha2.js hmac.js utils.js _md.js _u64.js; do cp "node_modules/@noble/hashes/$file" dist/src/tools/console/; done
+cp node_modules/@noble/hashes/LICENSE dist/src/tools/console/noble-hashes.LICENSE

@@ -1,9 +1,9 @@
 // Finds or fetches the nats-server that development and tests use, and prints its path.
 // Run after a build: `node dist/scripts/fetch-nats-server.js`.
 
-import { ensureNatsServer } from '../src/nats-server/nats-binary.ts';
-import { messageOf } from '../src/core/errors.ts';
-import { silentLogger } from '../src/platform/log.ts';
+import { ensureNatsServer } from '../src/cluster/nats-server/nats-binary.ts';
+import { messageOf } from '../src/base/core/errors.ts';
+import { silentLogger } from '../src/base/platform/log.ts';
 
 try {
   const path = await ensureNatsServer({

@@ -48,7 +48,7 @@ build_node_status_client() {
 build_node_status_client
 
 # Downloads the modules of the Go client and fills the build cache, so that its test needs no network.
-timeout 300 go -C src/client/go test -c -vet=off -o /dev/null >/dev/null 2>&1 ||
+timeout 300 go -C src/net/client/go test -c -vet=off -o /dev/null >/dev/null 2>&1 ||
   echo 'the tests of the Go client could not be built (they need Go 1.25)' >&2
 
 [ ${#missing[@]} -eq 0 ] && exit 0

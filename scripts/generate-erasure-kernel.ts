@@ -1,4 +1,4 @@
-// Writes src/shards/erasure/erasure-kernel-wasm.ts: the WASM-SIMD kernel of the erasure code, assembled with wabt and kept as base64.
+// Writes src/storage/shards/erasure/erasure-kernel-wasm.ts: the WASM-SIMD kernel of the erasure code, assembled with wabt and kept as base64.
 // wabt is needed only here; the store itself ships the finished bytes.
 //
 // `multiplyR(tables, pointers, count, result1 … resultR, length)` computes R result rows from `count` sources. `tables` holds,
@@ -107,7 +107,7 @@ ${lines.map((line) => `  '${line}',`).join('\n')}
 
 if (process.argv[1] === fileURLToPath(import.meta.url)) {
   writeFileSync(
-    new URL('../src/shards/erasure/erasure-kernel-wasm.ts', import.meta.url),
+    new URL('../src/storage/shards/erasure/erasure-kernel-wasm.ts', import.meta.url),
     await kernelSource(),
   );
 }

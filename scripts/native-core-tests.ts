@@ -12,10 +12,10 @@ import { basename, dirname, join } from 'node:path';
 
 type Imports = ReadonlyMap<string, readonly string[]>;
 
-const LOADER = 'src/native/addon.ts';
+const LOADER = 'src/base/native/addon.ts';
 /** Relative imports of values. Importing only types runs no code. */
 const IMPORT = /^(?:import|export) (?!type )[^;]*?'(\.[^']+\.ts)';/gm;
-const SLOW = /^test\/(cluster|simulation|faults\/segments)\//;
+const SLOW = /^test\/(cluster|simulation|faults\/storage\/segments)\//;
 
 function importsBelow(directory: string): Imports {
   const names = readdirSync(directory, { recursive: true, encoding: 'utf8' });
@@ -41,14 +41,16 @@ const sources = importsBelow('src');
 const tests = importsBelow('test');
 const choosers = [...sources].filter(([, imports]) => imports.includes(LOADER)).map(([file]) => file);
 const names = new Set(choosers.map((file) => `${basename(file, '.ts')}.test.ts`));
-// `host` only passes the core on to other folders.
-const folders = new Set(choosers.map((file) => file.split('/')[1]).filter((folder) => folder !== 'host'));
+// `node` only passes the core on to other folders.
+const folders = choosers
+  .filter((file) => !file.startsWith('src/node/'))
+  .map((file) => `/${file.split('/').slice(1, 3).join('/')}/`);
 const direct = reachingLoader(tests);
 const indirect = reachingLoader(new Map([...sources, ...tests]));
 
 function isListed(file: string): boolean {
   if (direct.has(file) || names.has(basename(file))) return true;
-  return folders.has(file.split('/')[2]) && indirect.has(file) && !SLOW.test(file);
+  return folders.some((folder) => file.includes(folder)) && indirect.has(file) && !SLOW.test(file);
 }
 
 const listed = [...tests.keys()].filter((file) => file.endsWith('.test.ts') && isListed(file));

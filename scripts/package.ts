@@ -14,11 +14,11 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync }
 import { tmpdir } from 'node:os';
 import { basename, join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
-import { messageOf } from '../src/core/errors.ts';
-import { ensureNatsServer } from '../src/nats-server/nats-binary.ts';
-import { silentLogger } from '../src/platform/log.ts';
-import { warningsAboutNode } from '../src/platform/node-release.ts';
-import { predastoreVersion } from '../src/platform/version.ts';
+import { messageOf } from '../src/base/core/errors.ts';
+import { ensureNatsServer } from '../src/cluster/nats-server/nats-binary.ts';
+import { silentLogger } from '../src/base/platform/log.ts';
+import { warningsAboutNode } from '../src/base/platform/node-release.ts';
+import { predastoreVersion } from '../src/base/platform/version.ts';
 import { buildDeb, buildTarball } from './package/archives.ts';
 import { assemble } from './package/assemble.ts';
 import { portabilityProblems } from './package/portability.ts';

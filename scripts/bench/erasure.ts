@@ -2,13 +2,13 @@
 //
 // Run: node dist/scripts/bench/erasure.js
 
-import { CELL_BYTES } from '../../src/core/limits.ts';
+import { CELL_BYTES } from '../../src/base/core/limits.ts';
 import {
   javascriptKernel,
   createWasmKernel,
   type ErasureKernel,
-} from '../../src/shards/erasure/erasure-kernel.ts';
-import { createErasureCodeOn } from '../../src/shards/erasure/reed-solomon.ts';
+} from '../../src/storage/shards/erasure/erasure-kernel.ts';
+import { createErasureCodeOn } from '../../src/storage/shards/erasure/reed-solomon.ts';
 
 const GIB = 2 ** 30;
 const ROUNDS = 7;

@@ -6,11 +6,11 @@ import { createCipheriv, createHash, createSecretKey, randomBytes } from 'node:c
 import { closeSync, mkdtempSync, openSync, readSync, rmSync, writeSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { WriteId } from '../../src/core/ids.ts';
-import { CELL_BYTES } from '../../src/core/limits.ts';
-import { FRAGMENT_BYTES, WINDOW_FRAGMENTS } from '../../src/segments/format/extent.ts';
-import { FragmentRuns } from '../../src/segments/format/fragment-runs.ts';
-import { createErasureCode } from '../../src/shards/erasure/reed-solomon.ts';
+import type { WriteId } from '../../src/base/core/ids.ts';
+import { CELL_BYTES } from '../../src/base/core/limits.ts';
+import { FRAGMENT_BYTES, WINDOW_FRAGMENTS } from '../../src/storage/segments/format/extent.ts';
+import { FragmentRuns } from '../../src/storage/segments/format/fragment-runs.ts';
+import { createErasureCode } from '../../src/storage/shards/erasure/reed-solomon.ts';
 
 const MIB = 1024 * 1024;
 const ROUNDS = 40;

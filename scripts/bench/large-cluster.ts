@@ -9,18 +9,18 @@
 import { readFile, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { ClusterAccess } from '../../src/cli/commands/cluster-access.ts';
-import { ClusterWatcher } from '../../src/cli/commands/cluster-state.ts';
-import { present } from '../../src/core/assert.ts';
-import type { NodeId } from '../../src/core/ids.ts';
-import { STREAM_MESSAGES_DEFAULT } from '../../src/core/limits.ts';
-import type { LocalCluster } from '../../src/cli/local/local-cluster.ts';
+import { ClusterAccess } from '../../src/tools/cli/commands/cluster-access.ts';
+import { ClusterWatcher } from '../../src/tools/cli/commands/cluster-state.ts';
+import { present } from '../../src/base/core/assert.ts';
+import type { NodeId } from '../../src/base/core/ids.ts';
+import { STREAM_MESSAGES_DEFAULT } from '../../src/base/core/limits.ts';
+import type { LocalCluster } from '../../src/tools/cli/local/local-cluster.ts';
 import { VIEW_FILE } from '../../src/metadata/view/view-file.ts';
 import { warmView } from '../../src/metadata/view/view-maintenance.ts';
 import { View } from '../../src/metadata/view/view.ts';
-import { systemClock as clock } from '../../src/platform/clock.ts';
-import { silentLogger as logger } from '../../src/platform/log.ts';
-import { systemRandom as random } from '../../src/platform/random.ts';
+import { systemClock as clock } from '../../src/base/platform/clock.ts';
+import { silentLogger as logger } from '../../src/base/platform/log.ts';
+import { systemRandom as random } from '../../src/base/platform/random.ts';
 import {
   burstOf,
   fillViews,

@@ -9,16 +9,16 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
-import { connectBus } from '../../src/bus/connection.ts';
-import { nodeId } from '../../src/core/ids.ts';
+import { connectBus } from '../../src/net/bus/connection.ts';
+import { nodeId } from '../../src/base/core/ids.ts';
 import { encodeObject } from '../../src/metadata/records/record-codec.ts';
 import type { ListQuery, MetadataPlane } from '../../src/metadata/metadata-store.ts';
 import { openMetadata } from '../../src/metadata/open-metadata.ts';
 import { objectSubject } from '../../src/metadata/subjects.ts';
-import { systemClock } from '../../src/platform/clock.ts';
-import { silentLogger } from '../../src/platform/log.ts';
-import { noMetrics } from '../../src/platform/metrics.ts';
-import { systemRandom } from '../../src/platform/random.ts';
+import { systemClock } from '../../src/base/platform/clock.ts';
+import { silentLogger } from '../../src/base/platform/log.ts';
+import { noMetrics } from '../../src/base/platform/metrics.ts';
+import { systemRandom } from '../../src/base/platform/random.ts';
 import { measure, record, report, startServers } from './metadata-bench.ts';
 
 const KEYS = Number(process.argv[2] ?? '1000000');

@@ -7,9 +7,9 @@ import { createServer, type AddressInfo } from 'node:net';
 import { join } from 'node:path';
 
 import type { ObjectRecord } from '../../src/contracts/records.ts';
-import { composeWriteId, nodeId } from '../../src/core/ids.ts';
-import { ensureNatsServer } from '../../src/nats-server/nats-binary.ts';
-import { silentLogger } from '../../src/platform/log.ts';
+import { composeWriteId, nodeId } from '../../src/base/core/ids.ts';
+import { ensureNatsServer } from '../../src/cluster/nats-server/nats-binary.ts';
+import { silentLogger } from '../../src/base/platform/log.ts';
 
 const CASE_MS = 3_000;
 

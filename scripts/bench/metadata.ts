@@ -10,14 +10,14 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 
-import { connectBus } from '../../src/bus/connection.ts';
-import { nodeId } from '../../src/core/ids.ts';
+import { connectBus } from '../../src/net/bus/connection.ts';
+import { nodeId } from '../../src/base/core/ids.ts';
 import type { Expectation, ListQuery, MetadataPlane } from '../../src/metadata/metadata-store.ts';
 import { openMetadata } from '../../src/metadata/open-metadata.ts';
-import { systemClock } from '../../src/platform/clock.ts';
-import { silentLogger } from '../../src/platform/log.ts';
-import { noMetrics } from '../../src/platform/metrics.ts';
-import { systemRandom } from '../../src/platform/random.ts';
+import { systemClock } from '../../src/base/platform/clock.ts';
+import { silentLogger } from '../../src/base/platform/log.ts';
+import { noMetrics } from '../../src/base/platform/metrics.ts';
+import { systemRandom } from '../../src/base/platform/random.ts';
 import { measure, record, report, startServers } from './metadata-bench.ts';
 
 const LISTED_KEYS = Number(process.argv[3] ?? '200000');

@@ -3,10 +3,10 @@
 
 import { createSecretKey, randomBytes } from 'node:crypto';
 import { createCRC64 } from 'hash-wasm';
-import type { WriteId } from '../../src/core/ids.ts';
-import { nativeCore } from '../../src/native/addon.ts';
-import { FRAGMENT_BYTES, WINDOW_FRAGMENTS } from '../../src/segments/format/extent.ts';
-import { FragmentRuns, OPEN, type FragmentTask } from '../../src/segments/format/fragment-runs.ts';
+import type { WriteId } from '../../src/base/core/ids.ts';
+import { nativeCore } from '../../src/base/native/addon.ts';
+import { FRAGMENT_BYTES, WINDOW_FRAGMENTS } from '../../src/storage/segments/format/extent.ts';
+import { FragmentRuns, OPEN, type FragmentTask } from '../../src/storage/segments/format/fragment-runs.ts';
 
 const ROUNDS = 30;
 const CALLS = 40;

@@ -5,7 +5,7 @@ import { randomInt } from 'node:crypto';
 import { tmpdir } from 'node:os';
 import { resolve } from 'node:path';
 import { parseArgs } from 'node:util';
-import { PROJECT_DIRECTORY } from '../../src/platform/version.ts';
+import { PROJECT_DIRECTORY } from '../../src/base/platform/version.ts';
 import { BenchCluster } from './overload/bench-cluster.ts';
 import {
   aborts,

@@ -8,16 +8,16 @@ import { createServer, type RequestListener } from 'node:http';
 import { createServer as createTlsServer } from 'node:https';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { bodyOf } from '../../src/core/body.ts';
-import { ensureCertificates } from '../../src/pki/certificates.ts';
-import { openS3Authority, s3AuthorityPem } from '../../src/pki/s3-authority.ts';
-import { RemoteSite } from '../../src/replication/remote-site.ts';
-import { TransferGate } from '../../src/replication/transfer-gate.ts';
-import { nativeCore } from '../../src/native/addon.ts';
-import { systemClock as clock } from '../../src/platform/clock.ts';
-import { silentLogger } from '../../src/platform/log.ts';
-import { systemRandom as random } from '../../src/platform/random.ts';
-import { HttpQuicServer } from '../../src/transport/quic/http-over-quic.ts';
+import { bodyOf } from '../../src/base/core/body.ts';
+import { ensureCertificates } from '../../src/net/pki/certificates.ts';
+import { openS3Authority, s3AuthorityPem } from '../../src/net/pki/s3-authority.ts';
+import { RemoteSite } from '../../src/features/replication/remote-site.ts';
+import { TransferGate } from '../../src/features/replication/transfer-gate.ts';
+import { nativeCore } from '../../src/base/native/addon.ts';
+import { systemClock as clock } from '../../src/base/platform/clock.ts';
+import { silentLogger } from '../../src/base/platform/log.ts';
+import { systemRandom as random } from '../../src/base/platform/random.ts';
+import { HttpQuicServer } from '../../src/net/transport/quic/http-over-quic.ts';
 
 const MIB = 1024 * 1024;
 /** As large objects travel, and as many workers as send small ones. */

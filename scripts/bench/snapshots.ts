@@ -9,11 +9,11 @@
 
 import { mkdir, rm } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { ClusterAccess } from '../../src/cli/commands/cluster-access.ts';
-import { NodeCalls } from '../../src/cli/commands/node-calls.ts';
-import { pagesOf } from '../../src/cli/commands/tenant-calls.ts';
-import type { LocalCluster } from '../../src/cli/local/local-cluster.ts';
-import { assert, present } from '../../src/core/assert.ts';
+import { ClusterAccess } from '../../src/tools/cli/commands/cluster-access.ts';
+import { NodeCalls } from '../../src/tools/cli/commands/node-calls.ts';
+import { pagesOf } from '../../src/tools/cli/commands/tenant-calls.ts';
+import type { LocalCluster } from '../../src/tools/cli/local/local-cluster.ts';
+import { assert, present } from '../../src/base/core/assert.ts';
 import { burstOf, fillViews, NODES, startCluster, stopClusters, storeOf, stream } from './filled-cluster.ts';
 import { median, prepareTurns, type Store, type Work } from './load/turns.ts';
 import { keyOf, report } from './metadata-bench.ts';

@@ -8,12 +8,12 @@
 import { fork, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
-import { systemClock } from '../../src/platform/clock.ts';
-import { createLogger } from '../../src/platform/json-logger.ts';
-import { createTransport } from '../../src/transport/create-transport.ts';
-import { createQuicTransport } from '../../src/transport/quic/quic-transport.ts';
-import { generateNodeKey } from '../../src/transport/node-key.ts';
-import type { Transport, TransportConnection, TransportStream } from '../../src/transport/transport.ts';
+import { systemClock } from '../../src/base/platform/clock.ts';
+import { createLogger } from '../../src/base/platform/json-logger.ts';
+import { createTransport } from '../../src/net/transport/create-transport.ts';
+import { createQuicTransport } from '../../src/net/transport/quic/quic-transport.ts';
+import { generateNodeKey } from '../../src/net/transport/node-key.ts';
+import type { Transport, TransportConnection, TransportStream } from '../../src/net/transport/transport.ts';
 
 const HERE = '127.0.0.1';
 const MIB = 1024 * 1024;

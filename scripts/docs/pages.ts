@@ -2,8 +2,8 @@
 
 import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { Options, Settings } from '../../src/config/schema.ts';
-import { SETTINGS } from '../../src/config/settings/config-file.ts';
+import type { Options, Settings } from '../../src/contracts/config/schema.ts';
+import { SETTINGS } from '../../src/contracts/config/settings/config-file.ts';
 import { operationNames, operations } from '../../src/contracts/operations.ts';
 
 /** The pages as they should be, by file. */

@@ -7,7 +7,7 @@
 
 import { copyFileSync, cpSync, existsSync, readFileSync, rmSync } from 'node:fs';
 import { basename, join } from 'node:path';
-import { platformName } from '../../src/native/addon.ts';
+import { platformName } from '../../src/base/native/addon.ts';
 import { writeLicences } from './licences.ts';
 import { filesIn, run, write } from './tools.ts';
 

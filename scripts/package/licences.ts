@@ -52,7 +52,7 @@ function npmLicences(tree: string): string[] {
 function crateLicences(): string[] {
   const [, host = ''] = /^host: (.+)$/m.exec(run('cargo', ['-vV'])) ?? [];
   const args = ['metadata', '--locked', '--format-version=1', `--filter-platform=${host}`];
-  const { packages } = JSON.parse(run('cargo', args, 'src/native/core')) as {
+  const { packages } = JSON.parse(run('cargo', args, 'src/base/native/core')) as {
     readonly packages: readonly (Component & {
       readonly source: string | null;
       readonly manifest_path: string;

@@ -5,7 +5,7 @@
 
 import { closeSync, openSync, readSync } from 'node:fs';
 import { join } from 'node:path';
-import { compareVersions } from '../../src/bus/server-version.ts';
+import { compareVersions } from '../../src/net/bus/server-version.ts';
 import { filesIn, run } from './tools.ts';
 
 /** The Debian packages that provide the libraries and versions below. */

@@ -3,7 +3,7 @@
 import { execFileSync } from 'node:child_process';
 import { lstatSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { systemCodeOf } from '../../src/core/errors.ts';
+import { systemCodeOf } from '../../src/base/core/errors.ts';
 
 const OUTPUT_BYTES_MAX = 64 * 1024 * 1024;
 

@@ -16,8 +16,8 @@ import { userIdOf } from '../contracts/iam.ts';
 import { isFirstKeyOf, type KeyDerivation } from '../contracts/key-derivation.ts';
 import type { AccessKeyRecord } from '../contracts/records.ts';
 import type { AssumedRole } from '../contracts/sessions.ts';
-import { whenResolved, type MaybePromise } from '../core/maybe-promise.ts';
-import type { Logger } from '../platform/log.ts';
+import { whenResolved, type MaybePromise } from '../base/core/maybe-promise.ts';
+import type { Logger } from '../base/platform/log.ts';
 import { hasConfiguredUser } from './configured-user.ts';
 import {
   principalArnOf,

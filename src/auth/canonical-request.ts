@@ -2,7 +2,7 @@
 
 import { createHmac } from 'node:crypto';
 import { LRUCache } from 'lru-cache';
-import { decodedForm, decodedPath, percentEncoded, textOfBytes, trimmed } from '../core/text.ts';
+import { decodedForm, decodedPath, percentEncoded, textOfBytes, trimmed } from '../base/core/text.ts';
 
 const CANONICAL_PATH = /^[A-Za-z0-9\-._~/]*$/;
 

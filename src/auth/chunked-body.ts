@@ -14,11 +14,11 @@
 //      input. The payload is sliced, never copied.
 
 import { createHash, createHmac, timingSafeEqual, type Hash } from 'node:crypto';
-import { assert } from '../core/assert.ts';
-import { lowerCased, trimmed } from '../core/text.ts';
+import { assert } from '../base/core/assert.ts';
+import { lowerCased, trimmed } from '../base/core/text.ts';
 import { S3_ERRORS } from '../contracts/s3-errors.ts';
-import { PredastoreError } from '../core/errors.ts';
-import { CHUNK_HEADER_BYTES_MAX, CHUNK_SURPLUS_BYTES_MAX, TRAILER_BYTES_MAX } from '../core/limits.ts';
+import { PredastoreError } from '../base/core/errors.ts';
+import { CHUNK_HEADER_BYTES_MAX, CHUNK_SURPLUS_BYTES_MAX, TRAILER_BYTES_MAX } from '../base/core/limits.ts';
 import type { ChunkSigning } from './sigv4.ts';
 
 export interface ChunkedFraming {

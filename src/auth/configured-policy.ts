@@ -4,7 +4,7 @@
 import { Pattern } from './policy/pattern.ts';
 import type { Policy } from './policy/document.ts';
 import type { Statement, TextMatcher } from './policy/statement.ts';
-import { matchesUnits, patternUnits, type PatternUnits } from '../core/wildcard.ts';
+import { matchesUnits, patternUnits, type PatternUnits } from '../base/core/wildcard.ts';
 
 /** One entry of `[[auth]] policy`. */
 export interface ConfiguredGrant {

@@ -3,7 +3,7 @@
 
 import { hash } from 'node:crypto';
 import type { AccessKeyRecord } from '../contracts/records.ts';
-import type { Random } from '../platform/random.ts';
+import type { Random } from '../base/platform/random.ts';
 import type { ConfiguredCredentials, Credential } from './credentials.ts';
 import type { SecretCipher } from './secret-cipher.ts';
 

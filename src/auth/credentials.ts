@@ -13,7 +13,7 @@ import {
   type ResolvedIdentity,
 } from './identity.ts';
 import { accountCaller } from './policy/principal.ts';
-import { PredastoreError } from '../core/errors.ts';
+import { PredastoreError } from '../base/core/errors.ts';
 
 /** An access key with everything a request signed with it acts as. */
 export interface Credential {

@@ -4,7 +4,7 @@
 // form, so that an uploader cannot add a field that the signer did not allow.
 
 import { S3Error } from '../contracts/s3-errors.ts';
-import { decodeText, lowerCased, trimmed } from '../core/text.ts';
+import { decodeText, lowerCased, trimmed } from '../base/core/text.ts';
 
 type Match = 'eq' | 'starts-with';
 

@@ -3,8 +3,8 @@
 // The format is base64(nonce 12 B ‖ AES-256-GCM ciphertext ‖ tag 16 B). The name of the secret is the
 // associated data, so one ciphertext cannot be substituted for another.
 
-import { decryptBytes, encryptBytes } from '../platform/aes-gcm.ts';
-import type { Random } from '../platform/random.ts';
+import { decryptBytes, encryptBytes } from '../base/platform/aes-gcm.ts';
+import type { Random } from '../base/platform/random.ts';
 
 export class SecretCipher {
   readonly #key: Uint8Array;

@@ -2,7 +2,7 @@
 // presigned URL, or the fields of a form. sigv4.ts verifies them.
 
 import { invalidArgument, S3Error } from '../contracts/s3-errors.ts';
-import { lowerCased, trimmed } from '../core/text.ts';
+import { lowerCased, trimmed } from '../base/core/text.ts';
 
 /** A request as it came over the wire. */
 export interface ReceivedRequest {

@@ -4,7 +4,7 @@
 
 import { createHash, createHmac } from 'node:crypto';
 import type { SignatureV4 } from '@smithy/signature-v4';
-import { trimmed } from '../core/text.ts';
+import { trimmed } from '../base/core/text.ts';
 
 export interface SigningIdentity {
   readonly region: string;

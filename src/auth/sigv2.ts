@@ -9,7 +9,7 @@
 
 import { createHmac, timingSafeEqual } from 'node:crypto';
 import { S3Error } from '../contracts/s3-errors.ts';
-import { bytesOfText, decodedForm, lowerCased, textOfBytes, trimmed } from '../core/text.ts';
+import { bytesOfText, decodedForm, lowerCased, textOfBytes, trimmed } from '../base/core/text.ts';
 import type { ReceivedRequest } from './signature-claim.ts';
 import { explained, unknownDomain } from './signature-mistakes.ts';
 import { withoutSessionToken } from './token-redaction.ts';

@@ -14,7 +14,7 @@
 
 import { createHmac, hash, timingSafeEqual } from 'node:crypto';
 import { invalidArgument, S3Error } from '../contracts/s3-errors.ts';
-import type { Clock } from '../platform/clock.ts';
+import type { Clock } from '../base/platform/clock.ts';
 import {
   canonicalHeaders,
   type CanonicalParts,

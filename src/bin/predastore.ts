@@ -2,10 +2,10 @@
 // Entry point of the `predastore` CLI. It runs one command of cli/command-table.ts and maps errors to exit
 // codes.
 
-import { CommandError, EXIT } from '../cli/command.ts';
-import { runCommand } from '../cli/run-command.ts';
-import { processOutput } from '../cli/store/output.ts';
-import { isPredastoreError, messageOf } from '../core/errors.ts';
+import { CommandError, EXIT } from '../tools/cli/command.ts';
+import { runCommand } from '../tools/cli/run-command.ts';
+import { processOutput } from '../tools/cli/store/output.ts';
+import { isPredastoreError, messageOf } from '../base/core/errors.ts';
 
 /** 128 + SIGPIPE, as a shell has it for a program whose reader went away (`predastore ls | head`). */
 const NOT_READ = 141;

@@ -5,11 +5,11 @@
 // Exit codes: 0 after a graceful shutdown, 1 after a runtime failure, 2 for invalid flags, configuration or
 // key files.
 
-import { EXIT, say } from '../cli/command.ts';
-import { commandHelp } from '../cli/help.ts';
-import { S3D_COMMANDS, parseS3dFlags, s3dHelp } from '../cli/s3d-flags.ts';
-import { messageOf, isPredastoreError } from '../core/errors.ts';
-import { releaseText, RUNNING_RELEASE } from '../platform/version.ts';
+import { EXIT, say } from '../tools/cli/command.ts';
+import { commandHelp } from '../tools/cli/help.ts';
+import { S3D_COMMANDS, parseS3dFlags, s3dHelp } from '../tools/cli/s3d-flags.ts';
+import { messageOf, isPredastoreError } from '../base/core/errors.ts';
+import { releaseText, RUNNING_RELEASE } from '../base/platform/version.ts';
 
 const MISUSES: readonly string[] = ['invalid-config', 'invalid-key-file'];
 
@@ -20,9 +20,9 @@ async function main(args: readonly string[]): Promise<number> {
   if (flags['help'] === true) say(command ? commandHelp(`s3d ${name}`, { ...command, details }) : s3dHelp());
   else if (flags['version'] === true) say(`s3d ${releaseText(RUNNING_RELEASE)}`);
   else {
-    const resolved = (await import('../cli/s3d-settings.ts')).resolveSettings(flags, process.env);
+    const resolved = (await import('../tools/cli/s3d-settings.ts')).resolveSettings(flags, process.env);
     if (command !== undefined) return (await command.load())(resolved.settings, flags);
-    await (await import('../cli/run-node.ts')).runNode(resolved);
+    await (await import('../tools/cli/run-node.ts')).runNode(resolved);
   }
   return EXIT.ok;
 }

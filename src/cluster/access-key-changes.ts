@@ -13,12 +13,12 @@ import type { ReplyOf, RequestOf } from '../contracts/operations.ts';
 import type { AccessKeyRecord } from '../contracts/records.ts';
 import { S3Error } from '../contracts/s3-errors.ts';
 import { assumedRoleArn } from '../contracts/sessions.ts';
-import { ACCESS_KEYS_MAX, ACCESS_KEYS_PER_PAGE_MAX, BUCKET_POLICY_BYTES_MAX } from '../core/limits.ts';
+import { ACCESS_KEYS_MAX, ACCESS_KEYS_PER_PAGE_MAX, BUCKET_POLICY_BYTES_MAX } from '../base/core/limits.ts';
 import type { AccessKeyTable } from '../metadata/metadata-store.ts';
-import type { Clock } from '../platform/clock.ts';
-import type { Logger } from '../platform/log.ts';
-import type { Random } from '../platform/random.ts';
-import type { AdminKeys } from '../service/handler.ts';
+import type { Clock } from '../base/platform/clock.ts';
+import type { Logger } from '../base/platform/log.ts';
+import type { Random } from '../base/platform/random.ts';
+import type { AdminKeys } from '../s3/service/handler.ts';
 import { descendantsOf, newKeyId, newSecret } from './key-lineage.ts';
 import { deleteKey, removeUnusedUser, revokeDescendants } from './key-removal.ts';
 

@@ -4,18 +4,18 @@
 
 import { LRUCache } from 'lru-cache';
 import type { AccessKeyRecords } from '../auth/access-keys.ts';
-import type { BusConnection } from '../bus/connection.ts';
-import type { KvReader } from '../bus/jetstream/kv-reader.ts';
+import type { BusConnection } from '../net/bus/connection.ts';
+import type { KvReader } from '../net/bus/jetstream/kv-reader.ts';
 import type { AccessKeyRecord } from '../contracts/records.ts';
 import { checked, fields, flag, text } from '../contracts/stored-fields.ts';
-import { messageOf, PredastoreError } from '../core/errors.ts';
-import { METADATA_REQUEST_TIMEOUT_MS } from '../core/limits.ts';
+import { messageOf, PredastoreError } from '../base/core/errors.ts';
+import { METADATA_REQUEST_TIMEOUT_MS } from '../base/core/limits.ts';
 import type { AccessKeyTable } from '../metadata/metadata-store.ts';
 import { decodeAccessKey, encodeRecord } from '../metadata/records/record-codec.ts';
 import { encodeName } from '../metadata/subjects.ts';
-import type { Clock } from '../platform/clock.ts';
-import type { Logger } from '../platform/log.ts';
-import { supervise } from '../platform/supervise.ts';
+import type { Clock } from '../base/platform/clock.ts';
+import type { Logger } from '../base/platform/log.ts';
+import { supervise } from '../base/platform/supervise.ts';
 import { ACCESS_KEY_PREFIX } from './key-lineage.ts';
 
 export function recordsOfView(keys: AccessKeyTable): AccessKeyRecords {

@@ -5,11 +5,11 @@
 // at once.
 
 import type { RingMember, RingRecord } from '../contracts/records.ts';
-import { storageNodes, type Config } from '../config/config.ts';
-import type { NodeId } from '../core/ids.ts';
+import { storageNodes, type Config } from '../contracts/config/config.ts';
+import type { NodeId } from '../base/core/ids.ts';
 import type { MemberTable } from '../metadata/metadata-store.ts';
 import type { MoveRing } from '../objects/repair/shard-moves.ts';
-import { createRing, type Ring } from '../shards/ring.ts';
+import { createRing, type Ring } from '../storage/shards/ring.ts';
 import { withMachineDomains } from './layout/machine-domains.ts';
 
 export class ClusterRing implements MoveRing {

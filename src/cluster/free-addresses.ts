@@ -2,11 +2,11 @@
 
 import { createSocket } from 'node:dgram';
 import { createServer, isIPv6 } from 'node:net';
-import { natsNodes, plainListenerOf, type Config, type NodeConfig } from '../config/config.ts';
-import { PredastoreError, messageOf, systemCodeOf } from '../core/errors.ts';
-import { requireUnused, type DataDirectory } from '../data-directory/data-directory.ts';
-import { natsRecordFile } from '../nats-server/nats-supervisor.ts';
-import { runningProcess } from '../data-directory/process-record.ts';
+import { natsNodes, plainListenerOf, type Config, type NodeConfig } from '../contracts/config/config.ts';
+import { PredastoreError, messageOf, systemCodeOf } from '../base/core/errors.ts';
+import { requireUnused, type DataDirectory } from '../storage/data-directory/data-directory.ts';
+import { natsRecordFile } from './nats-server/nats-supervisor.ts';
+import { runningProcess } from '../storage/data-directory/process-record.ts';
 import { ownerOf, type SocketAddress, type SocketOwner } from './socket-owner.ts';
 
 export interface ListenerAddress extends SocketAddress {

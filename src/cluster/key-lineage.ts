@@ -7,7 +7,7 @@
 import { hash } from 'node:crypto';
 import type { KeyDerivation } from '../contracts/key-derivation.ts';
 import type { AccessKeyRecord } from '../contracts/records.ts';
-import type { Random } from '../platform/random.ts';
+import type { Random } from '../base/platform/random.ts';
 
 /** It tells the keys of this store from those of other sources. */
 export const ACCESS_KEY_PREFIX = 'PDSK';

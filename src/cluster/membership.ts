@@ -5,13 +5,13 @@
 // Invariant: a key is trusted only if the configuration pins it (`peer_id`) or it is in a member record,
 // which only holders of the cluster's NATS credentials can write. No other peer is a member.
 
-import { storageNodes, type Config, type StorageNode } from '../config/config.ts';
-import { PredastoreError } from '../core/errors.ts';
-import type { NodeId } from '../core/ids.ts';
+import { storageNodes, type Config, type StorageNode } from '../contracts/config/config.ts';
+import { PredastoreError } from '../base/core/errors.ts';
+import type { NodeId } from '../base/core/ids.ts';
 import type { MemberTable } from '../metadata/metadata-store.ts';
-import type { NodeLocation } from '../shards/client/node-shard-client.ts';
-import { slotsOf } from '../shards/placement.ts';
-import type { PeerId } from '../transport/transport.ts';
+import type { NodeLocation } from '../storage/shards/client/node-shard-client.ts';
+import { slotsOf } from '../storage/shards/placement.ts';
+import type { PeerId } from '../net/transport/transport.ts';
 
 /** Refuses a key that is not the one the configuration pins for this node. */
 export function requirePinnedKey(node: StorageNode, peerId: PeerId, keyFile: string): void {

@@ -1,29 +1,29 @@
 // Reports the status and readiness of this node, for `s3.admin.status` and for health checks. The field names
 // of the status are a contract with Spinifex.
 
-import type { Bus } from '../bus/connection.ts';
+import type { Bus } from '../net/bus/connection.ts';
 import { CLUSTER_VERSION } from '../contracts/cluster-version.ts';
 import type { ReplyOf } from '../contracts/operations.ts';
-import type { Config } from '../config/config.ts';
-import { natsNodes, storageNodes } from '../config/config.ts';
-import type { NodeId } from '../core/ids.ts';
-import type { Readiness } from '../gateway/node-routes.ts';
-import { askOverBus, firstAnswer, membersOf } from '../health/observe.ts';
-import { isReady } from '../health/shard-state.ts';
-import type { SweepCoverage } from '../maintenance/repair-coverage.ts';
-import type { SweepReport } from '../maintenance/repair-sweep.ts';
+import type { Config } from '../contracts/config/config.ts';
+import { natsNodes, storageNodes } from '../contracts/config/config.ts';
+import type { NodeId } from '../base/core/ids.ts';
+import type { Readiness } from '../s3/gateway/node-routes.ts';
+import { askOverBus, firstAnswer, membersOf } from './health/observe.ts';
+import { isReady } from './health/shard-state.ts';
+import type { SweepCoverage } from '../objects/maintenance/repair-coverage.ts';
+import type { SweepReport } from '../objects/maintenance/repair-sweep.ts';
 import type { CapacityReport } from '../metadata/space/metadata-capacity.ts';
 import type { MetadataPlane, PlaneStatus } from '../metadata/metadata-store.ts';
-import { nativeCoreProblem, nativeCoreState } from '../platform/native-status.ts';
-import type { ShardStore } from '../segments/shard-store.ts';
-import { nodeFailuresOfCode, writeFailuresOfCode } from '../shards/placement.ts';
+import { nativeCoreProblem, nativeCoreState } from '../base/platform/native-status.ts';
+import type { ShardStore } from '../storage/segments/shard-store.ts';
+import { nodeFailuresOfCode, writeFailuresOfCode } from '../storage/shards/placement.ts';
 import { ringOfConfig } from './cluster-ring.ts';
 import type { ClusterLayout } from './layout/cluster-layout.ts';
 import { configConflicts } from './layout/config-conflicts.ts';
 import type { ClusterMembership } from './membership.ts';
-import { natsServerName } from '../nats-server/nats-conf.ts';
-import type { ServedCertificate } from '../pki/served-certificate.ts';
-import { RUNNING_RELEASE } from '../platform/version.ts';
+import { natsServerName } from './nats-server/nats-conf.ts';
+import type { ServedCertificate } from '../net/pki/served-certificate.ts';
+import { RUNNING_RELEASE } from '../base/platform/version.ts';
 
 export interface StatusSources {
   readonly config: Config;

@@ -3,13 +3,13 @@
 // Only confirmed failures affect readiness, and a node opens its shard port before it is ready. No node
 // therefore waits for the readiness of another one.
 
-import type { Config } from '../config/config.ts';
+import type { Config } from '../contracts/config/config.ts';
 import type { ReplyOf } from '../contracts/operations.ts';
-import { sumOf } from '../core/amounts.ts';
-import type { Readiness } from '../gateway/node-routes.ts';
-import type { PeerWatch } from '../health/peer-watch.ts';
-import { nodeList } from '../health/phrases.ts';
-import { slotsOf } from '../shards/placement.ts';
+import { sumOf } from '../base/core/amounts.ts';
+import type { Readiness } from '../s3/gateway/node-routes.ts';
+import type { PeerWatch } from './health/peer-watch.ts';
+import { nodeList } from './health/phrases.ts';
+import { slotsOf } from '../storage/shards/placement.ts';
 import type { ClusterRing } from './cluster-ring.ts';
 
 /** Begins the reason of a node that runs, and lacks only other nodes. */

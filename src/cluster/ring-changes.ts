@@ -13,18 +13,18 @@
 //      (objects/commit/removed-nodes.ts). An upload can still commit between the count and the removal, so
 //      the node is counted again afterwards.
 
-import { natsNodes } from '../config/config.ts';
-import { isGatewayOnly } from '../config/settings/topology.ts';
-import { messageOf } from '../core/errors.ts';
-import { nodeId, type NodeId } from '../core/ids.ts';
+import { natsNodes } from '../contracts/config/config.ts';
+import { isGatewayOnly } from '../contracts/config/settings/topology.ts';
+import { messageOf } from '../base/core/errors.ts';
+import { nodeId, type NodeId } from '../base/core/ids.ts';
 import { S3Error } from '../contracts/s3-errors.ts';
 import type { ReplyOf, RequestOf } from '../contracts/operations.ts';
 import type { BlobRecord, NodeRecord, RingMember, RingRecord } from '../contracts/records.ts';
-import type { AskNode } from '../health/observe.ts';
+import type { AskNode } from './health/observe.ts';
 import { Barrier } from '../metadata/log/barrier.ts';
 import type { MetadataPlane } from '../metadata/metadata-store.ts';
-import type { Clock } from '../platform/clock.ts';
-import type { Logger } from '../platform/log.ts';
+import type { Clock } from '../base/platform/clock.ts';
+import type { Logger } from '../base/platform/log.ts';
 import type { ClusterRing } from './cluster-ring.ts';
 import type { ClusterLayout } from './layout/cluster-layout.ts';
 import { describeMembers } from './layout/describe-members.ts';

@@ -3,8 +3,8 @@
 //
 // The notice is only a hint. A lost notice costs that delay, and a probe corrects the effect of a late one.
 
-import type { BusConnection } from '../bus/connection.ts';
-import { nodeId, type NodeId } from '../core/ids.ts';
+import type { BusConnection } from '../net/bus/connection.ts';
+import { nodeId, type NodeId } from '../base/core/ids.ts';
 
 /** Only nodes may publish there. */
 const FAREWELL = 's3.farewell.';

@@ -2,7 +2,7 @@
 
 import { readFile, readdir, readlink } from 'node:fs/promises';
 import { isIPv4 } from 'node:net';
-import { ifExists } from '../platform/if-exists.ts';
+import { ifExists } from '../base/platform/if-exists.ts';
 
 export interface SocketAddress {
   readonly host: string;

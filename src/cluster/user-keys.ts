@@ -18,12 +18,12 @@ import { isFirstKeyOf, type KeyDerivation } from '../contracts/key-derivation.ts
 import type { AccessKeyRecord } from '../contracts/records.ts';
 import { S3Error } from '../contracts/s3-errors.ts';
 import { SESSION_ID_PREFIX, type AssumedRole } from '../contracts/sessions.ts';
-import { ACCESS_KEYS_MAX } from '../core/limits.ts';
+import { ACCESS_KEYS_MAX } from '../base/core/limits.ts';
 import type { AccessKeyTable } from '../metadata/metadata-store.ts';
-import type { Clock } from '../platform/clock.ts';
-import type { Logger } from '../platform/log.ts';
-import type { Random } from '../platform/random.ts';
-import type { KeyCaller, KeysOfUser, UserKey, UserKeyStore } from '../service/user-keys/user-key-store.ts';
+import type { Clock } from '../base/platform/clock.ts';
+import type { Logger } from '../base/platform/log.ts';
+import type { Random } from '../base/platform/random.ts';
+import type { KeyCaller, KeysOfUser, UserKey, UserKeyStore } from '../s3/service/user-keys/user-key-store.ts';
 import { ACCESS_KEY_PREFIX, descendantsOf, lineageAfter, newKeyId, newSecret } from './key-lineage.ts';
 import { deleteKey, removeKeys, withStatus } from './key-removal.ts';
 

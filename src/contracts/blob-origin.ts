@@ -4,7 +4,7 @@
 // `origin`, would derive the key from the new write id, and would return wrong bytes. A record in which that
 // could happen therefore has format version 2, which those releases refuse to read.
 
-import type { WriteId } from '../core/ids.ts';
+import type { WriteId } from '../base/core/ids.ts';
 import type { BlobRecord, ObjectRecord, PartRecord } from './records.ts';
 
 /** The id of the write that first stored these bytes. */

@@ -5,7 +5,7 @@
 // The service has validated them against AWS's rules, so the decoder checks only their types. It preserves
 // unknown fields, so that an older node that changes one setting does not drop a newer one.
 
-import { BUCKET_POLICY_BYTES_MAX } from '../core/limits.ts';
+import { BUCKET_POLICY_BYTES_MAX } from '../base/core/limits.ts';
 import type { AclRecord } from './acl-record.ts';
 import {
   anyFields,

@@ -3,8 +3,8 @@
 //
 // The record is absent until the first command changes the layout. Until then the configuration file rules.
 
-import { NODE_ID_MAX, type NodeId } from '../core/ids.ts';
-import { SHARDS_MAX } from '../core/limits.ts';
+import { NODE_ID_MAX, type NodeId } from '../base/core/ids.ts';
+import { SHARDS_MAX } from '../base/core/limits.ts';
 import { memberStateFields } from './metadata-members.ts';
 import { count, fields, flag, is, list, text, that, type Check, type TypeOf } from './stored-fields.ts';
 

@@ -4,8 +4,8 @@
 // in the metadata. A new cluster stores it at its first start. A cluster without a stored version has that of
 // its oldest member: 3 for 4a6b62f, and 2 for the releases before it.
 
-import { PredastoreError } from '../core/errors.ts';
-import type { NodeId } from '../core/ids.ts';
+import { PredastoreError } from '../base/core/errors.ts';
+import type { NodeId } from '../base/core/ids.ts';
 import type { NodeRecord } from './records.ts';
 
 /** The version of a cluster that was finalized with this release, 0.4. */

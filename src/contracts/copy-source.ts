@@ -1,6 +1,6 @@
 // Parses the source of a copy: `[/]bucket/key[?versionId=…]`, percent-encoded like a URL path.
 
-import { decodedPath } from '../core/text.ts';
+import { decodedPath } from '../base/core/text.ts';
 import { invalidArgument, S3Error } from './s3-errors.ts';
 
 const VERSION_MARK = '?versionId=';

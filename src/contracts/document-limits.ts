@@ -1,7 +1,7 @@
 // Computes the size limits of a request document, in XML or JSON. The limits derive from the operation's
 // schema, so rejecting an oversized document costs no more than parsing a valid one.
 
-import { DOCUMENT_BYTES_MAX } from '../core/limits.ts';
+import { DOCUMENT_BYTES_MAX } from '../base/core/limits.ts';
 import { operations, type OperationName } from './operations.ts';
 import type { AnyShape } from './shape.ts';
 

@@ -1,6 +1,6 @@
 // Decides which fast-read options of a bucket apply to a key.
 
-import { matchesUnits, patternUnits, type PatternUnits } from '../core/wildcard.ts';
+import { matchesUnits, patternUnits, type PatternUnits } from '../base/core/wildcard.ts';
 import type { BucketSettings, FastReads } from './bucket-settings.ts';
 
 export type FastReadOption = 'writeOnce' | 'fullCopy';

@@ -1,7 +1,7 @@
 // Declares the messages that belong to no operation: envelope headers, the error reply, control messages of
 // body streams, bucket events, and the storage configuration reply for Spinifex.
 
-import { DIGEST_ALGORITHMS } from '../core/body.ts';
+import { DIGEST_ALGORITHMS } from '../base/core/body.ts';
 import { EVENT_NAMES } from './event-types.ts';
 import {
   text,

@@ -1,7 +1,7 @@
 // Collects the declarations of all operations of the NATS API, and derives their request and reply types.
 
-import { assert } from '../core/assert.ts';
-import type { NodeId } from '../core/ids.ts';
+import { assert } from '../base/core/assert.ts';
+import type { NodeId } from '../base/core/ids.ts';
 import { adminAccountRemovals } from './operations/account-removal.ts';
 import * as acl from './operations/acl.ts';
 import * as admin from './operations/admin.ts';

@@ -3,8 +3,8 @@
 // a safe default.
 
 import type { Machine } from './cluster-record.ts';
-import type { DigestAlgorithm } from '../core/body.ts';
-import type { NodeId, WriteId } from '../core/ids.ts';
+import type { DigestAlgorithm } from '../base/core/body.ts';
+import type { NodeId, WriteId } from '../base/core/ids.ts';
 import type { AclRecord } from './acl-record.ts';
 import type { BucketSettings, Quota, RateLimit } from './bucket-settings.ts';
 import type { ForkRecord } from './forks.ts';

@@ -7,7 +7,7 @@ import {
   messageOf,
   type DigestMismatchError,
   type ErrorCode,
-} from '../core/errors.ts';
+} from '../base/core/errors.ts';
 import { isS3Error, S3Error, type S3ErrorCode } from './s3-errors.ts';
 
 const S3_CODE_OF: Readonly<Record<ErrorCode, S3ErrorCode>> = {

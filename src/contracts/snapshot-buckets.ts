@@ -1,6 +1,6 @@
 // Defines the read-only bucket as which S3 clients see one bucket of a snapshot.
 
-import { isBucketName } from '../core/bucket-name.ts';
+import { isBucketName } from '../base/core/bucket-name.ts';
 import { storedOwnership, type BucketSettings } from './bucket-settings.ts';
 import type { BucketRecord } from './records.ts';
 import { snapshotNumberIn, type SnapshotBucket } from './snapshots.ts';

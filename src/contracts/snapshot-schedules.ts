@@ -1,6 +1,6 @@
 // Declares the stored form of a snapshot schedule, and the limits of the snapshot operations.
 
-import type { RequestOrigin } from '../core/request-origin.ts';
+import type { RequestOrigin } from '../base/core/request-origin.ts';
 import { assumedRoleFields, type AssumedRole } from './sessions.ts';
 import { anyFields, count, fields, list, text, that } from './stored-fields.ts';
 

@@ -1,7 +1,7 @@
 // Provides validators for stored JSON, declared field by field. They check types and preserve unknown fields,
 // so an older node can read and rewrite a record of a newer node without losing data.
 
-import { PredastoreError } from '../core/errors.ts';
+import { PredastoreError } from '../base/core/errors.ts';
 
 /** Where a value is not what its type says (`.Rules[0].ID`); undefined: it is. */
 export interface Check<T> {

@@ -1,17 +1,17 @@
 // Starts the metadata plane of a node: checks the NATS server, opens the view, creates or verifies the
 // streams, and starts the feed of the view.
 
-import type { BusConnection } from '../bus/connection.ts';
-import { accountOf, LeaderProof } from '../bus/jetstream/leader-proof.ts';
-import { newerPatchOf, requireSuitableServer } from '../bus/server-version.ts';
-import { StreamAdmin } from '../bus/jetstream/stream-admin.ts';
-import { StreamClient } from '../bus/jetstream/stream-client.ts';
-import { WorkQueue } from '../bus/jetstream/work-queue.ts';
+import type { BusConnection } from '../net/bus/connection.ts';
+import { accountOf, LeaderProof } from '../net/bus/jetstream/leader-proof.ts';
+import { newerPatchOf, requireSuitableServer } from '../net/bus/server-version.ts';
+import { StreamAdmin } from '../net/bus/jetstream/stream-admin.ts';
+import { StreamClient } from '../net/bus/jetstream/stream-client.ts';
+import { WorkQueue } from '../net/bus/jetstream/work-queue.ts';
 import { requireKnownVersion } from '../contracts/cluster-version.ts';
-import { STREAM_MESSAGES_DEFAULT } from '../core/limits.ts';
-import type { SpaceStat } from '../platform/files.ts';
-import type { Logger } from '../platform/log.ts';
-import type { Metrics } from '../platform/metrics.ts';
+import { STREAM_MESSAGES_DEFAULT } from '../base/core/limits.ts';
+import type { SpaceStat } from '../base/platform/files.ts';
+import type { Logger } from '../base/platform/log.ts';
+import type { Metrics } from '../base/platform/metrics.ts';
 import { RepairJournal } from './blobs/repair-journal.ts';
 import { MetadataLog } from './log/metadata-log.ts';
 import { StreamTrust } from './log/stream-trust.ts';

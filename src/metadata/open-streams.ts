@@ -5,24 +5,24 @@
 // (recovery/stream-succession.ts). It does not create an empty stream in place of a lost one, because that
 // would hide the loss. It does not use a stream that went back in time (recovery/rollback-check.ts).
 
-import type { BusConnection } from '../bus/connection.ts';
+import type { BusConnection } from '../net/bus/connection.ts';
 import {
   isJetStreamRejection,
   REPLICAS_REQUIRED,
   type StreamAdmin,
   type StreamSettings,
   type StreamState,
-} from '../bus/jetstream/stream-admin.ts';
-import { StreamClient } from '../bus/jetstream/stream-client.ts';
-import { isPredastoreError, PredastoreError, wrapError } from '../core/errors.ts';
-import type { NodeId } from '../core/ids.ts';
-import { METADATA_CONSUMERS_MAX, METADATA_HISTORY, METADATA_RECORD_BYTES_MAX } from '../core/limits.ts';
-import type { Clock } from '../platform/clock.ts';
-import type { Logger } from '../platform/log.ts';
-import { noMetrics } from '../platform/metrics.ts';
-import type { Random } from '../platform/random.ts';
-import { withStartupRetry, classifyStartupFailure } from '../platform/startup-retry.ts';
-import { supervise } from '../platform/supervise.ts';
+} from '../net/bus/jetstream/stream-admin.ts';
+import { StreamClient } from '../net/bus/jetstream/stream-client.ts';
+import { isPredastoreError, PredastoreError, wrapError } from '../base/core/errors.ts';
+import type { NodeId } from '../base/core/ids.ts';
+import { METADATA_CONSUMERS_MAX, METADATA_HISTORY, METADATA_RECORD_BYTES_MAX } from '../base/core/limits.ts';
+import type { Clock } from '../base/platform/clock.ts';
+import type { Logger } from '../base/platform/log.ts';
+import { noMetrics } from '../base/platform/metrics.ts';
+import type { Random } from '../base/platform/random.ts';
+import { withStartupRetry, classifyStartupFailure } from '../base/platform/startup-retry.ts';
+import { supervise } from '../base/platform/supervise.ts';
 import { repairStreamSettings } from './blobs/repair-journal.ts';
 import { MetadataLog } from './log/metadata-log.ts';
 import { answerPeers, askPeer, type StoredData } from './recovery/peer-views.ts';

@@ -20,10 +20,10 @@
 import { isUtf8 } from 'node:buffer';
 import type { ObjectRecord } from '../contracts/records.ts';
 import { SNAPSHOT_NUMBER_MAX } from '../contracts/snapshots.ts';
-import { assert } from '../core/assert.ts';
-import { PredastoreError } from '../core/errors.ts';
-import { isVersionId, NULL_VERSION, type NodeId, type WriteId } from '../core/ids.ts';
-import { MULTIPART_PARTS_MAX, OBJECT_KEY_BYTES_MAX } from '../core/limits.ts';
+import { assert } from '../base/core/assert.ts';
+import { PredastoreError } from '../base/core/errors.ts';
+import { isVersionId, NULL_VERSION, type NodeId, type WriteId } from '../base/core/ids.ts';
+import { MULTIPART_PARTS_MAX, OBJECT_KEY_BYTES_MAX } from '../base/core/limits.ts';
 
 export const METADATA_STREAM = 'KV_s3';
 export const METADATA_SUBJECTS = '$KV.s3.>';

@@ -7,7 +7,7 @@
 // Invariant: waiting transfers resume in FIFO order at the end of an iteration, at the latest in the first
 // iteration that ends after WAIT_MS_MAX.
 
-import { afterTurn, type Clock } from '../platform/clock.ts';
+import { afterTurn, type Clock } from '../base/platform/clock.ts';
 
 const SHORT_BYTES_MAX = 256 * 1024;
 /** A run of stripes, and a window of a reply. */

@@ -15,10 +15,10 @@
 
 import { createCipheriv, createDecipheriv, createHmac, timingSafeEqual, type Cipher } from 'node:crypto';
 import { LRUCache } from 'lru-cache';
-import { assert } from '../core/assert.ts';
-import type { WriteId } from '../core/ids.ts';
+import { assert } from '../base/core/assert.ts';
+import type { WriteId } from '../base/core/ids.ts';
 import type { CustomerKeyRecord, KmsUse, ObjectProperties } from '../contracts/records.ts';
-import type { Random } from '../platform/random.ts';
+import type { Random } from '../base/platform/random.ts';
 
 const ALGORITHM = 'AES256';
 const KEY_BYTES = 32;

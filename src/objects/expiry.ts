@@ -9,7 +9,7 @@
 // lifecycle-expire-general-considerations.html).
 
 import type { LifecycleConditions, LifecycleRule, Tag } from '../contracts/bucket-settings.ts';
-import { DAY_MS } from '../platform/clock.ts';
+import { DAY_MS } from '../base/platform/clock.ts';
 
 /** How long a day of a rule is. */
 export interface Calendar {

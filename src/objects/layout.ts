@@ -9,9 +9,9 @@
 //   L1. The lengths of the data shards add up to the size of the blob.
 //   L2. In every stripe each cell is at most as long as cell 0, and parity is exactly as long as cell 0.
 
-import { FRAGMENT_BODY_BYTES } from '../core/limits.ts';
-import { assert } from '../core/assert.ts';
-import type { ByteRange } from '../core/body.ts';
+import { FRAGMENT_BODY_BYTES } from '../base/core/limits.ts';
+import { assert } from '../base/core/assert.ts';
+import type { ByteRange } from '../base/core/body.ts';
 
 export interface BlobShape {
   readonly sizeBytes: number;

@@ -5,12 +5,12 @@ import type { CommitQueue } from './commit/commit-queue.ts';
 import type { KmsSecrets } from './customer-key.ts';
 import type { ChangeHolds, MetadataStore } from '../metadata/metadata-store.ts';
 import type { RingMember } from '../contracts/records.ts';
-import type { NodeId } from '../core/ids.ts';
-import type { Clock } from '../platform/clock.ts';
-import type { Logger } from '../platform/log.ts';
-import type { Random } from '../platform/random.ts';
-import type { ErasureCode } from '../shards/erasure/reed-solomon.ts';
-import type { ShardClient } from '../shards/shard-client.ts';
+import type { NodeId } from '../base/core/ids.ts';
+import type { Clock } from '../base/platform/clock.ts';
+import type { Logger } from '../base/platform/log.ts';
+import type { Random } from '../base/platform/random.ts';
+import type { ErasureCode } from '../storage/shards/erasure/reed-solomon.ts';
+import type { ShardClient } from '../storage/shards/shard-client.ts';
 import type { BodyScheduler } from './body-scheduler.ts';
 import type { DamageReports } from './repair/damage-reports.ts';
 

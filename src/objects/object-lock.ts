@@ -7,7 +7,7 @@
 
 import type { ObjectLockSettings } from '../contracts/bucket-settings.ts';
 import type { ObjectProperties, RetentionRecord } from '../contracts/records.ts';
-import { DAY_MS } from '../platform/clock.ts';
+import { DAY_MS } from '../base/platform/clock.ts';
 
 type Lock = Pick<ObjectProperties, 'retention' | 'legalHold'>;
 

@@ -4,8 +4,8 @@
 // Unexpected failures (unreachable metadata or shards, a truncated body, a digest mismatch) are thrown as
 // PredastoreErrors. A failure before the commit leaves the object unchanged.
 
-import type { BodyAdmission } from '../core/body-admission.ts';
-import type { ByteRange, DigestAlgorithm, IncomingBody, OutgoingBody } from '../core/body.ts';
+import type { BodyAdmission } from '../base/core/body-admission.ts';
+import type { ByteRange, DigestAlgorithm, IncomingBody, OutgoingBody } from '../base/core/body.ts';
 import type { BucketRecord, ObjectProperties, ObjectRecord } from '../contracts/records.ts';
 import type { Requested } from './commit/commit-note.ts';
 import type { CustomerKey, KeyRefusal, DecryptionKeys } from './customer-key.ts';

@@ -4,11 +4,11 @@
 // length. The exact length of the body is known in advance, and a shorter or longer body is an error. A
 // digest mismatch is detected after the last byte and before any commit.
 
-import { bodyBuffers } from '../core/buffer-pool.ts';
-import { PredastoreError } from '../core/errors.ts';
+import { bodyBuffers } from '../base/core/buffer-pool.ts';
+import { PredastoreError } from '../base/core/errors.ts';
 import { stripeAt, storedCellBytes, type BlobShape, type Stripe } from './layout.ts';
-import type { IncomingBody } from '../core/body.ts';
-import type { Clock } from '../platform/clock.ts';
+import type { IncomingBody } from '../base/core/body.ts';
+import type { Clock } from '../base/platform/clock.ts';
 import type { DigestCheck } from './write/digest-check.ts';
 
 /** Their cells of one shard are a frame of the transport. */

@@ -1,6 +1,6 @@
 // How much of the memory budget each kind of transfer reserves.
 
-import { CELL_BYTES } from '../core/limits.ts';
+import { CELL_BYTES } from '../base/core/limits.ts';
 
 const KIB = 1024;
 const MIB = 1024 * KIB;

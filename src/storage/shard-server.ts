@@ -9,8 +9,8 @@
 //   V3. A shard is committed only after exactly the announced bytes, the record and the end of the request
 //       have arrived.
 
-import { bodyBuffers } from '../core/buffer-pool.ts';
-import { errorCodeOf, errorOf, messageOf, PredastoreError } from '../core/errors.ts';
+import { bodyBuffers } from '../base/core/buffer-pool.ts';
+import { errorCodeOf, errorOf, messageOf, PredastoreError } from '../base/core/errors.ts';
 import {
   SHARD_COALESCE_BYTES,
   SHARD_DRAIN_BYTES_MAX,
@@ -19,17 +19,17 @@ import {
   STORAGE_IDLE_TIMEOUT_MS,
   STORAGE_READS_MAX,
   STORAGE_UPLOADS_MAX,
-} from '../core/limits.ts';
-import type { ByteRange } from '../core/body.ts';
-import type { ShardKey } from '../core/shard-key.ts';
-import { Limiter } from '../platform/limiter.ts';
-import { memoryLimitBytes } from '../platform/process-usage.ts';
-import { supervise } from '../platform/supervise.ts';
-import type { Clock } from '../platform/clock.ts';
-import type { Logger } from '../platform/log.ts';
-import { type Metrics, LATENCY_BUCKETS_S, type GaugeMetric } from '../platform/metrics.ts';
-import { Exchange } from '../shards/exchange.ts';
-import { IdleTimeout } from '../shards/idle-timeout.ts';
+} from '../base/core/limits.ts';
+import type { ByteRange } from '../base/core/body.ts';
+import type { ShardKey } from '../base/core/shard-key.ts';
+import { Limiter } from '../base/platform/limiter.ts';
+import { memoryLimitBytes } from '../base/platform/process-usage.ts';
+import { supervise } from '../base/platform/supervise.ts';
+import type { Clock } from '../base/platform/clock.ts';
+import type { Logger } from '../base/platform/log.ts';
+import { type Metrics, LATENCY_BUCKETS_S, type GaugeMetric } from '../base/platform/metrics.ts';
+import { Exchange } from './shards/exchange.ts';
+import { IdleTimeout } from './shards/idle-timeout.ts';
 import {
   ABSENT_REPLY,
   decodeHeader,
@@ -45,11 +45,11 @@ import {
   PREAMBLE_BYTES,
   RECORD_LENGTH_BYTES,
   type ShardRequest,
-} from '../shards/wire-format.ts';
+} from './shards/wire-format.ts';
 import { StoredShards } from './stored-shards.ts';
-import type { ShardStore } from '../segments/shard-store.ts';
-import type { ShardDownload, ShardPut, ShardUpload, ShardPeer } from '../shards/shard-client.ts';
-import type { PeerId, StreamHandler, TransportStream } from '../transport/transport.ts';
+import type { ShardStore } from './segments/shard-store.ts';
+import type { ShardDownload, ShardPut, ShardUpload, ShardPeer } from './shards/shard-client.ts';
+import type { PeerId, StreamHandler, TransportStream } from '../net/transport/transport.ts';
 
 export interface ShardServerOptions {
   readonly store: ShardStore;

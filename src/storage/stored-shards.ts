@@ -7,16 +7,16 @@
 //       time.
 //   P2. The writer of a failed upload is always aborted, so its extent is never leaked.
 
-import { PredastoreError, wrapError } from '../core/errors.ts';
-import { SHARD_COALESCE_BYTES } from '../core/limits.ts';
-import { supervise } from '../platform/supervise.ts';
-import type { ByteRange } from '../core/body.ts';
-import type { ShardKey } from '../core/shard-key.ts';
-import type { Limiter } from '../platform/limiter.ts';
-import type { Logger } from '../platform/log.ts';
-import type { GaugeMetric } from '../platform/metrics.ts';
-import type { ShardReader, ShardStore, ShardWriter } from '../segments/shard-store.ts';
-import { NO_MORE_BYTES, pulledBytes } from '../shards/pulled-bytes.ts';
+import { PredastoreError, wrapError } from '../base/core/errors.ts';
+import { SHARD_COALESCE_BYTES } from '../base/core/limits.ts';
+import { supervise } from '../base/platform/supervise.ts';
+import type { ByteRange } from '../base/core/body.ts';
+import type { ShardKey } from '../base/core/shard-key.ts';
+import type { Limiter } from '../base/platform/limiter.ts';
+import type { Logger } from '../base/platform/log.ts';
+import type { GaugeMetric } from '../base/platform/metrics.ts';
+import type { ShardReader, ShardStore, ShardWriter } from './segments/shard-store.ts';
+import { NO_MORE_BYTES, pulledBytes } from './shards/pulled-bytes.ts';
 import type {
   ShardDescription,
   ShardDownload,
@@ -24,7 +24,7 @@ import type {
   ShardPut,
   ShardUpload,
   ShardPeer,
-} from '../shards/shard-client.ts';
+} from './shards/shard-client.ts';
 
 export interface StoredShardsSettings {
   readonly store: ShardStore;

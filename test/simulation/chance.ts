@@ -1,6 +1,6 @@
 // Chance from a seed (sfc32): the same seed gives the same run, on every machine.
 
-import type { Random } from '../../src/platform/random.ts';
+import type { Random } from '../../src/base/platform/random.ts';
 
 export class Chance implements Random {
   #a: number;

@@ -7,7 +7,7 @@ import {
   type OpenFile,
   type OpenMode,
   type SpaceStat,
-} from '../../src/platform/files.ts';
+} from '../../src/base/platform/files.ts';
 import { systemError, type FileNode, type SimulatedDisk } from './disk.ts';
 import type { Stepper } from './world.ts';
 

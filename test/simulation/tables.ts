@@ -6,7 +6,7 @@ import type {
   IndexTableRow,
   IndexTables,
   OpenIndexTables,
-} from '../../src/segments/index/index-tables.ts';
+} from '../../src/storage/segments/index/index-tables.ts';
 import { systemError, type TablesNode } from './disk.ts';
 import type { DiskPort } from './files.ts';
 import type { Rows, TableName, TablesState } from './tables-state.ts';

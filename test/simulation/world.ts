@@ -5,7 +5,7 @@
 //   W1. Between two events every promise that can settle has settled: the next event sees the consequences of the last one.
 //   W2. Nothing but the seed decides the order. Work that uses real time, threads or sockets must stay outside.
 
-import type { Clock, Timer } from '../../src/platform/clock.ts';
+import type { Clock, Timer } from '../../src/base/platform/clock.ts';
 import { Chance } from './chance.ts';
 
 /** What carries out an operation of a simulated device. */

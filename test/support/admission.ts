@@ -1,8 +1,8 @@
 // Admission control with the settings of a node that has 1 GiB.
 
-import { Admission, type AdmissionOptions } from '../../src/admission/admission.ts';
-import { systemClock } from '../../src/platform/clock.ts';
-import { noMetrics } from '../../src/platform/metrics.ts';
+import { Admission, type AdmissionOptions } from '../../src/net/admission/admission.ts';
+import { systemClock } from '../../src/base/platform/clock.ts';
+import { noMetrics } from '../../src/base/platform/metrics.ts';
 
 export function testAdmission(options: Partial<AdmissionOptions> = {}): Admission {
   return new Admission({

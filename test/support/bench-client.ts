@@ -2,8 +2,8 @@
 
 import type { OperationName } from '../../src/contracts/operations.ts';
 import { S3Error } from '../../src/contracts/s3-errors.ts';
-import type { CallOptions, CallReply } from '../../src/client/call.ts';
-import type { S3Client } from '../../src/gateway/s3-client.ts';
+import type { CallOptions, CallReply } from '../../src/net/client/call.ts';
+import type { S3Client } from '../../src/s3/gateway/s3-client.ts';
 import type { ServiceBench } from './service-bench.ts';
 
 export class BenchClient implements S3Client {

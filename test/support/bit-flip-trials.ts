@@ -7,11 +7,11 @@
 import { createHash } from 'node:crypto';
 import { cpSync, readFileSync, readdirSync, rmSync, statSync, writeFileSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
-import { isPredastoreError } from '../../src/core/errors.ts';
-import { systemFiles } from '../../src/platform/files.ts';
-import { silentLogger } from '../../src/platform/log.ts';
-import { openLmdbTables } from '../../src/segments/index/lmdb-tables.ts';
-import { rebuildIndex } from '../../src/segments/index/rebuild-index.ts';
+import { isPredastoreError } from '../../src/base/core/errors.ts';
+import { systemFiles } from '../../src/base/platform/files.ts';
+import { silentLogger } from '../../src/base/platform/log.ts';
+import { openLmdbTables } from '../../src/storage/segments/index/lmdb-tables.ts';
+import { rebuildIndex } from '../../src/storage/segments/index/rebuild-index.ts';
 import { Chance } from '../simulation/chance.ts';
 import { load, openStore } from './segment-stores.ts';
 

@@ -4,28 +4,28 @@ import { createCipheriv, createHash } from 'node:crypto';
 
 import { connect, type NatsConnection } from '@nats-io/transport-node';
 
-import { Client, type ClientOptions } from '../../src/client/client.ts';
-import { connectBus, type Bus, type BusOptions } from '../../src/bus/connection.ts';
-import type { CallerCheck } from '../../src/bus/rpc/operation-parts.ts';
-import type { TicketRegistry } from '../../src/bus/body/ticket-registry.ts';
+import { Client, type ClientOptions } from '../../src/net/client/client.ts';
+import { connectBus, type Bus, type BusOptions } from '../../src/net/bus/connection.ts';
+import type { CallerCheck } from '../../src/net/bus/rpc/operation-parts.ts';
+import type { TicketRegistry } from '../../src/net/bus/body/ticket-registry.ts';
 import type {
   CallContext,
   OperationCall,
   OperationHandler,
   OperationReply,
-} from '../../src/bus/rpc/operation.ts';
+} from '../../src/net/bus/rpc/operation.ts';
 import {
   serveOperations,
   type OperationServer,
   type ServedOperation,
-} from '../../src/bus/rpc/operation-server.ts';
+} from '../../src/net/bus/rpc/operation-server.ts';
 import { operations, type OperationName } from '../../src/contracts/operations.ts';
 import { S3Error } from '../../src/contracts/s3-errors.ts';
 import { validateRequest } from '../../src/contracts/validators.ts';
-import { nodeId } from '../../src/core/ids.ts';
-import { systemClock } from '../../src/platform/clock.ts';
-import { silentLogger } from '../../src/platform/log.ts';
-import { systemRandom } from '../../src/platform/random.ts';
+import { nodeId } from '../../src/base/core/ids.ts';
+import { systemClock } from '../../src/base/platform/clock.ts';
+import { silentLogger } from '../../src/base/platform/log.ts';
+import { systemRandom } from '../../src/base/platform/random.ts';
 import { testAdmission } from './admission.ts';
 import { underLoad } from './load.ts';
 

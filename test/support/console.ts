@@ -1,10 +1,10 @@
 // What the console's modules need in order to run without a browser.
 
 import { createHash } from 'node:crypto';
-import { Refusal, type S3Caller } from '../../src/console/session.ts';
-import { applyEdits, type Section } from '../../src/console/settings/form-model.ts';
-import { pathOf, queryText, signedHeaders } from '../../src/console/sign.ts';
-import { xml, type Xml } from '../../src/console/xml.ts';
+import { Refusal, type S3Caller } from '../../src/tools/console/session.ts';
+import { applyEdits, type Section } from '../../src/tools/console/settings/form-model.ts';
+import { pathOf, queryText, signedHeaders } from '../../src/tools/console/sign.ts';
+import { xml, type Xml } from '../../src/tools/console/xml.ts';
 import { ACCESS_KEY, REGION, SECRET_KEY, type TestGateway } from './test-gateway.ts';
 
 /** Parses well-formed XML whose texts contain no references. */

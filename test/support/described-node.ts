@@ -2,12 +2,12 @@
 
 import { cp, mkdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { startDiskMetadata, type DiskMetadata } from '../../src/disks/disk-metadata.ts';
+import { startDiskMetadata, type DiskMetadata } from '../../src/cluster/disks/disk-metadata.ts';
 import type { MetadataPlane } from '../../src/metadata/metadata-store.ts';
-import { systemClock } from '../../src/platform/clock.ts';
-import { silentLogger } from '../../src/platform/log.ts';
-import { noMetrics } from '../../src/platform/metrics.ts';
-import { systemRandom } from '../../src/platform/random.ts';
+import { systemClock } from '../../src/base/platform/clock.ts';
+import { silentLogger } from '../../src/base/platform/log.ts';
+import { noMetrics } from '../../src/base/platform/metrics.ts';
+import { systemRandom } from '../../src/base/platform/random.ts';
 import { DiskNode } from './disk-node.ts';
 import { MetadataPlanes, someBlob, someObject, type TestPlane } from './metadata-planes.ts';
 import { startNats, type TestNats } from './nats-server.ts';

@@ -3,17 +3,17 @@
 import { mkdir, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { RequestOf } from '../../src/contracts/operations.ts';
-import { nodeId } from '../../src/core/ids.ts';
-import type { ShardKey } from '../../src/core/shard-key.ts';
-import { dataDirectoryOf } from '../../src/data-directory/data-directory.ts';
-import { DiskAdmin } from '../../src/disks/disk-admin.ts';
-import { disksStatus } from '../../src/disks/disk-report.ts';
-import { NodeDisks, type ClusterLink, type NodeDisksPlan } from '../../src/disks/node-disks.ts';
-import { systemClock } from '../../src/platform/clock.ts';
-import { systemFiles, type Files, type SpaceStat } from '../../src/platform/files.ts';
-import { silentLogger } from '../../src/platform/log.ts';
-import { noMetrics } from '../../src/platform/metrics.ts';
-import { systemRandom } from '../../src/platform/random.ts';
+import { nodeId } from '../../src/base/core/ids.ts';
+import type { ShardKey } from '../../src/base/core/shard-key.ts';
+import { dataDirectoryOf } from '../../src/storage/data-directory/data-directory.ts';
+import { DiskAdmin } from '../../src/storage/disks/disk-admin.ts';
+import { disksStatus } from '../../src/storage/disks/disk-report.ts';
+import { NodeDisks, type ClusterLink, type NodeDisksPlan } from '../../src/storage/disks/node-disks.ts';
+import { systemClock } from '../../src/base/platform/clock.ts';
+import { systemFiles, type Files, type SpaceStat } from '../../src/base/platform/files.ts';
+import { silentLogger } from '../../src/base/platform/log.ts';
+import { noMetrics } from '../../src/base/platform/metrics.ts';
+import { systemRandom } from '../../src/base/platform/random.ts';
 import { bytesOf, FAST_DISK, hashOf, MASTER_KEY, recordOf, temporaryDirectory } from './segment-stores.ts';
 import { until } from './until.ts';
 

@@ -5,7 +5,7 @@
 
 import { headers as newHeaders, type Msg, type NatsConnection } from '@nats-io/transport-node';
 
-import { systemClock, within } from '../../src/platform/clock.ts';
+import { systemClock, within } from '../../src/base/platform/clock.ts';
 
 /** Bytes `from` to `from + bytes` of `text` repeated for ever. */
 export interface Fill {

@@ -3,9 +3,9 @@
 import { createHash } from 'node:crypto';
 import { S3Error } from '../../src/contracts/s3-errors.ts';
 import { s3ErrorOf } from '../../src/contracts/s3-error-of.ts';
-import type { IncomingBody } from '../../src/core/body.ts';
-import { PredastoreError } from '../../src/core/errors.ts';
-import { createDigest } from '../../src/platform/digests.ts';
+import type { IncomingBody } from '../../src/base/core/body.ts';
+import { PredastoreError } from '../../src/base/core/errors.ts';
+import { createDigest } from '../../src/base/platform/digests.ts';
 
 export interface Stored {
   readonly bytes: Buffer;

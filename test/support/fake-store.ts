@@ -3,9 +3,9 @@
 // drive the gateway over real sockets without a cluster.
 
 import { S3Error } from '../../src/contracts/s3-errors.ts';
-import type { OutgoingBody } from '../../src/core/body.ts';
-import type { CallOptions, CallReply } from '../../src/client/call.ts';
-import type { S3Client } from '../../src/gateway/s3-client.ts';
+import type { OutgoingBody } from '../../src/base/core/body.ts';
+import type { CallOptions, CallReply } from '../../src/net/client/call.ts';
+import type { S3Client } from '../../src/s3/gateway/s3-client.ts';
 import { inPieces, rangeOf, receive, text, type Stored } from './fake-objects.ts';
 import { FakeUploads } from './fake-uploads.ts';
 

@@ -3,7 +3,7 @@
 import { createHash } from 'node:crypto';
 import { parseCopySource } from '../../src/contracts/copy-source.ts';
 import { S3Error } from '../../src/contracts/s3-errors.ts';
-import type { CallOptions, CallReply } from '../../src/client/call.ts';
+import type { CallOptions, CallReply } from '../../src/net/client/call.ts';
 import { rangeOf, receive, text, type Stored } from './fake-objects.ts';
 
 type Result = Record<string, unknown>;

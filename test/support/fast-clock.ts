@@ -1,6 +1,6 @@
 // A clock whose waits are shortened, so that bounds of seconds are tested in milliseconds.
 
-import { systemClock, type Clock } from '../../src/platform/clock.ts';
+import { systemClock, type Clock } from '../../src/base/platform/clock.ts';
 
 export function fastClock(factor: number): Clock {
   return {

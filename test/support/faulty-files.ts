@@ -1,7 +1,7 @@
 // Real files that count what is asked of them and fail when told to.
 
-import type { Files, OpenFile, OpenMode } from '../../src/platform/files.ts';
-import { systemFiles } from '../../src/platform/files.ts';
+import type { Files, OpenFile, OpenMode } from '../../src/base/platform/files.ts';
+import { systemFiles } from '../../src/base/platform/files.ts';
 
 export type FileOperation =
   'open' | 'pwrite' | 'pread' | 'datasync' | 'rename' | 'unlink' | 'syncDirectory' | 'statfs';

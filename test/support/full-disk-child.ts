@@ -3,11 +3,11 @@
 
 import { randomBytes } from 'node:crypto';
 import { View } from '../../src/metadata/view/view.ts';
-import { systemClock } from '../../src/platform/clock.ts';
-import { silentLogger } from '../../src/platform/log.ts';
-import { parseWriteId } from '../../src/core/ids.ts';
-import { openLmdbTables } from '../../src/segments/index/lmdb-tables.ts';
-import { ShardIndex, type IndexEntry } from '../../src/segments/index/shard-index.ts';
+import { systemClock } from '../../src/base/platform/clock.ts';
+import { silentLogger } from '../../src/base/platform/log.ts';
+import { parseWriteId } from '../../src/base/core/ids.ts';
+import { openLmdbTables } from '../../src/storage/segments/index/lmdb-tables.ts';
+import { ShardIndex, type IndexEntry } from '../../src/storage/segments/index/shard-index.ts';
 
 const REFUSALS = 3;
 const ROWS_PER_BATCH = 50;

@@ -1,6 +1,6 @@
 // A clock that stands still until a test moves it. Timers are the system's.
 
-import { systemClock, type Clock } from '../../src/platform/clock.ts';
+import { systemClock, type Clock } from '../../src/base/platform/clock.ts';
 
 export class HandClock implements Clock {
   #ms = 1_000_000;

@@ -1,14 +1,14 @@
 // A client with a clock of its own, and one remote node that answers as a test wants it to, over a real pipe transport.
 
-import { nodeId } from '../../src/core/ids.ts';
-import { silentLogger } from '../../src/platform/log.ts';
-import { noMetrics } from '../../src/platform/metrics.ts';
-import { systemRandom } from '../../src/platform/random.ts';
-import { systemClock } from '../../src/platform/clock.ts';
-import { createShardClient } from '../../src/shards/client/node-shard-client.ts';
-import type { ShardClient } from '../../src/shards/shard-client.ts';
-import { encodeGetReply, OK_REPLY } from '../../src/shards/wire-format.ts';
-import { generateNodeKey } from '../../src/transport/node-key.ts';
+import { nodeId } from '../../src/base/core/ids.ts';
+import { silentLogger } from '../../src/base/platform/log.ts';
+import { noMetrics } from '../../src/base/platform/metrics.ts';
+import { systemRandom } from '../../src/base/platform/random.ts';
+import { systemClock } from '../../src/base/platform/clock.ts';
+import { createShardClient } from '../../src/storage/shards/client/node-shard-client.ts';
+import type { ShardClient } from '../../src/storage/shards/shard-client.ts';
+import { encodeGetReply, OK_REPLY } from '../../src/storage/shards/wire-format.ts';
+import { generateNodeKey } from '../../src/net/transport/node-key.ts';
 import { createPipeTransport, PipeNetwork } from './pipe-transport.ts';
 import type {
   PeerAddress,
@@ -16,7 +16,7 @@ import type {
   TransportConnection,
   TransportListener,
   TransportStream,
-} from '../../src/transport/transport.ts';
+} from '../../src/net/transport/transport.ts';
 import { ManualClock } from './manual-clock.ts';
 
 export const HOSTILE = nodeId(2);

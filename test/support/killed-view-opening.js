@@ -4,8 +4,8 @@
 
 import { createHook } from 'node:async_hooks';
 import { View } from '../../dist/src/metadata/view/view.js';
-import { systemClock } from '../../dist/src/platform/clock.js';
-import { silentLogger } from '../../dist/src/platform/log.js';
+import { systemClock } from '../../dist/src/base/platform/clock.js';
+import { silentLogger } from '../../dist/src/base/platform/log.js';
 
 const [directory, step] = process.argv.slice(2);
 const operations = new Set();

@@ -1,9 +1,9 @@
 // Key services of several nodes over the same metadata, without a cluster.
 
 import { SecretCipher } from '../../src/auth/secret-cipher.ts';
-import { KmsKeys } from '../../src/kms/kms-keys.ts';
-import { silentLogger } from '../../src/platform/log.ts';
-import { systemRandom } from '../../src/platform/random.ts';
+import { KmsKeys } from '../../src/features/kms/kms-keys.ts';
+import { silentLogger } from '../../src/base/platform/log.ts';
+import { systemRandom } from '../../src/base/platform/random.ts';
 import { ManualClock } from './manual-clock.ts';
 
 /**

@@ -1,20 +1,20 @@
 // A maintenance context over a real metadata plane and a real store of shards, for node 1 alone.
 
 import { join } from 'node:path';
-import { composeWriteId, nodeId, type WriteId } from '../../src/core/ids.ts';
-import type { ShardKey } from '../../src/core/shard-key.ts';
-import type { MaintenanceContext } from '../../src/maintenance/maintenance-context.ts';
-import { MaintenanceState } from '../../src/maintenance/maintenance-state.ts';
-import { Throttle } from '../../src/platform/throttle.ts';
+import { composeWriteId, nodeId, type WriteId } from '../../src/base/core/ids.ts';
+import type { ShardKey } from '../../src/base/core/shard-key.ts';
+import type { MaintenanceContext } from '../../src/objects/maintenance/maintenance-context.ts';
+import { MaintenanceState } from '../../src/objects/maintenance/maintenance-state.ts';
+import { Throttle } from '../../src/base/platform/throttle.ts';
 import type { MetadataPlane } from '../../src/metadata/metadata-store.ts';
 import { BodyScheduler } from '../../src/objects/body-scheduler.ts';
-import { systemClock, type Clock } from '../../src/platform/clock.ts';
-import { silentLogger } from '../../src/platform/log.ts';
-import { noMetrics } from '../../src/platform/metrics.ts';
-import { systemRandom } from '../../src/platform/random.ts';
-import type { ShardStore } from '../../src/segments/shard-store.ts';
-import { createErasureCode } from '../../src/shards/erasure/reed-solomon.ts';
-import { createRing } from '../../src/shards/ring.ts';
+import { systemClock, type Clock } from '../../src/base/platform/clock.ts';
+import { silentLogger } from '../../src/base/platform/log.ts';
+import { noMetrics } from '../../src/base/platform/metrics.ts';
+import { systemRandom } from '../../src/base/platform/random.ts';
+import type { ShardStore } from '../../src/storage/segments/shard-store.ts';
+import { createErasureCode } from '../../src/storage/shards/erasure/reed-solomon.ts';
+import { createRing } from '../../src/storage/shards/ring.ts';
 import { MemoryShards } from './memory-shards.ts';
 import { store as append } from './segment-stores.ts';
 

@@ -1,6 +1,6 @@
 // A clock that stands still until it is told to move.
 
-import type { Clock, Timer } from '../../src/platform/clock.ts';
+import type { Clock, Timer } from '../../src/base/platform/clock.ts';
 
 interface Alarm {
   readonly atMs: number;

@@ -2,7 +2,7 @@
 
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { PROJECT_DIRECTORY } from '../../src/platform/version.ts';
+import { PROJECT_DIRECTORY } from '../../src/base/platform/version.ts';
 
 export interface ManualCommand {
   readonly page: string;

@@ -10,7 +10,7 @@ import type {
   RemoveBucketOutcome,
   ReviseOutcome,
   Revision,
-} from '../../src/buckets/bucket-store.ts';
+} from '../../src/objects/buckets/bucket-store.ts';
 
 export class MemoryBucketStore implements BucketStore {
   /** Answers the next removals, when set. */

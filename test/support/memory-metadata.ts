@@ -18,7 +18,7 @@ import type {
 import type { RepairEntry } from '../../src/metadata/blobs/repair-journal.ts';
 import type { VersionAddress } from '../../src/metadata/tables/version-table.ts';
 import { versionName as nameOfVersion } from '../../src/metadata/subjects.ts';
-import { compareVersionIds, versionIdBytes, type WriteId } from '../../src/core/ids.ts';
+import { compareVersionIds, versionIdBytes, type WriteId } from '../../src/base/core/ids.ts';
 
 interface HeldUpload extends Versioned<UploadRecord> {
   readonly bucketId: string;

@@ -4,7 +4,7 @@
 import { createHash } from 'node:crypto';
 import { propertiesOf } from '../../src/objects/object-properties.ts';
 import type { BucketRecord, ObjectRecord } from '../../src/contracts/records.ts';
-import { bodyOf, collect, type IncomingBody } from '../../src/core/body.ts';
+import { bodyOf, collect, type IncomingBody } from '../../src/base/core/body.ts';
 import { evaluateReadConditions, evaluateWriteConditions } from '../../src/objects/conditions.ts';
 import { applyRange } from '../../src/objects/read/range-header.ts';
 import type {

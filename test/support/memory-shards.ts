@@ -1,11 +1,11 @@
 // A ShardClient whose nodes are maps: a controllable peer for the objects room. Nodes can be down, stall, break off in the
 // middle of a read or a write, or forget a shard.
 
-import { PredastoreError } from '../../src/core/errors.ts';
-import type { ByteRange } from '../../src/core/body.ts';
-import { nodeId, type NodeId } from '../../src/core/ids.ts';
-import { shardKeyText, type ShardKey } from '../../src/core/shard-key.ts';
-import { PeerLatency } from '../../src/shards/client/peer-latency.ts';
+import { PredastoreError } from '../../src/base/core/errors.ts';
+import type { ByteRange } from '../../src/base/core/body.ts';
+import { nodeId, type NodeId } from '../../src/base/core/ids.ts';
+import { shardKeyText, type ShardKey } from '../../src/base/core/shard-key.ts';
+import { PeerLatency } from '../../src/storage/shards/client/peer-latency.ts';
 import type {
   NodeCondition,
   ShardClient,
@@ -13,7 +13,7 @@ import type {
   ShardGetOutcome,
   ShardPut,
   ShardUpload,
-} from '../../src/shards/shard-client.ts';
+} from '../../src/storage/shards/shard-client.ts';
 
 export interface NodeFaults {
   /** Calls fail at once, and the breaker knows. */

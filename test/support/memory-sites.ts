@@ -1,12 +1,12 @@
 // The real site management over a table in memory. Records pass through their stored form.
 
 import { SecretCipher } from '../../src/auth/secret-cipher.ts';
-import { parseSiteSettings } from '../../src/config/load-config.ts';
+import { parseSiteSettings } from '../../src/contracts/config/load-config.ts';
 import { decodeSite, encodeRecord } from '../../src/metadata/records/record-codec.ts';
-import { systemClock } from '../../src/platform/clock.ts';
-import { silentLogger } from '../../src/platform/log.ts';
-import { systemRandom } from '../../src/platform/random.ts';
-import { openSites } from '../../src/replication/sites/replication-sites.ts';
+import { systemClock } from '../../src/base/platform/clock.ts';
+import { silentLogger } from '../../src/base/platform/log.ts';
+import { systemRandom } from '../../src/base/platform/random.ts';
+import { openSites } from '../../src/features/replication/sites/replication-sites.ts';
 import { REGION } from './service-bench.ts';
 
 /** Nothing connects to it. */

@@ -7,8 +7,8 @@ import { join } from 'node:path';
 import { jetstreamManager } from '@nats-io/jetstream';
 import { Kvm } from '@nats-io/kv';
 
-import { connectBus, type Bus } from '../../src/bus/connection.ts';
-import { unlimitedHistory } from '../../src/bus/jetstream/history-limits.ts';
+import { connectBus, type Bus } from '../../src/net/bus/connection.ts';
+import { unlimitedHistory } from '../../src/net/bus/jetstream/history-limits.ts';
 import type {
   BlobRecord,
   BucketRecord,
@@ -16,14 +16,14 @@ import type {
   PartRecord,
   UploadRecord,
 } from '../../src/contracts/records.ts';
-import { composeWriteId, nodeId } from '../../src/core/ids.ts';
+import { composeWriteId, nodeId } from '../../src/base/core/ids.ts';
 import type { MetadataPlane } from '../../src/metadata/metadata-store.ts';
 import { openMetadata, type MetadataOptions } from '../../src/metadata/open-metadata.ts';
 import { METADATA_STREAM } from '../../src/metadata/subjects.ts';
-import { systemClock } from '../../src/platform/clock.ts';
-import { silentLogger } from '../../src/platform/log.ts';
-import { noMetrics } from '../../src/platform/metrics.ts';
-import { systemRandom } from '../../src/platform/random.ts';
+import { systemClock } from '../../src/base/platform/clock.ts';
+import { silentLogger } from '../../src/base/platform/log.ts';
+import { noMetrics } from '../../src/base/platform/metrics.ts';
+import { systemRandom } from '../../src/base/platform/random.ts';
 
 import { SYSTEM_USER } from './nats-server.ts';
 import { until } from './until.ts';

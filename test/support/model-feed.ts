@@ -3,8 +3,8 @@
 import { ViewFeed } from '../../src/metadata/log/view-feed.ts';
 import { decodeTruncation } from '../../src/metadata/records/record-codec.ts';
 import { TRUNCATION_SUBJECT } from '../../src/metadata/subjects.ts';
-import { silentLogger } from '../../src/platform/log.ts';
-import { noMetrics } from '../../src/platform/metrics.ts';
+import { silentLogger } from '../../src/base/platform/log.ts';
+import { noMetrics } from '../../src/base/platform/metrics.ts';
 
 export class ModelFeed {
   readonly feed: ViewFeed;

@@ -14,8 +14,8 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 
-import { ensureNatsServer } from '../../src/nats-server/nats-binary.ts';
-import { silentLogger } from '../../src/platform/log.ts';
+import { ensureNatsServer } from '../../src/cluster/nats-server/nats-binary.ts';
+import { silentLogger } from '../../src/base/platform/log.ts';
 import { freezeProcess } from './freeze-process.ts';
 
 const CACHE_DIRECTORY = fileURLToPath(new URL('../../.cache', import.meta.url));

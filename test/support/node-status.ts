@@ -4,8 +4,8 @@ import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import { nativeCore, QuicRole } from '../../src/native/addon.ts';
-import { CoreEndpoint, numbersOf, type CoreConnection } from '../../src/transport/quic/quic-core.ts';
+import { nativeCore, QuicRole } from '../../src/base/native/addon.ts';
+import { CoreEndpoint, numbersOf, type CoreConnection } from '../../src/net/transport/quic/quic-core.ts';
 
 const GO_CLIENT = fileURLToPath(new URL('../../.cache/node-status-client', import.meta.url));
 export const STATUS_REQUEST = Buffer.from('00001005000000027b7d', 'hex');

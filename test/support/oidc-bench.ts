@@ -1,13 +1,13 @@
-// The parts of src/oidc/ as a node wires them, with tables in memory and a clock that a test can move ahead.
+// The parts of src/features/oidc/ as a node wires them, with tables in memory and a clock that a test can move ahead.
 
 import { randomBytes } from 'node:crypto';
-import type { Config } from '../../src/config/config.ts';
-import type { Runtime } from '../../src/config/node-settings.ts';
+import type { Config } from '../../src/contracts/config/config.ts';
+import type { Runtime } from '../../src/contracts/config/node-settings.ts';
 import type { ProviderRecord, ProviderTable, RoleRecord } from '../../src/contracts/roles.ts';
-import { createOidc, type Oidc, type OidcPlan } from '../../src/host/start/start-oidc.ts';
-import { systemClock, type Clock } from '../../src/platform/clock.ts';
-import type { Logger } from '../../src/platform/log.ts';
-import { systemRandom } from '../../src/platform/random.ts';
+import { createOidc, type Oidc, type OidcPlan } from '../../src/node/start/start-oidc.ts';
+import { systemClock, type Clock } from '../../src/base/platform/clock.ts';
+import type { Logger } from '../../src/base/platform/log.ts';
+import { systemRandom } from '../../src/base/platform/random.ts';
 
 export const ACCOUNT = '111111111111';
 

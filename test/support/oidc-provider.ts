@@ -11,7 +11,7 @@ import type { AddressInfo } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { SignJWT, type JWK, type JWTHeaderParameters } from 'jose';
 import Provider from 'oidc-provider';
-import { fetchText, type HttpOptions, type TextResponse } from '../../src/outbound/http.ts';
+import { fetchText, type HttpOptions, type TextResponse } from '../../src/net/outbound/http.ts';
 
 export interface TestProviderOptions {
   /** A loopback address. */

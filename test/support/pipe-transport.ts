@@ -2,12 +2,12 @@
 //
 // A PipeNetwork simulates the network: transports that share one can connect to each other.
 
-import { errorCodeOf, messageOf, PredastoreError, wrapError } from '../../src/core/errors.ts';
-import { TRANSPORT_CREDIT_BYTES, TRANSPORT_STREAMS_MAX } from '../../src/core/limits.ts';
-import { abortedByPeer } from '../../src/transport/framing/frame.ts';
-import { FramedStream, type StreamCarrier } from '../../src/transport/framing/framed-stream.ts';
-import { listenerClosed } from '../../src/transport/framing/channel-acceptor.ts';
-import { OpenEndpoints, requireExpected, type AdapterOptions } from '../../src/transport/adapter.ts';
+import { errorCodeOf, messageOf, PredastoreError, wrapError } from '../../src/base/core/errors.ts';
+import { TRANSPORT_CREDIT_BYTES, TRANSPORT_STREAMS_MAX } from '../../src/base/core/limits.ts';
+import { abortedByPeer } from '../../src/net/transport/framing/frame.ts';
+import { FramedStream, type StreamCarrier } from '../../src/net/transport/framing/framed-stream.ts';
+import { listenerClosed } from '../../src/net/transport/framing/channel-acceptor.ts';
+import { OpenEndpoints, requireExpected, type AdapterOptions } from '../../src/net/transport/adapter.ts';
 import type {
   PeerAddress,
   PeerId,
@@ -15,7 +15,7 @@ import type {
   Transport,
   TransportConnection,
   TransportListener,
-} from '../../src/transport/transport.ts';
+} from '../../src/net/transport/transport.ts';
 
 const FIRST_FREE_PORT = 49_152;
 

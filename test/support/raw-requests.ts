@@ -1,9 +1,9 @@
 // Requests of the shard protocol byte by byte, for peers that do not keep to it.
 
-import { isPredastoreError } from '../../src/core/errors.ts';
-import type { ShardKey } from '../../src/core/shard-key.ts';
-import { encodeRecord, encodeRequest } from '../../src/shards/wire-format.ts';
-import type { TransportConnection, TransportStream } from '../../src/transport/transport.ts';
+import { isPredastoreError } from '../../src/base/core/errors.ts';
+import type { ShardKey } from '../../src/base/core/shard-key.ts';
+import { encodeRecord, encodeRequest } from '../../src/storage/shards/wire-format.ts';
+import type { TransportConnection, TransportStream } from '../../src/net/transport/transport.ts';
 import { bytesOf, hashOf, recordOf } from './segment-stores.ts';
 import { readAll } from './transport-pair.ts';
 

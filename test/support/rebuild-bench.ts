@@ -5,11 +5,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach } from '@jest/globals';
 import type { BlobRecord, BucketRecord, ObjectRecord } from '../../src/contracts/records.ts';
-import { composeWriteId, nodeId, type WriteId } from '../../src/core/ids.ts';
-import { verifyBackup, type VerifiedBackup } from '../../src/recovery/backup-loader.ts';
-import { rebuildMetadata, type RebuildReport } from '../../src/recovery/metadata-rebuild.ts';
-import { BackupDirectory } from '../../src/recovery/backup-directory.ts';
-import { EmbeddedRecordTable } from '../../src/recovery/embedded-record-table.ts';
+import { composeWriteId, nodeId, type WriteId } from '../../src/base/core/ids.ts';
+import { verifyBackup, type VerifiedBackup } from '../../src/objects/recovery/backup-loader.ts';
+import { rebuildMetadata, type RebuildReport } from '../../src/objects/recovery/metadata-rebuild.ts';
+import { BackupDirectory } from '../../src/objects/recovery/backup-directory.ts';
+import { EmbeddedRecordTable } from '../../src/objects/recovery/embedded-record-table.ts';
 import { encodeObject, encodeRecord } from '../../src/metadata/records/record-codec.ts';
 import {
   encodeEmbeddedRecord,
@@ -18,9 +18,9 @@ import {
 } from '../../src/objects/write/embedded-record.ts';
 import { bucketSubject, nodeSubject, objectSubject } from '../../src/metadata/subjects.ts';
 import { View } from '../../src/metadata/view/view.ts';
-import { systemClock } from '../../src/platform/clock.ts';
-import { systemFiles } from '../../src/platform/files.ts';
-import { silentLogger } from '../../src/platform/log.ts';
+import { systemClock } from '../../src/base/platform/clock.ts';
+import { systemFiles } from '../../src/base/platform/files.ts';
+import { silentLogger } from '../../src/base/platform/log.ts';
 
 export const NODES = [1, 2, 3].map(nodeId);
 export const BUCKET: BucketRecord = {

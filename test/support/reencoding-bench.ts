@@ -2,21 +2,21 @@
 // and multipart stores, and shards in memory.
 
 import type { BucketRecord } from '../../src/contracts/records.ts';
-import { bodyOf, collect } from '../../src/core/body.ts';
-import { nodeId } from '../../src/core/ids.ts';
-import { shardKeyText } from '../../src/core/shard-key.ts';
+import { bodyOf, collect } from '../../src/base/core/body.ts';
+import { nodeId } from '../../src/base/core/ids.ts';
+import { shardKeyText } from '../../src/base/core/shard-key.ts';
 import { BodyScheduler } from '../../src/objects/body-scheduler.ts';
 import { CommitQueue } from '../../src/objects/commit/commit-queue.ts';
 import { createMultipartStore } from '../../src/objects/multipart/stored-uploads.ts';
 import { createObjectStore } from '../../src/objects/stored-objects.ts';
-import { systemClock } from '../../src/platform/clock.ts';
-import { silentLogger } from '../../src/platform/log.ts';
-import { noMetrics } from '../../src/platform/metrics.ts';
-import { systemRandom } from '../../src/platform/random.ts';
-import { Reencoder } from '../../src/reencoding/reencoder.ts';
-import { ReencodingPass } from '../../src/reencoding/reencoding-pass.ts';
-import { createErasureCode } from '../../src/shards/erasure/reed-solomon.ts';
-import { createRing } from '../../src/shards/ring.ts';
+import { systemClock } from '../../src/base/platform/clock.ts';
+import { silentLogger } from '../../src/base/platform/log.ts';
+import { noMetrics } from '../../src/base/platform/metrics.ts';
+import { systemRandom } from '../../src/base/platform/random.ts';
+import { Reencoder } from '../../src/cluster/reencoding/reencoder.ts';
+import { ReencodingPass } from '../../src/cluster/reencoding/reencoding-pass.ts';
+import { createErasureCode } from '../../src/storage/shards/erasure/reed-solomon.ts';
+import { createRing } from '../../src/storage/shards/ring.ts';
 import { MemoryShards } from './memory-shards.ts';
 import { MetadataPlanes, someBucket } from './metadata-planes.ts';
 import { startNats } from './nats-server.ts';

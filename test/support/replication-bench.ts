@@ -1,22 +1,22 @@
 // The real replication leader on in-memory metadata, in simulated time. The destination is an S3 store that the test
 // can break, and the change feed delivers whatever changed in the metadata.
 
-import { collect } from '../../src/core/body.ts';
+import { collect } from '../../src/base/core/body.ts';
 import { encodeObject } from '../../src/metadata/records/record-codec.ts';
 import { objectSubject } from '../../src/metadata/subjects.ts';
-import { silentLogger } from '../../src/platform/log.ts';
-import { createMetrics } from '../../src/platform/prometheus.ts';
-import { Controls } from '../../src/replication/controls.ts';
-import { Destinations } from '../../src/replication/destination.ts';
-import { OpenUploads } from '../../src/replication/open-uploads.ts';
-import { Replicator } from '../../src/replication/replicator.ts';
-import { BandwidthLimit } from '../../src/replication/bandwidth-limit.ts';
-import { SiteReplicator } from '../../src/replication/site-replicator.ts';
-import { SavedCounts } from '../../src/replication/status/saved-counts.ts';
-import { StatusReport } from '../../src/replication/status/status-report.ts';
-import { UnreplicatedVersions } from '../../src/replication/status/unreplicated-versions.ts';
-import { TransferGate } from '../../src/replication/transfer-gate.ts';
-import { VersionReader } from '../../src/replication/version-reader.ts';
+import { silentLogger } from '../../src/base/platform/log.ts';
+import { createMetrics } from '../../src/base/platform/prometheus.ts';
+import { Controls } from '../../src/features/replication/controls.ts';
+import { Destinations } from '../../src/features/replication/destination.ts';
+import { OpenUploads } from '../../src/features/replication/open-uploads.ts';
+import { Replicator } from '../../src/features/replication/replicator.ts';
+import { BandwidthLimit } from '../../src/features/replication/bandwidth-limit.ts';
+import { SiteReplicator } from '../../src/features/replication/site-replicator.ts';
+import { SavedCounts } from '../../src/features/replication/status/saved-counts.ts';
+import { StatusReport } from '../../src/features/replication/status/status-report.ts';
+import { UnreplicatedVersions } from '../../src/features/replication/status/unreplicated-versions.ts';
+import { TransferGate } from '../../src/features/replication/transfer-gate.ts';
+import { VersionReader } from '../../src/features/replication/version-reader.ts';
 import { ManualClock } from './manual-clock.ts';
 import { someBucket } from './metadata-planes.ts';
 import { ObjectBench } from './object-bench.ts';

@@ -1,8 +1,8 @@
 // The service of two nodes with snapshots, for tests of restore and fork. Hooks pause a call between the
 // decision about a key and its commit.
 
-import { forkPages, restorePages } from '../../src/client/snapshot-pages.ts';
-import { snapshotParts } from '../../src/host/start/start-snapshot-schedules.ts';
+import { forkPages, restorePages } from '../../src/net/client/snapshot-pages.ts';
+import { snapshotParts } from '../../src/node/start/start-snapshot-schedules.ts';
 import { createRestorer } from '../../src/objects/stored-objects.ts';
 import { SnapshotReadBench } from './snapshot-read-bench.ts';
 import { until } from './until.ts';

@@ -1,6 +1,6 @@
 // A raw pipe under the test's own hand: what a channel writes is recorded, what the test pushes arrives.
 
-import type { RawPipe, RawSink } from '../../src/transport/framing/raw-pipe.ts';
+import type { RawPipe, RawSink } from '../../src/net/transport/framing/raw-pipe.ts';
 
 export class ScriptPipe implements RawPipe {
   readonly written: Buffer[] = [];

@@ -5,13 +5,13 @@ import { existsSync } from 'node:fs';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import type { ByteRange } from '../../src/core/body.ts';
+import type { ByteRange } from '../../src/base/core/body.ts';
 import { gather } from './portions.ts';
-import type { WriteId } from '../../src/core/ids.ts';
-import type { ShardKey } from '../../src/core/shard-key.ts';
-import { openSegmentStore } from '../../src/segments/segment-store.ts';
-import type { ShardStore } from '../../src/segments/shard-store.ts';
-import type { SegmentStoreOptions } from '../../src/segments/store-options.ts';
+import type { WriteId } from '../../src/base/core/ids.ts';
+import type { ShardKey } from '../../src/base/core/shard-key.ts';
+import { openSegmentStore } from '../../src/storage/segments/segment-store.ts';
+import type { ShardStore } from '../../src/storage/segments/shard-store.ts';
+import type { SegmentStoreOptions } from '../../src/storage/segments/store-options.ts';
 
 export const MASTER_KEY = Buffer.alloc(32, 7);
 

@@ -1,15 +1,15 @@
 // A service over in-memory stores, called the way the bus calls it: validated request in, validated reply out.
 
 import { loadSources } from '../../scripts/contracts/sources.ts';
-import type { CallContext, OperationReply } from '../../src/bus/rpc/operation.ts';
+import type { CallContext, OperationReply } from '../../src/net/bus/rpc/operation.ts';
 import type { OperationName, ReplyOf } from '../../src/contracts/operations.ts';
 import { S3Error } from '../../src/contracts/s3-errors.ts';
 import { validateReply, validateRequest, withoutAbsent } from '../../src/contracts/validators.ts';
 import { policyOfGrants, type ConfiguredGrant } from '../../src/auth/configured-policy.ts';
 import { ConfiguredCredentials } from '../../src/auth/credentials.ts';
 import { accountOfArn } from '../../src/auth/identity.ts';
-import { bodyOf, type IncomingBody } from '../../src/core/body.ts';
-import { createService, type OperationTable, type ServiceParts } from '../../src/service/service.ts';
+import { bodyOf, type IncomingBody } from '../../src/base/core/body.ts';
+import { createService, type OperationTable, type ServiceParts } from '../../src/s3/service/service.ts';
 import { MemoryBucketStore } from './memory-bucket-store.ts';
 import { MemoryObjectStore } from './memory-object-store.ts';
 import { ObjectBench } from './object-bench.ts';

@@ -1,11 +1,11 @@
 // The services of two nodes over real metadata planes and shards in memory, for tests that read snapshots.
 
-import { createSnapshotBuckets } from '../../src/buckets/snapshot-buckets.ts';
-import { createBucketStore } from '../../src/buckets/stored-buckets.ts';
+import { createSnapshotBuckets } from '../../src/objects/buckets/snapshot-buckets.ts';
+import { createBucketStore } from '../../src/objects/buckets/stored-buckets.ts';
 import { snapshotBucketName } from '../../src/contracts/snapshots.ts';
-import { collect } from '../../src/core/body.ts';
-import { systemClock } from '../../src/platform/clock.ts';
-import { systemRandom } from '../../src/platform/random.ts';
+import { collect } from '../../src/base/core/body.ts';
+import { systemClock } from '../../src/base/platform/clock.ts';
+import { systemRandom } from '../../src/base/platform/random.ts';
 import { ReencodingBench } from './reencoding-bench.ts';
 import { ACCOUNT, REGION, ServiceBench } from './service-bench.ts';
 import { until } from './until.ts';

@@ -3,12 +3,12 @@
 import { createHash, createHmac } from 'node:crypto';
 import { connect, type Socket } from 'node:net';
 import { ConfiguredCredentials } from '../../src/auth/credentials.ts';
-import { createGateway, type GatewayOptions } from '../../src/gateway/gateway.ts';
-import type { Listener, ListenOptions } from '../../src/gateway/listener.ts';
-import { systemClock } from '../../src/platform/clock.ts';
-import { silentLogger } from '../../src/platform/log.ts';
-import { noMetrics } from '../../src/platform/metrics.ts';
-import { systemRandom } from '../../src/platform/random.ts';
+import { createGateway, type GatewayOptions } from '../../src/s3/gateway/gateway.ts';
+import type { Listener, ListenOptions } from '../../src/s3/gateway/listener.ts';
+import { systemClock } from '../../src/base/platform/clock.ts';
+import { silentLogger } from '../../src/base/platform/log.ts';
+import { noMetrics } from '../../src/base/platform/metrics.ts';
+import { systemRandom } from '../../src/base/platform/random.ts';
 import { FakeStore } from './fake-store.ts';
 
 export const REGION = 'eu-central-1';

@@ -1,10 +1,10 @@
 // Two members of a little cluster, connected by one kind of transport; everything is closed at the end.
 
 import { createHash } from 'node:crypto';
-import { silentLogger } from '../../src/platform/log.ts';
-import { systemClock } from '../../src/platform/clock.ts';
-import { createTransport } from '../../src/transport/create-transport.ts';
-import { generateNodeKey, type NodeKey } from '../../src/transport/node-key.ts';
+import { silentLogger } from '../../src/base/platform/log.ts';
+import { systemClock } from '../../src/base/platform/clock.ts';
+import { createTransport } from '../../src/net/transport/create-transport.ts';
+import { generateNodeKey, type NodeKey } from '../../src/net/transport/node-key.ts';
 import { createPipeTransport, PipeNetwork } from './pipe-transport.ts';
 import type {
   Membership,
@@ -13,7 +13,7 @@ import type {
   TransportConnection,
   TransportListener,
   TransportStream,
-} from '../../src/transport/transport.ts';
+} from '../../src/net/transport/transport.ts';
 
 export const TRANSPORT_KINDS = ['quic', 'tls', 'pipe'] as const;
 export type TransportKind = (typeof TRANSPORT_KINDS)[number];

@@ -1,6 +1,6 @@
 // Polls for a state that a cluster reaches asynchronously.
 
-import { systemClock } from '../../src/platform/clock.ts';
+import { systemClock } from '../../src/base/platform/clock.ts';
 
 const POLL_INTERVAL_MS = 100;
 

@@ -13,8 +13,8 @@ import { scanObjects } from '../../dist/src/metadata/view/listing.js';
 import { scanVersions } from '../../dist/src/metadata/view/version-listing.js';
 import { VIEW_FILE } from '../../dist/src/metadata/view/view-file.js';
 import { View } from '../../dist/src/metadata/view/view.js';
-import { systemClock } from '../../dist/src/platform/clock.js';
-import { silentLogger } from '../../dist/src/platform/log.js';
+import { systemClock } from '../../dist/src/base/platform/clock.js';
+import { silentLogger } from '../../dist/src/base/platform/log.js';
 
 const [folder, first, last] = process.argv.slice(2);
 const PAGE_BYTES = 4096;

@@ -3,13 +3,13 @@
 import { mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { LocalCluster } from '../../../src/cli/local/local-cluster.ts';
-import { loadConfig } from '../../../src/config/load-config.ts';
-import { ensureNatsServer } from '../../../src/nats-server/nats-binary.ts';
-import { systemClock } from '../../../src/platform/clock.ts';
-import { silentLogger } from '../../../src/platform/log.ts';
-import { systemRandom } from '../../../src/platform/random.ts';
-import { PROJECT_DIRECTORY } from '../../../src/platform/version.ts';
+import { LocalCluster } from '../../../src/tools/cli/local/local-cluster.ts';
+import { loadConfig } from '../../../src/contracts/config/load-config.ts';
+import { ensureNatsServer } from '../../../src/cluster/nats-server/nats-binary.ts';
+import { systemClock } from '../../../src/base/platform/clock.ts';
+import { silentLogger } from '../../../src/base/platform/log.ts';
+import { systemRandom } from '../../../src/base/platform/random.ts';
+import { PROJECT_DIRECTORY } from '../../../src/base/platform/version.ts';
 
 export const IDENTITY = {
   accessKeyId: 'AKIABENCHBENCHBENCH0',

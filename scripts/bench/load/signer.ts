@@ -1,7 +1,7 @@
 // Writes the signed request heads that the load generators send on bare sockets.
 
 import { signHeaders, type SigningIdentity, type UnsignedRequest } from '../../../src/auth/signer.ts';
-import { targetOf } from '../../../src/outbound/s3-client.ts';
+import { targetOf } from '../../../src/s3/remote-store-client.ts';
 
 /** The head of a request, without the empty line that ends it. */
 export async function signedHead(identity: SigningIdentity, request: UnsignedRequest): Promise<string> {

@@ -4,7 +4,7 @@ import { createHash, randomBytes } from 'node:crypto';
 import { Histogram } from './histogram.ts';
 import { LoadConnection } from './connection.ts';
 import type { SigningIdentity } from '../../../src/auth/signer.ts';
-import { pathOf } from '../../../src/outbound/s3-client.ts';
+import { pathOf } from '../../../src/s3/remote-store-client.ts';
 import { signedHead } from './signer.ts';
 import { UnreadRanges, type RangeOrder } from './unread-ranges.ts';
 

@@ -15,21 +15,21 @@ const NO_WORK = / \(idle\)$|^node:inspector/;
 const RULES: readonly (readonly [part: string, frame: RegExp])[] = [
   ['garbage collection', / \(garbage collector\)$/],
   [NATIVE, / \(program\)$/],
-  ['NATS client', /@nats-io|\/src\/(client|bus\/(?!rpc\/(direct-call|operation-)))/],
-  ['socket writes, TLS', /\/src\/platform\/(secured-socket|tls-)/],
+  ['NATS client', /@nats-io|\/src\/(\w+\/)?(client|bus\/(?!rpc\/(direct-call|operation-)))/],
+  ['socket writes, TLS', /\/src\/(\w+\/)?platform\/(secured-socket|tls-)/],
   ['HTTP, Express', /^node:_http_|node_modules\/(express|router|parseurl)\//],
-  ['signature', /\/src\/auth\/(sig|canonical-request|chunked-body)/],
+  ['signature', /\/src\/(\w+\/)?auth\/(sig|canonical-request|chunked-body)/],
   [
     'metrics, logs',
-    /prom-client|prometheus|\/src\/(access-log|observability|gateway\/(access-record|running-|traffic-))/,
+    /prom-client|prometheus|\/src\/(\w+\/)?(access-log|observability|gateway\/(access-record|running-|traffic-))/,
   ],
-  ['gateway', /\/src\/gateway\//],
-  ['channel to workers', /\/src\/gateway-workers\//],
-  ['admission', /\/src\/(admission|rate-limits)\//],
-  ['service, authorization', /\/src\/(service|auth|buckets|bus\/rpc)\//],
+  ['gateway', /\/src\/(\w+\/)?gateway\//],
+  ['channel to workers', /\/src\/(\w+\/)?gateway-workers\//],
+  ['admission', /\/src\/(\w+\/)?(admission|rate-limits)\//],
+  ['service, authorization', /\/src\/(\w+\/)?(service|auth|buckets|bus\/rpc)\//],
   ['view, commits', /\/src\/metadata\//],
   ['objects', /\/src\/objects\//],
-  ['shards', /\/src\/(shards|segments|storage|disks|transport)\//],
+  ['shards', /\/src\/(\w+\/)?(shards|segments|storage|disks|transport)\//],
 ];
 
 /** The share of each part in the time that the thread was busy. */

@@ -4,7 +4,7 @@ import { createHash } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { crc32 } from 'node:zlib';
 import { createSigner } from '../../../src/auth/signer.ts';
-import { S3Error, type Store } from '../../../src/client/index.ts';
+import { S3Error, type Store } from '../../../src/net/client/index.ts';
 import { PacedClient, sendOnce, type S3Request, type Target } from './paced-client.ts';
 
 type Headers = Readonly<Record<string, string>>;

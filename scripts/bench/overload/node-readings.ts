@@ -1,7 +1,7 @@
 // What a node's process holds, read from Linux's /proc and from the node's metrics.
 
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
-import { systemCodeOf } from '../../../src/core/errors.ts';
+import { systemCodeOf } from '../../../src/base/core/errors.ts';
 import { sendOnce, type Target } from './paced-client.ts';
 
 /** Gauges that are zero on a node that serves no request. */

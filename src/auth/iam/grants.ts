@@ -3,7 +3,7 @@
 import type { RecordCache } from './record-cache.ts';
 import { DENIES_EVERYTHING } from './record-fields.ts';
 import { parseIdentityPolicy, type Policy } from '../policy/document.ts';
-import type { Logger } from '../../platform/log.ts';
+import type { Logger } from '../../base/platform/log.ts';
 
 /** Where permissions of a user, a group or a role come from. */
 export interface GrantSource {

@@ -7,7 +7,7 @@
 //   3. The cache holds at most IAM_CACHE_RECORDS_MAX records and evicts the least recently used.
 
 import { LRUCache } from 'lru-cache';
-import { IAM_CACHE_RECORDS_MAX } from '../../core/limits.ts';
+import { IAM_CACHE_RECORDS_MAX } from '../../base/core/limits.ts';
 
 interface Source<Record> {
   readonly bucket: { watch(listener: BucketListener): void };

@@ -4,7 +4,7 @@
 //   1. A problem never contains the value of a field, because values include secrets.
 //   2. Unknown fields are ignored, so that a later Spinifex can add some. RESTRICTIONS lists the exceptions.
 
-import { IAM_LIST_MAX, IAM_RECORD_BYTES_MAX } from '../../core/limits.ts';
+import { IAM_LIST_MAX, IAM_RECORD_BYTES_MAX } from '../../base/core/limits.ts';
 import { isObject, parseIdentityPolicy, PolicyProblem, type Json, type Policy } from '../policy/document.ts';
 import type { SecretBox } from './secret-box.ts';
 

@@ -1,9 +1,9 @@
 // Reads records from Spinifex's buckets, and reports the unreadable ones to the log and to `doctor`.
 
 import { LRUCache } from 'lru-cache';
-import type { Clock } from '../../platform/clock.ts';
-import { LogThrottle } from '../../platform/log-throttle.ts';
-import type { Logger } from '../../platform/log.ts';
+import type { Clock } from '../../base/platform/clock.ts';
+import { LogThrottle } from '../../base/platform/log-throttle.ts';
+import type { Logger } from '../../base/platform/log.ts';
 import type { BucketListener } from './record-cache.ts';
 import type { Reading, RecordProblem } from './record-fields.ts';
 import { KNOWN_VERSION, READERS, VERSION_KEY, type IamBucket, type Records } from './records.ts';

@@ -3,7 +3,7 @@
 // The list has the actions that requests to this store can need, and those that policies written for AWS may
 // name. Source: https://docs.aws.amazon.com/service-authorization/latest/reference/list_amazons3.html.
 
-import { matchesWildcard } from '../../core/wildcard.ts';
+import { matchesWildcard } from '../../base/core/wildcard.ts';
 
 export type ActionLevel = 'service' | 'bucket' | 'object';
 

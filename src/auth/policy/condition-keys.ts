@@ -9,7 +9,7 @@
 // https://docs.aws.amazon.com/IAM/latest/UserGuide/reference_policies_condition-keys.html
 // https://docs.aws.amazon.com/kms/latest/developerguide/conditions-kms.html
 
-import { matchesWildcard } from '../../core/wildcard.ts';
+import { matchesWildcard } from '../../base/core/wildcard.ts';
 
 interface KeyRule {
   readonly supported: boolean;

@@ -10,7 +10,7 @@
 //     `ForAllValues:` make both true, `ForAnyValue:` both false.
 
 import { ruleOfKey } from './condition-keys.ts';
-import { parseIpRange } from '../../core/ip-range.ts';
+import { parseIpRange } from '../../base/core/ip-range.ts';
 import { fillVariables, Pattern, type PatternRules, type RequestValues } from './pattern.ts';
 
 /** Compares one value of the request with one value of the policy. */

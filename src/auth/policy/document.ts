@@ -4,7 +4,7 @@
 // never so that it grants more. The error messages of PutBucketPolicy are those of AWS.
 // Source: https://docs.aws.amazon.com/IAM/latest/UserGuide/reference_policies_grammar.html.
 
-import { BUCKET_POLICY_BYTES_MAX, POLICY_STATEMENTS_MAX, POLICY_VALUES_MAX } from '../../core/limits.ts';
+import { BUCKET_POLICY_BYTES_MAX, POLICY_STATEMENTS_MAX, POLICY_VALUES_MAX } from '../../base/core/limits.ts';
 import { actionsNamedBy, levelOfAction } from './actions.ts';
 import {
   isChosenKey,
@@ -14,7 +14,7 @@ import {
   ruleOfKey,
 } from './condition-keys.ts';
 import { compileCondition, parseOperator, type Condition, type ConditionText } from './condition.ts';
-import { parseIpRange } from '../../core/ip-range.ts';
+import { parseIpRange } from '../../base/core/ip-range.ts';
 import { Pattern } from './pattern.ts';
 import { Principals, type PrincipalAliases } from './principal.ts';
 import { reachOfStatement, type Matcher, type PolicyRequest, type Statement } from './statement.ts';

@@ -6,7 +6,7 @@
 //   2. A variable without a value matches nothing. An unknown variable makes the statement `unsupported`.
 //   3. Matching takes at most (length of pattern x length of text) steps and never recurses.
 
-import { ANY_ONE, ANY_RUN, matchesUnits, patternUnits, type PatternUnits } from '../../core/wildcard.ts';
+import { ANY_ONE, ANY_RUN, matchesUnits, patternUnits, type PatternUnits } from '../../base/core/wildcard.ts';
 
 /** What a request says of one condition key; absent when it says nothing. Keys are lower case. */
 export type RequestValue = string | readonly string[] | undefined;

@@ -1,6 +1,6 @@
 // Describes callers and matches them against the `Principal` element of a policy.
 
-import { POLICY_VALUES_MAX } from '../../core/limits.ts';
+import { POLICY_VALUES_MAX } from '../../base/core/limits.ts';
 
 /** The caller; without an account: anonymous. */
 export interface Caller {

@@ -6,7 +6,7 @@
 
 import type { Condition } from './condition.ts';
 import type { Policy } from './document.ts';
-import { parseIpRange } from '../../core/ip-range.ts';
+import { parseIpRange } from '../../base/core/ip-range.ts';
 import type { Statement } from './statement.ts';
 
 /** Keys that fix the caller when they are compared with values without wildcards. */

@@ -6,7 +6,7 @@
 
 import { isNestedTooDeeply } from '../../contracts/document-limits.ts';
 import { parseProviderArn, providerName, ROLE_NAME, type ProviderRecord } from '../../contracts/roles.ts';
-import { matchesWildcard } from '../../core/wildcard.ts';
+import { matchesWildcard } from '../../base/core/wildcard.ts';
 import { isSupportedInSts } from './condition-keys.ts';
 import { compileCondition, type Condition, type ConditionText } from './condition.ts';
 import {

@@ -12,7 +12,7 @@ import {
   type RoleTable,
 } from '../../contracts/roles.ts';
 import { assumedRoleArn, assumedRoleId, type AssumedRole } from '../../contracts/sessions.ts';
-import type { Logger } from '../../platform/log.ts';
+import type { Logger } from '../../base/platform/log.ts';
 import type { Identity } from '../identity.ts';
 import { parseIdentityPolicy, type Boundary, type Policy } from '../policy/document.ts';
 import { namesAction, type PolicyRequest } from '../policy/statement.ts';

@@ -18,8 +18,8 @@ import {
   type SessionClaims,
 } from '../../contracts/sessions.ts';
 import { checked } from '../../contracts/stored-fields.ts';
-import type { Clock } from '../../platform/clock.ts';
-import type { Random } from '../../platform/random.ts';
+import type { Clock } from '../../base/platform/clock.ts';
+import type { Random } from '../../base/platform/random.ts';
 import { principalArnOf, type Credential, type CredentialSource } from '../credentials.ts';
 
 const VERSION_PREFIX = 'PDS1.';

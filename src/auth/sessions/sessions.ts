@@ -23,11 +23,11 @@ import {
   type FederatedUser,
   type SessionClaims,
 } from '../../contracts/sessions.ts';
-import { assert } from '../../core/assert.ts';
-import { whenResolved, type MaybePromise } from '../../core/maybe-promise.ts';
-import type { Clock } from '../../platform/clock.ts';
-import type { Logger } from '../../platform/log.ts';
-import type { Random } from '../../platform/random.ts';
+import { assert } from '../../base/core/assert.ts';
+import { whenResolved, type MaybePromise } from '../../base/core/maybe-promise.ts';
+import type { Clock } from '../../base/platform/clock.ts';
+import type { Logger } from '../../base/platform/log.ts';
+import type { Random } from '../../base/platform/random.ts';
 import type { Credential, CredentialSource } from '../credentials.ts';
 import { expiryOf, type Identity, type IdentitySource } from '../identity.ts';
 import { holderOfCaller, holderOfRole } from './holders.ts';

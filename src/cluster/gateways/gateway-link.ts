@@ -3,11 +3,11 @@
 // learns of new NATS servers and of its own removal. While its NATS servers are gone,
 // members/layout-exchange.ts looks for the record.
 
-import type { BusConnection } from '../../bus/connection.ts';
-import type { Runtime } from '../../config/node-settings.ts';
+import type { BusConnection } from '../../net/bus/connection.ts';
+import type { Runtime } from '../../contracts/config/node-settings.ts';
 import { checked } from '../../contracts/stored-fields.ts';
-import { messageOf } from '../../core/errors.ts';
-import { RUNNING_RELEASE } from '../../platform/version.ts';
+import { messageOf } from '../../base/core/errors.ts';
+import { RUNNING_RELEASE } from '../../base/platform/version.ts';
 import type { ClusterLayout } from '../layout/cluster-layout.ts';
 import { machineOf } from '../layout/machines.ts';
 import { repeat } from '../members/repeat.ts';

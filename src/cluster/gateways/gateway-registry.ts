@@ -8,16 +8,16 @@
 //   3. No report changes the record before the upgrade is finalized. Nodes of earlier releases refuse every
 //      change of the metadata members while the record lists a node without storage.
 
-import type { BusConnection } from '../../bus/connection.ts';
-import type { BusMessage } from '../../bus/rpc/reply-inbox.ts';
-import type { Runtime } from '../../config/node-settings.ts';
-import { withoutUndefined } from '../../config/schema.ts';
-import { isGatewayOnly } from '../../config/settings/topology.ts';
+import type { BusConnection } from '../../net/bus/connection.ts';
+import type { BusMessage } from '../../net/bus/rpc/reply-inbox.ts';
+import type { Runtime } from '../../contracts/config/node-settings.ts';
+import { withoutUndefined } from '../../contracts/config/schema.ts';
+import { isGatewayOnly } from '../../contracts/config/settings/topology.ts';
 import type { ClusterRecord, Machine } from '../../contracts/cluster-record.ts';
 import type { ReplyOf } from '../../contracts/operations.ts';
 import { checked } from '../../contracts/stored-fields.ts';
-import { isPredastoreError, messageOf } from '../../core/errors.ts';
-import type { NodeId } from '../../core/ids.ts';
+import { isPredastoreError, messageOf } from '../../base/core/errors.ts';
+import type { NodeId } from '../../base/core/ids.ts';
 import type { MemberTable } from '../../metadata/metadata-store.ts';
 import type { ClusterLayout } from '../layout/cluster-layout.ts';
 import { machineOf, withMachine } from '../layout/machines.ts';

@@ -1,11 +1,11 @@
 // Publishes the capacity and the number of disks of this node in its member record, and updates the weights
 // of the ring from it (weights.ts). A failed attempt is repeated until the node stops.
 
-import type { Runtime } from '../../config/node-settings.ts';
+import type { Runtime } from '../../contracts/config/node-settings.ts';
 import type { NodeRecord } from '../../contracts/records.ts';
-import { messageOf } from '../../core/errors.ts';
+import { messageOf } from '../../base/core/errors.ts';
 import type { MemberTable } from '../../metadata/metadata-store.ts';
-import type { Timer } from '../../platform/clock.ts';
+import type { Timer } from '../../base/platform/clock.ts';
 import type { ClusterLayout } from './cluster-layout.ts';
 import { updateRing } from './update-ring.ts';
 import { byCapacity, reweighed } from './weights.ts';

@@ -10,17 +10,17 @@
 //      that only announces its address does not make its copy newer, because that copy may be outdated.
 
 import { isDeepStrictEqual } from 'node:util';
-import { nodeOf, type Config, type NodeConfig } from '../../config/config.ts';
-import type { NodeSettings, Runtime } from '../../config/node-settings.ts';
-import { withoutUndefined } from '../../config/schema.ts';
+import { nodeOf, type Config, type NodeConfig } from '../../contracts/config/config.ts';
+import type { NodeSettings, Runtime } from '../../contracts/config/node-settings.ts';
+import { withoutUndefined } from '../../contracts/config/schema.ts';
 import { clusterFields, type ClusterRecord, type Machine } from '../../contracts/cluster-record.ts';
-import { assert, present } from '../../core/assert.ts';
-import { messageOf, PredastoreError } from '../../core/errors.ts';
-import type { NodeId } from '../../core/ids.ts';
-import { dataDirectoryOf, type DataDirectory } from '../../data-directory/data-directory.ts';
+import { assert, present } from '../../base/core/assert.ts';
+import { messageOf, PredastoreError } from '../../base/core/errors.ts';
+import type { NodeId } from '../../base/core/ids.ts';
+import { dataDirectoryOf, type DataDirectory } from '../../storage/data-directory/data-directory.ts';
 import type { MemberTable } from '../../metadata/metadata-store.ts';
-import type { Timer } from '../../platform/clock.ts';
-import { supervise } from '../../platform/supervise.ts';
+import type { Timer } from '../../base/platform/clock.ts';
+import { supervise } from '../../base/platform/supervise.ts';
 import { ringOfConfig } from '../cluster-ring.ts';
 import { layoutCopyFile, readLayoutCopy, writeLayoutCopy } from './layout-copy.ts';
 import {

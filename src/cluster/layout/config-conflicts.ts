@@ -6,12 +6,12 @@
 // Settings that may contain secrets are published as digests keyed with the cluster key.
 
 import { createHmac } from 'node:crypto';
-import { storageNodes, type Config, type NodeConfig } from '../../config/config.ts';
+import { storageNodes, type Config, type NodeConfig } from '../../contracts/config/config.ts';
 import type { ClusterRecord, Machine } from '../../contracts/cluster-record.ts';
 import type { NodeRecord, RingRecord } from '../../contracts/records.ts';
 import type { MemberTable } from '../../metadata/metadata-store.ts';
-import type { Logger } from '../../platform/log.ts';
-import { deriveSecret } from '../../platform/master-key.ts';
+import type { Logger } from '../../base/platform/log.ts';
+import { deriveSecret } from '../../base/platform/master-key.ts';
 import type { ClusterLayout } from './cluster-layout.ts';
 import { fileDecidesErasure, machineOf } from './machines.ts';
 

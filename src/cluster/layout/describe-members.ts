@@ -1,11 +1,11 @@
 // Lists the storage nodes of the cluster for `s3.admin.membership` and the health verdict, from the local
 // view: those of the ring, those of the cluster record, and those that have registered.
 
-import { withoutUndefined } from '../../config/schema.ts';
+import { withoutUndefined } from '../../contracts/config/schema.ts';
 import type { Machine } from '../../contracts/cluster-record.ts';
 import type { ReplyOf } from '../../contracts/operations.ts';
 import type { NodeRecord, RingMember } from '../../contracts/records.ts';
-import type { NodeId } from '../../core/ids.ts';
+import type { NodeId } from '../../base/core/ids.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import type { ClusterRing } from '../cluster-ring.ts';
 

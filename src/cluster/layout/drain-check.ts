@@ -4,8 +4,8 @@
 // A node that does not report its space does not cause a refusal: draining is often urgent when nodes fail.
 
 import type { BlobRecord, RingRecord } from '../../contracts/records.ts';
-import type { NodeId } from '../../core/ids.ts';
-import type { AskNode } from '../../health/observe.ts';
+import type { NodeId } from '../../base/core/ids.ts';
+import type { AskNode } from '../health/observe.ts';
 import { shardBytes } from '../../objects/layout.ts';
 import { movesOf, type MoveRing } from '../../objects/repair/shard-moves.ts';
 import { moveRingOf } from '../cluster-ring.ts';

@@ -9,12 +9,12 @@
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import type { Config } from '../../config/config.ts';
+import type { Config } from '../../contracts/config/config.ts';
 import { clusterFields, type ClusterRecord } from '../../contracts/cluster-record.ts';
 import { anyFields, checked, fields, text } from '../../contracts/stored-fields.ts';
-import { messageOf, PredastoreError, systemCodeOf } from '../../core/errors.ts';
-import type { DataDirectory } from '../../data-directory/data-directory.ts';
-import { PRIVATE_MODE, replaceFile } from '../../platform/atomic-file.ts';
+import { messageOf, PredastoreError, systemCodeOf } from '../../base/core/errors.ts';
+import type { DataDirectory } from '../../storage/data-directory/data-directory.ts';
+import { PRIVATE_MODE, replaceFile } from '../../base/platform/atomic-file.ts';
 
 type Place = Pick<DataDirectory, 'path'>;
 

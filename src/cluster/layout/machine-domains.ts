@@ -2,7 +2,7 @@
 // address are on one machine.
 
 import type { RingMember } from '../../contracts/records.ts';
-import type { NodeId } from '../../core/ids.ts';
+import type { NodeId } from '../../base/core/ids.ts';
 
 const DOMAIN_CHARACTERS_MAX = 255;
 

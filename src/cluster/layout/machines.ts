@@ -4,13 +4,13 @@
 // The record decides which machines exist, their roles and the erasure code. A node's own file decides where
 // that node listens, because only the machine itself knows when its address has changed.
 
-import type { Config, NodeConfig } from '../../config/config.ts';
-import { withoutUndefined } from '../../config/schema.ts';
+import type { Config, NodeConfig } from '../../contracts/config/config.ts';
+import { withoutUndefined } from '../../contracts/config/schema.ts';
 import type { ClusterRecord, Machine } from '../../contracts/cluster-record.ts';
 import type { NodeRecord, RingRecord } from '../../contracts/records.ts';
-import type { NodeId } from '../../core/ids.ts';
-import type { Clock } from '../../platform/clock.ts';
-import type { Random } from '../../platform/random.ts';
+import type { NodeId } from '../../base/core/ids.ts';
+import type { Clock } from '../../base/platform/clock.ts';
+import type { Random } from '../../base/platform/random.ts';
 
 const CLUSTER_ID_BYTES = 16;
 

@@ -2,12 +2,12 @@
 //
 // Invariant: a ring that is returned can hold every shard of a new object.
 
-import type { Config } from '../../config/config.ts';
+import type { Config } from '../../contracts/config/config.ts';
 import type { RequestOf } from '../../contracts/operations.ts';
 import type { NodeRecord, RingMember, RingRecord } from '../../contracts/records.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
-import type { NodeId } from '../../core/ids.ts';
-import { nodeFailuresOfCode, shardSlots } from '../../shards/placement.ts';
+import type { NodeId } from '../../base/core/ids.ts';
+import { nodeFailuresOfCode, shardSlots } from '../../storage/shards/placement.ts';
 import { withMachineDomains } from './machine-domains.ts';
 import { byCapacity, reweighed } from './weights.ts';
 

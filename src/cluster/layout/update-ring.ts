@@ -4,11 +4,11 @@
 // their shards. An edit that changes nothing writes nothing.
 
 import { isDeepStrictEqual } from 'node:util';
-import type { Config } from '../../config/config.ts';
+import type { Config } from '../../contracts/config/config.ts';
 import type { RingRecord } from '../../contracts/records.ts';
-import { PredastoreError } from '../../core/errors.ts';
+import { PredastoreError } from '../../base/core/errors.ts';
 import type { MemberTable } from '../../metadata/metadata-store.ts';
-import type { Clock } from '../../platform/clock.ts';
+import type { Clock } from '../../base/platform/clock.ts';
 import { ringOfConfig } from '../cluster-ring.ts';
 import { withGrowth } from './weights.ts';
 

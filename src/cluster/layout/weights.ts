@@ -8,7 +8,7 @@
 //      unit is chosen again only if the typical weight has moved far from 1.
 
 import type { NodeRecord, RingMember, RingRecord } from '../../contracts/records.ts';
-import { RING_WEIGHT_MAX } from '../../core/limits.ts';
+import { RING_WEIGHT_MAX } from '../../base/core/limits.ts';
 
 const WEIGHT_MIN = 0.01;
 /** A lower weight gives a node too few points on the ring for an even spread. */

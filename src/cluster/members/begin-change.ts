@@ -1,15 +1,15 @@
 // Begins a change of the metadata members: checks that the new members can run a server, and commits the
 // change to the cluster record. If anything fails before that commit, nothing has changed.
 
-import { natsNodes } from '../../config/config.ts';
+import { natsNodes } from '../../contracts/config/config.ts';
 import type { ClusterRecord } from '../../contracts/cluster-record.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
-import { present } from '../../core/assert.ts';
-import type { NodeId } from '../../core/ids.ts';
-import { nodeList } from '../../health/phrases.ts';
+import { present } from '../../base/core/assert.ts';
+import type { NodeId } from '../../base/core/ids.ts';
+import { nodeList } from '../health/phrases.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
-import type { Clock } from '../../platform/clock.ts';
-import { invalidRequest } from '../../service/handler.ts';
+import type { Clock } from '../../base/platform/clock.ts';
+import { invalidRequest } from '../../s3/service/handler.ts';
 import type { ClusterLayout } from '../layout/cluster-layout.ts';
 import type { MemberPeers, ServerPorts } from './member-peers.ts';
 import { memberStateOf, withPlan, type MemberPlan, type Situation } from './member-plan.ts';

@@ -10,18 +10,18 @@
 //   3. The change ends when every stream has up-to-date replicas on the remaining members. It does not wait
 //      for a stopped member that it neither adds nor removes, because that one may be lost as well.
 
-import { adjustReplicas } from '../../bus/jetstream/replica-reconciler.ts';
-import type { ServerAdmin, ServerStanding } from '../../bus/jetstream/server-admin.ts';
-import type { StreamAdmin, StreamState } from '../../bus/jetstream/stream-admin.ts';
-import { natsNodes, type NatsNode } from '../../config/config.ts';
-import { withoutUndefined } from '../../config/schema.ts';
+import { adjustReplicas } from '../../net/bus/jetstream/replica-reconciler.ts';
+import type { ServerAdmin, ServerStanding } from '../../net/bus/jetstream/server-admin.ts';
+import type { StreamAdmin, StreamState } from '../../net/bus/jetstream/stream-admin.ts';
+import { natsNodes, type NatsNode } from '../../contracts/config/config.ts';
+import { withoutUndefined } from '../../contracts/config/schema.ts';
 import type { MemberChange } from '../../contracts/metadata-members.ts';
-import { nodeList } from '../../health/phrases.ts';
-import { natsServerName } from '../../nats-server/nats-conf.ts';
-import { OWN_STREAMS } from '../../nats-server/nats-permissions.ts';
-import { describeBlockedRoutes } from '../../nats-server/port-probes.ts';
-import type { Clock } from '../../platform/clock.ts';
-import type { Logger } from '../../platform/log.ts';
+import { nodeList } from '../health/phrases.ts';
+import { natsServerName } from '../nats-server/nats-conf.ts';
+import { OWN_STREAMS } from '../nats-server/nats-permissions.ts';
+import { describeBlockedRoutes } from '../nats-server/port-probes.ts';
+import type { Clock } from '../../base/platform/clock.ts';
+import type { Logger } from '../../base/platform/log.ts';
 import type { ClusterLayout } from '../layout/cluster-layout.ts';
 import { memberStateOf, withoutMember } from './member-plan.ts';
 import { replicaPlanOf } from './replica-plan.ts';

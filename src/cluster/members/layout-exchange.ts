@@ -5,17 +5,17 @@
 // its record on `s3.layout.<node id>`. The owner of the server answers with its own, and both keep the newer
 // one. That is safe because a node only ever holds records that were committed.
 
-import { connectBus, type Bus, type BusOptions } from '../../bus/connection.ts';
-import type { NatsNode } from '../../config/config.ts';
+import { connectBus, type Bus, type BusOptions } from '../../net/bus/connection.ts';
+import type { NatsNode } from '../../contracts/config/config.ts';
 import { clusterFields } from '../../contracts/cluster-record.ts';
 import { checked } from '../../contracts/stored-fields.ts';
-import { messageOf } from '../../core/errors.ts';
-import type { NodeId } from '../../core/ids.ts';
-import { METADATA_REQUEST_TIMEOUT_MS } from '../../core/limits.ts';
-import { firstAnswer } from '../../health/observe.ts';
-import { natsServerName } from '../../nats-server/nats-conf.ts';
-import { greetingAt } from '../../nats-server/port-probes.ts';
-import { settledWithin } from '../../platform/clock.ts';
+import { messageOf } from '../../base/core/errors.ts';
+import type { NodeId } from '../../base/core/ids.ts';
+import { METADATA_REQUEST_TIMEOUT_MS } from '../../base/core/limits.ts';
+import { firstAnswer } from '../health/observe.ts';
+import { natsServerName } from '../nats-server/nats-conf.ts';
+import { greetingAt } from '../nats-server/port-probes.ts';
+import { settledWithin } from '../../base/platform/clock.ts';
 import type { ClusterLayout } from '../layout/cluster-layout.ts';
 
 const ASKING_MS = 3_000;

@@ -17,23 +17,23 @@
 //
 // A node also restarts its components when the metadata stream that it has lost is restored, or is to be.
 
-import type { Bus } from '../../bus/connection.ts';
-import { natsNodes } from '../../config/config.ts';
-import type { NodeSettings, Runtime } from '../../config/node-settings.ts';
-import { messageOf } from '../../core/errors.ts';
-import type { DataDirectory } from '../../data-directory/data-directory.ts';
-import type { NodeKeys } from '../../data-directory/node-keys.ts';
-import type { RequestGate } from '../../gateway/request-gate.ts';
-import { describeBlockedRoutes } from '../../nats-server/port-probes.ts';
-import { busOptionsOf, startBus, type BusPlan } from '../../nats-server/start-bus.ts';
-import { supervise } from '../../platform/supervise.ts';
+import type { Bus } from '../../net/bus/connection.ts';
+import { natsNodes } from '../../contracts/config/config.ts';
+import type { NodeSettings, Runtime } from '../../contracts/config/node-settings.ts';
+import { messageOf } from '../../base/core/errors.ts';
+import type { DataDirectory } from '../../storage/data-directory/data-directory.ts';
+import type { NodeKeys } from '../../storage/data-directory/node-keys.ts';
+import type { RequestGate } from '../../s3/gateway/request-gate.ts';
+import { describeBlockedRoutes } from '../nats-server/port-probes.ts';
+import { busOptionsOf, startBus, type BusPlan } from '../nats-server/start-bus.ts';
+import { supervise } from '../../base/platform/supervise.ts';
 import { RemovedNodeError, type ClusterLayout } from '../layout/cluster-layout.ts';
 import { canCancelForming } from './cancel-forming.ts';
 import { LayoutExchange } from './layout-exchange.ts';
 import { repeat } from './repeat.ts';
 import { Participant } from './participant.ts';
 import { ServerChoice } from './server-choice.ts';
-import { ServerKeeper } from './server-keeper.ts';
+import { ServerKeeper, type KeeperParts } from './server-keeper.ts';
 
 const LOOK_INTERVAL_MS = 1_000;
 /** For a step that has nothing to do until the cluster record changes, which wakes it. */
@@ -55,7 +55,7 @@ export interface Components {
   stopForRestart(notReady?: string): Promise<void>;
 }
 
-export interface RoleParts {
+export interface RoleParts extends Pick<KeeperParts, 'readLastMessages'> {
   readonly settings: NodeSettings;
   readonly layout: ClusterLayout;
   readonly directory: DataDirectory;

@@ -1,7 +1,7 @@
 // The requests that nodes send each other on `s3.members.<node id>` while the metadata members change. Only
 // nodes may publish there. A node answers for as long as it is connected to NATS.
 
-import type { BusConnection } from '../../bus/connection.ts';
+import type { BusConnection } from '../../net/bus/connection.ts';
 import {
   checked,
   count,
@@ -12,12 +12,12 @@ import {
   text,
   type TypeOf,
 } from '../../contracts/stored-fields.ts';
-import { isPredastoreError, messageOf } from '../../core/errors.ts';
-import type { NodeId } from '../../core/ids.ts';
-import { METADATA_REQUEST_TIMEOUT_MS } from '../../core/limits.ts';
-import type { Clock } from '../../platform/clock.ts';
-import type { Logger } from '../../platform/log.ts';
-import { supervise } from '../../platform/supervise.ts';
+import { isPredastoreError, messageOf } from '../../base/core/errors.ts';
+import type { NodeId } from '../../base/core/ids.ts';
+import { METADATA_REQUEST_TIMEOUT_MS } from '../../base/core/limits.ts';
+import type { Clock } from '../../base/platform/clock.ts';
+import type { Logger } from '../../base/platform/log.ts';
+import { supervise } from '../../base/platform/supervise.ts';
 
 const POLL_MS = 50;
 

@@ -8,10 +8,10 @@
 
 import type { ClusterRecord, Machine } from '../../contracts/cluster-record.ts';
 import type { MemberState } from '../../contracts/metadata-members.ts';
-import { withoutUndefined } from '../../config/schema.ts';
-import type { NodeId } from '../../core/ids.ts';
-import { nodeList } from '../../health/phrases.ts';
-import { invalidRequest } from '../../service/handler.ts';
+import { withoutUndefined } from '../../contracts/config/schema.ts';
+import type { NodeId } from '../../base/core/ids.ts';
+import { nodeList } from '../health/phrases.ts';
+import { invalidRequest } from '../../s3/service/handler.ts';
 
 export const MEMBERS_MIN = 3;
 /** JetStream keeps at most five replicas of a stream. */

@@ -4,21 +4,21 @@
 // (member-plan.ts) and carries out the recorded one (change-steps.ts). There is no lease, because two
 // coordinators cannot conflict: the record changes by compare-and-set, and every step can be repeated.
 
-import type { BusConnection } from '../../bus/connection.ts';
-import { ServerAdmin } from '../../bus/jetstream/server-admin.ts';
-import { StreamAdmin, type StreamState } from '../../bus/jetstream/stream-admin.ts';
-import { natsNodes } from '../../config/config.ts';
-import type { Runtime } from '../../config/node-settings.ts';
-import { isGatewayOnly } from '../../config/settings/topology.ts';
+import type { BusConnection } from '../../net/bus/connection.ts';
+import { ServerAdmin } from '../../net/bus/jetstream/server-admin.ts';
+import { StreamAdmin, type StreamState } from '../../net/bus/jetstream/stream-admin.ts';
+import { natsNodes } from '../../contracts/config/config.ts';
+import type { Runtime } from '../../contracts/config/node-settings.ts';
+import { isGatewayOnly } from '../../contracts/config/settings/topology.ts';
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
-import { messageOf } from '../../core/errors.ts';
-import { nodeId, type NodeId } from '../../core/ids.ts';
+import { messageOf } from '../../base/core/errors.ts';
+import { nodeId, type NodeId } from '../../base/core/ids.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import { METADATA_STREAM } from '../../metadata/subjects.ts';
-import { natsServerName } from '../../nats-server/nats-conf.ts';
-import { settledWithin } from '../../platform/clock.ts';
-import { supervise } from '../../platform/supervise.ts';
-import { invalidRequest } from '../../service/handler.ts';
+import { natsServerName } from '../nats-server/nats-conf.ts';
+import { settledWithin } from '../../base/platform/clock.ts';
+import { supervise } from '../../base/platform/supervise.ts';
+import { invalidRequest } from '../../s3/service/handler.ts';
 import { ringOfConfig } from '../cluster-ring.ts';
 import type { ClusterLayout } from '../layout/cluster-layout.ts';
 import { beginChange, BusyError, UnfitNodeError, type BeginParts } from './begin-change.ts';

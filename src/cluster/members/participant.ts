@@ -1,17 +1,17 @@
 // This node's part in a change of the metadata members that any node coordinates. It answers the requests of
 // member-peers.ts, and keeps step with the other nodes during the restart that local-role.ts describes.
 
-import type { BusConnection } from '../../bus/connection.ts';
-import { natsNodes, storageNodes } from '../../config/config.ts';
-import type { Runtime } from '../../config/node-settings.ts';
-import { present } from '../../core/assert.ts';
-import { messageOf, PredastoreError } from '../../core/errors.ts';
-import type { NodeId } from '../../core/ids.ts';
-import type { DataDirectory } from '../../data-directory/data-directory.ts';
-import type { RequestGate } from '../../gateway/request-gate.ts';
+import type { BusConnection } from '../../net/bus/connection.ts';
+import { natsNodes, storageNodes } from '../../contracts/config/config.ts';
+import type { Runtime } from '../../contracts/config/node-settings.ts';
+import { present } from '../../base/core/assert.ts';
+import { messageOf, PredastoreError } from '../../base/core/errors.ts';
+import type { NodeId } from '../../base/core/ids.ts';
+import type { DataDirectory } from '../../storage/data-directory/data-directory.ts';
+import type { RequestGate } from '../../s3/gateway/request-gate.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
-import { acceptsConnections } from '../../nats-server/port-probes.ts';
-import type { Timer } from '../../platform/clock.ts';
+import { acceptsConnections } from '../nats-server/port-probes.ts';
+import type { Timer } from '../../base/platform/clock.ts';
 import type { ClusterLayout } from '../layout/cluster-layout.ts';
 import {
   MemberPeers,
@@ -139,7 +139,7 @@ export class Participant implements PeerHandler {
     const { layout, directory, runtime } = this.#parts;
     const carried = layout.record?.metadata?.carriedFrom?.stream;
     if (carried === undefined) return;
-    const { MaintenanceState, NEXT_STREAM } = await import('../../maintenance/maintenance-state.ts');
+    const { MaintenanceState, NEXT_STREAM } = await import('../../objects/maintenance/maintenance-state.ts');
     const state = await MaintenanceState.open(directory.maintenanceFile, runtime.log);
     if (state.notes.stream === carried) await state.update({ stream: NEXT_STREAM });
   }

@@ -1,6 +1,6 @@
 // Repeats a step of background work, at once whenever the cluster record changes.
 
-import { untilTickMs, type Clock } from '../../platform/clock.ts';
+import { untilTickMs, type Clock } from '../../base/platform/clock.ts';
 import type { ClusterLayout } from '../layout/cluster-layout.ts';
 
 const AFTER_FAILURE_MS = 2_000;

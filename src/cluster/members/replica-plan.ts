@@ -1,9 +1,9 @@
 // Computes the replicas that the streams should have with the current metadata members.
 
-import type { ReplicaPlan } from '../../bus/jetstream/replica-reconciler.ts';
-import { natsNodes, type Config } from '../../config/config.ts';
-import { natsServerName } from '../../nats-server/nats-conf.ts';
-import { mostInOneDomain, spreadOf, streamReplicas } from '../../nats-server/stream-replicas.ts';
+import type { ReplicaPlan } from '../../net/bus/jetstream/replica-reconciler.ts';
+import { natsNodes, type Config } from '../../contracts/config/config.ts';
+import { natsServerName } from '../nats-server/nats-conf.ts';
+import { mostInOneDomain, spreadOf, streamReplicas } from '../nats-server/stream-replicas.ts';
 import type { ClusterLayout } from '../layout/cluster-layout.ts';
 
 /**

@@ -7,11 +7,11 @@
 // Invariant: only names that no member can get again are removed, so an outdated record does no harm. A new
 // server has the number of departures as its incarnation, and that number only grows.
 
-import type { ServerAdmin } from '../../bus/jetstream/server-admin.ts';
+import type { ServerAdmin } from '../../net/bus/jetstream/server-admin.ts';
 import type { ClusterRecord } from '../../contracts/cluster-record.ts';
-import { nodeId } from '../../core/ids.ts';
-import { natsServerName } from '../../nats-server/nats-conf.ts';
-import type { Logger } from '../../platform/log.ts';
+import { nodeId } from '../../base/core/ids.ts';
+import { natsServerName } from '../nats-server/nats-conf.ts';
+import type { Logger } from '../../base/platform/log.ts';
 import { memberStateOf } from './member-plan.ts';
 
 /** Takes at most one step, because JetStream changes one peer at a time. */

@@ -1,10 +1,10 @@
 // Keeps the NATS connections of a node on the right servers while the metadata members change: on its own
 // server if it has one, and never on one that is about to stop.
 
-import type { Bus } from '../../bus/connection.ts';
-import { natsNodes, type NatsNode } from '../../config/config.ts';
-import type { RequestGate } from '../../gateway/request-gate.ts';
-import { natsServerName } from '../../nats-server/nats-conf.ts';
+import type { Bus } from '../../net/bus/connection.ts';
+import { natsNodes, type NatsNode } from '../../contracts/config/config.ts';
+import type { RequestGate } from '../../s3/gateway/request-gate.ts';
+import { natsServerName } from '../nats-server/nats-conf.ts';
 import type { ClusterLayout } from '../layout/cluster-layout.ts';
 
 /** Running requests get this long to end before the connections move. Longer ones mostly carry bodies. */

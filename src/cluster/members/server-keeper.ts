@@ -10,18 +10,18 @@
 import { existsSync } from 'node:fs';
 import { createServer, type Server } from 'node:net';
 import { once } from 'node:events';
-import { deriveNkey } from '../../bus/nkey.ts';
-import { natsNodes, type NatsNode } from '../../config/config.ts';
-import type { NodeSettings, Runtime } from '../../config/node-settings.ts';
-import { PredastoreError } from '../../core/errors.ts';
-import type { DataDirectory } from '../../data-directory/data-directory.ts';
-import { moveAside } from '../../data-directory/move-aside.ts';
-import { loadClusterKey, type NodeKeys } from '../../data-directory/node-keys.ts';
-import { LocalServer } from '../../nats-server/local-server.ts';
-import { natsStoreOf } from '../../nats-server/nats-conf.ts';
-import { greetingAt } from '../../nats-server/port-probes.ts';
-import { isClusteredStore, isSingleServerStore } from '../../nats-server/single-server-store.ts';
-import { natsBinaryFor } from '../../nats-server/start-nats-server.ts';
+import { deriveNkey } from '../../net/bus/nkey.ts';
+import { natsNodes, type NatsNode } from '../../contracts/config/config.ts';
+import type { NodeSettings, Runtime } from '../../contracts/config/node-settings.ts';
+import { PredastoreError } from '../../base/core/errors.ts';
+import type { DataDirectory } from '../../storage/data-directory/data-directory.ts';
+import { moveAside } from '../../storage/data-directory/move-aside.ts';
+import { loadClusterKey, type NodeKeys } from '../../storage/data-directory/node-keys.ts';
+import { LocalServer } from '../nats-server/local-server.ts';
+import { natsStoreOf } from '../nats-server/nats-conf.ts';
+import { greetingAt } from '../nats-server/port-probes.ts';
+import { isClusteredStore, isSingleServerStore, type LastMessagesReader } from '../nats-server/single-server-store.ts';
+import { natsBinaryFor } from '../nats-server/start-nats-server.ts';
 import type { ClusterLayout } from '../layout/cluster-layout.ts';
 import type { LayoutExchange } from './layout-exchange.ts';
 import type { ServerPorts } from './member-peers.ts';
@@ -31,6 +31,7 @@ export interface KeeperParts {
   readonly layout: ClusterLayout;
   readonly directory: DataDirectory;
   readonly exchange: LayoutExchange;
+  readonly readLastMessages: LastMessagesReader;
   readonly runtime: Runtime;
 }
 
@@ -46,7 +47,7 @@ export class ServerKeeper {
 
   constructor(parts: KeeperParts, { clusterKey, clusterKeyFile }: NodeKeys) {
     this.#parts = parts;
-    this.#server = new LocalServer(parts.settings, parts.directory.nats, parts.runtime);
+    this.#server = new LocalServer(parts.settings, parts.directory.nats, parts.runtime, parts.readLastMessages);
     this.#keyFile = clusterKeyFile;
     this.#login = deriveNkey(clusterKey, 'node').publicKey;
   }

@@ -1,14 +1,14 @@
 // Answers `s3.admin.finalize`: raises the cluster version once every storage node, and every other node
 // that is running, runs this release.
 
-import { storageNodes, type Config } from '../../config/config.ts';
+import { storageNodes, type Config } from '../../contracts/config/config.ts';
 import { CLUSTER_VERSION } from '../../contracts/cluster-version.ts';
 import type { ReplyOf } from '../../contracts/operations.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
-import type { NodeId } from '../../core/ids.ts';
-import type { AskNode } from '../../health/observe.ts';
+import type { NodeId } from '../../base/core/ids.ts';
+import type { AskNode } from '../health/observe.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
-import type { Logger } from '../../platform/log.ts';
+import type { Logger } from '../../base/platform/log.ts';
 import { refusalToFinalize, upgradeStateOf } from './upgrade-state.ts';
 
 interface FinalizeParts {

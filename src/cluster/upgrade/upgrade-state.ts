@@ -4,9 +4,9 @@
 
 import { CLUSTER_VERSION } from '../../contracts/cluster-version.ts';
 import type { ReplyOf } from '../../contracts/operations.ts';
-import { nodeId, type NodeId } from '../../core/ids.ts';
-import { nodeList } from '../../health/phrases.ts';
-import { predastoreVersion } from '../../platform/version.ts';
+import { nodeId, type NodeId } from '../../base/core/ids.ts';
+import { nodeList } from '../health/phrases.ts';
+import { predastoreVersion } from '../../base/platform/version.ts';
 
 export interface NodeRelease {
   readonly id: NodeId;

@@ -1,7 +1,7 @@
 // Declares the admin operations for status, health, traffic, maintenance and membership.
 
 import { operation } from '../declaration.ts';
-import { DAMAGED_WRITES_MAX, SHARDS_MAX, TRAFFIC_SAMPLES_MAX } from '../../core/limits.ts';
+import { DAMAGED_WRITES_MAX, SHARDS_MAX, TRAFFIC_SAMPLES_MAX } from '../../base/core/limits.ts';
 import { diskStatus, mirrorsStatus } from '../disk-status.ts';
 import { blockedPorts, unreachableNodes, unreachablePorts } from '../peer-ports.ts';
 import { reencodingStatus } from '../reencoding-status.ts';

@@ -1,6 +1,6 @@
 // Declares the admin operation that reports and changes the erasure code.
 
-import { SHARDS_MAX } from '../../core/limits.ts';
+import { SHARDS_MAX } from '../../base/core/limits.ts';
 import { operation } from '../declaration.ts';
 import { reencodingStatus } from '../reencoding-status.ts';
 import { flag, integer, list, number, object, oneOf, text } from '../shape.ts';

@@ -3,7 +3,7 @@
 import { operation } from '../declaration.ts';
 import { JOIN_ENDPOINTS_MAX, JOIN_TOKENS_MAX } from '../join-tokens.ts';
 import { integer, list, object, oneOf, text } from '../shape.ts';
-import { NODE_ID_MAX } from '../../core/ids.ts';
+import { NODE_ID_MAX } from '../../base/core/ids.ts';
 
 const id = text(16, 'The public part of the token.', '^[0-9a-f]{16}$');
 const sha256 = (about: string) => text(64, about, '^[0-9a-f]{64}$');

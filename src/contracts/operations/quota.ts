@@ -2,7 +2,7 @@
 
 import { operation } from '../declaration.ts';
 import { integer, list, object, text } from '../shape.ts';
-import { USAGE_PER_PAGE_MAX } from '../../core/limits.ts';
+import { USAGE_PER_PAGE_MAX } from '../../base/core/limits.ts';
 import { continuationToken } from './shared.ts';
 
 const COUNT = Number.MAX_SAFE_INTEGER;

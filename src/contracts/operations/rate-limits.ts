@@ -2,7 +2,7 @@
 
 import { operation } from '../declaration.ts';
 import { integer, list, object, text } from '../shape.ts';
-import { RATE_LIMIT_BYTES_MIN, USAGE_PER_PAGE_MAX } from '../../core/limits.ts';
+import { RATE_LIMIT_BYTES_MIN, USAGE_PER_PAGE_MAX } from '../../base/core/limits.ts';
 
 const COUNT = Number.MAX_SAFE_INTEGER;
 const bucket = text([1, 255], 'The bucket.');

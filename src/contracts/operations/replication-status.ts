@@ -2,7 +2,7 @@
 
 import { operation } from '../declaration.ts';
 import { dictionary, flag, integer, list, object, oneOf, text } from '../shape.ts';
-import { REPLICATION_LIST_VERSIONS_MAX } from '../../core/limits.ts';
+import { REPLICATION_LIST_VERSIONS_MAX } from '../../base/core/limits.ts';
 
 const COUNT = Number.MAX_SAFE_INTEGER;
 const SITES_MAX = 10_000;

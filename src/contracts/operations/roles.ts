@@ -1,6 +1,6 @@
 // Declares the operations by which operators manage roles and revoke sessions.
 
-import { BUCKET_POLICY_BYTES_MAX } from '../../core/limits.ts';
+import { BUCKET_POLICY_BYTES_MAX } from '../../base/core/limits.ts';
 import { operation } from '../declaration.ts';
 import {
   ROLE_KEY_SECONDS,

@@ -3,7 +3,7 @@
 // The actions that change something start with `s3:Snapshot`, so that no policy with `s3:Put*` or
 // `s3:Delete*` grants them. Those that only read start with `s3:List`, which read-only keys have.
 
-import { LIST_KEYS_MAX } from '../../core/limits.ts';
+import { LIST_KEYS_MAX } from '../../base/core/limits.ts';
 import { operation } from '../declaration.ts';
 import { flag, INT32_MAX, integer, list, object, oneOf, text } from '../shape.ts';
 import {

@@ -2,7 +2,7 @@
 //
 // Source: https://docs.aws.amazon.com/STS/latest/APIReference/API_Operations.html.
 
-import { TAG_KEY_CHARACTERS_MAX, TAG_VALUE_CHARACTERS_MAX } from '../../core/limits.ts';
+import { TAG_KEY_CHARACTERS_MAX, TAG_VALUE_CHARACTERS_MAX } from '../../base/core/limits.ts';
 import { operation } from '../declaration.ts';
 import { ROLE_SESSION_SECONDS, SESSION_SECONDS_MAX } from '../roles.ts';
 import { SESSION_TAGS_MAX, SESSION_TOKEN_CHARS_MAX } from '../sessions.ts';

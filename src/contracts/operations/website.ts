@@ -2,7 +2,7 @@
 
 import { operation } from '../declaration.ts';
 import { ofBucket } from '../members.ts';
-import { WEBSITE_DOCUMENT_BYTES_MAX } from '../../core/limits.ts';
+import { WEBSITE_DOCUMENT_BYTES_MAX } from '../../base/core/limits.ts';
 import { text, list, object } from '../shape.ts';
 import { BUCKET_ERRORS, BUCKET_CHANGE_ERRORS, BUCKET_RULES_ERRORS } from './shared.ts';
 

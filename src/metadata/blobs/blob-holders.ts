@@ -2,7 +2,7 @@
 // upload or the snapshots that show it. A page can be continued on another node.
 
 import type { BlobRecord, ObjectRecord, PartRecord } from '../../contracts/records.ts';
-import { assert } from '../../core/assert.ts';
+import { assert } from '../../base/core/assert.ts';
 import type { Versioned } from '../log/commits.ts';
 import { namingRecord } from '../records/record-codec.ts';
 import { markIn } from '../snapshots/retained-rows.ts';

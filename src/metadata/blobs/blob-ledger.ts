@@ -9,10 +9,10 @@
 //   B4. While `complete` is false, callers must not conclude that a blob is unreferenced.
 
 import type { BlobRecord } from '../../contracts/records.ts';
-import { assert } from '../../core/assert.ts';
-import type { WriteId } from '../../core/ids.ts';
-import type { Logger } from '../../platform/log.ts';
-import { runInSlices } from '../../platform/steps.ts';
+import { assert } from '../../base/core/assert.ts';
+import type { WriteId } from '../../base/core/ids.ts';
+import type { Logger } from '../../base/platform/log.ts';
+import { runInSlices } from '../../base/platform/steps.ts';
 import type { CommitOutcome, ViewCondition } from '../log/commits.ts';
 import { REVISED } from '../log/event-note.ts';
 import type { StreamTrust } from '../log/stream-trust.ts';

@@ -2,9 +2,9 @@
 // bounded amount of work.
 
 import type { BlobRecord } from '../../contracts/records.ts';
-import { messageOf } from '../../core/errors.ts';
-import { parseWriteId, writeIdBytes, type WriteId } from '../../core/ids.ts';
-import type { Logger } from '../../platform/log.ts';
+import { messageOf } from '../../base/core/errors.ts';
+import { parseWriteId, writeIdBytes, type WriteId } from '../../base/core/ids.ts';
+import type { Logger } from '../../base/platform/log.ts';
 import { namingRecord } from '../records/record-codec.ts';
 import { storedRow } from '../view/stored-row.ts';
 import { storedRecord } from '../view/view-rows.ts';

@@ -19,9 +19,9 @@
 import { hash } from 'node:crypto';
 import type { BlobRecord } from '../../contracts/records.ts';
 import { checked, fields } from '../../contracts/stored-fields.ts';
-import { messageOf, PredastoreError } from '../../core/errors.ts';
-import { writeIdBytes, type WriteId } from '../../core/ids.ts';
-import type { Steps } from '../../platform/steps.ts';
+import { messageOf, PredastoreError } from '../../base/core/errors.ts';
+import { writeIdBytes, type WriteId } from '../../base/core/ids.ts';
+import type { Steps } from '../../base/platform/steps.ts';
 import { blob } from '../records/blob-pack.ts';
 import type { RowGroups } from '../view/row-groups.ts';
 import type { ChangedTables } from '../view/view-tables.ts';

@@ -10,9 +10,9 @@
 //   3. Parts change in one atomic batch, so that a CompleteMultipartUpload loses at most one race.
 
 import type { BlobRecord } from '../../contracts/records.ts';
-import { errorOf } from '../../core/errors.ts';
-import type { WriteId } from '../../core/ids.ts';
-import { runInSlices } from '../../platform/steps.ts';
+import { errorOf } from '../../base/core/errors.ts';
+import type { WriteId } from '../../base/core/ids.ts';
+import { runInSlices } from '../../base/platform/steps.ts';
 import type { Commit, ViewCondition } from '../log/commits.ts';
 import { REVISED } from '../log/event-note.ts';
 import { withBlobs } from '../records/record-codec.ts';

@@ -9,8 +9,8 @@
 // meanwhile.
 
 import type { BlobRecord } from '../../contracts/records.ts';
-import type { WriteId } from '../../core/ids.ts';
-import { TimeSlice } from '../../platform/steps.ts';
+import type { WriteId } from '../../base/core/ids.ts';
+import { TimeSlice } from '../../base/platform/steps.ts';
 import { isSameLayout } from '../records/blob-pack.ts';
 import { isLarge, type BlobRecords } from './blob-records.ts';
 

@@ -9,9 +9,9 @@
 //   2. A row that cannot be decoded does not block other rows. Its blob stays on disk.
 
 import type { BlobRecord } from '../../contracts/records.ts';
-import { messageOf } from '../../core/errors.ts';
-import type { Logger } from '../../platform/log.ts';
-import { writeIdBytes } from '../../core/ids.ts';
+import { messageOf } from '../../base/core/errors.ts';
+import type { Logger } from '../../base/platform/log.ts';
+import { writeIdBytes } from '../../base/core/ids.ts';
 import type { ViewEdit } from '../view/view-store.ts';
 import type { ViewTables } from '../view/view-tables.ts';
 import {
@@ -22,7 +22,7 @@ import {
   readReference,
   referenceIn,
 } from './blob-references.ts';
-import type { Clock } from '../../platform/clock.ts';
+import type { Clock } from '../../base/platform/clock.ts';
 
 const ID_PATTERN = /^[0-9a-f]{40}$/;
 /** A smaller drift between the two clocks from one call to the next does not count as a jump. */

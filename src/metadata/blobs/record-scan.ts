@@ -5,8 +5,8 @@
 // counts them (`hasUnreadable`).
 
 import type { BlobRecord } from '../../contracts/records.ts';
-import { errorCodeOf } from '../../core/errors.ts';
-import { TimeSlice } from '../../platform/steps.ts';
+import { errorCodeOf } from '../../base/core/errors.ts';
+import { TimeSlice } from '../../base/platform/steps.ts';
 import { decodeObject, decodePart } from '../records/record-codec.ts';
 import { markIn } from '../snapshots/retained-rows.ts';
 import { storedRecord, UPLOAD_ID_BYTES } from '../view/view-rows.ts';

@@ -5,22 +5,22 @@
 // the journal is full, the append fails and the caller may continue, because the repair sweep finds the same
 // shards.
 
-import type { StreamSettings } from '../../bus/jetstream/stream-admin.ts';
-import type { StreamClient } from '../../bus/jetstream/stream-client.ts';
-import type { WorkItem, WorkQueue } from '../../bus/jetstream/work-queue.ts';
+import type { StreamSettings } from '../../net/bus/jetstream/stream-admin.ts';
+import type { StreamClient } from '../../net/bus/jetstream/stream-client.ts';
+import type { WorkItem, WorkQueue } from '../../net/bus/jetstream/work-queue.ts';
 import type { BlobRecord } from '../../contracts/records.ts';
 import { count, fields, list, that } from '../../contracts/stored-fields.ts';
-import { messageOf, PredastoreError } from '../../core/errors.ts';
-import type { NodeId } from '../../core/ids.ts';
+import { messageOf, PredastoreError } from '../../base/core/errors.ts';
+import type { NodeId } from '../../base/core/ids.ts';
 import {
   METADATA_CONSUMERS_MAX,
   METADATA_RECORD_BYTES_MAX,
   METADATA_REQUEST_TIMEOUT_MS,
   REPAIR_JOURNAL_BYTES_MAX,
-} from '../../core/limits.ts';
-import type { Clock } from '../../platform/clock.ts';
-import type { Logger } from '../../platform/log.ts';
-import { backoffMs, type Random } from '../../platform/random.ts';
+} from '../../base/core/limits.ts';
+import type { Clock } from '../../base/platform/clock.ts';
+import type { Logger } from '../../base/platform/log.ts';
+import { backoffMs, type Random } from '../../base/platform/random.ts';
 import { blob } from '../records/blob-pack.ts';
 import { decode } from '../records/record-codec.ts';
 import { REPAIR_STREAM, REPAIR_SUBJECTS, repairSubject } from '../subjects.ts';

@@ -8,11 +8,11 @@
 
 import { LRUCache } from 'lru-cache';
 import type { BlobRecord } from '../../contracts/records.ts';
-import { PredastoreError } from '../../core/errors.ts';
-import type { NodeId, WriteId } from '../../core/ids.ts';
-import type { ShardKey } from '../../core/shard-key.ts';
-import type { Logger } from '../../platform/log.ts';
-import { runInSlices, type Steps } from '../../platform/steps.ts';
+import { PredastoreError } from '../../base/core/errors.ts';
+import type { NodeId, WriteId } from '../../base/core/ids.ts';
+import type { ShardKey } from '../../base/core/shard-key.ts';
+import type { Logger } from '../../base/platform/log.ts';
+import { runInSlices, type Steps } from '../../base/platform/steps.ts';
 import { BlobRecords, isLarge, type ReadView } from './blob-records.ts';
 import { hasUnreadable, readReference } from './blob-references.ts';
 import { BlobWalk, type ReferencedBlob } from './blob-walk.ts';

@@ -10,13 +10,13 @@
 //      node that has missed changes, or has just started, therefore holds everything for that long.
 //   3. While no bucket has the setting, nothing is held.
 
-import type { TailMessage } from '../../bus/jetstream/stream-session.ts';
-import type { TailBatch } from '../../bus/jetstream/stream-tail.ts';
+import type { TailMessage } from '../../net/bus/jetstream/stream-session.ts';
+import type { TailBatch } from '../../net/bus/jetstream/stream-tail.ts';
 import { FAST_READ_LIMITS } from '../../contracts/fast-read-limits.ts';
 import { hasFastReadOption } from '../../contracts/fast-reads.ts';
 import type { BucketRecord } from '../../contracts/records.ts';
-import type { Clock } from '../../platform/clock.ts';
-import type { CounterMetric, Metrics } from '../../platform/metrics.ts';
+import type { Clock } from '../../base/platform/clock.ts';
+import type { CounterMetric, Metrics } from '../../base/platform/metrics.ts';
 import type { MetadataLog } from '../log/metadata-log.ts';
 import type { ViewFeed } from '../log/view-feed.ts';
 import { decodeObject, isDeleteMarker } from '../records/record-codec.ts';

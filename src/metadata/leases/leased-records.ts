@@ -4,7 +4,7 @@
 import { missingSupport } from '../../contracts/cluster-version.ts';
 import { hasFastReadOption } from '../../contracts/fast-reads.ts';
 import type { ObjectRecord } from '../../contracts/records.ts';
-import type { CounterMetric, Metrics } from '../../platform/metrics.ts';
+import type { CounterMetric, Metrics } from '../../base/platform/metrics.ts';
 import type { Versioned } from '../log/commits.ts';
 import type { ViewFeed } from '../log/view-feed.ts';
 import { versionName } from '../subjects.ts';

@@ -7,10 +7,10 @@
 //      suspended, and the wall clock can be set back.
 //   3. A node that no leased read has reached for RENEWAL_IDLE_MS sends nothing.
 
-import { messageOf } from '../../core/errors.ts';
-import type { Clock, Timer } from '../../platform/clock.ts';
-import type { Logger } from '../../platform/log.ts';
-import { supervise } from '../../platform/supervise.ts';
+import { messageOf } from '../../base/core/errors.ts';
+import type { Clock, Timer } from '../../base/platform/clock.ts';
+import type { Logger } from '../../base/platform/log.ts';
+import { supervise } from '../../base/platform/supervise.ts';
 
 const RENEWAL_IDLE_MS = 5_000;
 /** A renewal begins after this fraction of the lease, so it has the rest of the lease to finish. */

@@ -1,11 +1,11 @@
 // Retries one operation on the metadata stream with backoff until its deadline (METADATA_RETRY_TIMEOUT_MS).
 
-import type { AppendOutcome } from '../../bus/jetstream/stream-client.ts';
-import { PredastoreError } from '../../core/errors.ts';
-import { METADATA_RETRY_TIMEOUT_MS, METADATA_REQUEST_TIMEOUT_MS } from '../../core/limits.ts';
-import type { Clock } from '../../platform/clock.ts';
-import type { Logger } from '../../platform/log.ts';
-import { backoffMs, type Random } from '../../platform/random.ts';
+import type { AppendOutcome } from '../../net/bus/jetstream/stream-client.ts';
+import { PredastoreError } from '../../base/core/errors.ts';
+import { METADATA_RETRY_TIMEOUT_MS, METADATA_REQUEST_TIMEOUT_MS } from '../../base/core/limits.ts';
+import type { Clock } from '../../base/platform/clock.ts';
+import type { Logger } from '../../base/platform/log.ts';
+import { backoffMs, type Random } from '../../base/platform/random.ts';
 import type { MetadataCapacity } from '../space/metadata-capacity.ts';
 
 const RETRY_BASE_MS = 20;

@@ -1,6 +1,6 @@
 // Declares the types that all metadata tables share: revisions, commits, their conditions and their outcomes.
 
-import type { WriteId } from '../../core/ids.ts';
+import type { WriteId } from '../../base/core/ids.ts';
 import type { EventNote } from './event-note.ts';
 
 export interface Versioned<T> {

@@ -14,13 +14,13 @@
 //       is older than `completeFrom`, the stream is therefore truncated up to there, and such a node fetches
 //       a view instead.
 
-import type { StreamAdmin } from '../../bus/jetstream/stream-admin.ts';
+import type { StreamAdmin } from '../../net/bus/jetstream/stream-admin.ts';
 import { missingSupport } from '../../contracts/cluster-version.ts';
 import type { NodeRecord } from '../../contracts/records.ts';
-import { messageOf } from '../../core/errors.ts';
-import type { NodeId } from '../../core/ids.ts';
-import { untilTickMs, type Clock } from '../../platform/clock.ts';
-import type { Logger } from '../../platform/log.ts';
+import { messageOf } from '../../base/core/errors.ts';
+import type { NodeId } from '../../base/core/ids.ts';
+import { untilTickMs, type Clock } from '../../base/platform/clock.ts';
+import type { Logger } from '../../base/platform/log.ts';
 import type { StreamTruncation } from '../space/stream-truncation.ts';
 import { METADATA_STREAM, snapshotSubject } from '../subjects.ts';
 import type { View } from '../view/view.ts';

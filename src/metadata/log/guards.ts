@@ -14,10 +14,10 @@
 // subject in their expectation. Writing a guard costs as much as a commit, so guards are reused, and a write
 // of shards starts a missing one early (`prepare`).
 
-import type { AppendOutcome, StreamClient } from '../../bus/jetstream/stream-client.ts';
-import type { NodeId } from '../../core/ids.ts';
-import { ORPHAN_GRACE_MIN_MS } from '../../core/limits.ts';
-import type { Clock } from '../../platform/clock.ts';
+import type { AppendOutcome, StreamClient } from '../../net/bus/jetstream/stream-client.ts';
+import type { NodeId } from '../../base/core/ids.ts';
+import { ORPHAN_GRACE_MIN_MS } from '../../base/core/limits.ts';
+import type { Clock } from '../../base/platform/clock.ts';
 import { guardSubject } from '../subjects.ts';
 import type { Attempt } from './attempt.ts';
 import { newSequenceOf, type SharedBarriers } from './shared-barriers.ts';

@@ -21,15 +21,15 @@ import type {
   LastMessage,
   OutgoingMessage,
   StreamClient,
-} from '../../bus/jetstream/stream-client.ts';
-import { assert } from '../../core/assert.ts';
-import { PredastoreError } from '../../core/errors.ts';
-import type { NodeId, WriteId } from '../../core/ids.ts';
-import { METADATA_HISTORY } from '../../core/limits.ts';
-import type { Clock } from '../../platform/clock.ts';
-import type { Logger } from '../../platform/log.ts';
-import type { CounterMetric, Metrics } from '../../platform/metrics.ts';
-import type { Random } from '../../platform/random.ts';
+} from '../../net/bus/jetstream/stream-client.ts';
+import { assert } from '../../base/core/assert.ts';
+import { PredastoreError } from '../../base/core/errors.ts';
+import type { NodeId, WriteId } from '../../base/core/ids.ts';
+import { METADATA_HISTORY } from '../../base/core/limits.ts';
+import type { Clock } from '../../base/platform/clock.ts';
+import type { Logger } from '../../base/platform/log.ts';
+import type { CounterMetric, Metrics } from '../../base/platform/metrics.ts';
+import type { Random } from '../../base/platform/random.ts';
 import { Attempt } from './attempt.ts';
 import { encodeCaller } from '../../contracts/event-caller.ts';
 import { encodeNote } from './event-note.ts';

@@ -1,9 +1,9 @@
 // Lets callers wait until the view has reached a revision. The number of waiters is bounded, and every wait
 // has a timeout.
 
-import { PredastoreError } from '../../core/errors.ts';
-import { VIEW_WAITERS_MAX } from '../../core/limits.ts';
-import { lagFree, type Clock, type Timer } from '../../platform/clock.ts';
+import { PredastoreError } from '../../base/core/errors.ts';
+import { VIEW_WAITERS_MAX } from '../../base/core/limits.ts';
+import { lagFree, type Clock, type Timer } from '../../base/platform/clock.ts';
 
 interface Waiter {
   readonly revision: number;

@@ -5,7 +5,7 @@
 // send another query. A node that is the only writer needs no query either: it knows where the stream ends,
 // and its commit can expect that.
 
-import type { AppendOutcome } from '../../bus/jetstream/stream-client.ts';
+import type { AppendOutcome } from '../../net/bus/jetstream/stream-client.ts';
 
 /** After so many consecutive commits of this node, another writer is unlikely to come before the next one. */
 const SOLE_WRITER_COMMITS = 16;

@@ -8,10 +8,10 @@
 //   2. An answer that was given while the leader's Raft log did not grow stays valid until that log grows.
 //      Until then, only the quorum is queried.
 
-import type { Leadership, LeaderProof } from '../../bus/jetstream/leader-proof.ts';
-import type { ExtentOutcome, StreamClient } from '../../bus/jetstream/stream-client.ts';
-import type { Clock } from '../../platform/clock.ts';
-import type { CounterMetric, Metrics } from '../../platform/metrics.ts';
+import type { Leadership, LeaderProof } from '../../net/bus/jetstream/leader-proof.ts';
+import type { ExtentOutcome, StreamClient } from '../../net/bus/jetstream/stream-client.ts';
+import type { Clock } from '../../base/platform/clock.ts';
+import type { CounterMetric, Metrics } from '../../base/platform/metrics.ts';
 import type { Attempt } from './attempt.ts';
 import { Barrier } from './barrier.ts';
 import type { StreamTrust } from './stream-trust.ts';

@@ -4,16 +4,16 @@
 // Invariant: `read` returns only messages that this node has also received, so the bucket policies, access
 // keys and read lease holds of the node are at least as new as any of them.
 
-import type { BusConnection } from '../../bus/connection.ts';
-import type { StreamAdmin } from '../../bus/jetstream/stream-admin.ts';
-import { StreamSession, type TailMessage } from '../../bus/jetstream/stream-session.ts';
-import { PredastoreError } from '../../core/errors.ts';
-import type { NodeId } from '../../core/ids.ts';
-import { METADATA_REQUEST_TIMEOUT_MS } from '../../core/limits.ts';
-import { lagFree, within, type Clock } from '../../platform/clock.ts';
-import type { Logger } from '../../platform/log.ts';
-import type { Random } from '../../platform/random.ts';
-import { supervise } from '../../platform/supervise.ts';
+import type { BusConnection } from '../../net/bus/connection.ts';
+import type { StreamAdmin } from '../../net/bus/jetstream/stream-admin.ts';
+import { StreamSession, type TailMessage } from '../../net/bus/jetstream/stream-session.ts';
+import { PredastoreError } from '../../base/core/errors.ts';
+import type { NodeId } from '../../base/core/ids.ts';
+import { METADATA_REQUEST_TIMEOUT_MS } from '../../base/core/limits.ts';
+import { lagFree, within, type Clock } from '../../base/platform/clock.ts';
+import type { Logger } from '../../base/platform/log.ts';
+import type { Random } from '../../base/platform/random.ts';
+import { supervise } from '../../base/platform/supervise.ts';
 import { METADATA_STREAM, METADATA_SUBJECTS } from '../subjects.ts';
 import type { View } from '../view/view.ts';
 import type { StreamPoint } from './commits.ts';

@@ -5,10 +5,10 @@
 // object, and "absent" could permit a deletion. The fence is stored in the view and survives restarts. It is
 // lifted when the stream is restored or put back, or the view is replaced (docs/recovery.md).
 
-import type { StreamState } from '../../bus/jetstream/stream-admin.ts';
-import { PredastoreError } from '../../core/errors.ts';
-import type { Logger } from '../../platform/log.ts';
-import type { GaugeMetric, Metrics } from '../../platform/metrics.ts';
+import type { StreamState } from '../../net/bus/jetstream/stream-admin.ts';
+import { PredastoreError } from '../../base/core/errors.ts';
+import type { Logger } from '../../base/platform/log.ts';
+import type { GaugeMetric, Metrics } from '../../base/platform/metrics.ts';
 import type { View } from '../view/view.ts';
 
 export class StreamTrust {

@@ -11,11 +11,11 @@
 //   V3. The record is written before the settings. Settings that lack the version, as those of a restored
 //       stream do, get it again.
 
-import type { StreamAdmin } from '../../bus/jetstream/stream-admin.ts';
+import type { StreamAdmin } from '../../net/bus/jetstream/stream-admin.ts';
 import { CLUSTER_VERSION, requireKnownVersion } from '../../contracts/cluster-version.ts';
-import { messageOf, PredastoreError } from '../../core/errors.ts';
-import { untilTickMs, type Clock } from '../../platform/clock.ts';
-import type { Logger } from '../../platform/log.ts';
+import { messageOf, PredastoreError } from '../../base/core/errors.ts';
+import { untilTickMs, type Clock } from '../../base/platform/clock.ts';
+import type { Logger } from '../../base/platform/log.ts';
 import { encodeRecord } from '../records/record-codec.ts';
 import { ANY_BUCKET, ANY_NODE, METADATA_STREAM, TRUNCATION_SUBJECT, VERSION_SUBJECT } from '../subjects.ts';
 import { commitAndAwaitView, type TableParts } from '../tables/table-parts.ts';

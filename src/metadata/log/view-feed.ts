@@ -4,13 +4,13 @@
 // A message is first "delivered" (readable by subject, from memory) and later "written" (in LMDB, and visible
 // to listings). The feed never queries the stream; metadata-log.ts does.
 
-import type { TailMessage } from '../../bus/jetstream/stream-session.ts';
-import type { TailBatch, TailPosition } from '../../bus/jetstream/stream-tail.ts';
-import { PredastoreError } from '../../core/errors.ts';
-import { METADATA_RETRY_TIMEOUT_MS, RECENT_OBJECT_RECORDS_BYTES_MAX } from '../../core/limits.ts';
-import type { Clock } from '../../platform/clock.ts';
-import type { Logger } from '../../platform/log.ts';
-import type { GaugeMetric, Metrics } from '../../platform/metrics.ts';
+import type { TailMessage } from '../../net/bus/jetstream/stream-session.ts';
+import type { TailBatch, TailPosition } from '../../net/bus/jetstream/stream-tail.ts';
+import { PredastoreError } from '../../base/core/errors.ts';
+import { METADATA_RETRY_TIMEOUT_MS, RECENT_OBJECT_RECORDS_BYTES_MAX } from '../../base/core/limits.ts';
+import type { Clock } from '../../base/platform/clock.ts';
+import type { Logger } from '../../base/platform/log.ts';
+import type { GaugeMetric, Metrics } from '../../base/platform/metrics.ts';
 import { isObjectSubject, uploadIdOfPart } from '../subjects.ts';
 import type { View } from '../view/view.ts';
 import { ViewWriter } from '../view/view-writer.ts';

@@ -5,14 +5,14 @@
 //      another node. Only if the stream was never truncated is it emptied and filled from the stream instead.
 //   2. A view never continues in another history of its stream. The node is fenced instead.
 
-import type { BusConnection } from '../../bus/connection.ts';
-import type { StreamAdmin, StreamState } from '../../bus/jetstream/stream-admin.ts';
-import type { TailMessage } from '../../bus/jetstream/stream-session.ts';
-import type { TailBatch, TailFollower, TailPosition } from '../../bus/jetstream/stream-tail.ts';
-import { messageOf, PredastoreError } from '../../core/errors.ts';
-import type { NodeId } from '../../core/ids.ts';
-import type { Clock } from '../../platform/clock.ts';
-import type { Logger } from '../../platform/log.ts';
+import type { BusConnection } from '../../net/bus/connection.ts';
+import type { StreamAdmin, StreamState } from '../../net/bus/jetstream/stream-admin.ts';
+import type { TailMessage } from '../../net/bus/jetstream/stream-session.ts';
+import type { TailBatch, TailFollower, TailPosition } from '../../net/bus/jetstream/stream-tail.ts';
+import { messageOf, PredastoreError } from '../../base/core/errors.ts';
+import type { NodeId } from '../../base/core/ids.ts';
+import type { Clock } from '../../base/platform/clock.ts';
+import type { Logger } from '../../base/platform/log.ts';
 import type { ChangeHolds } from '../leases/change-holds.ts';
 import { decodeFloor, decodeTruncation } from '../records/record-codec.ts';
 import { storedMsOf } from '../recovery/stream-lineage.ts';

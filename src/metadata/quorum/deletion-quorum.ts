@@ -7,10 +7,10 @@
 // it.
 
 import { count, fields, list, text, type TypeOf } from '../../contracts/stored-fields.ts';
-import { PredastoreError } from '../../core/errors.ts';
-import { nodeId, parseWriteId } from '../../core/ids.ts';
-import { METADATA_RETRY_TIMEOUT_MS } from '../../core/limits.ts';
-import type { ShardKey } from '../../core/shard-key.ts';
+import { PredastoreError } from '../../base/core/errors.ts';
+import { nodeId, parseWriteId } from '../../base/core/ids.ts';
+import { METADATA_RETRY_TIMEOUT_MS } from '../../base/core/limits.ts';
+import type { ShardKey } from '../../base/core/shard-key.ts';
 import type { MetadataLog } from '../log/metadata-log.ts';
 import { ViewPoll, type PollParts } from './view-poll.ts';
 

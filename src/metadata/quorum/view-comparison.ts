@@ -10,8 +10,8 @@
 //      as many votes.
 
 import { count, fields } from '../../contracts/stored-fields.ts';
-import { messageOf, PredastoreError } from '../../core/errors.ts';
-import type { CounterMetric, Metrics } from '../../platform/metrics.ts';
+import { messageOf, PredastoreError } from '../../base/core/errors.ts';
+import type { CounterMetric, Metrics } from '../../base/platform/metrics.ts';
 import { Barrier } from '../log/barrier.ts';
 import type { MetadataLog } from '../log/metadata-log.ts';
 import { ViewPoll, type PollParts } from './view-poll.ts';

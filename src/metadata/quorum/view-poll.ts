@@ -4,13 +4,13 @@
 // stream and has that position on disk; otherwise it abstains. Nodes of earlier versions do not listen, which
 // counts as abstaining.
 
-import type { BusConnection } from '../../bus/connection.ts';
+import type { BusConnection } from '../../net/bus/connection.ts';
 import { checked, count, fields, text, type Check } from '../../contracts/stored-fields.ts';
-import { messageOf } from '../../core/errors.ts';
-import type { NodeId } from '../../core/ids.ts';
-import { METADATA_REQUEST_TIMEOUT_MS } from '../../core/limits.ts';
-import { lagFree, type Clock, type Timer } from '../../platform/clock.ts';
-import type { Logger } from '../../platform/log.ts';
+import { messageOf } from '../../base/core/errors.ts';
+import type { NodeId } from '../../base/core/ids.ts';
+import { METADATA_REQUEST_TIMEOUT_MS } from '../../base/core/limits.ts';
+import { lagFree, type Clock, type Timer } from '../../base/platform/clock.ts';
+import type { Logger } from '../../base/platform/log.ts';
 import type { ViewFeed } from '../log/view-feed.ts';
 import type { View } from '../view/view.ts';
 

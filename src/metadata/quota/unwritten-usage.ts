@@ -4,8 +4,8 @@
 //
 // Nothing is computed until a quota is checked, and only the records of that bucket or account are decoded.
 
-import type { TailMessage } from '../../bus/jetstream/stream-session.ts';
-import { isPredastoreError } from '../../core/errors.ts';
+import type { TailMessage } from '../../net/bus/jetstream/stream-session.ts';
+import { isPredastoreError } from '../../base/core/errors.ts';
 import { decodePart, decodeSummary } from '../records/record-codec.ts';
 import { parseSubject, type RecordName } from '../subjects.ts';
 import type { ViewWriter } from '../view/view-writer.ts';

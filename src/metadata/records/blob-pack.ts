@@ -19,10 +19,10 @@ import {
   type Check,
   type TypeOf,
 } from '../../contracts/stored-fields.ts';
-import { PredastoreError } from '../../core/errors.ts';
-import { isWriteId, NODE_ID_MAX, parseWriteId, type NodeId, type WriteId } from '../../core/ids.ts';
-import { METADATA_PACK_BYTES_MAX, SHARDS_MAX } from '../../core/limits.ts';
-import type { Steps } from '../../platform/steps.ts';
+import { PredastoreError } from '../../base/core/errors.ts';
+import { isWriteId, NODE_ID_MAX, parseWriteId, type NodeId, type WriteId } from '../../base/core/ids.ts';
+import { METADATA_PACK_BYTES_MAX, SHARDS_MAX } from '../../base/core/limits.ts';
+import type { Steps } from '../../base/platform/steps.ts';
 
 /** Random hex and base64 do not get smaller with more effort, only slower. */
 const DEFLATE_LEVEL = 1;

@@ -56,10 +56,10 @@ import {
   type Check,
   type Fields,
 } from '../../contracts/stored-fields.ts';
-import { messageOf, PredastoreError } from '../../core/errors.ts';
-import { isVersionId } from '../../core/ids.ts';
-import { METADATA_RECORD_BYTES_MAX, MULTIPART_PARTS_MAX } from '../../core/limits.ts';
-import { runAtOnce, type Steps } from '../../platform/steps.ts';
+import { messageOf, PredastoreError } from '../../base/core/errors.ts';
+import { isVersionId } from '../../base/core/ids.ts';
+import { METADATA_RECORD_BYTES_MAX, MULTIPART_PARTS_MAX } from '../../base/core/limits.ts';
+import { runAtOnce, type Steps } from '../../base/platform/steps.ts';
 import { parseSubject } from '../subjects.ts';
 import { blob, node, packBlobs, part, unpackBlobs } from './blob-pack.ts';
 

@@ -4,11 +4,11 @@
 // node answers on `s3.stored.<node id>` from the moment its view is open until its connection closes, also
 // while it waits or is fenced.
 
-import type { BusConnection } from '../../bus/connection.ts';
+import type { BusConnection } from '../../net/bus/connection.ts';
 import { checked, count, fields, flag, text, type TypeOf } from '../../contracts/stored-fields.ts';
-import { isPredastoreError } from '../../core/errors.ts';
-import type { NodeId } from '../../core/ids.ts';
-import { METADATA_REQUEST_TIMEOUT_MS } from '../../core/limits.ts';
+import { isPredastoreError } from '../../base/core/errors.ts';
+import type { NodeId } from '../../base/core/ids.ts';
+import { METADATA_REQUEST_TIMEOUT_MS } from '../../base/core/limits.ts';
 
 const storedFields = fields(
   {

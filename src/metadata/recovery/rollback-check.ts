@@ -9,12 +9,12 @@
 //   3. `start-alone` excuses silent peers and the node's own disks. It never overrules a peer that is ahead.
 //   4. A peer that falls silent does not withdraw its objection. The operator stops it in order to recover.
 
-import type { BusConnection } from '../../bus/connection.ts';
-import type { StreamAdmin, StreamState } from '../../bus/jetstream/stream-admin.ts';
-import type { NodeId } from '../../core/ids.ts';
-import type { Clock } from '../../platform/clock.ts';
-import type { Logger } from '../../platform/log.ts';
-import { RepeatedNotice } from '../../platform/repeated-notice.ts';
+import type { BusConnection } from '../../net/bus/connection.ts';
+import type { StreamAdmin, StreamState } from '../../net/bus/jetstream/stream-admin.ts';
+import type { NodeId } from '../../base/core/ids.ts';
+import type { Clock } from '../../base/platform/clock.ts';
+import type { Logger } from '../../base/platform/log.ts';
+import { RepeatedNotice } from '../../base/platform/repeated-notice.ts';
 import type { MetadataLog } from '../log/metadata-log.ts';
 import { METADATA_STREAM } from '../subjects.ts';
 import type { View } from '../view/view.ts';

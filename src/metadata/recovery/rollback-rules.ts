@@ -1,7 +1,7 @@
 // Decides whose answers a starting node needs before it trusts the metadata stream, and words what it tells
 // the operator meanwhile. All functions are pure. docs/cluster.md gives the reasons.
 
-import type { NodeId } from '../../core/ids.ts';
+import type { NodeId } from '../../base/core/ids.ts';
 import type { StoredData } from './peer-views.ts';
 
 const RECOVER =

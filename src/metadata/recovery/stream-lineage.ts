@@ -3,10 +3,10 @@
 // A stream that was restored from a backup keeps its identity, and soon grows past the position again. The
 // time at which the stream stored the message at that position tells the two histories apart.
 
-import type { BusConnection } from '../../bus/connection.ts';
-import { StreamClient } from '../../bus/jetstream/stream-client.ts';
-import { PredastoreError } from '../../core/errors.ts';
-import { METADATA_REQUEST_TIMEOUT_MS } from '../../core/limits.ts';
+import type { BusConnection } from '../../net/bus/connection.ts';
+import { StreamClient } from '../../net/bus/jetstream/stream-client.ts';
+import { PredastoreError } from '../../base/core/errors.ts';
+import { METADATA_REQUEST_TIMEOUT_MS } from '../../base/core/limits.ts';
 import type { MetadataLog } from '../log/metadata-log.ts';
 import type { ViewFeed } from '../log/view-feed.ts';
 import { decodeSuccession } from '../records/record-codec.ts';

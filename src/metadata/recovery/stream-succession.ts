@@ -13,10 +13,10 @@
 //   S3. A view that goes further than the restored one is never given up: its node refuses to start.
 //   S4. Earlier versions refuse the successor, by its settings or by version 2 of the succession record.
 
-import type { StreamAdmin, StreamSettings, StreamState } from '../../bus/jetstream/stream-admin.ts';
+import type { StreamAdmin, StreamSettings, StreamState } from '../../net/bus/jetstream/stream-admin.ts';
 import type { SuccessionRecord } from '../../contracts/records.ts';
-import { messageOf, PredastoreError } from '../../core/errors.ts';
-import type { Logger } from '../../platform/log.ts';
+import { messageOf, PredastoreError } from '../../base/core/errors.ts';
+import type { Logger } from '../../base/platform/log.ts';
 import type { MetadataLog } from '../log/metadata-log.ts';
 import { decodeSuccession, encodeRecord } from '../records/record-codec.ts';
 import { METADATA_STREAM, SUCCESSION_SUBJECT, TRUNCATION_SUBJECT } from '../subjects.ts';

@@ -3,7 +3,7 @@
 // Invariant: an image includes every message that was delivered before `image` was called. A caller that
 // follows first therefore misses nothing.
 
-import { PredastoreError } from '../../core/errors.ts';
+import { PredastoreError } from '../../base/core/errors.ts';
 import type { BatchFollower, ViewFeed } from '../log/view-feed.ts';
 import type { ViewImage } from '../view/view-image.ts';
 import type { View } from '../view/view.ts';

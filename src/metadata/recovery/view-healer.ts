@@ -8,12 +8,12 @@
 //   2. The view of a node never goes back: the replacement follows the stream until it has all that the old
 //      one had.
 
-import { StreamTail, type TailOptions } from '../../bus/jetstream/stream-tail.ts';
-import { messageOf, PredastoreError } from '../../core/errors.ts';
-import type { NodeId } from '../../core/ids.ts';
-import { METADATA_RETRY_TIMEOUT_MS } from '../../core/limits.ts';
-import { untilTickMs } from '../../platform/clock.ts';
-import { noMetrics, type Metrics } from '../../platform/metrics.ts';
+import { StreamTail, type TailOptions } from '../../net/bus/jetstream/stream-tail.ts';
+import { messageOf, PredastoreError } from '../../base/core/errors.ts';
+import type { NodeId } from '../../base/core/ids.ts';
+import { METADATA_RETRY_TIMEOUT_MS } from '../../base/core/limits.ts';
+import { untilTickMs } from '../../base/platform/clock.ts';
+import { noMetrics, type Metrics } from '../../base/platform/metrics.ts';
 import { ViewFeed } from '../log/view-feed.ts';
 import type { FollowerParts, ViewFollower } from '../log/view-follower.ts';
 import { removeView } from '../view/view-directory.ts';

@@ -8,9 +8,9 @@
 //      does not matter where transactions end.
 //   2. A retained row keeps the revision of the record. A mark gets that of the message.
 
-import type { TailMessage } from '../../bus/jetstream/stream-session.ts';
+import type { TailMessage } from '../../net/bus/jetstream/stream-session.ts';
 import type { StoredSnapshot } from '../../contracts/snapshots.ts';
-import { errorCodeOf } from '../../core/errors.ts';
+import { errorCodeOf } from '../../base/core/errors.ts';
 import { decodeObject, isDeleteMarker } from '../records/record-codec.ts';
 import type { RecordName } from '../subjects.ts';
 import { stored, storedRecord, viewKey } from '../view/view-rows.ts';

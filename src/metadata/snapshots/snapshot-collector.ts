@@ -9,13 +9,13 @@
 // confirmed by a majority of the nodes after the deletion. A lookup that meets a corrupt row ends the pass.
 
 import type { SnapshotRecord } from '../../contracts/snapshots.ts';
-import { assert } from '../../core/assert.ts';
-import { messageOf, PredastoreError } from '../../core/errors.ts';
-import type { NodeId } from '../../core/ids.ts';
-import { untilTickMs, type Clock } from '../../platform/clock.ts';
-import type { Logger } from '../../platform/log.ts';
-import type { CounterMetric, GaugeMetric, Metrics } from '../../platform/metrics.ts';
-import { TimeSlice } from '../../platform/steps.ts';
+import { assert } from '../../base/core/assert.ts';
+import { messageOf, PredastoreError } from '../../base/core/errors.ts';
+import type { NodeId } from '../../base/core/ids.ts';
+import { untilTickMs, type Clock } from '../../base/platform/clock.ts';
+import type { Logger } from '../../base/platform/log.ts';
+import type { CounterMetric, GaugeMetric, Metrics } from '../../base/platform/metrics.ts';
+import { TimeSlice } from '../../base/platform/steps.ts';
 import { snapshotSubject } from '../subjects.ts';
 import { unneededPolicies } from './last-policies.ts';
 import type { SnapshotParts } from './snapshot-table.ts';

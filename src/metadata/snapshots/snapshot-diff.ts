@@ -4,7 +4,7 @@
 // those rows are visited, so the time depends on the number of changes and not on the size of the bucket.
 
 import type { ObjectRecord } from '../../contracts/records.ts';
-import { TimeSlice } from '../../platform/steps.ts';
+import { TimeSlice } from '../../base/platform/steps.ts';
 import type { ReadView } from '../blobs/blob-records.ts';
 import type { Versioned } from '../log/commits.ts';
 import { decodeObject } from '../records/record-codec.ts';

@@ -9,7 +9,7 @@ import {
   SNAPSHOTS_PER_BUCKET_MAX,
   type SnapshotRecord,
 } from '../../contracts/snapshots.ts';
-import { sumOf } from '../../core/amounts.ts';
+import { sumOf } from '../../base/core/amounts.ts';
 import type { SnapshotCatalog } from './snapshot-catalog.ts';
 
 /** Returns the refusal as a full sentence, or undefined if the snapshot is within all limits. */

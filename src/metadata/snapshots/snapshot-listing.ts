@@ -4,7 +4,7 @@
 // since the snapshot, and all of them must be skipped, so the scan runs in time slices. That is consistent
 // because the contents of a snapshot never change.
 
-import { TimeSlice } from '../../platform/steps.ts';
+import { TimeSlice } from '../../base/platform/steps.ts';
 import type { ReadView } from '../blobs/blob-records.ts';
 import { listedFieldsOf } from '../view/listed-fields.ts';
 import { decodedKey, type ListEntry, type ListPage, type ListQuery } from '../view/listing.ts';

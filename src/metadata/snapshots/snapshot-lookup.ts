@@ -2,7 +2,7 @@
 // the snapshot's, or else the live record.
 
 import type { BlobRecord } from '../../contracts/records.ts';
-import { PredastoreError } from '../../core/errors.ts';
+import { PredastoreError } from '../../base/core/errors.ts';
 import type { ReadView } from '../blobs/blob-records.ts';
 import { scanRange } from '../blobs/record-scan.ts';
 import { objectSubject, retainedSubject } from '../subjects.ts';

@@ -11,10 +11,10 @@
 import type { LastPolicyRecord } from '../../contracts/snapshot-buckets.ts';
 import { SNAPSHOT_NUMBER_MAX, type SnapshotRecord, type StoredSnapshot } from '../../contracts/snapshots.ts';
 import type { BlobRecord, ObjectRecord } from '../../contracts/records.ts';
-import { assert } from '../../core/assert.ts';
-import { PredastoreError } from '../../core/errors.ts';
-import { METADATA_RETRY_TIMEOUT_MS } from '../../core/limits.ts';
-import { Limiter } from '../../platform/limiter.ts';
+import { assert } from '../../base/core/assert.ts';
+import { PredastoreError } from '../../base/core/errors.ts';
+import { METADATA_RETRY_TIMEOUT_MS } from '../../base/core/limits.ts';
+import { Limiter } from '../../base/platform/limiter.ts';
 import type { Expectation, Versioned } from '../log/commits.ts';
 import type { ViewComparison } from '../quorum/view-comparison.ts';
 import { decoded, decodeObject } from '../records/record-codec.ts';

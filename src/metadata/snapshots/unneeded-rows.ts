@@ -5,7 +5,7 @@
 // The deletion of D can leave only such rows unneeded as have a number from D up to the next live snapshot.
 
 import type { SnapshotRecord } from '../../contracts/snapshots.ts';
-import { TimeSlice } from '../../platform/steps.ts';
+import { TimeSlice } from '../../base/platform/steps.ts';
 import { retainedSubject } from '../subjects.ts';
 import { NUL } from '../view/listing.ts';
 import { bytesOf } from '../view/row-group.ts';

@@ -3,7 +3,7 @@
 // JetStream reports the limits of the account and of the stream to clients. The limit of a server is known
 // only if the node wrote that server's configuration, or if the operator configured its monitoring port.
 
-import type { AccountStorage, StreamAdmin } from '../../bus/jetstream/stream-admin.ts';
+import type { AccountStorage, StreamAdmin } from '../../net/bus/jetstream/stream-admin.ts';
 import { readingOf, reserveOf, type CapacityReading } from './metadata-capacity.ts';
 import type { ServerDisks } from './server-disks.ts';
 import { METADATA_STREAM } from '../subjects.ts';

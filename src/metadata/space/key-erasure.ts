@@ -6,11 +6,11 @@
 // older blocks. The padding also makes the servers compact their Raft logs. Nodes that lag are handled as in
 // every truncation.
 
-import type { StreamAdmin } from '../../bus/jetstream/stream-admin.ts';
+import type { StreamAdmin } from '../../net/bus/jetstream/stream-admin.ts';
 import type { KmsKeyRecord } from '../../contracts/records.ts';
-import { assert } from '../../core/assert.ts';
-import { errorCodeOf, PredastoreError } from '../../core/errors.ts';
-import type { Random } from '../../platform/random.ts';
+import { assert } from '../../base/core/assert.ts';
+import { errorCodeOf, PredastoreError } from '../../base/core/errors.ts';
+import type { Random } from '../../base/platform/random.ts';
 import type { Versioned } from '../log/commits.ts';
 import type { MetadataLog } from '../log/metadata-log.ts';
 import type { ViewFeed } from '../log/view-feed.ts';

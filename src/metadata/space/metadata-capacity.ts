@@ -12,12 +12,12 @@
 //   R3. Growth that the view observes triggers an early check, so that no threshold is passed unnoticed
 //       between two periodic checks.
 
-import { PredastoreError, messageOf } from '../../core/errors.ts';
-import { METADATA_LOW_FRACTION as LOW } from '../../core/limits.ts';
-import type { Clock } from '../../platform/clock.ts';
-import type { Logger } from '../../platform/log.ts';
-import type { GaugeMetric, Metrics } from '../../platform/metrics.ts';
-import { supervise } from '../../platform/supervise.ts';
+import { PredastoreError, messageOf } from '../../base/core/errors.ts';
+import { METADATA_LOW_FRACTION as LOW } from '../../base/core/limits.ts';
+import type { Clock } from '../../base/platform/clock.ts';
+import type { Logger } from '../../base/platform/log.ts';
+import type { GaugeMetric, Metrics } from '../../base/platform/metrics.ts';
+import { supervise } from '../../base/platform/supervise.ts';
 import { Barrier } from '../log/barrier.ts';
 
 const MIB = 1024 * 1024;

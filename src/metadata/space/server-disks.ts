@@ -4,10 +4,10 @@
 // of a server but not of its quorum, so the reading that counts is that of the fullest disk among the
 // emptiest majority of the servers.
 
-import type { BusConnection } from '../../bus/connection.ts';
-import { nodeId, type NodeId } from '../../core/ids.ts';
-import type { Clock } from '../../platform/clock.ts';
-import type { SpaceStat } from '../../platform/files.ts';
+import type { BusConnection } from '../../net/bus/connection.ts';
+import { nodeId, type NodeId } from '../../base/core/ids.ts';
+import type { Clock } from '../../base/platform/clock.ts';
+import type { SpaceStat } from '../../base/platform/files.ts';
 import { reserveOf, type CapacityReading } from './metadata-capacity.ts';
 
 const SUBJECT = 's3.room.';

@@ -16,14 +16,14 @@
 //       not answer. For a node that is stalled or timed out, and for unpublished events, the stream keeps
 //       more messages, up to a limit. When capacity is low, it waits only for nodes that make progress.
 
-import type { BusConnection } from '../../bus/connection.ts';
-import type { StreamAdmin, StreamState } from '../../bus/jetstream/stream-admin.ts';
-import { messageOf } from '../../core/errors.ts';
-import type { NodeId } from '../../core/ids.ts';
-import { METADATA_HISTORY, METADATA_REQUEST_TIMEOUT_MS, VIEW_ABSENCE_TIMEOUT_MS } from '../../core/limits.ts';
-import type { Clock } from '../../platform/clock.ts';
-import type { Logger } from '../../platform/log.ts';
-import type { GaugeMetric, Metrics } from '../../platform/metrics.ts';
+import type { BusConnection } from '../../net/bus/connection.ts';
+import type { StreamAdmin, StreamState } from '../../net/bus/jetstream/stream-admin.ts';
+import { messageOf } from '../../base/core/errors.ts';
+import type { NodeId } from '../../base/core/ids.ts';
+import { METADATA_HISTORY, METADATA_REQUEST_TIMEOUT_MS, VIEW_ABSENCE_TIMEOUT_MS } from '../../base/core/limits.ts';
+import type { Clock } from '../../base/platform/clock.ts';
+import type { Logger } from '../../base/platform/log.ts';
+import type { GaugeMetric, Metrics } from '../../base/platform/metrics.ts';
 import type { MetadataLog } from '../log/metadata-log.ts';
 import { decodeTruncation, encodeRecord } from '../records/record-codec.ts';
 import { viewSubject, type ViewPosition, type ViewTransferRequest } from '../recovery/view-transfer.ts';

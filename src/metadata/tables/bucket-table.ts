@@ -1,7 +1,7 @@
 // Reads and commits bucket records. Buckets are few, so the view keeps them decoded in memory.
 
 import type { BucketRecord } from '../../contracts/records.ts';
-import { assert } from '../../core/assert.ts';
+import { assert } from '../../base/core/assert.ts';
 import { leaseMsOf, type ChangeHolds } from '../leases/change-holds.ts';
 import { endLeases } from '../leases/lease-shortening.ts';
 import type { CommitOutcome, Expectation, RequestBarrier, Versioned } from '../log/commits.ts';

@@ -3,7 +3,7 @@
 
 import { joinTokensFields, type JoinTokensRecord } from '../../contracts/join-tokens.ts';
 import { checked, fields, is } from '../../contracts/stored-fields.ts';
-import { PredastoreError, wrapError } from '../../core/errors.ts';
+import { PredastoreError, wrapError } from '../../base/core/errors.ts';
 import type { Versioned } from '../log/commits.ts';
 import { JOIN_TOKENS_SUBJECT } from '../subjects.ts';
 import { commitAndAwaitView, type TableParts } from './table-parts.ts';

@@ -3,9 +3,9 @@
 //
 // Invariant: two records never get the same id, even if they are created concurrently.
 
-import type { StreamAdmin } from '../../bus/jetstream/stream-admin.ts';
+import type { StreamAdmin } from '../../net/bus/jetstream/stream-admin.ts';
 import type { AccessKeyRecord, KmsKeyRecord } from '../../contracts/records.ts';
-import { PredastoreError } from '../../core/errors.ts';
+import { PredastoreError } from '../../base/core/errors.ts';
 import type { ChangeHolds } from '../leases/change-holds.ts';
 import type { Expectation } from '../log/commits.ts';
 import { decodeAccessKey, decoded, decodeKmsKey, encodeRecord } from '../records/record-codec.ts';

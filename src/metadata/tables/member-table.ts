@@ -7,8 +7,8 @@
 
 import type { ClusterRecord } from '../../contracts/cluster-record.ts';
 import type { NodeRecord, RingRecord } from '../../contracts/records.ts';
-import { PredastoreError } from '../../core/errors.ts';
-import type { NodeId } from '../../core/ids.ts';
+import { PredastoreError } from '../../base/core/errors.ts';
+import type { NodeId } from '../../base/core/ids.ts';
 import type { CommitOutcome, Expectation, Versioned } from '../log/commits.ts';
 import { decodeCluster, decoded, decodeNode, decodeRing, encodeRecord } from '../records/record-codec.ts';
 import { CLUSTER_SUBJECT, nodeSubject, RING_SUBJECT, SUCCESSION_SUBJECT } from '../subjects.ts';

@@ -6,7 +6,7 @@ import type { KeyUseTable } from '../../contracts/iam.ts';
 import type { RateLimitTable } from '../../contracts/rate-limits.ts';
 import type { LifecycleRecord } from '../../contracts/records.ts';
 import type { UsageTable } from '../../contracts/usage.ts';
-import type { Clock } from '../../platform/clock.ts';
+import type { Clock } from '../../base/platform/clock.ts';
 import { deletedBucketsIn } from '../quota/deleted-buckets.ts';
 import type { CommitOutcome, Versioned } from '../log/commits.ts';
 import {
@@ -29,7 +29,7 @@ import {
 import { commitAndAwaitView, type TableParts } from './table-parts.ts';
 import type { SiteTable } from '../../contracts/sites.ts';
 import type { ScheduleTable } from '../../contracts/snapshot-schedules.ts';
-import { PredastoreError } from '../../core/errors.ts';
+import { PredastoreError } from '../../base/core/errors.ts';
 
 /** How long a report waits for the stream before it answers from the view as it is. */
 const USAGE_CATCH_UP_TIMEOUT_MS = 2_000;

@@ -1,9 +1,9 @@
 // Reads, lists and commits object records. Each key has one, which describes its current version.
 
 import type { ObjectRecord } from '../../contracts/records.ts';
-import { assert } from '../../core/assert.ts';
-import { PredastoreError } from '../../core/errors.ts';
-import type { WriteId } from '../../core/ids.ts';
+import { assert } from '../../base/core/assert.ts';
+import { PredastoreError } from '../../base/core/errors.ts';
+import type { WriteId } from '../../base/core/ids.ts';
 import type {
   Commit,
   CommitOutcome,

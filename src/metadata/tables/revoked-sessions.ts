@@ -11,9 +11,9 @@ import {
   SESSION_SECONDS_MAX,
   type RevokedSessionTable,
 } from '../../contracts/roles.ts';
-import { messageOf } from '../../core/errors.ts';
-import type { Clock } from '../../platform/clock.ts';
-import type { Logger } from '../../platform/log.ts';
+import { messageOf } from '../../base/core/errors.ts';
+import type { Clock } from '../../base/platform/clock.ts';
+import type { Logger } from '../../base/platform/log.ts';
 import { decoded, decodeRevocation, encodeRecord } from '../records/record-codec.ts';
 import { REVOCATION_CLOCK_SUBJECT, revokedSessionSubject } from '../subjects.ts';
 import { commitAndAwaitView, type TableParts } from './table-parts.ts';

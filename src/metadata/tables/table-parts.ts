@@ -1,7 +1,7 @@
 // Declares the dependencies that all metadata tables share. Each table is an object that a factory function
 // returns, and most take their type from that function.
 
-import { METADATA_RETRY_TIMEOUT_MS } from '../../core/limits.ts';
+import { METADATA_RETRY_TIMEOUT_MS } from '../../base/core/limits.ts';
 import type { Commit, CommitOutcome, Versioned } from '../log/commits.ts';
 import type { MetadataLog } from '../log/metadata-log.ts';
 import type { RevisionWaiters } from '../log/revision-waiters.ts';

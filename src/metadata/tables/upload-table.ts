@@ -11,10 +11,10 @@
 // A malformed upload id is treated as an unknown upload, and never becomes part of a subject.
 
 import type { PartRecord, UploadRecord } from '../../contracts/records.ts';
-import { assert } from '../../core/assert.ts';
-import { errorCodeOf, PredastoreError } from '../../core/errors.ts';
-import { LIST_PARTS_MAX, METADATA_RETRY_TIMEOUT_MS } from '../../core/limits.ts';
-import { nextTurn } from '../../platform/clock.ts';
+import { assert } from '../../base/core/assert.ts';
+import { errorCodeOf, PredastoreError } from '../../base/core/errors.ts';
+import { LIST_PARTS_MAX, METADATA_RETRY_TIMEOUT_MS } from '../../base/core/limits.ts';
+import { nextTurn } from '../../base/platform/clock.ts';
 import type { CommitOutcome, Expectation, Versioned, ViewCondition } from '../log/commits.ts';
 import { decoded, decodePart, decodeUpload, encodeRecord } from '../records/record-codec.ts';
 import { isUploadId, partSubject, uploadSubject } from '../subjects.ts';

@@ -3,7 +3,7 @@
 // Invariant: they are as of the last message delivered, and so never behind the rows of the view.
 
 import { LRUCache } from 'lru-cache';
-import type { TailBatch } from '../../bus/jetstream/stream-tail.ts';
+import type { TailBatch } from '../../net/bus/jetstream/stream-tail.ts';
 import type { Quota, RateLimit } from '../../contracts/bucket-settings.ts';
 import type { ClusterRecord } from '../../contracts/cluster-record.ts';
 import { CLUSTER_VERSION } from '../../contracts/cluster-version.ts';

@@ -4,7 +4,7 @@
 // every record, in pages.
 
 import type { Usage } from '../../contracts/usage.ts';
-import { nextTurn } from '../../platform/clock.ts';
+import { nextTurn } from '../../base/platform/clock.ts';
 import { decodeSummary, decodeUpload } from '../records/record-codec.ts';
 import { storedRecord } from './view-rows.ts';
 import type { ViewTables } from './view-tables.ts';

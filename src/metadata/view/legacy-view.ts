@@ -4,9 +4,9 @@
 // versions wrote its rows. A record that fails its old checksum stays corrupt in the new file.
 
 import { crc32 } from 'node:zlib';
-import type { TailPosition } from '../../bus/jetstream/stream-tail.ts';
-import { isPredastoreError } from '../../core/errors.ts';
-import type { Logger } from '../../platform/log.ts';
+import type { TailPosition } from '../../net/bus/jetstream/stream-tail.ts';
+import { isPredastoreError } from '../../base/core/errors.ts';
+import type { Logger } from '../../base/platform/log.ts';
 import { isDeleteMarker, namingRecord } from '../records/record-codec.ts';
 import { parseSubject } from '../subjects.ts';
 import { unpackRecord } from './packed-record.ts';

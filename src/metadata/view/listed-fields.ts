@@ -7,7 +7,7 @@
 // Invariant: for a valid record, both ways return the same fields.
 
 import type { ObjectRecord } from '../../contracts/records.ts';
-import { isVersionId } from '../../core/ids.ts';
+import { isVersionId } from '../../base/core/ids.ts';
 import { decodeSummary } from '../records/record-codec.ts';
 import { PACKED, unpackMoment } from './packed-record.ts';
 import { bytesOf } from './row-group.ts';

@@ -13,8 +13,8 @@
 //   05 byte               that byte
 //   06 to 1F              a phrase of the list
 
-import { PredastoreError } from '../../core/errors.ts';
-import { DAY_MS } from '../../platform/clock.ts';
+import { PredastoreError } from '../../base/core/errors.ts';
+import { DAY_MS } from '../../base/platform/clock.ts';
 
 const FIRST_LIST = 1;
 const LENGTH_BYTES = 3;

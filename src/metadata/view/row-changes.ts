@@ -3,7 +3,7 @@
 // Invariant: `totals` always describes the table with the changes so far, so the view knows its digest after
 // each message.
 
-import type { Steps } from '../../platform/steps.ts';
+import type { Steps } from '../../base/platform/steps.ts';
 import {
   bytesOf,
   covers,

@@ -1,9 +1,9 @@
 // Maps a subject of the stream to its table and row key in the view, and a row back to its subject.
 
 import type { Transaction } from 'lmdb';
-import { present } from '../../core/assert.ts';
-import { messageOf, PredastoreError } from '../../core/errors.ts';
-import { nodeId, NULL_VERSION } from '../../core/ids.ts';
+import { present } from '../../base/core/assert.ts';
+import { messageOf, PredastoreError } from '../../base/core/errors.ts';
+import { nodeId, NULL_VERSION } from '../../base/core/ids.ts';
 import { decodeSummary } from '../records/record-codec.ts';
 import { retainedRowKey, splitRetainedKey } from '../snapshots/retained-rows.ts';
 import {

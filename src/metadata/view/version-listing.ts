@@ -8,7 +8,7 @@
 //      key.
 
 import type { ObjectRecord } from '../../contracts/records.ts';
-import { NULL_VERSION, versionIdBytes } from '../../core/ids.ts';
+import { NULL_VERSION, versionIdBytes } from '../../base/core/ids.ts';
 import type { Versioned } from '../log/commits.ts';
 import { decodeObject, decodeSummary, type ObjectSummary } from '../records/record-codec.ts';
 import { versionName } from '../subjects.ts';

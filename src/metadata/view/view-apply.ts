@@ -2,9 +2,9 @@
 //
 // Invariant: a transaction ends after a whole message, and stores the position of that message.
 
-import type { TailMessage } from '../../bus/jetstream/stream-session.ts';
-import type { TailBatch } from '../../bus/jetstream/stream-tail.ts';
-import { runInSlices, type Steps } from '../../platform/steps.ts';
+import type { TailMessage } from '../../net/bus/jetstream/stream-session.ts';
+import type { TailBatch } from '../../net/bus/jetstream/stream-tail.ts';
+import { runInSlices, type Steps } from '../../base/platform/steps.ts';
 import type { RecordChanges } from '../blobs/record-changes.ts';
 import type { AccountTotals } from '../quota/account-totals.ts';
 import { ViewBatch } from './view-batch.ts';
@@ -13,7 +13,7 @@ import type { ViewDirectoryOptions } from './view-directory.ts';
 import type { ViewState } from './view-state.ts';
 import type { ViewEdit } from './view-store.ts';
 import type { ChangedTables, Rows, ViewTables } from './view-tables.ts';
-import { writeIdBytes } from '../../core/ids.ts';
+import { writeIdBytes } from '../../base/core/ids.ts';
 import { blobsOf, decodeObject } from '../records/record-codec.ts';
 import { parseSubject } from '../subjects.ts';
 import { storedRecord, viewKey } from './view-rows.ts';

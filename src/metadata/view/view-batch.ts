@@ -7,11 +7,11 @@
 //   3. A part is kept only while its upload is open (U1), and the end of an upload removes its parts (U2).
 //   4. A record that a snapshot retains gets its new subject before it loses the old one.
 
-import type { TailMessage } from '../../bus/jetstream/stream-session.ts';
-import { messageOf } from '../../core/errors.ts';
-import { NULL_VERSION } from '../../core/ids.ts';
-import type { Logger } from '../../platform/log.ts';
-import type { Steps } from '../../platform/steps.ts';
+import type { TailMessage } from '../../net/bus/jetstream/stream-session.ts';
+import { messageOf } from '../../base/core/errors.ts';
+import { NULL_VERSION } from '../../base/core/ids.ts';
+import type { Logger } from '../../base/platform/log.ts';
+import type { Steps } from '../../base/platform/steps.ts';
 import { ReferenceChanges } from '../blobs/blob-references.ts';
 import type { RecordChanges } from '../blobs/record-changes.ts';
 import { decodeSummary, isDeleteMarker, type Naming, namingRecord } from '../records/record-codec.ts';

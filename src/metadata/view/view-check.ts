@@ -4,7 +4,7 @@
 // a lost write or a corrupt page number can expose. Recomputing the totals of each table does.
 
 import type { Transaction } from 'lmdb';
-import { nextTurn } from '../../platform/clock.ts';
+import { nextTurn } from '../../base/platform/clock.ts';
 import {
   bytesOf,
   decodeGroup,

@@ -9,11 +9,11 @@
 
 import { renameSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { PredastoreError } from '../../core/errors.ts';
-import { systemFiles } from '../../platform/files.ts';
-import { lmdbCommit } from '../../platform/lmdb-commit.ts';
-import { runInSlices } from '../../platform/steps.ts';
-import { settled } from '../../platform/supervise.ts';
+import { PredastoreError } from '../../base/core/errors.ts';
+import { systemFiles } from '../../base/platform/files.ts';
+import { lmdbCommit } from '../../base/platform/lmdb-commit.ts';
+import { runInSlices } from '../../base/platform/steps.ts';
+import { settled } from '../../base/platform/supervise.ts';
 import { legacyStateOf } from './legacy-view.ts';
 import { RowChanges } from './row-changes.ts';
 import { bytesOf, textOf } from './row-group.ts';

@@ -7,11 +7,11 @@
 import { existsSync } from 'node:fs';
 import { link, mkdir, readdir, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { TailPosition } from '../../bus/jetstream/stream-tail.ts';
-import { messageOf, wrapError } from '../../core/errors.ts';
-import type { Clock } from '../../platform/clock.ts';
-import { systemFiles } from '../../platform/files.ts';
-import type { Logger } from '../../platform/log.ts';
+import type { TailPosition } from '../../net/bus/jetstream/stream-tail.ts';
+import { messageOf, wrapError } from '../../base/core/errors.ts';
+import type { Clock } from '../../base/platform/clock.ts';
+import { systemFiles } from '../../base/platform/files.ts';
+import type { Logger } from '../../base/platform/log.ts';
 import { convertView, legacyStateOf } from './legacy-view.ts';
 import { canBeOpened, VIEW_FILE, VIEW_VERSION } from './view-file.ts';
 import { isViewCorruption, ViewCorruptionError } from './view-rows.ts';

@@ -9,8 +9,8 @@
 // uses native byte order, and all supported platforms are little-endian.
 
 import { truncate } from 'node:fs/promises';
-import { systemFiles, type OpenFile } from '../../platform/files.ts';
-import { ifExists } from '../../platform/if-exists.ts';
+import { systemFiles, type OpenFile } from '../../base/platform/files.ts';
+import { ifExists } from '../../base/platform/if-exists.ts';
 import { VIEW_PAGE_BYTES } from './view-tables.ts';
 
 export const VIEW_VERSION = 10;

@@ -5,8 +5,8 @@
 // of the whole file would double the disk space and delay every other fsync. An open snapshot makes the file
 // grow with every change, however, so a slow reader is switched to such a copy (`copyAway`).
 
-import { PredastoreError } from '../../core/errors.ts';
-import { systemFiles, type OpenFile } from '../../platform/files.ts';
+import { PredastoreError } from '../../base/core/errors.ts';
+import { systemFiles, type OpenFile } from '../../base/platform/files.ts';
 import { declaredFileBytes, readMetaPages } from './view-file.ts';
 
 const META_READS_MAX = 100;

@@ -3,10 +3,10 @@
 
 import { freemem } from 'node:os';
 import { dirname } from 'node:path';
-import { messageOf } from '../../core/errors.ts';
-import { DAY_MS, type Clock } from '../../platform/clock.ts';
-import { systemFiles, type Files } from '../../platform/files.ts';
-import type { Logger } from '../../platform/log.ts';
+import { messageOf } from '../../base/core/errors.ts';
+import { DAY_MS, type Clock } from '../../base/platform/clock.ts';
+import { systemFiles, type Files } from '../../base/platform/files.ts';
+import type { Logger } from '../../base/platform/log.ts';
 import type { View } from './view.ts';
 
 /**

@@ -4,8 +4,8 @@
 // The reclaim queue cannot be derived; the shards that waited in it are collected as orphans.
 
 import type { Transaction } from 'lmdb';
-import { PredastoreError } from '../../core/errors.ts';
-import { runInSlices, type Steps } from '../../platform/steps.ts';
+import { PredastoreError } from '../../base/core/errors.ts';
+import { runInSlices, type Steps } from '../../base/platform/steps.ts';
 import { allRecordsOf, type ViewRecord } from './stored-row.ts';
 import { ViewBatch } from './view-batch.ts';
 import { digestOf } from './view-digests.ts';

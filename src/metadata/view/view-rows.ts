@@ -12,8 +12,8 @@
 // each 00. FF does not occur in UTF-8, so uploads and versions sort by key bytes and then by id, even if a
 // key contains 00.
 
-import { PredastoreError } from '../../core/errors.ts';
-import { versionIdBytes } from '../../core/ids.ts';
+import { PredastoreError } from '../../base/core/errors.ts';
+import { versionIdBytes } from '../../base/core/ids.ts';
 import type { Versioned } from '../log/commits.ts';
 import { packRecord, unpackRecord } from './packed-record.ts';
 

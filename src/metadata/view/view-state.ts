@@ -4,7 +4,7 @@
 
 import { crc32 } from 'node:zlib';
 import type { Transaction } from 'lmdb';
-import type { TailPosition } from '../../bus/jetstream/stream-tail.ts';
+import type { TailPosition } from '../../net/bus/jetstream/stream-tail.ts';
 import type { Totals } from './row-groups.ts';
 import { ViewCorruptionError } from './view-rows.ts';
 import type { Rows, TableName } from './view-tables.ts';

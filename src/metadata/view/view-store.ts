@@ -5,10 +5,10 @@
 //   2. A transaction sees the result of the one before it.
 
 import { appendFile, stat } from 'node:fs/promises';
-import { Limiter } from '../../platform/limiter.ts';
-import { lmdbCommit } from '../../platform/lmdb-commit.ts';
-import { runInSlices, type Steps } from '../../platform/steps.ts';
-import { settled } from '../../platform/supervise.ts';
+import { Limiter } from '../../base/platform/limiter.ts';
+import { lmdbCommit } from '../../base/platform/lmdb-commit.ts';
+import { runInSlices, type Steps } from '../../base/platform/steps.ts';
+import { settled } from '../../base/platform/supervise.ts';
 import { RowChanges } from './row-changes.ts';
 import { bytesOf, encodeGroup, FIRST_KEY, groupOf, NO_NEXT } from './row-group.ts';
 import { encodeState, readState, STATE_KEY, type ViewState } from './view-state.ts';

@@ -1,7 +1,7 @@
 // Names the tables of the view and opens their LMDB environment.
 
 import { open, type Database, type RootDatabase } from 'lmdb';
-import { FREE_PAGE_CACHE_OPTIONS } from '../../platform/lmdb-commit.ts';
+import { FREE_PAGE_CACHE_OPTIONS } from '../../base/platform/lmdb-commit.ts';
 import type { RowChanges } from './row-changes.ts';
 import { RowGroups } from './row-groups.ts';
 

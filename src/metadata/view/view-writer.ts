@@ -10,12 +10,12 @@
 //   3. While more than GATHERED_MESSAGES_MAX messages are buffered, `add` applies backpressure to the tail.
 //   4. No write moves the position of the view back, and none begins during a reset.
 
-import type { TailBatch, TailPosition } from '../../bus/jetstream/stream-tail.ts';
-import type { TailMessage } from '../../bus/jetstream/stream-session.ts';
-import { messageOf } from '../../core/errors.ts';
-import { TAIL_BATCH_MESSAGES } from '../../core/limits.ts';
-import type { Clock, Timer } from '../../platform/clock.ts';
-import type { Logger } from '../../platform/log.ts';
+import type { TailBatch, TailPosition } from '../../net/bus/jetstream/stream-tail.ts';
+import type { TailMessage } from '../../net/bus/jetstream/stream-session.ts';
+import { messageOf } from '../../base/core/errors.ts';
+import { TAIL_BATCH_MESSAGES } from '../../base/core/limits.ts';
+import type { Clock, Timer } from '../../base/platform/clock.ts';
+import type { Logger } from '../../base/platform/log.ts';
 import type { View } from './view.ts';
 
 /**

@@ -25,7 +25,7 @@ import type { BucketRecord, ObjectRecord } from '../../contracts/records.ts';
 import type { Expectation, ObjectAddress, Versioned, ViewCondition } from '../../metadata/metadata-store.ts';
 import type { ObjectContext } from '../object-context.ts';
 import type { Conditions, ObjectLocator } from '../object-store.ts';
-import { compareVersionIds, NULL_VERSION } from '../../core/ids.ts';
+import { compareVersionIds, NULL_VERSION } from '../../base/core/ids.ts';
 import { withVersionId } from './null-version-id.ts';
 
 export interface CommitTarget extends QuotaTarget, Requested {

@@ -7,7 +7,7 @@
 //
 // A new version without a retention gets the bucket's default here, whichever operation creates it.
 
-import { composeVersionId, isLaterVersion, NULL_VERSION } from '../../core/ids.ts';
+import { composeVersionId, isLaterVersion, NULL_VERSION } from '../../base/core/ids.ts';
 import { defaultRetention, lockVerdict } from '../object-lock.ts';
 import { withReplication } from '../replication-rules.ts';
 import { versionName } from '../../metadata/subjects.ts';

@@ -6,7 +6,7 @@
 // because a removal revokes all guards (cluster/ring-changes.ts).
 
 import type { BlobRecord } from '../../contracts/records.ts';
-import { PredastoreError } from '../../core/errors.ts';
+import { PredastoreError } from '../../base/core/errors.ts';
 import { shardBytes } from '../layout.ts';
 import type { BlobContext } from '../object-context.ts';
 import { shapeOf } from '../read/read-plan.ts';

@@ -1,8 +1,8 @@
 // Retries a commit that lost a race, with backoff and a limited number of attempts.
 
-import { PredastoreError } from '../../core/errors.ts';
+import { PredastoreError } from '../../base/core/errors.ts';
 import { unconditional } from '../conditions.ts';
-import { backoffMs } from '../../platform/random.ts';
+import { backoffMs } from '../../base/platform/random.ts';
 import type { ObjectContext } from '../object-context.ts';
 import type { Conditions } from '../object-store.ts';
 

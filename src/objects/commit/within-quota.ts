@@ -4,8 +4,8 @@
 // no caller can overlook it. Without a quota each function costs one lookup in memory.
 
 import type { BucketRecord, ObjectRecord } from '../../contracts/records.ts';
-import { errorCodeOf } from '../../core/errors.ts';
-import { isLaterVersion, NULL_VERSION } from '../../core/ids.ts';
+import { errorCodeOf } from '../../base/core/errors.ts';
+import { isLaterVersion, NULL_VERSION } from '../../base/core/ids.ts';
 import { NO_CHARGE, objectCharge, partCharge, plus, UPLOAD_CHARGE } from '../../metadata/quota/charge.ts';
 import type { ViewCondition } from '../../metadata/metadata-store.ts';
 import type { QuotaWrite, Reservation } from '../../metadata/quota/quota-gate.ts';

@@ -5,7 +5,7 @@
 // moved. An object copied onto itself is committed by compare-and-set on what was read, so that a PUT in
 // between is not undone.
 
-import { createDigest } from '../../platform/digests.ts';
+import { createDigest } from '../../base/platform/digests.ts';
 import { journalMissing, missingShardsOf } from '../write/after-write.ts';
 import { commitOnce, decideCommit, evaluateCommit, type CommitDecision } from '../commit/commit-object.ts';
 import { addressOf, type FoundRecord } from '../read/find-record.ts';
@@ -16,7 +16,7 @@ import { versionName } from '../../metadata/subjects.ts';
 import { originOf } from '../../contracts/blob-origin.ts';
 import type { ObjectRecord } from '../../contracts/records.ts';
 import { isSnapshotBucket } from '../../contracts/snapshot-buckets.ts';
-import type { DigestAlgorithm } from '../../core/body.ts';
+import type { DigestAlgorithm } from '../../base/core/body.ts';
 import type { CopyOutcome, CopyRequest, CopySource, SourceRefusal } from '../multipart/multipart-store.ts';
 import type { ObjectContext } from '../object-context.ts';
 import { putObject } from '../write/put-object.ts';

@@ -4,8 +4,8 @@
 // If the version already uses a KMS key, only the key of its blobs is wrapped again, and no data moves.
 // Otherwise the data is read, encrypted and stored as new blobs, and the record is changed to name those.
 
-import { assert } from '../../core/assert.ts';
-import { PredastoreError } from '../../core/errors.ts';
+import { assert } from '../../base/core/assert.ts';
+import { PredastoreError } from '../../base/core/errors.ts';
 import { countsRemovedNode, withoutRemovedNodes } from '../commit/removed-nodes.ts';
 import { replaceRecord } from '../commit/revise-object.ts';
 import { retryCommit } from '../commit/retry-commit.ts';

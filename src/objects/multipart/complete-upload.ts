@@ -8,8 +8,8 @@
 //
 // A concurrent completion and abort may both succeed. The object then exists.
 
-import { LIST_PARTS_MAX, MULTIPART_PARTS_MAX, PART_BYTES_MIN } from '../../core/limits.ts';
-import { nextTurn } from '../../platform/clock.ts';
+import { LIST_PARTS_MAX, MULTIPART_PARTS_MAX, PART_BYTES_MIN } from '../../base/core/limits.ts';
+import { nextTurn } from '../../base/platform/clock.ts';
 import { assembledObject } from './assembled-object.ts';
 import { journalMissing } from '../write/after-write.ts';
 import { commitOnce, evaluateCommit, type CommitDecision } from '../commit/commit-object.ts';

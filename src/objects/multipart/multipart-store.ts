@@ -8,8 +8,8 @@ import type {
   PartRecord,
   UploadRecord,
 } from '../../contracts/records.ts';
-import type { BodyAdmission } from '../../core/body-admission.ts';
-import type { ByteRange, DigestAlgorithm, IncomingBody, OutgoingBody } from '../../core/body.ts';
+import type { BodyAdmission } from '../../base/core/body-admission.ts';
+import type { ByteRange, DigestAlgorithm, IncomingBody, OutgoingBody } from '../../base/core/body.ts';
 import type { PartPage, UploadPage, UploadQuery } from '../../metadata/metadata-store.ts';
 import type { Requested } from '../commit/commit-note.ts';
 import type { CustomerKey, KeyRefusal, DecryptionKeys } from '../customer-key.ts';

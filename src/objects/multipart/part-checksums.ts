@@ -3,7 +3,7 @@
 // A COMPOSITE checksum is the digest of the parts' digests, followed by a hyphen and the number of parts. A
 // FULL_OBJECT checksum equals the digest of the whole body; only CRCs can be combined in this way.
 
-import { createDigest } from '../../platform/digests.ts';
+import { createDigest } from '../../base/platform/digests.ts';
 import { CrcCombination, isCrcAlgorithm } from './crc-combine.ts';
 import type { PartRecord, UploadRecord } from '../../contracts/records.ts';
 

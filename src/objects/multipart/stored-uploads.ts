@@ -17,7 +17,7 @@ import type {
   UploadLocator,
 } from './multipart-store.ts';
 import type { ObjectContext } from '../object-context.ts';
-import { composeWriteId } from '../../core/ids.ts';
+import { composeWriteId } from '../../base/core/ids.ts';
 import { newKeyRecord } from '../customer-key.ts';
 import { bucketSurvivedCommit } from '../commit/bucket-condition.ts';
 import { commitUploadWithinQuota } from '../commit/within-quota.ts';

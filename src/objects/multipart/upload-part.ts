@@ -10,7 +10,7 @@ import { isKeyRefusal, unlockObject, type ObjectCipher } from '../customer-key.t
 import { withPendingWrite, type PendingWrite } from '../write/pending-write.ts';
 import { checksumsOf, storeBody, type StoredBody } from '../write/store-body.ts';
 import type { PartRecord, UploadRecord } from '../../contracts/records.ts';
-import type { DigestAlgorithm, IncomingBody } from '../../core/body.ts';
+import type { DigestAlgorithm, IncomingBody } from '../../base/core/body.ts';
 import type { UploadAddress } from '../../metadata/metadata-store.ts';
 import type {
   ChecksumDiffers,
@@ -22,8 +22,8 @@ import type {
   UploadPartRequest,
 } from './multipart-store.ts';
 import type { ObjectContext } from '../object-context.ts';
-import { PredastoreError } from '../../core/errors.ts';
-import { PART_BYTES_MAX } from '../../core/limits.ts';
+import { PredastoreError } from '../../base/core/errors.ts';
+import { PART_BYTES_MAX } from '../../base/core/limits.ts';
 import { letGo, openSource } from '../read/read-source.ts';
 
 export async function uploadPart(

@@ -2,8 +2,8 @@
 
 import { isLive } from '../commit/next-version.ts';
 import { isSnapshotBucket } from '../../contracts/snapshot-buckets.ts';
-import { assert } from '../../core/assert.ts';
-import { PredastoreError } from '../../core/errors.ts';
+import { assert } from '../../base/core/assert.ts';
+import { PredastoreError } from '../../base/core/errors.ts';
 import { versionName } from '../../metadata/subjects.ts';
 import type { BucketRecord, ObjectRecord } from '../../contracts/records.ts';
 import type {

@@ -15,7 +15,7 @@
 //   E2. At most EARLY_READS_MAX GETs of a process read speculatively at once.
 //   E3. Shards that are not used are closed, and an error in opening them is ignored.
 
-import { PredastoreError } from '../../core/errors.ts';
+import { PredastoreError } from '../../base/core/errors.ts';
 import { evaluateReadConditions } from '../conditions.ts';
 import { isKeyRefusal, unlock, unlockObject } from '../customer-key.ts';
 import { addressOf, findRecord, readAddressOf } from './find-record.ts';
@@ -31,8 +31,8 @@ import { isSnapshotBucket } from '../../contracts/snapshot-buckets.ts';
 import type { Versioned } from '../../metadata/metadata-store.ts';
 import type { ObjectContext } from '../object-context.ts';
 import type { FoundObject, GetOutcome, GetRequest, HeadOutcome, ReadRefusal } from '../object-store.ts';
-import { EARLY_READS_MAX } from '../../core/limits.ts';
-import { settled } from '../../platform/supervise.ts';
+import { EARLY_READS_MAX } from '../../base/core/limits.ts';
+import { settled } from '../../base/platform/supervise.ts';
 
 export interface ReadContext extends ObjectContext {
   /** Absent if the read cache is turned off. */

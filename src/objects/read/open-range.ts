@@ -1,8 +1,8 @@
 // Reads a byte range of an object from the blobs that hold it.
 
 import type { Cipher } from 'node:crypto';
-import { PredastoreError } from '../../core/errors.ts';
-import { BorrowedBufferBody, once, releasing, type ByteRange, type OutgoingBody } from '../../core/body.ts';
+import { PredastoreError } from '../../base/core/errors.ts';
+import { BorrowedBufferBody, once, releasing, type ByteRange, type OutgoingBody } from '../../base/core/body.ts';
 import { openBlob, type FindSuccessor, type OpenOutcome } from './read-blob.ts';
 import type { FollowedBlobs } from './followed-blobs.ts';
 import { originOf } from '../../contracts/blob-origin.ts';

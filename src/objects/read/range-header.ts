@@ -1,7 +1,7 @@
 // Resolves the Range header or the part number of a read to a byte range. The header (RFC 9110 section 14.2)
 // is parsed as AWS S3 does: anything but one byte range is ignored.
 
-import type { ByteRange } from '../../core/body.ts';
+import type { ByteRange } from '../../base/core/body.ts';
 import type { ObjectRecord } from '../../contracts/records.ts';
 
 export type RangeOutcome =

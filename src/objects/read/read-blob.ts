@@ -7,11 +7,11 @@
 //   R3. Every download is cancelled when the reader stops, for whatever reason.
 //   R4. When too few shards are left, the reader continues with the blob's re-encoded successor, if any.
 
-import { bodyBuffers } from '../../core/buffer-pool.ts';
-import { PredastoreError, errorCodeOf, messageOf } from '../../core/errors.ts';
-import { SHARD_IDLE_TIMEOUT_MS, SHARD_READ_STALL_MS } from '../../core/limits.ts';
-import { present } from '../../core/assert.ts';
-import { lagFree, settledWithin, type Clock } from '../../platform/clock.ts';
+import { bodyBuffers } from '../../base/core/buffer-pool.ts';
+import { PredastoreError, errorCodeOf, messageOf } from '../../base/core/errors.ts';
+import { SHARD_IDLE_TIMEOUT_MS, SHARD_READ_STALL_MS } from '../../base/core/limits.ts';
+import { present } from '../../base/core/assert.ts';
+import { lagFree, settledWithin, type Clock } from '../../base/platform/clock.ts';
 import { ShardSource } from './shard-source.ts';
 import {
   cellColumns,
@@ -26,9 +26,9 @@ import { planRead, shapeOf, type ReadPlan, type ShardAvailability, type SourcePl
 import type { BlobContext } from '../object-context.ts';
 import type { Progress } from '../body-scheduler.ts';
 import type { BlobRecord } from '../../contracts/records.ts';
-import type { ByteRange } from '../../core/body.ts';
-import type { NodeId } from '../../core/ids.ts';
-import type { PeerLatency } from '../../shards/client/peer-latency.ts';
+import type { ByteRange } from '../../base/core/body.ts';
+import type { NodeId } from '../../base/core/ids.ts';
+import type { PeerLatency } from '../../storage/shards/client/peer-latency.ts';
 
 export type OpenOutcome =
   | {

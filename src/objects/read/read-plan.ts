@@ -5,10 +5,10 @@
 // remote one and decoding is cheap, so a local parity shard is preferred to a remote data shard when a range
 // covers all data shards (docs/decisions/0004-read-local-parity.md).
 
-import { present } from '../../core/assert.ts';
+import { present } from '../../base/core/assert.ts';
 import type { BlobRecord } from '../../contracts/records.ts';
-import type { ByteRange } from '../../core/body.ts';
-import type { NodeCondition } from '../../shards/shard-client.ts';
+import type { ByteRange } from '../../base/core/body.ts';
+import type { NodeCondition } from '../../storage/shards/shard-client.ts';
 import { dataShardRange, rebuildShardRange, shardBytes, type BlobShape } from '../layout.ts';
 
 export interface SourcePlan {

@@ -1,6 +1,6 @@
 // Looks up the source of a copy, evaluates its preconditions and opens it.
 
-import { PredastoreError } from '../../core/errors.ts';
+import { PredastoreError } from '../../base/core/errors.ts';
 import { evaluateReadConditions } from '../conditions.ts';
 import { isKeyRefusal, unlockObject } from '../customer-key.ts';
 import { findRecord, readAddressOf, type FoundRecord } from './find-record.ts';
@@ -9,7 +9,7 @@ import { READ_TRIES_MAX } from './get-object.ts';
 import { openRange } from './open-range.ts';
 import { copyBytes } from '../transfer-memory.ts';
 import type { ObjectRecord } from '../../contracts/records.ts';
-import type { ByteRange, OutgoingBody } from '../../core/body.ts';
+import type { ByteRange, OutgoingBody } from '../../base/core/body.ts';
 import type { CopySource, SourceRefusal } from '../multipart/multipart-store.ts';
 import type { ObjectContext } from '../object-context.ts';
 

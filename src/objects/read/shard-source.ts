@@ -1,10 +1,10 @@
 // Reads one shard in portions of exactly the sizes that the stripe layout requires.
 
-import { bodyBuffers } from '../../core/buffer-pool.ts';
-import { PredastoreError, wrapError } from '../../core/errors.ts';
-import { within, type Clock } from '../../platform/clock.ts';
-import { settled } from '../../platform/supervise.ts';
-import type { ShardDownload } from '../../shards/shard-client.ts';
+import { bodyBuffers } from '../../base/core/buffer-pool.ts';
+import { PredastoreError, wrapError } from '../../base/core/errors.ts';
+import { within, type Clock } from '../../base/platform/clock.ts';
+import { settled } from '../../base/platform/supervise.ts';
+import type { ShardDownload } from '../../storage/shards/shard-client.ts';
 
 const NOTHING = new Uint8Array(0);
 

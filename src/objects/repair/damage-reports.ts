@@ -6,12 +6,12 @@
 // reports.
 
 import { LRUCache } from 'lru-cache';
-import { errorCodeOf, messageOf } from '../../core/errors.ts';
-import { shardKeyText } from '../../core/shard-key.ts';
+import { errorCodeOf, messageOf } from '../../base/core/errors.ts';
+import { shardKeyText } from '../../base/core/shard-key.ts';
 import type { BlobRecord } from '../../contracts/records.ts';
 import type { MetadataStore } from '../../metadata/metadata-store.ts';
-import type { Clock } from '../../platform/clock.ts';
-import type { Logger } from '../../platform/log.ts';
+import type { Clock } from '../../base/platform/clock.ts';
+import type { Logger } from '../../base/platform/log.ts';
 
 const REPORT_INTERVAL_MS = 60_000;
 const REPORTS_MAX = 10_000;

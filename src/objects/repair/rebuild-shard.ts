@@ -8,16 +8,16 @@
 //   D1. Nothing changes unless K other shards could be read completely. A failure leaves no shard behind.
 //   D2. A rebuild holds a few stripes in memory, whatever the size of the blob.
 
-import { present } from '../../core/assert.ts';
-import { bodyBuffers } from '../../core/buffer-pool.ts';
-import { errorOf, PredastoreError } from '../../core/errors.ts';
+import { present } from '../../base/core/assert.ts';
+import { bodyBuffers } from '../../base/core/buffer-pool.ts';
+import { errorOf, PredastoreError } from '../../base/core/errors.ts';
 import { openBlob } from '../read/read-blob.ts';
 import { shapeOf } from '../read/read-plan.ts';
 import { shardBytes } from '../layout.ts';
 import { readStripes, type StripeRun } from '../stripe-reader.ts';
 import type { BlobRecord } from '../../contracts/records.ts';
-import type { NodeId } from '../../core/ids.ts';
-import type { ShardDescription, ShardUpload } from '../../shards/shard-client.ts';
+import type { NodeId } from '../../base/core/ids.ts';
+import type { ShardDescription, ShardUpload } from '../../storage/shards/shard-client.ts';
 import type { BlobContext } from '../object-context.ts';
 
 export interface ShardRebuild {

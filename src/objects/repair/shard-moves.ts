@@ -14,8 +14,8 @@
 
 import { createHash } from 'node:crypto';
 import type { BlobRecord, RingMember } from '../../contracts/records.ts';
-import type { NodeId } from '../../core/ids.ts';
-import { slotsOf } from '../../shards/placement.ts';
+import type { NodeId } from '../../base/core/ids.ts';
+import { slotsOf } from '../../storage/shards/placement.ts';
 import { homeNodeOf } from '../write/full-copy.ts';
 
 export interface MoveRing {

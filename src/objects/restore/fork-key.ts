@@ -8,7 +8,7 @@
 //   - DeleteBucket abandons the fork and revokes all guards before it removes anything
 //     (buckets/unfinished-fork.ts).
 
-import { assert } from '../../core/assert.ts';
+import { assert } from '../../base/core/assert.ts';
 import { commitOnce } from '../commit/commit-object.ts';
 import { retryCommit } from '../commit/retry-commit.ts';
 import type { ObjectContext } from '../object-context.ts';

@@ -1,12 +1,12 @@
 // Verifies a body against the digests that its sender declared. No other module does so for object data.
 
 import { timingSafeEqual } from 'node:crypto';
-import { present } from '../../core/assert.ts';
-import { DigestMismatchError } from '../../core/errors.ts';
-import { crcEtagOf } from '../../core/etag.ts';
-import { createDigest, type Digest } from '../../platform/digests.ts';
-import { OffThreadMd5 } from '../../platform/off-thread-md5.ts';
-import type { DigestAlgorithm, DigestClaim, IncomingBody } from '../../core/body.ts';
+import { present } from '../../base/core/assert.ts';
+import { DigestMismatchError } from '../../base/core/errors.ts';
+import { crcEtagOf } from '../../base/core/etag.ts';
+import { createDigest, type Digest } from '../../base/platform/digests.ts';
+import { OffThreadMd5 } from '../../base/platform/off-thread-md5.ts';
+import type { DigestAlgorithm, DigestClaim, IncomingBody } from '../../base/core/body.ts';
 
 export interface VerifiedDigests {
   /** Without quotes (core/etag.ts). */

@@ -13,8 +13,8 @@
 
 import type { BucketRecord, ObjectRecord, PartRecord, UploadRecord } from '../../contracts/records.ts';
 import { anyFields, checked, fields, list, text, type Fields } from '../../contracts/stored-fields.ts';
-import { SHARD_RECORD_BYTES_MAX } from '../../core/limits.ts';
-import { messageOf, PredastoreError } from '../../core/errors.ts';
+import { SHARD_RECORD_BYTES_MAX } from '../../base/core/limits.ts';
+import { messageOf, PredastoreError } from '../../base/core/errors.ts';
 import { decodeBucket, decodeObject, decodePart, decodeUpload } from '../../metadata/records/record-codec.ts';
 
 /** A bucket without its settings, which may be too large for an embedded record. */

@@ -6,7 +6,7 @@
 import { originOf } from '../../contracts/blob-origin.ts';
 import { hasFastReadOption } from '../../contracts/fast-reads.ts';
 import type { BlobRecord } from '../../contracts/records.ts';
-import { writerOf, type NodeId } from '../../core/ids.ts';
+import { writerOf, type NodeId } from '../../base/core/ids.ts';
 import type { BlobContext, PlacementRing } from '../object-context.ts';
 import type { ObjectLocator } from '../object-store.ts';
 

@@ -4,10 +4,10 @@
 // stripe and gives up its request slot. Time in which the node itself is busy never counts against the
 // client.
 
-import type { BodyAdmission, Reservation } from '../../core/body-admission.ts';
-import type { IncomingBody } from '../../core/body.ts';
-import { lagFree, type TimeoutClock, type Timer } from '../../platform/clock.ts';
-import { settled } from '../../platform/supervise.ts';
+import type { BodyAdmission, Reservation } from '../../base/core/body-admission.ts';
+import type { IncomingBody } from '../../base/core/body.ts';
+import { lagFree, type TimeoutClock, type Timer } from '../../base/platform/clock.ts';
+import { settled } from '../../base/platform/supervise.ts';
 import { slowUploadBytes, uploadBytes } from '../transfer-memory.ts';
 import type { BlobContext } from '../object-context.ts';
 

@@ -4,8 +4,8 @@
 // The collector therefore first marks the write as an orphan in the stream. The writer makes its commit
 // conditional on the absence of that mark, and the stream enforces the condition (metadata/log/guards.ts).
 
-import { PredastoreError } from '../../core/errors.ts';
-import type { WriteId } from '../../core/ids.ts';
+import { PredastoreError } from '../../base/core/errors.ts';
+import type { WriteId } from '../../base/core/ids.ts';
 import type { MetadataStore, ViewCondition, WriteWatch } from '../../metadata/metadata-store.ts';
 
 export class PendingWrite {

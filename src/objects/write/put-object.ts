@@ -4,7 +4,7 @@
 // commit, readers see the old object. If anything fails before it, the new shards are deleted and the old
 // object is untouched.
 
-import { assert } from '../../core/assert.ts';
+import { assert } from '../../base/core/assert.ts';
 import { dropBlobs, journalMissing, missingShardsOf } from './after-write.ts';
 import {
   commitOnce,
@@ -23,7 +23,7 @@ import { isQuotaRefusal, withRoomForObject } from '../commit/within-quota.ts';
 import { withPendingWrite, type PendingWrite } from './pending-write.ts';
 import { checksumsOf, storeBody, type BodyToStore, type StoredBody } from './store-body.ts';
 import type { ObjectRecord } from '../../contracts/records.ts';
-import type { IncomingBody } from '../../core/body.ts';
+import type { IncomingBody } from '../../base/core/body.ts';
 import type { Reservation } from '../../metadata/quota/quota-gate.ts';
 import type { ObjectContext } from '../object-context.ts';
 import type { PutOutcome, PutRequest } from '../object-store.ts';

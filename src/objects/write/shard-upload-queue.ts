@@ -6,9 +6,9 @@
 //       (backpressure).
 //   N2. After a failure nothing more is sent, the upload is aborted, and every waiter is released.
 
-import { SHARD_QUEUE_RUNS_MAX } from '../../core/limits.ts';
-import type { NodeId } from '../../core/ids.ts';
-import type { ShardUpload } from '../../shards/shard-client.ts';
+import { SHARD_QUEUE_RUNS_MAX } from '../../base/core/limits.ts';
+import type { NodeId } from '../../base/core/ids.ts';
+import type { ShardUpload } from '../../storage/shards/shard-client.ts';
 
 interface Queued {
   readonly cells: Uint8Array;

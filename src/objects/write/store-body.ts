@@ -1,13 +1,13 @@
 // Stores a body as one blob, or as none if it is empty. Its metadata record is embedded in every shard.
 
-import { PredastoreError } from '../../core/errors.ts';
+import { PredastoreError } from '../../base/core/errors.ts';
 import { DigestCheck, type VerifiedDigests } from './digest-check.ts';
 import { contextForKey } from './full-copy.ts';
 import type { PendingWrite } from './pending-write.ts';
 import { writeBlob } from './write-blob.ts';
 import { encodeEmbeddedRecord, embeddedBucketOf, type EmbeddedRecord } from './embedded-record.ts';
 import type { BlobRecord, ObjectRecord, PartRecord, UploadRecord } from '../../contracts/records.ts';
-import type { DigestAlgorithm, IncomingBody } from '../../core/body.ts';
+import type { DigestAlgorithm, IncomingBody } from '../../base/core/body.ts';
 import type { BlobContext } from '../object-context.ts';
 import type { ObjectCipher } from '../customer-key.ts';
 import type { ObjectLocator } from '../object-store.ts';

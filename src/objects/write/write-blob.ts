@@ -8,13 +8,13 @@
 //   W3. When a write throws, deletion has been requested for every shard that might be durable.
 
 import { hash } from 'node:crypto';
-import { present } from '../../core/assert.ts';
-import { bodyBuffers } from '../../core/buffer-pool.ts';
-import { errorOf, isPredastoreError, PredastoreError } from '../../core/errors.ts';
-import { composeWriteId, type NodeId, type WriteId } from '../../core/ids.ts';
-import { CELL_BYTES, SHARD_WRITE_STALL_MS } from '../../core/limits.ts';
-import { settled } from '../../platform/supervise.ts';
-import { within } from '../../platform/clock.ts';
+import { present } from '../../base/core/assert.ts';
+import { bodyBuffers } from '../../base/core/buffer-pool.ts';
+import { errorOf, isPredastoreError, PredastoreError } from '../../base/core/errors.ts';
+import { composeWriteId, type NodeId, type WriteId } from '../../base/core/ids.ts';
+import { CELL_BYTES, SHARD_WRITE_STALL_MS } from '../../base/core/limits.ts';
+import { settled } from '../../base/platform/supervise.ts';
+import { within } from '../../base/platform/clock.ts';
 import { DigestCheck, type VerifiedDigests } from './digest-check.ts';
 import { shardBytes, type BlobShape } from '../layout.ts';
 import { uploadBytes } from '../transfer-memory.ts';
@@ -22,11 +22,11 @@ import { MeteredUpload } from './metered-upload.ts';
 import { ShardUploadQueue } from './shard-upload-queue.ts';
 import { readStripes, type StripeRun } from '../stripe-reader.ts';
 import type { BlobRecord } from '../../contracts/records.ts';
-import type { DigestAlgorithm, IncomingBody } from '../../core/body.ts';
+import type { DigestAlgorithm, IncomingBody } from '../../base/core/body.ts';
 import type { BlobContext } from '../object-context.ts';
 import type { ObjectCipher } from '../customer-key.ts';
-import type { ErasureCode } from '../../shards/erasure/reed-solomon.ts';
-import { withRepeats } from '../../shards/placement.ts';
+import type { ErasureCode } from '../../storage/shards/erasure/reed-solomon.ts';
+import { withRepeats } from '../../storage/shards/placement.ts';
 
 export interface BlobWrite {
   readonly bucket: string;

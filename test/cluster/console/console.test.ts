@@ -17,7 +17,7 @@ import {
 } from '@aws-sdk/client-s3';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from '@jest/globals';
 import type { Browser, Page } from 'playwright-core';
-import { presigned } from '../../../src/console/sign.ts';
+import { presigned } from '../../../src/tools/console/sign.ts';
 import { ACTIVE_OBJECTS, XHTML } from '../../support/active-objects.ts';
 import {
   expectToFit,

@@ -13,7 +13,7 @@ import {
   UploadPartCommand,
 } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import { StreamAdmin } from '../../../src/bus/jetstream/stream-admin.ts';
+import { StreamAdmin } from '../../../src/net/bus/jetstream/stream-admin.ts';
 import { decodeBucket, decodeObject } from '../../../src/metadata/records/record-codec.ts';
 import { bucketSubject, METADATA_STREAM, objectSubject } from '../../../src/metadata/subjects.ts';
 import { NO_READ_CACHE, TestCluster } from '../../support/cluster.ts';

@@ -6,7 +6,7 @@ import { readdir, readFile, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { CreateBucketCommand, GetObjectCommand, PutObjectCommand } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, describe, expect, jest, test } from '@jest/globals';
-import { decodeToken } from '../../../src/enrollment/tokens/join-token.ts';
+import { decodeToken } from '../../../src/cluster/enrollment/tokens/join-token.ts';
 import { TestCluster } from '../../support/cluster.ts';
 import { until } from '../../support/until.ts';
 import { Machines, type Machine } from '../../support/machines.ts';

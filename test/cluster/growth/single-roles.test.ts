@@ -4,7 +4,7 @@ import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { GetObjectCommand, PutObjectCommand } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
-import { acceptsConnections } from '../../../src/nats-server/port-probes.ts';
+import { acceptsConnections } from '../../../src/cluster/nats-server/port-probes.ts';
 import { Machines, type Machine } from '../../support/machines.ts';
 import { until } from '../../support/until.ts';
 

@@ -10,8 +10,8 @@ import {
   PutObjectCommand,
 } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
-import type { NatsRole } from '../../../src/bus/nkey.ts';
-import { INBOX_PREFIX, permissionsConf } from '../../../src/nats-server/nats-permissions.ts';
+import type { NatsRole } from '../../../src/net/bus/nkey.ts';
+import { INBOX_PREFIX, permissionsConf } from '../../../src/cluster/nats-server/nats-permissions.ts';
 import { PREDASTORE, TEST_CREDENTIALS, TestCluster } from '../../support/cluster.ts';
 import { natsCommandsOfManual, type ManualCommand } from '../../support/manual-commands.ts';
 import { isInstalled } from '../../support/outside-client.ts';

@@ -18,18 +18,18 @@ import {
 } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { connect, nkeyAuthenticator, type NatsConnection } from '@nats-io/transport-node';
-import { connectBus, type Bus } from '../../../src/bus/connection.ts';
-import { deriveNkey, type NatsRole } from '../../../src/bus/nkey.ts';
-import { createClient } from '../../../src/client/client.ts';
+import { connectBus, type Bus } from '../../../src/net/bus/connection.ts';
+import { deriveNkey, type NatsRole } from '../../../src/net/bus/nkey.ts';
+import { createClient } from '../../../src/net/client/client.ts';
 import { operationNames, operations } from '../../../src/contracts/operations.ts';
-import { bodyOf, collect } from '../../../src/core/body.ts';
-import { nodeId } from '../../../src/core/ids.ts';
+import { bodyOf, collect } from '../../../src/base/core/body.ts';
+import { nodeId } from '../../../src/base/core/ids.ts';
 import {
   INBOX_PREFIX,
   NATS_ROLES,
   nscCommand,
   permissionsConf,
-} from '../../../src/nats-server/nats-permissions.ts';
+} from '../../../src/cluster/nats-server/nats-permissions.ts';
 import { busOptions, patternBytes } from '../../support/bus-fixture.ts';
 import { TEST_CREDENTIALS, TestCluster } from '../../support/cluster.ts';
 import { startNats, type TestNats } from '../../support/nats-server.ts';

@@ -8,9 +8,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { connect, type NatsConnection } from '@nats-io/transport-node';
-import { dataDirectoryOf } from '../../../src/data-directory/data-directory.ts';
-import { writeRecord } from '../../../src/data-directory/process-record.ts';
-import { nodeId } from '../../../src/core/ids.ts';
+import { dataDirectoryOf } from '../../../src/storage/data-directory/data-directory.ts';
+import { writeRecord } from '../../../src/storage/data-directory/process-record.ts';
+import { nodeId } from '../../../src/base/core/ids.ts';
 import { PREDASTORE } from '../../support/cluster.ts';
 import { freePort, startNats, type TestNats } from '../../support/nats-server.ts';
 

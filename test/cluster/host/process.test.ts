@@ -18,7 +18,7 @@ import {
 } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import type { ReplyOf } from '../../../src/contracts/operations.ts';
-import { DRAIN_LIMIT_MS } from '../../../src/host/lifecycle.ts';
+import { DRAIN_LIMIT_MS } from '../../../src/node/lifecycle.ts';
 import { until } from '../../support/until.ts';
 import { PREDASTORE, TestCluster } from '../../support/cluster.ts';
 

@@ -4,7 +4,7 @@ import { randomBytes } from 'node:crypto';
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import { StreamClient } from '../../../src/bus/jetstream/stream-client.ts';
+import { StreamClient } from '../../../src/net/bus/jetstream/stream-client.ts';
 import { decodeBucket, decodeObject, encodeObject } from '../../../src/metadata/records/record-codec.ts';
 import { bucketSubject, METADATA_STREAM, objectSubject } from '../../../src/metadata/subjects.ts';
 import { NO_READ_CACHE, TestCluster } from '../../support/cluster.ts';

@@ -9,11 +9,11 @@ import { CreateBucketCommand, GetObjectCommand, PutObjectCommand, S3Client } fro
 import { Agent } from 'node:https';
 import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import { loadConfig } from '../../../src/config/load-config.ts';
-import { nodeId } from '../../../src/core/ids.ts';
-import { LocalCluster } from '../../../src/cli/local/local-cluster.ts';
-import { systemClock } from '../../../src/platform/clock.ts';
-import { systemRandom } from '../../../src/platform/random.ts';
+import { loadConfig } from '../../../src/contracts/config/load-config.ts';
+import { nodeId } from '../../../src/base/core/ids.ts';
+import { LocalCluster } from '../../../src/tools/cli/local/local-cluster.ts';
+import { systemClock } from '../../../src/base/platform/clock.ts';
+import { systemRandom } from '../../../src/base/platform/random.ts';
 import { ENTRY, PREDASTORE } from '../../support/cluster.ts';
 import { SYSTEM_KEY, fixtureFile } from '../../support/spinifex-files.ts';
 

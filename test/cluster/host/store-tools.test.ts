@@ -12,8 +12,8 @@ import {
   PutObjectCommand,
 } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import type { RebuildReport } from '../../../src/segments/index/rebuild-index.ts';
-import type { StoreScan } from '../../../src/segments/segment-scan.ts';
+import type { RebuildReport } from '../../../src/storage/segments/index/rebuild-index.ts';
+import type { StoreScan } from '../../../src/storage/segments/segment-scan.ts';
 import { ENTRY, TestCluster } from '../../support/cluster.ts';
 
 const Bucket = 'tools';

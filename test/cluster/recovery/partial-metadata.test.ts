@@ -13,8 +13,8 @@ import {
   UploadPartCommand,
 } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
-import { readDescription, writeDescription } from '../../../src/disks/history/disk-description.ts';
-import { systemFiles } from '../../../src/platform/files.ts';
+import { readDescription, writeDescription } from '../../../src/cluster/disks/history/disk-description.ts';
+import { systemFiles } from '../../../src/base/platform/files.ts';
 import { Machines, type Machine } from '../../support/machines.ts';
 import { until } from '../../support/until.ts';
 

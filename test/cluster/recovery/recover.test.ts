@@ -11,7 +11,7 @@ import {
   PutObjectCommand,
 } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
-import { writeLabel } from '../../../src/disks/disk-records.ts';
+import { writeLabel } from '../../../src/storage/disks/disk-records.ts';
 import { documentedCommands } from '../../support/documented-commands.ts';
 import { Machines, type Machine } from '../../support/machines.ts';
 import { until } from '../../support/until.ts';

@@ -10,17 +10,17 @@ import {
   PutObjectCommand,
 } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
-import { StreamAdmin } from '../../../src/bus/jetstream/stream-admin.ts';
-import { connectStore } from '../../../src/client/store.ts';
+import { StreamAdmin } from '../../../src/net/bus/jetstream/stream-admin.ts';
+import { connectStore } from '../../../src/net/client/store.ts';
 import { readLayoutCopy } from '../../../src/cluster/layout/layout-copy.ts';
 import { overlay } from '../../../src/cluster/layout/machines.ts';
-import { natsUrls } from '../../../src/config/config.ts';
-import { loadConfig } from '../../../src/config/load-config.ts';
-import { ensureNatsServer } from '../../../src/nats-server/nats-binary.ts';
-import { busOptionsOf, startBus } from '../../../src/nats-server/start-bus.ts';
-import { systemClock } from '../../../src/platform/clock.ts';
-import { silentLogger } from '../../../src/platform/log.ts';
-import { systemRandom } from '../../../src/platform/random.ts';
+import { natsUrls } from '../../../src/contracts/config/config.ts';
+import { loadConfig } from '../../../src/contracts/config/load-config.ts';
+import { ensureNatsServer } from '../../../src/cluster/nats-server/nats-binary.ts';
+import { busOptionsOf, startBus } from '../../../src/cluster/nats-server/start-bus.ts';
+import { systemClock } from '../../../src/base/platform/clock.ts';
+import { silentLogger } from '../../../src/base/platform/log.ts';
+import { systemRandom } from '../../../src/base/platform/random.ts';
 import { Machines, type Machine } from '../../support/machines.ts';
 import { until } from '../../support/until.ts';
 

@@ -5,7 +5,7 @@ import { cp, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { CreateBucketCommand, GetObjectCommand, PutObjectCommand } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
-import { probeEndpoint, READY_PATH } from '../../../src/cli/local/endpoint-probe.ts';
+import { probeEndpoint, READY_PATH } from '../../../src/tools/cli/local/endpoint-probe.ts';
 import { Machines, type Machine } from '../../support/machines.ts';
 import { until } from '../../support/until.ts';
 

@@ -17,10 +17,10 @@ import {
   UploadPartCommand,
   type S3Client,
 } from '@aws-sdk/client-s3';
-import type { Bus } from '../../../src/bus/connection.ts';
-import { StreamAdmin } from '../../../src/bus/jetstream/stream-admin.ts';
-import { EVENT_STREAM } from '../../../src/events/event-log.ts';
-import { systemClock } from '../../../src/platform/clock.ts';
+import type { Bus } from '../../../src/net/bus/connection.ts';
+import { StreamAdmin } from '../../../src/net/bus/jetstream/stream-admin.ts';
+import { EVENT_STREAM } from '../../../src/features/events/event-log.ts';
+import { systemClock } from '../../../src/base/platform/clock.ts';
 import { TEST_CREDENTIALS, TEST_REGION, TestCluster } from '../../support/cluster.ts';
 import { until } from '../../support/until.ts';
 import { validateMessage } from '../../support/validate-message.ts';

@@ -18,12 +18,12 @@ import {
 } from '@aws-sdk/client-s3';
 import { GetCallerIdentityCommand, GetSessionTokenCommand, STSClient } from '@aws-sdk/client-sts';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
-import { nativeCore } from '../../../src/native/addon.ts';
-import { ensureCertificates } from '../../../src/pki/certificates.ts';
-import { openS3Authority } from '../../../src/pki/s3-authority.ts';
-import { systemClock } from '../../../src/platform/clock.ts';
-import { loadMasterKey } from '../../../src/platform/master-key.ts';
-import { systemRandom } from '../../../src/platform/random.ts';
+import { nativeCore } from '../../../src/base/native/addon.ts';
+import { ensureCertificates } from '../../../src/net/pki/certificates.ts';
+import { openS3Authority } from '../../../src/net/pki/s3-authority.ts';
+import { systemClock } from '../../../src/base/platform/clock.ts';
+import { loadMasterKey } from '../../../src/base/platform/master-key.ts';
+import { systemRandom } from '../../../src/base/platform/random.ts';
 import { TestCluster } from '../../support/cluster.ts';
 import type { S3Wire, WireRequest } from '../../support/faults/s3-wire.ts';
 import { keysOf } from '../../support/sts-bench.ts';

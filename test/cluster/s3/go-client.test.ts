@@ -1,4 +1,4 @@
-// Runs the tests of the Go client (src/client/go) against a real node, on its embedded NATS server and on a
+// Runs the tests of the Go client (src/net/client/go) against a real node, on its embedded NATS server and on a
 // shared one. They are skipped without Go or its modules, which scripts/fetch-test-clients.sh downloads.
 
 import { spawn, spawnSync } from 'node:child_process';
@@ -10,7 +10,7 @@ import { afterAll, expect, test } from '@jest/globals';
 import { TEST_CREDENTIALS, TEST_KEYS, TestCluster } from '../../support/cluster.ts';
 import { startNats } from '../../support/nats-server.ts';
 
-const cwd = fileURLToPath(new URL('../../../src/client/go', import.meta.url));
+const cwd = fileURLToPath(new URL('../../../src/net/client/go', import.meta.url));
 const OFFLINE = { ...process.env, GOPROXY: 'off', GOTOOLCHAIN: 'local' };
 const hasGo =
   spawnSync('go', ['list', '-deps', 'github.com/nats-io/nats.go'], { cwd, env: OFFLINE }).status === 0;

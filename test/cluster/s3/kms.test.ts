@@ -25,7 +25,7 @@ import {
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { jetstreamManager } from '@nats-io/jetstream';
 import { packRecord } from '../../../src/metadata/view/packed-record.ts';
-import { systemClock } from '../../../src/platform/clock.ts';
+import { systemClock } from '../../../src/base/platform/clock.ts';
 import { TestCluster, TEST_CREDENTIALS, TEST_REGION } from '../../support/cluster.ts';
 import { until } from '../../support/until.ts';
 import { BOUNDARY, formBody, signedFields } from '../../support/upload-form.ts';

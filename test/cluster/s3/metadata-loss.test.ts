@@ -20,9 +20,9 @@ import {
   type S3Client,
 } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import { StreamAdmin } from '../../../src/bus/jetstream/stream-admin.ts';
+import { StreamAdmin } from '../../../src/net/bus/jetstream/stream-admin.ts';
 import type { ReplyOf } from '../../../src/contracts/operations.ts';
-import { systemClock } from '../../../src/platform/clock.ts';
+import { systemClock } from '../../../src/base/platform/clock.ts';
 import { NO_READ_CACHE, TEST_CREDENTIALS, TestCluster } from '../../support/cluster.ts';
 import { documentedCommands } from '../../support/documented-commands.ts';
 import { EARLIER_PROCEDURES } from '../../support/earlier-procedures.ts';

@@ -18,7 +18,7 @@ import {
   UploadPartCommand,
 } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import { systemClock } from '../../../src/platform/clock.ts';
+import { systemClock } from '../../../src/base/platform/clock.ts';
 import { TestCluster } from '../../support/cluster.ts';
 import { hasGarage, hasMinio, startGarage, startMinio } from '../../support/other-stores.ts';
 import { until } from '../../support/until.ts';

@@ -9,7 +9,7 @@ import { text } from 'node:stream/consumers';
 import * as sdk from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { jetstreamManager } from '@nats-io/jetstream';
-import { connectStore, optionsFrom } from '../../../src/client/index.ts';
+import { connectStore, optionsFrom } from '../../../src/net/client/index.ts';
 import { awsSigner } from '../../support/aws-signer.ts';
 import { TEST_CREDENTIALS, TEST_KEYS, TEST_REGION, TestCluster } from '../../support/cluster.ts';
 import { CLIENT_LIMIT_MS, isInstalled, runClient } from '../../support/outside-client.ts';

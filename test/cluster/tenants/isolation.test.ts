@@ -48,7 +48,7 @@ jest.setTimeout(90_000);
 const TRANSPORTS = ['http', 'nats'];
 const TENANT_TRANSPORTS = [...TRANSPORTS, ...SESSIONS_AND_LOGINS];
 const ADMIN_OPERATIONS = Object.values(operations).filter(({ subject }) => subject.startsWith('s3.admin.'));
-/** They name no bucket. test/integration/sts/ has the callers of other accounts. */
+/** They name no bucket. test/integration/features/sts/ has the callers of other accounts. */
 const OF_STS = Object.keys(operations).filter((name) => operations[name].action?.startsWith('sts:'));
 /** They name no bucket either. user-keys.test.ts and iam.test.ts have the callers of other accounts. */
 const OF_IAM = Object.keys(operations).filter((name) => operations[name].action?.startsWith('iam:'));
@@ -175,7 +175,7 @@ test('every operation is generated or has a test of its own', () => {
     [
       ...covered,
       ...TESTED_BY_NAME,
-      // test/integration/gateway/other-services.test.ts sends them as another tenant.
+      // test/integration/s3/gateway/other-services.test.ts sends them as another tenant.
       ...['TagResource', 'UntagResource'],
       ...SIGN_IN,
       ...OF_STS,

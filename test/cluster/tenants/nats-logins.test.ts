@@ -12,12 +12,12 @@ import { connect, headers, nkeyAuthenticator } from '@nats-io/transport-node';
 import { ConfiguredCredentials } from '../../../src/auth/credentials.ts';
 import { SessionTokens } from '../../../src/auth/sessions/session-tokens.ts';
 import { Sessions } from '../../../src/auth/sessions/sessions.ts';
-import { deriveNkey } from '../../../src/bus/nkey.ts';
-import { connectStore, optionsFrom } from '../../../src/client/index.ts';
-import { natsRecordFile } from '../../../src/nats-server/nats-supervisor.ts';
-import { systemClock } from '../../../src/platform/clock.ts';
-import { deriveSecret } from '../../../src/platform/master-key.ts';
-import { systemRandom } from '../../../src/platform/random.ts';
+import { deriveNkey } from '../../../src/net/bus/nkey.ts';
+import { connectStore, optionsFrom } from '../../../src/net/client/index.ts';
+import { natsRecordFile } from '../../../src/cluster/nats-server/nats-supervisor.ts';
+import { systemClock } from '../../../src/base/platform/clock.ts';
+import { deriveSecret } from '../../../src/base/platform/master-key.ts';
+import { systemRandom } from '../../../src/base/platform/random.ts';
 import { PREDASTORE, TestCluster } from '../../support/cluster.ts';
 import { until } from '../../support/until.ts';
 

@@ -15,7 +15,7 @@ import { operationNames, operations } from '../../../src/contracts/operations.ts
 import { isS3ErrorCode } from '../../../src/contracts/s3-errors.ts';
 import { validateMessage } from '../../support/validate-message.ts';
 import { ConfiguredCredentials } from '../../../src/auth/credentials.ts';
-import { createService } from '../../../src/service/service.ts';
+import { createService } from '../../../src/s3/service/service.ts';
 import { MemoryBucketStore } from '../../support/memory-bucket-store.ts';
 import { MemoryObjectStore } from '../../support/memory-object-store.ts';
 import { NO_KEYS } from '../../support/service-bench.ts';

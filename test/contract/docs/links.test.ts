@@ -44,8 +44,8 @@ test('every relative link of a page leads to a file and, where it names one, to 
 });
 
 test('source files that pages name are there', () => {
-  const rooms = readdirSync('src');
-  const named = new RegExp(`\`((?:${rooms.join('|')})/[\\w/-]+)(\\.ts)?\``, 'g');
+  const layers = readdirSync('src');
+  const named = new RegExp(`\`((?:${layers.join('|')})/[\\w/-]+)(\\.ts)?\``, 'g');
   const lost = PAGES.flatMap((page) =>
     [...text(page).matchAll(named)]
       .filter(([, path]) => !SOURCES.some((file) => file.startsWith(`src/${path}`)))

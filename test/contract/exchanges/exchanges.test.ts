@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url';
 
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 
-import { bodyOf } from '../../../src/core/body.ts';
+import { bodyOf } from '../../../src/base/core/body.ts';
 import { BusFixture, serve } from '../../support/bus-fixture.ts';
 import { ExchangePlayer, fillBytes, type RecordedExchange } from '../../support/exchange.ts';
 import { startNats, type TestNats } from '../../support/nats-server.ts';

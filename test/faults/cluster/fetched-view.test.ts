@@ -3,9 +3,9 @@
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import { ShardViewTransport } from '../../../src/host/start/start-view-transport.ts';
-import { systemClock } from '../../../src/platform/clock.ts';
-import { encodeRequest } from '../../../src/shards/wire-format.ts';
+import { ShardViewTransport } from '../../../src/node/start/start-view-transport.ts';
+import { systemClock } from '../../../src/base/platform/clock.ts';
+import { encodeRequest } from '../../../src/storage/shards/wire-format.ts';
 import { PipeNetwork } from '../../support/pipe-transport.ts';
 import { TestCluster } from '../../support/cluster.ts';
 import { newTransport, readAll } from '../../support/transport-pair.ts';

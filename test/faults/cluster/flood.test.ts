@@ -4,12 +4,12 @@
 import { randomBytes } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import type { Bus } from '../../../src/bus/connection.ts';
-import { createClient, storeOver, type Store } from '../../../src/client/index.ts';
+import type { Bus } from '../../../src/net/bus/connection.ts';
+import { createClient, storeOver, type Store } from '../../../src/net/client/index.ts';
 import type { ReplyOf } from '../../../src/contracts/operations.ts';
-import { collect } from '../../../src/core/body.ts';
-import { OPERATIONS_RUNNING_MAX } from '../../../src/core/limits.ts';
-import { systemClock } from '../../../src/platform/clock.ts';
+import { collect } from '../../../src/base/core/body.ts';
+import { OPERATIONS_RUNNING_MAX } from '../../../src/base/core/limits.ts';
+import { systemClock } from '../../../src/base/platform/clock.ts';
 import { TEST_CREDENTIALS, TestCluster } from '../../support/cluster.ts';
 import type { S3Wire, WireReply } from '../../support/faults/s3-wire.ts';
 import { until } from '../../support/until.ts';

@@ -3,8 +3,8 @@
 
 import { randomBytes } from 'node:crypto';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import { nodeId } from '../../../src/core/ids.ts';
-import { systemClock } from '../../../src/platform/clock.ts';
+import { nodeId } from '../../../src/base/core/ids.ts';
+import { systemClock } from '../../../src/base/platform/clock.ts';
 import { FaultCluster } from '../../support/faults/fault-cluster.ts';
 import type { S3Wire, WireReply } from '../../support/faults/s3-wire.ts';
 import { SeededChance } from '../../support/seeded-chance.ts';

@@ -2,7 +2,7 @@
 // deletions go on, and truncation makes room again once a majority of the nodes is back.
 
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import { StreamClient } from '../../../src/bus/jetstream/stream-client.ts';
+import { StreamClient } from '../../../src/net/bus/jetstream/stream-client.ts';
 import { TestCluster } from '../../support/cluster.ts';
 import type { S3Wire, WireReply } from '../../support/faults/s3-wire.ts';
 import { until } from '../../support/until.ts';

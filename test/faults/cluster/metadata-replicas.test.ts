@@ -2,7 +2,7 @@
 
 import { CreateBucketCommand, GetObjectCommand, PutObjectCommand } from '@aws-sdk/client-s3';
 import { afterEach, describe, expect, test } from '@jest/globals';
-import { StreamAdmin, type StreamState } from '../../../src/bus/jetstream/stream-admin.ts';
+import { StreamAdmin, type StreamState } from '../../../src/net/bus/jetstream/stream-admin.ts';
 import { TestCluster, type TestClusterOptions } from '../../support/cluster.ts';
 import { until } from '../../support/until.ts';
 

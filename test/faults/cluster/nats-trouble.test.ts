@@ -2,11 +2,11 @@
 // docs/nats-api.md states these effects ("NATS failures").
 
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import type { Bus } from '../../../src/bus/connection.ts';
-import { StreamAdmin } from '../../../src/bus/jetstream/stream-admin.ts';
-import { createClient, storeOver, type Store } from '../../../src/client/index.ts';
+import type { Bus } from '../../../src/net/bus/connection.ts';
+import { StreamAdmin } from '../../../src/net/bus/jetstream/stream-admin.ts';
+import { createClient, storeOver, type Store } from '../../../src/net/client/index.ts';
 import { METADATA_STREAM } from '../../../src/metadata/subjects.ts';
-import { systemClock } from '../../../src/platform/clock.ts';
+import { systemClock } from '../../../src/base/platform/clock.ts';
 import { TEST_CREDENTIALS, TestCluster } from '../../support/cluster.ts';
 
 /** Patience with metadata (10 s), and what a loaded machine adds; for coming back also an election of the metadata group. */

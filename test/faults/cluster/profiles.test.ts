@@ -3,7 +3,7 @@
 
 import { writeFile } from 'node:fs/promises';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import { systemClock } from '../../../src/platform/clock.ts';
+import { systemClock } from '../../../src/base/platform/clock.ts';
 import { FaultCluster } from '../../support/faults/fault-cluster.ts';
 import { PROFILES, type ProfileName } from '../../support/faults/links.ts';
 import { runEpisode } from '../../support/faults/nemesis.ts';

@@ -3,9 +3,9 @@
 
 import { readFileSync } from 'node:fs';
 import { afterAll, afterEach, beforeAll, beforeEach, expect, test } from '@jest/globals';
-import { ClusterAccess } from '../../../src/cli/commands/cluster-access.ts';
-import { NodeCalls } from '../../../src/cli/commands/node-calls.ts';
-import { systemClock } from '../../../src/platform/clock.ts';
+import { ClusterAccess } from '../../../src/tools/cli/commands/cluster-access.ts';
+import { NodeCalls } from '../../../src/tools/cli/commands/node-calls.ts';
+import { systemClock } from '../../../src/base/platform/clock.ts';
 import { TEST_CREDENTIALS, TEST_REGION } from '../../support/cluster.ts';
 import { md5 } from '../../support/faults/bodies.ts';
 import { FaultCluster } from '../../support/faults/fault-cluster.ts';

@@ -31,8 +31,8 @@ import { PROFILES } from '../../support/faults/links.ts';
 import { SiteLine } from '../../support/faults/site-line.ts';
 import { commandsIn, runCommand } from '../../support/manual-steps.ts';
 import { SeededChance } from '../../support/seeded-chance.ts';
-import { nativeCore } from '../../../src/native/addon.ts';
-import { systemClock } from '../../../src/platform/clock.ts';
+import { nativeCore } from '../../../src/base/native/addon.ts';
+import { systemClock } from '../../../src/base/platform/clock.ts';
 import { until } from '../../support/until.ts';
 
 const MIB = 1024 * 1024;

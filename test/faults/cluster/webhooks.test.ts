@@ -10,11 +10,11 @@ import {
   PutBucketNotificationConfigurationCommand,
   PutObjectCommand,
 } from '@aws-sdk/client-s3';
-import { StreamAdmin } from '../../../src/bus/jetstream/stream-admin.ts';
-import { ensureCertificates } from '../../../src/pki/certificates.ts';
-import { openS3Authority } from '../../../src/pki/s3-authority.ts';
-import { systemClock } from '../../../src/platform/clock.ts';
-import { systemRandom } from '../../../src/platform/random.ts';
+import { StreamAdmin } from '../../../src/net/bus/jetstream/stream-admin.ts';
+import { ensureCertificates } from '../../../src/net/pki/certificates.ts';
+import { openS3Authority } from '../../../src/net/pki/s3-authority.ts';
+import { systemClock } from '../../../src/base/platform/clock.ts';
+import { systemRandom } from '../../../src/base/platform/random.ts';
 import { TEST_CREDENTIALS, TestCluster } from '../../support/cluster.ts';
 import { httpText } from '../../support/tenants/callers.ts';
 import { until } from '../../support/until.ts';

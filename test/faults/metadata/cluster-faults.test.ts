@@ -4,8 +4,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 
 import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/globals';
 
-import { StreamClient } from '../../../src/bus/jetstream/stream-client.ts';
-import { isPredastoreError } from '../../../src/core/errors.ts';
+import { StreamClient } from '../../../src/net/bus/jetstream/stream-client.ts';
+import { isPredastoreError } from '../../../src/base/core/errors.ts';
 import type { MetadataPlane } from '../../../src/metadata/metadata-store.ts';
 import { keysOf, MetadataPlanes, someObject } from '../../support/metadata-planes.ts';
 import { startNats, type TestNats, type TestNatsServer } from '../../support/nats-server.ts';

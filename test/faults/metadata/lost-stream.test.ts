@@ -8,13 +8,13 @@ import { jetstreamManager } from '@nats-io/jetstream';
 import { connect } from '@nats-io/transport-node';
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
 
-import { composeVersionId, nodeId } from '../../../src/core/ids.ts';
+import { composeVersionId, nodeId } from '../../../src/base/core/ids.ts';
 import { barrierSubject, SUCCESSION_SUBJECT } from '../../../src/metadata/subjects.ts';
 import { VIEW_FILE } from '../../../src/metadata/view/view-file.ts';
 import { View } from '../../../src/metadata/view/view.ts';
-import { systemClock } from '../../../src/platform/clock.ts';
-import { silentLogger } from '../../../src/platform/log.ts';
-import { systemRandom } from '../../../src/platform/random.ts';
+import { systemClock } from '../../../src/base/platform/clock.ts';
+import { silentLogger } from '../../../src/base/platform/log.ts';
+import { systemRandom } from '../../../src/base/platform/random.ts';
 import {
   keysOf,
   MetadataPlanes,

@@ -4,10 +4,10 @@ import {
   SHARD_IDLE_TIMEOUT_MS,
   SHARD_RECORD_BYTES_MAX,
   STORAGE_IDLE_TIMEOUT_MS,
-} from '../../../src/core/limits.ts';
-import { systemClock } from '../../../src/platform/clock.ts';
-import { encodeRequest } from '../../../src/shards/wire-format.ts';
-import type { TransportConnection } from '../../../src/transport/transport.ts';
+} from '../../../src/base/core/limits.ts';
+import { systemClock } from '../../../src/base/platform/clock.ts';
+import { encodeRequest } from '../../../src/storage/shards/wire-format.ts';
+import type { TransportConnection } from '../../../src/net/transport/transport.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 import { ask, putRequest, replyOn, wholePut } from '../../support/raw-requests.ts';
 import { bytesOf, keyOf } from '../../support/segment-stores.ts';

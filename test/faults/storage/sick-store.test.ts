@@ -1,7 +1,7 @@
 import { afterEach, describe, expect, test } from '@jest/globals';
-import { PredastoreError } from '../../../src/core/errors.ts';
-import { STORAGE_DRAIN_MS } from '../../../src/core/limits.ts';
-import type { ShardStore } from '../../../src/segments/shard-store.ts';
+import { PredastoreError } from '../../../src/base/core/errors.ts';
+import { STORAGE_DRAIN_MS } from '../../../src/base/core/limits.ts';
+import type { ShardStore } from '../../../src/storage/segments/shard-store.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 import { hashOf, keyOf } from '../../support/segment-stores.ts';
 import { getShard, putShard, REMOTE, SELF, ShardNodes } from '../../support/shard-nodes.ts';

@@ -9,8 +9,8 @@
 import { createHash } from 'node:crypto';
 import { mkdir, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { openLmdbTables } from '../../../src/segments/index/lmdb-tables.ts';
-import type { ShardStore } from '../../../src/segments/shard-store.ts';
+import { openLmdbTables } from '../../../src/storage/segments/index/lmdb-tables.ts';
+import type { ShardStore } from '../../../src/storage/segments/shard-store.ts';
 import { bytesOf, hashOf, keyOf, openStore, recordOf, store } from '../../support/segment-stores.ts';
 
 const [directory = ''] = process.argv.slice(2);

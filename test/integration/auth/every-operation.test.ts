@@ -205,19 +205,19 @@ const ELSEWHERE: readonly OperationName[] = [
   'DeleteObjects',
   'OptionsObject',
   'ResolveWebsite',
-  // See test/integration/gateway/other-services.test.ts.
+  // See test/integration/s3/gateway/other-services.test.ts.
   'TagResource',
   'UntagResource',
-  // See test/integration/watch/change-feed.test.ts.
+  // See test/integration/s3/watch/change-feed.test.ts.
   'Watch',
   // See test/cluster/console/sign-in-api.test.ts.
   ...operationNames.filter((name) => name.includes('SignIn')),
-  // See test/integration/sts/.
+  // See test/integration/features/sts/.
   ...operationNames.filter((name) => operations[name].action?.startsWith('sts:')),
   // See test/simulation/writers/user-keys.test.ts.
   ...operationNames.filter((name) => operations[name].action?.startsWith('iam:')),
   ...operationNames.filter((name) => name.startsWith('Admin')),
-  // AWS has none of these. See test/integration/snapshots/operations.test.ts.
+  // AWS has none of these. See test/integration/features/snapshots/operations.test.ts.
   ...operationNames.filter((name) =>
     /^(Create|List|Delete|Lock|Diff|Put|Restore)Snapshot|^ForkBucket/.test(name),
   ),

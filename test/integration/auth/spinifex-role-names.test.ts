@@ -3,11 +3,11 @@
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, expect, test } from '@jest/globals';
-import { startIdentities } from '../../../src/host/start/start-identities.ts';
-import { roleHandlers } from '../../../src/host/start/start-roles.ts';
-import { systemClock } from '../../../src/platform/clock.ts';
-import { silentLogger } from '../../../src/platform/log.ts';
-import { systemRandom } from '../../../src/platform/random.ts';
+import { startIdentities } from '../../../src/node/start/start-identities.ts';
+import { roleHandlers } from '../../../src/node/start/start-roles.ts';
+import { systemClock } from '../../../src/base/platform/clock.ts';
+import { silentLogger } from '../../../src/base/platform/log.ts';
+import { systemRandom } from '../../../src/base/platform/random.ts';
 import { MetadataPlanes } from '../../support/metadata-planes.ts';
 import { startNats } from '../../support/nats-server.ts';
 import { SpinifexIam } from '../../support/spinifex-iam.ts';

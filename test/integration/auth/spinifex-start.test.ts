@@ -5,10 +5,10 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import { startIdentities } from '../../../src/host/start/start-identities.ts';
-import { systemClock } from '../../../src/platform/clock.ts';
-import { silentLogger } from '../../../src/platform/log.ts';
-import { systemRandom } from '../../../src/platform/random.ts';
+import { startIdentities } from '../../../src/node/start/start-identities.ts';
+import { systemClock } from '../../../src/base/platform/clock.ts';
+import { silentLogger } from '../../../src/base/platform/log.ts';
+import { systemRandom } from '../../../src/base/platform/random.ts';
 import { startNats } from '../../support/nats-server.ts';
 import { until } from '../../support/until.ts';
 

@@ -1,8 +1,8 @@
 // Who names a blob, how records are revised, and how the repair journal is handed out: over a real NATS server.
 
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import { nodeId } from '../../../src/core/ids.ts';
-import { systemClock } from '../../../src/platform/clock.ts';
+import { nodeId } from '../../../src/base/core/ids.ts';
+import { systemClock } from '../../../src/base/platform/clock.ts';
 import { MetadataPlanes, someBlob, someObject, somePart, someUpload } from '../../support/metadata-planes.ts';
 import { startNats, type TestNats } from '../../support/nats-server.ts';
 import type { MetadataPlane } from '../../../src/metadata/metadata-store.ts';

@@ -2,9 +2,9 @@
 
 import { afterAll, afterEach, beforeAll, expect, test } from '@jest/globals';
 
-import { createBucketStore } from '../../../src/buckets/stored-buckets.ts';
-import { systemClock } from '../../../src/platform/clock.ts';
-import { systemRandom } from '../../../src/platform/random.ts';
+import { createBucketStore } from '../../../src/objects/buckets/stored-buckets.ts';
+import { systemClock } from '../../../src/base/platform/clock.ts';
+import { systemRandom } from '../../../src/base/platform/random.ts';
 import { MetadataPlanes } from '../../support/metadata-planes.ts';
 import { startNats, type TestNats } from '../../support/nats-server.ts';
 

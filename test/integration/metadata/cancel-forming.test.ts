@@ -6,9 +6,9 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { layoutCopyFile } from '../../../src/cluster/layout/layout-copy.ts';
 import { cancelForming } from '../../../src/cluster/members/cancel-forming.ts';
-import { nodeId } from '../../../src/core/ids.ts';
-import { dataDirectoryOf } from '../../../src/data-directory/data-directory.ts';
-import { systemClock } from '../../../src/platform/clock.ts';
+import { nodeId } from '../../../src/base/core/ids.ts';
+import { dataDirectoryOf } from '../../../src/storage/data-directory/data-directory.ts';
+import { systemClock } from '../../../src/base/platform/clock.ts';
 import { MetadataPlanes, removeClusterVersion } from '../../support/metadata-planes.ts';
 import { startNats } from '../../support/nats-server.ts';
 

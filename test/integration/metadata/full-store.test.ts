@@ -3,13 +3,13 @@
 
 import { afterEach, expect, test } from '@jest/globals';
 
-import { connectBus, type BusConnection } from '../../../src/bus/connection.ts';
-import { KvBucket } from '../../../src/bus/jetstream/kv-bucket.ts';
-import { StreamAdmin } from '../../../src/bus/jetstream/stream-admin.ts';
-import { StreamClient } from '../../../src/bus/jetstream/stream-client.ts';
+import { connectBus, type BusConnection } from '../../../src/net/bus/connection.ts';
+import { KvBucket } from '../../../src/net/bus/jetstream/kv-bucket.ts';
+import { StreamAdmin } from '../../../src/net/bus/jetstream/stream-admin.ts';
+import { StreamClient } from '../../../src/net/bus/jetstream/stream-client.ts';
 import { reserveOf } from '../../../src/metadata/space/metadata-capacity.ts';
-import { systemClock, type Clock } from '../../../src/platform/clock.ts';
-import { systemRandom } from '../../../src/platform/random.ts';
+import { systemClock, type Clock } from '../../../src/base/platform/clock.ts';
+import { systemRandom } from '../../../src/base/platform/random.ts';
 import { busOptions } from '../../support/bus-fixture.ts';
 import { keysOf, MetadataPlanes, someObject } from '../../support/metadata-planes.ts';
 import { startNats, type TestNats } from '../../support/nats-server.ts';

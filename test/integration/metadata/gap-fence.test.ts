@@ -5,13 +5,13 @@ import { setTimeout as sleep } from 'node:timers/promises';
 
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 
-import { connectBus, type Bus } from '../../../src/bus/connection.ts';
-import { StreamAdmin } from '../../../src/bus/jetstream/stream-admin.ts';
-import { StreamClient } from '../../../src/bus/jetstream/stream-client.ts';
-import { StreamTail, type TailBatch, type TailPosition } from '../../../src/bus/jetstream/stream-tail.ts';
-import { systemClock } from '../../../src/platform/clock.ts';
-import { silentLogger } from '../../../src/platform/log.ts';
-import { systemRandom } from '../../../src/platform/random.ts';
+import { connectBus, type Bus } from '../../../src/net/bus/connection.ts';
+import { StreamAdmin } from '../../../src/net/bus/jetstream/stream-admin.ts';
+import { StreamClient } from '../../../src/net/bus/jetstream/stream-client.ts';
+import { StreamTail, type TailBatch, type TailPosition } from '../../../src/net/bus/jetstream/stream-tail.ts';
+import { systemClock } from '../../../src/base/platform/clock.ts';
+import { silentLogger } from '../../../src/base/platform/log.ts';
+import { systemRandom } from '../../../src/base/platform/random.ts';
 import { busOptions } from '../../support/bus-fixture.ts';
 import { startNats, type TestNats } from '../../support/nats-server.ts';
 

@@ -14,9 +14,9 @@ import {
   decodeRole,
 } from '../../../src/metadata/records/record-codec.ts';
 import { isOperatorNote, keyUsesSubject } from '../../../src/metadata/subjects.ts';
-import { systemClock as clock } from '../../../src/platform/clock.ts';
-import { silentLogger as log } from '../../../src/platform/log.ts';
-import { systemRandom as random } from '../../../src/platform/random.ts';
+import { systemClock as clock } from '../../../src/base/platform/clock.ts';
+import { silentLogger as log } from '../../../src/base/platform/log.ts';
+import { systemRandom as random } from '../../../src/base/platform/random.ts';
 import { MetadataPlanes } from '../../support/metadata-planes.ts';
 import { startNats } from '../../support/nats-server.ts';
 

@@ -1,7 +1,7 @@
 // NATS places the consumer that feeds a view by chance; a node has it on its own server soon.
 
 import { expect, test } from '@jest/globals';
-import { StreamAdmin } from '../../../src/bus/jetstream/stream-admin.ts';
+import { StreamAdmin } from '../../../src/net/bus/jetstream/stream-admin.ts';
 import { METADATA_STREAM } from '../../../src/metadata/subjects.ts';
 import { keysOf, MetadataPlanes, someObject } from '../../support/metadata-planes.ts';
 import { startNats } from '../../support/nats-server.ts';

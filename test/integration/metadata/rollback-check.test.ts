@@ -1,14 +1,14 @@
 // What a starting node does with the answers of its peers. Over a real nats-server.
 
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
-import { StreamAdmin } from '../../../src/bus/jetstream/stream-admin.ts';
-import { PredastoreError } from '../../../src/core/errors.ts';
-import { nodeId } from '../../../src/core/ids.ts';
+import { StreamAdmin } from '../../../src/net/bus/jetstream/stream-admin.ts';
+import { PredastoreError } from '../../../src/base/core/errors.ts';
+import { nodeId } from '../../../src/base/core/ids.ts';
 import { answerPeers } from '../../../src/metadata/recovery/peer-views.ts';
 import { RECONNECT_WAIT_MS, RollbackCheck } from '../../../src/metadata/recovery/rollback-check.ts';
 import { METADATA_STREAM } from '../../../src/metadata/subjects.ts';
 import { View } from '../../../src/metadata/view/view.ts';
-import { silentLogger as logger } from '../../../src/platform/log.ts';
+import { silentLogger as logger } from '../../../src/base/platform/log.ts';
 import { HandClock } from '../../support/hand-clock.ts';
 import { MetadataPlanes } from '../../support/metadata-planes.ts';
 import { startNats } from '../../support/nats-server.ts';

@@ -3,8 +3,8 @@
 import { open as openFile, readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import { StreamAdmin } from '../../../src/bus/jetstream/stream-admin.ts';
-import { nodeId } from '../../../src/core/ids.ts';
+import { StreamAdmin } from '../../../src/net/bus/jetstream/stream-admin.ts';
+import { nodeId } from '../../../src/base/core/ids.ts';
 import { encodeObject } from '../../../src/metadata/records/record-codec.ts';
 import { METADATA_STREAM, objectSubject } from '../../../src/metadata/subjects.ts';
 import { VIEW_FILE } from '../../../src/metadata/view/view-file.ts';

@@ -3,8 +3,8 @@
 import { afterEach, expect, jest, test } from '@jest/globals';
 import { VERSION_3_CAPABILITIES } from '../../../src/contracts/cluster-version.ts';
 import { View } from '../../../src/metadata/view/view.ts';
-import { systemClock } from '../../../src/platform/clock.ts';
-import { silentLogger } from '../../../src/platform/log.ts';
+import { systemClock } from '../../../src/base/platform/clock.ts';
+import { silentLogger } from '../../../src/base/platform/log.ts';
 import { MetadataPlanes, someBlob, someObject } from '../../support/metadata-planes.ts';
 import { startNats } from '../../support/nats-server.ts';
 import { until } from '../../support/until.ts';

@@ -3,8 +3,8 @@
 import { existsSync } from 'node:fs';
 import { rm, utimes, writeFile } from 'node:fs/promises';
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
-import { startAloneMarker, startAloneReader } from '../../../src/data-directory/rollback-evidence.ts';
-import { DAY_MS, systemClock } from '../../../src/platform/clock.ts';
+import { startAloneMarker, startAloneReader } from '../../../src/storage/data-directory/rollback-evidence.ts';
+import { DAY_MS, systemClock } from '../../../src/base/platform/clock.ts';
 import { temporaryDirectory } from '../../support/segment-stores.ts';
 
 let directory, marker;

@@ -2,8 +2,8 @@
 
 import { readdir, rm } from 'node:fs/promises';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import { StreamAdmin } from '../../../src/bus/jetstream/stream-admin.ts';
-import { nodeId } from '../../../src/core/ids.ts';
+import { StreamAdmin } from '../../../src/net/bus/jetstream/stream-admin.ts';
+import { nodeId } from '../../../src/base/core/ids.ts';
 import { METADATA_STREAM } from '../../../src/metadata/subjects.ts';
 import {
   keysOf,

@@ -2,12 +2,12 @@
 
 import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/globals';
 
-import { createBucketStore } from '../../../src/buckets/stored-buckets.ts';
+import { createBucketStore } from '../../../src/objects/buckets/stored-buckets.ts';
 import type { BlobRecord, UploadRecord } from '../../../src/contracts/records.ts';
 import type { CommitOutcome, MetadataPlane, UploadAddress } from '../../../src/metadata/metadata-store.ts';
 import { objectSubject, partSubject, uploadSubject } from '../../../src/metadata/subjects.ts';
-import { systemClock } from '../../../src/platform/clock.ts';
-import { systemRandom } from '../../../src/platform/random.ts';
+import { systemClock } from '../../../src/base/platform/clock.ts';
+import { systemRandom } from '../../../src/base/platform/random.ts';
 import {
   keysOf,
   MetadataPlanes,

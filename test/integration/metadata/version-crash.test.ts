@@ -11,8 +11,8 @@ import { CommitQueue } from '../../../src/objects/commit/commit-queue.ts';
 import type { ObjectContext } from '../../../src/objects/object-context.ts';
 import { retryCommit } from '../../../src/objects/commit/retry-commit.ts';
 import { removeObject } from '../../../src/objects/commit/remove-object.ts';
-import { systemClock } from '../../../src/platform/clock.ts';
-import { systemRandom } from '../../../src/platform/random.ts';
+import { systemClock } from '../../../src/base/platform/clock.ts';
+import { systemRandom } from '../../../src/base/platform/random.ts';
 import { MetadataPlanes, someBucket, someObject, type TestPlane } from '../../support/metadata-planes.ts';
 import { startNats, type TestNats } from '../../support/nats-server.ts';
 

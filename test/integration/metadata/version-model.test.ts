@@ -2,16 +2,16 @@
 
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import fc from 'fast-check';
-import { createBucketStore } from '../../../src/buckets/stored-buckets.ts';
+import { createBucketStore } from '../../../src/objects/buckets/stored-buckets.ts';
 import type { BucketRecord } from '../../../src/contracts/records.ts';
-import { bodyOf, collect } from '../../../src/core/body.ts';
+import { bodyOf, collect } from '../../../src/base/core/body.ts';
 import type { MetadataPlane } from '../../../src/metadata/metadata-store.ts';
 import { versionName, type ObjectStore } from '../../../src/objects/object-store.ts';
 import type { MultipartStore } from '../../../src/objects/multipart/multipart-store.ts';
 import { createObjectStore } from '../../../src/objects/stored-objects.ts';
 import { createMultipartStore } from '../../../src/objects/multipart/stored-uploads.ts';
-import { systemClock } from '../../../src/platform/clock.ts';
-import { systemRandom } from '../../../src/platform/random.ts';
+import { systemClock } from '../../../src/base/platform/clock.ts';
+import { systemRandom } from '../../../src/base/platform/random.ts';
 import { MetadataPlanes } from '../../support/metadata-planes.ts';
 import { startNats, type TestNats } from '../../support/nats-server.ts';
 import { ObjectBench } from '../../support/object-bench.ts';

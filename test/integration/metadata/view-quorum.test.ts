@@ -2,14 +2,14 @@
 
 import { cp, readdir, rm } from 'node:fs/promises';
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
-import { StreamAdmin } from '../../../src/bus/jetstream/stream-admin.ts';
-import { nodeId, writeIdBytes } from '../../../src/core/ids.ts';
+import { StreamAdmin } from '../../../src/net/bus/jetstream/stream-admin.ts';
+import { nodeId, writeIdBytes } from '../../../src/base/core/ids.ts';
 import { encodeRecord } from '../../../src/metadata/records/record-codec.ts';
 import { FLOOR_SUBJECT, METADATA_STREAM, objectSubject } from '../../../src/metadata/subjects.ts';
 import { ViewCorruptionError, viewKey } from '../../../src/metadata/view/view-rows.ts';
 import { View } from '../../../src/metadata/view/view.ts';
-import { systemClock } from '../../../src/platform/clock.ts';
-import { silentLogger } from '../../../src/platform/log.ts';
+import { systemClock } from '../../../src/base/platform/clock.ts';
+import { silentLogger } from '../../../src/base/platform/log.ts';
 import { downgradeView } from '../../support/legacy-view.ts';
 import { keysOf, MetadataPlanes, someObject } from '../../support/metadata-planes.ts';
 import { startNats } from '../../support/nats-server.ts';

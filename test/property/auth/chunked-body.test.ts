@@ -6,7 +6,7 @@ import { describe, expect, test } from '@jest/globals';
 import fc from 'fast-check';
 import { AwsChunkedDecoder, type ChunkedFraming } from '../../../src/auth/chunked-body.ts';
 import type { ChunkSigning } from '../../../src/auth/sigv4.ts';
-import { errorCodeOf } from '../../../src/core/errors.ts';
+import { errorCodeOf } from '../../../src/base/core/errors.ts';
 
 const signing: ChunkSigning = {
   signingKey: Buffer.alloc(32, 7),

@@ -5,7 +5,7 @@ import fc from 'fast-check';
 import { ConfiguredCredentials } from '../../../src/auth/credentials.ts';
 import { SignatureVerifier, type Authentication } from '../../../src/auth/sigv4.ts';
 import { isS3Error } from '../../../src/contracts/s3-errors.ts';
-import { systemClock, type Clock } from '../../../src/platform/clock.ts';
+import { systemClock, type Clock } from '../../../src/base/platform/clock.ts';
 import { awsSigner } from '../../support/aws-signer.ts';
 
 const NOW = Date.UTC(2026, 10, 22, 12, 0, 0);

@@ -4,7 +4,7 @@ import { expect, test } from '@jest/globals';
 import fc from 'fast-check';
 
 import type { BlobRecord } from '../../../src/contracts/records.ts';
-import { nodeId } from '../../../src/core/ids.ts';
+import { nodeId } from '../../../src/base/core/ids.ts';
 import { decodeObject, decodeSummary, encodeObject } from '../../../src/metadata/records/record-codec.ts';
 import { someBlob, someObject } from '../../support/metadata-planes.ts';
 

@@ -9,15 +9,15 @@ import type {
   ExtentOutcome,
   LastOutcome,
   OutgoingMessage,
-} from '../../../src/bus/jetstream/stream-client.ts';
-import { nodeId } from '../../../src/core/ids.ts';
-import { METADATA_HISTORY } from '../../../src/core/limits.ts';
+} from '../../../src/net/bus/jetstream/stream-client.ts';
+import { nodeId } from '../../../src/base/core/ids.ts';
+import { METADATA_HISTORY } from '../../../src/base/core/limits.ts';
 import { MetadataLog } from '../../../src/metadata/log/metadata-log.ts';
 import type { CommitOutcome } from '../../../src/metadata/metadata-store.ts';
-import type { Clock } from '../../../src/platform/clock.ts';
-import { silentLogger } from '../../../src/platform/log.ts';
-import { noMetrics } from '../../../src/platform/metrics.ts';
-import { systemRandom } from '../../../src/platform/random.ts';
+import type { Clock } from '../../../src/base/platform/clock.ts';
+import { silentLogger } from '../../../src/base/platform/log.ts';
+import { noMetrics } from '../../../src/base/platform/metrics.ts';
+import { systemRandom } from '../../../src/base/platform/random.ts';
 import { ModelFeed } from '../../support/model-feed.ts';
 import { SeededChance } from '../../support/seeded-chance.ts';
 

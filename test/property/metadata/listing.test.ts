@@ -12,8 +12,8 @@ import { encodeObject } from '../../../src/metadata/records/record-codec.ts';
 import { objectSubject } from '../../../src/metadata/subjects.ts';
 import { scanObjects } from '../../../src/metadata/view/listing.ts';
 import { View } from '../../../src/metadata/view/view.ts';
-import { systemClock } from '../../../src/platform/clock.ts';
-import { silentLogger } from '../../../src/platform/log.ts';
+import { systemClock } from '../../../src/base/platform/clock.ts';
+import { silentLogger } from '../../../src/base/platform/log.ts';
 import { someObject } from '../../support/metadata-planes.ts';
 
 let directory: string;

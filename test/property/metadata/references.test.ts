@@ -7,15 +7,15 @@ import { join } from 'node:path';
 import { afterEach, describe, expect, test } from '@jest/globals';
 import fc from 'fast-check';
 
-import type { TailMessage } from '../../../src/bus/jetstream/stream-session.ts';
+import type { TailMessage } from '../../../src/net/bus/jetstream/stream-session.ts';
 import type { BlobRecord } from '../../../src/contracts/records.ts';
-import type { WriteId } from '../../../src/core/ids.ts';
+import type { WriteId } from '../../../src/base/core/ids.ts';
 import { encodeObject, encodeRecord } from '../../../src/metadata/records/record-codec.ts';
 import { objectSubject, partSubject, uploadSubject } from '../../../src/metadata/subjects.ts';
 import { scanParts } from '../../../src/metadata/view/upload-listing.ts';
 import { View } from '../../../src/metadata/view/view.ts';
-import { systemClock } from '../../../src/platform/clock.ts';
-import { silentLogger } from '../../../src/platform/log.ts';
+import { systemClock } from '../../../src/base/platform/clock.ts';
+import { silentLogger } from '../../../src/base/platform/log.ts';
 import { someBlob, someObject, somePart, someUpload } from '../../support/metadata-planes.ts';
 
 const BUCKET = 'refs';

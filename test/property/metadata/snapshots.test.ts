@@ -13,8 +13,8 @@ import { unneededRows } from '../../../src/metadata/snapshots/unneeded-rows.ts';
 import { objectSubject, parseSubject, snapshotSubject } from '../../../src/metadata/subjects.ts';
 import { SNAPSHOT_TABLES } from '../../../src/metadata/view/view-tables.ts';
 import { View } from '../../../src/metadata/view/view.ts';
-import { systemClock } from '../../../src/platform/clock.ts';
-import { silentLogger } from '../../../src/platform/log.ts';
+import { systemClock } from '../../../src/base/platform/clock.ts';
+import { silentLogger } from '../../../src/base/platform/log.ts';
 import { someBlob, someObject } from '../../support/metadata-planes.ts';
 import { SeededChance } from '../../support/seeded-chance.ts';
 

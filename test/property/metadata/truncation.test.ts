@@ -3,12 +3,12 @@
 
 import { expect, test } from '@jest/globals';
 import fc from 'fast-check';
-import { nodeId } from '../../../src/core/ids.ts';
+import { nodeId } from '../../../src/base/core/ids.ts';
 import { MetadataLog } from '../../../src/metadata/log/metadata-log.ts';
 import { StreamTruncation } from '../../../src/metadata/space/stream-truncation.ts';
-import { silentLogger } from '../../../src/platform/log.ts';
-import { noMetrics } from '../../../src/platform/metrics.ts';
-import { systemRandom } from '../../../src/platform/random.ts';
+import { silentLogger } from '../../../src/base/platform/log.ts';
+import { noMetrics } from '../../../src/base/platform/metrics.ts';
+import { systemRandom } from '../../../src/base/platform/random.ts';
 import { ModelFeed } from '../../support/model-feed.ts';
 import { SeededChance } from '../../support/seeded-chance.ts';
 

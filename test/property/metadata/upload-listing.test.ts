@@ -12,8 +12,8 @@ import { uploadSubject } from '../../../src/metadata/subjects.ts';
 import type { UploadPage, UploadQuery } from '../../../src/metadata/metadata-store.ts';
 import { scanUploads } from '../../../src/metadata/view/upload-listing.ts';
 import { View } from '../../../src/metadata/view/view.ts';
-import { systemClock } from '../../../src/platform/clock.ts';
-import { silentLogger } from '../../../src/platform/log.ts';
+import { systemClock } from '../../../src/base/platform/clock.ts';
+import { silentLogger } from '../../../src/base/platform/log.ts';
 import { someUpload } from '../../support/metadata-planes.ts';
 
 interface Upload {

@@ -9,15 +9,15 @@ import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import fc from 'fast-check';
 
 import type { ObjectRecord } from '../../../src/contracts/records.ts';
-import { composeVersionId, NULL_VERSION } from '../../../src/core/ids.ts';
+import { composeVersionId, NULL_VERSION } from '../../../src/base/core/ids.ts';
 import { encodeObject } from '../../../src/metadata/records/record-codec.ts';
 import { objectSubject, versionName, versionSubject } from '../../../src/metadata/subjects.ts';
 import type { VersionPage, VersionQuery } from '../../../src/metadata/metadata-store.ts';
 import { scanVersions } from '../../../src/metadata/view/version-listing.ts';
 import { View } from '../../../src/metadata/view/view.ts';
-import { systemClock } from '../../../src/platform/clock.ts';
-import { silentLogger } from '../../../src/platform/log.ts';
-import { systemRandom } from '../../../src/platform/random.ts';
+import { systemClock } from '../../../src/base/platform/clock.ts';
+import { silentLogger } from '../../../src/base/platform/log.ts';
+import { systemRandom } from '../../../src/base/platform/random.ts';
 import { someObject } from '../../support/metadata-planes.ts';
 
 let directory: string;

@@ -7,17 +7,17 @@ import {
   BorrowedBufferBody,
   type ByteRange,
   type IncomingBody,
-} from '../../../src/core/body.ts';
-import { errorCodeOf } from '../../../src/core/errors.ts';
-import { nodeId } from '../../../src/core/ids.ts';
+} from '../../../src/base/core/body.ts';
+import { errorCodeOf } from '../../../src/base/core/errors.ts';
+import { nodeId } from '../../../src/base/core/ids.ts';
 import { BodyScheduler } from '../../../src/objects/body-scheduler.ts';
 import type { BlobContext } from '../../../src/objects/object-context.ts';
 import { openBlob } from '../../../src/objects/read/read-blob.ts';
 import { writeBlob, type WrittenBlob } from '../../../src/objects/write/write-blob.ts';
-import { silentLogger } from '../../../src/platform/log.ts';
-import { systemRandom } from '../../../src/platform/random.ts';
-import { createErasureCode } from '../../../src/shards/erasure/reed-solomon.ts';
-import { createRing } from '../../../src/shards/ring.ts';
+import { silentLogger } from '../../../src/base/platform/log.ts';
+import { systemRandom } from '../../../src/base/platform/random.ts';
+import { createErasureCode } from '../../../src/storage/shards/erasure/reed-solomon.ts';
+import { createRing } from '../../../src/storage/shards/ring.ts';
 import { fastClock } from '../../support/fast-clock.ts';
 import { MemoryShards } from '../../support/memory-shards.ts';
 

@@ -1,6 +1,6 @@
 import { describe, expect, test } from '@jest/globals';
 import fc from 'fast-check';
-import { FRAGMENT_BODY_BYTES } from '../../../src/core/limits.ts';
+import { FRAGMENT_BODY_BYTES } from '../../../src/base/core/limits.ts';
 import {
   cellColumns,
   dataShardRange,

@@ -4,10 +4,10 @@ import { createHash } from 'node:crypto';
 import fc from 'fast-check';
 import { expect, test } from '@jest/globals';
 import type { BlobRecord, RingMember } from '../../../src/contracts/records.ts';
-import { composeWriteId, nodeId, type NodeId } from '../../../src/core/ids.ts';
+import { composeWriteId, nodeId, type NodeId } from '../../../src/base/core/ids.ts';
 import { isSpreading, moved, movesOf, type MoveRing } from '../../../src/objects/repair/shard-moves.ts';
-import { shardSlots, withRepeats } from '../../../src/shards/placement.ts';
-import { createRing } from '../../../src/shards/ring.ts';
+import { shardSlots, withRepeats } from '../../../src/storage/shards/placement.ts';
+import { createRing } from '../../../src/storage/shards/ring.ts';
 
 const WIDTH = 3;
 

@@ -4,10 +4,10 @@ import { AsyncLocalStorage } from 'node:async_hooks';
 import { expect, jest, test } from '@jest/globals';
 import { World } from './simulate.ts';
 
-const { BusConnection } = await import('../../../src/bus/connection.ts');
-const { LeaderProof } = await import('../../../src/bus/jetstream/leader-proof.ts');
-const { StreamAdmin } = await import('../../../src/bus/jetstream/stream-admin.ts');
-const { StreamClient } = await import('../../../src/bus/jetstream/stream-client.ts');
+const { BusConnection } = await import('../../../src/net/bus/connection.ts');
+const { LeaderProof } = await import('../../../src/net/bus/jetstream/leader-proof.ts');
+const { StreamAdmin } = await import('../../../src/net/bus/jetstream/stream-admin.ts');
+const { StreamClient } = await import('../../../src/net/bus/jetstream/stream-client.ts');
 const { ChangeHolds } = await import('../../../src/metadata/leases/change-holds.ts');
 const { ReadLease } = await import('../../../src/metadata/leases/read-lease.ts');
 const { MetadataLog } = await import('../../../src/metadata/log/metadata-log.ts');

@@ -3,8 +3,8 @@
 
 import type { BucketRecord, ObjectRecord } from '../../../src/contracts/records.ts';
 import type { MetadataPlane, Versioned } from '../../../src/metadata/metadata-store.ts';
-import { withHeldReplies } from '../../../src/service/fast-reads/held-replies.ts';
-import { leasedRecordOf, leasing } from '../../../src/service/fast-reads/leased-reads.ts';
+import { withHeldReplies } from '../../../src/s3/service/fast-reads/held-replies.ts';
+import { leasedRecordOf, leasing } from '../../../src/s3/service/fast-reads/leased-reads.ts';
 
 export class LeasedBucket {
   /** Reads that passed no barrier. */

@@ -4,7 +4,7 @@
 
 import { jest } from '@jest/globals';
 import * as lmdb from 'lmdb';
-import * as limits from '../../../src/core/limits.ts';
+import * as limits from '../../../src/base/core/limits.ts';
 
 /** What LMDB does in a thread of its own. */
 const SLOW = ['put', 'remove', 'batch', 'clearAsync', 'backup', 'close'] as const;
@@ -12,7 +12,7 @@ const FILE_WORK = /^(FS|FileHandle|CloseReq)/;
 
 /** Ten minutes would mostly be heartbeats. It is still longer than any operation goes on. */
 export const GIVEN_UP_MS = 12_000;
-jest.unstable_mockModule('../../../src/core/limits.ts', () => ({
+jest.unstable_mockModule('../../../src/base/core/limits.ts', () => ({
   ...limits,
   VIEW_ABSENCE_TIMEOUT_MS: GIVEN_UP_MS,
 }));

@@ -1,10 +1,10 @@
 // Connections of the nodes to their NATS servers, as the library hands them out, without a network: what they publish and ask takes
 // simulated time, is lost, or comes late.
 
-import { BusConnection } from '../../../src/bus/connection.ts';
+import { BusConnection } from '../../../src/net/bus/connection.ts';
 import { METADATA_STREAM, parseSubject } from '../../../src/metadata/subjects.ts';
-import { silentLogger } from '../../../src/platform/log.ts';
-import type { Random } from '../../../src/platform/random.ts';
+import { silentLogger } from '../../../src/base/platform/log.ts';
+import type { Random } from '../../../src/base/platform/random.ts';
 import type { MsgHdrs, NatsConnection } from '@nats-io/transport-node';
 import type { SeededChance } from '../../support/seeded-chance.ts';
 import { never, type SimTime } from '../protocol/sim-time.ts';

@@ -3,12 +3,12 @@
 import { cpSync, mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { VERSION_3_CAPABILITIES } from '../../../src/contracts/cluster-version.ts';
-import { nodeId } from '../../../src/core/ids.ts';
+import { nodeId } from '../../../src/base/core/ids.ts';
 import type { MetadataPlane } from '../../../src/metadata/metadata-store.ts';
 import { openMetadata, type MetadataOptions } from '../../../src/metadata/open-metadata.ts';
-import type { Logger } from '../../../src/platform/log.ts';
-import { noMetrics } from '../../../src/platform/metrics.ts';
-import type { Random } from '../../../src/platform/random.ts';
+import type { Logger } from '../../../src/base/platform/log.ts';
+import { noMetrics } from '../../../src/base/platform/metrics.ts';
+import type { Random } from '../../../src/base/platform/random.ts';
 import type { SeededChance } from '../../support/seeded-chance.ts';
 import type { SimTime } from '../protocol/sim-time.ts';
 import type { SimBus } from './sim-bus.ts';

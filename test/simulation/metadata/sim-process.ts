@@ -1,6 +1,6 @@
 // One process of a node: it can be frozen, and killed between any two steps. What it scheduled waits or dies with it.
 
-import type { Clock } from '../../../src/platform/clock.ts';
+import type { Clock } from '../../../src/base/platform/clock.ts';
 import type { SimTime } from '../protocol/sim-time.ts';
 import { EPOCH_MS } from './sim-jetstream.ts';
 

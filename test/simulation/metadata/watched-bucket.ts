@@ -2,11 +2,11 @@
 // expires. Each listing and each poll is compared with what the stream was given.
 
 import { isS3Error } from '../../../src/contracts/s3-errors.ts';
-import { isPredastoreError } from '../../../src/core/errors.ts';
+import { isPredastoreError } from '../../../src/base/core/errors.ts';
 import { METADATA_STREAM, parseSubject } from '../../../src/metadata/subjects.ts';
-import { noMetrics } from '../../../src/platform/metrics.ts';
-import { ChangeFeed } from '../../../src/watch/change-feed.ts';
-import { PositionTokens } from '../../../src/watch/position-tokens.ts';
+import { noMetrics } from '../../../src/base/platform/metrics.ts';
+import { ChangeFeed } from '../../../src/s3/watch/change-feed.ts';
+import { PositionTokens } from '../../../src/s3/watch/position-tokens.ts';
 
 const tokens = new PositionTokens(Buffer.alloc(32));
 const WAIT_MS = 2_000;

@@ -10,14 +10,14 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { existsSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { NOTE_HEADER } from '../../../src/bus/jetstream/stream-client.ts';
-import { composeWriteId, nodeId } from '../../../src/core/ids.ts';
-import { isPredastoreError } from '../../../src/core/errors.ts';
+import { NOTE_HEADER } from '../../../src/net/bus/jetstream/stream-client.ts';
+import { composeWriteId, nodeId } from '../../../src/base/core/ids.ts';
+import { isPredastoreError } from '../../../src/base/core/errors.ts';
 import type { ObjectRecord } from '../../../src/contracts/records.ts';
 import type { CommitOutcome, MetadataPlane, Versioned } from '../../../src/metadata/metadata-store.ts';
 import type { MetadataOptions } from '../../../src/metadata/open-metadata.ts';
 import { METADATA_STREAM, parseSubject } from '../../../src/metadata/subjects.ts';
-import { silentLogger, type Logger } from '../../../src/platform/log.ts';
+import { silentLogger, type Logger } from '../../../src/base/platform/log.ts';
 import {
   checkRegister,
   type RegisterAction,

@@ -1,12 +1,12 @@
 // The checks can fail: a bug of each class is planted in a layer around the real code, and within a few histories it is caught.
 
 import { expect, test } from '@jest/globals';
-import { once } from '../../../src/core/body.ts';
-import { nodeId } from '../../../src/core/ids.ts';
-import { shardKeyText } from '../../../src/core/shard-key.ts';
+import { once } from '../../../src/base/core/body.ts';
+import { nodeId } from '../../../src/base/core/ids.ts';
+import { shardKeyText } from '../../../src/base/core/shard-key.ts';
 import type { MetadataStore } from '../../../src/metadata/metadata-store.ts';
-import type { ShardStore } from '../../../src/segments/shard-store.ts';
-import type { ShardClient, ShardUpload } from '../../../src/shards/shard-client.ts';
+import type { ShardStore } from '../../../src/storage/segments/shard-store.ts';
+import type { ShardClient, ShardUpload } from '../../../src/storage/shards/shard-client.ts';
 import { EARLY_COLLECTION, FROZEN } from './frozen.ts';
 import { firstRing } from './sim-ring.ts';
 import type { SimDisk } from './sim-store.ts';

@@ -1,7 +1,7 @@
 // What the truth needs of every node, and what is there: the part of the judgement that looks at shards.
 
 import type { BlobRecord, ObjectRecord } from '../../../src/contracts/records.ts';
-import { shardKeyText } from '../../../src/core/shard-key.ts';
+import { shardKeyText } from '../../../src/base/core/shard-key.ts';
 import { shardBytes } from '../../../src/objects/layout.ts';
 import type { SimMetadata } from './sim-metadata.ts';
 import type { NodeDisk } from './sim-store.ts';

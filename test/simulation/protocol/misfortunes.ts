@@ -3,8 +3,8 @@
 // Invariant: data is destroyed only as far as M nodes' worth: a shard rots, or a disk is replaced by an empty one, only where every other
 // shard of its blobs is whole and nothing is being written that may still refer to it.
 
-import { nodeId } from '../../../src/core/ids.ts';
-import { METADATA_RETRY_TIMEOUT_MS } from '../../../src/core/limits.ts';
+import { nodeId } from '../../../src/base/core/ids.ts';
+import { METADATA_RETRY_TIMEOUT_MS } from '../../../src/base/core/limits.ts';
 import type { SeededChance } from '../../support/seeded-chance.ts';
 import { LATE_MS, type SimMetadata } from './sim-metadata.ts';
 import { nextRing } from './sim-ring.ts';

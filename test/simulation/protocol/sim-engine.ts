@@ -2,10 +2,10 @@
 //
 // Owns: the disk with what is durable on it (test/simulation/disk.ts), and a list of what callers were told is committed.
 
-import { shardKeyText, type ShardKey } from '../../../src/core/shard-key.ts';
-import type { Notes } from '../../../src/maintenance/maintenance-state.ts';
-import { openSegmentStore } from '../../../src/segments/segment-store.ts';
-import type { AppendRequest, ShardStore, ShardWriter } from '../../../src/segments/shard-store.ts';
+import { shardKeyText, type ShardKey } from '../../../src/base/core/shard-key.ts';
+import type { Notes } from '../../../src/objects/maintenance/maintenance-state.ts';
+import { openSegmentStore } from '../../../src/storage/segments/segment-store.ts';
+import type { AppendRequest, ShardStore, ShardWriter } from '../../../src/storage/segments/shard-store.ts';
 import type { SeededChance } from '../../support/seeded-chance.ts';
 import { Chance } from '../chance.ts';
 import type { SimulatedDisk } from '../disk.ts';

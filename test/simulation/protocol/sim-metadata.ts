@@ -5,10 +5,10 @@
 // of the commit. That the real log achieves this with guards is tested in ../writers.
 
 import type { BlobRecord, BucketRecord, ObjectRecord, RingRecord } from '../../../src/contracts/records.ts';
-import { assert } from '../../../src/core/assert.ts';
-import { PredastoreError } from '../../../src/core/errors.ts';
-import type { WriteId } from '../../../src/core/ids.ts';
-import { METADATA_RETRY_TIMEOUT_MS } from '../../../src/core/limits.ts';
+import { assert } from '../../../src/base/core/assert.ts';
+import { PredastoreError } from '../../../src/base/core/errors.ts';
+import type { WriteId } from '../../../src/base/core/ids.ts';
+import { METADATA_RETRY_TIMEOUT_MS } from '../../../src/base/core/limits.ts';
 import type {
   BlobLedger,
   ReferencedBlob,

@@ -3,8 +3,8 @@
 // Streams keep their own order, as QUIC's do; different streams overtake each other. A cut holds what was sent until it is healed, as
 // retransmission would, for as long as anybody waits. A dead machine is noticed at once or never.
 
-import { silentLogger } from '../../../src/platform/log.ts';
-import { generateNodeKey, type NodeKey } from '../../../src/transport/node-key.ts';
+import { silentLogger } from '../../../src/base/platform/log.ts';
+import { generateNodeKey, type NodeKey } from '../../../src/net/transport/node-key.ts';
 import { createPipeTransport, PipeNetwork } from '../../support/pipe-transport.ts';
 import type {
   PeerAddress,
@@ -13,7 +13,7 @@ import type {
   TransportConnection,
   TransportListener,
   TransportStream,
-} from '../../../src/transport/transport.ts';
+} from '../../../src/net/transport/transport.ts';
 import type { SeededChance } from '../../support/seeded-chance.ts';
 import { never, type Incarnation, type SimTime } from './sim-time.ts';
 

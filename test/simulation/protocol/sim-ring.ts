@@ -1,9 +1,9 @@
 // The ring of the simulated cluster as one node sees it, and how an operator changes it: one node at a time drains, and comes back.
 
 import type { RingMember, RingRecord } from '../../../src/contracts/records.ts';
-import { nodeId, type NodeId } from '../../../src/core/ids.ts';
+import { nodeId, type NodeId } from '../../../src/base/core/ids.ts';
 import type { MoveRing } from '../../../src/objects/repair/shard-moves.ts';
-import { createRing, type Ring } from '../../../src/shards/ring.ts';
+import { createRing, type Ring } from '../../../src/storage/shards/ring.ts';
 import type { SimView } from './sim-metadata.ts';
 
 interface BuiltRing {

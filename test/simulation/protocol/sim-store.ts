@@ -4,10 +4,10 @@
 // Most histories run on it, because it is fast; some run on the real engine (sim-engine.ts).
 
 import { createHash } from 'node:crypto';
-import type { ByteRange } from '../../../src/core/body.ts';
-import { PredastoreError } from '../../../src/core/errors.ts';
-import type { MaintenanceState, Notes } from '../../../src/maintenance/maintenance-state.ts';
-import { shardKeyText, type ShardKey } from '../../../src/core/shard-key.ts';
+import type { ByteRange } from '../../../src/base/core/body.ts';
+import { PredastoreError } from '../../../src/base/core/errors.ts';
+import type { MaintenanceState, Notes } from '../../../src/objects/maintenance/maintenance-state.ts';
+import { shardKeyText, type ShardKey } from '../../../src/base/core/shard-key.ts';
 import type {
   AppendRequest,
   CompactionReport,
@@ -17,7 +17,7 @@ import type {
   ShardVerdict,
   ShardWriter,
   StoreStatus,
-} from '../../../src/segments/shard-store.ts';
+} from '../../../src/storage/segments/shard-store.ts';
 import type { SeededChance } from '../../support/seeded-chance.ts';
 import { never, type Incarnation, type SimTime } from './sim-time.ts';
 

@@ -5,7 +5,7 @@
 //   2. Real time and the real event loop decide nothing.
 
 import { createHash, type Hash } from 'node:crypto';
-import type { Clock, Timer } from '../../../src/platform/clock.ts';
+import type { Clock, Timer } from '../../../src/base/platform/clock.ts';
 
 interface ScheduledEvent {
   readonly atMs: number;

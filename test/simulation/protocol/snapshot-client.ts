@@ -1,6 +1,6 @@
 // Takes, reads and deletes snapshots in the simulation, and compares their bytes with the model.
 
-import { collect } from '../../../src/core/body.ts';
+import { collect } from '../../../src/base/core/body.ts';
 import { BODY_BYTES_LIMIT, md5 } from './bodies.ts';
 
 export class SnapshotClient {

@@ -1,10 +1,10 @@
 // How a simulated cluster is set up, where a canary may plant its bug, and what a history reports.
 
-import type { MaintenancePlan } from '../../../src/maintenance/maintenance.ts';
+import type { MaintenancePlan } from '../../../src/objects/maintenance/maintenance.ts';
 import type { MetadataPlane } from '../../../src/metadata/metadata-store.ts';
 import type { ObjectContext } from '../../../src/objects/object-context.ts';
-import type { ShardStore } from '../../../src/segments/shard-store.ts';
-import type { ShardClient } from '../../../src/shards/shard-client.ts';
+import type { ShardStore } from '../../../src/storage/segments/shard-store.ts';
+import type { ShardClient } from '../../../src/storage/shards/shard-client.ts';
 import type { MisfortuneName } from './misfortunes.ts';
 import type { EngineDisk } from './sim-engine.ts';
 import type { NodeDisk, SimDisk } from './sim-store.ts';

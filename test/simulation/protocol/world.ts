@@ -11,27 +11,27 @@
 
 import { BodyScheduler } from '../../../src/objects/body-scheduler.ts';
 import { CommitQueue } from '../../../src/objects/commit/commit-queue.ts';
-import { bodyOf, collect } from '../../../src/core/body.ts';
-import { nodeId } from '../../../src/core/ids.ts';
+import { bodyOf, collect } from '../../../src/base/core/body.ts';
+import { nodeId } from '../../../src/base/core/ids.ts';
 import type { BucketRecord } from '../../../src/contracts/records.ts';
-import { shardKeyText } from '../../../src/core/shard-key.ts';
-import { Maintenance, type MaintenancePlan } from '../../../src/maintenance/maintenance.ts';
-import type { MaintenanceState } from '../../../src/maintenance/maintenance-state.ts';
-import { Throttle } from '../../../src/platform/throttle.ts';
-import { startReclaimer } from '../../../src/maintenance/reclaimer.ts';
+import { shardKeyText } from '../../../src/base/core/shard-key.ts';
+import { Maintenance, type MaintenancePlan } from '../../../src/objects/maintenance/maintenance.ts';
+import type { MaintenanceState } from '../../../src/objects/maintenance/maintenance-state.ts';
+import { Throttle } from '../../../src/base/platform/throttle.ts';
+import { startReclaimer } from '../../../src/objects/maintenance/reclaimer.ts';
 import type { MetadataPlane } from '../../../src/metadata/metadata-store.ts';
 import { DamageReports } from '../../../src/objects/repair/damage-reports.ts';
 import type { ObjectContext } from '../../../src/objects/object-context.ts';
 import { createObjectStore } from '../../../src/objects/stored-objects.ts';
 import { createMultipartStore } from '../../../src/objects/multipart/stored-uploads.ts';
-import { silentLogger } from '../../../src/platform/log.ts';
-import { noMetrics } from '../../../src/platform/metrics.ts';
-import type { Random } from '../../../src/platform/random.ts';
-import { createShardClient } from '../../../src/shards/client/node-shard-client.ts';
-import { createErasureCode } from '../../../src/shards/erasure/reed-solomon.ts';
-import type { ShardStore } from '../../../src/segments/shard-store.ts';
+import { silentLogger } from '../../../src/base/platform/log.ts';
+import { noMetrics } from '../../../src/base/platform/metrics.ts';
+import type { Random } from '../../../src/base/platform/random.ts';
+import { createShardClient } from '../../../src/storage/shards/client/node-shard-client.ts';
+import { createErasureCode } from '../../../src/storage/shards/erasure/reed-solomon.ts';
+import type { ShardStore } from '../../../src/storage/segments/shard-store.ts';
 import { createShardServer } from '../../../src/storage/shard-server.ts';
-import type { Transport } from '../../../src/transport/transport.ts';
+import type { Transport } from '../../../src/net/transport/transport.ts';
 import {
   checkRegister,
   type RegisterAction,

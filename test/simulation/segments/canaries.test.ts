@@ -30,10 +30,10 @@ async function simulate(canary: Canary | undefined, ...runs: readonly string[][]
     await transpileSources(
       directory,
       [
-        'src/core',
-        'src/native',
-        'src/platform',
-        'src/segments',
+        'src/base/core',
+        'src/base/native',
+        'src/base/platform',
+        'src/storage/segments',
         'test/simulation',
         'test/simulation/segments',
         'test/support/portions.ts',

@@ -5,7 +5,7 @@
 
 export interface Canary {
   readonly bug: string;
-  /** Of src/segments. */
+  /** Of src/storage/segments. */
   readonly file: string;
   readonly find: string;
   readonly replace: string;
@@ -244,7 +244,7 @@ export const CANARIES: readonly Canary[] = [
 
 /** The engine's text with the bug in it. */
 export function planted({ bug, file, find, replace }: Canary, name: string, text: string): string {
-  if (name !== `src/segments/${file}`) return text;
+  if (name !== `src/storage/segments/${file}`) return text;
   const parts = text.split(find);
   if (parts.length !== 2) throw new Error(`${file} has ${parts.length - 1} places for the canary "${bug}"`);
   return parts.join(replace);

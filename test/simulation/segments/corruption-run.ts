@@ -1,8 +1,8 @@
 // A store at rest that rots: bits flip, files are cut, fragments change places, index rows and the state decay. Whatever happened, a
 // read gives the right bytes or a typed error, and what was not touched is served.
 
-import { isPredastoreError } from '../../../src/core/errors.ts';
-import type { ShardStore } from '../../../src/segments/shard-store.ts';
+import { isPredastoreError } from '../../../src/base/core/errors.ts';
+import type { ShardStore } from '../../../src/storage/segments/shard-store.ts';
 import { keyOf, load, recordOf, store } from '../../support/segment-stores.ts';
 import { Chance } from '../chance.ts';
 import type { Content } from '../content.ts';

@@ -2,7 +2,7 @@
 
 import { env } from 'node:process';
 import { expect, test } from '@jest/globals';
-import * as engine from '../../../src/segments/segment-store.ts';
+import * as engine from '../../../src/storage/segments/segment-store.ts';
 import { restingStore, runCorruption } from './corruption-run.ts';
 
 const RUNS = Number(env['SIMULATION_ROT_RUNS'] ?? 600);

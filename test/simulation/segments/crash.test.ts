@@ -5,7 +5,7 @@
 import { env } from 'node:process';
 import { expect, test } from '@jest/globals';
 import fc from 'fast-check';
-import * as engine from '../../../src/segments/segment-store.ts';
+import * as engine from '../../../src/storage/segments/segment-store.ts';
 import { arbitraryScript } from './arbitrary-steps.ts';
 import { runCrashScript, type CrashScript } from './crash-run.ts';
 import { writingDirectly } from './engine.ts';

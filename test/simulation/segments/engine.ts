@@ -1,8 +1,8 @@
 // The engine under test, on a simulated disk. Handed in, so that a canary can put a broken one in its place.
 
-import type { openSegmentStore } from '../../../src/segments/segment-store.ts';
-import type { ShardStore } from '../../../src/segments/shard-store.ts';
-import type { SegmentStoreOptions } from '../../../src/segments/store-options.ts';
+import type { openSegmentStore } from '../../../src/storage/segments/segment-store.ts';
+import type { ShardStore } from '../../../src/storage/segments/shard-store.ts';
+import type { SegmentStoreOptions } from '../../../src/storage/segments/store-options.ts';
 import { Chance } from '../chance.ts';
 import { SimulatedDisk } from '../disk.ts';
 import { DiskPort, SimulatedFiles } from '../files.ts';

@@ -1,8 +1,8 @@
 // One history in which a single call to the disk fails; then everything is looked at, closed, lost its power, and looked at again.
 
-import { isPredastoreError } from '../../../src/core/errors.ts';
-import type { ShardStore } from '../../../src/segments/shard-store.ts';
-import type { SegmentStoreOptions } from '../../../src/segments/store-options.ts';
+import { isPredastoreError } from '../../../src/base/core/errors.ts';
+import type { ShardStore } from '../../../src/storage/segments/shard-store.ts';
+import type { SegmentStoreOptions } from '../../../src/storage/segments/store-options.ts';
 import type { Loss } from '../disk.ts';
 import { DiskPort, type DiskCall, type DiskFault } from '../files.ts';
 import { loseEverything, lossByChance } from '../loss.ts';

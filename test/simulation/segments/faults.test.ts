@@ -1,7 +1,7 @@
 // Every call to the disk fails once, in turn, in every way it can.
 
 import { describe, expect, test } from '@jest/globals';
-import * as engine from '../../../src/segments/segment-store.ts';
+import * as engine from '../../../src/storage/segments/segment-store.ts';
 import { writingDirectly, type Engine } from './engine.ts';
 import { FAULT_KINDS, callsToFail, runFaultScript, type FaultScript } from './fault-run.ts';
 import { FAULT_HISTORY, WIDE_FAULT_HISTORY, WIDE_SEGMENT_BYTES_MAX } from './known-steps.ts';

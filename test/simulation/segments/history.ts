@@ -1,6 +1,6 @@
 // What callers do to a store: steps that overlap in time, against an expectation of what must be there.
 
-import type { ShardReader, ShardStore, ShardWriter } from '../../../src/segments/shard-store.ts';
+import type { ShardReader, ShardStore, ShardWriter } from '../../../src/storage/segments/shard-store.ts';
 import { gather } from '../../support/portions.ts';
 import { bytesOf, hashOf, keyOf, recordOf } from '../../support/segment-stores.ts';
 import type { Expectation, ShardState } from './expectation.ts';

@@ -1,6 +1,6 @@
 // Looks at a store, usually one that was just opened after a power cut, and compares it with what its callers know.
 
-import type { ShardStore } from '../../../src/segments/shard-store.ts';
+import type { ShardStore } from '../../../src/storage/segments/shard-store.ts';
 import {
   bytesOf,
   hashOf,

@@ -6,8 +6,8 @@
 // small. The last line of the output is a SimulationEnd as JSON. Exit status 0 whatever was found.
 
 import fc from 'fast-check';
-import { messageOf } from '../../../src/core/errors.ts';
-import * as engine from '../../../src/segments/segment-store.ts';
+import { messageOf } from '../../../src/base/core/errors.ts';
+import * as engine from '../../../src/storage/segments/segment-store.ts';
 import { arbitraryScript } from './arbitrary-steps.ts';
 import { runCrashScript, type CrashScript } from './crash-run.ts';
 import { FAULT_KINDS, callsToFail, runFaultScript, type FaultScript } from './fault-run.ts';

@@ -1,6 +1,6 @@
 // A network link in simulated time that loses requests and replies.
 
-import { PredastoreError } from '../../../src/core/errors.ts';
+import { PredastoreError } from '../../../src/base/core/errors.ts';
 
 export class Link {
   isUp = true;

@@ -2,7 +2,7 @@
 // latest object of a key (Garage).
 
 import { createHash } from 'node:crypto';
-import { collect } from '../../../src/core/body.ts';
+import { collect } from '../../../src/base/core/body.ts';
 import { operationOf } from './site.ts';
 
 const md5 = (data, encoding) => createHash('md5').update(data, encoding).digest('hex');

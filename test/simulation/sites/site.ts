@@ -1,22 +1,22 @@
 // A site in simulated time: the real service, object store and replication on in-memory metadata and shards.
 
-import { createBucketStore } from '../../../src/buckets/stored-buckets.ts';
+import { createBucketStore } from '../../../src/objects/buckets/stored-buckets.ts';
 import { destinationOf } from '../../../src/contracts/replica.ts';
 import { S3Error } from '../../../src/contracts/s3-errors.ts';
-import { collect } from '../../../src/core/body.ts';
-import { declaredHandler } from '../../../src/gateway/declared-operation.ts';
-import { aclWriter } from '../../../src/gateway/operations/acl.ts';
-import { parseXml } from '../../../src/gateway/xml-parser.ts';
+import { collect } from '../../../src/base/core/body.ts';
+import { declaredHandler } from '../../../src/s3/gateway/declared-operation.ts';
+import { aclWriter } from '../../../src/s3/gateway/operations/acl.ts';
+import { parseXml } from '../../../src/s3/gateway/xml-parser.ts';
 import { versionName } from '../../../src/metadata/subjects.ts';
 import { withRetry } from '../../../src/objects/copy-state.ts';
-import { silentLogger } from '../../../src/platform/log.ts';
-import { Destinations } from '../../../src/replication/destination.ts';
-import { OpenUploads } from '../../../src/replication/open-uploads.ts';
-import { BandwidthLimit } from '../../../src/replication/bandwidth-limit.ts';
-import { SiteReplicator } from '../../../src/replication/site-replicator.ts';
-import { statesOf } from '../../../src/replication/status/version-state.ts';
-import { TransferGate } from '../../../src/replication/transfer-gate.ts';
-import { VersionReader } from '../../../src/replication/version-reader.ts';
+import { silentLogger } from '../../../src/base/platform/log.ts';
+import { Destinations } from '../../../src/features/replication/destination.ts';
+import { OpenUploads } from '../../../src/features/replication/open-uploads.ts';
+import { BandwidthLimit } from '../../../src/features/replication/bandwidth-limit.ts';
+import { SiteReplicator } from '../../../src/features/replication/site-replicator.ts';
+import { statesOf } from '../../../src/features/replication/status/version-state.ts';
+import { TransferGate } from '../../../src/features/replication/transfer-gate.ts';
+import { VersionReader } from '../../../src/features/replication/version-reader.ts';
 import { ObjectBench } from '../../support/object-bench.ts';
 import { ServiceBench } from '../../support/service-bench.ts';
 

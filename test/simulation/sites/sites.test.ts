@@ -4,8 +4,8 @@
 
 import { afterEach, describe, expect, test } from '@jest/globals';
 import { cannedAcl } from '../../../src/auth/acl.ts';
-import { bodyOf } from '../../../src/core/body.ts';
-import { PredastoreError } from '../../../src/core/errors.ts';
+import { bodyOf } from '../../../src/base/core/body.ts';
+import { PredastoreError } from '../../../src/base/core/errors.ts';
 import { versionName } from '../../../src/metadata/subjects.ts';
 import { checkHistory } from './history.ts';
 import { ENABLED, operationOf, ruleTo } from './site.ts';

@@ -7,10 +7,10 @@ const { Cluster } = await import('./cluster.ts');
 const { ConfiguredCredentials } = await import('../../../src/auth/credentials.ts');
 const { AccessKeyChanges } = await import('../../../src/cluster/access-key-changes.ts');
 const { UserKeys } = await import('../../../src/cluster/user-keys.ts');
-const { accessKeyCipher, startIdentities } = await import('../../../src/host/start/start-identities.ts');
-const { silentLogger: log } = await import('../../../src/platform/log.ts');
-const { systemRandom: random } = await import('../../../src/platform/random.ts');
-const { Revocations } = await import('../../../src/roles/revocations.ts');
+const { accessKeyCipher, startIdentities } = await import('../../../src/node/start/start-identities.ts');
+const { silentLogger: log } = await import('../../../src/base/platform/log.ts');
+const { systemRandom: random } = await import('../../../src/base/platform/random.ts');
+const { Revocations } = await import('../../../src/features/roles/revocations.ts');
 const { ServiceBench } = await import('../../support/service-bench.ts');
 
 const clusterKey = Buffer.alloc(32, 1);

@@ -2,7 +2,7 @@
 // Between two such points an operation has no effect that another process could see.
 
 import { AsyncLocalStorage } from 'node:async_hooks';
-import { StreamClient } from '../../../src/bus/jetstream/stream-client.ts';
+import { StreamClient } from '../../../src/net/bus/jetstream/stream-client.ts';
 import { MetadataLog } from '../../../src/metadata/log/metadata-log.ts';
 
 const current = new AsyncLocalStorage<Pause>();

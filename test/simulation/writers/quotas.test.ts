@@ -5,8 +5,8 @@ import '../metadata/real-io.ts';
 
 const { Cluster, SECRET } = await import('./cluster.ts');
 const { s3ErrorOf } = await import('../../../src/contracts/s3-error-of.ts');
-const { bodyOf } = await import('../../../src/core/body.ts');
-const { composeVersionId } = await import('../../../src/core/ids.ts');
+const { bodyOf } = await import('../../../src/base/core/body.ts');
+const { composeVersionId } = await import('../../../src/base/core/ids.ts');
 const { MARKERS_AND_UPLOADS_ALLOWANCE } = await import('../../../src/metadata/quota/quota-gate.ts');
 const { View } = await import('../../../src/metadata/view/view.ts');
 const { SeededChance } = await import('../../support/seeded-chance.ts');

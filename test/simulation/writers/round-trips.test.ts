@@ -5,7 +5,7 @@ import { afterAll, afterEach, beforeAll, beforeEach, expect, jest, test } from '
 import '../metadata/real-io.ts';
 
 const { Cluster } = await import('./cluster.ts');
-const { StreamClient } = await import('../../../src/bus/jetstream/stream-client.ts');
+const { StreamClient } = await import('../../../src/net/bus/jetstream/stream-client.ts');
 const { StreamExtent } = await import('../../../src/metadata/log/stream-extent.ts');
 const { ViewFollower } = await import('../../../src/metadata/log/view-follower.ts');
 const { ServiceBench } = await import('../../support/service-bench.ts');

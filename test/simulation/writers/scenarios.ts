@@ -4,9 +4,9 @@
 // kind of the operation's outcome, which is `failed` if it threw.
 
 import { expect } from '@jest/globals';
-import { bodyOf, collect } from '../../../src/core/body.ts';
-import { composeVersionId, nodeId } from '../../../src/core/ids.ts';
-import { shardKeyText } from '../../../src/core/shard-key.ts';
+import { bodyOf, collect } from '../../../src/base/core/body.ts';
+import { composeVersionId, nodeId } from '../../../src/base/core/ids.ts';
+import { shardKeyText } from '../../../src/base/core/shard-key.ts';
 import { SECRET } from './cluster.ts';
 
 const signal = new AbortController().signal;

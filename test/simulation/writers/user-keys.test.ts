@@ -30,7 +30,7 @@ import {
 } from './key-bench.ts';
 
 const { decodeAccessKey, encodeRecord } = await import('../../../src/metadata/records/record-codec.ts');
-const { isOperator } = await import('../../../src/service/access/operators.ts');
+const { isOperator } = await import('../../../src/s3/service/access/operators.ts');
 
 story(
   'after a rotation the new key has the grants of the first, and the last deletion leaves no record',

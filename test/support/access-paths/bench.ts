@@ -9,7 +9,7 @@ import {
   loginOf,
   requestSubjectOf,
   withAddress,
-} from '../../../src/bus/logins/login-subjects.ts';
+} from '../../../src/net/bus/logins/login-subjects.ts';
 import { operations } from '../../../src/contracts/operations.ts';
 import { TEST_CREDENTIALS, TestCluster } from '../cluster.ts';
 import { overHttp, overNats } from '../tenants/callers.ts';

@@ -3,7 +3,7 @@
 // Every body, tag set and key of a history contains a marker such as `data-4`, `tags-4` or `name-2`. A caller
 // has learned each marker that is in a reply or an error message and was not in its request.
 
-import { accountEventsOf } from '../../../src/bus/logins/login-subjects.ts';
+import { accountEventsOf } from '../../../src/net/bus/logins/login-subjects.ts';
 import { operations } from '../../../src/contracts/operations.ts';
 import { SINK, WEBHOOK_ARN } from './bench.ts';
 import { FOLDERS, OWNER_ACCOUNT } from './histories.ts';

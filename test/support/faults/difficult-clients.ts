@@ -7,9 +7,9 @@ import { AbortingClients } from '../../../scripts/bench/overload/aborting-client
 import { heldByRequests, readMetrics } from '../../../scripts/bench/overload/node-readings.ts';
 import { PacedClient, sendOnce, type Target } from '../../../scripts/bench/overload/paced-client.ts';
 import { Tally } from '../../../scripts/bench/overload/tally.ts';
-import { createClient, storeOver } from '../../../src/client/index.ts';
-import { nodeId } from '../../../src/core/ids.ts';
-import { systemClock } from '../../../src/platform/clock.ts';
+import { createClient, storeOver } from '../../../src/net/client/index.ts';
+import { nodeId } from '../../../src/base/core/ids.ts';
+import { systemClock } from '../../../src/base/platform/clock.ts';
 import { nodeBusOf, TEST_CREDENTIALS, TEST_REGION } from '../cluster.ts';
 import type { SeededChance } from '../seeded-chance.ts';
 import { until } from '../until.ts';

@@ -10,20 +10,20 @@ import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { jetstreamManager } from '@nats-io/jetstream';
-import { ClusterAccess } from '../../../src/cli/commands/cluster-access.ts';
-import { ClusterWatcher, leaderOf } from '../../../src/cli/commands/cluster-state.ts';
-import { loadConfig } from '../../../src/config/load-config.ts';
-import { nodeId } from '../../../src/core/ids.ts';
+import { ClusterAccess } from '../../../src/tools/cli/commands/cluster-access.ts';
+import { ClusterWatcher, leaderOf } from '../../../src/tools/cli/commands/cluster-state.ts';
+import { loadConfig } from '../../../src/contracts/config/load-config.ts';
+import { nodeId } from '../../../src/base/core/ids.ts';
 import {
   LocalCluster,
   NODE_PROCESS_FLAGS,
   type LocalClusterOptions,
-} from '../../../src/cli/local/local-cluster.ts';
-import { dataDirectoryOf } from '../../../src/data-directory/data-directory.ts';
-import { ensureNatsServer } from '../../../src/nats-server/nats-binary.ts';
-import { systemClock } from '../../../src/platform/clock.ts';
-import { silentLogger } from '../../../src/platform/log.ts';
-import { systemRandom } from '../../../src/platform/random.ts';
+} from '../../../src/tools/cli/local/local-cluster.ts';
+import { dataDirectoryOf } from '../../../src/storage/data-directory/data-directory.ts';
+import { ensureNatsServer } from '../../../src/cluster/nats-server/nats-binary.ts';
+import { systemClock } from '../../../src/base/platform/clock.ts';
+import { silentLogger } from '../../../src/base/platform/log.ts';
+import { systemRandom } from '../../../src/base/platform/random.ts';
 import { ENTRY, NO_READ_CACHE, nodeBusOf, TEST_CREDENTIALS, TEST_REGION } from '../cluster.ts';
 import type { SeededChance } from '../seeded-chance.ts';
 import { until } from '../until.ts';

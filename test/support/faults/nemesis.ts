@@ -3,7 +3,7 @@
 // Invariant: a fault leaves nothing behind; after `end` every node runs and every link is whole. What destroys data for good (rot, a lost
 // index) hits one node per run only, because M = 1 promises no more.
 
-import { nodeId } from '../../../src/core/ids.ts';
+import { nodeId } from '../../../src/base/core/ids.ts';
 import { SeededChance } from '../seeded-chance.ts';
 import { startDifficultClients } from './difficult-clients.ts';
 import type { FaultCluster } from './fault-cluster.ts';

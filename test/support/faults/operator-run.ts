@@ -3,7 +3,7 @@
 // The objects of the first buckets are written once, before the stream is truncated and the first backup is made. They are checked
 // after every round, as are those of the round before. At the end the buckets of all rounds are checked again.
 
-import { messageOf } from '../../../src/core/errors.ts';
+import { messageOf } from '../../../src/base/core/errors.ts';
 import type { SeededChance } from '../seeded-chance.ts';
 import { CallLog, pause } from './call-log.ts';
 import { ClientGroup, PATIENCE_MS, type CallCounts, type Load } from './client-group.ts';

@@ -4,7 +4,7 @@
 // then waits for `status --caught-up` again. A step throws when it observes a broken promise itself.
 
 import { rename } from 'node:fs/promises';
-import { nodeId } from '../../../src/core/ids.ts';
+import { nodeId } from '../../../src/base/core/ids.ts';
 import type { SeededChance } from '../seeded-chance.ts';
 import { flipBit, type Area } from './bit-flip.ts';
 import { pause, type CallLog } from './call-log.ts';

@@ -8,10 +8,10 @@ import { existsSync } from 'node:fs';
 import { mkdir, readFile, rename, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
-import { ClusterAccess } from '../../../src/cli/commands/cluster-access.ts';
-import { NodeCalls } from '../../../src/cli/commands/node-calls.ts';
+import { ClusterAccess } from '../../../src/tools/cli/commands/cluster-access.ts';
+import { NodeCalls } from '../../../src/tools/cli/commands/node-calls.ts';
 import type { ReplyOf } from '../../../src/contracts/operations.ts';
-import { nodeId } from '../../../src/core/ids.ts';
+import { nodeId } from '../../../src/base/core/ids.ts';
 import { pause } from './call-log.ts';
 import { STREAM_MESSAGES, type FaultCluster } from './fault-cluster.ts';
 

@@ -3,7 +3,7 @@
 // It is the clock by which stalls are judged: a request may take as long as its gateway is frozen, dead or starved of CPU, and as short a
 // time as promised of what remains. A busy machine slows both alike, so that the bound holds on it too.
 
-import { systemClock } from '../../../src/platform/clock.ts';
+import { systemClock } from '../../../src/base/platform/clock.ts';
 import type { S3Wire } from './s3-wire.ts';
 
 const INTERVAL_MS = 250;

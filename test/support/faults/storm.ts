@@ -1,7 +1,7 @@
 // One run: a cluster, clients, a schedule of faults, and the report of what it cost.
 
 import { cp } from 'node:fs/promises';
-import { nodeId } from '../../../src/core/ids.ts';
+import { nodeId } from '../../../src/base/core/ids.ts';
 import { SeededChance } from '../seeded-chance.ts';
 import type { CallFigure } from './call-log.ts';
 import { leftBehind } from './difficult-clients.ts';

@@ -1,10 +1,10 @@
 // The parser of copies of the metadata, given what was compressed: a mutated gzip would never get to it.
 
 import { gunzipSync } from 'node:zlib';
-import { nodeId, parseWriteId } from '../../../src/core/ids.ts';
-import { readUncompressedBackup, writeBackup } from '../../../src/recovery/backup-format.ts';
+import { nodeId, parseWriteId } from '../../../src/base/core/ids.ts';
+import { readUncompressedBackup, writeBackup } from '../../../src/objects/recovery/backup-format.ts';
 import type { ViewSnapshot } from '../../../src/metadata/view/view.ts';
-import type { OpenFile } from '../../../src/platform/files.ts';
+import type { OpenFile } from '../../../src/base/platform/files.ts';
 import { Wrong, type FuzzTarget } from './target.ts';
 
 const RECORDS = ['$KV.s3.b.bucket', '$KV.s3.o.id.some.key', '$KV.s3.n.1'].map((subject) => ({

@@ -1,24 +1,24 @@
 // Parsers of what lies on the disk of a node.
 
 import { randomBytes } from 'node:crypto';
-import { parseWriteId } from '../../../src/core/ids.ts';
-import { createKeySlot, unwrapWith } from '../../../src/segments/format/data-key.ts';
+import { parseWriteId } from '../../../src/base/core/ids.ts';
+import { createKeySlot, unwrapWith } from '../../../src/storage/segments/format/data-key.ts';
 import {
   FILE_HEADER_BYTES,
   FRAGMENT_BYTES,
   type Format2Extent,
-} from '../../../src/segments/format/extent.ts';
-import { decodeFileHeader, encodeFileHeader } from '../../../src/segments/format/file-header.ts';
-import { FragmentCodec } from '../../../src/segments/format/fragment.ts';
-import { scanSidecar } from '../../../src/segments/format/sidecar.ts';
+} from '../../../src/storage/segments/format/extent.ts';
+import { decodeFileHeader, encodeFileHeader } from '../../../src/storage/segments/format/file-header.ts';
+import { FragmentCodec } from '../../../src/storage/segments/format/fragment.ts';
+import { scanSidecar } from '../../../src/storage/segments/format/sidecar.ts';
 import {
   decodeRow,
   encodeEntry,
   entryBytes,
   type SidecarRow,
-} from '../../../src/segments/format/sidecar-row.ts';
-import { decodeState, encodeState } from '../../../src/segments/format/state-file.ts';
-import type { OpenFile } from '../../../src/platform/files.ts';
+} from '../../../src/storage/segments/format/sidecar-row.ts';
+import { decodeState, encodeState } from '../../../src/storage/segments/format/state-file.ts';
+import type { OpenFile } from '../../../src/base/platform/files.ts';
 import { Wrong, type FuzzTarget } from './target.ts';
 
 const SEGMENT = 3;

@@ -5,7 +5,7 @@ import {
   parseProxyHeader,
   PROXY_PREFIX_BYTES,
   proxyPayloadBytes,
-} from '../../../src/spinifex/vpc-endpoint/proxy-header.ts';
+} from '../../../src/features/spinifex/vpc-endpoint/proxy-header.ts';
 import { policyOf, proxyHeader, tlvsOf } from '../proxy-header.ts';
 import { Wrong, type FuzzTarget } from './target.ts';
 

@@ -1,7 +1,7 @@
 // One valid record of each kind, for targets that start from valid inputs.
 
 import type { BlobRecord } from '../../../src/contracts/records.ts';
-import { nodeId, parseWriteId } from '../../../src/core/ids.ts';
+import { nodeId, parseWriteId } from '../../../src/base/core/ids.ts';
 
 export const blob: BlobRecord = {
   write: parseWriteId('0123456789abcdef0123456789abcdef'),

@@ -3,12 +3,12 @@
 // An input is a sequence of frames: a byte that says which kind, a byte of length, so many bytes of payload.
 
 import { headers, type Msg } from '@nats-io/transport-node';
-import type { BulkLink } from '../../../src/bus/body/bulk-link.ts';
-import { BodyReceiver } from '../../../src/bus/body/body-receiver.ts';
-import { HEADER } from '../../../src/bus/rpc/envelope.ts';
+import type { BulkLink } from '../../../src/net/bus/body/bulk-link.ts';
+import { BodyReceiver } from '../../../src/net/bus/body/body-receiver.ts';
+import { HEADER } from '../../../src/net/bus/rpc/envelope.ts';
 import { S3Error } from '../../../src/contracts/s3-errors.ts';
-import { PredastoreError } from '../../../src/core/errors.ts';
-import { systemClock } from '../../../src/platform/clock.ts';
+import { PredastoreError } from '../../../src/base/core/errors.ts';
+import { systemClock } from '../../../src/base/platform/clock.ts';
 import { Wrong, type FuzzTarget } from './target.ts';
 
 const LENGTH_BYTES = 40;

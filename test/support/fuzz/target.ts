@@ -2,7 +2,7 @@
 //
 // Invariant: an input ends as a typed refusal or as a correct parse, within a bound of time; nothing else is thrown, ever.
 
-import { isPredastoreError } from '../../../src/core/errors.ts';
+import { isPredastoreError } from '../../../src/base/core/errors.ts';
 import { S3Error } from '../../../src/contracts/s3-errors.ts';
 import { PolicyProblem } from '../../../src/auth/policy/document.ts';
 import { SeededChance } from '../seeded-chance.ts';

@@ -4,7 +4,7 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { parseWriteId } from '../../../src/core/ids.ts';
+import { parseWriteId } from '../../../src/base/core/ids.ts';
 import { RecordChanges } from '../../../src/metadata/blobs/record-changes.ts';
 import { ViewBlobs } from '../../../src/metadata/blobs/view-blobs.ts';
 import { queueKey, queueRow } from '../../../src/metadata/blobs/blob-references.ts';
@@ -29,7 +29,7 @@ import {
   viewKey,
 } from '../../../src/metadata/view/view-rows.ts';
 import { openTables, TABLES as ALL_TABLES, type ViewTables } from '../../../src/metadata/view/view-tables.ts';
-import { silentLogger } from '../../../src/platform/log.ts';
+import { silentLogger } from '../../../src/base/platform/log.ts';
 import { isRefusal, type FuzzTarget } from './target.ts';
 import { blob, bucket, member, object, part, ring, upload } from './record-samples.ts';
 

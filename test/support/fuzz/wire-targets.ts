@@ -3,15 +3,15 @@
 import type { Msg } from '@nats-io/transport-node';
 import { operationNames } from '../../../src/contracts/operations.ts';
 import { validateReply, validateRequest, withoutAbsent } from '../../../src/contracts/validators.ts';
-import { NAME, readAnnounced, readClaims, readContext, readError } from '../../../src/bus/rpc/envelope.ts';
-import { decodeRequest, readAccept } from '../../../src/bus/rpc/operation-request.ts';
-import { agreeShape, shapeFor } from '../../../src/bus/body/body-stream.ts';
-import { PredastoreError } from '../../../src/core/errors.ts';
+import { NAME, readAnnounced, readClaims, readContext, readError } from '../../../src/net/bus/rpc/envelope.ts';
+import { decodeRequest, readAccept } from '../../../src/net/bus/rpc/operation-request.ts';
+import { agreeShape, shapeFor } from '../../../src/net/bus/body/body-stream.ts';
+import { PredastoreError } from '../../../src/base/core/errors.ts';
 import { decodeRepair } from '../../../src/metadata/blobs/repair-journal.ts';
 import * as records from '../../../src/metadata/records/record-codec.ts';
 import { decodeEmbeddedRecord } from '../../../src/objects/write/embedded-record.ts';
 import { decodeName, parseSubject } from '../../../src/metadata/subjects.ts';
-import * as wire from '../../../src/shards/wire-format.ts';
+import * as wire from '../../../src/storage/shards/wire-format.ts';
 import {
   abortFrame,
   controlFrame,
@@ -20,8 +20,8 @@ import {
   PREFACE,
   putHeader,
   WINDOW,
-} from '../../../src/transport/framing/frame.ts';
-import { FrameParser } from '../../../src/transport/framing/frame-parser.ts';
+} from '../../../src/net/transport/framing/frame.ts';
+import { FrameParser } from '../../../src/net/transport/framing/frame-parser.ts';
 import type { SeededChance } from '../seeded-chance.ts';
 import { blob, bucket, member, object, part, ring, upload } from './record-samples.ts';
 import { Wrong, type FuzzTarget } from './target.ts';

@@ -7,10 +7,10 @@
 import { readdir, readFile, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { jetstreamManager } from '@nats-io/jetstream';
-import { nodeId } from '../../../src/core/ids.ts';
-import { natsRecordFile } from '../../../src/nats-server/nats-supervisor.ts';
-import { runningProcess } from '../../../src/data-directory/process-record.ts';
-import { systemClock } from '../../../src/platform/clock.ts';
+import { nodeId } from '../../../src/base/core/ids.ts';
+import { natsRecordFile } from '../../../src/cluster/nats-server/nats-supervisor.ts';
+import { runningProcess } from '../../../src/storage/data-directory/process-record.ts';
+import { systemClock } from '../../../src/base/platform/clock.ts';
 import { nodeBusOf } from '../cluster.ts';
 import { LIGHT_LOAD, PATIENCE_MS } from '../faults/client-group.ts';
 import { leftBehind } from '../faults/difficult-clients.ts';

@@ -11,11 +11,11 @@ import { text } from 'node:stream/consumers';
 import * as sdk from '@aws-sdk/client-s3';
 import { headers as natsHeaders } from '@nats-io/transport-node';
 import { signHeaders } from '../../../src/auth/signer.ts';
-import { messageSigner } from '../../../src/client/request-signer.ts';
+import { messageSigner } from '../../../src/net/client/request-signer.ts';
 import { operations } from '../../../src/contracts/operations.ts';
-import { readElement } from '../../../src/gateway/document-codec.ts';
-import { parseXml } from '../../../src/gateway/xml-parser.ts';
-import { systemClock } from '../../../src/platform/clock.ts';
+import { readElement } from '../../../src/s3/gateway/document-codec.ts';
+import { parseXml } from '../../../src/s3/gateway/xml-parser.ts';
+import { systemClock } from '../../../src/base/platform/clock.ts';
 import { TEST_REGION } from '../cluster.ts';
 
 const NATS_TIMEOUT_MS = 30_000;

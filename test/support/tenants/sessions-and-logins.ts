@@ -1,7 +1,7 @@
 // The ways in which a tenant calls without signing with its key: a role session over HTTP, and NATS
 // connections that have logged in with the key or with that session. They have the signature of callers.ts.
 
-import { inboxPrefixOf, loginOf, requestSubjectOf } from '../../../src/bus/logins/login-subjects.ts';
+import { inboxPrefixOf, loginOf, requestSubjectOf } from '../../../src/net/bus/logins/login-subjects.ts';
 import { operations } from '../../../src/contracts/operations.ts';
 import { overHttp, overNats } from './callers.ts';
 

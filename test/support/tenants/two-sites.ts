@@ -3,9 +3,9 @@
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { connect, nkeyAuthenticator } from '@nats-io/transport-node';
-import { deriveNkey } from '../../../src/bus/nkey.ts';
-import { INBOX_PREFIX } from '../../../src/nats-server/nats-permissions.ts';
-import { loadMasterKey } from '../../../src/platform/master-key.ts';
+import { deriveNkey } from '../../../src/net/bus/nkey.ts';
+import { INBOX_PREFIX } from '../../../src/cluster/nats-server/nats-permissions.ts';
+import { loadMasterKey } from '../../../src/base/platform/master-key.ts';
 import { TEST_CREDENTIALS, TEST_KEYS, TestCluster } from '../cluster.ts';
 import { caFileOf } from './callers.ts';
 

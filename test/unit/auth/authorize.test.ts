@@ -4,7 +4,7 @@ import { compileBucketAccess, type BucketAccessSettings } from '../../../src/aut
 import { policyOfGrants } from '../../../src/auth/configured-policy.ts';
 import { parseIdentityPolicy } from '../../../src/auth/policy/document.ts';
 import { accountCaller, ANONYMOUS, type Caller } from '../../../src/auth/policy/principal.ts';
-import { matchesWildcard } from '../../../src/core/wildcard.ts';
+import { matchesWildcard } from '../../../src/base/core/wildcard.ts';
 
 const OWNER = '111111111111';
 const OTHER = '222222222222';

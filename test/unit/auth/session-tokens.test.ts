@@ -3,8 +3,8 @@
 import { readFileSync } from 'node:fs';
 import { expect, test } from '@jest/globals';
 import { SessionTokens } from '../../../src/auth/sessions/session-tokens.ts';
-import { deriveSecret } from '../../../src/platform/master-key.ts';
-import { systemRandom } from '../../../src/platform/random.ts';
+import { deriveSecret } from '../../../src/base/platform/master-key.ts';
+import { systemRandom } from '../../../src/base/platform/random.ts';
 
 const golden = JSON.parse(readFileSync('test/golden/sessions/tokens-v1.json', 'utf8'));
 const KEY = deriveSecret(Buffer.from(golden.clusterKey, 'hex'), 'session tokens v1');

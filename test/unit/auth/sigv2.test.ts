@@ -6,7 +6,7 @@ import { ConfiguredCredentials } from '../../../src/auth/credentials.ts';
 import type { SignatureV2Use } from '../../../src/auth/sigv2.ts';
 import { SignatureVerifier, type Authentication } from '../../../src/auth/sigv4.ts';
 import { isS3Error } from '../../../src/contracts/s3-errors.ts';
-import { systemClock } from '../../../src/platform/clock.ts';
+import { systemClock } from '../../../src/base/platform/clock.ts';
 
 /** The keys of AWS's manual, which everybody knows. */
 const KEY = 'AKIAIOSFODNN7EXAMPLE';

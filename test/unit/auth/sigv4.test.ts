@@ -4,8 +4,8 @@ import { describe, expect, test } from '@jest/globals';
 import { ConfiguredCredentials } from '../../../src/auth/credentials.ts';
 import { SignatureVerifier } from '../../../src/auth/sigv4.ts';
 import { isS3Error, type S3Error } from '../../../src/contracts/s3-errors.ts';
-import { errorCodeOf } from '../../../src/core/errors.ts';
-import { systemClock } from '../../../src/platform/clock.ts';
+import { errorCodeOf } from '../../../src/base/core/errors.ts';
+import { systemClock } from '../../../src/base/platform/clock.ts';
 import {
   ACCESS_KEY,
   ACCOUNT,

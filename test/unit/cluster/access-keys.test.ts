@@ -4,9 +4,9 @@ import { beforeEach, expect, test } from '@jest/globals';
 import { AccessKeys } from '../../../src/auth/access-keys.ts';
 import { AccessKeyChanges } from '../../../src/cluster/access-key-changes.ts';
 import { recordsOfView } from '../../../src/cluster/access-key-records.ts';
-import { accessKeyCipher } from '../../../src/host/start/start-identities.ts';
-import { silentLogger } from '../../../src/platform/log.ts';
-import { systemRandom } from '../../../src/platform/random.ts';
+import { accessKeyCipher } from '../../../src/node/start/start-identities.ts';
+import { silentLogger } from '../../../src/base/platform/log.ts';
+import { systemRandom } from '../../../src/base/platform/random.ts';
 import { HandClock } from '../../support/hand-clock.ts';
 
 const ACCOUNT = '111122223333';

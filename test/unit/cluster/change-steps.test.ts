@@ -2,8 +2,8 @@
 
 import { expect, test } from '@jest/globals';
 import { advanceChange, type StepParts } from '../../../src/cluster/members/change-steps.ts';
-import { OWN_STREAMS } from '../../../src/nats-server/nats-permissions.ts';
-import { silentLogger } from '../../../src/platform/log.ts';
+import { OWN_STREAMS } from '../../../src/cluster/nats-server/nats-permissions.ts';
+import { silentLogger } from '../../../src/base/platform/log.ts';
 
 const since = '2026-01-01T00:00:00.000Z';
 const nameOf = (id: number): string => `predastore-${id}`;

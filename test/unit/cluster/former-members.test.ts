@@ -1,11 +1,11 @@
 // Nodes that come back with an outdated idea of the metadata members do not change the cluster.
 
 import { expect, test } from '@jest/globals';
-import type { ServerStanding } from '../../../src/bus/jetstream/server-admin.ts';
+import type { ServerStanding } from '../../../src/net/bus/jetstream/server-admin.ts';
 import { replaces } from '../../../src/cluster/layout/cluster-layout.ts';
 import { removeReturnedServer } from '../../../src/cluster/members/returned-servers.ts';
 import type { ClusterRecord } from '../../../src/contracts/cluster-record.ts';
-import { silentLogger } from '../../../src/platform/log.ts';
+import { silentLogger } from '../../../src/base/platform/log.ts';
 
 const nats = { port: 4222, clusterPort: 6222 };
 /** Node 2 has left and was added again, node 3 is no member any more, and node 5 was removed. */

@@ -5,8 +5,8 @@ import { RemoteAccessKeys } from '../../../src/cluster/access-key-records.ts';
 import { GatewayRegistry } from '../../../src/cluster/gateways/gateway-registry.ts';
 import { ACCESS_KEY_PREFIX } from '../../../src/cluster/key-lineage.ts';
 import { overlay } from '../../../src/cluster/layout/machines.ts';
-import { PredastoreError } from '../../../src/core/errors.ts';
-import { silentLogger } from '../../../src/platform/log.ts';
+import { PredastoreError } from '../../../src/base/core/errors.ts';
+import { silentLogger } from '../../../src/base/platform/log.ts';
 import { HandClock } from '../../support/hand-clock.ts';
 
 describe('the registry', () => {

@@ -9,7 +9,7 @@ import { ringOfConfig } from '../../../src/cluster/cluster-ring.ts';
 import { readLayoutCopy, writeLayoutCopy } from '../../../src/cluster/layout/layout-copy.ts';
 import { overlay } from '../../../src/cluster/layout/machines.ts';
 import { byCapacity, reweighed, withGrowth } from '../../../src/cluster/layout/weights.ts';
-import { natsUrls } from '../../../src/config/config.ts';
+import { natsUrls } from '../../../src/contracts/config/config.ts';
 import { decodeCluster } from '../../../src/metadata/records/record-codec.ts';
 import { fileOf } from '../../support/layout-nodes.ts';
 

@@ -1,8 +1,8 @@
 import { expect, test } from '@jest/globals';
-import { storageNodes, type Config } from '../../../src/config/config.ts';
-import { parseConfig } from '../../../src/config/load-config.ts';
+import { storageNodes, type Config } from '../../../src/contracts/config/config.ts';
+import { parseConfig } from '../../../src/contracts/config/load-config.ts';
 import type { NodeRecord } from '../../../src/contracts/records.ts';
-import { nodeId } from '../../../src/core/ids.ts';
+import { nodeId } from '../../../src/base/core/ids.ts';
 import { ClusterMembership, requirePinnedKey } from '../../../src/cluster/membership.ts';
 import type { MemberTable } from '../../../src/metadata/metadata-store.ts';
 

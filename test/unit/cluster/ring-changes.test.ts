@@ -2,7 +2,7 @@
 
 import { beforeEach, expect, test } from '@jest/globals';
 import { RingChanges } from '../../../src/cluster/ring-changes.ts';
-import { silentLogger } from '../../../src/platform/log.ts';
+import { silentLogger } from '../../../src/base/platform/log.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 import { someBlob } from '../../support/metadata-planes.ts';
 

@@ -3,8 +3,8 @@ import { validateRequest, withoutAbsent } from '../../../src/contracts/validator
 import { s3ErrorOf } from '../../../src/contracts/s3-error-of.ts';
 import { isS3ErrorCode, S3Error } from '../../../src/contracts/s3-errors.ts';
 import { isOperationName, operations, subjectAtNode } from '../../../src/contracts/operations.ts';
-import { ERROR_CATALOGUE, PredastoreError, type ErrorCode } from '../../../src/core/errors.ts';
-import { nodeId } from '../../../src/core/ids.ts';
+import { ERROR_CATALOGUE, PredastoreError, type ErrorCode } from '../../../src/base/core/errors.ts';
+import { nodeId } from '../../../src/base/core/ids.ts';
 
 describe('requests', () => {
   test('of a Go SDK struct, with null in every other field, are understood', () => {

@@ -4,13 +4,13 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
-import { composeVersionId, composeWriteId } from '../../../src/core/ids.ts';
+import { composeVersionId, composeWriteId } from '../../../src/base/core/ids.ts';
 import { encodeObject, encodeRecord } from '../../../src/metadata/records/record-codec.ts';
 import { objectSubject, uploadSubject, versionSubject } from '../../../src/metadata/subjects.ts';
 import { keyUse } from '../../../src/metadata/view/key-use.ts';
 import { View } from '../../../src/metadata/view/view.ts';
-import { systemClock } from '../../../src/platform/clock.ts';
-import { silentLogger } from '../../../src/platform/log.ts';
+import { systemClock } from '../../../src/base/platform/clock.ts';
+import { silentLogger } from '../../../src/base/platform/log.ts';
 
 let directory;
 let view;

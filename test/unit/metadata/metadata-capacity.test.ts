@@ -8,7 +8,7 @@ import {
   type CapacityReading,
   type CapacityUse,
 } from '../../../src/metadata/space/metadata-capacity.ts';
-import { noMetrics } from '../../../src/platform/metrics.ts';
+import { noMetrics } from '../../../src/base/platform/metrics.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 
 const GIB = 1024 ** 3;

@@ -1,10 +1,10 @@
 import { describe, expect, test } from '@jest/globals';
-import { StreamClient } from '../../../src/bus/jetstream/stream-client.ts';
-import { METADATA_HISTORY, METADATA_RETRY_TIMEOUT_MS } from '../../../src/core/limits.ts';
+import { StreamClient } from '../../../src/net/bus/jetstream/stream-client.ts';
+import { METADATA_HISTORY, METADATA_RETRY_TIMEOUT_MS } from '../../../src/base/core/limits.ts';
 import { MetadataLog } from '../../../src/metadata/log/metadata-log.ts';
-import { silentLogger } from '../../../src/platform/log.ts';
-import { noMetrics } from '../../../src/platform/metrics.ts';
-import { systemRandom } from '../../../src/platform/random.ts';
+import { silentLogger } from '../../../src/base/platform/log.ts';
+import { noMetrics } from '../../../src/base/platform/metrics.ts';
+import { systemRandom } from '../../../src/base/platform/random.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 import { ModelFeed } from '../../support/model-feed.ts';
 

@@ -2,8 +2,8 @@
 
 import { expect, test } from '@jest/globals';
 import { ReclaimClock } from '../../../src/metadata/blobs/reclaim-queue.ts';
-import { systemClock, type Clock } from '../../../src/platform/clock.ts';
-import { silentLogger } from '../../../src/platform/log.ts';
+import { systemClock, type Clock } from '../../../src/base/platform/clock.ts';
+import { silentLogger } from '../../../src/base/platform/log.ts';
 
 const GRACE_MS = 60_000;
 

@@ -1,6 +1,6 @@
 import { describe, expect, test } from '@jest/globals';
 
-import { nodeId } from '../../../src/core/ids.ts';
+import { nodeId } from '../../../src/base/core/ids.ts';
 import {
   decodeBucket,
   decodeNode,

@@ -1,7 +1,7 @@
 // Whose answers a starting node needs before it trusts the metadata stream.
 
 import { expect, test } from '@jest/globals';
-import { nodeId } from '../../../src/core/ids.ts';
+import { nodeId } from '../../../src/base/core/ids.ts';
 import { awaitedPeers, isSufficient } from '../../../src/metadata/recovery/rollback-rules.ts';
 
 const ANSWERS = {

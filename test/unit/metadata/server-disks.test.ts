@@ -1,7 +1,7 @@
 // Disks under the NATS servers of three nodes: one may be full.
 
 import { expect, test } from '@jest/globals';
-import { nodeId } from '../../../src/core/ids.ts';
+import { nodeId } from '../../../src/base/core/ids.ts';
 import { ServerDisks } from '../../../src/metadata/space/server-disks.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 

@@ -6,8 +6,8 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
 import { snapshotBucketName, snapshotNumberIn } from '../../../src/contracts/snapshots.ts';
-import { bucketNameProblem } from '../../../src/core/bucket-name.ts';
-import { METADATA_RECORD_BYTES_MAX } from '../../../src/core/limits.ts';
+import { bucketNameProblem } from '../../../src/base/core/bucket-name.ts';
+import { METADATA_RECORD_BYTES_MAX } from '../../../src/base/core/limits.ts';
 import { scanRecords } from '../../../src/metadata/blobs/record-scan.ts';
 import { encodeObject } from '../../../src/metadata/records/record-codec.ts';
 import { SnapshotCatalog } from '../../../src/metadata/snapshots/snapshot-catalog.ts';
@@ -19,8 +19,8 @@ import { objectSubject, retainedSubject, snapshotSubject } from '../../../src/me
 import { keyUse } from '../../../src/metadata/view/key-use.ts';
 import { stored, viewKey } from '../../../src/metadata/view/view-rows.ts';
 import { View } from '../../../src/metadata/view/view.ts';
-import { systemClock } from '../../../src/platform/clock.ts';
-import { silentLogger } from '../../../src/platform/log.ts';
+import { systemClock } from '../../../src/base/platform/clock.ts';
+import { silentLogger } from '../../../src/base/platform/log.ts';
 import { someObject } from '../../support/metadata-planes.ts';
 
 const sampleOf = (version) =>

@@ -1,12 +1,12 @@
 // What leaves the stream, and what never does.
 
 import { expect, test } from '@jest/globals';
-import { nodeId } from '../../../src/core/ids.ts';
-import { publishedSequence as positionIn } from '../../../src/events/leader-lease.ts';
+import { nodeId } from '../../../src/base/core/ids.ts';
+import { publishedSequence as positionIn } from '../../../src/features/events/leader-lease.ts';
 import { StreamTruncation } from '../../../src/metadata/space/stream-truncation.ts';
 import { SUCCESSION_SUBJECT } from '../../../src/metadata/subjects.ts';
-import { silentLogger } from '../../../src/platform/log.ts';
-import { noMetrics } from '../../../src/platform/metrics.ts';
+import { silentLogger } from '../../../src/base/platform/log.ts';
+import { noMetrics } from '../../../src/base/platform/metrics.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 
 const KEEP = 4;

@@ -1,9 +1,9 @@
 // What the feed remembers of objects that were read.
 
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
-import { RECENT_OBJECT_RECORDS_BYTES_MAX } from '../../../src/core/limits.ts';
+import { RECENT_OBJECT_RECORDS_BYTES_MAX } from '../../../src/base/core/limits.ts';
 import { objectSubject } from '../../../src/metadata/subjects.ts';
-import { systemClock } from '../../../src/platform/clock.ts';
+import { systemClock } from '../../../src/base/platform/clock.ts';
 import { ModelFeed } from '../../support/model-feed.ts';
 
 let model;

@@ -9,8 +9,8 @@ import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
 import * as subjects from '../../../src/metadata/subjects.ts';
 import { packRecord } from '../../../src/metadata/view/packed-record.ts';
 import { View } from '../../../src/metadata/view/view.ts';
-import { systemClock } from '../../../src/platform/clock.ts';
-import { silentLogger } from '../../../src/platform/log.ts';
+import { systemClock } from '../../../src/base/platform/clock.ts';
+import { silentLogger } from '../../../src/base/platform/log.ts';
 import { downgradeView } from '../../support/legacy-view.ts';
 
 const sampleOf = (version) =>

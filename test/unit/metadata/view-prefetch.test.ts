@@ -6,9 +6,9 @@ import { encodeObject } from '../../../src/metadata/records/record-codec.ts';
 import { objectSubject } from '../../../src/metadata/subjects.ts';
 import { prefetchFor } from '../../../src/metadata/view/view-apply.ts';
 import { View } from '../../../src/metadata/view/view.ts';
-import { systemClock } from '../../../src/platform/clock.ts';
-import { silentLogger } from '../../../src/platform/log.ts';
-import { majorPageFaults } from '../../../src/platform/process-usage.ts';
+import { systemClock } from '../../../src/base/platform/clock.ts';
+import { silentLogger } from '../../../src/base/platform/log.ts';
+import { majorPageFaults } from '../../../src/base/platform/process-usage.ts';
 import { someBlob, someObject } from '../../support/metadata-planes.ts';
 import { inTemporaryDirectory } from '../../support/segment-stores.ts';
 

@@ -5,9 +5,9 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import { expect, test } from '@jest/globals';
-import { VIEW_CHUNK_BYTES } from '../../../src/core/limits.ts';
+import { VIEW_CHUNK_BYTES } from '../../../src/base/core/limits.ts';
 import { fetchOnce } from '../../../src/metadata/recovery/view-transfer.ts';
-import { silentLogger } from '../../../src/platform/log.ts';
+import { silentLogger } from '../../../src/base/platform/log.ts';
 import { inTemporaryDirectory } from '../../support/segment-stores.ts';
 
 const VIEW = randomBytes(10 * VIEW_CHUNK_BYTES + 5);

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { warmView } from '../../../src/metadata/view/view-maintenance.ts';
-import { silentLogger } from '../../../src/platform/log.ts';
+import { silentLogger } from '../../../src/base/platform/log.ts';
 
 const BYTES = 2_500_000;
 let folder;

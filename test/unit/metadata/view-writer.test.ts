@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
 import type { View } from '../../../src/metadata/view/view.ts';
 import { ViewWriter } from '../../../src/metadata/view/view-writer.ts';
-import { silentLogger } from '../../../src/platform/log.ts';
+import { silentLogger } from '../../../src/base/platform/log.ts';
 import { ManualClock } from '../../support/manual-clock.ts';
 
 test('a message that comes while a write is ending is written, too', async () => {

@@ -2,15 +2,15 @@
 
 import { randomBytes } from 'node:crypto';
 import { expect, test } from '@jest/globals';
-import { bodyOf } from '../../../src/core/body.ts';
+import { bodyOf } from '../../../src/base/core/body.ts';
 import { BodyScheduler } from '../../../src/objects/body-scheduler.ts';
 import { openBlob } from '../../../src/objects/read/read-blob.ts';
 import { writeBlob } from '../../../src/objects/write/write-blob.ts';
-import { nextTurn, systemClock } from '../../../src/platform/clock.ts';
-import { silentLogger } from '../../../src/platform/log.ts';
-import { systemRandom } from '../../../src/platform/random.ts';
-import { createErasureCode } from '../../../src/shards/erasure/reed-solomon.ts';
-import { createRing } from '../../../src/shards/ring.ts';
+import { nextTurn, systemClock } from '../../../src/base/platform/clock.ts';
+import { silentLogger } from '../../../src/base/platform/log.ts';
+import { systemRandom } from '../../../src/base/platform/random.ts';
+import { createErasureCode } from '../../../src/storage/shards/erasure/reed-solomon.ts';
+import { createRing } from '../../../src/storage/shards/ring.ts';
 import { MemoryShards } from '../../support/memory-shards.ts';
 
 const KIB = 1024;

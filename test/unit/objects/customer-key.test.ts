@@ -1,7 +1,7 @@
 import { createDecipheriv, hkdfSync, randomBytes } from 'node:crypto';
 import { expect, test } from '@jest/globals';
 import { newKeyRecord, replacedKeyRecord, unlock, unlockObject } from '../../../src/objects/customer-key.ts';
-import { systemRandom } from '../../../src/platform/random.ts';
+import { systemRandom } from '../../../src/base/platform/random.ts';
 
 test('keys are derived by HKDF, so that what lies on disks stays readable', () => {
   const key = { bytes: randomBytes(32) };

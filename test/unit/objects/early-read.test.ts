@@ -2,8 +2,8 @@
 
 import { randomBytes } from 'node:crypto';
 import { describe, expect, test } from '@jest/globals';
-import { bodyOf } from '../../../src/core/body.ts';
-import { EARLY_READS_MAX } from '../../../src/core/limits.ts';
+import { bodyOf } from '../../../src/base/core/body.ts';
+import { EARLY_READS_MAX } from '../../../src/base/core/limits.ts';
 import { eventually } from '../../support/bus-fixture.ts';
 import { ObjectBench } from '../../support/object-bench.ts';
 

@@ -1,8 +1,8 @@
 // A node that does not answer costs a read its hedge delay, not a timeout, and soon nothing at all; slow is not dead.
 
 import { beforeEach, describe, expect, test } from '@jest/globals';
-import { nodeId, type NodeId } from '../../../src/core/ids.ts';
-import { PeerLatency } from '../../../src/shards/client/peer-latency.ts';
+import { nodeId, type NodeId } from '../../../src/base/core/ids.ts';
+import { PeerLatency } from '../../../src/storage/shards/client/peer-latency.ts';
 import { ObjectBench } from '../../support/object-bench.ts';
 import { verifiableBytes } from '../../support/verifiable-bytes.ts';
 

@@ -2,8 +2,8 @@
 
 import { createHash, randomBytes } from 'node:crypto';
 import { describe, expect, test } from '@jest/globals';
-import { bodyOf, type DigestAlgorithm } from '../../../src/core/body.ts';
-import { composeVersionId } from '../../../src/core/ids.ts';
+import { bodyOf, type DigestAlgorithm } from '../../../src/base/core/body.ts';
+import { composeVersionId } from '../../../src/base/core/ids.ts';
 import type { PartRecord } from '../../../src/contracts/records.ts';
 import type {
   CompletedPart,
@@ -12,7 +12,7 @@ import type {
   UploadPartRequest,
   UploadLocator,
 } from '../../../src/objects/multipart/multipart-store.ts';
-import { createDigest } from '../../../src/platform/digests.ts';
+import { createDigest } from '../../../src/base/platform/digests.ts';
 import { someBlob } from '../../support/metadata-planes.ts';
 import { ObjectBench } from '../../support/object-bench.ts';
 

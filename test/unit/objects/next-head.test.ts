@@ -1,9 +1,9 @@
 import { expect, test } from '@jest/globals';
 import type { ObjectRecord } from '../../../src/contracts/records.ts';
-import { composeVersionId, isLaterVersion } from '../../../src/core/ids.ts';
+import { composeVersionId, isLaterVersion } from '../../../src/base/core/ids.ts';
 import { nextVersion } from '../../../src/objects/commit/next-version.ts';
 import type { ObjectContext } from '../../../src/objects/object-context.ts';
-import { systemRandom } from '../../../src/platform/random.ts';
+import { systemRandom } from '../../../src/base/platform/random.ts';
 import { someBucket } from '../../support/metadata-planes.ts';
 
 const iso = (ms: number): string => new Date(ms).toISOString();

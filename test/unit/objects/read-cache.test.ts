@@ -3,15 +3,15 @@
 
 import { randomBytes } from 'node:crypto';
 import { describe, expect, test } from '@jest/globals';
-import { Admission } from '../../../src/admission/admission.ts';
-import { readCacheBytesFor } from '../../../src/admission/memory-budget.ts';
-import { MemoryRelease } from '../../../src/admission/memory-release.ts';
-import { bodyOf, collect } from '../../../src/core/body.ts';
+import { Admission } from '../../../src/net/admission/admission.ts';
+import { readCacheBytesFor } from '../../../src/net/admission/memory-budget.ts';
+import { MemoryRelease } from '../../../src/net/admission/memory-release.ts';
+import { bodyOf, collect } from '../../../src/base/core/body.ts';
 import { CachedReads } from '../../../src/objects/read/cache/cached-reads.ts';
 import { FragmentCache } from '../../../src/objects/read/cache/fragment-cache.ts';
-import { systemClock } from '../../../src/platform/clock.ts';
-import { silentLogger } from '../../../src/platform/log.ts';
-import { noMetrics } from '../../../src/platform/metrics.ts';
+import { systemClock } from '../../../src/base/platform/clock.ts';
+import { silentLogger } from '../../../src/base/platform/log.ts';
+import { noMetrics } from '../../../src/base/platform/metrics.ts';
 import { ObjectBench } from '../../support/object-bench.ts';
 
 const KIB = 1024;

@@ -2,7 +2,7 @@
 
 import { describe, expect, test } from '@jest/globals';
 import type { BlobRecord } from '../../../src/contracts/records.ts';
-import { nodeId, type NodeId } from '../../../src/core/ids.ts';
+import { nodeId, type NodeId } from '../../../src/base/core/ids.ts';
 import { planRead, type ShardAvailability } from '../../../src/objects/read/read-plan.ts';
 
 const SELF = nodeId(1);

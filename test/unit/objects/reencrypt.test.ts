@@ -2,7 +2,7 @@
 
 import { randomBytes } from 'node:crypto';
 import { beforeEach, expect, test } from '@jest/globals';
-import { bodyOf, collect } from '../../../src/core/body.ts';
+import { bodyOf, collect } from '../../../src/base/core/body.ts';
 import { createMultipartStore } from '../../../src/objects/multipart/stored-uploads.ts';
 import { createObjectStore } from '../../../src/objects/stored-objects.ts';
 import { ObjectBench } from '../../support/object-bench.ts';

@@ -1,7 +1,7 @@
 // What changes between the judgement of a deletion or write and its commit is judged anew.
 
 import { expect, test } from '@jest/globals';
-import { bodyOf } from '../../../src/core/body.ts';
+import { bodyOf } from '../../../src/base/core/body.ts';
 import { ObjectBench } from '../../support/object-bench.ts';
 import type { Step } from '../../support/memory-metadata.ts';
 

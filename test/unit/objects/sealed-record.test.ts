@@ -3,8 +3,8 @@
 import { expect, test } from '@jest/globals';
 import fc from 'fast-check';
 import type { BucketRecord, ObjectRecord, UploadRecord } from '../../../src/contracts/records.ts';
-import { nodeId, parseWriteId } from '../../../src/core/ids.ts';
-import { SHARD_RECORD_BYTES_MAX } from '../../../src/core/limits.ts';
+import { nodeId, parseWriteId } from '../../../src/base/core/ids.ts';
+import { SHARD_RECORD_BYTES_MAX } from '../../../src/base/core/limits.ts';
 import {
   decodeEmbeddedRecord,
   encodeEmbeddedRecord,

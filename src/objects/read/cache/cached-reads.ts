@@ -8,13 +8,13 @@
 //   C2. A client never waits for read-ahead and never sees its failure.
 
 import type { BlobRecord } from '../../../contracts/records.ts';
-import { assert } from '../../../core/assert.ts';
-import type { ByteRange } from '../../../core/body.ts';
-import { bodyBuffers } from '../../../core/buffer-pool.ts';
-import { FRAGMENT_BODY_BYTES } from '../../../core/limits.ts';
-import { nextTurn } from '../../../platform/clock.ts';
-import type { CounterMetric, Metrics } from '../../../platform/metrics.ts';
-import { messageOf } from '../../../core/errors.ts';
+import { assert } from '../../../base/core/assert.ts';
+import type { ByteRange } from '../../../base/core/body.ts';
+import { bodyBuffers } from '../../../base/core/buffer-pool.ts';
+import { FRAGMENT_BODY_BYTES } from '../../../base/core/limits.ts';
+import { nextTurn } from '../../../base/platform/clock.ts';
+import type { CounterMetric, Metrics } from '../../../base/platform/metrics.ts';
+import { messageOf } from '../../../base/core/errors.ts';
 import type { BlobContext } from '../../object-context.ts';
 import { openBlob, type FindSuccessor, type OpenOutcome } from '../read-blob.ts';
 import { fragmentsOf, type FragmentCache, type Span } from './fragment-cache.ts';

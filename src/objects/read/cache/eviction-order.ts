@@ -5,7 +5,7 @@
 //   V2. An entry begins on probation and is protected once it is read again. While a quarter of an account's
 //       entries are on probation only those are evicted, so a scan leaves its working set in place.
 
-import { present } from '../../../core/assert.ts';
+import { present } from '../../../base/core/assert.ts';
 
 const PROBATION_SHARE = 1 / 4;
 

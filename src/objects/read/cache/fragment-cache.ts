@@ -9,12 +9,12 @@
 //   F2. Every copy that leaves is checked against the checksum taken when the fragment came in (I8).
 
 import { crc32 } from 'node:zlib';
-import { present } from '../../../core/assert.ts';
-import type { ByteRange } from '../../../core/body.ts';
-import type { WriteId } from '../../../core/ids.ts';
-import { FRAGMENT_BODY_BYTES } from '../../../core/limits.ts';
-import type { Logger } from '../../../platform/log.ts';
-import type { CounterMetric, GaugeMetric, Metrics } from '../../../platform/metrics.ts';
+import { present } from '../../../base/core/assert.ts';
+import type { ByteRange } from '../../../base/core/body.ts';
+import type { WriteId } from '../../../base/core/ids.ts';
+import { FRAGMENT_BODY_BYTES } from '../../../base/core/limits.ts';
+import type { Logger } from '../../../base/platform/log.ts';
+import type { CounterMetric, GaugeMetric, Metrics } from '../../../base/platform/metrics.ts';
 import { EvictionOrder, type Place } from './eviction-order.ts';
 
 const SLAB_BYTES = 1024 * 1024;

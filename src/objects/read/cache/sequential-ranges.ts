@@ -4,8 +4,8 @@
 // node fetch much.
 
 import type { BlobRecord } from '../../../contracts/records.ts';
-import type { ByteRange } from '../../../core/body.ts';
-import type { WriteId } from '../../../core/ids.ts';
+import type { ByteRange } from '../../../base/core/body.ts';
+import type { WriteId } from '../../../base/core/ids.ts';
 import { fragmentsOf } from './fragment-cache.ts';
 
 const BLOBS_MAX = 1024;

@@ -1,0 +1,467 @@
+// Size limits, concurrency limits and timeouts that bound what a client, a peer or a file can make a node do,
+// each with the reason for its value. Many limits that concern a single module are defined in that module.
+//
+// The assertions at the end check the relations between limits when this module is loaded.
+
+import { assert } from './assert.ts';
+
+const KIB = 1024;
+const MIB = 1024 * KIB;
+const GIB = 1024 * MIB;
+
+// --- Erasure coding and layout
+/** Plaintext bytes in one encrypted fragment (docs/formats.md). */
+export const FRAGMENT_BODY_BYTES = 8 * KIB;
+/**
+ * Bytes of one cell of a stripe: a whole number of fragments, small enough that a (4,2) stripe fits the L2
+ * cache.
+ */
+export const CELL_BYTES = 64 * KIB;
+/** K + M. Thirty-two failure domains are more than any site of our users has. */
+export const SHARDS_MAX = 32;
+/**
+ * Virtual nodes of a node of weight 1: keeps the share of every node within 30 % of its due (asserted for 3,
+ * 5 and 12 nodes).
+ */
+export const RING_POINTS_PER_NODE = 128;
+/** Largest weight on the ring: bounds its memory at 8192 points per node. */
+export const RING_WEIGHT_MAX = 64;
+
+// --- S3
+/**
+ * AWS: "The name for a key is a sequence of Unicode characters whose UTF-8 encoding is at most 1,024 bytes
+ * long".
+ */
+export const OBJECT_KEY_BYTES_MAX = 1024;
+/** AWS: user metadata of one object, names and values together. */
+export const USER_METADATA_BYTES_MAX = 2 * KIB;
+/**
+ * Largest body of one PUT. AWS has 5 GiB; Spinifex uploads model weights in one PUT that may be larger. An
+ * object in parts may be as large as its parts allow: 10 000 × 5 GiB (48.8 TiB), as at AWS.
+ */
+export const PUT_BYTES_MAX = 5 * 1024 * GIB;
+/** AWS: largest page of a listing. */
+export const LIST_KEYS_MAX = 1000;
+/** AWS: buckets of an account (soft limit there; hard here, which bounds what ListBuckets walks through). */
+export const BUCKETS_PER_ACCOUNT_MAX = 10_000;
+/** Largest page of ListBuckets: about 200 bytes each stay below the 1 MiB of a NATS message. */
+export const BUCKETS_PER_PAGE_MAX = 4000;
+/**
+ * Largest page for accounts with unlimited listing: some 30 MB of JSON, what one node may spend on one reply.
+ */
+export const LIST_KEYS_UNLIMITED_MAX = 100_000;
+/** A page of a listing ends when its JSON would outgrow this: the reply fits a NATS message of 1 MiB. */
+export const LIST_PAGE_BYTES_MAX = 768 * KIB;
+/** Keys of one DeleteObjects, as AWS has it. */
+export const DELETIONS_PER_REQUEST_MAX = 1000;
+/** Keys of one DeleteObjects worked on at once: hides latency without starving other requests. */
+export const CONCURRENT_DELETIONS_MAX = 16;
+/** AWS: part numbers of an upload, and therefore its parts. */
+export const MULTIPART_PARTS_MAX = 10_000;
+/** AWS: every part but the last one has at least this. */
+export const PART_BYTES_MIN = 5 * MIB;
+/** AWS: largest part. */
+export const PART_BYTES_MAX = 5 * GIB;
+/** AWS: largest page of ListParts and of the parts in GetObjectAttributes. */
+export const LIST_PARTS_MAX = 1000;
+/** AWS: largest page of ListMultipartUploads. */
+export const LIST_UPLOADS_MAX = 1000;
+/**
+ * The largest XML or JSON document of any operation: DeleteObjects with 1000 keys of 1 KiB, all escaped. Each
+ * operation has its own limits below this (contracts/document-limits.ts).
+ */
+export const DOCUMENT_BYTES_MAX = 8 * MIB;
+
+/** AWS: the website configuration of a bucket. */
+export const WEBSITE_DOCUMENT_BYTES_MAX = 128 * KIB;
+
+/** AWS: CORS rules of a bucket. */
+export const CORS_RULES_MAX = 100;
+/** AWS: default retention of a bucket with object lock. */
+export const RETENTION_DAYS_MAX = 36_500;
+export const RETENTION_YEARS_MAX = 100;
+/** AWS: lifecycle rules of a bucket. */
+export const LIFECYCLE_RULES_MAX = 1000;
+/** AWS: tags of an object and of a bucket, and their texts in UTF-16 units. */
+export const OBJECT_TAGS_MAX = 10;
+export const BUCKET_TAGS_MAX = 50;
+export const TAG_KEY_CHARACTERS_MAX = 128;
+export const TAG_VALUE_CHARACTERS_MAX = 256;
+/** AWS: the id of a rule in a configuration. */
+export const RULE_ID_CHARACTERS_MAX = 255;
+/** AWS: redirects of a website configuration. */
+export const WEBSITE_ROUTING_RULES_MAX = 50;
+/** AWS: destinations of a notification configuration. Every write compares its event with all of them. */
+export const NOTIFICATIONS_MAX = 100;
+/** AWS: a bucket policy is at most 20 KB. */
+export const BUCKET_POLICY_BYTES_MAX = 20 * KIB;
+/**
+ * All settings of one bucket as JSON: the record stays below METADATA_RECORD_BYTES_MAX. Every node holds them
+ * in memory.
+ */
+export const BUCKET_SETTINGS_BYTES_MAX = 512 * KIB;
+/** Every node has their records in memory. */
+export const ACCESS_KEYS_MAX = 100_000;
+export const USAGE_PER_PAGE_MAX = 1_000;
+/** The lowest limit on bytes per second. Below it a single transfer would run into timeouts. */
+export const RATE_LIMIT_BYTES_MIN = 64 * KIB;
+export const ACCESS_KEYS_PER_PAGE_MAX = 1000;
+/** Versions in one page of `s3.admin.replicationlist`. */
+export const REPLICATION_LIST_VERSIONS_MAX = 1000;
+/** Buckets listed as using a KMS key for default encryption. */
+export const KEY_BUCKETS_MAX = 100;
+/** An hour in samples of 15 s: some 30 KiB on every node, and as much in a reply. */
+export const TRAFFIC_SAMPLES_MAX = 240;
+
+// --- Access
+/**
+ * Statements of one policy: what 20 KiB can hold in practice, so that a decision stays within microseconds.
+ */
+export const POLICY_STATEMENTS_MAX = 256;
+/** Actions, resources, principals or values of one list in a policy. */
+export const POLICY_VALUES_MAX = 512;
+/** AWS: "An ACL can have up to 100 grants". */
+export const ACL_GRANTS_MAX = 100;
+/**
+ * One record of an IAM bucket: a role with its inline policies (AWS: 10 240 characters) and trust policy fits
+ * many times.
+ */
+export const IAM_RECORD_BYTES_MAX = 256 * KIB;
+/** Policies, groups or inline documents of one principal. AWS allows 20, 10 and as many as fit 10 KiB. */
+export const IAM_LIST_MAX = 256;
+/** Records remembered of each IAM bucket: some KiB each, so that a process holds at most some tens of MiB. */
+export const IAM_CACHE_RECORDS_MAX = 10_000;
+
+// --- HTTP
+/** All headers of one request, as at AWS. */
+export const HTTP_HEADER_BYTES_MAX = 8 * KIB;
+/** The same and the request line, whose query may be a presigned one: more than this is not even parsed. */
+export const HTTP_HEAD_BYTES_MAX = 16 * KIB;
+/** One chunk header of an aws-chunked body: a size, a signature and little else. */
+export const CHUNK_HEADER_BYTES_MAX = KIB;
+/**
+ * A chunk beyond the declared length is read up to this size, to determine whether the chunk size or the
+ * declared length is wrong.
+ */
+export const CHUNK_SURPLUS_BYTES_MAX = 16 * KIB;
+/** All trailers of an aws-chunked body: a checksum and a signature. */
+export const TRAILER_BYTES_MAX = 4 * KIB;
+/** After an error, an unread body of up to this size is drained so that the connection can be reused. */
+export const UNREAD_BODY_KEEP_ALIVE_BYTES_MAX = 256 * KIB;
+/**
+ * How much of a longer body is drained before the connection is closed. Many clients read the response only
+ * after they have sent the body.
+ */
+export const UNREAD_BODY_LINGER_BYTES_MAX = 16 * MIB;
+/** AWS: everything that a form for a browser upload has before its file. */
+export const FORM_FIELDS_BYTES_MAX = 20 * KIB;
+/**
+ * A browser upload whose rest is no longer than this is held in memory, so that its form may end in any way.
+ */
+export const FORM_FILE_BUFFER_BYTES_MAX = MIB;
+/** A request body waits in memory up to this before its socket is told to pause. */
+export const REQUEST_BUFFER_BYTES_MAX = 256 * KIB;
+
+// --- Bodies over NATS
+/** Largest body carried inside a NATS message. */
+export const INLINE_BODY_BYTES_MAX = 512 * KIB;
+/**
+ * Largest chunk of a body stream over NATS; the server's max_payload may lower it. The client library gathers
+ * a message by growing a buffer: one of 128 KiB costs the receiver less than one of 512 KiB, and holds small
+ * messages up for less.
+ */
+export const STREAM_CHUNK_BYTES_MAX = 128 * KIB;
+/** Chunks in flight on a body stream with the widest window: 4 MiB. */
+export const STREAM_WINDOW_CHUNKS = 32;
+/** Body streams on one connection, per direction (bus/body/stream-windows.ts). The next one gets SlowDown. */
+export const STREAMS_PER_CONNECTION_MAX = 384;
+
+/**
+ * Valid tickets for direct QUIC transfers; each retains an offered body. Without a ticket, a body is sent
+ * over NATS.
+ */
+export const TICKETS_MAX = 256;
+/** Valid tickets of one client. */
+export const TICKETS_PER_CLIENT_MAX = 32;
+/** Streams of clients that have not presented their ticket yet; the next one is aborted. */
+export const TICKETS_PRESENTED_MAX = 64;
+/** Such streams of one client, so that it cannot lock the others out. */
+export const TICKETS_PRESENTED_PER_CLIENT_MAX = 16;
+/** QUIC connections of clients; a new one evicts the oldest. */
+export const TICKET_CONNECTIONS_MAX = 128;
+
+/**
+ * Request slots of one node. Long transfers give theirs back and reserve memory instead (src/net/admission/).
+ */
+export const OPERATIONS_RUNNING_MAX = 256;
+/** Operations of one node that wait for a slot; further ones get SlowDown. */
+export const OPERATIONS_WAITING_MAX = 2048;
+/** The queue timeout. Callers time out after 30 to 60 s, and a later reply is wasted work. */
+export const OPERATION_WAIT_MAX_MS = 10_000;
+/** Slots and queue length for admin requests. They are rare, and some scan every record. */
+export const ADMIN_OPERATIONS_RUNNING_MAX = 8;
+export const ADMIN_OPERATIONS_WAITING_MAX = 64;
+/**
+ * Requests that may wait for Vault until its timeout. Further ones fail quickly, which leaves room for other
+ * requests.
+ */
+export const VAULT_WAITING_MAX = 128;
+/** Calls of one client without an answer yet. */
+export const CALLS_PENDING_MAX = 16_384;
+/** Largest result document; a listing of 1000 keys of 1 KiB, escaped, is 7 MiB. */
+export const RESULT_BYTES_MAX = 32 * MIB;
+/** One header of a request (request id, ARN, trace state). */
+export const REQUEST_HEADER_BYTES_MAX = 2 * KIB;
+
+// --- Idempotency keys
+/** Longest `Spinifex-Idempotency-Key`; the SDKs' invocation ids have 36 characters. */
+export const IDEMPOTENCY_KEY_CHARS_MAX = 255;
+/** How long a reply is retained: far longer than any SDK retries, and short enough to bound the stream. */
+export const IDEMPOTENCY_WINDOW_MS = 60 * 60 * 1000;
+/**
+ * The size of all retained replies, which JetStream reserves on disk. A full stream rejects new keys
+ * (SlowDown) and never evicts early.
+ */
+export const IDEMPOTENCY_BYTES_MAX = 256 * MIB;
+export const IDEMPOTENCY_RECORDS_MAX = 500_000;
+/**
+ * Largest answer that is kept, compressed: a DeleteObjects of 1000 keys of 1 KiB that look like noise has
+ * more.
+ */
+export const IDEMPOTENCY_ANSWER_BYTES_MAX = 512 * KIB;
+/** How often a node renews its lease on the idempotency key of a running request. */
+export const IDEMPOTENCY_RENEW_MS = 2_000;
+/** After this long without a renewal, a retry takes the request over: the node is down or partitioned. */
+export const IDEMPOTENCY_LEASE_MS = 10_000;
+/** How long a retry waits for the original request. It exceeds the lease, so that the retry can take over. */
+export const IDEMPOTENCY_WAIT_MS = 20_000;
+/** Retries that may wait on one node; further ones are told to retry later. */
+export const IDEMPOTENCY_WAITERS_MAX = 64;
+
+// --- Events
+/** The retention period of events. */
+export const EVENTS_AGE_MAX_MS = 7 * 24 * 60 * 60 * 1000;
+/**
+ * The size of the event stream, which JetStream reserves on disk. A full stream discards its oldest events.
+ */
+export const EVENTS_BYTES_MAX = 256 * MIB;
+
+// --- Transport between nodes
+/**
+ * Unread bytes one end may have outstanding on a stream: a GET reads K streams and stays under 16 MiB up to K
+ * = 7.
+ */
+export const TRANSPORT_CREDIT_BYTES = 2 * MIB;
+/** Largest frame; a longer length on the wire is a protocol error. */
+export const TRANSPORT_FRAME_BYTES_MAX = 256 * KIB;
+/** Streams one peer may have open towards us. Every upload holds one to each of its nodes, however slow. */
+export const TRANSPORT_STREAMS_MAX = 4096;
+/** Longest explanation that travels with an aborted stream. */
+export const TRANSPORT_ABORT_BYTES_MAX = KIB;
+/**
+ * Inbound QUIC connections from one peer. It needs one, and a few more when it redials after a link failure
+ * before the old ones time out. A new connection evicts the oldest.
+ */
+export const TRANSPORT_CONNECTIONS_PER_PEER_MAX = 8;
+/** TLS sockets to one peer; further streams are queued. A socket costs about 50 KiB at either end. */
+export const TRANSPORT_SOCKETS_MAX = 2048;
+/**
+ * Idle channels (QUIC streams, TLS sockets) kept for reuse on one connection; what a burst needed beyond is
+ * given back.
+ */
+export const TRANSPORT_IDLE_CHANNELS_MAX = 64;
+/** Callers that may wait for a channel of one connection. */
+export const TRANSPORT_CHANNEL_WAITERS_MAX = 4096;
+/**
+ * How long an aborted stream may take to be acknowledged by the other end before its channel is torn down.
+ */
+export const TRANSPORT_ABORT_LINGER_MS = 5_000;
+/** Unknown peers that are sent a rejection message at the same time; further ones are just disconnected. */
+export const TRANSPORT_REFUSALS_MAX = 32;
+/** Largest header of a shard operation. */
+export const SHARD_HEADER_BYTES_MAX = 64 * KIB;
+/** The largest object record that is embedded in a shard. */
+export const SHARD_RECORD_BYTES_MAX = 16 * KIB;
+/**
+ * Shard keys in one stat or remove request; the client splits longer lists. 17 bytes each stay within the
+ * header.
+ */
+export const SHARD_KEYS_PER_REQUEST_MAX = 2048;
+/** Writes with irreparable shards that a node reports. Others follow when those are gone. */
+export const DAMAGED_WRITES_MAX = 1_000;
+/** Longest explanation in an error reply. */
+export const SHARD_ERROR_BYTES_MAX = KIB;
+/**
+ * Shard bytes up to which a whole request or reply leaves in one write: a copy of one cell in place of a
+ * second frame.
+ */
+export const SHARD_COALESCE_BYTES = 64 * KIB;
+/** Operations we have running towards one node: leaves room for probes below TRANSPORT_STREAMS_MAX. */
+export const SHARD_OPERATIONS_PER_NODE_MAX = TRANSPORT_STREAMS_MAX - 100;
+/**
+ * Bytes of a refused request that the server still reads, so that its explanation arrives; then it aborts.
+ */
+export const SHARD_DRAIN_BYTES_MAX = 2 * TRANSPORT_CREDIT_BYTES;
+/** Concurrent uploads of up to SHARD_COALESCE_BYTES on a storage node. The same number may be queued. */
+export const STORAGE_UPLOADS_MAX = 1024;
+/**
+ * Small reads, stats and deletes a storage node serves at once; apart from uploads, so that slow senders
+ * cannot starve them.
+ */
+export const STORAGE_READS_MAX = 1024;
+
+// --- Time: bounds go by progress, never by the size of a body
+/** A client that sends nothing of its body for this long is dropped. */
+export const BODY_IDLE_TIMEOUT_MS = 30_000;
+/** A body stream is aborted if its receiver accepts no chunk for this long, even if heartbeats arrive. */
+export const STREAM_PROGRESS_TIMEOUT_MS = 300_000;
+/** A body stream is aborted if the other end sends nothing for this long. */
+export const STREAM_SILENCE_TIMEOUT_MS = 30_000;
+/** A ticket expires if it is not presented within this time, which covers a dial with a margin. */
+export const TICKET_TTL_MS = 30_000;
+/** A client that opened a stream presents its ticket within this. */
+export const TICKET_PRESENT_MS = 5_000;
+/** How long a client tries to reach a node over QUIC before it sends the body over NATS. */
+export const TICKET_DIAL_MS = 1_500;
+/** How long the client then avoids QUIC to that node, so that a blocked port does not delay every body. */
+export const TICKET_REDIAL_DELAY_MS = 60_000;
+/** The interval of the heartbeats for a running call, if the caller requests them. */
+export const CALL_ALIVE_INTERVAL_MS = 2_000;
+/** The heartbeat interval of a long poll. A watcher notices a failed node this much later. */
+export const LONG_POLL_ALIVE_MS = 20_000;
+/** A caller abandons a call after this long without a message: five missed heartbeats. */
+export const CALL_SILENCE_TIMEOUT_MS = 10_000;
+/** A node that moves no byte of a shard for this long is given up for this operation. */
+export const SHARD_IDLE_TIMEOUT_MS = 10_000;
+/**
+ * Shard bytes that must be transferred within SHARD_IDLE_TIMEOUT_MS of waiting, so that a peer that trickles
+ * data times out like one that hangs.
+ */
+export const SHARD_PROGRESS_BYTES = 16 * KIB;
+/**
+ * How long a storage node waits for such progress of a body. The gateway sends nothing until its client has
+ * filled K cells, so this sets the lowest upload rate: K × 156 bytes a second. A gateway that dies is noticed
+ * earlier, by its connection.
+ */
+export const STORAGE_IDLE_TIMEOUT_MS = 7 * 60_000;
+/** How long a storage node lets running requests end when it shuts down. */
+export const STORAGE_DRAIN_MS = 5_000;
+/** The delay before the first probe of a node that is down. */
+export const PEER_PROBE_MS = 1_000;
+/** The interval between probes grows up to this. */
+export const PEER_PROBE_MAX_MS = 5_000;
+/** Opening a connection or stream to a node. */
+export const PEER_OPEN_TIMEOUT_MS = 3_000;
+/** One metadata request; above the usual leader election (about 5 s) callers retry. */
+export const METADATA_REQUEST_TIMEOUT_MS = 2_000;
+/** How long an operation goes on retrying metadata before it answers 503. */
+export const METADATA_RETRY_TIMEOUT_MS = 8_000;
+/** Shortest grace before the shards of a replaced blob may go. */
+export const RECLAIM_GRACE_MIN_MS = 10_000;
+/**
+ * Shortest grace before a shard that no record names may go: far above the time between the last shard and
+ * its commit.
+ */
+export const ORPHAN_GRACE_MIN_MS = 10_000;
+/**
+ * GETs of one process that open shards before the stream leader has answered
+ * (docs/decisions/0007-early-reads.md). Each holds streams and memory until it does.
+ */
+export const EARLY_READS_MAX = 64;
+/**
+ * Encoded object records that are kept for the next read, with their decoded form, which is some ten times as
+ * much.
+ */
+export const RECENT_OBJECT_RECORDS_BYTES_MAX = 2 * 1024 * 1024;
+/**
+ * A shard that makes a read wait this long is replaced by another one while there is one to take its place.
+ */
+export const SHARD_READ_STALL_MS = 1_000;
+/**
+ * A shard that holds a write up this long, in the middle or at its commit, is left to repair once the floor
+ * is safe.
+ */
+export const SHARD_WRITE_STALL_MS = 3_000;
+/**
+ * Runs of stripes queued for one shard of a PUT before the body is paused: 2 × 256 KiB × (K + M) per request.
+ */
+export const SHARD_QUEUE_RUNS_MAX = 2;
+
+// --- Metadata
+/** Largest record: below the 1 MiB max_payload of a default NATS server, with room for headers. */
+export const METADATA_RECORD_BYTES_MAX = 768 * KIB;
+/**
+ * Blobs and parts of one record, unpacked: 10 000 of each with a SHA-256 are 1 MB, with no two placed alike 3
+ * MB.
+ */
+export const METADATA_PACK_BYTES_MAX = 8 * MIB;
+/**
+ * Messages of one subject that a stream of an earlier release keeps at least, until every node is upgraded. A
+ * view that lags by fewer never sees a gap.
+ */
+export const METADATA_HISTORY = 7;
+/**
+ * Messages that the stream keeps when it is truncated. A NATS server reads them all after a crash, before
+ * its elections begin: a million cost it 600 MB of memory and seconds of every start.
+ */
+export const STREAM_MESSAGES_DEFAULT = 200_000;
+/** One chunk of a view transfer: half of the default max_payload of a NATS server. */
+export const VIEW_CHUNK_BYTES = 512 * KIB;
+/** A node that is silent for longer no longer delays truncation. It copies a peer's view when it returns. */
+export const VIEW_ABSENCE_TIMEOUT_MS = 10 * 60 * 1000;
+/**
+ * Consumers of the metadata stream: one per node, and the ones that a crash left behind for half a minute.
+ */
+export const METADATA_CONSUMERS_MAX = 10_000;
+/** Messages and bytes of one pull of the view's tail; two pulls may be outstanding. */
+export const TAIL_PULL_MESSAGES = 4_096;
+export const TAIL_PULL_BYTES = 8 * MIB;
+/** Messages applied in one transaction of the view: about 10 ms of the event loop. */
+export const TAIL_BATCH_MESSAGES = 1_024;
+/**
+ * Disk space that stays allocated beyond the end of the view: enough for some 30,000 new objects on a full
+ * disk.
+ */
+export const VIEW_RESERVE_BYTES = 8 * MIB;
+/** So much of the room for metadata may be used before operators are warned; at 1 new objects are refused. */
+export const METADATA_LOW_FRACTION = 0.85;
+/** Callers that may wait for the view at once; the next one is refused. */
+export const VIEW_WAITERS_MAX = 100_000;
+/** What the repair journal may grow to; past it a degraded write is still on record in `missing`. */
+export const REPAIR_JOURNAL_BYTES_MAX = GIB;
+
+// --- Disk
+/** A segment file rolls before it grows past this. */
+export const SEGMENT_BYTES_MAX = 4 * GIB;
+/** A shard writer that takes no byte for this long was forgotten by its owner: its extent is given back. */
+export const WRITER_IDLE_TIMEOUT_MS = 15 * 60_000;
+/** Shards in one page of a store's listing: about 30 ms of one thread. */
+export const LIST_SHARDS_MAX = 10_000;
+
+assert(CELL_BYTES % FRAGMENT_BODY_BYTES === 0, 'a cell is a whole number of fragments');
+assert(
+  BUCKET_SETTINGS_BYTES_MAX + 64 * KIB < METADATA_RECORD_BYTES_MAX,
+  'a bucket with the largest settings is one record',
+);
+assert(
+  IDEMPOTENCY_LEASE_MS > IDEMPOTENCY_RENEW_MS + METADATA_RETRY_TIMEOUT_MS - METADATA_REQUEST_TIMEOUT_MS,
+  'a claim that is renewed with some patience is not taken over',
+);
+assert(
+  IDEMPOTENCY_WAIT_MS > IDEMPOTENCY_LEASE_MS + IDEMPOTENCY_RENEW_MS,
+  'a repetition waits long enough to take over',
+);
+assert(TAIL_PULL_BYTES > METADATA_RECORD_BYTES_MAX, 'one pull of the tail can carry the largest record');
+assert(SHARD_RECORD_BYTES_MAX < TRANSPORT_FRAME_BYTES_MAX, 'an object record fits one frame');
+assert(
+  SHARD_OPERATIONS_PER_NODE_MAX < TRANSPORT_STREAMS_MAX,
+  'probes get through when operations are at their limit',
+);
+assert(
+  WRITER_IDLE_TIMEOUT_MS > 2 * STORAGE_IDLE_TIMEOUT_MS,
+  'the owner of a writer gives a slow sender up before the store gives up the owner',
+);
+assert(
+  STORAGE_IDLE_TIMEOUT_MS > BODY_IDLE_TIMEOUT_MS,
+  'gateways drop slow clients before storage drops gateways',
+);

@@ -1,0 +1,360 @@
+// Finds, verifies and loads the native core, and declares its types. The core is a Node-API addon built from
+// the Rust crate in `core/` (docs/decisions/0018-native-core.md).
+//
+// The core is optional. Callers must check `nativeCore` and fall back to an implementation that produces the
+// same bytes. Direct I/O and HTTP over QUIC have no fallback and are unavailable without the core.
+
+import { createHash } from 'node:crypto';
+import { existsSync, readFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { fileURLToPath } from 'node:url';
+
+/** A handle to an AES-256-GCM key inside the core. */
+export interface SealKey {
+  readonly isSealKey: true;
+}
+
+/** A running checksum inside the core. */
+export interface Checksum {
+  readonly isChecksum: true;
+}
+
+/** In the order of the core's numbers. */
+export const FRAGMENT_TASKS = ['seal', 'open'] as const;
+
+/** A UDP socket with its connections, on a thread of the core. */
+export interface QuicEndpoint {
+  readonly isQuicEndpoint: true;
+}
+
+/** The role of an endpoint towards its peers. */
+export const QuicRole = {
+  /** A member of the cluster, which dials others. */
+  MEMBER: 0,
+  /** A member that also accepts connections. */
+  LISTENING_MEMBER: 1,
+  /** A client that verifies servers against the given CA certificates, as HTTPS does. */
+  VISITOR: 2,
+  /** A server that presents an HTTPS certificate to any client. */
+  HOST: 3,
+} as const;
+
+/** Commands to an endpoint. The connection and stream arguments are 0 where they do not apply. */
+export const QuicOrder = {
+  /** Ends everything; CLOSED follows. */
+  CLOSE: 0,
+  DISCONNECT: 1,
+  /** Opens a stream: OPENED follows when the peer allows one more. */
+  OPEN: 2,
+  /** Begins to read a stream. */
+  READ: 3,
+  /** Sends bytes, which are copied at once. */
+  WRITE: 4,
+  /** The same; WRITTEN follows when QUIC has taken all that was written so far. */
+  WRITE_AND_NOTIFY: 5,
+  FINISH: 6,
+  /** Aborts both directions. */
+  RESET: 7,
+  /** Stops reading; data already written is still delivered. */
+  STOP: 8,
+  /** Reads nothing more until READ. */
+  PAUSE: 9,
+} as const;
+
+export const QuicEvent = {
+  CLOSED: 0,
+  /**
+   * With the peer's certificate, whose key it has proven to hold; of a visitor, who has none, address and
+   * port.
+   */
+  CONNECTED: 1,
+  /** The connection is gone, or was never made; with the reason. */
+  LOST: 2,
+  /** The peer opened a stream. */
+  ACCEPTED: 3,
+  OPENED: 4,
+  /** With a number of bytes, which the listener takes (`quicTake`) before it returns, or never. */
+  DATA: 5,
+  ENDED: 6,
+  /** The peer has reset its direction (RESET_STREAM). */
+  FAILED: 7,
+  WRITTEN: 8,
+  /** The peer reads no more (STOP_SENDING), and our direction was reset. Its own direction continues. */
+  STOPPED: 9,
+} as const;
+
+export type QuicListener = (
+  event: number,
+  connection: number,
+  stream: number,
+  payload?: Buffer | number,
+) => void;
+
+/** The thread that hashes bodies. */
+export interface Md5Thread {
+  readonly isMd5Thread: true;
+}
+
+/** A running MD5 hash. */
+export interface Md5 {
+  readonly isMd5: true;
+}
+
+/** A TCP listener whose TLS is terminated by threads of the core. */
+export interface Front {
+  readonly isFront: true;
+}
+
+export const FrontEvent = {
+  /** The last one. */
+  CLOSED: 0,
+  /**
+   * A handshake completed: the descriptor of a plaintext socket; address, port and TLS version (12 or 13).
+   */
+  ARRIVED: 1,
+  /** A handshake failed: an index of HANDSHAKE_REASONS; the address and a description. */
+  REFUSED: 2,
+  /** The core has released the body buffer: it was sent (1), or the connection is gone. */
+  WRITTEN: 3,
+  /** Node.js has to do a handshake: the descriptor of the TCP socket; the bytes already read from it. */
+  HANDED_OVER: 4,
+  /**
+   * New clients wait because `accept` fails: the system's error. Reported once until they are all accepted.
+   */
+  ACCEPT_FAILED: 5,
+} as const;
+
+/** Why a TLS handshake failed, in the order of the core's numbers. */
+export const HANDSHAKE_REASONS = [
+  'protocol_version',
+  'cipher',
+  'alpn',
+  'certificate',
+  'not_tls',
+  'timeout',
+  'closed',
+  'connection_limit',
+  'other',
+  'internal',
+] as const;
+
+/** Where the core catches panics, in the order of its numbers. */
+export const PANIC_SITES = [
+  'call',
+  'callback',
+  'thread-pool',
+  'md5',
+  'tls-accept',
+  'tls-connection',
+  'tls-thread',
+  'quic-accept',
+  'quic-order',
+  'quic-packet',
+  'quic-timer',
+  'quic-connection',
+  'quic-thread',
+] as const;
+
+export const FrontWrite = {
+  SENT: 0,
+  /** The caller writes any byte to the socket, and leaves the body alone until WRITTEN. */
+  LENT: 1,
+  GONE: 2,
+} as const;
+
+export type FrontListener = (event: number, line: number, value: number, payload?: Buffer) => void;
+
+/** The version of the interface below. It must equal the one in `core/src/lib.rs`. */
+const EDITION = 11;
+
+export interface NativeCore {
+  edition(): number;
+  /** Calls `listener` with an index of PANIC_SITES after each panic, until the process ends. */
+  watchPanics(listener: (site: number, unused: 0, alsoUnused: 0, message: Buffer) => void): void;
+  /** For tests: the next work at this index of PANIC_SITES panics. No setting or request leads here. */
+  injectPanic(site: number): void;
+  /** Returns the free pages of malloc to the system. Blocks meanwhile; does nothing without glibc. */
+  trimMemory(): void;
+  /**
+   * Limits the unsent bytes that the kernel queues for a TCP socket, or for those that a listener accepts.
+   */
+  limitUnsent(descriptor: number): void;
+  /** 32 bytes of key. */
+  sealKey(key: Uint8Array): SealKey;
+  /**
+   * `task` is an index of FRAGMENT_TASKS; fragment-runs.ts encodes `shard`. Returns -1 on success. Otherwise
+   * returns 2 × the position of the first corrupt fragment in the run, plus 1 if its header was intact.
+   */
+  fragments(
+    task: number,
+    key: SealKey,
+    shard: Uint8Array,
+    first: number,
+    count: number,
+    window: Uint8Array,
+  ): number;
+  newCrc64nvme(): Checksum;
+  /** Takes bytes into a checksum, and writes what it is now into the 8 bytes of `sum`. */
+  crc64nvme(checksum: Checksum, bytes: Uint8Array, sum: Uint8Array): void;
+  /**
+   * Starts the thread, which does not keep the process alive. `listener` gets a ticket once its bytes are
+   * hashed.
+   */
+  md5Start(listener: (ticket: number) => void): Md5Thread;
+  md5New(): Md5;
+  /**
+   * The bytes must not change until the listener gets the ticket. Ticket 0 is never reported; a later ticket
+   * of the same hash implies it.
+   */
+  md5Update(thread: Md5Thread, hash: Md5, ticket: number, bytes: Uint8Array): void;
+  /** Writes 16 bytes, once everything is in the hash. */
+  md5Finish(hash: Md5, digest: Uint8Array): void;
+  /** Binds a port; throws with the system's reason. Node.js gets every client until `frontSecure`. */
+  frontOpen(
+    listener: FrontListener,
+    ip: string,
+    port: number,
+    connectionsMax: number,
+    threads: number,
+    refusal: Uint8Array,
+  ): Front;
+  /**
+   * Makes a front that was opened with an empty `ip` take connections from the front of this process that
+   * listens at the address. Throws if there is none.
+   */
+  frontAssist(front: Front, ip: string, port: number): void;
+  frontPort(front: Front): number;
+  /**
+   * Sets the certificates and key (PEM) for new connections; throws if rustls does not support them. Empty:
+   * Node.js gets the connections.
+   */
+  frontSecure(front: Front, certificates: Uint8Array, key: Uint8Array, version: number): void;
+  /** Sends 576 KiB at most to a client, one write at a time. One of FrontWrite. */
+  frontWrite(front: Front, line: number, head: Uint8Array, body: Uint8Array): number;
+  /** A connection that was HANDED_OVER has closed, and counts no longer. */
+  frontRelease(front: Front): void;
+  /** Takes no more connections; those that are open end with their sockets, or (1) now. CLOSED follows. */
+  frontEnd(front: Front, now: 0 | 1): void;
+  /**
+   * Binds a socket; throws with the system's reason. Members show a certificate (DER) with its key, hosts a
+   * chain (PEM); of a visitor `certificate` has the authorities that it trusts (PEM). Members ignore `alpn`.
+   */
+  quicOpen(
+    listener: QuicListener,
+    certificate: Uint8Array,
+    key: Uint8Array,
+    numbers: Uint8Array,
+    ip: string,
+    port: number,
+    role: number,
+    alpn: string,
+  ): QuicEndpoint;
+  quicPort(endpoint: QuicEndpoint): number;
+  /**
+   * The number of the new connection; CONNECTED or LOST follows. A visitor wants `name` in the certificate.
+   */
+  quicConnect(endpoint: QuicEndpoint, ip: string, port: number, name: string): number;
+  /** Sets the certificates and key that a host presents to new clients. Empty: their handshakes fail. */
+  quicSecure(endpoint: QuicEndpoint, certificates: Uint8Array, key: Uint8Array): void;
+  /** Carried out by the next `quicFlush` at the latest. Four buffers at most. */
+  quicOrder(
+    endpoint: QuicEndpoint,
+    order: number,
+    connection: number,
+    stream: number,
+    ...bytes: readonly Uint8Array[]
+  ): void;
+  /**
+   * Carries out the orders: on this thread, unless the endpoint has `heavy` work, or had some a moment ago.
+   */
+  quicFlush(endpoint: QuicEndpoint, heavy: 0 | 1): void;
+  /** Fills `into` with the next bytes of the current DATA event. */
+  quicTake(endpoint: QuicEndpoint, into: Uint8Array): void;
+  /**
+   * Reads from position `high` × 2³² + `low` as far as the file is in memory. -1: its file system does not
+   * say.
+   */
+  readCached(descriptor: number, into: Uint8Array, high: number, low: number): number;
+  /** 1: the file is written past the page cache from now on. 0: its file system is not suited to that. */
+  beginDirect(descriptor: number): 0 | 1;
+  /**
+   * Preallocates disk space. `range`: position and length, 8 bytes each, big-endian. Resolves with 0 or the
+   * system's error.
+   */
+  allocate(descriptor: number, range: Uint8Array): Promise<number>;
+  /** The number of bytes before the first 4 KiB page boundary in the buffer. */
+  toNextPage(bytes: Uint8Array): number;
+}
+
+/** The platform name of this machine's binary, for example `linux-x64-gnu`. */
+export function platformName(): string {
+  return `${process.platform}-${process.arch}${libcSuffix()}`;
+}
+
+function libcSuffix(): string {
+  if (process.platform !== 'linux') return '';
+  // Otherwise the report does a DNS lookup for every connection. The type definitions lack this property.
+  Reflect.set(process.report, 'excludeNetwork', true);
+  const report = process.report.getReport() as { header?: { glibcVersionRuntime?: string } };
+  return report.header?.glibcVersionRuntime === undefined ? '-musl' : '-gnu';
+}
+
+/** Seen from `dist/src/base/native`, and from the sources, which tests run. */
+const PLACES = ['../../../native/', '../../../dist/native/'];
+
+/** A binary ends with the SHA-256 of all bytes before, in hexadecimal. The dynamic linker ignores that. */
+const CHECKSUM_BYTES = 64;
+
+/** What the build appends to a binary. */
+export function checksumOf(binary: Uint8Array): Buffer {
+  return Buffer.from(createHash('sha256').update(binary).digest('hex'));
+}
+
+/** Why the core is not loaded. */
+export interface NativeCoreAbsence {
+  readonly reason: 'disabled' | 'missing' | 'damaged' | 'incompatible';
+  /** The cause and the remedy. */
+  readonly detail: string;
+}
+
+const REMEDY = 'Install the package again, or run `npm run build:native` in a clone';
+
+function load(): NativeCore | NativeCoreAbsence {
+  // For tests, and to rule the core out as the cause of a problem.
+  if (process.env['PREDASTORE_NATIVE'] === 'off')
+    return { reason: 'disabled', detail: 'PREDASTORE_NATIVE=off is set' };
+  const name = `${platformName()}.node`;
+  const paths = PLACES.map((place) => fileURLToPath(new URL(place + name, import.meta.url)));
+  const path = paths.find((candidate) => existsSync(candidate));
+  if (path === undefined)
+    return {
+      reason: 'missing',
+      detail: `there is no dist/native/${name}. Building it needs Linux and cargo`,
+    };
+  const loaded = loadFile(path);
+  if ('reason' in loaded)
+    process.emitWarning(`The native core does not load, TypeScript does its work: ${loaded.detail}`);
+  return loaded;
+}
+
+function loadFile(path: string): NativeCore | NativeCoreAbsence {
+  try {
+    // Checked first, because `dlopen` ends the process with SIGBUS if the file is truncated.
+    const file = readFileSync(path);
+    if (!checksumOf(file.subarray(0, -CHECKSUM_BYTES)).equals(file.subarray(-CHECKSUM_BYTES)))
+      return { reason: 'damaged', detail: `${path} does not match its checksum. ${REMEDY}` };
+    const core = createRequire(import.meta.url)(path) as Partial<NativeCore>;
+    if (core.edition?.() === EDITION) return core as NativeCore;
+    return { reason: 'incompatible', detail: `${path} belongs to another version. ${REMEDY}` };
+  } catch (error) {
+    // Unreadable, or built for a newer system.
+    return { reason: 'incompatible', detail: `${String(error)}. ${REMEDY}` };
+  }
+}
+
+const outcome = load();
+
+/** Null if the core is unavailable or disabled. */
+export const nativeCore = 'reason' in outcome ? null : outcome;
+/** Undefined if the core is loaded. */
+export const nativeCoreAbsence = 'reason' in outcome ? outcome : undefined;

@@ -1,0 +1,51 @@
+//! What writing past the page cache takes, and Node.js does not have (`DirectWrites` in src/base/platform/files.ts).
+
+use std::io;
+use std::mem::MaybeUninit;
+
+use crate::node::{Answer, Call};
+
+/// As `PAGE_BYTES` of `files.ts`.
+const PAGE: usize = 4096;
+/// ext4 and XFS, from linux/magic.h. Others take the flag and write through a cache of their own, or want other alignments.
+const SUITED: [u32; 2] = [0xef53, 0x5846_5342];
+
+/// `beginDirect(descriptor)`: 1 when the file is written past the cache from now on, 0 when it stays as it is.
+pub fn begin(call: &mut Call) -> Answer {
+    let descriptor = call.number(0)? as libc::c_int;
+    let mut system = MaybeUninit::<libc::statfs>::uninit();
+    // SAFETY: `system` has room for the answer, and is read only after one. The other calls touch no memory.
+    let is_direct = unsafe {
+        libc::fstatfs(descriptor, system.as_mut_ptr()) == 0
+            && SUITED.contains(&(system.assume_init_ref().f_type as u32))
+            && system.assume_init_ref().f_bsize as usize <= PAGE
+            // The files of ext3 have the same number, and cannot be given room ahead.
+            && libc::fallocate(descriptor, libc::FALLOC_FL_KEEP_SIZE, 0, 1) == 0
+            && libc::fcntl(descriptor, libc::F_SETFL, libc::O_DIRECT) == 0
+    };
+    call.answer(f64::from(u8::from(is_direct)))
+}
+
+/// `allocate(descriptor, range)`: see `addon.ts`.
+pub fn allocate(call: &mut Call) -> Answer {
+    let descriptor = call.number(0)? as libc::c_int;
+    let range = call.copy::<16>(1)?;
+    let number = |at: usize| i64::from_be_bytes(range[at..at + 8].try_into().expect("8 bytes"));
+    let (position, length) = (number(0), number(8));
+    call.on_thread_pool(move || loop {
+        // SAFETY: touches no memory.
+        if unsafe { libc::fallocate(descriptor, 0, position, length) } == 0 {
+            return 0.0;
+        }
+        match io::Error::last_os_error().raw_os_error() {
+            Some(libc::EINTR) => {}
+            error => return f64::from(error.unwrap_or(libc::EIO)),
+        }
+    })
+}
+
+/// `toNextPage(bytes)`: how many of them lie before the first one that begins a page.
+pub fn to_next_page(call: &mut Call) -> Answer {
+    let (start, _) = call.place(0)?;
+    call.answer(((start as usize).wrapping_neg() % PAGE) as f64)
+}

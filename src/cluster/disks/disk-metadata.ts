@@ -1,0 +1,128 @@
+// Runs the upkeep of what the disks of a node carry besides shards: their descriptions (history/) and the
+// mirrors of the metadata (mirror/).
+
+import { existsSync } from 'node:fs';
+import { readFile } from 'node:fs/promises';
+import type { Runtime } from '../../contracts/config/node-settings.ts';
+import type { ClusterRecord } from '../../contracts/cluster-record.ts';
+import type { MetadataPlane } from '../../metadata/metadata-store.ts';
+import { settledWithin } from '../../base/platform/clock.ts';
+import { systemFiles } from '../../base/platform/files.ts';
+import { supervise } from '../../base/platform/supervise.ts';
+import { DiskCipher } from '../../storage/disks/disk-cipher.ts';
+import { deviceOf } from '../../storage/disks/disk-probe.ts';
+import { encryptNodeKey } from './history/disk-description.ts';
+import { DiskHistories, type NodeFacts } from './history/disk-histories.ts';
+import { NotedPositions } from './history/noted-positions.ts';
+import { MetadataMirrors } from './mirror/metadata-mirrors.ts';
+import type { NodeDisks } from '../../storage/disks/node-disks.ts';
+
+const TICK_MS = 1_000;
+const CHANGES_BYTES_MAX = 64 * 1024 * 1024;
+const STOP_WAIT_MS = 2_000;
+/** A stop waits this long for a mirror that is being written. It is a third of the time that a stop has. */
+const COMPLETION_WAIT_MS = 10_000;
+const COMPLETION_LOOK_MS = 50;
+
+export interface DiskMetadataPlan {
+  readonly node: NodeDisks;
+  readonly metadata: Pick<MetadataPlane, 'lineage' | 'blobs' | 'viewExport'>;
+  readonly clusterKey: Uint8Array;
+  readonly cluster: () => {
+    readonly layout: ClusterRecord | undefined;
+    /** The machines that have a view, including this one. */
+    readonly nodes: number;
+    readonly parity: number;
+    readonly isFinalized: boolean;
+  };
+  /** Tests shorten the interval, and have mirrors replaced sooner. */
+  readonly tickMs?: number;
+  readonly changesBytesMax?: number;
+}
+
+export interface DiskMetadata {
+  readonly histories: Pick<DiskHistories, 'reason' | 'accept' | 'areAllReadable'>;
+  readonly mirrors: Pick<MetadataMirrors, 'status' | 'outdated' | 'pausesReclaim'>;
+  /** Completes the mirrors and writes the last changes. It waits only a limited time for a slow disk. */
+  stop(): Promise<void>;
+}
+
+export async function startDiskMetadata(plan: DiskMetadataPlan, runtime: Runtime): Promise<DiskMetadata> {
+  const { node, metadata, cluster, tickMs = TICK_MS, changesBytesMax = CHANGES_BYTES_MAX } = plan;
+  const { clock, random, log: logger } = runtime;
+  const { directory } = node;
+  const stopping = new AbortController();
+  const cipher = new DiskCipher(plan.clusterKey);
+  const shared = { disks: () => node.all, cipher, clock, logger };
+  const nodeKey = encryptNodeKey(await readFile(directory.nodeKeyFile), cipher, random);
+  const usesIamKey = existsSync(directory.iamKeyMarker);
+  // It is set at each tick, so that it does not change when the mirrors are closed.
+  let currentMirrors: readonly number[] = [];
+  const histories = new DiskHistories({
+    ...{ ...shared, metadata, signal: stopping.signal },
+    positions: await NotedPositions.open(directory.metadata, logger),
+    facts: () => ({ ...factsOf(plan), nodeKey, usesIamKey, currentMirrors }),
+    isFinalized: () => cluster().isFinalized,
+    onReleased: () => node.mover.restart(),
+  });
+  const mirrors = new MetadataMirrors({
+    ...{ ...shared, cluster, histories, random, tickMs, changesBytesMax },
+    source: metadata.viewExport,
+    nearFull: node.plan.storeOptions.watermarks.nearFull,
+    home: { path: directory.metadata, device: deviceOf(await systemFiles.identityOf(directory.metadata)) },
+  });
+  const updates = new Set<Promise<void>>();
+  const run = async (): Promise<void> => {
+    while (!stopping.signal.aborted) {
+      const update = histories.update().finally(() => updates.delete(update));
+      updates.add(update);
+      supervise(update, logger, 'describing the disks');
+      await settledWithin(clock, tickMs / 4, update);
+      mirrors.tick();
+      currentMirrors = mirrors.status?.disks ?? [];
+      await clock.sleep(tickMs, stopping.signal);
+    }
+  };
+  const running = run();
+  supervise(running, logger, 'keeping the metadata on the disks');
+  const stop = async (): Promise<void> => {
+    if (!stopping.signal.aborted) await completeMirrors(mirrors, metadata, runtime);
+    const wasRunning = !stopping.signal.aborted;
+    stopping.abort();
+    await running;
+    if (wasRunning) currentMirrors = mirrors.status?.disks ?? [];
+    const lastUpdate = Promise.allSettled(updates).then(() => histories.update());
+    await Promise.all([mirrors.stop(), settledWithin(clock, STOP_WAIT_MS, lastUpdate)]);
+  };
+  return { histories, mirrors, stop };
+}
+
+/** Every start rewrites the mirrors, and until then their files lack the changes since that start. */
+async function completeMirrors(
+  mirrors: MetadataMirrors,
+  { blobs }: DiskMetadataPlan['metadata'],
+  { clock, log }: Runtime,
+): Promise<void> {
+  if ((mirrors.status?.state ?? 'awaits-finalize') === 'awaits-finalize') return;
+  // The stream may have acknowledged changes that it has not delivered to this node yet.
+  await settledWithin(clock, STOP_WAIT_MS, blobs.catchUp());
+  const untilMs = clock.monotonicMs() + COMPLETION_WAIT_MS;
+  while (mirrors.status?.state === 'writing' && clock.monotonicMs() < untilMs) {
+    mirrors.tick();
+    await clock.sleep(COMPLETION_LOOK_MS);
+  }
+  if (mirrors.status?.state !== 'current')
+    log.warn('the node stops although a metadata mirror is not current, so it may lack the latest changes');
+}
+
+function factsOf({ node, cluster }: DiskMetadataPlan): Omit<NodeFacts, 'nodeKey' | 'usesIamKey'> {
+  const { path, metadata } = node.directory;
+  const { layout } = cluster();
+  return {
+    ...node.plan.owner,
+    disks: { ...node.fields, disks: node.all.map(({ entry }) => entry) },
+    dataDirectory: path,
+    ...(layout !== undefined && { layout }),
+    ...(metadata !== path && { metadataPath: metadata }),
+  };
+}

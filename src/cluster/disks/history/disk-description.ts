@@ -1,0 +1,103 @@
+// Reads and writes `description.json`, in which a disk says whose it is, which metadata its shards were
+// written under, and what else of the data directory a recovery needs.
+
+import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { clusterFields, type ClusterRecord } from '../../../contracts/cluster-record.ts';
+import {
+  count,
+  fields,
+  flag,
+  is,
+  list,
+  text,
+  type Check,
+  type TypeOf,
+} from '../../../contracts/stored-fields.ts';
+import { PredastoreError } from '../../../base/core/errors.ts';
+import type { Files } from '../../../base/platform/files.ts';
+import { ifExists } from '../../../base/platform/if-exists.ts';
+import type { Random } from '../../../base/platform/random.ts';
+import { DiskCipher } from '../../../storage/disks/disk-cipher.ts';
+import { isDiskList, parseRecord, recordText, type DiskList } from '../../../storage/disks/disk-records.ts';
+
+export const DESCRIPTION_FILE = 'description.json';
+const NODE_KEY_CONTEXT = Buffer.from('node.key');
+
+const disks: Check<DiskList> = is(isDiskList);
+const layout: Check<ClusterRecord> = is((value) => clusterFields(value) === undefined);
+const time: Check<number> = is(Number.isFinite);
+
+const DESCRIPTION = fields(
+  {
+    /** The fingerprint of the cluster key, as in the label. */
+    cluster: text,
+    node: count,
+    disk: count,
+    writtenMs: time,
+    /** The identity of the metadata stream, and the last message of it that the node had applied. */
+    stream: text,
+    position: count,
+    disks,
+    dataDirectory: text,
+    /** Whether the cluster key is that of `[iam]`. */
+    usesIamKey: flag,
+    /** The content of `node.key`, encrypted, in base64. */
+    nodeKey: text,
+  },
+  {
+    /** When the stream stored the message at `position`. Another history of the stream has another time. */
+    positionMs: time,
+    /** Absent while the cluster has no record. */
+    layout,
+    /** Where `nats` and `view` are, if not in the data directory. */
+    metadataPath: text,
+    /** The disks whose metadata mirror was current. Any other mirror may lack many changes. */
+    currentMirrors: list(count),
+    /** Why nothing is deleted from the disk. The other fields then stay as the other history left them. */
+    held: text,
+  },
+);
+
+export type DiskDescription = TypeOf<typeof DESCRIPTION>;
+
+/** Undefined if the directory has none. Throws `store-damaged` if it cannot be understood. */
+export async function readDescription(diskPath: string): Promise<DiskDescription | undefined> {
+  const file = join(diskPath, DESCRIPTION_FILE);
+  const content = await ifExists(readFile(file, 'utf8'), ['ENOTDIR']);
+  const parsed = content === undefined ? undefined : parseRecord(DESCRIPTION, content);
+  if (typeof parsed !== 'string') return parsed;
+  throw new PredastoreError('store-damaged', `${file} cannot be used: ${parsed}`);
+}
+
+/** Replaces the description atomically and durably. */
+export async function writeDescription(
+  files: Files,
+  diskPath: string,
+  description: DiskDescription,
+): Promise<void> {
+  const path = join(diskPath, DESCRIPTION_FILE);
+  const temporary = `${path}.new`;
+  await ifExists(files.unlink(temporary));
+  const file = await files.open(temporary, 'create');
+  try {
+    await file.pwrite(Buffer.from(recordText(description)), 0);
+    await file.datasync();
+  } finally {
+    await file.close();
+  }
+  await files.rename(temporary, path);
+  await files.syncDirectory(diskPath);
+}
+
+export function encryptNodeKey(pem: Uint8Array, cipher: DiskCipher, random: Random): string {
+  return cipher.encrypt([pem], NODE_KEY_CONTEXT, random).toString('base64');
+}
+
+/** The content of `node.key`. Throws `invalid-key-file` if the disk was written under another cluster key. */
+export function nodeKeyIn({ nodeKey, disk, node }: DiskDescription, clusterKey: Uint8Array): string {
+  const pem = new DiskCipher(clusterKey).decrypt(Buffer.from(nodeKey, 'base64'), NODE_KEY_CONTEXT);
+  if (pem !== undefined) return pem.toString('utf8');
+  const cause = `disk ${disk} of node ${node} was written under another cluster key`;
+  throw new PredastoreError('invalid-key-file', `${cause}. Use the key file of its cluster.`);
+}

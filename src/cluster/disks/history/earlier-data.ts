@@ -1,0 +1,142 @@
+// Looks for evidence that a node without metadata has stored data before. It changes nothing.
+//
+// The list of a node's disks is lost with its data directory. A disk is then found only if the configuration
+// names it, or if it is a local mount point or a directory directly in one.
+
+import { readFile, realpath } from 'node:fs/promises';
+import { join, resolve } from 'node:path';
+import { errorCodeOf, PredastoreError, systemCodeOf } from '../../../base/core/errors.ts';
+import type { DataDirectory } from '../../../storage/data-directory/data-directory.ts';
+import { systemClock, within } from '../../../base/platform/clock.ts';
+import { systemFiles } from '../../../base/platform/files.ts';
+import { holdsSegments } from '../../../storage/segments/store-directory.ts';
+import { foreignOwner, readLabel, type DiskList, type DiskOwner } from '../../../storage/disks/disk-records.ts';
+import { storedDisks } from '../../../storage/disks/stored-disks.ts';
+import { readDescription } from './disk-description.ts';
+
+const MOUNTS_FILE = '/proc/self/mounts';
+const FSTAB_FILE = '/etc/fstab';
+/** A mount point with more entries is not the parent of a disk. */
+const ENTRIES_MAX = 256;
+const ANSWER_MS_MAX = 5_000;
+
+export interface EarlierDataPlan {
+  readonly directory: DataDirectory;
+  readonly owner: DiskOwner;
+  /** The disk that the configuration names. It need not exist. */
+  readonly configuredPath: string | undefined;
+  /** That of the node's copy of the cluster record. */
+  readonly layoutEpoch: number | undefined;
+  /** Tests substitute the tables of actual and of intended mounts. */
+  readonly mountsFile?: string;
+  readonly fstabFile?: string;
+}
+
+interface Mount {
+  readonly source: string;
+  readonly path: string;
+  readonly type: string;
+}
+
+/** The evidence, as a clause; undefined if there is none. */
+export async function earlierDataOf(plan: EarlierDataPlan): Promise<string | undefined> {
+  const { directory, owner, configuredPath, layoutEpoch = 0 } = plan;
+  const listed = (await storedDisks(directory)).flatMap(({ path, problem }) =>
+    problem === undefined ? path : [],
+  );
+  const configured = configuredPath === undefined ? [] : [configuredPath];
+  for (const path of [...listed, ...configured, ...(await mountedDisksOf(owner, plan.mountsFile))])
+    if (await wasUsed(path)) return `the disk at ${path} holds earlier data of this node`;
+  const unmounted = await unmountedParentOf([directory.path, directory.metadata, ...configured], plan);
+  if (unmounted !== undefined) return `${unmounted} is listed in ${FSTAB_FILE} and is not mounted`;
+  // `init` writes the first epoch, and only a running cluster writes later ones.
+  return layoutEpoch > 1 ? 'cluster.json was written by a cluster that has run before' : undefined;
+}
+
+/** The disks of this node at local mount points, and directly below them. */
+export async function mountedDisksOf(owner: DiskOwner, mountsFile = MOUNTS_FILE): Promise<readonly string[]> {
+  const mounts = await readMounts(mountsFile);
+  const points = new Set(mounts.map(({ path }) => path));
+  const found = new Set<string>();
+  for (const { path } of mounts.filter(({ source, type }) => source.startsWith('/dev/') || type === 'zfs')) {
+    const names = (await ifReadable(systemFiles.readdir(path))) ?? [];
+    // Another mount point has its own turn, and may belong to a server that does not answer.
+    const below = names.length > ENTRIES_MAX ? [] : names.map((name) => join(path, name));
+    for (const one of [path, ...below.filter((entry) => !points.has(entry))]) {
+      const label = await ifReadable(readLabel(one));
+      if (label !== undefined && foreignOwner(label, owner) === undefined) found.add(one);
+    }
+  }
+  return [...found];
+}
+
+/** The disks of this node that a list from a backup lacks, because they were added later. */
+export async function disksAddedSince(
+  list: DiskList,
+  owner: DiskOwner,
+  configuredPath?: string,
+): Promise<readonly string[]> {
+  const added: string[] = [];
+  for (const path of new Set([...(await mountedDisksOf(owner)), configuredPath ?? []].flat())) {
+    // A description that cannot be read proves nothing.
+    const found = await ifReadable(readDescription(path).catch(() => undefined));
+    if (found?.cluster === owner.cluster && found.node === owner.node && found.disk >= list.nextId)
+      added.push(path);
+  }
+  return added;
+}
+
+/** A mount point above one of the paths whose disk is missing. An empty directory there proves nothing. */
+async function unmountedParentOf(
+  paths: readonly string[],
+  { mountsFile = MOUNTS_FILE, fstabFile = FSTAB_FILE }: EarlierDataPlan,
+): Promise<string | undefined> {
+  const resolved = async (path: string): Promise<string> =>
+    (await ifReadable(realpath(path))) ?? resolve(path);
+  const mounted = new Set((await readMounts(mountsFile)).map(({ path }) => path));
+  // Without /proc, nothing is known about mounts.
+  if (mounted.size === 0) return undefined;
+  const own = await Promise.all(paths.map(resolved));
+  for (const { path, type } of await readMounts(fstabFile)) {
+    if (type === 'tmpfs' || mounted.has(path)) continue;
+    const point = await resolved(path);
+    if (!mounted.has(point) && own.some((one) => `${one}/`.startsWith(`${point}/`))) return path;
+  }
+  return undefined;
+}
+
+/** Reads a table in the format of fstab(5). Comments and swap space have no mount point. */
+async function readMounts(file: string): Promise<readonly Mount[]> {
+  const lines = ((await ifReadable(readFile(file, 'utf8'))) ?? '').split('\n');
+  return lines.flatMap((line) => {
+    const [source = '', point = '', type = ''] = line.trim().split(/\s+/);
+    const path = point.replace(/\\([0-7]{3})/g, (_all, octal: string) =>
+      String.fromCharCode(parseInt(octal, 8)),
+    );
+    return source.startsWith('#') || !path.startsWith('/') ? [] : { source, path, type };
+  });
+}
+
+async function wasUsed(path: string): Promise<boolean> {
+  try {
+    return (await readDescription(path)) !== undefined || (await holdsSegments(systemFiles, path));
+  } catch (error) {
+    if (errorCodeOf(error) === 'store-damaged') return true;
+    throw error;
+  }
+}
+
+/** The other file systems of a machine may refuse, fail or hang in any way, and then show nothing. */
+async function ifReadable<T>(work: Promise<T>): Promise<T | undefined> {
+  try {
+    return await within(
+      systemClock,
+      ANSWER_MS_MAX,
+      work,
+      () => new PredastoreError('store-failed', 'no answer'),
+    );
+  } catch (error) {
+    if (systemCodeOf(error) === undefined && errorCodeOf(error) !== 'store-failed') throw error;
+    return undefined;
+  }
+}

@@ -1,0 +1,219 @@
+// Writes one metadata mirror: an image of the view, and then every change until it is stopped or fails.
+//
+// Invariants:
+//   1. The file gets the name of a mirror only when it is complete and durable. Until then the previous
+//      mirror of the disk stays as it is.
+//   2. No request waits for the disk. Changes wait in memory, and the writer fails if they exceed its limit.
+//   3. After any failure nothing more is appended, so the file never has a gap.
+
+import { join } from 'node:path';
+import type { TailMessage } from '../../../net/bus/jetstream/stream-session.ts';
+import type { TailBatch } from '../../../net/bus/jetstream/stream-tail.ts';
+import { bytesText } from '../../../base/core/amounts.ts';
+import { messageOf, PredastoreError } from '../../../base/core/errors.ts';
+import type { ExportedView, ViewExport } from '../../../metadata/recovery/view-export.ts';
+import { VIEW_FILE } from '../../../metadata/view/view-file.ts';
+import { settledWithin, type Clock } from '../../../base/platform/clock.ts';
+import type { OpenFile } from '../../../base/platform/files.ts';
+import { ifExists } from '../../../base/platform/if-exists.ts';
+import type { Random } from '../../../base/platform/random.ts';
+import { settled } from '../../../base/platform/supervise.ts';
+import type { Disk } from '../../../storage/disks/disk.ts';
+import type { DiskCipher } from '../../../storage/disks/disk-cipher.ts';
+import { CHANGES_BYTES_MAX, encodedBytes, MIRROR_FILE, MirrorAppender } from './mirror-format.ts';
+
+/** Changes wait this long, so that they share one write and one sync. */
+const FLUSH_DELAY_MS = 250;
+/** A mirror is not current while a change has waited this long for the disk. */
+const LAG_MS_MAX = 3_000;
+/** How often the writer checks that its file is still the mirror of the disk. */
+const PLACE_CHECK_MS = 10_000;
+const STOP_WAIT_MS = 5_000;
+const PIECE_BYTES = 1024 * 1024;
+/** Gigabytes that are synced at once would delay the shards of the same disk. */
+const SYNC_BYTES = 16 * PIECE_BYTES;
+
+export interface MirrorWriterParts {
+  readonly source: Pick<ViewExport, 'follow' | 'image'>;
+  readonly cipher: DiskCipher;
+  /** A new mirror is due when the changes take more room than this and than the image. */
+  readonly changesBytesMax: number;
+  readonly clock: Clock;
+  readonly random: Random;
+}
+
+interface Pending extends TailBatch {
+  readonly messages: TailMessage[];
+  readonly bytes: number;
+  readonly sinceMs: number;
+}
+
+export class MirrorWriter {
+  /** Why the writer has ended, as a clause; undefined while it runs and after `stop`. */
+  failure: string | undefined;
+  /** The generation of the view in the image; undefined until the file is the mirror of the disk. */
+  generation: number | undefined;
+  readonly startedMs: number;
+  readonly #parts: MirrorWriterParts;
+  readonly #disk: Disk;
+  readonly #ending = new AbortController();
+  readonly #unfollow: () => void;
+  readonly #running: Promise<void>;
+  #exported: ExportedView | undefined;
+  #pending: Pending | undefined;
+  /** Since when the changes that are being written have waited. */
+  #writingSinceMs: number | undefined;
+  #changesBytes = 0;
+  #wake = new AbortController();
+
+  constructor(parts: MirrorWriterParts, disk: Disk) {
+    this.#parts = parts;
+    this.#disk = disk;
+    this.startedMs = parts.clock.monotonicMs();
+    this.#unfollow = parts.source.follow({
+      onBatch: (batch) => this.#take(batch),
+      onReplaced: () => this.#end('the metadata view was replaced'),
+    });
+    this.#running = this.#run().catch((error: unknown) => this.#end(messageOf(error)));
+  }
+
+  /** Whether the mirror of the disk has every change but those of the last moment. */
+  get isCurrent(): boolean {
+    if (this.generation === undefined || this.#ending.signal.aborted) return false;
+    const sinceMs = this.#writingSinceMs;
+    return sinceMs === undefined || this.#parts.clock.monotonicMs() - sinceMs < LAG_MS_MAX;
+  }
+
+  get isOversized(): boolean {
+    return this.#changesBytes > this.#changesBytesMax;
+  }
+
+  /** Writes the changes that are waiting. It does not wait long for a slow disk. */
+  async stop(): Promise<void> {
+    this.#end(undefined);
+    await settledWithin(this.#parts.clock, STOP_WAIT_MS, this.#running);
+    await this.#exported?.image.close();
+  }
+
+  get #changesBytesMax(): number {
+    return Math.max(this.#parts.changesBytesMax, this.#exported?.image.bytes ?? 0);
+  }
+
+  #take({ messages, applied, safe }: TailBatch): void {
+    const before = this.#pending;
+    const bytes = (before?.bytes ?? 0) + encodedBytes(messages);
+    if (bytes > CHANGES_BYTES_MAX) {
+      this.#end('the disk does not keep up with the changes');
+      return;
+    }
+    const all = before?.messages ?? [];
+    for (const message of messages) all.push(message);
+    const sinceMs = before?.sinceMs ?? this.#parts.clock.monotonicMs();
+    this.#pending = { messages: all, applied, safe, bytes, sinceMs };
+    if (before === undefined) this.#wake.abort();
+  }
+
+  #end(failure: string | undefined): void {
+    if (this.#ending.signal.aborted) return;
+    this.failure = failure;
+    if (failure !== undefined) this.#pending = undefined;
+    this.#unfollow();
+    this.#ending.abort();
+    this.#wake.abort();
+  }
+
+  async #run(): Promise<void> {
+    const { cipher, random } = this.#parts;
+    const disk = this.#disk;
+    const { files } = disk;
+    const path = join(disk.path, MIRROR_FILE);
+    const temporary = `${path}.${random.bytes(8).toString('hex')}.new`;
+    await disk.guard(removeUnfinishedMirrors(disk));
+    const file = await disk.guard(files.open(temporary, 'create'));
+    try {
+      const appender = new MirrorAppender(file, cipher, random);
+      const { generation } = await this.#writeImage(file, appender);
+      await this.#flush(file, appender);
+      this.#ending.signal.throwIfAborted();
+      const identity = await disk.guard(files.identityOf(temporary));
+      await disk.guard(files.rename(temporary, path));
+      await disk.guard(files.syncDirectory(disk.path));
+      this.generation = generation;
+      await this.#appendChanges(file, appender, async () => {
+        if ((await disk.guard(ifExists(files.identityOf(path)))) !== identity)
+          this.#end(`${path} was removed or replaced`);
+      });
+    } finally {
+      settled(file.close(), 'nothing relies on what was not synced');
+      if (this.generation === undefined) settled(files.unlink(temporary), 'the next mirror removes it');
+    }
+  }
+
+  async #writeImage(file: OpenFile, appender: MirrorAppender): Promise<ExportedView> {
+    const { source, clock } = this.#parts;
+    const disk = this.#disk;
+    const exported = (this.#exported = await source.image());
+    const { stream, applied, image } = exported;
+    try {
+      const { availableBytes } = await disk.guard(disk.files.statfs(disk.path));
+      // The image must leave room for changes, and for the compaction that frees a full disk.
+      if (availableBytes < 2 * image.bytes)
+        throw new PredastoreError('store-full', `the disk has less than ${bytesText(2 * image.bytes)} free`);
+      const writtenMs = Math.floor(clock.nowMs());
+      await disk.guard(
+        appender.head({ stream, viewFile: VIEW_FILE, bytes: image.bytes, applied, writtenMs }),
+      );
+      const piece = Buffer.allocUnsafeSlow(PIECE_BYTES);
+      for (let offset = 0; offset < image.bytes; offset += PIECE_BYTES) {
+        this.#ending.signal.throwIfAborted();
+        await disk.guard(appender.image(piece.subarray(0, await image.read(piece, offset))));
+        if (offset % SYNC_BYTES === SYNC_BYTES - PIECE_BYTES) await this.#flush(file, appender);
+      }
+      return exported;
+    } finally {
+      await image.close();
+    }
+  }
+
+  async #appendChanges(
+    file: OpenFile,
+    appender: MirrorAppender,
+    checkPlace: () => Promise<void>,
+  ): Promise<void> {
+    const { clock } = this.#parts;
+    const { signal } = this.#ending;
+    let checkedMs = clock.monotonicMs();
+    while (!signal.aborted) {
+      this.#wake = new AbortController();
+      if (this.#pending === undefined) await clock.sleep(PLACE_CHECK_MS, this.#wake.signal);
+      if (this.#pending !== undefined) {
+        await clock.sleep(Math.max(0, this.#pending.sinceMs + FLUSH_DELAY_MS - clock.monotonicMs()), signal);
+        await this.#flush(file, appender);
+      }
+      if (this.#changesBytes > 2 * this.#changesBytesMax)
+        this.#end('it has reached its largest size, and no new one could be written');
+      if (clock.monotonicMs() - checkedMs < PLACE_CHECK_MS) continue;
+      checkedMs = clock.monotonicMs();
+      await checkPlace();
+    }
+    if (this.#pending !== undefined) await this.#flush(file, appender);
+  }
+
+  /** Appends the changes that are waiting, and syncs the file. */
+  async #flush(file: OpenFile, appender: MirrorAppender): Promise<void> {
+    const pending = this.#pending;
+    this.#pending = undefined;
+    this.#writingSinceMs = pending?.sinceMs;
+    if (pending !== undefined) await this.#disk.guard(appender.changes(pending, this.#parts.clock.nowMs()));
+    await this.#disk.guard(file.datasync());
+    this.#changesBytes += pending?.bytes ?? 0;
+    this.#writingSinceMs = undefined;
+  }
+}
+
+/** Removes what an interrupted writer has left on the disk. */
+export async function removeUnfinishedMirrors({ files, path }: Disk): Promise<void> {
+  for (const name of await files.readdir(path))
+    if (name.startsWith(`${MIRROR_FILE}.`) && name.endsWith('.new'))
+      await ifExists(files.unlink(join(path, name)));
+}

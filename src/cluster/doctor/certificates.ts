@@ -1,0 +1,68 @@
+// Checks the certificate files of a node's S3 endpoint: the dates, the key and the names.
+//
+// A running node keeps its previous certificate when the files are unusable, so a fault in them would
+// otherwise show only at the next start.
+
+import { X509Certificate, createPrivateKey } from 'node:crypto';
+import { readFile } from 'node:fs/promises';
+import { isIP } from 'node:net';
+import { messageOf } from '../../base/core/errors.ts';
+import { DAY_MS } from '../../base/platform/clock.ts';
+import { ifExists } from '../../base/platform/if-exists.ts';
+import { failed, ok, unknown, warning, type Check } from './check.ts';
+
+/** A node renews its own certificate 30 days before the end, as ACME clients usually do. */
+const EXPIRY_WARNING_MS = 21 * DAY_MS;
+const RENEW =
+  'Replace the files of --tls-cert and --tls-key. A running node renews a certificate that it issued.';
+
+export interface CertificatePlan {
+  readonly certFile: string;
+  readonly keyFile: string;
+  /** The address of the node and the domains of the endpoint. */
+  readonly names: readonly string[];
+}
+
+export async function checkCertificate(
+  { certFile, keyFile, names }: CertificatePlan,
+  nowMs: number,
+): Promise<Check> {
+  const [cert, key] = await Promise.all([ifExists(readFile(certFile)), ifExists(readFile(keyFile))]);
+  if (cert === undefined || key === undefined) {
+    const remedy = 'Start the node, which issues its own certificate, or restore the file.';
+    return unknown('certificates', `${cert === undefined ? certFile : keyFile} does not exist.`, remedy);
+  }
+  let certificate: X509Certificate;
+  try {
+    certificate = new X509Certificate(cert);
+    if (!certificate.checkPrivateKey(createPrivateKey(key)))
+      return failed('certificates', `${keyFile} is not the key of ${certFile}.`, RENEW);
+  } catch (error) {
+    return failed('certificates', `${certFile} or its key is not valid PEM: ${messageOf(error)}.`, RENEW);
+  } finally {
+    key.fill(0);
+  }
+  if (Date.parse(certificate.validFrom) > nowMs)
+    return failed(
+      'certificates',
+      `${certFile} is not valid before ${certificate.validFrom}.`,
+      'Correct the clock.',
+    );
+  const expiry = checkExpiry(certFile, Date.parse(certificate.validTo), nowMs);
+  if (expiry.result !== 'ok' || names.some((name) => covers(certificate, name))) return expiry;
+  const remedy =
+    'Add the name that clients use to [s3] domains, or use a certificate for one of these names.';
+  return warning('certificates', `${certFile} is valid for none of ${names.join(', ')}.`, remedy);
+}
+
+export function checkExpiry(subject: string, expiresMs: number, nowMs: number): Check {
+  const day = new Date(expiresMs).toISOString().slice(0, 10);
+  if (expiresMs <= nowMs) return failed('certificates', `${subject} expired on ${day}.`, RENEW);
+  if (expiresMs - nowMs < EXPIRY_WARNING_MS)
+    return warning('certificates', `${subject} expires on ${day}.`, RENEW);
+  return ok('certificates', `${subject} is valid until ${day}.`);
+}
+
+function covers(certificate: X509Certificate, name: string): boolean {
+  return (isIP(name) === 0 ? certificate.checkHost(name) : certificate.checkIP(name)) !== undefined;
+}

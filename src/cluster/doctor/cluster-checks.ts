@@ -1,0 +1,146 @@
+// Collects the checks of all nodes over NATS, and adds those that compare nodes: clocks, versions, and each
+// node's file against the cluster.
+//
+// Invariant: a node that does not check itself, because it is down, fenced or of an earlier release, gets an
+// `unknown` result for what it would have checked.
+
+import type { ReplyOf } from '../../contracts/operations.ts';
+import type { NodeId } from '../../base/core/ids.ts';
+import type { Clock } from '../../base/platform/clock.ts';
+import { releaseText } from '../../base/platform/version.ts';
+import { checkExpiry } from './certificates.ts';
+import { failed, ok, unknown, warning, type Check } from './check.ts';
+import { checkOffset, measureOffset, type ClockOffset } from './clocks.ts';
+
+type Status = ReplyOf<'AdminStatus'>;
+type Answer =
+  | { readonly kind: 'answer'; readonly result: ReplyOf<'AdminDoctor'> }
+  | { readonly kind: 'silent'; readonly reason: string };
+
+export interface NodeAccess {
+  /** Undefined if the node does not answer. */
+  status(node: NodeId): Promise<Status | undefined>;
+  doctor(node: NodeId, request: { readonly clock_only?: boolean }): Promise<Answer>;
+}
+
+export interface NodeReport {
+  readonly node: NodeId;
+  /** The node ran the checks of its machine itself. */
+  readonly isSelfChecked: boolean;
+  readonly checks: readonly Check[];
+}
+
+interface Observation {
+  readonly node: NodeId;
+  readonly status?: Status;
+  readonly offset?: ClockOffset | undefined;
+  readonly answer?: Answer;
+}
+
+/** `isLocal` says that the caller checks the machine of a node that does not check itself. */
+export async function checkCluster(
+  nodes: readonly NodeId[],
+  access: NodeAccess,
+  {
+    clock,
+    isLocal,
+  }: { readonly clock: Pick<Clock, 'nowMs' | 'monotonicMs'>; readonly isLocal: (node: NodeId) => boolean },
+): Promise<readonly NodeReport[]> {
+  const observe = async (node: NodeId): Promise<Observation> => {
+    const status = await access.status(node);
+    if (status === undefined) return { node };
+    const offset = await measureOffset(async () => {
+      const answer = await access.doctor(node, { clock_only: true });
+      return answer.kind === 'answer' ? answer.result.time_ms : undefined;
+    }, clock);
+    return { node, status, offset, answer: await access.doctor(node, {}) };
+  };
+  const all = await Promise.all(nodes.map(observe));
+  const offsets = all.flatMap(({ offset }) => offset ?? []);
+  const versions = new Set(all.flatMap(({ status }) => (status === undefined ? [] : releaseText(status))));
+  return all.map(({ node, status, offset, answer }) => {
+    const own = answer?.kind === 'answer' ? answer.result.checks : undefined;
+    const checks = [
+      ...(own ?? (isLocal(node) ? [] : [notChecked(answer)])),
+      ...(status === undefined ? [silentNode()] : checkStatus(status, own !== undefined, clock.nowMs())),
+      ...(status !== undefined && versions.size > 1 ? [mixedVersions(status, versions)] : []),
+      ...(status !== undefined && nodes.length > 1 ? [checkOffset(offset, offsets)] : []),
+    ];
+    return { node, isSelfChecked: own !== undefined, checks };
+  });
+}
+
+/** The result for a node whose machine was not checked. */
+export function notChecked(answer?: Answer): Check {
+  const detail = 'Its machine and its connections to other nodes were not checked';
+  const there = 'Run `predastore doctor` on that machine';
+  if (answer?.kind !== 'silent') return unknown('node', `${detail}.`, `${there}.`);
+  return unknown(
+    'node',
+    `${detail} (${answer.reason}).`,
+    `${there}. A node of an earlier release needs an upgrade first.`,
+  );
+}
+
+function silentNode(): Check {
+  const remedy =
+    'Start it if it is stopped. Otherwise see the `ports` checks and `journalctl -u predastore`.';
+  return failed('node', 'The node does not answer over NATS.', remedy);
+}
+
+function mixedVersions(status: Status, all: ReadonlySet<string>): Check {
+  const detail = `The node runs ${releaseText(status)}, and the cluster has ${[...all].sort().join(', ')}.`;
+  return warning('versions', detail, 'Complete the rolling upgrade: see `predastore upgrade status`.');
+}
+
+function checkStatus(status: Status, isSelfChecked: boolean, nowMs: number): readonly Check[] {
+  const { native_core_problem: coreProblem, certificate_expires: expires } = status;
+  const { node_status_problem: probeProblem } = status;
+  const served =
+    expires === undefined ? [] : [checkExpiry('The served certificate', Date.parse(expires), nowMs)];
+  return [
+    checkReadiness(status),
+    ...checkConflicts(status, isSelfChecked),
+    ...(coreProblem === undefined
+      ? []
+      : [warning('versions', 'The native core is not loaded, so the node is slower.', coreProblem)]),
+    ...(probeProblem === undefined
+      ? []
+      : [
+          warning(
+            'ports',
+            'Spinifex cannot probe the node, and will not move VMs to its host.',
+            probeProblem,
+          ),
+        ]),
+    ...served,
+  ];
+}
+
+function checkReadiness({ ready, not_ready: reason, state }: Status): Check {
+  if (ready === true) return ok('node', 'The node is ready.');
+  if (ready === undefined)
+    return unknown('node', 'The node does not say whether it is ready.', 'Upgrade it.');
+  const remedy = 'Correct the other failures first. Then see `predastore status` and the log of the node.';
+  return failed('node', `The node is not ready: ${reason ?? state}.`, remedy);
+}
+
+/** A node omits the field if it has no conflicts, and so does an earlier release that never looks for any. */
+function checkConflicts(
+  { config_conflicts: conflicts = [] }: Status,
+  isSelfChecked: boolean,
+): readonly Check[] {
+  if (conflicts.length > 0) return conflicts.map(conflictWarning);
+  if (isSelfChecked) return [ok('configuration', 'Its configuration file agrees with the cluster.')];
+  return [
+    unknown(
+      'configuration',
+      'The node did not compare its file with the cluster.',
+      'Upgrade it, or make it ready.',
+    ),
+  ];
+}
+
+export function conflictWarning(conflict: string): Check {
+  return warning('configuration', conflict, 'If you change the file, restart the node afterwards.');
+}

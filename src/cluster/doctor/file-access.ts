@@ -1,0 +1,149 @@
+// Checks the owners and modes of a node's files: that its user can use them, and that other users cannot read
+// its keys. The usual fault is a file that root created, by a copy, a restore or a maintenance command.
+//
+// The check may run as root for a node that is stopped, so it judges by owner and mode instead of by trying.
+
+import type { Stats } from 'node:fs';
+import { access, constants, lstat, opendir, readFile, stat } from 'node:fs/promises';
+import { dirname, join, resolve } from 'node:path';
+import { ifExists } from '../../base/platform/if-exists.ts';
+import { failed, ok, quoted, warning, type Check } from './check.ts';
+import { PROBE_FILE_PREFIX } from './fsync-latency.ts';
+
+/** A store may have millions of files, so the check takes a sample from every directory. */
+const ENTRIES_PER_DIRECTORY_MAX = 200;
+const ENTRIES_MAX = 2_000;
+const [READ, SEARCH] = [constants.R_OK, constants.X_OK];
+
+export interface Account {
+  readonly uid: number;
+  /** The number, if the user has no name. */
+  readonly name: string;
+  readonly gids: readonly number[];
+}
+
+export interface NeededFile {
+  readonly path: string;
+  /** Mode bits that would expose its secret; 0 if it has none. */
+  readonly exposingBits: number;
+  /** The node refuses to start if one of those bits is set. */
+  readonly isKey: boolean;
+}
+
+/** Finds a user by uid or name. Undefined for a name that /etc/passwd lacks. */
+export async function accountOf(user: number | string): Promise<Account | undefined> {
+  const rows = async (file: string): Promise<string[][]> =>
+    ((await ifExists(readFile(file, 'utf8'))) ?? '').split('\n').map((line) => line.split(':'));
+  const column = typeof user === 'number' ? 2 : 0;
+  const [name, , uid, gid] = (await rows('/etc/passwd')).find((row) => row[column] === String(user)) ?? [];
+  if (name === undefined)
+    return typeof user === 'number' ? { uid: user, name: String(user), gids: [] } : undefined;
+  const groups = (await rows('/etc/group')).filter(([, , , members = '']) =>
+    members.split(',').includes(name),
+  );
+  return { uid: Number(uid), name, gids: [gid, ...groups.map((row) => row[2])].map(Number) };
+}
+
+export async function checkFile({ path, exposingBits, isKey }: NeededFile, user: Account): Promise<Check> {
+  const found = await ifExists(stat(path));
+  if (found === undefined) {
+    const remedy = 'Restore it from a backup or another node. A new key cannot read existing data.';
+    return failed('files', `${path} does not exist.`, isKey ? remedy : 'Restore it, or correct its path.');
+  }
+  const closed = await closedParent(path, user);
+  if (closed !== undefined) return closed;
+  const detail = `${path} has mode ${modeOf(found)}`;
+  if (!(await permits(path, user, READ))) {
+    const remedy = `Run \`chown ${user.name} ${quoted(path)} && chmod u+r ${quoted(path)}\`.`;
+    return failed('files', `${detail} and owner ${found.uid}, so user ${user.name} cannot read it.`, remedy);
+  }
+  if ((found.mode & exposingBits) === 0) return ok('files', `${detail}, and user ${user.name} can read it.`);
+  const remedy = `Run \`chown ${user.name} ${quoted(path)} && chmod 600 ${quoted(path)}\`.`;
+  return (isKey ? failed : warning)('files', `${detail}, so other users have access to the secret.`, remedy);
+}
+
+/** Checks a directory that the node writes, and a sample of what is in it. */
+export async function checkDirectory(path: string, user: Account): Promise<Check> {
+  const top = await ifExists(stat(path));
+  if (top === undefined)
+    return failed(
+      'files',
+      `${path} does not exist.`,
+      'Mount its disk, or start the node for the first time.',
+    );
+  const closed = await closedParent(path, user);
+  if (closed !== undefined) return closed;
+  let count = 0;
+  for await (const [entry, found] of sampleOf(path, top)) {
+    count += 1;
+    const problem = problemOf(found, user);
+    if (problem === undefined) continue;
+    const remedy = `Run \`chown -R ${user.name} ${quoted(path)} && chmod -R u+rwX ${quoted(path)}\`.`;
+    return failed('files', `${entry} ${problem}.`, remedy);
+  }
+  if ((top.mode & 0o002) !== 0)
+    return warning('files', `Every user can write to ${path}.`, `Run \`chmod 700 ${quoted(path)}\`.`);
+  return ok('files', `User ${user.name} owns the ${count} entries of ${path} that were sampled.`);
+}
+
+function problemOf(found: Stats, user: Account): string | undefined {
+  if (found.uid !== user.uid) return `belongs to another user than ${user.name}, who runs the node`;
+  const needed = found.isDirectory() ? 0o700 : 0o400;
+  return (found.mode & needed) === needed
+    ? undefined
+    : `has mode ${modeOf(found)}, which locks out its owner`;
+}
+
+/** Walks breadth first and follows no links. The running node may delete entries meanwhile. */
+async function* sampleOf(path: string, top: Stats): AsyncGenerator<readonly [string, Stats]> {
+  yield [path, top];
+  const directories = [path];
+  let count = 0;
+  for (const directory of directories) {
+    for (const entry of await firstEntries(directory)) {
+      const found = await ifExists(lstat(entry));
+      if (found === undefined || found.isSymbolicLink()) continue;
+      yield [entry, found];
+      count += 1;
+      if (count >= ENTRIES_MAX) return;
+      if (found.isDirectory()) directories.push(entry);
+    }
+  }
+}
+
+async function firstEntries(directory: string): Promise<readonly string[]> {
+  const paths: string[] = [];
+  for await (const { name } of (await ifExists(opendir(directory))) ?? []) {
+    if (name !== 'lost+found' && !name.startsWith(PROBE_FILE_PREFIX)) paths.push(join(directory, name));
+    if (paths.length >= ENTRIES_PER_DIRECTORY_MAX) break;
+  }
+  return paths;
+}
+
+async function closedParent(path: string, user: Account): Promise<Check | undefined> {
+  for (let parent = dirname(resolve(path)); parent !== '/'; parent = dirname(parent)) {
+    if (await permits(parent, user, SEARCH)) continue;
+    const remedy = `Run \`chmod o+x ${quoted(parent)}\`, or give the directory to that user's group.`;
+    return failed('files', `User ${user.name} cannot enter ${parent}, which holds ${path}.`, remedy);
+  }
+  return undefined;
+}
+
+async function permits(path: string, user: Account, bit: number): Promise<boolean> {
+  // The kernel knows better, because it also applies access control lists.
+  if (user.uid === process.getuid?.())
+    return (
+      (await ifExists(
+        access(path, bit).then(() => true),
+        ['EACCES'],
+      )) ?? false
+    );
+  const { uid, gid, mode } = await stat(path);
+  if (user.uid === 0) return true;
+  const shift = uid === user.uid ? 6 : user.gids.includes(gid) ? 3 : 0;
+  return ((mode >> shift) & bit) !== 0;
+}
+
+function modeOf({ mode }: Stats): string {
+  return (mode & 0o777).toString(8).padStart(4, '0');
+}

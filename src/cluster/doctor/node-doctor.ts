@@ -1,0 +1,90 @@
+// Answers `s3.admin.doctor` in a running node. Requests that arrive together share one run of the checks, so
+// callers cannot multiply the probes or the writes.
+
+import { newerPatchOf } from '../../net/bus/server-version.ts';
+import type { NodeConfig } from '../../contracts/config/config.ts';
+import type { NodeSettings } from '../../contracts/config/node-settings.ts';
+import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
+import type { NodeRecord } from '../../contracts/records.ts';
+import { present } from '../../base/core/assert.ts';
+import type { MemberTable } from '../../metadata/metadata-store.ts';
+import { systemFiles } from '../../base/platform/files.ts';
+import { warningsAboutNode } from '../../base/platform/node-release.ts';
+import { installedRelease, releaseText, RUNNING_RELEASE } from '../../base/platform/version.ts';
+import { attempt, ok, warning, worstFirst, type Check } from './check.ts';
+import { accountOf } from './file-access.ts';
+import { checkIamRecords, type IamInspector } from './iam-records.ts';
+import { MachineChecks, type DoctorRuntime } from './machine-checks.ts';
+
+/** The limit of the schema. */
+const CHECKS_MAX = 200;
+
+export interface DoctorSources {
+  readonly settings: NodeSettings;
+  readonly members: Pick<MemberTable, 'list' | 'ring'>;
+  readonly iam: IamInspector | undefined;
+  readonly adminStatus: () => Promise<Pick<ReplyOf<'AdminStatus'>, 'disks'>>;
+  readonly bus: { readonly control: { readonly nats: { readonly info?: { readonly version: string } } } };
+}
+
+export function doctorHandler(
+  sources: DoctorSources,
+  { clock, random }: Omit<DoctorRuntime, 'files'>,
+): (request: RequestOf<'AdminDoctor'>) => Promise<ReplyOf<'AdminDoctor'>> {
+  const machine = new MachineChecks({ clock, random, files: systemFiles });
+  let running: Promise<Check[]> | undefined;
+  const run = (): Promise<Check[]> =>
+    (running ??= checkNode(sources, machine, clock.nowMs()).finally(() => (running = undefined)));
+  return async (request) => {
+    const checks = request.clock_only === true ? [] : await run();
+    return { node_id: String(sources.settings.node.id), time_ms: Math.round(clock.nowMs()), checks };
+  };
+}
+
+async function checkNode(sources: DoctorSources, machine: MachineChecks, nowMs: number): Promise<Check[]> {
+  const { settings, members, bus } = sources;
+  const config = { ...settings.config, nodes: withAddedNodes(settings.config.nodes, members) };
+  const { disks = [] } = await sources.adminStatus();
+  const user = present(await accountOf(process.getuid?.() ?? 0), 'the account of a uid');
+  const [checks, records] = await Promise.all([
+    machine.run({ settings: { ...settings, config }, disks, user, pid: process.pid }),
+    checkIamRecords(sources.iam),
+  ]);
+  const versions = await attempt('versions', () => checkVersions(bus.control.nats.info?.version, nowMs));
+  return worstFirst([...checks, ...records, ...versions]).slice(0, CHECKS_MAX);
+}
+
+/** Without a cluster record, a node that was added to the ring may be missing from this node's file. */
+function withAddedNodes(
+  listed: readonly NodeConfig[],
+  members: DoctorSources['members'],
+): readonly NodeConfig[] {
+  const isAdded = ({ id }: NodeRecord): boolean =>
+    members.ring?.record.nodes.some((node) => node.id === id) === true &&
+    !listed.some((node) => node.id === id);
+  const added = members.list().filter(isAdded);
+  return [
+    ...listed,
+    ...added.map(({ id, host, port }) => ({ id, host, storage: { host, port, weight: 1 }, locations: {} })),
+  ];
+}
+
+function checkVersions(natsServer: string | undefined, nowMs: number): readonly Check[] {
+  const [running, installed] = [releaseText(RUNNING_RELEASE), releaseText(installedRelease())];
+  const detail = `The node runs Predastore ${running} on Node.js ${process.versions.node}, and uses nats-server ${natsServer ?? '(not connected)'}.`;
+  const patch = newerPatchOf(natsServer ?? '');
+  const restart = 'Restart one node at a time, and wait for `predastore status --caught-up` in between.';
+  const upgradeNode = 'Upgrade Node.js, or install a package that was built with a current release of it.';
+  const problems = [
+    ...warningsAboutNode(process.versions.node, nowMs).map((text) =>
+      warning('versions', `${text}.`, upgradeNode),
+    ),
+    ...(installed === running
+      ? []
+      : [warning('versions', `${detail} Version ${installed} is installed.`, restart)]),
+    ...(patch === undefined
+      ? []
+      : [warning('versions', detail, `Upgrade nats-server to ${patch}, which fixes known bugs.`)]),
+  ];
+  return problems.length > 0 ? problems : [ok('versions', detail)];
+}

@@ -1,0 +1,83 @@
+// Adds a node that has joined to the placement ring, at its first start.
+//
+// `predastore join` leaves a marker in the data directory, and the node removes it once it is in the ring. A
+// node that an operator drains later therefore does not add itself again.
+
+import { existsSync } from 'node:fs';
+import { readFile, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import type { Runtime } from '../../contracts/config/node-settings.ts';
+import type { RequestOf } from '../../contracts/operations.ts';
+import { checked, fields, is, text, type Check, type TypeOf } from '../../contracts/stored-fields.ts';
+import { messageOf, PredastoreError } from '../../base/core/errors.ts';
+import type { NodeId } from '../../base/core/ids.ts';
+import type { DataDirectory } from '../../storage/data-directory/data-directory.ts';
+import type { MetadataPlane } from '../../metadata/metadata-store.ts';
+import { PRIVATE_MODE, replaceFile } from '../../base/platform/atomic-file.ts';
+import { backoffMs } from '../../base/platform/random.ts';
+
+const RETRY_BASE_MS = 200;
+const RETRY_MAX_MS = 10_000;
+
+const weight: Check<number> = is((value) => typeof value === 'number');
+const markerFields = fields({ v: is((value) => value === 1) }, { weight, domain: text });
+
+export type Placement = Omit<TypeOf<typeof markerFields>, 'v'>;
+
+export interface ActivationPlan {
+  readonly self: NodeId;
+  readonly directory: DataDirectory;
+  readonly isInRing: () => boolean;
+  readonly changeRing: (request: RequestOf<'AdminMembership'>) => Promise<unknown>;
+}
+
+function markerFile({ path }: DataDirectory): string {
+  return join(path, 'joining.json');
+}
+
+export function writeActivationMarker(directory: DataDirectory, placement: Placement): Promise<void> {
+  return replaceFile(markerFile(directory), `${JSON.stringify({ v: 1, ...placement })}\n`, PRIVATE_MODE);
+}
+
+export function isActivationPending(directory: DataDirectory): boolean {
+  return existsSync(markerFile(directory));
+}
+
+/** Resolves when the node is in the ring, or `signal` is aborted. Concurrent joins make attempts fail. */
+export async function activate(
+  { self, directory, isInRing, changeRing }: ActivationPlan,
+  { clock, random, log }: Pick<Runtime, 'clock' | 'random' | 'log'>,
+  signal: AbortSignal,
+): Promise<void> {
+  const file = markerFile(directory);
+  for (let attempt = 0; !signal.aborted && existsSync(file); attempt += 1) {
+    try {
+      const { v: _, ...placement } = checked(markerFields, JSON.parse(await readFile(file, 'utf8')), file);
+      if (!isInRing()) await changeRing({ action: 'add', node: self, ...placement });
+      await rm(file);
+    } catch (error) {
+      log.warn('this node has not entered the ring yet, and tries again', { reason: messageOf(error) });
+      await clock.sleep(backoffMs(random, attempt, RETRY_BASE_MS, RETRY_MAX_MS), signal);
+    }
+  }
+}
+
+/**
+ * Refuses to start a node from a configuration file under an id that a token has allocated to another machine
+ * that has not started yet. Afterwards the member record protects the id.
+ */
+export async function requireUnreservedId(
+  { joinTokens, members }: Pick<MetadataPlane, 'joinTokens' | 'members'>,
+  id: NodeId,
+  peerId: string,
+): Promise<void> {
+  if (members.ring?.record.nodes.some((node) => node.id === id) === true) return;
+  if (members.list().some((member) => member.id === id)) return;
+  const { tokens } = await joinTokens.read();
+  const claim = tokens.find((token) => token.claim?.node === id)?.claim;
+  if (claim === undefined || claim.peerId === peerId) return;
+  throw new PredastoreError(
+    'invalid-config',
+    `node id ${id} was given to the machine that joined from ${claim.host}. Give this node another id, or add it with \`predastore join\`.`,
+  );
+}

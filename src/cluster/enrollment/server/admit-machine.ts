@@ -1,0 +1,173 @@
+// Answers the request of a machine that wants to join: verifies its token, validates its address, allocates
+// its node id, and returns its files.
+//
+// Invariants:
+//   1. Every check comes before the token is used up, so a refused request leaves the token usable. After a
+//      later failure the same machine can repeat its request.
+//   2. The new node enters the cluster record and the ring only when it starts, so a machine that never
+//      starts does not count as a node that is down.
+
+import { timingSafeEqual } from 'node:crypto';
+import { listenAddressesOf } from '../../free-addresses.ts';
+import { isLoopback } from '../../../contracts/config/address.ts';
+import { withAutomaticMembers } from '../../members/member-plan.ts';
+import { natsNodes, nodeOf, type Config } from '../../../contracts/config/config.ts';
+import {
+  nodeConfigText,
+  parseNodeConfig,
+  type OwnNode,
+  type SharedSettings,
+} from '../../../contracts/config/node-config-file.ts';
+import type { ClusterRecord } from '../../../contracts/cluster-record.ts';
+import { CLUSTER_VERSION } from '../../../contracts/cluster-version.ts';
+import type { JoinTokensRecord } from '../../../contracts/join-tokens.ts';
+import { present } from '../../../base/core/assert.ts';
+import { isPredastoreError } from '../../../base/core/errors.ts';
+import { nodeId } from '../../../base/core/ids.ts';
+import { predastoreVersion } from '../../../base/platform/version.ts';
+import { NODE_FILES } from '../installed-node.ts';
+import {
+  ROLES_NEED_FINALIZE,
+  sha256Of,
+  type CheckReply,
+  type JoinReply,
+  type JoinRequest,
+  type ProbeReply,
+} from '../join-protocol.ts';
+import { digestOf, endpointText } from '../tokens/join-token.ts';
+import { CREATE_ANOTHER, refusal, withClaim, type ClusterFacts } from '../tokens/token-rules.ts';
+import type { EnrollmentParts } from './enrollment-parts.ts';
+import { collectNodeFiles, encodedFile } from './node-files.ts';
+import { portPlanOf, probeMachine } from './port-tests.ts';
+
+/** `sender` is the address that the request came from. */
+export async function admitMachine(
+  parts: EnrollmentParts,
+  tokenId: string,
+  request: JoinRequest,
+  sender: string | undefined,
+): Promise<CheckReply | ProbeReply | JoinReply> {
+  const { layout, tokens, log } = parts;
+  requireSecret(parts, tokenId, request.secret);
+  requireRelease(parts, request);
+  const cluster = await layout.change((record) => record);
+  const { host, peerId } = request;
+  const applicant = { tokenId, host, peerId, retryDigest: sha256Of(request.retrySecret) };
+  const claim = (record: JoinTokensRecord): JoinTokensRecord =>
+    withClaim(record, applicant, factsOf(parts, cluster));
+  const idIn = (record: JoinTokensRecord): number =>
+    present(record.tokens.find(({ id }) => id === tokenId)?.claim, 'the claim of the token').node;
+  const draft = ownNodeOf(parts, request, { clusterId: cluster.id, id: idIn(claim(await tokens.read())) });
+  requireUsableAddress(layout.config, draft);
+  if (request.step === 'probe') return probeMachine(parts, draft, sender);
+  const { shared, files } = await collectNodeFiles(parts, draft.shardPort !== undefined);
+  const config = validated(shared, draft);
+  if (request.step === 'check') {
+    const natsServers = natsNodes(layout.config).map(({ natsServer }) => ({
+      host: natsServer.host,
+      port: natsServer.port,
+    }));
+    const listeners = listenAddressesOf({ config, node: nodeOf(config, draft.id) });
+    const { onlyRole } = request;
+    return { listeners, natsServers, ports: await portPlanOf(parts, draft), ...(onlyRole && { onlyRole }) };
+  }
+  const node = nodeId(idIn(await tokens.change(claim)));
+  const current = await layout.change(withAutomaticMembers);
+  log.warn('a machine has used a join token and receives the keys', { tokenId, member: node, host });
+  // Weight and domain go into the ring. In the file they would become outdated by `predastore node set`.
+  const own = { ...draft, id: node, weight: undefined, domain: undefined };
+  const configFile = encodedFile(NODE_FILES.config, nodeConfigText(shared.settings, own));
+  return { node, files: [...files, configFile], cluster: current, notices: noticesOf(parts) };
+}
+
+/** Uses only the local view, so that a request without the secret costs the cluster nothing. */
+function requireSecret({ tokens, tokenKey }: EnrollmentParts, tokenId: string, secret: string): void {
+  const stored = tokens.peek().tokens.find(({ id }) => id === tokenId);
+  const digestBytes = (digest: string): Buffer => Buffer.from(sha256Of(digest));
+  const isValid =
+    stored !== undefined &&
+    timingSafeEqual(digestBytes(digestOf({ ...stored, secret }, tokenKey)), digestBytes(stored.digest));
+  if (!isValid) throw refusal(`the secret of the token is wrong. ${CREATE_ANOTHER}`);
+}
+
+/** The node of an earlier release would use up the token, and then refuse the metadata. */
+function requireRelease({ members }: EnrollmentParts, { clusterVersion = 0, onlyRole }: JoinRequest): void {
+  // Another node may answer the next step, and one of an earlier release would give the machine both roles.
+  if (onlyRole !== undefined && !members.isFinalized) throw refusal(ROLES_NEED_FINALIZE);
+  if (!members.isFinalized || clusterVersion >= CLUSTER_VERSION) return;
+  throw refusal(
+    `this machine has an earlier release than the cluster. Install ${predastoreVersion()}, then repeat the command.`,
+  );
+}
+
+function factsOf(
+  { layout, members, clock }: EnrollmentParts,
+  { machines, removed }: ClusterRecord,
+): ClusterFacts {
+  const registered = members.list();
+  const nodes = [...machines, ...registered, ...layout.file.nodes, ...(members.ring?.record.nodes ?? [])];
+  return {
+    nowMs: clock.nowMs(),
+    knownIds: [...nodes.map(({ id }) => id), ...removed],
+    hasStarted: ({ node, peerId }) =>
+      removed.some((id) => id === node) ||
+      machines.some(({ id, shardPort }) => id === node && shardPort === undefined) ||
+      registered.some((member) => member.peerId === peerId),
+  };
+}
+
+/** The ports default to those of this node. With `[s3] enabled = false`, S3 has to be asked for. */
+function ownNodeOf(
+  { layout }: EnrollmentParts,
+  { host, s3Port, shardPort, domain, weight, onlyRole }: JoinRequest,
+  identity: Pick<OwnNode, 'clusterId' | 'id'>,
+): OwnNode {
+  const { storage, gateway } = layout.node;
+  const servesS3 =
+    onlyRole === undefined ? layout.file.s3Enabled || s3Port !== undefined : onlyRole === 'gateway';
+  const own = {
+    s3Port: present(gateway, 'the endpoint that received the request').port,
+    shardPort: present(storage, 'the shard address of this node').port,
+  };
+  return {
+    ...identity,
+    ...{ host, domain, weight },
+    s3Port: servesS3 ? (s3Port ?? own.s3Port) : undefined,
+    shardPort: onlyRole === 'gateway' ? undefined : (shardPort ?? own.shardPort),
+  };
+}
+
+function requireUsableAddress({ nodes }: Config, { host, shardPort, s3Port }: OwnNode): void {
+  const unreachable = nodes.find((node) => isLoopback(node.host) !== isLoopback(host));
+  if (unreachable !== undefined) {
+    throw refusal(
+      isLoopback(host)
+        ? `node ${unreachable.id} at ${unreachable.host} cannot reach the loopback address ${host}. Pass a network address with --address.`
+        : `node ${unreachable.id} has the loopback address ${unreachable.host}, which other machines cannot reach. Give the nodes network addresses first.`,
+    );
+  }
+  for (const { id, storage, gateway } of nodes) {
+    const isShardAddress = storage?.host === host && storage.port === shardPort;
+    const isS3Address = gateway?.host === host && gateway.port === s3Port;
+    const taken = isShardAddress ? storage : isS3Address && gateway;
+    if (taken === false) continue;
+    const address = endpointText(taken);
+    const remedy = `Choose another --address or other ports, or remove node ${id} first if this machine replaces it`;
+    throw refusal(`${address} belongs to node ${id}. ${remedy}.`);
+  }
+}
+
+function validated({ settings, files }: SharedSettings, node: OwnNode): Config {
+  try {
+    return parseNodeConfig(nodeConfigText(settings, node), 'the configuration of the new node', files);
+  } catch (error) {
+    throw isPredastoreError(error) ? refusal(error.message) : error;
+  }
+}
+
+function noticesOf({ settings, layout }: EnrollmentParts): readonly string[] {
+  if (settings.tls === undefined) return [];
+  return [
+    `node ${layout.self} serves a certificate of its own, which is not copied. This node serves one from the cluster CA until you set PREDASTORE_TLS_CERT and PREDASTORE_TLS_KEY in its environment file.`,
+  ];
+}

@@ -1,0 +1,18 @@
+// Declares what a node needs to issue join tokens and to admit machines.
+
+import type { webcrypto } from 'node:crypto';
+import type { ClusterLayout } from '../../layout/cluster-layout.ts';
+import type { NodeSettings, Runtime } from '../../../contracts/config/node-settings.ts';
+import type { MemberTable } from '../../../metadata/metadata-store.ts';
+import type { JoinTokenTable } from '../../../metadata/tables/join-token-table.ts';
+
+export interface EnrollmentParts extends Pick<Runtime, 'clock' | 'random' | 'log'> {
+  readonly settings: Pick<NodeSettings, 'encryptionKeyFile' | 'clusterKeyFile' | 'tls'>;
+  readonly layout: Pick<ClusterLayout, 'self' | 'file' | 'config' | 'node' | 'record' | 'change'>;
+  readonly members: Pick<MemberTable, 'list' | 'ring' | 'isFinalized'>;
+  readonly tokens: JoinTokenTable;
+  /** Derived from the cluster key with which the node started. */
+  readonly tokenKey: Buffer;
+  /** The cluster CA. */
+  readonly authority: { readonly pem: string; readonly key: webcrypto.CryptoKey };
+}

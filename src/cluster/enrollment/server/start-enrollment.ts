@@ -1,0 +1,83 @@
+// Starts the enrollment of a node: the admin operations on tokens, the join endpoint, the removal of old
+// tokens, and the node's own entry into the ring after it has joined.
+
+import type { Runtime } from '../../../contracts/config/node-settings.ts';
+import type { RequestOf } from '../../../contracts/operations.ts';
+import { messageOf } from '../../../base/core/errors.ts';
+import type { DataDirectory } from '../../../storage/data-directory/data-directory.ts';
+import type { MetadataPlane } from '../../../metadata/metadata-store.ts';
+import { openS3Authority, pemOf } from '../../../net/pki/s3-authority.ts';
+import type { ServedCertificate } from '../../../net/pki/served-certificate.ts';
+import type { ClusterAdmin } from '../../../s3/service/admin/operations.ts';
+import { activate } from '../activation.ts';
+import { tokenKeyOf } from '../tokens/join-token.ts';
+import { withoutOldTokens } from '../tokens/token-rules.ts';
+import type { EnrollmentParts } from './enrollment-parts.ts';
+import { JoinEndpoint } from './join-endpoint.ts';
+import { createToken, listTokens, revokeToken } from './token-admin.ts';
+
+const CLEANUP_INTERVAL_MS = 3_600_000;
+
+export interface EnrollmentPlan extends Pick<EnrollmentParts, 'settings' | 'layout'> {
+  readonly metadata: Pick<MetadataPlane, 'members' | 'joinTokens'>;
+  readonly directory: DataDirectory;
+  readonly clusterKey: Uint8Array;
+  /** Undefined if the node has no HTTPS endpoint. */
+  readonly certificate: Pick<ServedCertificate, 'current'> | undefined;
+}
+
+export interface Enrollment {
+  readonly admin: Pick<ClusterAdmin, 'AdminCreateJoinToken' | 'AdminJoinTokens' | 'AdminRevokeJoinToken'>;
+  readonly endpoint: JoinEndpoint['answer'] | undefined;
+  /** Adds the node to the ring in the background, if it has just joined. Call it once the node serves. */
+  enterRing(changeRing: (request: RequestOf<'AdminMembership'>) => Promise<unknown>): void;
+  stop(): Promise<void>;
+}
+
+export async function startEnrollment(plan: EnrollmentPlan, runtime: Runtime): Promise<Enrollment> {
+  const { settings, layout, directory, certificate, clusterKey } = plan;
+  const { members, joinTokens: tokens } = plan.metadata;
+  const { clock, random } = runtime;
+  const log = runtime.log.child({ part: 'enrollment' });
+  const ca = await openS3Authority(clusterKey);
+  const secrets = {
+    tokenKey: tokenKeyOf(clusterKey),
+    authority: { pem: pemOf(ca.certificate), key: ca.key },
+  };
+  const parts: EnrollmentParts = { settings, layout, members, tokens, clock, random, log, ...secrets };
+  const stopping = new AbortController();
+  const tasks = [removeOldTokens(parts, stopping.signal)];
+  const { self } = layout;
+  const isInRing = (): boolean => members.ring?.record.nodes.some(({ id }) => id === self) === true;
+  return {
+    admin: {
+      AdminCreateJoinToken: (request) => createToken(parts, request),
+      AdminJoinTokens: () => listTokens(parts),
+      AdminRevokeJoinToken: (request) => revokeToken(parts, request),
+    },
+    endpoint: certificate && new JoinEndpoint(parts, certificate).answer,
+    enterRing: (changeRing) => {
+      tasks.push(
+        activate({ self, directory, isInRing, changeRing }, { clock, random, log }, stopping.signal),
+      );
+    },
+    stop: async () => {
+      stopping.abort();
+      await Promise.all(tasks);
+    },
+  };
+}
+
+async function removeOldTokens({ tokens, clock, log }: EnrollmentParts, signal: AbortSignal): Promise<void> {
+  for (;;) {
+    await clock.sleep(CLEANUP_INTERVAL_MS, signal);
+    if (signal.aborted) return;
+    try {
+      const seen = tokens.peek();
+      if (withoutOldTokens(seen, clock.nowMs()) !== seen)
+        await tokens.change((record) => withoutOldTokens(record, clock.nowMs()));
+    } catch (error) {
+      log.warn('cannot remove old join tokens; the next attempt is in an hour', { reason: messageOf(error) });
+    }
+  }
+}

@@ -1,0 +1,94 @@
+// Handles the admin operations on join tokens, and refuses to create a token that no machine could use.
+
+import { withFixedErasure } from '../../layout/machines.ts';
+import { isLoopback, isWildcard } from '../../../contracts/config/address.ts';
+import { storageNodes, type Config } from '../../../contracts/config/config.ts';
+import { JOIN_ENDPOINTS_MAX, type StoredJoinToken } from '../../../contracts/join-tokens.ts';
+import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
+import type { NodeId } from '../../../base/core/ids.ts';
+import { fingerprintOf } from '../join-protocol.ts';
+import { endpointText, type Endpoint } from '../tokens/join-token.ts';
+import {
+  refusal,
+  stateOf,
+  timeText,
+  withoutOldTokens,
+  withRevoked,
+  withToken,
+} from '../tokens/token-rules.ts';
+import type { EnrollmentParts } from './enrollment-parts.ts';
+import { collectNodeFiles } from './node-files.ts';
+
+type TokenReport = ReplyOf<'AdminJoinTokens'>['tokens'][number];
+
+export async function createToken(
+  parts: EnrollmentParts,
+  { id, digest, expires_ms: expiresMs, ca_sha256: caSha256 }: RequestOf<'AdminCreateJoinToken'>,
+): Promise<ReplyOf<'AdminCreateJoinToken'>> {
+  const { layout, tokens, clock, log } = parts;
+  const endpoints = joinEndpointsOf(layout.config, layout.self);
+  await collectNodeFiles(parts);
+  if (caSha256 !== fingerprintOf(parts.authority.pem))
+    throw refusal(
+      'this command has another cluster key than the nodes. Pass theirs with --cluster-key-file.',
+    );
+  // A joining node needs the cluster record, and a ring and a code that do not depend on a file.
+  await layout.change(withFixedErasure);
+  await tokens.change((record) => withToken(record, { id, digest, expiresMs, createdMs: clock.nowMs() }));
+  log.warn('a join token was created', { tokenId: id, expires: timeText(expiresMs) });
+  return { endpoints };
+}
+
+export async function listTokens({ tokens, clock }: EnrollmentParts): Promise<ReplyOf<'AdminJoinTokens'>> {
+  const nowMs = clock.nowMs();
+  return { tokens: withoutOldTokens(await tokens.read(), nowMs).tokens.map((one) => reportOf(one, nowMs)) };
+}
+
+export async function revokeToken(
+  { tokens, clock, log }: EnrollmentParts,
+  { id }: RequestOf<'AdminRevokeJoinToken'>,
+): Promise<ReplyOf<'AdminRevokeJoinToken'>> {
+  const record = await tokens.change((before) => withRevoked(before, id, clock.nowMs()));
+  const token = record.tokens.find((one) => one.id === id);
+  if (token === undefined) return {};
+  log.warn('a join token was revoked', { tokenId: id });
+  return { token: reportOf(token, clock.nowMs()) };
+}
+
+/** The endpoint of this node first, because it is known to be up and to support tokens. */
+function joinEndpointsOf({ nodes, s3, hostEntries, file }: Config, self: NodeId): Endpoint[] {
+  const manually = 'or add the machine with a configuration file and `predastore node add`';
+  if (hostEntries) {
+    const remedy = 'Add a [[host]] entry to the file of every machine, and run `predastore node add`';
+    throw refusal(`${file} has [[host]] entries, and such a cluster issues no join tokens. ${remedy}.`);
+  }
+  if (!s3.tls)
+    throw refusal(`joining sends the keys, but [s3] tls is false in ${file}. Enable TLS, ${manually}.`);
+  // A gateway without storage cannot check a token.
+  const serving = storageNodes({ nodes }).filter(({ gateway }) => gateway !== undefined);
+  if (serving.length === 0)
+    throw refusal(
+      `a machine joins through the S3 port of a storage node, and none has one. Set s3 = true in the [[storage]] entry of one node and restart it; you can undo that after the join.`,
+    );
+  const ordered = [...serving.filter(({ id }) => id === self), ...serving.filter(({ id }) => id !== self)];
+  const endpoints = ordered.flatMap(({ host, gateway }) => {
+    if (gateway === undefined || (isLoopback(gateway.host) && !isLoopback(host))) return [];
+    return [{ host: isWildcard(gateway.host) ? host : gateway.host, port: gateway.port }];
+  });
+  const distinct = new Map(endpoints.map((endpoint) => [endpointText(endpoint), endpoint]));
+  if (distinct.size > 0) return [...distinct.values()].slice(0, JOIN_ENDPOINTS_MAX);
+  throw refusal(
+    `no S3 endpoint listens on an address that other machines reach. Change [s3] host, ${manually}.`,
+  );
+}
+
+function reportOf(token: StoredJoinToken, nowMs: number): TokenReport {
+  const { id, createdMs, expiresMs, claim } = token;
+  const times = { created: timeText(createdMs), expires: timeText(expiresMs) };
+  return {
+    id,
+    state: stateOf(token, nowMs),
+    ...times,
+    ...(claim && { node: claim.node, address: claim.host }),
+  };
+}

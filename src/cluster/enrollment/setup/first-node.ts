@@ -1,0 +1,71 @@
+// Sets up the first node of a new cluster: generates its keys, its admin credentials and its cluster record.
+
+import { findAddressProblem, type ListenerAddress } from '../../free-addresses.ts';
+import { newClusterRecord } from '../../layout/machines.ts';
+import { nodeConfigText } from '../../../contracts/config/node-config-file.ts';
+import type { Runtime } from '../../../contracts/config/node-settings.ts';
+import { withoutUndefined } from '../../../contracts/config/schema.ts';
+import { PredastoreError } from '../../../base/core/errors.ts';
+import { nodeId } from '../../../base/core/ids.ts';
+import { s3AuthorityPem } from '../../../net/pki/s3-authority.ts';
+import { MASTER_KEY_BYTES } from '../../../base/platform/master-key.ts';
+import { NODE_FILES } from '../installed-node.ts';
+import type { NodeSetup } from './node-setup.ts';
+
+const SECRET_FILE = 'admin.secret';
+/** 40 characters, like a secret key of AWS. */
+const SECRET_BYTES = 20;
+/** Its keys may use the console and the admin API. */
+const OPERATOR_ACCOUNT = '000000000000';
+const SINGLE_COPY = { dataShards: 1, parityShards: 0, writeFloor: 1, degradedWrites: true } as const;
+
+export interface FirstNode {
+  readonly host: string;
+  readonly region: string;
+  /** Undefined: the node serves no S3. */
+  readonly s3Port: number | undefined;
+  readonly shardPort: number;
+  readonly natsPort: number;
+  readonly clusterPort: number;
+}
+
+export async function setUpFirstNode(
+  setup: NodeSetup,
+  { host, region, s3Port, shardPort, natsPort, clusterPort }: FirstNode,
+  runtime: Pick<Runtime, 'clock' | 'random'>,
+): Promise<void> {
+  await requireFreeListeners([
+    ...(s3Port === undefined ? [] : [{ host, port: s3Port, protocol: 'tcp', what: 'S3' } as const]),
+    { host, port: shardPort, protocol: 'udp', what: 'shards' },
+    { host, port: natsPort, protocol: 'tcp', what: 'NATS' },
+    // Unused until the cluster grows, when it is too late to choose another one.
+    { host, port: clusterPort, protocol: 'tcp', what: 'NATS routes' },
+  ]);
+  const id = nodeId(1);
+  const machines = [withoutUndefined({ id, host, shardPort, s3Port, nats: { port: natsPort, clusterPort } })];
+  const cluster = { ...newClusterRecord({ machines, erasure: SINGLE_COPY }, runtime), capacityWeights: true };
+  const settings = {
+    version: 1,
+    region,
+    nats: { tls: true },
+    auth: [{ access_key_id: 'admin', secret_access_key_file: SECRET_FILE, account_id: OPERATOR_ACCOUNT }],
+  };
+  const key = runtime.random.bytes(MASTER_KEY_BYTES);
+  const files = new Map<string, string | Buffer>([
+    [NODE_FILES.encryptionKey, key],
+    [SECRET_FILE, `${runtime.random.bytes(SECRET_BYTES).toString('hex')}\n`],
+    [NODE_FILES.ca, await s3AuthorityPem(key)],
+    [NODE_FILES.config, nodeConfigText(settings, { clusterId: cluster.id, id, host, shardPort, s3Port })],
+  ]);
+  await setup.begin();
+  await setup.write({ id, files, cluster });
+}
+
+/** Throws `invalid-config` if this machine cannot listen on one of the addresses. */
+export async function requireFreeListeners(listeners: readonly ListenerAddress[]): Promise<void> {
+  const found = await findAddressProblem(listeners);
+  if (found === undefined) return;
+  const isAddress = found.problem.endsWith('is not an address of this machine');
+  const remedy = isAddress ? 'Pass one that is with --address.' : found.remedy;
+  throw new PredastoreError('invalid-config', `${found.problem}. ${remedy}`);
+}

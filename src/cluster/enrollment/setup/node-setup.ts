@@ -1,0 +1,279 @@
+// Writes the configuration directory and the data directory of a new node, for `predastore init` and `join`.
+//
+// `setup.json` is written first and removed when the command has succeeded. It lets the same command continue
+// after an interruption. `cluster.toml` is written last, and no node starts without it.
+//
+// Invariants:
+//   1. A setup begins only in empty directories, and replaces only what an interrupted setup has written.
+//   2. Once `cluster.toml` was written, no key is replaced, because the node may have stored data with it.
+
+import { existsSync } from 'node:fs';
+import { access, constants, lchown, mkdir, readdir, readFile, rm, stat, chown } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { writeLayoutCopy } from '../../layout/layout-copy.ts';
+import type { ClusterRecord } from '../../../contracts/cluster-record.ts';
+import { fields, flag, mapOf, text, type TypeOf } from '../../../contracts/stored-fields.ts';
+import { present } from '../../../base/core/assert.ts';
+import { messageOf, PredastoreError } from '../../../base/core/errors.ts';
+import type { NodeId } from '../../../base/core/ids.ts';
+import { dataDirectoryOf } from '../../../storage/data-directory/data-directory.ts';
+import { recordOf, runningProcess } from '../../../storage/data-directory/process-record.ts';
+import { requireStartupSpace } from '../../../storage/data-directory/startup-space.ts';
+import { createFile, PRIVATE_MODE, PUBLIC_MODE, replaceFile } from '../../../base/platform/atomic-file.ts';
+import { systemFiles } from '../../../base/platform/files.ts';
+import { ifExists } from '../../../base/platform/if-exists.ts';
+import { writeActivationMarker, type Placement } from '../activation.ts';
+import { environmentLine, NODE_FILES, parseEnvironment, readEnvironment } from '../installed-node.ts';
+
+const OPEN_DIRECTORY_MODE = 0o755;
+const PRIVATE_DIRECTORY_MODE = 0o700;
+export const LOG_FILE = 's3d.log';
+/** What a new file system, a home directory or a package may have left in an empty directory. */
+const HARMLESS_ENTRY = /^(lost\+found|cache|\..*)$/;
+const NODE_DIRECTORY = /^node-\d+$/;
+/** What a setup writes into the directory of a node, including temporary files. */
+const SETUP_ENTRY = /^(node\.key|cluster\.json|joining\.json)/;
+/** The variables of `s3d` that say where a node has its configuration, its keys and its data. */
+const LOCATION_VARIABLE =
+  /^((SPINIFEX_)?PREDASTORE_)?(CONFIG(_PATH)?|BASE_PATH|DATA_DIR|(ENCRYPTION|CLUSTER)_KEY(_FILE)?)$/;
+
+const stateFields = fields({ command: text, options: mapOf(text), isWritten: flag }, {});
+type SetupState = TypeOf<typeof stateFields>;
+
+export interface Owner {
+  readonly name: string;
+  readonly uid: number;
+  readonly gid: number;
+}
+
+export interface SetupPlan {
+  readonly command: 'init' | 'join';
+  /** The options that shape the node, by flag name. A continued setup cannot change them. */
+  readonly options: Readonly<Record<string, string>>;
+  readonly configDirectory: string;
+  readonly dataDirectory: string;
+  /** The user of the service; undefined: the user of this process. */
+  readonly owner: Owner | undefined;
+}
+
+export interface NewNode {
+  readonly id: NodeId;
+  /** The files of the configuration directory by name, including `cluster.toml`. */
+  readonly files: ReadonlyMap<string, string | Buffer>;
+  readonly cluster: ClusterRecord;
+  /** Only for a node that joins. */
+  readonly joining?: { readonly nodeKeyPem: string; readonly placement: Placement | undefined };
+}
+
+export class NodeSetup {
+  readonly plan: SetupPlan;
+  /** An earlier run has written the node, and only the start is left. */
+  readonly isWritten: boolean;
+  readonly #earlier: SetupState | undefined;
+
+  private constructor(plan: SetupPlan, earlier: SetupState | undefined, isWritten: boolean) {
+    this.plan = plan;
+    this.#earlier = earlier;
+    this.isWritten = isWritten;
+  }
+
+  /** Checks the directories, and changes nothing. Throws `invalid-config` if they cannot take the node. */
+  static async open(plan: SetupPlan): Promise<NodeSetup> {
+    const { configDirectory, dataDirectory } = plan;
+    if (configDirectory === dataDirectory)
+      throw refusal(`--config-dir and --data-dir are both ${dataDirectory}`, 'Choose two directories');
+    const entries = await entriesOf(configDirectory, dataDirectory, '--config-dir');
+    const earlier = await readState(join(configDirectory, NODE_FILES.setup));
+    if (entries.includes(NODE_FILES.config)) {
+      requireSameRequest(plan, earlier);
+      return new NodeSetup(plan, earlier, true);
+    }
+    const isOurs = earlier !== undefined && !earlier.isWritten;
+    const foreign = entries.find((name) => name !== NODE_FILES.environment && !HARMLESS_ENTRY.test(name));
+    if (!isOurs && foreign !== undefined) throw notEmpty(configDirectory, foreign, '--config-dir');
+    if (!isOurs) requireNoOtherLocations(plan);
+    for (const name of await entriesOf(dataDirectory, configDirectory, '--data-dir')) {
+      const isLeftOver = isOurs && (await isUnstartedNode(dataDirectory, name));
+      if (!isLeftOver && !HARMLESS_ENTRY.test(name)) throw notEmpty(dataDirectory, name, '--data-dir');
+    }
+    await requireStartupSpace(systemFiles, [dataDirectory]);
+    return new NodeSetup(plan, earlier, false);
+  }
+
+  path(name: string): string {
+    return join(this.plan.configDirectory, name);
+  }
+
+  /** Creates both directories and records that a setup is in progress. */
+  async begin(): Promise<void> {
+    const { configDirectory, dataDirectory, owner } = this.plan;
+    // `join` may have waited for the network since `open`, while another run has begun or even finished.
+    await readState(this.path(NODE_FILES.setup));
+    if (!this.isWritten && existsSync(this.path(NODE_FILES.config))) throw hasNode(configDirectory);
+    await createDirectory(configDirectory, OPEN_DIRECTORY_MODE, '--config-dir');
+    if (!this.isWritten) {
+      await createDirectory(dataDirectory, PRIVATE_DIRECTORY_MODE, '--data-dir');
+      if (owner !== undefined) await chown(dataDirectory, owner.uid, owner.gid);
+    }
+    // Of two first runs at the same time, only one can create the file.
+    await this.#saveState(this.isWritten, this.#earlier === undefined ? createFile : replaceFile);
+  }
+
+  async write({ id, files, cluster, joining }: NewNode): Promise<void> {
+    const { dataDirectory } = this.plan;
+    for (const name of await readdir(dataDirectory))
+      if (await isUnstartedNode(dataDirectory, name))
+        await rm(join(dataDirectory, name), { recursive: true });
+    const directory = dataDirectoryOf(dataDirectory, id);
+    await mkdir(directory.path, { mode: PRIVATE_DIRECTORY_MODE });
+    await writeLayoutCopy(directory, cluster);
+    if (joining !== undefined) {
+      await replaceFile(directory.nodeKeyFile, joining.nodeKeyPem, PRIVATE_MODE);
+      if (joining.placement !== undefined) await writeActivationMarker(directory, joining.placement);
+    }
+    for (const name of [...(await readdir(directory.path)), '']) await this.#own(join(directory.path, name));
+    for (const path of [dataDirectory, dirname(dataDirectory)])
+      await ifExists(systemFiles.syncDirectory(path), ['EACCES']);
+    await rm(this.path(NODE_FILES.clusterKey), { force: true });
+    for (const [name, content] of files) if (name !== NODE_FILES.config) await this.#writeFile(name, content);
+    await this.#writeEnvironment(id, files.has(NODE_FILES.clusterKey));
+    await this.#writeFile(NODE_FILES.config, present(files.get(NODE_FILES.config), 'the configuration'));
+    await this.#saveState(true, replaceFile);
+  }
+
+  /** From now on `init` and `join` refuse this directory. */
+  async finish(): Promise<void> {
+    for (const name of [NODE_FILES.nodeKey, NODE_FILES.setup]) await rm(this.path(name), { force: true });
+  }
+
+  async #saveState(isWritten: boolean, write: typeof replaceFile): Promise<void> {
+    const { command, options } = this.isWritten ? present(this.#earlier, 'the earlier setup') : this.plan;
+    const state = { v: 1, command, options, isWritten, ...(await recordOf(process.pid)) };
+    await write(this.path(NODE_FILES.setup), `${JSON.stringify(state)}\n`, PRIVATE_MODE);
+  }
+
+  /** The file has its owner before it has its name, so an interruption cannot leave it unreadable. */
+  async #writeFile(name: string, content: string | Buffer): Promise<void> {
+    if (name === NODE_FILES.ca) return replaceFile(this.path(name), content, PUBLIC_MODE);
+    return replaceFile(this.path(name), content, PRIVATE_MODE, this.plan.owner);
+  }
+
+  /** Keeps the other lines and the mode of a file that the operator has prepared. */
+  async #writeEnvironment(id: NodeId, hasClusterKey: boolean): Promise<void> {
+    const own: Readonly<Record<string, string | undefined>> = {
+      PREDASTORE_NODE: String(id),
+      PREDASTORE_BASE_PATH: this.plan.dataDirectory,
+      PREDASTORE_CLUSTER_KEY_FILE: hasClusterKey ? this.path(NODE_FILES.clusterKey) : undefined,
+    };
+    const kept = readEnvironment(this.plan.configDirectory)
+      .split('\n')
+      .filter((line) => line !== '' && !Object.keys(parseEnvironment(line)).some((name) => name in own));
+    const added = Object.entries(own).flatMap(([name, value]) =>
+      value === undefined ? [] : [environmentLine(name, value)],
+    );
+    const file = this.path(NODE_FILES.environment);
+    const before = await ifExists(stat(file));
+    const mode = before === undefined ? PUBLIC_MODE : before.mode & 0o777;
+    await replaceFile(
+      file,
+      `${[...kept, ...added].join('\n')}\n`,
+      mode,
+      mode === PUBLIC_MODE ? undefined : this.plan.owner,
+    );
+  }
+
+  async #own(path: string): Promise<void> {
+    const { owner } = this.plan;
+    if (owner !== undefined) await lchown(path, owner.uid, owner.gid);
+  }
+}
+
+async function readState(file: string): Promise<SetupState | undefined> {
+  if (!existsSync(file)) return undefined;
+  const other = await runningProcess(file);
+  if (other !== undefined && other.pid !== process.pid)
+    throw refusal(`process ${other.pid} is setting up ${dirname(file)}`, 'Wait until it has ended');
+  const content = await readFile(file, 'utf8');
+  // Only the first write is not atomic, and nothing was written before it.
+  if (!content.endsWith('\n')) return { command: '', options: {}, isWritten: false };
+  const state: unknown = JSON.parse(content);
+  if (stateFields(state) === undefined) return state as SetupState;
+  throw refusal(`${file} is damaged`, 'Remove it');
+}
+
+function requireSameRequest(
+  { command, options, configDirectory }: SetupPlan,
+  earlier: SetupState | undefined,
+): void {
+  if (earlier === undefined) throw hasNode(configDirectory);
+  const isSame = Object.entries(options).every(([name, value]) => earlier.options[name] === value);
+  if (isSame && earlier.command === command) return;
+  const flags = Object.entries(earlier.options).map(([name, value]) => ` --${name} ${value}`);
+  const problem = `an interrupted \`predastore ${earlier.command}${flags.join('')}\` has written a node to ${configDirectory}`;
+  throw refusal(problem, 'Repeat that command to start it');
+}
+
+/**
+ * Such an environment file may belong to a node that keeps its files elsewhere. It would also make the
+ * new node use another key than the one that the operator is told to back up.
+ */
+function requireNoOtherLocations({ configDirectory, dataDirectory }: SetupPlan): void {
+  const own: Readonly<Record<string, string>> = {
+    PREDASTORE_CONFIG: join(configDirectory, NODE_FILES.config),
+    PREDASTORE_ENCRYPTION_KEY_FILE: join(configDirectory, NODE_FILES.encryptionKey),
+    PREDASTORE_BASE_PATH: dataDirectory,
+  };
+  for (const [name, value] of Object.entries(parseEnvironment(readEnvironment(configDirectory)))) {
+    if (!LOCATION_VARIABLE.test(name) || value === own[name]) continue;
+    throw refusal(
+      `${join(configDirectory, NODE_FILES.environment)} sets ${name}, so it may belong to another node`,
+      'Remove that line if it does not, or choose another directory with --config-dir',
+    );
+  }
+}
+
+async function isUnstartedNode(dataDirectory: string, name: string): Promise<boolean> {
+  if (!NODE_DIRECTORY.test(name)) return false;
+  return (await readdir(join(dataDirectory, name))).every((entry) => SETUP_ENTRY.test(entry));
+}
+
+/** Leaves out the entry that leads to `other`, because one directory of a node may be inside the other. */
+async function entriesOf(directory: string, other: string, option: string): Promise<readonly string[]> {
+  try {
+    const names = (await ifExists(readdir(directory))) ?? [];
+    return names.filter((name) => !`${other}/`.startsWith(`${join(directory, name)}/`));
+  } catch (error) {
+    throw unusable(directory, option, error);
+  }
+}
+
+async function createDirectory(path: string, mode: number, option: string): Promise<void> {
+  try {
+    await mkdir(dirname(path), { recursive: true, mode: OPEN_DIRECTORY_MODE });
+    await mkdir(path, { recursive: true, mode });
+    await access(path, constants.W_OK);
+  } catch (error) {
+    throw unusable(path, option, error);
+  }
+}
+
+function unusable(path: string, option: string, error: unknown): PredastoreError {
+  const remedy = `Check its permissions, or choose another directory with ${option}`;
+  return refusal(`${path} cannot be used (${messageOf(error)})`, remedy, error);
+}
+
+function hasNode(configDirectory: string): PredastoreError {
+  const remedy = 'See `predastore status`, or use --config-dir and --data-dir for a second node';
+  return refusal(`this machine already has a node, in ${configDirectory}`, remedy);
+}
+
+function notEmpty(directory: string, entry: string, option: string): PredastoreError {
+  return refusal(
+    `${directory} is not empty: it holds ${entry}`,
+    `Move that away, or choose another directory with ${option}`,
+  );
+}
+
+function refusal(problem: string, remedy: string, cause?: unknown): PredastoreError {
+  return new PredastoreError('invalid-config', `${problem}. ${remedy}.`, cause);
+}

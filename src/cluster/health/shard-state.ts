@@ -1,0 +1,76 @@
+// Decides from one node's reports whether it serves every shard that it should have.
+
+import type { ReplyOf } from '../../contracts/operations.ts';
+import { counted } from './phrases.ts';
+
+type Status = ReplyOf<'AdminStatus'>;
+type Repair = ReplyOf<'AdminMaintenance'>['repair'];
+type Ring = Pick<ReplyOf<'AdminMembership'>, 'epoch' | 'source' | 'changed'>;
+
+export interface NodeObservation {
+  readonly id: number;
+  /** Undefined if the node did not answer. */
+  readonly status: Status | undefined;
+  /** Only needed from a node of an earlier version, whose status has no `shards_missing`. */
+  readonly repair?: Repair | undefined;
+}
+
+/** Both lists hold full sentences, and both are empty for a node that is known to have all its shards. */
+export interface ShardState {
+  readonly faults: readonly string[];
+  readonly unknowns: readonly string[];
+}
+
+interface SweepResult {
+  readonly missing: number;
+  /** Why `missing` may be too low. */
+  readonly incomplete: string | undefined;
+}
+
+export function shardStateOf({ id, status, repair }: NodeObservation, ring: Ring | undefined): ShardState {
+  if (status === undefined) return { faults: [`Node ${id} does not answer.`], unknowns: [] };
+  if (!isReady(status)) {
+    const reason = (status.not_ready ?? status.state).replace(/\.$/, '');
+    return { faults: [`Node ${id} is not ready: ${reason}.`], unknowns: [] };
+  }
+  const sweep =
+    status.shards_missing === undefined
+      ? sweepOfEarlierVersion(repair, ring)
+      : { missing: status.shards_missing, incomplete: status.shards_unchecked ?? staleRing(status, ring) };
+  // The journal and the sweep often name the same shards, so their counts are not added.
+  const missing = Math.max(sweep.missing, status.repairs_owed ?? 0);
+  const incomplete = sweep.incomplete ?? silentJournal(status);
+  return {
+    faults: missing === 0 ? [] : [`Node ${id} has at least ${counted(missing, 'shard')} to rebuild.`],
+    unknowns: incomplete === undefined ? [] : [`Node ${id} may lack shards: ${incomplete}.`],
+  };
+}
+
+/** Versions before 0.2 report only their state. */
+export function isReady({ ready, state }: Status): boolean {
+  return ready ?? ['Leader', 'Follower'].includes(state);
+}
+
+function staleRing({ ring_epoch: epoch }: Status, ring: Ring | undefined): string | undefined {
+  if (ring === undefined || epoch === (ring.source === 'metadata' ? ring.epoch : undefined)) return undefined;
+  return 'the last membership change has not reached every node';
+}
+
+/** A version that does not report `caught_up` never reports its journal. */
+function silentJournal({ caught_up: caughtUp, repairs_owed: pending }: Status): string | undefined {
+  return caughtUp !== undefined && pending === undefined ? 'the repair journal does not answer' : undefined;
+}
+
+/** Earlier versions keep `sweep_completed` in memory, so it always refers to a sweep since their start. */
+function sweepOfEarlierVersion(repair: Repair | undefined, ring: Ring | undefined): SweepResult {
+  if (repair === undefined) return { missing: 0, incomplete: 'it does not report its repair sweep' };
+  const { running, sweep_completed: completed, sweep_moving: moving = 0 } = repair;
+  const missing = running ? repair.sweep_lost + repair.sweep_owed : repair.sweep_failed;
+  // A running sweep hides what the previous one failed to rebuild.
+  const isRetrying = running && repair.failures + moving > 0;
+  // Both times are ISO 8601 in UTC, or empty for "never".
+  const isCurrent = completed > (ring?.changed ?? '') && !isRetrying && missing === 0;
+  // These versions do not retry before their next periodic sweep.
+  const incomplete = 'no repair sweep has found all of them yet ("predastore repair start" runs one now)';
+  return { missing, incomplete: isCurrent ? undefined : incomplete };
+}

@@ -1,0 +1,352 @@
+// Computes how many more node failures the cluster tolerates right now, from what its nodes report.
+// `predastore status`, the console and the metrics all show the result of `healthOf`.
+//
+// A failure is tolerated if every stored object stays readable and the metadata keeps its quorum. The
+// result is a lower bound: a node that lacks any shard counts as failed, because the reports do not say
+// which objects are affected. So does a node whose connections to other nodes are blocked (reachability.ts).
+
+import type { ReplyOf } from '../../contracts/operations.ts';
+import { capacityOf } from './capacity.ts';
+import {
+  diskFailureLimits,
+  mirrorLimits,
+  protectionFaultsOf,
+  unfinishedMirrorsOf,
+} from './disk-protection.ts';
+import { crowdingFaultsOf, withUnreadableObjects } from './lost-data.ts';
+import { memberAdvice } from './member-advice.ts';
+import { counted, nodeList } from './phrases.ts';
+import { reachabilityOf, type Reachability } from './reachability.ts';
+import { shardStateOf, type NodeObservation, type ShardState } from './shard-state.ts';
+
+export type Health = ReplyOf<'AdminHealth'>;
+export type Membership = ReplyOf<'AdminMembership'>;
+type Status = ReplyOf<'AdminStatus'>;
+
+export interface Observations {
+  /** The members according to the metadata; undefined if no node could list them. */
+  readonly membership: Membership | undefined;
+  /** Every storage node that the metadata or the configuration file names. */
+  readonly nodes: readonly NodeObservation[];
+}
+
+/** What one aspect of the cluster contributes to the verdict. */
+interface Assessment {
+  /** Further failures tolerated; negative if too many have happened. Undefined if no node reports it. */
+  readonly margin: number | undefined;
+  /** The margin with every node up and nothing missing. */
+  readonly best: number | undefined;
+  /** Observed faults, as sentences. */
+  readonly faults: readonly string[];
+  /** What has not been observed yet, as sentences. The true margin may be lower while there are any. */
+  readonly unknowns: readonly string[];
+  /** Limits of the layout that waiting does not remove, as sentences. */
+  readonly limits: readonly string[];
+}
+
+/** The limit of the reply's schema. */
+const REASONS_MAX = 100;
+
+export function healthOf(observed: Observations): Health {
+  const statuses = observed.nodes.flatMap(({ status }) => status ?? []);
+  const health = withUnreadableObjects(toleranceOf(observed), statuses);
+  return { ...health, reasons: health.reasons.slice(0, REASONS_MAX) };
+}
+
+function toleranceOf(observed: Observations): Health {
+  const statuses = observed.nodes.flatMap(({ status }) => status ?? []);
+  const holders = observed.nodes.filter(({ id }) => mayHoldShards(id, observed.membership));
+  const replicas = replicasOf(statuses);
+  const reach = reachabilityOf(observed.nodes, holders);
+  const aspects = [
+    assessShards(holders, observed.membership, statuses),
+    assessQuorum(replicas, observed),
+    assessReach(reach, observed, statuses),
+  ];
+  const faults = aspects.flatMap((aspect) => aspect.faults);
+  const unknowns = aspects.flatMap((aspect) => aspect.unknowns);
+  const best = lowestOfAll(aspects.map((aspect) => aspect.best));
+  const outage = outageOf(statuses, holders, aspects[0]?.best, reach);
+  const tolerated = outage === undefined ? toleratedBy(aspects) : 0;
+  const caughtUp = outage === undefined && faults.length + unknowns.length === 0;
+  // A failed disk needs an operator even after its shards were rebuilt, but it does not delay a restart.
+  const diskFaults = [...holders.flatMap(diskFaultsOf), ...holders.flatMap(protectionFaultsOf)];
+  const state = stateOf({ outage, tolerated, isWhole: caughtUp && diskFaults.length === 0 });
+  const reasons = [...diskFaults, ...faults, ...unknowns, ...aspects.flatMap(({ limits }) => limits)];
+  return {
+    state,
+    caught_up: caughtUp,
+    ...(tolerated !== undefined && { failures_tolerated: tolerated }),
+    ...(best !== undefined && { failures_tolerated_max: best }),
+    ...(hasUnprotectedObjects(statuses) && { unprotected_objects: true }),
+    summary: outage ?? summaryOf(state, tolerated),
+    reasons,
+    ...storageOf(holders),
+    ...reach.fields,
+    ...(replicas && { metadata_servers: [...replicas.servers], metadata_nodes: [...replicas.nodes] }),
+  };
+}
+
+function storageOf(holders: readonly NodeObservation[]): Pick<Health, 'capacity' | 'shards_to_move'> {
+  const statuses = holders.flatMap(({ status }) => status ?? []);
+  const capacity = capacityOf(statuses, holders.length);
+  const toMove = Math.max(0, ...statuses.map(({ shards_to_move: count = 0 }) => count));
+  return { ...(capacity && { capacity }), ...(toMove > 0 && { shards_to_move: toMove }) };
+}
+
+function diskFaultsOf({ id, status }: NodeObservation): readonly string[] {
+  return (status?.disks ?? []).flatMap(({ disk, state }) => {
+    if (state !== 'failed' && state !== 'read-only') return [];
+    const fault = state === 'failed' ? 'has failed' : 'is read-only';
+    return `Disk ${disk} of node ${id} ${fault}. Run "predastore disk list" for the cause, and replace it.`;
+  });
+}
+
+function hasUnprotectedObjects(statuses: readonly Status[]): boolean {
+  return statuses.some(
+    ({ lowest_parity: stored, parity_shards: configured = 0 }) => stored === 0 && configured > 0,
+  );
+}
+
+/** Until the metadata has a ring, each node places shards by its own file, so any member may hold some. */
+function mayHoldShards(id: number, membership: Membership | undefined): boolean {
+  if (membership?.source !== 'metadata') return true;
+  return membership.nodes.some(({ node, state }) => node === id && state !== 'outside');
+}
+
+function toleratedBy(aspects: readonly Assessment[]): number | undefined {
+  // What is still unknown cannot lower a margin that known faults have used up.
+  if (aspects.some(({ margin = 1, faults }) => margin <= 0 && faults.length > 0)) return 0;
+  if (aspects.some(({ unknowns }) => unknowns.length > 0)) return undefined;
+  return lowestOfAll(aspects.map(({ margin }) => margin));
+}
+
+/** Says why requests fail already; undefined if nothing shows that they do. */
+function outageOf(
+  statuses: readonly Status[],
+  holders: readonly NodeObservation[],
+  parity: number | undefined,
+  { withoutShards }: Reachability,
+): string | undefined {
+  if (statuses.length === 0) return 'Unavailable: no node reports its status.';
+  if (statuses.every(({ state }) => state === 'Fenced'))
+    return 'Unavailable: the metadata is fenced, because its stream lost acknowledged records.';
+  if (statuses.every(({ state }) => state === 'Fenced' || state === 'Unavailable'))
+    return 'Unavailable: the metadata has no leader. More than half of its replicas must be running.';
+  const silent = holders.filter(({ status }) => status === undefined).length;
+  if (parity === undefined || silent + withoutShards <= parity) return undefined;
+  const away = `${counted(silent + withoutShards, 'node')} ${withoutShards === 0 ? 'down' : 'down or unreachable'}`;
+  return `Unavailable: some objects may be unreadable with ${away}.`;
+}
+
+function stateOf(verdict: {
+  readonly outage: string | undefined;
+  readonly tolerated: number | undefined;
+  readonly isWhole: boolean;
+}): Health['state'] {
+  if (verdict.outage !== undefined) return 'unavailable';
+  if (verdict.tolerated === undefined) return 'unknown';
+  return verdict.isWhole ? 'healthy' : 'degraded';
+}
+
+function summaryOf(state: Health['state'], tolerated: number | undefined): string {
+  if (tolerated === undefined) return 'It is not known yet how many node failures the cluster tolerates.';
+  if (state === 'healthy')
+    return tolerated === 0
+      ? 'Healthy: nothing is missing, but the cluster tolerates no node failure.'
+      : `Healthy: the cluster tolerates ${counted(tolerated, 'node failure')}.`;
+  return tolerated === 0
+    ? 'Degraded: the cluster tolerates no further node failure. Do not stop a node now.'
+    : `Degraded: the cluster tolerates ${counted(tolerated, 'more node failure')}.`;
+}
+
+function assessShards(
+  holders: readonly NodeObservation[],
+  membership: Membership | undefined,
+  statuses: readonly Status[],
+): Assessment {
+  const states = holders.map((node) => shardStateOf(node, membership));
+  const unplaced = Math.max(0, ...statuses.map(({ shards_unplaced: count = 0 }) => count));
+  const parity = lowest(statuses.map(({ lowest_parity: shards }) => shards));
+  const nodes = lowest(statuses.map((status) => status.node_failures_tolerated ?? status.lowest_parity));
+  const failed = states.filter(({ faults }) => faults.length > 0).length;
+  const unlisted = membership === undefined ? ['No node could list the members of the cluster.'] : [];
+  return {
+    margin: nodes === undefined ? undefined : nodes - failed,
+    best: nodes,
+    faults: [
+      ...sentencesOf(states, 'faults'),
+      ...holders.flatMap(unfinishedMirrorsOf),
+      ...holders.flatMap(crowdingFaultsOf),
+      ...(unplaced === 0 ? [] : [unplacedSentence(unplaced)]),
+    ],
+    unknowns: [...unlisted, ...sentencesOf(states, 'unknowns')],
+    limits: [
+      ...parityLimits(parity, statuses),
+      ...sharedNodeLimits(holders, membership, parity, nodes),
+      ...mirrorLimits(holders),
+      ...writeLimits(nodes, statuses),
+    ],
+  };
+}
+
+/** Its margin is that of the shards and the quorum if the blamed nodes were down. */
+function assessReach(
+  { blamed, faults, unknowns, limits }: Reachability,
+  { nodes: all, membership }: Observations,
+  statuses: readonly Status[],
+): Assessment {
+  const nodes = [
+    ...all.filter(({ id }) => !blamed.includes(id)),
+    ...blamed.map((id) => ({ id, status: undefined })),
+  ];
+  const holders = nodes.filter(({ id }) => mayHoldShards(id, membership));
+  const margins = [
+    assessShards(holders, membership, statuses).margin,
+    assessQuorum(replicasOf(statuses), { nodes, membership }).margin,
+  ];
+  return {
+    margin: blamed.length === 0 ? Infinity : lowest(margins),
+    best: Infinity,
+    faults,
+    unknowns,
+    limits,
+  };
+}
+
+function sharedNodeLimits(
+  holders: readonly NodeObservation[],
+  membership: Membership | undefined,
+  parity = 0,
+  nodes = 0,
+): readonly string[] {
+  if (nodes >= parity) return [];
+  const sharing = holders.filter(({ status }) => status !== undefined && hasSharedFileSystem(status));
+  if (sharing.length > 0) {
+    const where = nodeList(sharing.map(({ id }) => id));
+    return [`Disks of ${where} share a file system, so its failure can cost several shards of an object.`];
+  }
+  return diskFailureLimits(holders, membership?.nodes ?? [], parity, nodes);
+}
+
+/** A node counts each file system once in its capacity. */
+function hasSharedFileSystem({ disks = [], capacity_bytes: capacity = Infinity }: Status): boolean {
+  return disks.reduce((sum, { capacity_bytes: bytes }) => sum + bytes, 0) > capacity;
+}
+
+function writeLimits(reads: number | undefined, statuses: readonly Status[]): readonly string[] {
+  const writes = lowest(statuses.map(({ write_failures_tolerated: count }) => count));
+  if (writes === undefined || reads === undefined || writes >= reads) return [];
+  return [`With ${counted(writes + 1, 'node')} down, reads continue but writes fail (write_floor).`];
+}
+
+function sentencesOf(states: readonly ShardState[], kind: keyof ShardState): readonly string[] {
+  return states.flatMap((state) => state[kind]);
+}
+
+function unplacedSentence(shards: number): string {
+  return `No node is free to take ${counted(shards, 'shard')} of removed nodes. Add a node.`;
+}
+
+function parityLimits(parity: number | undefined, statuses: readonly Status[]): readonly string[] {
+  if (parity === undefined)
+    return statuses.length === 0 ? [] : ['No node has reported the lowest parity of the stored objects.'];
+  const configured = lowest(statuses.map(({ parity_shards: shards }) => shards)) ?? parity;
+  const domains = new Set(statuses.flatMap(({ critical_domains: names = [] }) => names));
+  const older =
+    `Some stored objects have ${counted(parity, 'parity shard')}, although new ones get ${configured}. ` +
+    '"predastore rs" shows whether they are being re-encoded, and "predastore rs set" starts that.';
+  return [
+    ...(parity < configured ? [older] : []),
+    ...[...domains].map((name) => `Some objects become unreadable if all of failure domain ${name} fails.`),
+  ];
+}
+
+interface Replicas {
+  readonly count: number;
+  readonly following: number;
+  readonly servers: readonly string[];
+  /** Empty if the NATS servers do not belong to nodes. */
+  readonly nodes: readonly number[];
+}
+
+/** The most pessimistic report of the metadata stream; undefined if no node reaches its leader. */
+function replicasOf(statuses: readonly Status[]): Replicas | undefined {
+  const following = lowest(statuses.map(({ metadata_replicas_following: count }) => count));
+  if (following === undefined) return undefined;
+  const servers = new Set(statuses.flatMap(({ metadata_servers: names = [] }) => names));
+  const nodes = new Set(statuses.flatMap(({ metadata_nodes: ids = [] }) => ids));
+  return {
+    count: Math.max(...statuses.map(({ metadata_replicas: count = 1 }) => count)),
+    following,
+    servers: [...servers].sort(),
+    nodes: [...nodes].sort((a, b) => a - b),
+  };
+}
+
+function assessQuorum(replicas: Replicas | undefined, { nodes, membership }: Observations): Assessment {
+  if (replicas === undefined) {
+    // The oldest nodes report neither `caught_up` nor replicas. Waiting for them would block their upgrade.
+    const isReported = nodes.some(({ status }) => status?.caught_up !== undefined);
+    const unknowns = isReported ? ['No node could read the state of the metadata replicas.'] : [];
+    return { margin: undefined, best: undefined, faults: [], unknowns, limits: [] };
+  }
+  const { count } = replicas;
+  // The stream's leader counts a dead replica as following for several seconds.
+  const silent = nodes.filter(({ id, status }) => status === undefined && replicas.nodes.includes(id));
+  const following = Math.max(0, Math.min(replicas.following, count - silent.length));
+  const quorum = Math.floor(count / 2) + 1;
+  const best = count - quorum;
+  const parity = lowest(nodes.map(({ status }) => status?.parity_shards)) ?? 0;
+  const fewer = `The metadata has ${counted(count, 'replica')} and tolerates ${counted(best, 'failure')}`;
+  return {
+    margin: Math.min(following - quorum, serverMargin(nodes)),
+    best,
+    faults: [
+      ...(following < count ? [`Only ${following} of ${count} metadata replicas are up to date.`] : []),
+      ...(nodes.some(({ status }) => status?.metadata_changing)
+        ? ['The metadata members are changing.']
+        : []),
+    ],
+    unknowns: [],
+    limits: [
+      ...(best < parity ? [`${fewer}, although new objects tolerate ${parity}.`] : []),
+      ...domainsWithQuorum(replicas.nodes, membership, best),
+      ...memberAdvice(nodes),
+    ],
+  };
+}
+
+/** JetStream also needs a majority of all its servers, including those that hold no replica. */
+function serverMargin(nodes: readonly NodeObservation[]): number {
+  const members = new Set(nodes.flatMap(({ status }) => status?.metadata_members ?? []));
+  if (members.size === 0) return Infinity;
+  const silent = nodes.filter(({ id, status }) => status === undefined && members.has(id));
+  return members.size - silent.length - (Math.floor(members.size / 2) + 1);
+}
+
+function domainsWithQuorum(
+  holders: readonly number[],
+  membership: Membership | undefined,
+  spare: number,
+): readonly string[] {
+  const members = (membership?.nodes ?? []).filter(
+    ({ node, domain }) => domain !== '' && holders.includes(node),
+  );
+  return [...new Set(members.map(({ domain }) => domain))].flatMap((name) => {
+    const ids = members.filter(({ domain }) => domain === name).map(({ node }) => node);
+    if (ids.length <= spare) return [];
+    return `The metadata loses its quorum if all of failure domain ${name} fails (${nodeList(ids)}).`;
+  });
+}
+
+/** The lowest of the values that are known. */
+function lowest(values: readonly (number | undefined)[]): number | undefined {
+  const known = values.filter((value) => value !== undefined);
+  return known.length === 0 ? undefined : Math.min(...known);
+}
+
+/** The lowest value, or undefined if any is unknown. */
+function lowestOfAll(values: readonly (number | undefined)[]): number | undefined {
+  return values.includes(undefined) ? undefined : lowest(values);
+}

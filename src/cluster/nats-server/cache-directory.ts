@@ -1,0 +1,40 @@
+// Chooses the directory for a downloaded nats-server: the first candidate that is writable.
+//
+// A Git checkout uses its own `.cache`, which the tests share. An installed package may belong to another
+// user, so it uses the user's cache directory. A service without a home directory uses the data directory.
+
+import { access, constants, mkdir } from 'node:fs/promises';
+import { existsSync } from 'node:fs';
+import { isAbsolute, join } from 'node:path';
+import { PROJECT_DIRECTORY } from '../../base/platform/version.ts';
+
+const DIRECTORY_MODE = 0o700;
+
+type Environment = Readonly<Record<string, string | undefined>>;
+
+export async function cacheDirectoryFor(dataDirectory: string, environment: Environment): Promise<string> {
+  for (const directory of [...checkoutCache(), ...userCache(environment)])
+    if (await isOurs(directory)) return directory;
+  return join(dataDirectory, 'cache');
+}
+
+function checkoutCache(): readonly string[] {
+  return existsSync(join(PROJECT_DIRECTORY, '.git')) ? [join(PROJECT_DIRECTORY, '.cache')] : [];
+}
+
+/** As the XDG base directories have it: relative paths do not count. */
+function userCache({ XDG_CACHE_HOME: cache = '', HOME: home = '' }: Environment): readonly string[] {
+  if (isAbsolute(cache)) return [join(cache, 'predastore')];
+  return isAbsolute(home) ? [join(home, '.cache', 'predastore')] : [];
+}
+
+/** Makes it where it is missing. */
+async function isOurs(directory: string): Promise<boolean> {
+  try {
+    await mkdir(directory, { recursive: true, mode: DIRECTORY_MODE });
+    await access(directory, constants.W_OK);
+    return true;
+  } catch {
+    return false; // read-only, or somebody else's: the next place is tried
+  }
+}

@@ -1,0 +1,39 @@
+// Reads the end of a log file for error messages, and the startup progress of a nats-server from its log.
+
+import { open } from 'node:fs/promises';
+import { messageOf, systemCodeOf } from '../../base/core/errors.ts';
+
+const TAIL_BYTES = 2_000;
+const STREAM = /(Starting restore|Restored .*) for stream '([^']+)'/;
+/** Process, time and level: our own log has them already. */
+const PREFIX = /^\[\d+\] \S+ \S+ \[\w+\]\s*/;
+
+/** The last lines of a file; empty when there is none, and what keeps us from reading it otherwise. */
+export async function tailOf(file: string): Promise<string> {
+  try {
+    const log = await open(file);
+    try {
+      const { size } = await log.stat();
+      const length = Math.min(size, TAIL_BYTES);
+      const { buffer, bytesRead } = await log.read(Buffer.alloc(length), 0, length, size - length);
+      return buffer.toString('utf8', 0, bytesRead);
+    } finally {
+      await log.close();
+    }
+  } catch (error) {
+    return systemCodeOf(error) === 'ENOENT' ? '' : messageOf(error);
+  }
+}
+
+/** The streams that the server has begun to restore and not finished, or else its last log line. */
+export function currentActivityIn(log: string): string {
+  const lines = log.trimEnd().split('\n');
+  const unfinished = new Set<string>();
+  for (const line of lines) {
+    const [, step = '', stream = ''] = STREAM.exec(line) ?? [];
+    if (step.startsWith('Starting')) unfinished.add(stream);
+    else unfinished.delete(stream);
+  }
+  if (unfinished.size > 0) return `reading ${[...unfinished].join(', ')}`;
+  return (lines.at(-1) ?? '').replace(PREFIX, '');
+}

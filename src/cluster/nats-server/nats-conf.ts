@@ -1,0 +1,176 @@
+// Generates `nats.conf` for a node's embedded NATS server.
+//
+// Invariants:
+//   1. Authentication fails closed: a client needs a derived NKEY or the consent of the auth callout
+//      (logins/login-responder.ts), and a server needs the derived route password to join the cluster. The
+//      derived NKEYs bypass the callout, so they work while nothing answers it.
+//   2. The file contains only public NKEYs. Its one secret is the route password, so it is written with mode
+//      0600.
+//   3. If TLS is enabled, client and route connections require it, and routes use mutual TLS with
+//      certificates of the cluster.
+//   4. `sync_interval: always` is set unless the operator explicitly opts out, so JetStream acknowledges a
+//      write only after its fsync.
+
+import { isIPv6 } from 'node:net';
+import { deriveCalloutKeys } from '../../net/bus/logins/callout-keys.ts';
+import { deriveNkey, type NatsRole } from '../../net/bus/nkey.ts';
+import { natsNodes, type Config, type NatsNode, type NodeConfig } from '../../contracts/config/config.ts';
+import { STREAM_CHUNK_BYTES_MAX } from '../../base/core/limits.ts';
+import { assert } from '../../base/core/assert.ts';
+import { reserveOf } from '../../metadata/space/metadata-capacity.ts';
+import { deriveSecret } from '../../base/platform/master-key.ts';
+import { permissionsConf } from './nats-permissions.ts';
+import { spreadOf } from './stream-replicas.ts';
+
+/** NATS's own default; Spinifex's servers have the same, so everything we send fits both. */
+const MAX_PAYLOAD_BYTES = 1024 * 1024;
+/** A connection with more unsent bytes than this is cut off. */
+const MAX_PENDING_BYTES = 64 * 1024 * 1024;
+/** CONNECT must fit a session token, because the server logs the start of a line that is too long. */
+const MAX_CONTROL_LINE_BYTES = 16 * 1024;
+/** For each connection. Logins have a lower limit, but that is checked only every few seconds. */
+const MAX_SUBSCRIPTIONS = 64 * 1024;
+const LOG_FILE_BYTES_MAX = 32 * 1024 * 1024;
+const LOG_FILES_MAX = 4;
+/**
+ * A client has this long for each of TLS and login. NATS's own 2 s are missed on a busy machine,
+ * where connections of nodes are made by the dozen; a node that was refused so would take its credentials for
+ * wrong.
+ */
+const HANDSHAKE_TIMEOUT_S = 30;
+const ROUTE_USER = 'predastore';
+/** The holder of a node's key also has the master key, so restrictions would protect nothing. */
+const LIMITED_ROLES: readonly NatsRole[] = ['gateway', 'client', 'operator'];
+
+assert(STREAM_CHUNK_BYTES_MAX < MAX_PAYLOAD_BYTES, 'a chunk of a body stream fits a message');
+
+export interface NatsConfInput {
+  readonly config: Config;
+  readonly node: NatsNode;
+  /** Where the server keeps JetStream, log and so on. */
+  readonly directory: string;
+  readonly masterKey: Uint8Array;
+  /** Files of the certificate, where connections are encrypted; TLS is then required. */
+  readonly tls?: NatsTlsFiles;
+}
+
+export interface NatsTlsFiles {
+  readonly caFile: string;
+  readonly certFile: string;
+  readonly keyFile: string;
+}
+
+/** JetStream identifies a server by its name, and for some minutes ignores one that it has removed. */
+export function natsServerName({
+  id,
+  natsServer,
+}: Pick<NodeConfig, 'id'> & { readonly natsServer?: Pick<NatsNode['natsServer'], 'incarnation'> }): string {
+  const incarnation = natsServer?.incarnation;
+  return incarnation === undefined ? `predastore-${id}` : `predastore-${id}-${incarnation}`;
+}
+
+/** Where the server in `directory` keeps its streams. */
+export function natsStoreOf(directory: string): string {
+  return `${directory}/store`;
+}
+
+/** The text of `nats.conf` for one node. */
+export function renderNatsConf(input: NatsConfInput): string {
+  const { config, node, directory } = input;
+  const { natsServer } = node;
+  const sync = config.nats.syncIntervalAlways
+    ? 'sync_interval: always'
+    : '# sync_interval: given up by the operator';
+  const monitor =
+    natsServer.monitorPort === undefined ? '' : `http: ${address(natsServer.host, natsServer.monitorPort)}\n`;
+  return `# Written by s3d at every start: changes are lost.
+server_name: ${natsServerName(node)}
+${tags(input)}listen: ${address(natsServer.host, natsServer.port)}
+${monitor}max_payload: ${MAX_PAYLOAD_BYTES}
+max_pending: ${MAX_PENDING_BYTES}
+max_control_line: ${MAX_CONTROL_LINE_BYTES}
+max_subscriptions: ${MAX_SUBSCRIPTIONS}
+write_deadline: "10s"
+logtime: true
+log_file: ${quoted(`${directory}/nats.log`)}
+log_size_limit: ${LOG_FILE_BYTES_MAX}
+log_max_num: ${LOG_FILES_MAX}
+
+jetstream {
+  store_dir: ${quoted(natsStoreOf(directory))}
+  ${sync}
+  # What the configuration allows, and a reserve behind it for deletions and reads.
+  max_file_store: ${config.nats.maxFileStoreBytes + reserveOf(config.nats.maxFileStoreBytes)}
+}
+${encryption(input.tls)}${authorization(input.masterKey)}${cluster(input)}`;
+}
+
+function tags({ config, node }: NatsConfInput): string {
+  const spread = spreadOf(config);
+  return spread?.holders.some(({ id }) => id === node.id) === true
+    ? `server_tags: [${quoted(spread.tag)}]\n`
+    : '';
+}
+
+function encryption(tls: NatsTlsFiles | undefined): string {
+  return tls === undefined ? '' : `\ntls { ${tlsFiles(tls)}, timeout: ${HANDSHAKE_TIMEOUT_S} }\n`;
+}
+
+function tlsFiles({ caFile, certFile, keyFile }: NatsTlsFiles): string {
+  return `cert_file: ${quoted(certFile)}, key_file: ${quoted(keyFile)}, ca_file: ${quoted(caFile)}`;
+}
+
+function authorization(masterKey: Uint8Array): string {
+  const { issuer, xkey } = deriveCalloutKeys(masterKey);
+  const nkeys = (['node', 'system', ...LIMITED_ROLES] as const).map((role) => deriveNkey(masterKey, role));
+  return `
+authorization {
+  timeout: ${HANDSHAKE_TIMEOUT_S}
+  users: [
+    { nkey: ${deriveNkey(masterKey, 'node').publicKey} }
+${LIMITED_ROLES.map((role) => limited(masterKey, role)).join('\n')}
+  ]
+  auth_callout {
+    account: "$SYS"
+    issuer: ${issuer.publicKey}
+    xkey: ${xkey.publicKey}
+    auth_users: [ ${nkeys.map(({ publicKey }) => publicKey).join(', ')} ]
+  }
+}
+accounts { "$SYS": { users: [ { nkey: ${deriveNkey(masterKey, 'system').publicKey} } ] } }
+`;
+}
+
+function limited(masterKey: Uint8Array, role: NatsRole): string {
+  return `    { nkey: ${deriveNkey(masterKey, role).publicKey}, permissions: ${permissionsConf(role, '    ')} }`;
+}
+
+/** A single server is no cluster: JetStream would wait for peers that never come. */
+function cluster({ config, node, masterKey, tls }: NatsConfInput): string {
+  const others = natsNodes(config).filter((other) => other.id !== node.id);
+  if (others.length === 0) return '';
+  const password = deriveSecret(masterKey, 'nats route v1').toString('hex');
+  const routes = others.map(
+    ({ natsServer }) =>
+      `    nats-route://${ROUTE_USER}:${password}@${address(natsServer.host, natsServer.clusterPort)}`,
+  );
+  return `
+cluster {
+  name: predastore
+  listen: ${address(node.natsServer.host, node.natsServer.clusterPort)}
+  no_advertise: true
+${tls === undefined ? '' : `  tls { ${tlsFiles(tls)}, verify: true, timeout: ${HANDSHAKE_TIMEOUT_S} }\n`}  authorization { user: ${ROUTE_USER}, password: ${quoted(password)}, timeout: ${HANDSHAKE_TIMEOUT_S} }
+  routes: [
+${routes.join('\n')}
+  ]
+}
+`;
+}
+
+function address(host: string, port: number): string {
+  return isIPv6(host) ? `"[${host}]:${port}"` : `${host}:${port}`;
+}
+
+function quoted(text: string): string {
+  return JSON.stringify(text);
+}

@@ -1,0 +1,151 @@
+// Defines the NATS subjects that each role may publish and subscribe to. The permissions are rendered for
+// `nats.conf` or as `nsc` commands, for the embedded servers and for external ones.
+//
+// Invariants:
+//   1. The NATS server denies everything that is not listed.
+//   2. Only nodes receive requests and write records, journals or events. No role can subscribe to the
+//      replies of another role.
+//   3. Wildcards are whole tokens, because NATS treats `_INBOX*` as a literal.
+//   4. The client role has no access to JetStream, which sends its replies to any subject that the caller
+//      names, including those of the metadata. Operators and gateways can read streams, so their keys must be
+//      protected like a node's key.
+
+import { IAM_BUCKETS } from '../../auth/iam/records.ts';
+import type { NatsRole } from '../../net/bus/nkey.ts';
+import { CLIENT_INBOX_PREFIX } from '../../net/client/environment.ts';
+
+export const NATS_ROLES: readonly NatsRole[] = ['node', 'gateway', 'client', 'operator'];
+
+/** Where each role waits for replies. */
+export const INBOX_PREFIX: Readonly<Record<NatsRole, string>> = {
+  node: '_INBOX_node',
+  gateway: '_INBOX_gateway',
+  client: CLIENT_INBOX_PREFIX,
+  operator: '_INBOX_operator',
+};
+
+interface NatsPermissions {
+  readonly publish: readonly string[];
+  readonly subscribe: readonly string[];
+}
+
+/** The streams that nodes make and keep. */
+export const OWN_STREAMS = [
+  'KV_s3',
+  'KV_s3_answers',
+  'KV_s3_events',
+  'S3_REPAIR',
+  'S3_EVENTS',
+  'S3_WEBHOOKS',
+];
+const IAM_STREAMS = Object.values(IAM_BUCKETS).map((bucket) => `KV_${bucket}`);
+/** Operations and their old names, discovery, and the pieces of body streams. */
+const CALLS = ['s3.*', 's3.multipart.*', 's3.io.>', '$SRV.>'];
+
+/** To look at a stream and to follow it; nothing that changes it. */
+function followed(stream: string): readonly string[] {
+  return [
+    `$JS.API.STREAM.INFO.${stream}`,
+    `$JS.API.STREAM.MSG.GET.${stream}`,
+    `$JS.API.CONSUMER.CREATE.${stream}`,
+    `$JS.API.CONSUMER.CREATE.${stream}.>`,
+    `$JS.API.CONSUMER.INFO.${stream}.>`,
+    `$JS.API.CONSUMER.MSG.NEXT.${stream}.>`,
+    `$JS.API.CONSUMER.DELETE.${stream}.>`,
+  ];
+}
+
+function owned(stream: string): readonly string[] {
+  return [
+    ...followed(stream),
+    `$JS.API.STREAM.CREATE.${stream}`,
+    `$JS.API.STREAM.UPDATE.${stream}`,
+    `$JS.API.STREAM.PURGE.${stream}`,
+    `$JS.API.CONSUMER.DURABLE.CREATE.${stream}.>`,
+    `$JS.ACK.${stream}.>`,
+    // Since 2.14 with domain and account before the stream.
+    `$JS.ACK.*.*.${stream}.>`,
+  ];
+}
+
+const PERMISSIONS: Readonly<Record<NatsRole, NatsPermissions>> = {
+  node: {
+    publish: [
+      's3.>',
+      '$SRV.>',
+      // Replies: to the other roles, and to any other client with credentials for the same account.
+      '_INBOX.>',
+      ...Object.values(INBOX_PREFIX).map((prefix) => `${prefix}.>`),
+      '$KV.s3.>',
+      '$KV.s3_answers.>',
+      '$KV.s3_events.>',
+      // To ask whether Spinifex answers it.
+      'spinifex.storage.config',
+      '$JS.API.INFO',
+      ...OWN_STREAMS.flatMap(owned),
+      '$JS.API.STREAM.MSG.DELETE.S3_WEBHOOKS',
+      ...IAM_STREAMS.flatMap(followed),
+    ],
+    subscribe: [
+      's3.>',
+      '$SRV.>',
+      `${INBOX_PREFIX.node}.>`,
+      'spinifex.storage.config',
+      '$JS.EVENT.ADVISORY.STREAM.LEADER_ELECTED.*',
+    ],
+  },
+  gateway: {
+    publish: [...CALLS, 's3.node.>', '$JS.API.INFO', ...IAM_STREAMS.flatMap(followed)],
+    subscribe: [`${INBOX_PREFIX.gateway}.>`],
+  },
+  client: {
+    publish: CALLS,
+    subscribe: [`${INBOX_PREFIX.client}.>`, 's3.events.>'],
+  },
+  operator: {
+    publish: [
+      ...CALLS,
+      's3.node.>',
+      's3.admin.>',
+      'spinifex.storage.config',
+      '$JS.API.INFO',
+      '$JS.API.STREAM.NAMES',
+      '$JS.API.STREAM.LIST',
+      ...OWN_STREAMS.flatMap((stream) => [
+        ...followed(stream),
+        `$JS.API.CONSUMER.LIST.${stream}`,
+        `$JS.API.CONSUMER.NAMES.${stream}`,
+      ]),
+      // Events are there to be worked off.
+      '$JS.ACK.S3_EVENTS.>',
+      '$JS.ACK.*.*.S3_EVENTS.>',
+    ],
+    subscribe: [`${INBOX_PREFIX.operator}.>`, 's3.events.>'],
+  },
+};
+
+/** The value of `permissions` in nats.conf. */
+export function permissionsConf(role: NatsRole, indent = ''): string {
+  const list = (subjects: readonly string[]): string =>
+    subjects.map((subject) => `${indent}    ${JSON.stringify(subject)}`).join('\n');
+  const { publish, subscribe } = PERMISSIONS[role];
+  return `{
+${indent}  publish: { allow: [
+${list(publish)}
+${indent}  ] }
+${indent}  subscribe: { allow: [
+${list(subscribe)}
+${indent}  ] }
+${indent}}`;
+}
+
+/** The command that makes a user of this role in a NATS operated with JWTs. */
+export function nscCommand(role: NatsRole): string {
+  const { publish, subscribe } = PERMISSIONS[role];
+  const option = (name: string, subjects: readonly string[]): string => `  --${name} '${subjects.join(',')}'`;
+  return [
+    `nsc add user --name predastore-${role}`,
+    option('allow-pub', publish),
+    option('allow-sub', subscribe),
+  ].join(' \\\n');
+}

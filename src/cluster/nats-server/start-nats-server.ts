@@ -1,0 +1,84 @@
+// Starts the embedded NATS server of this node, if the configuration gives it one.
+
+import { mkdir } from 'node:fs/promises';
+import { join } from 'node:path';
+import { natsEncrypted, type Config, type NatsNode } from '../../contracts/config/config.ts';
+import { PRIVATE_MODE, PUBLIC_MODE, replaceFile } from '../../base/platform/atomic-file.ts';
+import type { Logger } from '../../base/platform/log.ts';
+import { cacheDirectoryFor } from './cache-directory.ts';
+import { ensureNatsServer } from './nats-binary.ts';
+import { issueNatsCertificate, natsAuthorityPem } from '../../net/pki/nats-certificates.ts';
+import { natsServerName, renderNatsConf, type NatsTlsFiles } from './nats-conf.ts';
+import { NatsSupervisor } from './nats-supervisor.ts';
+import { carryOverSingleServer, type LastMessagesReader } from './single-server-store.ts';
+import type { NodeSettings, Runtime } from '../../contracts/config/node-settings.ts';
+
+const DIRECTORY_MODE = 0o700;
+
+export interface NatsServerPlan {
+  readonly node: NatsNode;
+  readonly directory: string;
+  readonly masterKey: Uint8Array;
+  readonly readLastMessages: LastMessagesReader;
+}
+
+export async function startNatsServer(
+  settings: NodeSettings,
+  plan: NatsServerPlan,
+  runtime: Runtime,
+): Promise<NatsSupervisor> {
+  const log = runtime.log.child({ part: 'nats-server' });
+  const { directory } = plan;
+  if (natsEncrypted(settings.config)) await writeCertificate(plan, runtime);
+  const binary = await natsBinaryFor(settings, log);
+  const startServer = (config: Config, node: NatsNode): Promise<NatsSupervisor> =>
+    NatsSupervisor.start({
+      binary,
+      environment: settings.natsServerEnvironment,
+      directory,
+      conf: natsConfOf(config, { ...plan, node }),
+      serverName: natsServerName(node),
+      host: node.natsServer.host,
+      port: node.natsServer.port,
+      clock: runtime.clock,
+      random: runtime.random,
+      log,
+    });
+  await carryOverSingleServer({ ...plan, settings, startServer }, runtime);
+  return startServer(settings.config, plan.node);
+}
+
+/** Finds the program, or fetches it. */
+export async function natsBinaryFor(settings: NodeSettings, log: Logger): Promise<string> {
+  return ensureNatsServer({
+    cacheDirectory: await cacheDirectoryFor(settings.basePath, settings.natsServerEnvironment ?? {}),
+    environmentPath: settings.natsServerBinary,
+    log,
+  });
+}
+
+export function natsConfOf(config: Config, plan: NatsServerPlan): string {
+  return renderNatsConf({
+    ...plan,
+    config,
+    ...(natsEncrypted(config) && { tls: tlsFilesIn(plan.directory) }),
+  });
+}
+
+function tlsFilesIn(directory: string): NatsTlsFiles {
+  return {
+    caFile: join(directory, 'ca.pem'),
+    certFile: join(directory, 'server.pem'),
+    keyFile: join(directory, 'server.key'),
+  };
+}
+
+async function writeCertificate(plan: NatsServerPlan, { random }: Runtime): Promise<void> {
+  const { node, directory, masterKey } = plan;
+  const { certPem, keyPem } = await issueNatsCertificate(masterKey, [node.natsServer.host], random);
+  const files = tlsFilesIn(directory);
+  await mkdir(directory, { recursive: true, mode: DIRECTORY_MODE });
+  await replaceFile(files.keyFile, keyPem, PRIVATE_MODE);
+  await replaceFile(files.certFile, certPem, PUBLIC_MODE);
+  await replaceFile(files.caFile, await natsAuthorityPem(masterKey), PUBLIC_MODE);
+}

@@ -1,0 +1,31 @@
+// Moves the store of a stopped NATS server aside, so that the metadata stream can be restored in its place.
+
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import type { Runtime } from '../../contracts/config/node-settings.ts';
+import { PredastoreError } from '../../base/core/errors.ts';
+import type { DataDirectory } from '../../storage/data-directory/data-directory.ts';
+import { moveAside } from '../../storage/data-directory/move-aside.ts';
+import { METADATA_STREAM } from '../../metadata/subjects.ts';
+import { natsStoreOf } from '../nats-server/nats-conf.ts';
+import { stopLeftoverServer } from '../nats-server/nats-supervisor.ts';
+
+/** Ends a start. The caller stops the node, calls `discardStream`, and starts the node again. */
+export class StreamDiscarded extends PredastoreError {
+  constructor(reason: string) {
+    super('server-unsuitable', reason);
+  }
+}
+
+export function holdsStream({ nats }: DataDirectory): boolean {
+  return existsSync(join(natsStoreOf(nats), 'jetstream', '$G', 'streams', METADATA_STREAM));
+}
+
+export async function discardStream(
+  { nats }: DataDirectory,
+  runtime: Pick<Runtime, 'clock' | 'log'>,
+): Promise<void> {
+  if (!existsSync(nats)) return;
+  await stopLeftoverServer(nats, runtime);
+  runtime.log.info('moved the NATS store aside', { aside: await moveAside(nats, runtime.clock) });
+}

@@ -1,0 +1,317 @@
+// Finishes `predastore recover --apply` at the next start of a node, before the node opens its metadata.
+//
+// Stopped nodes cannot compare what they have, so the command leaves that to the start. The node reports to
+// its peers and does what recovery-rules.ts decides, until it may open the stream or is the one to restore
+// it.
+
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import { natsNodes, storageNodes, type Config } from '../../contracts/config/config.ts';
+import type { Runtime } from '../../contracts/config/node-settings.ts';
+import { errorCodeOf, messageOf, PredastoreError } from '../../base/core/errors.ts';
+import type { NodeId } from '../../base/core/ids.ts';
+import { moveAside } from '../../storage/data-directory/move-aside.ts';
+import type { StoreKeys } from '../../storage/data-directory/node-keys.ts';
+import { startAloneMarker } from '../../storage/data-directory/rollback-evidence.ts';
+import { mayHoldShards } from '../../storage/disks/stored-disks.ts';
+import { originOf } from '../../metadata/recovery/stream-succession.ts';
+import { METADATA_STREAM, SUCCESSION_SUBJECT } from '../../metadata/subjects.ts';
+import { View } from '../../metadata/view/view.ts';
+import { PRIVATE_MODE, replaceFile } from '../../base/platform/atomic-file.ts';
+import { DAY_MS } from '../../base/platform/clock.ts';
+import { systemFiles } from '../../base/platform/files.ts';
+import { RepeatedNotice } from '../../base/platform/repeated-notice.ts';
+import { BackupDirectory } from '../../objects/recovery/backup-directory.ts';
+import { verifyBackup, type VerifiedBackup } from '../../objects/recovery/backup-loader.ts';
+import { StreamDiscarded } from './discard-stream.ts';
+import { describeShardMetadata } from './rebuild-text.ts';
+import {
+  askReport,
+  askStream,
+  fetchFile,
+  serveOffer,
+  type Offer,
+  type OfferParts,
+  type PeerReport,
+} from './recovery-peers.ts';
+import {
+  readRecoveryRequest,
+  recoveryDirectory,
+  recoveryFile,
+  writeRecoveryRequest,
+  type RecoveryRequest,
+} from './recovery-request.ts';
+import {
+  nextRecoveryStep,
+  RECOVERING,
+  recoverThere,
+  type RecoveryStep,
+  type StreamFacts,
+} from './recovery-rules.ts';
+import { markForRestoring, rebuildView, type RebuildSources } from './shard-metadata.ts';
+import { truncatedStream } from './truncated-stream.ts';
+
+const LOOK_MS = 250;
+const NOTICE_INTERVAL_MS = 10_000;
+/** A new leader may report less than the stream has, and every member needs time to see the same facts. */
+const DISCARD_AFTER_MS = 4_000;
+/** A member that was slow to stop can bring the outdated stream back. */
+const DISCARDS_MAX = 3;
+const REPORT_FILE = 'rebuild-report.json';
+
+export interface FinishPlan extends Omit<OfferParts, 'log'> {
+  /** Its nodes change when a peer passes on a newer layout. */
+  readonly config: Config;
+  readonly keys: StoreKeys;
+  /** Tells health checks why the node waits. It may reject, which ends the start. */
+  readonly onWaiting: (reason: string) => Promise<void>;
+}
+
+export interface FinishedRecovery {
+  /** The operator has named nodes that will not return. */
+  readonly hasLostNodes: boolean;
+}
+
+/**
+ * Resolves with undefined if the node was not recovered. Rejects with `StreamDiscarded` if the node has to
+ * start again with an empty NATS store.
+ */
+export async function finishRecovery(
+  plan: FinishPlan,
+  runtime: Runtime,
+): Promise<FinishedRecovery | undefined> {
+  const request = await readRecoveryRequest(plan.directory);
+  if (request === undefined) return undefined;
+  // The request may come from an archive, and a node that was lost then may have returned since.
+  const without = runtime.clock.nowMs() < request.writtenMs + DAY_MS ? request.without : [];
+  await new Recovery(plan, { ...request, without }, runtime).run();
+  return { hasLostNodes: without.length > 0 };
+}
+
+class Recovery {
+  readonly #plan: FinishPlan;
+  readonly #request: RecoveryRequest;
+  readonly #runtime: Runtime;
+  #reports: readonly PeerReport[] = [];
+  #hasRebuilt = false;
+  #stable = { kind: '', sinceMs: 0 };
+  readonly #notice = new RepeatedNotice(NOTICE_INTERVAL_MS);
+
+  constructor(plan: FinishPlan, request: RecoveryRequest, runtime: Runtime) {
+    this.#plan = plan;
+    this.#request = request;
+    this.#runtime = runtime;
+  }
+
+  async run(): Promise<void> {
+    const { clock, log } = this.#runtime;
+    const { connection, directory } = this.#plan;
+    let offer = await this.#readOffer();
+    const stop = serveOffer({ ...this.#plan, log }, () => offer);
+    try {
+      while (!connection.nats.isClosed()) {
+        const step = this.#whenStable(await this.#nextStep(offer));
+        if (step.kind === 'join' || step.kind === 'restore') {
+          await (step.kind === 'join' ? this.#join() : this.#restore(offer));
+          return;
+        }
+        if ('reason' in step) {
+          await this.#tell(step.reason);
+          if (step.kind === 'discard-stream') await this.#discardStream(step.reason);
+          await clock.sleep(LOOK_MS);
+          continue;
+        }
+        if (step.kind === 'rebuild') await this.#rebuild(step.stream);
+        else log.warn('moved the damaged view aside', { aside: await moveAside(directory.view, clock) });
+        offer = await this.#readOffer();
+      }
+      throw new PredastoreError('store-closed', 'the node is closing');
+    } finally {
+      stop();
+    }
+  }
+
+  /** Delays the steps that take the stream for final. */
+  #whenStable(step: RecoveryStep): RecoveryStep {
+    const nowMs = this.#runtime.clock.monotonicMs();
+    if (step.kind !== this.#stable.kind) this.#stable = { kind: step.kind, sinceMs: nowMs };
+    if (nowMs >= this.#stable.sinceMs + DISCARD_AFTER_MS) return step;
+    if (step.kind === 'discard-stream') return { kind: 'wait', reason: step.reason };
+    return step.kind === 'rebuild' && step.stream !== undefined
+      ? { kind: 'wait', reason: 'no node has a view, and the stream has only the newest changes' }
+      : step;
+  }
+
+  async #readOffer(): Promise<Offer> {
+    const { directory } = this.#plan;
+    const { isDamaged, isRebuild, completesUploads, backup } = this.#request;
+    const view = await View.open({ ...this.#runtime, logger: this.#runtime.log, directory: directory.view });
+    try {
+      return {
+        ...originOf(view),
+        ...(view.appliedMs !== undefined && { appliedMs: view.appliedMs }),
+        ...{ completesUploads, ...(backup && { backup }) },
+        isRebuild: isRebuild || this.#hasRebuilt,
+        holdsShards: await mayHoldShards(directory),
+        hasRecords: existsSync(recoveryFile(directory, 'records')),
+        isDamaged: view.position.applied > 0 && (isDamaged || view.damage !== undefined),
+        isFenced: view.fence !== '',
+        isRestored: view.damage === undefined && view.recordAt(SUCCESSION_SUBJECT) !== undefined,
+      };
+    } finally {
+      await view.close();
+    }
+  }
+
+  async #nextStep(offer: Offer): Promise<RecoveryStep> {
+    const { connection, config, self } = this.#plan;
+    const peers = storageNodes(config).flatMap(({ id }) => (id === self ? [] : [id]));
+    const answers = await Promise.all(peers.map((id) => askReport(connection, id)));
+    this.#reports = [
+      { ...offer, id: self, state: RECOVERING },
+      ...answers.filter((one) => one !== undefined),
+    ];
+    const silent = peers.filter((id, at) => answers[at] === undefined && !this.#request.without.includes(id));
+    if (peers.length === 0 && this.#request.hasPeers)
+      return {
+        kind: 'wait',
+        reason: 'no other node has passed on the layout of the cluster yet. Start them',
+      };
+    try {
+      // The stream is read after the views, so that a view is never ahead of it by a change in between.
+      const stream = await askStream(connection);
+      return this.#feasible(nextRecoveryStep({ self, reports: this.#reports, silent, stream }));
+    } catch (error) {
+      const absent = silent.length === 0 ? '' : `. Start node ${silent.join(', ')}`;
+      return { kind: 'wait', reason: `JetStream does not answer yet (${messageOf(error)})${absent}` };
+    }
+  }
+
+  /** Turns a step that these nodes cannot take by themselves into a request to the operator. */
+  #feasible(step: RecoveryStep): RecoveryStep {
+    const instead = (cause: string, remedy: string): RecoveryStep => ({
+      kind: 'wait',
+      reason: `${cause}. ${remedy}`,
+    });
+    if (step.kind === 'rebuild') {
+      const lacking = this.#reports.filter(
+        ({ id, hasRecords }) => id !== this.#plan.self && hasRecords !== true,
+      );
+      const ids = lacking.map(({ id }) => id);
+      return ids.length === 0
+        ? step
+        : instead('a rebuild needs the shard records of every node', recoverThere(ids));
+    }
+    if (step.kind !== 'discard-stream') return step;
+    const members = natsNodes(this.#plan.config).map(({ id }) => id);
+    if (members.length === 0)
+      return instead(
+        step.reason,
+        `Save the stream with "nats stream backup ${METADATA_STREAM} DIRECTORY", and run "nats stream rm ${METADATA_STREAM}"`,
+      );
+    const unprepared = this.#reports.filter(({ id, state }) => members.includes(id) && state !== RECOVERING);
+    if (unprepared.length > 0) return instead(step.reason, recoverThere(unprepared.map(({ id }) => id)));
+    if (this.#request.discards >= DISCARDS_MAX)
+      return instead(
+        `${step.reason}, and the stream keeps coming back`,
+        'Stop every node, run "predastore recover --apply" on each, with --rebuild on those without storage, and start them',
+      );
+    return members.includes(this.#plan.self) ? step : instead(step.reason, 'The metadata members replace it');
+  }
+
+  async #tell(reason: string): Promise<void> {
+    const { clock, log } = this.#runtime;
+    if (this.#notice.isDue(reason, clock.monotonicMs())) log.warn(`the recovery waits: ${reason}`);
+    await this.#plan.onWaiting(`recovering: ${reason}`);
+  }
+
+  /** The rollback check would wait for the nodes that the operator has excused. */
+  async #join(): Promise<void> {
+    if (this.#request.without.length > 0)
+      await replaceFile(startAloneMarker(this.#plan.directory), '', PRIVATE_MODE);
+  }
+
+  async #restore({ stream, applied }: Offer): Promise<void> {
+    const views = this.#reports.map(({ id, applied: change }) => ({ node: id, applied: change }));
+    this.#runtime.log.warn('this node has the newest view, and restores the stream', {
+      stream,
+      applied,
+      views,
+    });
+    // The records of the shards of other nodes are not at hand.
+    const copy = this.#reports.length === 1 ? await this.#backUpOutdatedMirror() : undefined;
+    await (copy ? this.#rebuildFrom({ copy, recordFiles: [] }) : markForRestoring(this.#plan.directory));
+  }
+
+  /** A mirror that had fallen behind is as good as a backup of its time. Undefined for any other view. */
+  async #backUpOutdatedMirror(): Promise<VerifiedBackup | undefined> {
+    const { directory, self } = this.#plan;
+    const mirror = this.#request.outdatedMirror;
+    if (mirror === undefined) return undefined;
+    const view = await View.open({ ...this.#runtime, logger: this.#runtime.log, directory: directory.view });
+    const snapshot = view.snapshot();
+    try {
+      if (view.stream !== mirror.stream || view.position.applied !== mirror.applied) return undefined;
+      const job = { snapshot, node: self, takenMs: mirror.writtenMs, pace: () => Promise.resolve() };
+      const { path } = await new BackupDirectory(recoveryDirectory(directory), systemFiles).add(job);
+      return await verifyBackup(path);
+    } finally {
+      snapshot.close();
+      await view.close();
+    }
+  }
+
+  async #discardStream(reason: string): Promise<never> {
+    await writeRecoveryRequest(this.#plan.directory, {
+      ...this.#request,
+      discards: this.#request.discards + 1,
+    });
+    // The other members decide a moment later, and need this server for that.
+    if (natsNodes(this.#plan.config).length > 1) await this.#runtime.clock.sleep(DISCARD_AFTER_MS / 2);
+    throw new StreamDiscarded(reason);
+  }
+
+  async #rebuild(facts: StreamFacts | undefined): Promise<void> {
+    const { connection, self } = this.#plan;
+    const { clock, log } = this.#runtime;
+    await this.#tell('no node has a view, so this node rebuilds the metadata');
+    const rank = ({ backup }: PeerReport): number => Number(backup?.isChosen === true);
+    const [holder] = this.#reports
+      .filter(({ backup }) => backup !== undefined)
+      .toSorted((a, b) => rank(b) - rank(a) || (b.backup?.takenMs ?? 0) - (a.backup?.takenMs ?? 0));
+    try {
+      const copy = holder && (await verifyBackup(await this.#obtain(holder.id, 'backup')));
+      const recordFiles: string[] = [];
+      for (const { id } of this.#reports)
+        if (id !== self) recordFiles.push(await this.#obtain(id, 'records'));
+      const stream = facts && truncatedStream(connection, facts, this.#runtime);
+      await this.#rebuildFrom({ copy, recordFiles, stream });
+    } catch (error) {
+      if (!['peer-unreachable', 'metadata-unavailable'].includes(errorCodeOf(error))) throw error;
+      log.warn('a node or the stream stopped sending: the rebuild starts again', {
+        reason: messageOf(error),
+      });
+      await clock.sleep(LOOK_MS);
+    }
+  }
+
+  async #rebuildFrom(sources: Pick<RebuildSources, 'copy' | 'recordFiles' | 'stream'>): Promise<void> {
+    const { directory, self, keys } = this.#plan;
+    const target = { id: self, directory };
+    const completesUploads = this.#reports.some((report) => report.completesUploads === true);
+    const plan = { nodes: [target], target, keys, completesUploads, applies: true };
+    const report = await rebuildView({ ...sources, ...plan });
+    this.#hasRebuilt = true;
+    const file = join(directory.path, REPORT_FILE);
+    await replaceFile(file, `${JSON.stringify(report, undefined, 2)}\n`, PRIVATE_MODE);
+    this.#runtime.log.warn('the metadata was rebuilt', { report: describeShardMetadata(report), file });
+  }
+
+  async #obtain(from: NodeId, file: 'backup' | 'records'): Promise<string> {
+    const { connection, directory, self } = this.#plan;
+    if (from === self) return recoveryFile(directory, file);
+    const path = join(recoveryDirectory(directory), `${file}-of-node-${from}`);
+    await fetchFile(connection, from, file, path);
+    return path;
+  }
+}

@@ -1,0 +1,144 @@
+// Lets recovered nodes report to each other on `s3.recover.<node id>`, and passes the files of a rebuild to
+// the node that performs it. A node that was not recovered answers only on `s3.stored.<node id>`.
+
+import { open } from 'node:fs/promises';
+import type { BusConnection } from '../../net/bus/connection.ts';
+import { StreamAdmin } from '../../net/bus/jetstream/stream-admin.ts';
+import { StreamClient } from '../../net/bus/jetstream/stream-client.ts';
+import {
+  checked,
+  count,
+  fields,
+  flag,
+  is,
+  text,
+  type Check,
+  type TypeOf,
+} from '../../contracts/stored-fields.ts';
+import { errorCodeOf, PredastoreError } from '../../base/core/errors.ts';
+import type { NodeId } from '../../base/core/ids.ts';
+import { METADATA_REQUEST_TIMEOUT_MS, VIEW_CHUNK_BYTES } from '../../base/core/limits.ts';
+import type { DataDirectory } from '../../storage/data-directory/data-directory.ts';
+import { decodeSuccession, decodeTruncation } from '../../metadata/records/record-codec.ts';
+import { answerPeers, askPeer } from '../../metadata/recovery/peer-views.ts';
+import { METADATA_STREAM, SUCCESSION_SUBJECT, TRUNCATION_SUBJECT } from '../../metadata/subjects.ts';
+import { PRIVATE_MODE } from '../../base/platform/atomic-file.ts';
+import type { Logger } from '../../base/platform/log.ts';
+import { supervise } from '../../base/platform/supervise.ts';
+import { backupFields, recoveryFile } from './recovery-request.ts';
+import { RECOVERING, type NodeReport, type StreamFacts } from './recovery-rules.ts';
+
+const CHUNK_TIMEOUT_MS = 20_000;
+
+const offerFields = fields(
+  {
+    stream: text,
+    applied: count,
+    holdsShards: flag,
+    isDamaged: flag,
+    isFenced: flag,
+    isRestored: flag,
+    isRebuild: flag,
+    completesUploads: flag,
+    /** It has exported the records of its shards. */
+    hasRecords: flag,
+  },
+  { backup: backupFields, appliedMs: count },
+);
+
+type SharedFile = 'backup' | 'records';
+const sharedFile: Check<SharedFile> = is((value) => value === 'backup' || value === 'records');
+const chunkFields = fields({ file: sharedFile, offset: count }, {});
+
+export type Offer = TypeOf<typeof offerFields>;
+export type PeerReport = NodeReport & Partial<Offer>;
+
+export interface OfferParts {
+  readonly connection: BusConnection;
+  readonly self: NodeId;
+  readonly directory: DataDirectory;
+  readonly log: Logger;
+}
+
+const subjectOf = (node: NodeId): string => `s3.recover.${node}`;
+
+/** Answers until the returned function is called. An empty request asks for the offer. */
+export function serveOffer({ connection, self, directory, log }: OfferParts, offer: () => Offer): () => void {
+  const answer = async (request: string): Promise<Uint8Array | string> => {
+    if (request === '') return JSON.stringify(offer());
+    const { file, offset } = checked(chunkFields, JSON.parse(request), 'request');
+    const handle = await open(recoveryFile(directory, file));
+    try {
+      const { buffer, bytesRead } = await handle.read(Buffer.alloc(VIEW_CHUNK_BYTES), { position: offset });
+      return buffer.subarray(0, bytesRead);
+    } finally {
+      await handle.close();
+    }
+  };
+  const subscriptions = [
+    answerPeers(connection, self, () => ({ ...offer(), state: RECOVERING })),
+    connection.subscribe(subjectOf(self), {
+      onMessage: (message) => {
+        const answered = answer(message.string()).then((reply) => void message.respond(reply));
+        supervise(answered, log, 'answering a recovered node');
+      },
+    }),
+  ];
+  return () => subscriptions.forEach((subscription) => subscription.unsubscribe());
+}
+
+/** Undefined if the node does not answer. */
+export async function askReport(connection: BusConnection, id: NodeId): Promise<PeerReport | undefined> {
+  const stored = await askPeer(connection, id);
+  if (stored === undefined) return undefined;
+  // Release 0.1.0 reports no state. It serves if its view follows the stream.
+  const { state = 'serving' } = stored;
+  if (state !== RECOVERING) return { ...stored, id, state, isFenced: state === 'fenced' };
+  try {
+    const answer = await connection.ask(subjectOf(id), '', METADATA_REQUEST_TIMEOUT_MS);
+    return { ...checked(offerFields, JSON.parse(answer.toString('utf8')), `offer of node ${id}`), id, state };
+  } catch (error) {
+    if (errorCodeOf(error) === 'peer-unreachable') return undefined;
+    throw error;
+  }
+}
+
+/** Undefined if there is no stream, or an empty one. Rejects if JetStream cannot tell. */
+export async function askStream(connection: BusConnection): Promise<StreamFacts | undefined> {
+  const state = await (await StreamAdmin.open(connection)).state(METADATA_STREAM);
+  if (state === undefined) return undefined;
+  const client = new StreamClient(connection, METADATA_STREAM);
+  const read = async <T>(subject: string, decode: (payload: Buffer) => T): Promise<T | undefined> => {
+    const note = await client.last(subject, METADATA_REQUEST_TIMEOUT_MS);
+    if (note.kind === 'unanswered') throw new PredastoreError('metadata-unavailable', note.reason);
+    return note.kind === 'none' || note.message.payload.length === 0
+      ? undefined
+      : decode(note.message.payload);
+  };
+  const { created, lastSequence, startSequence, messages } = state;
+  // A restore that was interrupted has written at most its truncation note.
+  if (messages === 0 || lastSequence <= (startSequence ?? 0)) return undefined;
+  const truncatedTo = (await read(TRUNCATION_SUBJECT, decodeTruncation)) ?? 0;
+  const continues = (await read(SUCCESSION_SUBJECT, decodeSuccession))?.from;
+  return { created, lastSequence, startSequence, continues, truncatedTo };
+}
+
+/** Both formats have checksums, which their readers verify. */
+export async function fetchFile(
+  connection: BusConnection,
+  from: NodeId,
+  file: SharedFile,
+  path: string,
+): Promise<void> {
+  const handle = await open(path, 'w', PRIVATE_MODE);
+  try {
+    for (let offset = 0; ;) {
+      const chunk = await connection.ask(subjectOf(from), JSON.stringify({ file, offset }), CHUNK_TIMEOUT_MS);
+      if (chunk.length === 0) return;
+      await handle.writeFile(chunk);
+      offset += chunk.length;
+    }
+  } finally {
+    await handle.close();
+  }
+}

@@ -1,0 +1,88 @@
+// Reads and writes `recovery/` in a data directory, in which `predastore recover --apply` leaves its request
+// for the next start (finish-recovery.ts), and the files that a rebuild on another node needs.
+//
+// Invariant: the request is written before anything else changes, and is marked as prepared last. A node does
+// not start on a request that is not prepared.
+
+import { readFile, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { checked, count, fields, flag, is, list, text, type TypeOf } from '../../contracts/stored-fields.ts';
+import { messageOf, PredastoreError } from '../../base/core/errors.ts';
+import type { DataDirectory } from '../../storage/data-directory/data-directory.ts';
+import { PRIVATE_MODE, replaceFile } from '../../base/platform/atomic-file.ts';
+import { systemFiles } from '../../base/platform/files.ts';
+import { ifExists } from '../../base/platform/if-exists.ts';
+
+export const backupFields = fields({ takenMs: count, isChosen: flag }, {});
+
+const requestFields = fields(
+  {
+    v: is((value) => value === 1),
+    writtenMs: count,
+    isPrepared: flag,
+    /** The operator has given up the views, and wants the metadata of a backup and the shards. */
+    isRebuild: flag,
+    completesUploads: flag,
+    /** The nodes that are not waited for, for one day. */
+    without: list(count),
+    /** The cluster has other nodes, although the layout may not list them. */
+    hasPeers: flag,
+    /** The view is usable, but has corrupt parts. */
+    isDamaged: flag,
+    /** How often the start has moved the NATS store aside. */
+    discards: count,
+  },
+  {
+    /** Describes the file `backup`. */
+    backup: backupFields,
+    /** The view is that of a mirror which had fallen behind, so the shards may have later writes. */
+    outdatedMirror: fields({ stream: text, applied: count, writtenMs: count }, {}),
+  },
+);
+
+export type RecoveryRequest = Omit<TypeOf<typeof requestFields>, 'v'>;
+
+const FILES = { request: 'request.json', backup: 'backup.copy', records: 'shards.records.gz' } as const;
+
+export function recoveryDirectory({ path }: DataDirectory): string {
+  return join(path, 'recovery');
+}
+
+export function recoveryFile(directory: DataDirectory, file: keyof typeof FILES): string {
+  return join(recoveryDirectory(directory), FILES[file]);
+}
+
+export async function readRecoveryRequest(directory: DataDirectory): Promise<RecoveryRequest | undefined> {
+  const file = recoveryFile(directory, 'request');
+  const content = await ifExists(readFile(file, 'utf8'));
+  try {
+    return content === undefined ? undefined : checked(requestFields, JSON.parse(content), 'its content');
+  } catch (error) {
+    const remedy = 'Run `predastore recover --apply` again';
+    throw new PredastoreError('invalid-config', `${file} cannot be used: ${messageOf(error)}. ${remedy}.`);
+  }
+}
+
+export async function writeRecoveryRequest(
+  directory: DataDirectory,
+  request: RecoveryRequest,
+): Promise<void> {
+  await systemFiles.mkdir(recoveryDirectory(directory));
+  await systemFiles.syncDirectory(directory.path);
+  const content = `${JSON.stringify({ v: 1, ...request })}\n`;
+  await replaceFile(recoveryFile(directory, 'request'), content, PRIVATE_MODE);
+}
+
+/** Call it once the node has registered. The directory holds only copies. */
+export async function endRecovery(directory: DataDirectory): Promise<void> {
+  await rm(recoveryFile(directory, 'request'), { force: true });
+  await rm(recoveryDirectory(directory), { recursive: true, force: true });
+  await systemFiles.syncDirectory(directory.path);
+}
+
+/** Throws `invalid-config` if a recovery was interrupted. */
+export async function requirePreparedRecovery(directory: DataDirectory): Promise<void> {
+  if ((await readRecoveryRequest(directory))?.isPrepared !== false) return;
+  const cause = `\`predastore recover --apply\` was interrupted in ${directory.path}`;
+  throw new PredastoreError('invalid-config', `${cause}. Run it again with the same options.`);
+}

@@ -1,0 +1,270 @@
+// Rebuilds metadata from the shards and, optionally, a metadata backup, for a cluster that has lost JetStream
+// and every view. See docs/recovery.md.
+//
+// The rebuild reads the records embedded in the shards of every local node and builds a view from them. With
+// `applies`, it installs that view on the node that will restore the stream. Nodes on other machines
+// contribute exported files (record-file.ts).
+
+import { existsSync } from 'node:fs';
+import { readdir, rename, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { isPredastoreError, messageOf, PredastoreError } from '../../base/core/errors.ts';
+import type { NodeId } from '../../base/core/ids.ts';
+import {
+  claimDataDirectory,
+  releaseDataDirectory,
+  type DataDirectory,
+} from '../../storage/data-directory/data-directory.ts';
+import { moveAside } from '../../storage/data-directory/move-aside.ts';
+import type { StoreKeys } from '../../storage/data-directory/node-keys.ts';
+import { verifyBackup, type VerifiedBackup } from '../../objects/recovery/backup-loader.ts';
+import { rebuildMetadata, type RebuildReport } from '../../objects/recovery/metadata-rebuild.ts';
+import { BackupDirectory, type BackupFile } from '../../objects/recovery/backup-directory.ts';
+import { EmbeddedRecordTable, type FoundShard } from '../../objects/recovery/embedded-record-table.ts';
+import { isBeyond, type TruncatedStream } from '../../objects/recovery/stream-replay.ts';
+import { rebuiltStreamName } from '../../metadata/recovery/stream-succession.ts';
+import { View } from '../../metadata/view/view.ts';
+import { decodeEmbeddedRecord } from '../../objects/write/embedded-record.ts';
+import { systemClock } from '../../base/platform/clock.ts';
+import { systemFiles } from '../../base/platform/files.ts';
+import { createLogger } from '../../base/platform/json-logger.ts';
+import { DESCRIPTION_FILE } from '../disks/history/disk-description.ts';
+import { storedDisks, type StoredDisk } from '../../storage/disks/stored-disks.ts';
+import { liveRows } from '../../storage/segments/store-inspection.ts';
+import { openLmdbTables } from '../../storage/segments/index/lmdb-tables.ts';
+import { readRecordFile, RECORD_FILE_END } from './record-file.ts';
+import { PRIVATE_MODE, replaceFile } from '../../base/platform/atomic-file.ts';
+
+/** A stopped node whose data directory is on this machine. */
+export interface StoppedNode {
+  readonly id: NodeId;
+  readonly directory: DataDirectory;
+  /** Default: the disks that its data directory lists. */
+  readonly disks?: readonly StoredDisk[];
+}
+
+export interface ShardMetadataPlan {
+  readonly nodes: readonly StoppedNode[];
+  /** The one of them that is to restore the stream. */
+  readonly target: StoppedNode;
+  readonly keys: StoreKeys;
+  readonly applies: boolean;
+  readonly completesUploads: boolean;
+  /** Begins with the newest copy of the metadata that is whole. */
+  readonly fromCopies: boolean;
+}
+
+export interface RebuildSources extends Omit<ShardMetadataPlan, 'fromCopies'> {
+  readonly copy: VerifiedBackup | undefined;
+  readonly stream?: TruncatedStream | undefined;
+  /** The exported records of other nodes. */
+  readonly recordFiles: readonly string[];
+  /** A directory for temporary files. Default: one beside the view. */
+  readonly working?: string;
+}
+
+export interface ShardMetadataReport extends RebuildReport {
+  /** Nodes whose shards were looked at. */
+  readonly nodes: readonly NodeId[];
+  /** Those of them that had a disk that could not be read. A shard that they lack may still exist. */
+  readonly partialNodes: readonly NodeId[];
+  readonly shards: number;
+  /** Sealed records that cannot be understood. */
+  readonly unreadableSeals: number;
+  /** Bytes of sidecars in which no record can be read. */
+  readonly damagedBytes: number;
+  /** Copies that were passed over, newest first. */
+  readonly refusedCopies: readonly RefusedCopy[];
+}
+
+export interface RefusedCopy {
+  readonly path: string;
+  readonly reason: string;
+}
+
+/** Uses the backups and exported files that the operator has put into `rebuild/` of the target. */
+export async function metadataFromShards(plan: ShardMetadataPlan): Promise<ShardMetadataReport> {
+  for (const { directory } of plan.nodes) await claimDataDirectory(directory);
+  try {
+    for (const node of plan.nodes) await refuseKnownView(node);
+    const { copy, refused } = plan.fromCopies ? await chooseCopy(plan) : { copy: undefined, refused: [] };
+    const report = await rebuildView({ ...plan, copy, recordFiles: await recordFilesOf(plan.target) });
+    return { ...report, refusedCopies: refused };
+  } finally {
+    for (const { directory } of plan.nodes) await releaseDataDirectory(directory);
+  }
+}
+
+/** Has the next start of the node restore the stream. */
+export function markForRestoring(directory: DataDirectory): Promise<void> {
+  return replaceFile(directory.restoreMarker, '', PRIVATE_MODE);
+}
+
+async function disksOf({ directory, disks }: StoppedNode): Promise<readonly StoredDisk[]> {
+  return disks ?? storedDisks(directory);
+}
+
+/** Whether `shardsOf` leaves out a disk. Without a list, an unmounted disk shows as no disk at all. */
+export async function lacksDisk(node: StoppedNode): Promise<boolean> {
+  const disks = await disksOf(node);
+  return disks.length === 0 || disks.some(({ problem }) => problem !== undefined);
+}
+
+/** Every shard of a stopped node. `damage` is told of bytes in which no record can be read. */
+export async function* shardsOf(
+  node: StoppedNode,
+  keys: StoreKeys,
+  damage: (bytes: number) => void,
+): AsyncGenerator<FoundShard> {
+  for (const { path } of (await disksOf(node)).filter(({ problem }) => problem === undefined)) {
+    const rows = liveRows({ ...keys, directory: path, files: systemFiles, openIndexTables: openLmdbTables });
+    for await (const row of rows) {
+      if (row.kind === 'damage') damage(row.bytes);
+      else yield { node: node.id, write: row.key.writeId, index: row.key.index, seal: row.record };
+    }
+  }
+}
+
+/** The other nodes on which the objects of these shards were placed. */
+export async function nodesNamedByShards(node: StoppedNode, keys: StoreKeys): Promise<readonly NodeId[]> {
+  const named = new Set<NodeId>();
+  for await (const { seal } of shardsOf(node, keys, () => undefined)) {
+    try {
+      for (const { nodes } of decodeEmbeddedRecord(seal).record.blobs) for (const id of nodes) named.add(id);
+    } catch (error) {
+      // The rebuild counts such records.
+      if (!isPredastoreError(error)) throw error;
+    }
+  }
+  return [...named].filter((id) => id !== node.id).sort((a, b) => a - b);
+}
+
+/** With `applies`, the caller has claimed the data directory of the target. */
+export async function rebuildView(plan: RebuildSources): Promise<ShardMetadataReport> {
+  const { directory } = plan.target;
+  // On the file system of the view, because the result is renamed into its place.
+  const working = plan.working ?? join(directory.metadata, 'rebuild', 'working');
+  await rm(working, { recursive: true, force: true });
+  const seals = await EmbeddedRecordTable.open(join(working, 'seals'));
+  const logger = createLogger('warn', { node: plan.target.id });
+  const made = join(working, 'view');
+  const view = await View.open({ directory: made, clock: systemClock, logger });
+  try {
+    const gathered = await gather(plan, seals);
+    const nodes = new Set(gathered.nodes.filter((id) => !gathered.partialNodes.includes(id)));
+    const { completesUploads, copy, stream } = plan;
+    const wasFinalized = await hasDescription(plan.nodes);
+    const report = await rebuildMetadata({
+      seals,
+      view,
+      nodes,
+      completesUploads,
+      wasFinalized,
+      stream,
+      ...(copy && { copy }),
+    });
+    await view.adopt(streamNameOf(plan));
+    await view.close();
+    if (plan.applies) {
+      // It may hold a damaged view, or one of a later version, with records that exist nowhere else.
+      if (existsSync(directory.view)) await moveAside(directory.view, systemClock);
+      await rename(made, directory.view);
+      await markForRestoring(directory);
+    }
+    return { ...gathered, ...report, refusedCopies: [] };
+  } finally {
+    await seals.close();
+    await rm(working, { recursive: true, force: true });
+  }
+}
+
+/** The view has to count as ahead of a stream that still exists, so that no node follows that stream. */
+function streamNameOf({ copy, stream }: RebuildSources): string {
+  if (stream !== undefined && (copy === undefined || !isBeyond(copy.summary, stream)))
+    return rebuiltStreamName({ stream: stream.created, applied: stream.lastSequence + 1 });
+  return copy === undefined
+    ? `sealed records, ${new Date(systemClock.nowMs()).toISOString()}`
+    : rebuiltStreamName(copy.summary);
+}
+
+/** Only the nodes of a finalized cluster describe their disks. */
+async function hasDescription(nodes: readonly StoppedNode[]): Promise<boolean> {
+  const disks = (await Promise.all(nodes.map(disksOf))).flat();
+  return disks.some(({ path, problem }) => problem === undefined && existsSync(join(path, DESCRIPTION_FILE)));
+}
+
+/** The newest copy that is whole, of every node at hand; or one that was brought. */
+async function chooseCopy(
+  plan: ShardMetadataPlan,
+): Promise<{ readonly copy: VerifiedBackup; readonly refused: readonly RefusedCopy[] }> {
+  const refused: RefusedCopy[] = [];
+  for (const { path } of await copiesOf([...plan.nodes, plan.target])) {
+    try {
+      return { copy: await verifyBackup(path), refused };
+    } catch (error) {
+      refused.push({ path, reason: messageOf(error) });
+    }
+  }
+  const passedOver = refused.map(({ path, reason }) => `${path}: ${reason}`).join('; ');
+  throw new PredastoreError(
+    'invalid-config',
+    `no copy of the metadata can be used${passedOver === '' ? '' : ` (${passedOver})`}: use --from-shards instead`,
+  );
+}
+
+/** Copies that nodes made, and those that were brought to one into `rebuild/`; newest first. */
+export async function copiesOf(nodes: readonly StoppedNode[]): Promise<readonly BackupFile[]> {
+  const directories = new Set(
+    nodes.flatMap(({ directory }) => [directory.metadataCopies, join(directory.path, 'rebuild')]),
+  );
+  const found: BackupFile[] = [];
+  for (const directory of directories)
+    found.push(...(await new BackupDirectory(directory, systemFiles).copies()));
+  return found.sort((a, b) => b.takenMs - a.takenMs || b.applied - a.applied);
+}
+
+async function gather({ nodes, recordFiles, keys }: RebuildSources, seals: EmbeddedRecordTable) {
+  const found = { nodes: nodes.map(({ id }) => id), shards: 0, unreadableSeals: 0, damagedBytes: 0 };
+  const add = (shard: FoundShard): void => {
+    found.shards += 1;
+    if (seals.add(shard) === 'unreadable') found.unreadableSeals += 1;
+  };
+  const partialNodes: NodeId[] = [];
+  for (const node of nodes) {
+    if (await lacksDisk(node)) partialNodes.push(node.id);
+    for await (const shard of shardsOf(node, keys, (bytes) => (found.damagedBytes += bytes))) add(shard);
+  }
+  for (const file of recordFiles) {
+    const isNew = (id: NodeId, isPartial: boolean): void => {
+      if (found.nodes.includes(id))
+        throw new PredastoreError('invalid-config', `${file} is of node ${id}, which was read already`);
+      found.nodes.push(id);
+      if (isPartial) partialNodes.push(id);
+    };
+    await readRecordFile(file, { node: isNew, shard: add });
+  }
+  return { ...found, partialNodes };
+}
+
+async function recordFilesOf({ directory }: StoppedNode): Promise<readonly string[]> {
+  const brought = join(directory.path, 'rebuild');
+  const names = existsSync(brought) ? await readdir(brought) : [];
+  return names
+    .filter((name) => name.endsWith(RECORD_FILE_END))
+    .sort()
+    .map((name) => join(brought, name));
+}
+
+/** A view knows copies, completions and deletions, of which shards know nothing. */
+async function refuseKnownView({ id, directory }: StoppedNode): Promise<void> {
+  if (!existsSync(directory.view)) return;
+  const logger = createLogger('warn', { node: id });
+  const view = await View.open({ directory: directory.view, clock: systemClock, logger });
+  const { stream, position } = view;
+  await view.close();
+  if (stream === '' && position.applied === 0) return;
+  throw new PredastoreError(
+    'invalid-config',
+    `node ${id} has a view of the metadata, which knows more than shards and copies: restore from it (without --from-shards, --from-copies), or move ${directory.view} aside`,
+  );
+}

@@ -1,0 +1,104 @@
+// Chooses the metadata backup that a rebuild would use, and refuses one of another cluster.
+
+import { stat } from 'node:fs/promises';
+import { selfDescription } from '../layout/config-conflicts.ts';
+import { messageOf } from '../../base/core/errors.ts';
+import { systemFiles } from '../../base/platform/files.ts';
+import { ifExists } from '../../base/platform/if-exists.ts';
+import { BackupDirectory } from '../../objects/recovery/backup-directory.ts';
+import { verifyBackup, type VerifiedBackup } from '../../objects/recovery/backup-loader.ts';
+import { recoveryFile } from './recovery-request.ts';
+import { copiesOf } from './shard-metadata.ts';
+import { refusal, type Survey } from './survey.ts';
+
+/** The newest whole backup of each place that the operator names. `clusterId` is that of this node. */
+export async function namedBackups(
+  survey: Survey,
+  clusterId: string | undefined,
+): Promise<readonly VerifiedBackup[]> {
+  const backups: VerifiedBackup[] = [];
+  for (const place of survey.options.backups) {
+    const found = await ifExists(stat(place));
+    if (found === undefined) throw refusal(`${place} does not exist`, 'Check --backup');
+    const files = found.isDirectory()
+      ? await new BackupDirectory(place, systemFiles).copies()
+      : [{ path: place }];
+    const problems: string[] = [];
+    const backup = await firstWhole(files, problems);
+    if (backup === undefined)
+      throw refusal(
+        `${place} holds no usable metadata backup${problems.length === 0 ? '' : ` (${problems.join('; ')})`}`,
+        'Name a file metadata-*.copy that the user of the node can read, or its directory',
+      );
+    requireOwn(survey, backup, clusterId);
+    survey.found.push(...problems);
+    backups.push(backup);
+  }
+  return backups;
+}
+
+/** With --rebuild, a named backup is the operator's choice. Otherwise the newest one is used. */
+export async function bestBackup(
+  survey: Survey,
+  named: readonly VerifiedBackup[],
+): Promise<VerifiedBackup | undefined> {
+  const { directory, settings, options, found } = survey;
+  const candidates: (VerifiedBackup | undefined)[] = [...named];
+  if (!options.rebuilds || named.length === 0) {
+    const earlier = recoveryFile(directory, 'backup');
+    candidates.push(await firstWhole(await copiesOf([{ id: settings.node.id, directory }]), found));
+    if ((await ifExists(stat(earlier))) !== undefined)
+      candidates.push(await firstWhole([{ path: earlier }], found));
+  }
+  const [best] = candidates
+    .filter((one) => one !== undefined)
+    .sort((a, b) => b.summary.takenMs - a.summary.takenMs);
+  if (best === undefined) return undefined;
+  const { takenMs, records, applied } = best.summary;
+  found.push(
+    `a backup of ${new Date(takenMs).toISOString()} with ${records} records up to change ${applied}: ${best.path}`,
+  );
+  return best;
+}
+
+async function firstWhole(
+  files: readonly { readonly path: string }[],
+  problems: string[],
+): Promise<VerifiedBackup | undefined> {
+  for (const { path } of files) {
+    try {
+      return await verifyBackup(path);
+    } catch (error) {
+      problems.push(`an unusable backup ${path}: ${messageOf(error)}`);
+    }
+  }
+  return undefined;
+}
+
+/**
+ * A cluster without a record is recognized by the digests of its settings, which depend on the cluster key.
+ */
+function requireOwn(
+  { settings, keys, directory }: Survey,
+  backup: VerifiedBackup,
+  clusterId: string | undefined,
+): void {
+  const { path, layout, members } = backup;
+  if (layout !== undefined && clusterId !== undefined) {
+    if (layout.id === clusterId) return;
+    throw refusal(
+      `${path} is a backup of cluster ${layout.id}, but this is cluster ${clusterId}`,
+      'Name a backup of this cluster',
+    );
+  }
+  const ours = selfDescription({ file: settings.config, node: settings.node }, keys.clusterKey).settings;
+  const theirs = [...members.values()]
+    .map((member) => member.settings)
+    .filter((digests) => digests !== undefined);
+  const matches = (name: string): boolean => theirs.some((digests) => digests[name] === ours?.[name]);
+  if (theirs.length === 0 || matches('[[auth]]') || matches('[[bucket]]')) return;
+  throw refusal(
+    `${path} is a backup of another cluster, or ${keys.clusterKeyFile} is not the key of its cluster`,
+    `Name a backup of this cluster. If the key or the settings have changed since, copy the file into ${directory.metadataCopies}`,
+  );
+}

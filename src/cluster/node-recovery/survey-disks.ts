@@ -1,0 +1,219 @@
+// Finds the disks of a stopped node, verifies that they are its own, and plans a list of disks that has them
+// all.
+
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import { isDeepStrictEqual } from 'node:util';
+import { errorCodeOf, messageOf } from '../../base/core/errors.ts';
+import { moveAside } from '../../storage/data-directory/move-aside.ts';
+import { storeIdAt } from '../../storage/disks/disk-probe.ts';
+import {
+  clusterFingerprint,
+  newEntry,
+  pathOf,
+  readDiskList,
+  readLabel,
+  writeDiskList,
+  type DiskEntry,
+  type DiskList,
+} from '../../storage/disks/disk-records.ts';
+import { readDescription, type DiskDescription } from '../disks/history/disk-description.ts';
+import { disksAddedSince, mountedDisksOf } from '../disks/history/earlier-data.ts';
+import type { StoredDisk } from '../../storage/disks/stored-disks.ts';
+import { systemFiles } from '../../base/platform/files.ts';
+import { openLmdbTables } from '../../storage/segments/index/lmdb-tables.ts';
+import { rebuildIndex } from '../../storage/segments/index/rebuild-index.ts';
+import { requireMatchingMasterKey } from '../../storage/segments/master-key-rotation.ts';
+import { refusal, type Survey } from './survey.ts';
+
+interface FoundDisk {
+  readonly id: number;
+  readonly path: string;
+  readonly store: string;
+  readonly description: DiskDescription | undefined;
+}
+
+export interface SurveyedDisks {
+  /** Every disk of the node. One that is missing has a `problem`. */
+  readonly all: readonly StoredDisk[];
+  /** The newest first. */
+  readonly descriptions: readonly DiskDescription[];
+}
+
+export async function surveyDisks(survey: Survey): Promise<SurveyedDisks> {
+  const { directory, found, steps, losses } = survey;
+  const own = await ownList(survey);
+  const disks = await findDisks(survey, own);
+  const descriptions = disks
+    .flatMap(({ description }) => description ?? [])
+    .sort((a, b) => b.writtenMs - a.writtenMs);
+  const described = descriptions[0]?.disks;
+  const list = mergedList(survey, described && isNewer(described, own) ? described : own, disks);
+  if (disks.length > 0 && !isDeepStrictEqual(list.disks, own?.disks))
+    steps.push({
+      text: `write the list of disks: ${list.disks.map((entry) => pathOf(entry, directory)).join(', ')}`,
+      run: async () => {
+        if (existsSync(directory.diskListFile)) await moveAside(directory.diskListFile, survey.runtime.clock);
+        await writeDiskList(directory, list);
+      },
+    });
+  const all = list.disks.map((entry): StoredDisk => {
+    const disk = { id: entry.id, path: pathOf(entry, directory) };
+    return disks.some(({ id }) => id === entry.id) ? disk : { ...disk, problem: 'it is missing' };
+  });
+  for (const { id, path, problem } of all) {
+    if (problem === undefined) found.push(`disk ${id} at ${path}`);
+    else
+      losses.push(
+        `disk ${id} (${path}) is missing. If it exists, mount it or name it with --disk; otherwise repair rebuilds the shards that it can`,
+      );
+  }
+  if (own === undefined && descriptions.length === 0)
+    losses.push('the list of disks is missing: name every other disk of this node with --disk');
+  return { all, descriptions };
+}
+
+/** Returns the disks as they can be read before the steps have run. */
+export async function surveyIndexes(survey: Survey, { all }: SurveyedDisks): Promise<readonly StoredDisk[]> {
+  const readable: StoredDisk[] = [];
+  for (const disk of all) {
+    const problem = disk.problem === undefined ? await survey.checks.index(disk.path) : undefined;
+    readable.push(problem === undefined ? disk : { ...disk, problem });
+    if (problem === undefined) continue;
+    const options = { files: systemFiles, openIndexTables: openLmdbTables, logger: survey.runtime.log };
+    survey.steps.push({
+      text: `rebuild the index of disk ${disk.id} from its sidecars, and keep the old one (${problem})`,
+      run: () => rebuildIndex({ ...survey.keys, ...options, directory: disk.path }),
+    });
+  }
+  return readable;
+}
+
+async function ownList({ directory, settings, found }: Survey): Promise<DiskList | undefined> {
+  const list = await readDiskList(directory).catch((error: unknown) => {
+    if (errorCodeOf(error) !== 'store-damaged') throw error;
+    found.push(`a damaged ${directory.diskListFile}`);
+    return undefined;
+  });
+  if (list === undefined || list.node === settings.node.id) return list;
+  const cause = `${directory.path} is the data directory of node ${list.node}, but this is node ${settings.node.id}`;
+  throw refusal(cause, 'Move it away, or choose that node');
+}
+
+async function placesOf(survey: Survey, own: DiskList | undefined): Promise<Set<string>> {
+  const { directory, options, settings, keys } = survey;
+  const { id: node, locations } = settings.node;
+  const owner = { cluster: clusterFingerprint(keys.clusterKey), node };
+  return new Set([
+    ...(own?.disks.map((entry) => pathOf(entry, directory)) ?? [directory.segments]),
+    ...options.disks,
+    ...(locations.shardDirectory === undefined ? [] : [join(locations.shardDirectory, `shards-${node}`)]),
+    // A disk that was removed keeps its label, so a node with a list searches only for later disks.
+    ...(await (own === undefined ? mountedDisksOf(owner) : disksAddedSince(own, owner))),
+  ]);
+}
+
+/** A disk that the operator names has to be right. Any other place that holds no store is passed over. */
+async function findDisks(survey: Survey, own: DiskList | undefined): Promise<readonly FoundDisk[]> {
+  const { directory } = survey;
+  const places = await placesOf(survey, own);
+  const disks: FoundDisk[] = [];
+  for (const path of places) {
+    const disk = await inspectDisk(survey, path, own);
+    if (disk === undefined) continue;
+    const duplicate = disks.find(({ id }) => id === disk.id);
+    if (duplicate === undefined) disks.push(disk);
+    else if ((await systemFiles.identityOf(duplicate.path)) !== (await systemFiles.identityOf(path)))
+      throw refusal(`${duplicate.path} and ${path} are both disk ${disk.id}`, 'Unmount the outdated one');
+    const described = disk.description?.disks;
+    if (described !== undefined && isNewer(described, own))
+      for (const entry of described.disks) places.add(pathOf(entry, directory));
+  }
+  return disks;
+}
+
+/** A data directory from a backup does not know the disks that were added since. */
+function isNewer(described: DiskList, own: DiskList | undefined): boolean {
+  return described.nextId > (own?.nextId ?? 0);
+}
+
+async function inspectDisk(
+  survey: Survey,
+  path: string,
+  own: DiskList | undefined,
+): Promise<FoundDisk | undefined> {
+  const isNamed = survey.options.disks.includes(path);
+  const store = await storeIdAt(systemFiles, path).catch((error: unknown) => {
+    if (isNamed) throw refusal(`${path} cannot be read: ${messageOf(error)}`, 'Check the disk and its owner');
+    survey.found.push(`an unreadable disk at ${path}: ${messageOf(error)}`);
+    return undefined;
+  });
+  if (store === undefined) {
+    if (!isNamed) return undefined;
+    throw refusal(
+      `${path} holds no shard store`,
+      'Mount the disk, and name the directory that has its label.json',
+    );
+  }
+  const listed = own?.disks.find((entry) => entry.store === store);
+  const id = listed?.id ?? (await labelledId(survey, path));
+  await requireMatchingMasterKey({ ...survey.keys, files: systemFiles, directory: path }).catch(
+    (error: unknown) => {
+      if (errorCodeOf(error) !== 'invalid-key-file') throw error;
+      const remedy = 'Use the key that it was written with, or add that with --previous-encryption-key-file';
+      throw refusal(`${survey.settings.encryptionKeyFile} does not open the disk at ${path}`, remedy);
+    },
+  );
+  return { id, path, store, description: await descriptionOf(survey, path) };
+}
+
+async function labelledId({ directory, settings, keys }: Survey, path: string): Promise<number> {
+  const label = await readLabel(path);
+  // Earlier releases wrote no label, and had one disk.
+  if (label === undefined && path === directory.segments) return 1;
+  if (label === undefined)
+    throw refusal(`${path} has no label.json`, `If it was ${directory.segments}, mount it there`);
+  if (label.cluster !== clusterFingerprint(keys.clusterKey))
+    throw refusal(
+      `${path} is a disk of another cluster, or ${keys.clusterKeyFile} is not the key of its cluster`,
+      'Name a disk of this cluster, or restore the key file',
+    );
+  if (label.node === settings.node.id) return label.disk;
+  throw refusal(
+    `${path} is a disk of node ${label.node}, but this is node ${settings.node.id}`,
+    'Recover that node with it',
+  );
+}
+
+async function descriptionOf(
+  { settings, found }: Survey,
+  path: string,
+): Promise<DiskDescription | undefined> {
+  const description = await readDescription(path).catch((error: unknown) => {
+    if (errorCodeOf(error) !== 'store-damaged') throw error;
+    found.push(messageOf(error));
+    return undefined;
+  });
+  const [ours, theirs] = [settings.config.clusterId, description?.layout?.id];
+  if (ours === undefined || theirs === undefined || ours === theirs) return description;
+  throw refusal(
+    `${path} is a disk of cluster ${theirs}, but this is cluster ${ours}`,
+    'Name a disk of this cluster',
+  );
+}
+
+/** A missing disk stays in the list, because it may only be unmounted. */
+function mergedList(
+  { directory, settings }: Survey,
+  known: DiskList | undefined,
+  disks: readonly FoundDisk[],
+): DiskList {
+  const base = known ?? { node: settings.node.id, nextId: 2, disks: [newEntry(1, undefined)] };
+  const entries = new Map<number, DiskEntry>(base.disks.map((entry) => [entry.id, entry]));
+  for (const { id, path, store } of disks) {
+    const { path: _, ...entry } = entries.get(id) ?? { ...newEntry(id, path), hasDuplicates: true };
+    entries.set(id, { ...entry, store, ...(path !== directory.segments && { path }) });
+  }
+  const nextId = Math.max(base.nextId, ...[...entries.keys()].map((id) => id + 1));
+  return { ...base, nextId, disks: [...entries.values()].sort((a, b) => a.id - b.id) };
+}

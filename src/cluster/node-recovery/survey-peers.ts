@@ -1,0 +1,122 @@
+// Asks the running nodes of a cluster for its layout and for the state of its metadata.
+
+import { connectBus, probeLogin, type Bus, type BusConnection } from '../../net/bus/connection.ts';
+import { replaces } from '../layout/cluster-layout.ts';
+import { overlay } from '../layout/machines.ts';
+import { natsNodes, storageNodes, type Config } from '../../contracts/config/config.ts';
+import { clusterFields, type ClusterRecord } from '../../contracts/cluster-record.ts';
+import { checked } from '../../contracts/stored-fields.ts';
+import { errorCodeOf, messageOf } from '../../base/core/errors.ts';
+import { nodeId, type NodeId } from '../../base/core/ids.ts';
+import { METADATA_REQUEST_TIMEOUT_MS } from '../../base/core/limits.ts';
+import { greetingAt } from '../nats-server/port-probes.ts';
+import { busOptionsOf } from '../nats-server/start-bus.ts';
+import { askReport, askStream } from './recovery-peers.ts';
+import { isServed, type NodeReport, type StreamFacts } from './recovery-rules.ts';
+import { refusal, type PeerAddress, type Survey } from './survey.ts';
+
+export interface SurveyedPeers {
+  readonly layout: ClusterRecord | undefined;
+  readonly reports: readonly NodeReport[];
+  /** The stream, if another node serves from it. */
+  readonly served: StreamFacts | undefined;
+}
+
+export async function surveyPeers(survey: Survey, known: ClusterRecord | undefined): Promise<SurveyedPeers> {
+  const self = survey.settings.node.id;
+  let layout = known;
+  const connected = await connect(survey, configOf(survey, layout));
+  try {
+    const connection = connected?.bus.control;
+    if (connection !== undefined && connected?.owner !== undefined) {
+      layout = newerLayout(survey, known, await askLayout(connection, connected.owner));
+    }
+    const ids = storageNodes(configOf(survey, layout)).map(({ id }) => id);
+    const answers =
+      connection === undefined ? [] : await Promise.all(ids.map((id) => askReport(connection, id)));
+    const reports = answers.filter((report) => report !== undefined);
+    if (reports.some(({ id }) => id === self))
+      throw refusal(`node ${self} is running, here or on another machine`, 'Stop it first');
+    const stream = connection && (await streamOf(survey, connection));
+    return { layout, reports, served: stream && isServed(stream, reports) ? stream : undefined };
+  } finally {
+    await connected?.bus.close();
+  }
+}
+
+export function configOf({ settings: { config, node } }: Survey, layout: ClusterRecord | undefined): Config {
+  return layout === undefined ? config : overlay(config, layout, node.id);
+}
+
+/** `owner` is the node whose embedded server answered. */
+async function connect(survey: Survey, config: Config): Promise<{ bus: Bus; owner?: NodeId } | undefined> {
+  const { keys, options, runtime, settings, found } = survey;
+  const name = `predastore-${settings.node.id} recover`;
+  const loginFor = (inForce: Config): ReturnType<typeof busOptionsOf> =>
+    busOptionsOf(
+      { config: inForce, masterKey: keys.clusterKey, role: 'node', name, connectTimeoutMs: 0 },
+      runtime,
+    );
+  if (config.nats.urls.length > 0) {
+    const login = await loginFor(config);
+    if ((await probeLogin(login)) === 'accepted') return { bus: await connectBus(login) };
+    found.push(`no external NATS server that accepts this node at ${config.nats.urls.join(', ')}`);
+    return undefined;
+  }
+  const members = natsNodes(config).filter(({ id }) => id !== settings.node.id);
+  const addresses: readonly PeerAddress[] = [
+    ...options.peers,
+    ...members.map(({ natsServer }) => natsServer),
+  ];
+  for (const { host, port } of addresses) {
+    const [, owner] = /^predastore-(\d+)/.exec((await greetingAt(host, port))?.serverName ?? '') ?? [];
+    if (owner === undefined) continue;
+    // Without a layout the file may list no server, and the address decides whether it uses TLS.
+    const server = { ...settings.node, natsServer: { host, port, clusterPort: port } };
+    const login = await loginFor({ ...config, nodes: [...config.nodes, server] });
+    const atServer = { ...login, servers: [`nats://${host.includes(':') ? `[${host}]` : host}:${port}`] };
+    const outcome = await probeLogin(atServer);
+    if (outcome === 'accepted') return { bus: await connectBus(atServer), owner: nodeId(Number(owner)) };
+    if (outcome === 'refused')
+      throw refusal(
+        `the node at ${host}:${port} does not accept the key in ${keys.clusterKeyFile}`,
+        'Restore the key file of its cluster, or check the address',
+      );
+  }
+  return undefined;
+}
+
+/** Undefined if the cluster has no record. Its members do not answer then. */
+async function askLayout(connection: BusConnection, member: NodeId): Promise<ClusterRecord | undefined> {
+  try {
+    const answer = await connection.ask(`s3.layout.${member}`, 'null', METADATA_REQUEST_TIMEOUT_MS);
+    const record: unknown = JSON.parse(answer.toString('utf8'));
+    return record === null
+      ? undefined
+      : { v: 1, ...checked(clusterFields, record, 'cluster record of a peer') };
+  } catch (error) {
+    if (errorCodeOf(error) === 'peer-unreachable') return undefined;
+    throw error;
+  }
+}
+
+function newerLayout(
+  { settings }: Survey,
+  known: ClusterRecord | undefined,
+  theirs: ClusterRecord | undefined,
+): ClusterRecord | undefined {
+  if (theirs === undefined) return known;
+  const ours = settings.config.clusterId ?? known?.id;
+  if (ours === undefined || theirs.id === ours) return replaces(theirs, known) ? theirs : known;
+  throw refusal(
+    `the node that answered is of cluster ${theirs.id}, but this is cluster ${ours}`,
+    'Check --peer',
+  );
+}
+
+function streamOf({ found }: Survey, connection: BusConnection): Promise<StreamFacts | undefined> {
+  return askStream(connection).catch((error: unknown) => {
+    found.push(`no answer from JetStream (${messageOf(error)})`);
+    return undefined;
+  });
+}

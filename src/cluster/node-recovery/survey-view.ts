@@ -1,0 +1,173 @@
+// Decides which view a stopped node starts with: its own, that of a metadata mirror, or none.
+//
+// Invariant: a usable view is moved aside only on the operator's word, for a mirror that goes further, or
+// while another node serves.
+
+import { existsSync } from 'node:fs';
+import { rename, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { errorCodeOf, messageOf } from '../../base/core/errors.ts';
+import { moveAside } from '../../storage/data-directory/move-aside.ts';
+import type { DiskDescription } from '../disks/history/disk-description.ts';
+import { inspectMirror, restoreMirror, type MirrorSummary } from '../disks/mirror/restore-mirror.ts';
+import { systemFiles } from '../../base/platform/files.ts';
+import type { RecoveryRequest } from './recovery-request.ts';
+import type { StreamFacts } from './recovery-rules.ts';
+import type { SurveyedDisks } from './survey-disks.ts';
+import type { FoundView, Survey } from './survey.ts';
+
+export interface SurveyedView extends Pick<RecoveryRequest, 'outdatedMirror'> {
+  readonly source: 'view' | 'mirror' | undefined;
+  readonly isDamaged: boolean;
+}
+
+interface FoundMirror extends MirrorSummary {
+  readonly path: string;
+  /** The node has served without the changes of this mirror. */
+  readonly isHeld: boolean;
+  /** The node has made later changes while this mirror was not current. */
+  readonly isOutdated: boolean;
+}
+
+const NONE = { source: undefined, isDamaged: false } as const;
+
+/** `served`: the stream, if another node serves from it. */
+export async function surveyView(
+  survey: Survey,
+  disks: SurveyedDisks,
+  { served, isAlone }: { readonly served: StreamFacts | undefined; readonly isAlone: boolean },
+): Promise<SurveyedView> {
+  const view = await ownView(survey);
+  if (served !== undefined) return besideServingNodes(survey, view, served);
+  // A mirror has the history of the view, so it is given up with it if other nodes have another one.
+  const { rebuilds, replacesView } = survey.options;
+  const mirror = rebuilds || (replacesView && !isAlone) ? undefined : await bestMirror(survey, disks);
+  const chosen = chooseLocally(survey, view, mirror);
+  if (mirror?.isOutdated !== true) return chosen;
+  // An earlier run may have restored the view from this mirror.
+  const isOfMirror = chosen.source === 'mirror' || isAt(view, mirror);
+  return isOfMirror ? { ...chosen, ...planAddition(survey, mirror) } : chosen;
+}
+
+function isAt(view: FoundView | undefined, { stream, applied }: MirrorSummary): boolean {
+  return view?.stream === stream && view.applied === applied;
+}
+
+function planAddition({ losses }: Survey, mirror: FoundMirror): Pick<SurveyedView, 'outdatedMirror'> {
+  losses.push(
+    'what a rebuild loses of the later changes, because the mirror had fallen behind. A single machine adds later objects from their shards when it starts, and writes rebuild-report.json',
+  );
+  const { stream, applied, writtenMs } = mirror;
+  return { outdatedMirror: { stream, applied, writtenMs: Math.floor(writtenMs) } };
+}
+
+function chooseLocally(
+  survey: Survey,
+  view: FoundView | undefined,
+  mirror: FoundMirror | undefined,
+): SurveyedView {
+  const isUsable = view !== undefined && view.unusable === undefined;
+  if (mirror !== undefined && (!isUsable || (!mirror.isHeld && isBetter(mirror, view)))) {
+    planMirror(survey, mirror);
+    return { source: 'mirror', isDamaged: false };
+  }
+  if (!isUsable) {
+    if (view !== undefined) planAside(survey);
+    return NONE;
+  }
+  if (mirror !== undefined && (mirror.isHeld || mirror.stream !== view.stream))
+    survey.losses.push(
+      `the mirror on ${mirror.path} is of another history, and is not used. A single machine uses it with --replace-view`,
+    );
+  if (view.damage !== undefined)
+    survey.losses.push(
+      'the corrupt records of the view, unless another node has an intact one that goes as far. --rebuild uses a backup and the shards instead',
+    );
+  return { source: 'view', isDamaged: view.damage !== undefined };
+}
+
+async function ownView({ directory, options, checks, found }: Survey): Promise<FoundView | undefined> {
+  if (!existsSync(directory.view)) return undefined;
+  if (options.rebuilds || options.replacesView)
+    return { stream: '', applied: 0, fence: '', unusable: 'it is given up' };
+  const view = await checks.view(directory.view);
+  const { stream, applied, fence, damage } = view;
+  if (applied === 0 && damage === undefined) return undefined;
+  const flaws = [damage && `damaged: ${damage}`, fence && `fenced: ${fence}`].filter(Boolean);
+  found.push(
+    `a view${applied === 0 ? '' : ` up to change ${applied} of the stream of ${stream}`} (${flaws.join('; ') || 'intact'})`,
+  );
+  return view;
+}
+
+function besideServingNodes(survey: Survey, view: FoundView | undefined, stream: StreamFacts): SurveyedView {
+  if (view === undefined) return NONE;
+  const isOtherHistory =
+    view.fence !== '' || view.stream !== stream.created || view.applied > stream.lastSequence;
+  if (!isOtherHistory && (view.damage ?? view.unusable) === undefined)
+    return { source: 'view', isDamaged: false };
+  if (isOtherHistory && view.applied > 0)
+    survey.losses.push(
+      'the changes that only this view has, if any. To keep them, stop every node and recover all of them instead',
+    );
+  planAside(survey);
+  return NONE;
+}
+
+function planAside({ directory, runtime, steps }: Survey): void {
+  steps.push({ text: `move ${directory.view} aside`, run: () => moveAside(directory.view, runtime.clock) });
+}
+
+async function bestMirror(
+  { keys, found }: Survey,
+  { all, descriptions }: SurveyedDisks,
+): Promise<FoundMirror | undefined> {
+  let best: FoundMirror | undefined;
+  for (const { id, path } of all.filter(({ problem }) => problem === undefined)) {
+    const mirror = await inspectMirror(path, keys.clusterKey).catch((error: unknown) => {
+      if (!['metadata-corrupt', 'invalid-key-file'].includes(errorCodeOf(error))) throw error;
+      found.push(`an unusable metadata mirror on disk ${id}: ${messageOf(error)}`);
+      return undefined;
+    });
+    if (mirror === undefined) continue;
+    found.push(
+      `a metadata mirror on disk ${id} up to change ${mirror.applied} of the stream of ${mirror.stream}`,
+    );
+    const isHeld = descriptions.some(({ disk, held }) => disk === id && held !== undefined);
+    const isOutdated = !isHeld && descriptions.some((description) => showsOutdated(description, id, mirror));
+    if (best === undefined || isBetter(mirror, best)) best = { ...mirror, path, isHeld, isOutdated };
+  }
+  return best;
+}
+
+function showsOutdated(description: DiskDescription, disk: number, mirror: MirrorSummary): boolean {
+  const { stream, position, currentMirrors } = description;
+  const isLater = stream === mirror.stream ? position > mirror.applied : stream > mirror.stream;
+  return isLater && currentMirrors?.includes(disk) === false;
+}
+
+/** The name of a rebuilt view sorts after that of its stream, so no mirror undoes a rebuild. */
+function isBetter(mirror: MirrorSummary, other: Pick<FoundView, 'stream' | 'applied' | 'damage'>): boolean {
+  if (mirror.stream !== other.stream) return mirror.stream > other.stream;
+  return mirror.applied > other.applied || (mirror.applied === other.applied && other.damage !== undefined);
+}
+
+function planMirror(survey: Survey, mirror: FoundMirror): void {
+  const { directory, keys, runtime } = survey;
+  survey.losses.push(
+    `the changes after ${new Date(mirror.writtenMs).toISOString()}, unless the stream or another node has them`,
+  );
+  const run = async (): Promise<void> => {
+    const made = join(directory.metadata, 'view.from-mirror');
+    await rm(made, { recursive: true, force: true });
+    const place = { directory: made, clock: runtime.clock, logger: runtime.log };
+    await restoreMirror({ ...place, diskPath: mirror.path, clusterKey: keys.clusterKey });
+    if (existsSync(directory.view)) await moveAside(directory.view, runtime.clock);
+    await rename(made, directory.view);
+    await systemFiles.syncDirectory(directory.metadata);
+  };
+  survey.steps.push({
+    text: `restore the view from the mirror on ${mirror.path}, and move any other aside`,
+    run,
+  });
+}

@@ -1,0 +1,60 @@
+// The types that the parts of `predastore recover` share. Each part looks at one kind of source, changes
+// nothing, and adds what it found and what it would do to the survey.
+
+import type { NodeSettings, Runtime } from '../../contracts/config/node-settings.ts';
+import { PredastoreError } from '../../base/core/errors.ts';
+import type { DataDirectory } from '../../storage/data-directory/data-directory.ts';
+import type { NodeKeys } from '../../storage/data-directory/node-keys.ts';
+
+export interface RecoverOptions {
+  readonly disks: readonly string[];
+  readonly backups: readonly string[];
+  readonly peers: readonly PeerAddress[];
+  readonly without: readonly number[];
+  readonly rebuilds: boolean;
+  readonly replacesView: boolean;
+  readonly completesUploads: boolean;
+}
+
+export interface PeerAddress {
+  readonly host: string;
+  readonly port: number;
+}
+
+export interface FoundView {
+  readonly stream: string;
+  readonly applied: number;
+  readonly fence: string;
+  readonly damage?: string | undefined;
+  readonly unusable?: string | undefined;
+}
+
+/** A corrupt LMDB file can end the process that reads it, so the caller runs these checks in another one. */
+export interface FileChecks {
+  view(directory: string): Promise<FoundView>;
+  /** What is wrong with the index of a disk; undefined if nothing. */
+  index(diskPath: string): Promise<string | undefined>;
+}
+
+export interface Step {
+  /** What the step does, in the imperative. */
+  readonly text: string;
+  /** Changes nothing that a second call could not do again. */
+  run(): Promise<unknown>;
+}
+
+export interface Survey {
+  readonly settings: NodeSettings;
+  readonly options: RecoverOptions;
+  readonly keys: NodeKeys;
+  readonly checks: FileChecks;
+  readonly runtime: Omit<Runtime, 'metrics'>;
+  readonly directory: DataDirectory;
+  readonly found: string[];
+  readonly steps: Step[];
+  readonly losses: string[];
+}
+
+export function refusal(cause: string, remedy: string): PredastoreError {
+  return new PredastoreError('invalid-config', `${cause}. ${remedy}. Nothing was changed.`);
+}

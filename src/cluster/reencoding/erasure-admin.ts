@@ -1,0 +1,216 @@
+// Answers `s3.admin.erasure`: reports the erasure codes in use, and changes the code or the re-encoding job.
+//
+// The code and the job are fields of the cluster record, so one commit changes both for all nodes.
+//
+// Invariant: a request that is refused changes nothing.
+
+import type { ClusterLayout } from '../layout/cluster-layout.ts';
+import type { Config } from '../../contracts/config/config.ts';
+import { defaultWriteFloor } from '../../contracts/config/settings/topology.ts';
+import type { ClusterRecord } from '../../contracts/cluster-record.ts';
+import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
+import { S3Error } from '../../contracts/s3-errors.ts';
+import { SHARDS_MAX } from '../../base/core/limits.ts';
+import type { MetadataPlane } from '../../metadata/metadata-store.ts';
+import type { MoveRing } from '../../objects/repair/shard-moves.ts';
+import type { Clock } from '../../base/platform/clock.ts';
+import type { Logger } from '../../base/platform/log.ts';
+import { nodeFailuresOfCode } from '../../storage/shards/placement.ts';
+import { refusalOf, type Observation } from './cluster-checks.ts';
+import { codeName, codeOf, isSameCode, type Code } from './codes.ts';
+import type { Job, Progress, Reencoder } from './reencoder.ts';
+
+const MIB = 1024 * 1024;
+/** How long a request waits for the count of a large cluster. */
+const CENSUS_WAIT_MS = 3_000;
+
+type Request = RequestOf<'AdminErasure'>;
+type Reply = ReplyOf<'AdminErasure'>;
+type Layout = Pick<ClusterLayout, 'self' | 'config' | 'record' | 'change'>;
+
+export interface ErasureAdminParts {
+  readonly layout: Layout;
+  readonly reencoder: Reencoder;
+  readonly metadata: Pick<MetadataPlane, 'blobs'>;
+  readonly ring: Pick<MoveRing, 'members'>;
+  readonly observe: () => Promise<Observation>;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+/** Undefined before the first `rs set`. Without a limit of its own, the job has that of repair. */
+export function jobOf({ record, config }: Layout): Job | undefined {
+  if (record?.reencoding === undefined) return undefined;
+  const { paused = false, bytesPerSecond = config.maintenance.bytesPerSecondMax } = record.reencoding;
+  return { code: codeOf(record.erasure), isPaused: paused, bytesPerSecond: Math.max(MIB, bytesPerSecond) };
+}
+
+/** The rate limit of the job, or without one that of repair. */
+export function bytesPerSecondOf(layout: Layout): number {
+  return jobOf(layout)?.bytesPerSecond ?? Math.max(MIB, layout.config.maintenance.bytesPerSecondMax);
+}
+
+/** The progress as `s3.admin.status` and `s3.admin.erasure` report it. */
+export function progressFields(progress: Progress | undefined): Pick<Reply, 'reencoding'> {
+  if (progress === undefined) return {};
+  const { state, remaining, remainingMs, problem } = progress;
+  return {
+    reencoding: {
+      state,
+      ...(remaining && { remaining_objects: remaining.objects, remaining_bytes: remaining.bytes }),
+      ...(remainingMs !== undefined && { eta_seconds: Math.min(2 ** 31, Math.ceil(remainingMs / 1000)) }),
+      ...(problem !== undefined && { problem: problem.slice(0, 1024) }),
+    },
+  };
+}
+
+export async function answerErasure(parts: ErasureAdminParts, request: Request): Promise<Reply> {
+  const { layout, metadata, logger } = parts;
+  requireUsedFields(request);
+  await metadata.blobs.catchUp();
+  if (request.action === 'set') await setCode(parts, request);
+  else if (request.action !== undefined) await layout.change((record) => withJobChange(record, request));
+  if (request.action !== undefined) logger.info('an operator changed the re-encoding job', { ...request });
+  return reportOf(parts);
+}
+
+function requireUsedFields({ action, limit_mib_per_second: limit, ...ofSet }: Request): void {
+  const [unused] = action === 'set' ? [] : Object.keys(ofSet);
+  if (unused !== undefined) throw refusal(`${unused} applies only to the action set.`);
+  if (action === 'limit' && limit === undefined)
+    throw refusal('The action limit needs limit_mib_per_second.');
+  if (action === undefined && limit !== undefined) throw refusal('limit_mib_per_second needs an action.');
+}
+
+async function setCode(parts: ErasureAdminParts, request: Request): Promise<void> {
+  const { layout, reencoder, observe, clock } = parts;
+  const code = requestedCode(request);
+  const current = codeOf(layout.config.erasure);
+  // Mistakes in the request are reported before the state of the cluster.
+  changedErasure(layout.config.erasure, code, request);
+  const [observation, census] = await Promise.all([
+    observePatiently(observe),
+    reencoder.census(CENSUS_WAIT_MS),
+  ]);
+  const growth = census?.growth(code) ?? overheadOf(code) / overheadOf(current);
+  // If no object has to be re-encoded, no room is needed.
+  const reason = refusalOf(observation, code, census?.hasOnly(code) === true ? 0 : growth);
+  if (reason !== undefined) throw refusal(reason);
+  requireTolerance(parts, request, code);
+  const storedParity = Math.max(...(census?.codes ?? []).map(({ m }) => m));
+  // Stored objects may have more parity than new ones. A repeated job needs no second confirmation.
+  if (!isSameCode(code, current) || layout.record?.reencoding === undefined)
+    requireForce(request, code, storedParity);
+  const started = new Date(clock.nowMs()).toISOString();
+  await layout.change((record) => {
+    const erasure = changedErasure(record.erasure, code, request);
+    const isRepeated = record.reencoding !== undefined && isSameCode(code, codeOf(record.erasure));
+    const reencoding = { ...record.reencoding, started: isRepeated ? record.reencoding.started : started };
+    return withJobChange({ ...record, erasure, reencoding }, request);
+  });
+}
+
+/** A busy node can miss one request, which is no reason to refuse the operator. */
+async function observePatiently(observe: () => Promise<Observation>): Promise<Observation> {
+  const observation = await observe();
+  const isComplete = observation.nodes.every(
+    ({ member, status }) => member === undefined || status !== undefined,
+  );
+  return isComplete ? observation : observe();
+}
+
+function requestedCode({ data_shards: k, parity_shards: m }: Request): Code {
+  if (k === undefined || m === undefined)
+    throw refusal('The action set needs data_shards and parity_shards.');
+  if (k + m > SHARDS_MAX)
+    throw refusal(`RS ${k}+${m} has more than ${SHARDS_MAX} shards. Choose a narrower code.`);
+  if (m === 0 && k > 1)
+    throw refusal(
+      `With RS ${k}+0 one lost disk would lose everything. Use at least one parity shard, or 1+0.`,
+    );
+  return { k, m };
+}
+
+/** Throws if the write floor does not fit the code, or if the parity falls without `force`. */
+function changedErasure(before: Config['erasure'], code: Code, request: Request): Config['erasure'] {
+  const { degradedWrites } = before;
+  const { k, m } = code;
+  const kept = isSameCode(code, codeOf(before)) ? before.writeFloor : undefined;
+  const writeFloor = request.write_floor ?? kept ?? defaultWriteFloor(k, m, degradedWrites);
+  if (!degradedWrites && writeFloor !== k + m)
+    throw refusal(`The cluster has degraded_writes = false, so the write floor must be ${k + m}. Omit it.`);
+  if (writeFloor < k || writeFloor > k + m)
+    throw refusal(
+      `The write floor of RS ${codeName(code)} must be from ${k} to ${k + m}, not ${writeFloor}.`,
+    );
+  requireForce(request, code, before.parityShards);
+  return { dataShards: k, parityShards: m, writeFloor, degradedWrites };
+}
+
+function requireForce({ force }: Request, code: Code, parity: number): void {
+  if (code.m >= parity || force === true) return;
+  const cause = `RS ${codeName(code)} lowers the parity from ${parity} to ${code.m}, so objects survive fewer failures`;
+  throw refusal(`${cause}. Repeat the command with --force to accept that.`);
+}
+
+/** A code that is wider than the cluster puts several shards on one machine, so more parity may be worse. */
+function requireTolerance({ layout, ring }: ErasureAdminParts, { force }: Request, code: Code): void {
+  const before = nodeFailuresOfCode(ring.members.values(), codeOf(layout.config.erasure));
+  const after = nodeFailuresOfCode(ring.members.values(), code);
+  if (after >= before || force === true) return;
+  const cause = `RS ${codeName(code)} puts several shards of an object on one machine, so the machines that may fail fall from ${before} to ${after}`;
+  throw refusal(`${cause}. Add machines, or repeat the command with --force to accept that.`);
+}
+
+/** `set` and `resume` end a pause. */
+function withJobChange(
+  record: ClusterRecord,
+  { action, limit_mib_per_second: limit }: Request,
+): ClusterRecord {
+  if (record.reencoding === undefined)
+    throw refusal('No re-encoding has been started. Start one with predastore rs set K+M.');
+  const reencoding = {
+    ...record.reencoding,
+    ...(action !== 'limit' && { paused: action === 'pause' }),
+    ...(limit !== undefined && { bytesPerSecond: Math.round(limit * MIB) }),
+  };
+  return { ...record, reencoding };
+}
+
+async function reportOf({ layout, reencoder, ring }: ErasureAdminParts): Promise<Reply> {
+  const census = await reencoder.census(CENSUS_WAIT_MS);
+  const { dataShards, parityShards, writeFloor } = layout.config.erasure;
+  const job = jobOf(layout);
+  const started = layout.record?.reencoding?.started;
+  const { blobs, bytes, failures } = reencoder.totals;
+  const codes = census?.isComplete === true ? census.codes : undefined;
+  return {
+    node_id: String(layout.self),
+    data_shards: dataShards,
+    parity_shards: parityShards,
+    write_floor: writeFloor,
+    node_failures_tolerated: nodeFailuresOfCode(ring.members.values(), codeOf(layout.config.erasure)),
+    ...(codes && {
+      codes: codes.map(({ k, m, fullCopy, ...amount }) => ({
+        data_shards: k,
+        parity_shards: m,
+        ...(fullCopy && { full_copy: true }),
+        ...amount,
+      })),
+    }),
+    ...progressFields(reencoder.progress),
+    ...(started !== undefined && { started }),
+    ...(job && { limit_mib_per_second: job.bytesPerSecond / MIB }),
+    reencoded_blobs: blobs,
+    reencoded_bytes: bytes,
+    failures,
+  };
+}
+
+function overheadOf({ k, m }: Code): number {
+  return (k + m) / k;
+}
+
+function refusal(message: string): S3Error {
+  return new S3Error('InvalidRequest', message);
+}

@@ -1,0 +1,292 @@
+// Makes one pass over the view, and re-encodes the blobs that fall to this node.
+//
+// The unit of work is a group: the blobs of one object, or those of all parts of one upload. Every node
+// computes the same owner for a group by rendezvous hashing over the nodes that are up, so the nodes need no
+// coordination. Copies of an object have the same owner and keep sharing their blobs. If two nodes take the
+// same group, because they disagree on who is up, one loses the compare-and-set and deletes its shards.
+//
+// The records are the only state: a pass that was interrupted leaves at most one batch of orphans for each
+// running group, and the next pass finds the blobs that still have another code.
+//
+// Invariants:
+//   1. A pass decodes each record once to find its work, and rewrites a large record once for each batch.
+//   2. Memory use is bounded by the number of running groups, whatever the number of objects.
+//   3. A blob that fails does not keep the pass from the others.
+
+import { hash } from 'node:crypto';
+import { originOf } from '../../contracts/blob-origin.ts';
+import type { BlobRecord } from '../../contracts/records.ts';
+import { composeWriteId, type NodeId, type WriteId } from '../../base/core/ids.ts';
+import { ScanThrottle } from '../../objects/maintenance/scan-throttle.ts';
+import type { Replacement } from '../../metadata/blobs/blob-replacement.ts';
+import type { ScannedRecord } from '../../metadata/blobs/record-scan.ts';
+import type { MetadataPlane, WriteWatch } from '../../metadata/metadata-store.ts';
+import { countsRemovedNode } from '../../objects/commit/removed-nodes.ts';
+import type { BlobContext } from '../../objects/object-context.ts';
+import { dropBlobs } from '../../objects/write/after-write.ts';
+import { Limiter } from '../../base/platform/limiter.ts';
+import { Throttle } from '../../base/platform/throttle.ts';
+import { isOnTarget, targetOf, type Code } from './codes.ts';
+import { reencodeBlob, requireAllShards } from './reencode-blob.ts';
+
+const MIB = 1024 * 1024;
+const GROUPS_AT_ONCE = 16;
+/** Blobs of one group, and large blobs of all groups, that are copied at once. */
+const STREAMS_AT_ONCE = 4;
+/** Smaller blobs count as this much against the rate limit, because their commit costs most. */
+const SMALL_BLOB_BYTES = 256 * 1024;
+const BATCH_BLOBS = 250;
+/** Each part is a message of its own, and other commits wait while the stream syncs them. */
+const BATCH_PARTS = 32;
+/** A batch takes no further blob after this time, so that its shards do not wait long for their record. */
+const BATCH_MS = 10_000;
+/** The least time between two commits to one group. A client's write therefore loses at most one race. */
+const COMMIT_SPACING_MS = 2_000;
+/** Keeps a pass from spinning while every blob fails. */
+const FAILURE_PAUSE_MS = 100;
+const WAIT_POLL_MS = 500;
+
+export interface PassParts {
+  readonly objects: BlobContext;
+  readonly metadata: Pick<MetadataPlane, 'blobs' | 'objects' | 'room' | 'viewProblem'>;
+}
+
+export interface PassPlan {
+  readonly code: Code;
+  /** The nodes that share the work. */
+  readonly workers: readonly NodeId[];
+  readonly bytesPerSecond: number;
+  /** While this is true, the pass starts no further batch. */
+  readonly mustWait: () => boolean;
+  /** Ends the pass. Blobs that are already copied are still committed. */
+  readonly signal: AbortSignal;
+  /** The node is shutting down, so nothing more is committed. */
+  readonly stopping: AbortSignal;
+  readonly onReencoded: (blob: BlobRecord) => void;
+  readonly onFailure: (write: WriteId, error: unknown) => void;
+}
+
+export interface Group {
+  readonly name: string;
+  /** Those that have not been tried yet. */
+  readonly blobs: BlobRecord[];
+  readonly batchBlobs: number;
+  /** Whether the new blobs are full copies. Absent: those of full copies are. */
+  readonly fullCopy?: boolean;
+}
+
+/** The node that re-encodes a group. When a node leaves `workers`, only its own groups get another owner. */
+function ownerOf(name: string, workers: readonly NodeId[]): NodeId | undefined {
+  const scores = workers.map((node) => ({ node, score: hash('md5', `${node} ${name}`) }));
+  return scores.sort((a, b) => (a.score < b.score ? -1 : 1))[0]?.node;
+}
+
+export class ReencodingPass {
+  readonly #parts: PassParts;
+  readonly #plan: PassPlan;
+  readonly #rate: Throttle;
+  readonly #groups: Limiter;
+  readonly #streams: Limiter;
+  readonly #running = new Map<string, Promise<void>>();
+
+  constructor(parts: PassParts, plan: PassPlan) {
+    this.#parts = parts;
+    this.#plan = plan;
+    this.#rate = new Throttle(parts.objects.clock, plan.bytesPerSecond);
+    // At a low rate, many streams would each be so slow that their nodes give up on them.
+    const atOnce = (max: number, mibEach: number): number =>
+      Math.max(1, Math.min(max, Math.floor(plan.bytesPerSecond / MIB / mibEach)));
+    this.#groups = new Limiter(atOnce(GROUPS_AT_ONCE, 1), 1);
+    this.#streams = new Limiter(atOnce(STREAMS_AT_ONCE, 4), GROUPS_AT_ONCE * STREAMS_AT_ONCE);
+  }
+
+  /** `chosen` are the pages of groups to re-encode. By default, those of all blobs with another code. */
+  async run(chosen?: AsyncIterable<readonly Group[]>): Promise<void> {
+    const { metadata, objects } = this.#parts;
+    const { signal } = this.#plan;
+    const throttle = new ScanThrottle(objects, signal);
+    throttle.hurry();
+    throttle.beginScan();
+    try {
+      for await (const groups of chosen ?? groupsOf(metadata.blobs.records(), this.#plan.code)) {
+        const own = groups.filter(({ name }) => ownerOf(name, this.#plan.workers) === objects.self);
+        await throttle.rest();
+        for (const group of own) await this.#start(group);
+        if (signal.aborted) return;
+        throttle.begin();
+      }
+    } finally {
+      await Promise.all(this.#running.values());
+    }
+  }
+
+  /** Waits for a free place. A running group of the same name is a copy, and changes this record as well. */
+  async #start(group: Group): Promise<void> {
+    if (this.#running.has(group.name) || this.#plan.signal.aborted) return;
+    const release = await this.#groups.acquire();
+    const running = this.#reencodeGroup(group).finally(() => {
+      this.#running.delete(group.name);
+      release();
+    });
+    this.#running.set(group.name, running);
+  }
+
+  /** Never rejects. */
+  async #reencodeGroup(group: Group): Promise<void> {
+    const { clock } = this.#parts.objects;
+    const { signal } = this.#plan;
+    const nextWriteId = writeIdSeries(this.#parts.objects);
+    let committedMs = -Infinity;
+    while (group.blobs.length > 0 && !signal.aborted) {
+      if (this.#plan.mustWait()) {
+        await clock.sleep(WAIT_POLL_MS, signal);
+        continue;
+      }
+      const watches: WriteWatch[] = [];
+      const batch = await this.#copyBatch(group, watches, nextWriteId);
+      const waitMs = committedMs + COMMIT_SPACING_MS - clock.monotonicMs();
+      if (waitMs > 0 && batch.length > 0) await clock.sleep(waitMs, signal);
+      await this.#commit(batch);
+      if (batch.length > 0) committedMs = clock.monotonicMs();
+      for (const watch of watches) watch.end();
+    }
+  }
+
+  /** Takes the blobs that it tries out of the group, and adds a watch for each of them to `watches`. */
+  async #copyBatch(
+    { blobs, batchBlobs, fullCopy }: Group,
+    watches: WriteWatch[],
+    nextWriteId: () => WriteId,
+  ): Promise<readonly Replacement[]> {
+    const { metadata, objects } = this.#parts;
+    const { clock } = objects;
+    const endMs = clock.monotonicMs() + BATCH_MS;
+    const batch: Replacement[] = [];
+    let taken = 0;
+    const isOpen = (): boolean =>
+      taken < batchBlobs && clock.monotonicMs() < endMs && !this.#plan.signal.aborted;
+    const copyAll = async (): Promise<void> => {
+      for (let source; isOpen() && (source = blobs.shift()) !== undefined;) {
+        const replaces = source.write;
+        taken += 1;
+        try {
+          if (metadata.blobs.fateOf(replaces) !== 'named') continue;
+          const writeId = nextWriteId();
+          const watch = metadata.objects.watchWrite(writeId);
+          watches.push(watch);
+          const blob = await this.#copy(
+            source,
+            writeId,
+            targetOf(this.#plan.code, fullCopy ?? source.fullCopy),
+          );
+          const isIntact = (): boolean => !watch.isMarkedOrphan() && !countsRemovedNode(objects, [blob]);
+          batch.push({ replaces, blob, isIntact });
+        } catch (error) {
+          await this.#noteFailure(replaces, error);
+        }
+      }
+    };
+    await Promise.all(Array.from({ length: STREAMS_AT_ONCE }, copyAll));
+    return batch;
+  }
+
+  /** If the shards have moved since the scan, the copy may fail. The next pass then has their new places. */
+  async #copy(source: BlobRecord, writeId: WriteId, code: Code): Promise<BlobRecord> {
+    const { objects } = this.#parts;
+    const { signal } = this.#plan;
+    const pace = (bytes: number): Promise<void> => this.#rate.take(bytes, signal);
+    const copy = (): Promise<BlobRecord> => {
+      signal.throwIfAborted();
+      return reencodeBlob(objects, { source, code, writeId, pace, signal });
+    };
+    if (source.size >= SMALL_BLOB_BYTES) return this.#streams.run(copy);
+    await pace(SMALL_BLOB_BYTES - source.size);
+    return copy();
+  }
+
+  /** Never rejects. If the outcome of a commit is unknown, the orphan collector decides about the shards. */
+  async #commit(batch: readonly Replacement[]): Promise<void> {
+    const { metadata, objects } = this.#parts;
+    const complete = await this.#withAllShards(batch);
+    const [first] = complete;
+    if (first === undefined) return;
+    try {
+      const { committed, unused, failure } = await metadata.blobs.replace(complete, this.#plan.stopping);
+      dropBlobs(
+        objects,
+        unused.map(({ blob }) => blob),
+      );
+      for (const { blob } of committed) this.#plan.onReencoded(blob);
+      if (failure !== undefined) throw failure;
+      // The view must show the change before the pass reaches a copy of this object.
+      if (committed.size > 0) await metadata.blobs.catchUp();
+    } catch (error) {
+      await this.#noteFailure(first.replaces, error);
+    }
+  }
+
+  /** A disk may have failed while the batch was copied. */
+  async #withAllShards(batch: readonly Replacement[]): Promise<readonly Replacement[]> {
+    const { objects } = this.#parts;
+    const complete: Replacement[] = [];
+    for (const replacement of batch) {
+      try {
+        this.#plan.stopping.throwIfAborted();
+        await requireAllShards(objects, replacement.blob);
+        complete.push(replacement);
+      } catch (error) {
+        dropBlobs(objects, [replacement.blob]);
+        await this.#noteFailure(replacement.replaces, error);
+      }
+    }
+    return complete;
+  }
+
+  async #noteFailure(write: WriteId, error: unknown): Promise<void> {
+    const { signal, onFailure } = this.#plan;
+    if (signal.aborted) return;
+    onFailure(write, error);
+    await this.#parts.objects.clock.sleep(FAILURE_PAUSE_MS, signal);
+  }
+}
+
+/** The group that re-encodes `chosen` of the blobs of an object, or none if nothing is chosen. */
+export function objectGroup([first]: readonly BlobRecord[], chosen: BlobRecord[]): readonly Group[] {
+  if (first === undefined || chosen.length === 0) return [];
+  return [{ name: originOf(first), blobs: chosen, batchBlobs: BATCH_BLOBS }];
+}
+
+/** For each page of records, the groups that have blobs of another code than `code`. */
+function* groupsOf(pages: Iterable<readonly ScannedRecord[]>, code: Code): Generator<readonly Group[]> {
+  let upload: Group | undefined;
+  for (const page of pages) {
+    const groups: Group[] = [];
+    for (const record of page) {
+      if (upload !== undefined && upload.name !== record.upload) {
+        groups.push(upload);
+        upload = undefined;
+      }
+      const blobs = record.blobs.filter((blob) => !isOnTarget(blob, code));
+      if (blobs.length === 0) continue;
+      if (record.upload === undefined) groups.push(...objectGroup(record.blobs, blobs));
+      else (upload ??= { name: record.upload, blobs: [], batchBlobs: BATCH_PARTS }).blobs.push(...blobs);
+    }
+    yield groups;
+  }
+  if (upload !== undefined) yield [upload];
+}
+
+/**
+ * Makes write ids that differ only in their last two bytes. A record of 10,000 parts has room for the origins
+ * of its blobs only because such ids compress to almost nothing.
+ */
+function writeIdSeries({ clock, self, random }: BlobContext): () => WriteId {
+  const timeMs = clock.nowMs();
+  const chance = random.bytes(8);
+  let made = 0;
+  return () => {
+    chance.writeUInt16BE(made, chance.length - 2);
+    made += 1;
+    return composeWriteId(timeMs, self, chance);
+  };
+}

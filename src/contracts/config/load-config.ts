@@ -1,0 +1,171 @@
+// Loads a TOML file into a validated, frozen Config, or throws one `invalid-config` error that says what to
+// fix. A file with `[[host]]` entries may have an extra file beside it (extra-file.ts).
+//
+// Loading never uses the network. src/bin handles flags and environment variables, and passes overrides.
+
+import { lstatSync } from 'node:fs';
+import { dirname, resolve } from 'node:path';
+import { parse, TomlError } from 'smol-toml';
+import { isLoopback } from './address.ts';
+import { checkTopology } from './check-topology.ts';
+import { type Config, natsNodes, type SiteConfig } from './config.ts';
+import { extraFileOf, mergeExtraFile } from './extra-file.ts';
+import { adaptHostFile, isHostFile } from './host-file.ts';
+import {
+  type ConfigOverrides,
+  type ConfigSource,
+  pathIn,
+  refuseConfig,
+  refuseUnknownKeys,
+  Section,
+  type TomlTable,
+  withoutUndefined,
+} from './schema.ts';
+import { SITE } from './settings/access.ts';
+import { CONFIG_FILE, SETTINGS } from './settings/config-file.ts';
+import { spinifexNotices } from './spinifex-keys.ts';
+import { messageOf } from '../../base/core/errors.ts';
+import { openTextFile, readSecretFile, textIn } from '../../base/platform/text-file.ts';
+
+/** A configuration is written by hand; more than this is another kind of file. */
+const CONFIG_BYTES_MAX = 1024 * 1024;
+/** Characters that come with text from a web page or a word processor, and look like a space or nothing. */
+const INVISIBLE = /[\u00a0\u00ad\u2000-\u200f\u2028-\u202f\u205f\u2060\u3000\ufeff]/;
+const STRING_OR_COMMENT = /"(?:[^"\\]|\\.)*"|'[^']*'|#.*/g;
+
+/**
+ * Reads and checks `file`. Throws `invalid-config`, and nothing else, when it cannot be used. `onFile`
+ * receives the path of every further file before it is read.
+ */
+export function loadConfig(
+  file: string,
+  overrides: ConfigOverrides = {},
+  onFile?: (path: string) => void,
+): Config {
+  const notices: string[] = [];
+  const warn = (notice: string): void => void notices.push(notice);
+  const text = readConfigText(file, warn);
+  const directory = dirname(resolve(file));
+  const readSecret = (path: string): string => {
+    onFile?.(pathIn(directory, path));
+    return readSecretFile(pathIn(directory, path), warn);
+  };
+  const readExtra = (path: string): string | undefined => {
+    // A link to a missing file is an error, not an absent file.
+    if (lstatSync(path, { throwIfNoEntry: false }) === undefined) return undefined;
+    onFile?.(path);
+    return readConfigText(path, warn);
+  };
+  const config = parseConfig(text, { file, directory, overrides, readSecret }, readExtra);
+  return notices.length === 0 ? config : deepFreeze({ ...config, notices: [...notices, ...config.notices] });
+}
+
+export function readConfigText(file: string, warn: (notice: string) => void): string {
+  const { bytes, decoded } = openTextFile(file, { what: 'configuration', limitBytes: CONFIG_BYTES_MAX });
+  if (decoded.kind === 'text' || !isForeignInCommentsOnly(bytes)) return textIn(file, decoded);
+  warn(`${file}: a comment in this file is ${decoded.encoding}. Save it as UTF-8`);
+  return bytes.toString('latin1');
+}
+
+/** Whether every setting is ASCII, and therefore the same in all encodings that extend it. */
+function isForeignInCommentsOnly(bytes: Buffer): boolean {
+  try {
+    // eslint-disable-next-line no-control-regex -- all of ASCII
+    return /^[\u0000-\u007f]*$/.test(JSON.stringify(parse(bytes.toString('latin1'))));
+  } catch (error) {
+    if (error instanceof TomlError) return false;
+    throw error;
+  }
+}
+
+/** Returns the text of the extra file, or undefined if there is none. */
+type ReadExtra = (path: string) => string | undefined;
+
+/** The part of `loadConfig` that needs no disk. */
+export function parseConfig(text: string, source: ConfigSource, readExtra?: ReadExtra): Config {
+  const main = new Section(source, parseToml(text, source.file));
+  if (!isHostFile(main)) refuseUnknownKeys(main, SETTINGS);
+  const root = isHostFile(main) ? readHostFile(main, readExtra) : main;
+  if (!root.has('version')) root.refuse('version', 'is missing', 'Write version = 1.');
+  const config = CONFIG_FILE.read(root);
+  // These checks concern several settings, which may be in either file.
+  checkTopology(
+    root === main ? config : { ...config, file: `${source.file} with ${extraFileOf(source.file)}` },
+  );
+  return deepFreeze({ ...config, notices: [...root.notices, ...noticesOfNodes(config)] });
+}
+
+/** Adapts a file with `[[host]]` entries, and merges its extra file into it. */
+function readHostFile(main: Section, readExtra: ReadExtra | undefined): Section {
+  main.notices.push(...spinifexNotices(main));
+  adaptHostFile(main);
+  const file = extraFileOf(main.source.file);
+  const text = readExtra?.(file);
+  if (text === undefined) return main;
+  const extra = new Section({ ...main.source, file }, parseToml(text, file));
+  if (!extra.has('version') || !extra.has('region')) return mergeExtraFile(main, extra);
+  const remedy = `Remove these two keys if it should extend ${main.source.file}`;
+  main.notices.push(
+    `${file} has no effect: with version and region, it is a separate configuration. ${remedy}`,
+  );
+  return main;
+}
+
+/** Parses the settings of a site that is added at run time. They are those of `[[site]]`, without files. */
+export function parseSiteSettings(settings: TomlTable, region: string): SiteConfig {
+  const readSecret = (): string =>
+    section.refuse('secret_access_key_file', 'cannot be used at run time', 'Pass the secret itself.');
+  const source = { file: `site ${String(settings['name'])}`, directory: '', overrides: {}, readSecret };
+  const section: Section = new Section(source, withoutUndefined(settings));
+  refuseUnknownKeys(section, SITE.settings ?? {});
+  return { region, ...SITE.read(section) };
+}
+
+/** Warnings that depend on the nodes as well as on a setting. */
+function noticesOfNodes({ nodes, nats, s3 }: Omit<Config, 'notices'>): readonly string[] {
+  const notices: string[] = [];
+  const exposed = nodes.flatMap(({ gateway }) => gateway?.host ?? []).find((host) => !isLoopback(host));
+  if (!s3.tls && exposed !== undefined)
+    notices.push(`[s3] tls = false: S3 is served without encryption on ${exposed}`);
+  const open = natsNodes({ nodes, nats }).find(({ natsServer }) => !isLoopback(natsServer.host));
+  if (nats.embeddedTls === false && open !== undefined) {
+    const what = 'metadata, requests and the password between servers travel without encryption';
+    notices.push(`[nats] tls = false: ${what} on ${open.natsServer.host}`);
+  }
+  if (nats.urls.length > 0 && nodes.some((node) => node.natsServer !== undefined))
+    notices.push('[nats] urls is set: the servers of [[db]] are not started');
+  return notices;
+}
+
+function parseToml(text: string, file: string): Record<string, unknown> {
+  try {
+    return parse(text);
+  } catch (error) {
+    if (!(error instanceof TomlError)) throw error;
+    const problem = messageOf(error).split('\n')[0] ?? 'not TOML';
+    const line = text.split('\n')[error.line - 1] ?? '';
+    const { index, 0: character = '' } = INVISIBLE.exec(line.replaceAll(STRING_OR_COMMENT, blank)) ?? {};
+    if (index === undefined)
+      return refuseConfig(`${file}:${error.line}:${error.column}`, problem, 'Correct that line.');
+    const code = `U+${character.charCodeAt(0).toString(16).toUpperCase().padStart(4, '0')}`;
+    const what = character === '\u00a0' ? 'a no-break space' : 'an invisible character';
+    const place = `${file}:${error.line}:${index + 1}`;
+    return refuseConfig(
+      place,
+      `TOML does not allow ${what} (${code}) here`,
+      'Delete it, or type a normal space.',
+    );
+  }
+}
+
+function blank(text: string): string {
+  return ' '.repeat(text.length);
+}
+
+/** Freezes a plain value with everything in it. */
+function deepFreeze<T>(value: T): T {
+  if (typeof value !== 'object' || value === null || Object.isFrozen(value)) return value;
+  Object.freeze(value);
+  for (const part of Object.values(value)) deepFreeze(part);
+  return value;
+}

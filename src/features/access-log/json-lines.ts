@@ -1,0 +1,151 @@
+// One line of JSON for each request, into a file or to standard output.
+//
+// Lines are buffered for a second, because writing one costs ten times as much as formatting it. They are
+// kept as bytes, so that the garbage collector does not copy them. A file that logrotate has moved is created
+// again within seconds. If the reader is too slow, lines are dropped and counted; no request waits for its
+// line.
+
+import { createWriteStream, type WriteStream } from 'node:fs';
+import { stat } from 'node:fs/promises';
+import { parameterOf, type AccessRecord } from '../../s3/gateway/access-record.ts';
+import type { Clock, Timer } from '../../base/platform/clock.ts';
+import type { Logger } from '../../base/platform/log.ts';
+import type { CounterMetric, Metrics } from '../../base/platform/metrics.ts';
+import { settled } from '../../base/platform/supervise.ts';
+import { batchDeletionsOf, copySourceOf, type Access } from './accesses.ts';
+import { redacted, redactedName } from './redact.ts';
+import { snapshotSourceOf } from './snapshot-sources.ts';
+
+const STANDARD_OUTPUT = '-';
+const FILE_MODE = 0o640;
+const UNWRITTEN_BYTES_MAX = 16 * 1024 * 1024;
+const LOOK_MS = 5_000;
+const GATHER_MS = 1_000;
+const GATHERED_BYTES_MAX = 256 * 1024;
+/** What a character takes at most. */
+const UTF8_BYTES_MAX = 3;
+
+export interface JsonLinesOptions {
+  /** `-`: standard output. */
+  readonly path: string;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly metrics: Metrics;
+}
+
+export class JsonLines {
+  readonly #options: JsonLinesOptions;
+  readonly #dropped: CounterMetric;
+  #output: WriteStream | NodeJS.WriteStream;
+  #gathered: Buffer | undefined;
+  #bytes = 0;
+  #lines = 0;
+  #look: Timer | undefined;
+  #gathering: Timer | undefined;
+
+  constructor(options: JsonLinesOptions) {
+    this.#options = options;
+    this.#dropped = options.metrics.counter(
+      'predastore_access_log_dropped_total',
+      'Lines of the access log that were not written, because their reader is too slow or the disk refuses them',
+    );
+    this.#output = options.path === STANDARD_OUTPUT ? process.stdout : this.#open();
+    if (options.path !== STANDARD_OUTPUT) this.#lookLater();
+  }
+
+  add(record: AccessRecord): void {
+    const line = lineOf(record);
+    const most = line.length * UTF8_BYTES_MAX;
+    if (this.#bytes + most > GATHERED_BYTES_MAX) this.#write();
+    if (this.#lines === 0) this.#gathering = this.#options.clock.after(GATHER_MS, () => this.#write());
+    this.#gathered ??= Buffer.allocUnsafeSlow(Math.max(GATHERED_BYTES_MAX, most));
+    this.#bytes += this.#gathered.write(line, this.#bytes);
+    this.#lines += 1;
+  }
+
+  async stop(): Promise<void> {
+    this.#look?.cancel();
+    this.#write();
+    const output = this.#output;
+    if (output === process.stdout) return;
+    await new Promise<void>((resolve) => output.end(resolve));
+  }
+
+  #write(): void {
+    this.#gathering?.cancel();
+    const lines = this.#lines;
+    const bytes = this.#gathered?.subarray(0, this.#bytes);
+    this.#gathered = undefined;
+    this.#bytes = this.#lines = 0;
+    if (bytes === undefined) return;
+    if (this.#output.destroyed || this.#output.writableLength > UNWRITTEN_BYTES_MAX) this.#dropped.add(lines);
+    else this.#output.write(bytes);
+  }
+
+  #open(): WriteStream {
+    const { path, logger } = this.#options;
+    const file = createWriteStream(path, { flags: 'a', mode: FILE_MODE });
+    file.on('error', (error) =>
+      logger.error('the access log cannot be written', { path, reason: error.message }),
+    );
+    return file;
+  }
+
+  #lookLater(): void {
+    this.#look = this.#options.clock.after(LOOK_MS, () => {
+      settled(this.#reopen(), 'the next look tries again');
+      this.#lookLater();
+    });
+  }
+
+  /** Where the file is gone, or its disk refused it, a new one is begun. */
+  async #reopen(): Promise<void> {
+    const isThere = await stat(this.#options.path).then(
+      () => true,
+      () => false,
+    );
+    if (isThere && !this.#output.destroyed) return;
+    const before = this.#output;
+    this.#output = this.#open();
+    before.end();
+  }
+}
+
+/** What is undefined is left out. */
+function lineOf(record: AccessRecord): string {
+  const source = copySourceOf(record);
+  const snapshot = snapshotSourceOf(record.call);
+  const line = {
+    time: new Date(record.endedMs).toISOString(),
+    request_id: record.requestId,
+    remote: record.remote,
+    vpc_endpoint: record.endpoint?.id,
+    vpc: record.endpoint?.vpcId,
+    account: record.account,
+    principal: optional(record.principal),
+    method: record.method,
+    operation: record.operation,
+    bucket: redactedName(record.bucket, record),
+    key: redactedName(record.key, record),
+    version_id: optional(redacted(parameterOf(record.call, 'VersionId'))),
+    copy_source: source && { bucket: redactedName(source.bucket, source), ...objectOf(source) },
+    snapshot_source: snapshot && { bucket: redacted(snapshot.bucket), snapshot: redacted(snapshot.snapshot) },
+    delete_keys: batchDeletionsOf(record)?.map((one) => ({ ...objectOf(one), error: optional(one.error) })),
+    status: record.status,
+    error: optional(record.error),
+    bytes_in: record.receivedBytes,
+    bytes_out: record.sentBytes,
+    ms: Math.round(record.elapsedMs * 10) / 10,
+    user_agent: redacted(record.userAgent),
+    via: record.via,
+  };
+  return `${JSON.stringify(line)}\n`;
+}
+
+function objectOf(access: Access): { readonly key: string; readonly version_id: string | undefined } {
+  return { key: redactedName(access.key, access), version_id: optional(redacted(access.versionId)) };
+}
+
+function optional(text: string): string | undefined {
+  return text === '' ? undefined : text;
+}

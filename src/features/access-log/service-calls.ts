@@ -1,0 +1,139 @@
+// Records the calls that no gateway logs in buckets: those of NATS clients, and those of gateways that have
+// no view of the metadata and therefore do not know which buckets have logging enabled. It also records what
+// operators do with the snapshots of a bucket.
+
+import {
+  addressOf,
+  type OperationCall,
+  type OperationHandler,
+  type OperationReply,
+} from '../../net/bus/rpc/operation.ts';
+import { operationNames, operations, type OperationName } from '../../contracts/operations.ts';
+import { s3ErrorOf } from '../../contracts/s3-error-of.ts';
+import { parameterOf, type AccessRecord } from '../../s3/gateway/access-record.ts';
+import type { S3Client } from '../../s3/gateway/s3-client.ts';
+import type { Clock } from '../../base/platform/clock.ts';
+import { snapshotSourceOf } from './snapshot-sources.ts';
+
+type Table = Readonly<Record<OperationName, OperationHandler>>;
+type Outcome = Pick<AccessRecord, 'status' | 'error'> & { readonly reply?: OperationReply };
+
+export interface AccessSink {
+  readonly add: (record: AccessRecord) => void;
+  /** False if no log would take a record of a request for this bucket. */
+  readonly isLogged: (bucket: string) => boolean;
+  readonly clock: Clock;
+}
+
+/** The client of a gateway without a view. It asks the nodes to log its calls. */
+export function loggedByNodes(client: S3Client): S3Client {
+  return {
+    call: (operation, parameters, options) => {
+      const { context } = options;
+      if (context.origin?.hostLookup === true) return client.call(operation, parameters, options);
+      const origin = { logAtNode: true, ...context.origin } as const;
+      return client.call(operation, parameters, { ...options, context: { ...context, origin } });
+    },
+  };
+}
+
+/** The same operations. Those of the S3 API are recorded when their handler has answered. */
+export function withAccessLog(table: Table, sink: AccessSink): Table {
+  const entries = operationNames.map((name): [OperationName, OperationHandler] => {
+    const handler = table[name];
+    if (name === 'AdminSnapshots') return [name, loggedAsMember(handler, sink)];
+    if (operations[name].http === undefined) return [name, handler];
+    const logged = loggedHandler(handler, name, sink);
+    return [name, (call) => (isLoggedByGateway(call) ? handler(call) : logged(call))];
+  });
+  return Object.fromEntries(entries) as Table;
+}
+
+/** Records AdminSnapshots as the operation that its request contains, if that one names a bucket. */
+function loggedAsMember(handler: OperationHandler, sink: AccessSink): OperationHandler {
+  return (call) => {
+    const operation = operationNames.find((name) => name in call.parameters);
+    if (operation === undefined) return handler(call);
+    // The bus has validated the member against the declaration of its operation.
+    const member = {
+      ...call,
+      operation,
+      parameters: call.parameters[operation] as OperationCall['parameters'],
+    };
+    if (parameterOf(member, 'Bucket') === '' && snapshotSourceOf(member) === undefined) return handler(call);
+    return loggedHandler(() => handler(call), operation, sink)(member);
+  };
+}
+
+function isLoggedByGateway({ context: { origin } }: OperationCall): boolean {
+  return origin !== undefined && origin.logAtNode !== true;
+}
+
+function loggedHandler(
+  handler: OperationHandler,
+  name: OperationName,
+  { add, isLogged, clock }: AccessSink,
+): OperationHandler {
+  const { http = '', status } = operations[name];
+  const [method = ''] = http.split(/[ +]/, 1);
+  return async (call) => {
+    const startedMs = clock.monotonicMs();
+    const record = (outcome: Outcome): void => {
+      // Copies, forks and diffs are also logged in the bucket of their source.
+      const hasSource = call.parameters['CopySource'] !== undefined || snapshotSourceOf(call) !== undefined;
+      if (!hasSource && !isLogged(parameterOf(call, 'Bucket'))) return;
+      const elapsedMs = clock.monotonicMs() - startedMs;
+      add(recordOf(call, outcome, { method, endedMs: clock.nowMs(), elapsedMs }));
+    };
+    let reply: OperationReply;
+    try {
+      reply = await handler(call);
+    } catch (error) {
+      const refusal = s3ErrorOf(error);
+      record({ status: refusal.status, error: refusal.code });
+      throw error;
+    }
+    record({ status: reply.result['ContentRange'] === undefined ? status : 206, error: '', reply });
+    return reply;
+  };
+}
+
+function recordOf(
+  call: OperationCall,
+  { status, error, reply }: Outcome,
+  { method, endedMs, elapsedMs }: Pick<AccessRecord, 'method' | 'endedMs' | 'elapsedMs'>,
+): AccessRecord {
+  const { operation, parameters, context, body } = call;
+  const { requestId, accountId = '', principalArn = '', origin } = context;
+  return {
+    via: origin === undefined ? 'nats' : 'gateway',
+    endedMs,
+    elapsedMs,
+    requestId,
+    account: accountId,
+    principal: principalArn,
+    method,
+    operation: origin?.isForm === true ? 'PostObject' : operation,
+    bucket: parameterOf(call, 'Bucket'),
+    key: parameterOf(call, 'Key'),
+    status,
+    error,
+    receivedBytes: reply === undefined ? 0 : lengthOf(body),
+    sentBytes: lengthOf(reply?.body),
+    origin,
+    call: { operation, parameters, context, bodyBytes: body?.lengthBytes, reply },
+    ...clientOf(origin),
+    remote: addressOf(context) ?? '',
+  };
+}
+
+function lengthOf(body: { readonly lengthBytes: number } | undefined): number {
+  return body?.lengthBytes ?? 0;
+}
+
+function clientOf({ referer = '', userAgent = '', endpoint }: AccessRecord['origin'] = {}): Pick<
+  AccessRecord,
+  'endpoint' | 'referer' | 'userAgent'
+> {
+  return { endpoint, referer, userAgent };
+}

@@ -1,0 +1,42 @@
+// Assembles the publisher of bucket events from a connection and the metadata.
+
+import type { Bus, BusConnection } from '../../net/bus/connection.ts';
+import { KvBucket } from '../../net/bus/jetstream/kv-bucket.ts';
+import { StreamAdmin } from '../../net/bus/jetstream/stream-admin.ts';
+import type { NodeId } from '../../base/core/ids.ts';
+import type { MetadataPlane } from '../../metadata/metadata-store.ts';
+import { EventLog } from './event-log.ts';
+import { EventPublisher, type EventPublisherParts, type WebhookSink } from './event-publisher.ts';
+import { LeaderLease, leaseSettings } from './leader-lease.ts';
+
+export interface PublisherPlan {
+  readonly connection: BusConnection;
+  readonly self: NodeId;
+  readonly replicas: number;
+  /** Set if tenants can log in to the servers of this bus. */
+  readonly loginBus?: Bus | undefined;
+  readonly metadata: Pick<MetadataPlane, 'buckets' | 'leases' | 'localSequence'>;
+  readonly webhooks: WebhookSink;
+}
+
+export function createPublisher(
+  { connection, self, replicas, loginBus, metadata, webhooks }: PublisherPlan,
+  { clock, random, log, metrics }: Pick<EventPublisherParts, 'clock' | 'random' | 'log' | 'metrics'>,
+): EventPublisher {
+  const values = new KvBucket({ connection, settings: leaseSettings(replicas), clock, random });
+  const holder = `${self}.${random.bytes(6).toString('hex')}`;
+  return new EventPublisher({
+    connection,
+    admin: () => StreamAdmin.open(connection),
+    buckets: metadata.buckets,
+    holds: metadata.leases.holds,
+    localSequence: () => metadata.localSequence,
+    lease: new LeaderLease({ values, clock, holder }),
+    events: new EventLog(connection, replicas, loginBus),
+    webhooks,
+    clock,
+    random,
+    log: log.child({ part: 'events' }),
+    metrics,
+  });
+}

@@ -1,0 +1,125 @@
+// Builds the JSON of an S3 event notification from a committed change of an object.
+//
+// Format: https://docs.aws.amazon.com/AmazonS3/latest/userguide/notification-content-structure.html
+
+import { accountEventsOf } from '../../net/bus/logins/login-subjects.ts';
+import type { ObjectEvent } from '../../contracts/messages.ts';
+import type { BucketRecord, ObjectRecord } from '../../contracts/records.ts';
+import { serviceCaller, type EventCaller } from '../../contracts/event-caller.ts';
+import type { EventNote } from '../../metadata/log/event-note.ts';
+import { versionName } from '../../metadata/subjects.ts';
+
+type EventObject = ObjectEvent['Records'][number]['s3']['object'];
+export type EventName = ObjectEvent['Records'][number]['eventName'];
+
+/** One commit of the metadata stream that concerns an object. */
+export interface ObjectChange {
+  readonly bucket: BucketRecord;
+  readonly key: string;
+  /** Absent: the object was removed. */
+  readonly record?: ObjectRecord;
+  readonly note?: EventNote;
+  /** Absent if the commit does not have it, as before the upgrade is finalized. */
+  readonly caller?: EventCaller | undefined;
+  /** Place in the metadata stream: orders the changes of a key. */
+  readonly sequence: number;
+  readonly storedMs: number;
+}
+
+const VERSION = '2.1';
+const SCHEMA_VERSION = '1.0';
+const SEQUENCER_DIGITS = 16;
+/** Parsers of events demand an address. */
+const UNKNOWN_ADDRESS = '0.0.0.0';
+
+/** `undefined`: nothing that a client would call an event. */
+export function eventNameOf({ record, note }: Pick<ObjectChange, 'record' | 'note'>): EventName | undefined {
+  if (note?.kind === 'revised') return undefined;
+  if (note?.kind === 'expired') return expiryNameOf(record, note.version);
+  if (record === undefined || note?.kind === 'removed') return 'ObjectRemoved:Delete';
+  return record.deleteMarker === true ? 'ObjectRemoved:DeleteMarkerCreated' : creationNameOf(record, note);
+}
+
+function creationNameOf(record: ObjectRecord, note: EventNote | undefined): EventName {
+  if (note?.kind === 'copied') return 'ObjectCreated:Copy';
+  if (note?.kind === 'posted') return 'ObjectCreated:Post';
+  return record.upload === undefined ? 'ObjectCreated:Put' : 'ObjectCreated:CompleteMultipartUpload';
+}
+
+/** `version`: the one that went. */
+function expiryNameOf(record: ObjectRecord | undefined, version: string | undefined): EventName {
+  const isMarked = version === undefined && record?.deleteMarker === true;
+  return isMarked ? 'LifecycleExpiration:DeleteMarkerCreated' : 'LifecycleExpiration:Delete';
+}
+
+/** `s3.events.photos.created`: a dot in the name of a bucket would begin another token; `_` is in no name. */
+export function eventSubject(bucket: string, name: EventName): string {
+  return `s3.events.${bucket.replaceAll('.', '_')}.${kindOf(name)}`;
+}
+
+/** Where the access keys and sessions of the bucket's account receive the event. */
+export function accountEventSubject(bucket: BucketRecord, name: EventName): string {
+  return `${accountEventsOf(bucket.account, bucket.name)}.${kindOf(name)}`;
+}
+
+function kindOf(name: EventName): string {
+  return name.startsWith('ObjectCreated') ? 'created' : 'removed';
+}
+
+export function eventDocument(change: ObjectChange, name: EventName, configurationId: string): ObjectEvent {
+  const { bucket } = change;
+  const { principalId, address = UNKNOWN_ADDRESS, requestId } = change.caller ?? presumedCaller(change, name);
+  const owner = { principalId: bucket.account };
+  const time = new Date(change.storedMs).toISOString();
+  return {
+    Records: [
+      {
+        eventVersion: VERSION,
+        eventSource: 'aws:s3',
+        awsRegion: bucket.region,
+        eventTime: time,
+        eventName: name,
+        userIdentity: { principalId },
+        requestParameters: { sourceIPAddress: address },
+        responseElements: { 'x-amz-request-id': requestId, 'x-amz-id-2': '' },
+        s3: {
+          s3SchemaVersion: SCHEMA_VERSION,
+          configurationId,
+          bucket: { name: bucket.name, ownerIdentity: owner, arn: `arn:aws:s3:::${bucket.name}` },
+          object: objectOf(change, name),
+        },
+      },
+    ],
+  };
+}
+
+/** The bare id of the bucket's account, which earlier releases always sent, stands for an unknown caller. */
+function presumedCaller({ bucket, record, note }: ObjectChange, name: EventName): EventCaller {
+  const requestId = isRemoval(name) ? '' : (record?.request ?? '');
+  return note?.kind === 'expired' ? serviceCaller(requestId) : { principalId: bucket.account, requestId };
+}
+
+/** The event as logins get it. They need only the right to list the bucket, which reveals no addresses. */
+export function withoutAddress({ Records }: ObjectEvent): ObjectEvent {
+  const requestParameters = { sourceIPAddress: UNKNOWN_ADDRESS };
+  return { Records: Records.map((record) => ({ ...record, requestParameters })) };
+}
+
+/** A removal has no record of its own: what the commit carries is the version that became current instead. */
+function isRemoval(name: EventName): boolean {
+  return name === 'ObjectRemoved:Delete' || name === 'LifecycleExpiration:Delete';
+}
+
+function objectOf({ key, record, note, sequence }: ObjectChange, name: EventName): EventObject {
+  const isMade = name.startsWith('ObjectCreated');
+  const ownVersion = record?.versionId === undefined ? undefined : versionName(record);
+  const gone = note?.kind === 'removed' || note?.kind === 'expired' ? note.version : undefined;
+  const versionId = isRemoval(name) ? gone : ownVersion;
+  return {
+    // As a form would: a space is a plus.
+    key: encodeURIComponent(key).replaceAll('%20', '+').replaceAll('%2F', '/'),
+    ...(isMade && record !== undefined && { size: record.size, eTag: record.etag }),
+    ...(versionId !== undefined && { versionId }),
+    sequencer: sequence.toString(16).toUpperCase().padStart(SEQUENCER_DIGITS, '0'),
+  };
+}

@@ -1,0 +1,92 @@
+// Appends events to the JetStream stream S3_EVENTS, which retains them for a week.
+//
+// JetStream deduplicates by message id within the duplicate window. A full stream discards its oldest events,
+// so a consumer that falls too far behind loses events but never blocks writes.
+//
+// Logins cannot read the stream. Each event is published again for them, and that copy is not stored.
+// The copies have a connection of their own, because NATS delays the publisher for a slow subscriber.
+
+import type { Bus, BusConnection } from '../../net/bus/connection.ts';
+import { StreamAdmin, type StreamSettings } from '../../net/bus/jetstream/stream-admin.ts';
+import { StreamClient } from '../../net/bus/jetstream/stream-client.ts';
+import type { ObjectEvent } from '../../contracts/messages.ts';
+import { EVENTS_AGE_MAX_MS, EVENTS_BYTES_MAX, METADATA_REQUEST_TIMEOUT_MS } from '../../base/core/limits.ts';
+import { PredastoreError } from '../../base/core/errors.ts';
+import { withoutAddress } from './event-document.ts';
+
+/** @internal */
+export const EVENT_STREAM = 'S3_EVENTS';
+const SUBJECTS = 's3.events.>';
+/** Longer than a lease can be in doubt. */
+const EVENT_DUPLICATE_WINDOW_MS = 120_000;
+const CONSUMERS_MAX = 1_000;
+const EVENT_BYTES_MAX = 16 * 1024;
+
+export interface OutgoingEvent {
+  readonly subject: string;
+  readonly accountSubject: string;
+  readonly messageId: string;
+  readonly document: ObjectEvent;
+}
+
+export class EventLog {
+  readonly #connection: BusConnection;
+  readonly #replicas: number;
+  readonly #client: StreamClient;
+  readonly #loginBus: Bus | undefined;
+  #toLogins: Promise<Bus> | undefined;
+  #opened = false;
+
+  constructor(connection: BusConnection, replicas: number, loginBus?: Bus) {
+    this.#loginBus = loginBus;
+    this.#connection = connection;
+    this.#replicas = replicas;
+    this.#client = new StreamClient(connection, EVENT_STREAM);
+  }
+
+  /** On a quorum of disks when it resolves; rejects when that is not known. */
+  async publish({ subject, accountSubject, messageId, document }: OutgoingEvent): Promise<void> {
+    await this.#open();
+    const toLogins = await this.#loginConnection();
+    const payload = Buffer.from(JSON.stringify(document));
+    const outcome = await this.#client.append({ subject, messageId, payload }, METADATA_REQUEST_TIMEOUT_MS);
+    if (outcome.kind === 'stored') {
+      if (toLogins?.isBacklogged === false)
+        toLogins.publish(accountSubject, Buffer.from(JSON.stringify(withoutAddress(document))));
+      return;
+    }
+    const reason = outcome.kind === 'unanswered' ? outcome.reason : outcome.kind;
+    throw new PredastoreError('metadata-unavailable', `an event was not stored: ${reason}`);
+  }
+
+  async #loginConnection(): Promise<BusConnection | undefined> {
+    this.#toLogins ??= this.#loginBus?.openPaced('tenant events').catch((error: unknown) => {
+      this.#toLogins = undefined;
+      throw error;
+    });
+    return (await this.#toLogins)?.control;
+  }
+
+  async #open(): Promise<void> {
+    if (this.#opened) return;
+    const admin = await StreamAdmin.open(this.#connection);
+    await admin.ensure(settingsOf(this.#replicas));
+    this.#opened = true;
+  }
+}
+
+function settingsOf(replicas: number): StreamSettings {
+  return {
+    name: EVENT_STREAM,
+    subjects: [SUBJECTS],
+    replicas,
+    purpose: 'log',
+    history: 0,
+    messageBytesMax: EVENT_BYTES_MAX,
+    duplicateWindowMs: EVENT_DUPLICATE_WINDOW_MS,
+    consumersMax: CONSUMERS_MAX,
+    bytesMax: EVENTS_BYTES_MAX,
+    ageMaxMs: EVENTS_AGE_MAX_MS,
+    whenFull: 'forget',
+  };
+}

@@ -1,0 +1,408 @@
+// Publishes bucket events by following the metadata stream. An event goes to the event stream, or to the
+// backlog of a webhook (src/features/webhooks/). The publisher never waits for the endpoint of a webhook.
+//
+// Request handlers do not publish events. The stream has the commits of all nodes in order, so an event is
+// not lost when a node crashes right after its commit.
+//
+// Invariants:
+//   1. Delivery is at least once. The checkpoint moves past a commit only after a quorum has stored its
+//      events.
+//   2. The events of one key are published in stream order, and each batch finishes before the next starts.
+//   3. The cluster has one publisher (leader-lease.ts). After a failover, the next resumes at the
+//      checkpoint.
+//   4. While no bucket has notifications, the publisher does not read the stream. It polls the bucket
+//      records every few seconds, and only while there are commits behind its checkpoint.
+//   5. A commit has the events that its bucket's configuration asked for at that point of the stream.
+//
+// Events can be lost in two cases. Until every node is upgraded, the stream keeps only the last overwrites of
+// a key (metadata/log/complete-history.ts). Also, truncation waits for the publisher only up to a limit
+// (metadata/space/stream-truncation.ts); the publisher counts the commits that it missed.
+
+import { createHash } from 'node:crypto';
+import { decodeCaller } from '../../contracts/event-caller.ts';
+import { decodeNote } from '../../metadata/log/event-note.ts';
+import { decodeBucket, decodeObject } from '../../metadata/records/record-codec.ts';
+import { METADATA_STREAM, METADATA_SUBJECTS, parseSubject, type RecordName } from '../../metadata/subjects.ts';
+import type { BucketTable, ChangeHolds } from '../../metadata/metadata-store.ts';
+import type { BucketRecord } from '../../contracts/records.ts';
+import type { BusConnection } from '../../net/bus/connection.ts';
+import { StreamClient } from '../../net/bus/jetstream/stream-client.ts';
+import type { TailMessage } from '../../net/bus/jetstream/stream-session.ts';
+import type { StreamAdmin } from '../../net/bus/jetstream/stream-admin.ts';
+import { StreamTail, type TailBatch } from '../../net/bus/jetstream/stream-tail.ts';
+import { messageOf } from '../../base/core/errors.ts';
+import type { Clock } from '../../base/platform/clock.ts';
+import type { Logger } from '../../base/platform/log.ts';
+import type { CounterMetric, Metrics } from '../../base/platform/metrics.ts';
+import type { Random } from '../../base/platform/random.ts';
+import { supervise } from '../../base/platform/supervise.ts';
+import { notifiedAt, wasNotifiedAfter } from './bucket-history.ts';
+import {
+  accountEventSubject,
+  eventDocument,
+  eventNameOf,
+  eventSubject,
+  type ObjectChange,
+} from './event-document.ts';
+import type { EventLog, OutgoingEvent } from './event-log.ts';
+import { deliveriesOf, NotifiedBuckets } from './event-targets.ts';
+import { LEASE_RENEW_MS, type EventPosition, type LeaderLease } from './leader-lease.ts';
+
+const AFTER_FAILURE_MS = 1_000;
+/** Events on their way to the stream at once; of one key at most one. */
+const IN_FLIGHT_MAX = 64;
+
+export interface WebhookEvent {
+  /** The name of the webhook. */
+  readonly webhook: string;
+  /** The owner of the bucket. */
+  readonly account: string;
+  /** The same from every publisher and in every attempt. */
+  readonly id: string;
+  /** The sequence of its commit in the metadata stream. */
+  readonly sequence: number;
+  /** Equal for the events of one key. */
+  readonly orderedBy: string;
+  readonly document: object;
+}
+
+export interface WebhookSink {
+  /** Resolves when a quorum has stored the event, and rejects when that is not known. */
+  append(event: WebhookEvent): Promise<void>;
+}
+
+export interface EventPublisherParts {
+  readonly connection: BusConnection;
+  readonly admin: () => Promise<StreamAdmin>;
+  readonly buckets: Pick<BucketTable, 'list'>;
+  /** An event reveals its change, so it waits for the read leases of other nodes as a reply does. */
+  readonly holds: Pick<ChangeHolds, 'noted' | 'wait'>;
+  /** The sequence of the last commit that this node has received. It sends nothing. */
+  readonly localSequence: () => number;
+  readonly lease: LeaderLease;
+  readonly events: EventLog;
+  readonly webhooks: WebhookSink;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly log: Logger;
+  readonly metrics: Metrics;
+}
+
+/** Changes of one key leave one after the other. */
+type OrderedEvent = (OutgoingEvent | WebhookEvent) & {
+  readonly orderedBy: string;
+  readonly change: ObjectChange;
+};
+
+export class EventPublisher {
+  readonly #parts: EventPublisherParts;
+  readonly #stopping = new AbortController();
+  readonly #published: CounterMetric;
+  readonly #missed: CounterMetric;
+  #running: Promise<void> = Promise.resolve();
+  #endsWithStream = false;
+
+  constructor(parts: EventPublisherParts) {
+    this.#parts = parts;
+    this.#published = parts.metrics.counter(
+      'predastore_events_published_total',
+      'Bucket events published',
+      [],
+    );
+    this.#missed = parts.metrics.counter(
+      'predastore_events_missed_commits_total',
+      'Commits that were truncated before their bucket events were published',
+      [],
+    );
+    this.#missed.add(0);
+  }
+
+  start(): void {
+    this.#running = this.#run();
+    supervise(this.#running, this.#parts.log, 'publishing events');
+  }
+
+  /**
+   * Instead of `start`, for a stream that takes no more commits: publishes the events that are left. Resolves
+   * with false if `stop` ends that.
+   */
+  async publishRest(): Promise<boolean> {
+    this.#endsWithStream = true;
+    return (await this.#step(await this.#parts.lease.seize())) !== 'lease lost' && !this.#isStopping();
+  }
+
+  async stop(): Promise<void> {
+    this.#stopping.abort();
+    await this.#running;
+  }
+
+  async #run(): Promise<void> {
+    const { clock, log, lease } = this.#parts;
+    const { signal } = this.#stopping;
+    while (!this.#isStopping()) {
+      try {
+        const position = await lease.take(signal, (known) => this.#isIdle(known));
+        if (position !== undefined) await this.#serve(position);
+      } catch (error) {
+        if (!this.#isStopping()) log.warn('publishing events was interrupted', { reason: messageOf(error) });
+        await clock.sleep(AFTER_FAILURE_MS, signal);
+      }
+    }
+  }
+
+  #isStopping(): boolean {
+    return this.#stopping.signal.aborted;
+  }
+
+  /** Notifications are configured by a commit, so without a new commit there is nothing to find out. */
+  #isIdle({ active, sequence }: EventPosition): boolean {
+    return !active && this.#parts.localSequence() === sequence;
+  }
+
+  /** Returns when the lease is lost, or when there is nothing to do. */
+  async #serve(taken: EventPosition): Promise<void> {
+    const { clock, lease } = this.#parts;
+    const { signal } = this.#stopping;
+    let position = taken;
+    while (!this.#isStopping()) {
+      const next = await this.#step(position);
+      if (this.#isStopping() || next === 'lease lost' || !(await lease.hold(next))) return;
+      position = next;
+      await clock.sleep(LEASE_RENEW_MS, signal);
+      if (this.#isIdle(position)) return;
+    }
+  }
+
+  /** Follows the stream while there is anything to publish, else notes how far there was nothing. */
+  async #step(position: EventPosition): Promise<EventPosition | 'lease lost'> {
+    const { admin, buckets, connection } = this.#parts;
+    const state = await (await admin()).state(METADATA_STREAM);
+    const sequence = state?.lastSequence ?? position.sequence;
+    const records = (await buckets.list()).map(({ record }) => record);
+    const stream = new StreamClient(connection, METADATA_STREAM);
+    const isNeeded =
+      position.active ||
+      new NotifiedBuckets(records).size > 0 ||
+      (await wasNotifiedAfter(stream, position.sequence));
+    if (!isNeeded) return { active: false, sequence };
+    if (this.#endsWithStream && position.sequence >= sequence) return position;
+    const known = await notifiedAt(stream, position, records);
+    const reached = await this.#follow(known, position.sequence, sequence);
+    return reached === 'lease lost' ? reached : { active: false, sequence: reached };
+  }
+
+  /** Publishes from a position on, at least up to `until`, and on while any bucket is notified. */
+  async #follow(notified: NotifiedBuckets, from: number, until: number): Promise<number | 'lease lost'> {
+    const count = (events: number): void => this.#published.add(events);
+    const countMissed = (commits: number): void => this.#missed.add(commits);
+    return new Following(this.#parts, notified, {
+      from,
+      until,
+      endsThere: this.#endsWithStream,
+      count,
+      countMissed,
+    }).run(this.#stopping.signal);
+  }
+}
+
+interface Stretch {
+  readonly from: number;
+  readonly until: number;
+  /** The run ends at `until` although buckets are still notified. */
+  readonly endsThere: boolean;
+  readonly count: (events: number) => void;
+  readonly countMissed: (commits: number) => void;
+}
+
+/** One run along the metadata stream. */
+class Following {
+  readonly #parts: EventPublisherParts;
+  readonly #stretch: Stretch;
+  /** As of `#position`. */
+  #notified: NotifiedBuckets;
+  #tail: StreamTail | undefined;
+  #position: number;
+  #lostLease = false;
+  /** The last commit that was counted as missed. */
+  #missedTo = 0;
+
+  constructor(parts: EventPublisherParts, notified: NotifiedBuckets, stretch: Stretch) {
+    this.#parts = parts;
+    this.#notified = notified;
+    this.#stretch = stretch;
+    this.#position = stretch.from;
+  }
+
+  async run(signal: AbortSignal): Promise<number | 'lease lost'> {
+    const { admin, connection, clock, random, log, lease } = this.#parts;
+    const start = { applied: this.#position, safe: this.#position };
+    this.#tail = new StreamTail({
+      connection,
+      admin: await admin(),
+      clock,
+      random,
+      logger: log,
+      stream: METADATA_STREAM,
+      filter: METADATA_SUBJECTS,
+      name: 'events',
+      start,
+      follower: {
+        accept: (state, position) => {
+          this.#reportMissed(position.applied, (state?.firstSequence ?? 0) - 1);
+          return Promise.resolve(this.#lostLease ? undefined : position);
+        },
+        apply: (batch) => this.#apply(batch),
+      },
+    });
+    const stop = (): void => this.#stop();
+    signal.addEventListener('abort', stop);
+    if (signal.aborted) stop();
+    const renewing = new AbortController();
+    const renewal = this.#renew(renewing.signal);
+    try {
+      await this.#tail.run();
+    } finally {
+      signal.removeEventListener('abort', stop);
+      renewing.abort();
+      await renewal;
+    }
+    if (this.#lostLease) return 'lease lost';
+    await lease.hold({ active: true, sequence: this.#position });
+    return this.#position;
+  }
+
+  #reportMissed(applied: number, truncatedTo: number): void {
+    const gone = truncatedTo - Math.max(applied, this.#missedTo);
+    if (gone <= 0 || this.#notified.size === 0) return;
+    this.#missedTo = truncatedTo;
+    this.#stretch.countMissed(gone);
+    this.#parts.log.error('commits left the metadata stream before their events were published', { gone });
+  }
+
+  #stop(): void {
+    const { log } = this.#parts;
+    if (this.#tail !== undefined) supervise(this.#tail.stop(), log, 'stopping the event publisher');
+  }
+
+  /** Keeps the lease while nothing is committed. */
+  async #renew(signal: AbortSignal): Promise<void> {
+    const { clock, log, lease } = this.#parts;
+    for (;;) {
+      await clock.sleep(LEASE_RENEW_MS, signal);
+      if (signal.aborted) return;
+      try {
+        if (await lease.hold({ active: true, sequence: this.#position })) continue;
+        this.#lostLease = true;
+        this.#stop();
+        return;
+      } catch (error) {
+        log.warn('the lease of the event publisher was not renewed', { reason: messageOf(error) });
+      }
+    }
+  }
+
+  async #apply({ messages, applied }: TailBatch): Promise<void> {
+    let waiting: OrderedEvent[] = [];
+    // A batch that fails is applied again, and must then start with the same configurations.
+    let notified = this.#notified;
+    for (const message of messages) {
+      const name = parseSubject(message.subject);
+      if (name.kind === 'bucket' && notified === this.#notified) notified = notified.copy();
+      waiting.push(...this.#eventsOf(message, name, notified));
+      if (waiting.length < IN_FLIGHT_MAX) continue;
+      await this.#publish(waiting);
+      waiting = [];
+    }
+    await this.#publish(waiting);
+    this.#position = applied;
+    this.#notified = notified;
+    const { until, endsThere } = this.#stretch;
+    if ((endsThere || this.#notified.size === 0) && applied >= until) this.#stop();
+  }
+
+  /** Different keys at once, the events of one key after each other. */
+  async #publish(waiting: readonly OrderedEvent[]): Promise<void> {
+    const { events, webhooks, holds } = this.#parts;
+    await holds.noted(waiting.at(-1)?.change.sequence ?? 0);
+    const lines = new Map<string, OrderedEvent[]>();
+    for (const event of waiting) {
+      const line = lines.get(event.orderedBy) ?? [];
+      line.push(event);
+      lines.set(event.orderedBy, line);
+    }
+    await Promise.all(
+      [...lines.values()].map(async (line) => {
+        const change = line[0]?.change;
+        if (change !== undefined) await holds.wait({ bucket: change.bucket.name, keys: [change.key] });
+        for (const event of line) await ('webhook' in event ? webhooks.append(event) : events.publish(event));
+      }),
+    );
+    this.#stretch.count(waiting.length);
+  }
+
+  #eventsOf(message: TailMessage, name: RecordName, notified: NotifiedBuckets): OrderedEvent[] {
+    try {
+      if (name.kind === 'bucket') {
+        const record = message.payload.length === 0 ? undefined : decodeBucket(message.payload);
+        notified.changed(name.name, record);
+        return [];
+      }
+      if (name.kind !== 'object' && name.kind !== 'version') return [];
+      const bucket = notified.find(name.bucketId);
+      const change = bucket && this.#changeOf(message, bucket, name);
+      return change === undefined ? [] : outgoing(change);
+    } catch (error) {
+      // Written by hand or by a later version: everything behind it must not wait for ever.
+      const fields = { subject: message.subject, revision: message.sequence, reason: messageOf(error) };
+      this.#parts.log.error('skipped the event of a metadata record that cannot be decoded', fields);
+      return [];
+    }
+  }
+
+  #changeOf(
+    message: TailMessage,
+    bucket: BucketRecord,
+    name: { readonly kind: 'object' | 'version'; readonly key: Buffer },
+  ): ObjectChange | undefined {
+    const note = decodeNote(message.note);
+    // Versions come to the archive and leave it with a commit of the current one; only what is removed there
+    // is an event.
+    if (name.kind === 'version' && note?.kind !== 'removed' && note?.kind !== 'expired') return undefined;
+    const record = message.payload.length === 0 ? undefined : decodeObject(message.payload);
+    const { sequence, storedMs = this.#parts.clock.nowMs() } = message;
+    const key = name.key.toString('utf8');
+    const caller = decodeCaller(message.caller);
+    return { bucket, key, sequence, storedMs, caller, ...(record && { record }), ...(note && { note }) };
+  }
+}
+
+function outgoing(change: ObjectChange): OrderedEvent[] {
+  const name = eventNameOf(change);
+  if (name === undefined) return [];
+  const { bucket, key, sequence, storedMs } = change;
+  const orderedBy = JSON.stringify([bucket.id, key]);
+  return deliveriesOf(bucket.settings, name, key).map(({ id, name: delivered, webhook }) => {
+    const document = eventDocument(change, delivered, id);
+    // The ids are the same from every publisher and in every attempt, so the streams drop repetitions.
+    if (webhook === undefined) {
+      const messageId = digestOf([bucket.id, id, sequence]);
+      const accountSubject = accountEventSubject(bucket, name);
+      return {
+        subject: eventSubject(bucket.name, name),
+        accountSubject,
+        messageId,
+        orderedBy,
+        change,
+        document,
+      };
+    }
+    // A receiver may remember ids for ever, and a metadata stream that is restored from a backup reuses
+    // sequences.
+    const eventId = `msg_${digestOf([bucket.id, id, sequence, storedMs])}`;
+    return { webhook, account: bucket.account, id: eventId, sequence, orderedBy, change, document };
+  });
+}
+
+function digestOf(parts: readonly (string | number)[]): string {
+  return createHash('sha256').update(JSON.stringify(parts)).digest('base64url');
+}

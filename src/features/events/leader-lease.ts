@@ -1,0 +1,157 @@
+// Elects the event publisher and, under another key, the replicator. One KV record holds both the lease and
+// the leader's checkpoint.
+//
+// Invariants:
+//   1. The leader rewrites the record with its checkpoint every LEASE_RENEW_MS, and its successor resumes
+//      there. A restarted node takes over its own lease at once, because only one process can use a data
+//      directory.
+//   2. A leader whose write conflicts has lost the lease and stops. Two overlapping publishers send the same
+//      message ids in the same order, so JetStream drops the duplicates.
+//   3. While a checkpoint leaves nothing to do, no node reads or renews the lease, and it may expire.
+
+import { leaseStore, type KvSettings, type KvBucket } from '../../net/bus/jetstream/kv-bucket.ts';
+import type { NodeId } from '../../base/core/ids.ts';
+import { untilTickMs, type Clock } from '../../base/platform/clock.ts';
+import { KvLease, type LeaseStore } from '../../base/platform/kv-lease.ts';
+
+/** How often the position is written down while it moves, and the lease is renewed. */
+export const LEASE_RENEW_MS = 4_000;
+const LEASE_MS = 16_000;
+const POLL_MS = 2_000;
+const PUBLISHER = 'publisher';
+const VERSION = 1;
+
+/** Sequence of the metadata stream up to which every event is in the event stream. */
+export interface EventPosition {
+  /** Whether any bucket was notified there. */
+  readonly active: boolean;
+  readonly sequence: number;
+}
+
+type IdleCheck = (position: EventPosition) => boolean;
+
+/** `nats kv get s3_events publisher` shows the lease. */
+export function leaseSettings(replicas: number): KvSettings {
+  return {
+    bucket: 's3_events',
+    replicas,
+    messageBytesMax: 4 * 1024,
+    bytesMax: 1024 * 1024,
+  };
+}
+
+export interface LeaseParts {
+  readonly values: KvBucket;
+  readonly clock: Clock;
+  /** Names this process: the node, a dot, and something new for each start. */
+  readonly holder: string;
+  /** Whose lease it is; absent: that of the publisher. */
+  readonly key?: string;
+}
+
+export class LeaderLease {
+  readonly #parts: LeaseParts;
+  readonly #store: LeaseStore<Uint8Array>;
+  readonly #lease: KvLease<Uint8Array>;
+
+  constructor(parts: LeaseParts) {
+    this.#parts = parts;
+    this.#store = leaseStore(parts.values, parts.key ?? PUBLISHER);
+    this.#lease = new KvLease(this.#store, parts.clock, LEASE_MS);
+  }
+
+  /**
+   * Waits for the lease and resolves with the checkpoint to resume at, or undefined when `signal` fires.
+   * Nothing is sent while `isIdle` holds for the last checkpoint that this node has seen.
+   */
+  async take(signal: AbortSignal, isIdle: IdleCheck = () => false): Promise<EventPosition | undefined> {
+    let wasIdle = false;
+    while (!signal.aborted) {
+      const known = this.#lease.record;
+      const isIdleNow = known !== undefined && isIdle(recordIn(known));
+      wasIdle ||= isIdleNow;
+      const position = isIdleNow ? undefined : await this.#tryToTake(wasIdle);
+      if (position !== undefined) return position;
+      await this.#parts.clock.sleep(untilTickMs(this.#parts.clock, POLL_MS), signal);
+    }
+    return undefined;
+  }
+
+  async #tryToTake(wasIdle: boolean): Promise<EventPosition | undefined> {
+    const own = this.#parts.holder;
+    const hasExpired = await this.#lease.poll();
+    const { holder, ...position } = recordIn(this.#lease.record);
+    // A process that was not idle has failed. It lets its lease expire so that another node can take over.
+    const isOwn = holder === own ? wasIdle : nodeOf(holder) === nodeOf(own);
+    return (hasExpired || isOwn) && (await this.hold(position)) ? position : undefined;
+  }
+
+  /** Takes the lease from any holder, and resolves with the checkpoint. No other node may be connected. */
+  async seize(): Promise<EventPosition> {
+    for (;;) {
+      await this.#lease.poll();
+      const { active, sequence } = recordIn(this.#lease.record);
+      if (await this.hold({ active, sequence })) return { active, sequence };
+    }
+  }
+
+  /** The checkpoint that the leader, whichever node that is, wrote last. */
+  async position(): Promise<EventPosition> {
+    return recordIn((await this.#store.get())?.record);
+  }
+
+  /** Renews the lease and stores the checkpoint. Resolves with false if another node has the lease. */
+  hold(position: EventPosition): Promise<boolean> {
+    return this.#lease.write(encode(this.#parts.holder, position));
+  }
+}
+
+/**
+ * Up to where the publisher needs the metadata stream no more. An inactive position counts too: it advances
+ * at every renewal, and the record of the first notified bucket may lie behind it.
+ */
+export async function publishedSequence(values: KvBucket): Promise<number> {
+  return recordIn((await values.read(PUBLISHER))?.payload).sequence;
+}
+
+/**
+ * Fits the position to a restored metadata stream that begins after `upTo`. A later position would skip new
+ * commits. An inactive one would wait for bucket records that are no longer in the stream.
+ */
+export async function resumePublisherAt(values: KvBucket, self: NodeId, upTo: number): Promise<void> {
+  for (;;) {
+    const last = await values.read(PUBLISHER);
+    const { active, sequence } = recordIn(last?.payload);
+    const position = { active: true, sequence: active ? Math.min(sequence, upTo) : upTo };
+    const value = encode(`${self}.restore`, position);
+    const outcome = await values.write({ key: PUBLISHER, value, expectedSequence: last?.sequence ?? 0 });
+    if (outcome.kind === 'written') return;
+  }
+}
+
+function encode(holder: string, position: EventPosition): Buffer {
+  return Buffer.from(JSON.stringify({ v: VERSION, holder, ...position }));
+}
+
+function nodeOf(holder: string): string {
+  return holder.split('.', 1)[0] ?? '';
+}
+
+/**
+ * A record that does not read counts as none: every event since the configurations were made is then
+ * published again.
+ */
+function recordIn(payload: Uint8Array | undefined): EventPosition & { readonly holder: string } {
+  const none = { holder: '', active: false, sequence: 0 };
+  if (payload === undefined || payload.length === 0) return none;
+  try {
+    const { v, holder, active, sequence } = JSON.parse(Buffer.from(payload).toString('utf8')) as Record<
+      string,
+      unknown
+    >;
+    if (v !== VERSION || typeof active !== 'boolean' || typeof sequence !== 'number') return none;
+    return { holder: typeof holder === 'string' ? holder : '', active, sequence };
+  } catch {
+    return none;
+  }
+}

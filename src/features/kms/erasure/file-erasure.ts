@@ -1,0 +1,164 @@
+// Erases deleted KMS keys from metadata backups and from whatever was set aside in the data directory.
+//
+// Such a file may be the only copy of other records. Backups and intact views are therefore rewritten with
+// only the deleted keys changed. Every other file is searched, left as it is, and reported.
+
+import { readdir, readFile, rm } from 'node:fs/promises';
+import { basename, dirname, join } from 'node:path';
+import { errorCodeOf, messageOf, PredastoreError } from '../../../base/core/errors.ts';
+import { BackupDirectory } from '../../../objects/recovery/backup-directory.ts';
+import { rewriteBackupFile } from '../../../objects/recovery/backup-rewrite.ts';
+import { withoutSecrets, type DeletedKeys, type KeyErasureSteps } from '../../../metadata/space/key-erasure.ts';
+import { FORMAT_9_FILE } from '../../../metadata/view/view-upgrade.ts';
+import { kmsKeySubject } from '../../../metadata/subjects.ts';
+import { systemFiles } from '../../../base/platform/files.ts';
+import { ifExists } from '../../../base/platform/if-exists.ts';
+import { PRIVATE_MODE, replaceFile } from '../../../base/platform/atomic-file.ts';
+import { filesBelow, KeySearch, versionOfFile } from './key-search.ts';
+
+/** Corrupt pages can make LMDB end the process, which must not happen at every start. */
+const INTERRUPTIONS_MAX = 2;
+const REMEDY = 'It may be the only copy of other records; move it to protected storage.';
+
+export interface ErasedDirectories {
+  /** The data directory of the node. */
+  readonly path: string;
+  /** The directory that holds `nats` and `view`; absent: the data directory. */
+  readonly metadata?: string;
+  readonly natsStore: string;
+  readonly metadataCopies: string;
+}
+
+/** A place where secrets may remain. */
+export interface Remainder {
+  /** Full sentences for the operator. */
+  readonly text: string;
+  /** The keys that it concerns; absent if it may concern any. */
+  readonly ids?: ReadonlySet<string>;
+}
+
+export interface FileErasureParts {
+  readonly steps: KeyErasureSteps;
+  readonly directories: ErasedDirectories;
+  readonly signal: AbortSignal;
+}
+
+interface Outcome {
+  /** The version of the file and the fingerprint of the keys; absent if another try may succeed. */
+  readonly stamp?: string;
+  readonly remainder?: Remainder;
+}
+
+type Rewriter = (deleted: DeletedKeys) => Promise<void>;
+
+export class FileErasure {
+  readonly #parts: FileErasureParts;
+  readonly #search: KeySearch;
+  /** By path. A file is not read again while it and the keys stay the same. */
+  #outcomes = new Map<string, Outcome>();
+
+  constructor(parts: FileErasureParts) {
+    this.#parts = parts;
+    this.#search = new KeySearch('ids', parts.signal);
+  }
+
+  async erase(deleted: DeletedKeys): Promise<readonly Remainder[]> {
+    const outcomes = new Map<string, Outcome>();
+    const others: string[] = [];
+    for (const path of [...(await this.#oldBackups(deleted)), ...(await this.#filesSetAside())]) {
+      const rewrite = this.#rewriterOf(path);
+      if (rewrite === undefined) others.push(path);
+      else outcomes.set(path, await this.#rewrite(path, rewrite, deleted));
+    }
+    this.#outcomes = outcomes;
+    const remainders = [...outcomes.values()].flatMap(({ remainder }) => remainder ?? []);
+    for (const [path, ids] of await this.#search.search(others, deleted))
+      remainders.push({ text: `${path} names the key and cannot be rewritten. ${REMEDY}`, ids });
+    return [...remainders, ...(await this.#unfinishedBackups())];
+  }
+
+  async #rewrite(path: string, rewrite: Rewriter, deleted: DeletedKeys): Promise<Outcome> {
+    const stampOf = async (): Promise<string> => `${await versionOfFile(path)} ${deleted.fingerprint}`;
+    const known = this.#outcomes.get(path);
+    if (known?.stamp === (await stampOf())) return known;
+    try {
+      await rewrite(deleted);
+      return { stamp: await stampOf() };
+    } catch (error) {
+      this.#parts.signal.throwIfAborted();
+      const reason = messageOf(error);
+      if (errorCodeOf(error) !== 'metadata-corrupt')
+        return { remainder: { text: `${path} is not rewritten yet: ${reason}.` } };
+      return {
+        stamp: await stampOf(),
+        remainder: { text: `${path} cannot be rewritten (${reason}). ${REMEDY}` },
+      };
+    }
+  }
+
+  #rewriterOf(path: string): Rewriter | undefined {
+    const name = basename(path);
+    if (name.endsWith('.copy')) return (deleted) => this.#rewriteBackup(path, deleted);
+    const isView = ['replaced.lmdb', FORMAT_9_FILE, basename(this.#parts.steps.viewPath)].includes(name);
+    return isView ? (deleted) => this.#rewriteView(path, deleted) : undefined;
+  }
+
+  #rewriteBackup(path: string, { records }: DeletedKeys): Promise<void> {
+    const bySubject = new Map(records.map((key) => [kmsKeySubject(key.id), key]));
+    const replace = (subject: string, payload: Buffer): Buffer => {
+      const key = bySubject.get(subject);
+      return key === undefined ? payload : withoutSecrets(payload, key);
+    };
+    return rewriteBackupFile(path, replace, this.#parts.signal);
+  }
+
+  async #rewriteView(path: string, deleted: DeletedKeys): Promise<void> {
+    const { steps, signal } = this.#parts;
+    const identity = await systemFiles.identityOf(path);
+    // A view gets its second name a moment before it is replaced, and is written until then.
+    if (identity === (await systemFiles.identityOf(steps.viewPath)))
+      throw new PredastoreError('metadata-unavailable', 'it is still the current view');
+    const marker = `${path}-erasing`;
+    const [marked, count = '0'] = ((await ifExists(readFile(marker, 'utf8'))) ?? '').split(' ');
+    const interruptions = marked === identity ? Number(count) : 0;
+    if (interruptions >= INTERRUPTIONS_MAX)
+      throw new PredastoreError('metadata-corrupt', `the node ended ${interruptions} times while reading it`);
+    await replaceFile(marker, `${identity} ${interruptions + 1}`, PRIVATE_MODE);
+    try {
+      await steps.compactKeptView(path, deleted, signal);
+    } finally {
+      for (const file of [marker, `${path}-lock`]) await rm(file, { force: true });
+    }
+  }
+
+  /** Backups that were begun after the last deletion are not read. */
+  async #oldBackups({ records, revision }: DeletedKeys): Promise<readonly string[]> {
+    const backups = await new BackupDirectory(this.#parts.directories.metadataCopies, systemFiles).copies();
+    const dueMs = records.reduce((last, { deletes = '' }) => Math.max(last, Date.parse(deletes)), 0);
+    return backups
+      .filter(({ applied, takenMs }) => !(applied >= revision && takenMs >= dueMs))
+      .map(({ path }) => path);
+  }
+
+  /** One that is being written may have been begun before the deletion. */
+  async #unfinishedBackups(): Promise<readonly Remainder[]> {
+    const files = await filesBelow(this.#parts.directories.metadataCopies);
+    return files
+      .filter((path) => path.endsWith('.making'))
+      .map((path) => ({ text: `The metadata backup ${path} is not finished; the next backup removes it.` }));
+  }
+
+  /** What nodes and the recovery procedures of the manual leave behind. */
+  async #filesSetAside(): Promise<readonly string[]> {
+    const { steps, directories } = this.#parts;
+    const roots = new Set([directories.path, directories.metadata ?? directories.path]);
+    const files = [...(await filesBelow(dirname(steps.viewPath)))];
+    for (const root of roots) files.push(...(await filesBelow(join(root, 'rebuild'))));
+    for (const parent of [...roots, dirname(directories.natsStore)])
+      for (const name of (await ifExists(readdir(parent))) ?? [])
+        if (/^(?:view|nats|store)\.aside-/.test(name)) files.push(...(await filesBelow(join(parent, name))));
+    return files.filter(
+      (path) => path !== steps.viewPath && !/(?:-lock|-erasing|\.log(?:\.[\d.]+)?)$/.test(path),
+    );
+  }
+}

@@ -1,0 +1,187 @@
+// Removes the secrets of deleted KMS keys from the files of this node, and reports where they may still be.
+//
+// Nothing is remembered between starts: every pass looks at the files again, so a node that crashed, was
+// down, or ran an earlier release does whatever is left.
+//
+// Invariants:
+//   1. No file that may be the only copy of other records is removed or damaged. What cannot be rewritten is
+//      reported.
+//   2. A key is reported as erased only by a pass that began after its deletion.
+
+import { createHash } from 'node:crypto';
+import { messageOf } from '../../../base/core/errors.ts';
+import type { DeletedKeys, KeyErasureSteps } from '../../../metadata/space/key-erasure.ts';
+import { settledWithin, type Clock } from '../../../base/platform/clock.ts';
+import type { Logger } from '../../../base/platform/log.ts';
+import type { GaugeMetric, Metrics } from '../../../base/platform/metrics.ts';
+import { supervise } from '../../../base/platform/supervise.ts';
+import { FileErasure, type ErasedDirectories, type Remainder } from './file-erasure.ts';
+import { StreamErasure } from './stream-erasure.ts';
+
+const TICK_MS = 5_000;
+const RETRY_MS_MAX = 5 * 60_000;
+/** After a complete pass. An operator may have put an old file back. */
+const RECHECK_MS = 3_600_000;
+const REPORT_WAIT_MS = 2_000;
+const REPORTED_MAX = 16;
+const REPORTED_CHARACTERS_MAX = 1024;
+
+export interface KeyErasureParts {
+  readonly steps: KeyErasureSteps;
+  readonly directories: ErasedDirectories;
+  /** The metadata mirrors that were begun before the view was last rewritten, as full sentences. */
+  readonly outdatedMirrors?: () => readonly string[];
+  /** True for a single storage node that makes metadata backups. */
+  readonly needsBackup: () => boolean;
+  /** True if some NATS server does not belong to a storage node, so that no node can search its files. */
+  readonly hasOtherNatsServers: () => boolean;
+  readonly clock: Clock;
+  readonly log: Logger;
+  readonly metrics: Metrics;
+}
+
+export interface ErasureReport {
+  /** Where secrets of the key may still be on this node; empty if the last pass found none. */
+  readonly pending: string[];
+  readonly other_nats_servers: boolean;
+}
+
+interface Observation {
+  readonly ids: ReadonlySet<string>;
+  readonly fingerprint: string;
+  readonly viewGeneration: number;
+  readonly remainders: readonly Remainder[];
+}
+
+export class KeyErasure {
+  readonly #parts: KeyErasureParts;
+  readonly #stopping = new AbortController();
+  readonly #files: FileErasure;
+  readonly #stream: StreamErasure;
+  readonly #gauge: GaugeMetric;
+  #last: Observation | undefined;
+  #passing: Promise<void> | undefined;
+  #retryMs = TICK_MS;
+  #dueMs = 0;
+
+  constructor(parts: KeyErasureParts) {
+    const { signal } = this.#stopping;
+    this.#parts = parts;
+    this.#files = new FileErasure({ ...parts, signal });
+    this.#stream = new StreamErasure({ ...parts, signal });
+    this.#gauge = parts.metrics.gauge(
+      'predastore_kms_erasure_pending',
+      '1 while files of this node may still hold secrets of deleted KMS keys',
+    );
+  }
+
+  start(): void {
+    supervise(this.#run(), this.#parts.log, 'erasing deleted KMS keys');
+  }
+
+  async stop(): Promise<void> {
+    this.#stopping.abort();
+    await this.#passing;
+  }
+
+  /** Starts a pass and waits a moment for it, so that a report is recent. */
+  refresh(): Promise<void> {
+    return settledWithin(this.#parts.clock, REPORT_WAIT_MS, this.#pass());
+  }
+
+  reportOn(id: string): ErasureReport {
+    return { pending: this.#pendingFor(id), other_nats_servers: this.#parts.hasOtherNatsServers() };
+  }
+
+  #pendingFor(id: string): string[] {
+    if (this.#last?.ids.has(id) !== true) return ['The node has not finished checking its files.'];
+    return this.#last.remainders
+      .filter(({ ids }) => ids?.has(id) !== false)
+      .slice(0, REPORTED_MAX)
+      .map(({ text }) => text.slice(0, REPORTED_CHARACTERS_MAX));
+  }
+
+  async #run(): Promise<void> {
+    const { signal } = this.#stopping;
+    for (;;) {
+      await this.#parts.clock.sleep(TICK_MS, signal);
+      if (signal.aborted) return;
+      await this.#pass({ onlyIfDue: true });
+    }
+  }
+
+  #pass({ onlyIfDue = false } = {}): Promise<void> {
+    this.#passing ??= this.#erase(onlyIfDue)
+      .catch((error: unknown) => {
+        if (this.#stopping.signal.aborted) return;
+        this.#last = undefined;
+        this.#parts.log.warn('Cannot check for secrets of deleted KMS keys', { reason: messageOf(error) });
+      })
+      .finally(() => {
+        this.#passing = undefined;
+      });
+    return this.#passing;
+  }
+
+  async #erase(onlyIfDue: boolean): Promise<void> {
+    const { steps, clock } = this.#parts;
+    this.#stopping.signal.throwIfAborted();
+    const deleted = deletedKeysOf(steps);
+    const { fingerprint, records } = deleted;
+    const isKnown =
+      this.#last?.fingerprint === fingerprint && this.#last.viewGeneration === steps.viewGeneration;
+    if (records.length === 0 || (onlyIfDue && isKnown && clock.monotonicMs() < this.#dueMs)) return;
+    if (!isKnown) {
+      this.#retryMs = TICK_MS;
+      this.#gauge.set(1);
+    }
+    const view = await this.#attempt('The metadata view', async () => {
+      await steps.compactView(deleted, this.#stopping.signal);
+      return [];
+    });
+    const { viewGeneration } = steps;
+    const remainders = [
+      ...view,
+      ...(await this.#attempt('The data directory', () => this.#files.erase(deleted))),
+      ...(await this.#attempt('The metadata stream', () => this.#stream.erase(deleted))),
+      ...(this.#parts.outdatedMirrors?.() ?? []).map((text) => ({ text })),
+    ];
+    this.#record({ ids: new Set(records.map(({ id }) => id)), fingerprint, viewGeneration, remainders });
+  }
+
+  /** A failure in one place does not keep the secrets in the others. */
+  async #attempt(place: string, erase: () => Promise<readonly Remainder[]>): Promise<readonly Remainder[]> {
+    try {
+      return await erase();
+    } catch (error) {
+      this.#stopping.signal.throwIfAborted();
+      return [{ text: `${place} could not be erased yet: ${messageOf(error)}.` }];
+    }
+  }
+
+  #record(observation: Observation): void {
+    const { clock, log } = this.#parts;
+    const [before, pending] = [this.#last, observation].map((one) => one?.remainders.map(({ text }) => text));
+    const isComplete = observation.remainders.length === 0;
+    if (JSON.stringify(before) !== JSON.stringify(pending)) {
+      this.#retryMs = TICK_MS;
+      if (isComplete) log.info('No file of this node holds secrets of deleted KMS keys');
+      else log.info('Erasure of deleted KMS keys is not complete', { pending });
+    }
+    this.#last = observation;
+    this.#gauge.set(Number(!isComplete));
+    this.#dueMs = clock.monotonicMs() + (isComplete ? RECHECK_MS : this.#retryMs);
+    this.#retryMs = Math.min(RETRY_MS_MAX, 2 * this.#retryMs);
+  }
+}
+
+function deletedKeysOf(steps: KeyErasureSteps): DeletedKeys {
+  const deleted = steps.keys().filter(({ record }) => record.state === 'deleted');
+  const hash = createHash('sha256');
+  for (const { record } of deleted) hash.update(`${record.id} ${record.created}\n`);
+  return {
+    records: deleted.map(({ record }) => record),
+    fingerprint: hash.digest('base64url'),
+    revision: deleted.reduce((highest, { revision }) => Math.max(highest, revision), 0),
+  };
+}

@@ -1,0 +1,365 @@
+// The cluster's key service (SSE-KMS): chooses keys for writes, provides their secrets, and executes
+// operators' commands.
+//
+// Invariants:
+//   1. A secret leaves this file only to encrypt and decrypt objects, or wrapped for the metadata. No
+//      operator sees it.
+//   2. A key that is disabled or pending deletion neither encrypts nor decrypts, on any node.
+
+import { createHash } from 'node:crypto';
+import type { SecretCipher } from '../../auth/secret-cipher.ts';
+import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
+import type { BucketRecord, KmsKeyRecord, KmsUse } from '../../contracts/records.ts';
+import { S3Error } from '../../contracts/s3-errors.ts';
+import { PredastoreError } from '../../base/core/errors.ts';
+import { ACCESS_KEYS_MAX, ACCESS_KEYS_PER_PAGE_MAX, KEY_BUCKETS_MAX } from '../../base/core/limits.ts';
+import type { KmsKeyTable } from '../../metadata/metadata-store.ts';
+import { withDeletionCancelled } from '../../metadata/tables/key-tables.ts';
+import type { CustomerKey, KmsSecrets } from '../../objects/customer-key.ts';
+import { settledWithin } from '../../base/platform/clock.ts';
+import type { Random } from '../../base/platform/random.ts';
+import { supervise } from '../../base/platform/supervise.ts';
+import { requestedKmsKey } from '../../s3/service/encryption/rules.ts';
+import type { ChosenKey, KeyService } from '../../s3/service/handler.ts';
+import type { KeyErasure } from './erasure/key-erasure.ts';
+import { KeyDeletion } from './key-deletion.ts';
+import type { PeerClocks } from './peer-clocks.ts';
+import { VaultSecrets, type VaultSecretsParts } from './vault-secrets.ts';
+
+/** The alias of an account's default key, as at AWS. */
+const DEFAULT_ALIAS = 'aws/s3';
+const RESERVED_ALIASES = 'aws/';
+const ALIAS_PREFIX = 'alias/';
+const KEY_ARN = /^arn:aws[a-z-]*:kms:([^:]*):(\d{12}):(key|alias)\/(.+)$/;
+const SECRET_BYTES = 32;
+const UUID_BYTES = 16;
+const DEFAULT_WAIT_DAYS = 30;
+const HINTED_ACCOUNTS_MAX = 3;
+const DELETION_WAIT_MS = 1_000;
+const LOOK_EVERY_MS = 3_600_000;
+
+export interface KmsKeysParts extends VaultSecretsParts {
+  readonly keys: KmsKeyTable;
+  readonly peerClocks: Pick<PeerClocks, 'differencesMs'>;
+  readonly buckets: () => readonly BucketRecord[];
+  readonly cipher: SecretCipher;
+  readonly erasure: Pick<KeyErasure, 'refresh' | 'reportOn'>;
+  readonly region: string;
+  readonly random: Random;
+}
+
+type Request = RequestOf<'AdminKms'>;
+interface NextSecrets {
+  readonly secret: string;
+  /** Secrets that Vault has wrapped again, by their earlier wrapping. */
+  readonly rewrapped: ReadonlyMap<string, string>;
+}
+const NO_SECRETS: NextSecrets = { secret: '', rewrapped: new Map() };
+type NewKey = Pick<KmsKeyRecord, 'id' | 'account' | 'alias' | 'description' | 'guard'>;
+type Description = ReplyOf<'AdminKms'>['keys'][number];
+
+export class KmsKeys implements KmsSecrets, KeyService {
+  readonly #parts: KmsKeysParts;
+  /** By wrapped secret. Unwrapping costs as much as a small read. */
+  readonly #unwrapped = new Map<string, CustomerKey>();
+  readonly #vault: VaultSecrets;
+  readonly #deletion: KeyDeletion;
+  #isStopped = false;
+
+  constructor(parts: KmsKeysParts) {
+    this.#parts = parts;
+    this.#vault = new VaultSecrets(parts);
+    this.#deletion = new KeyDeletion(parts);
+  }
+
+  start(): void {
+    this.#deletion.observe({ isStart: true });
+    this.#scheduleDeletions();
+  }
+
+  stop(): Promise<void> {
+    this.#isStopped = true;
+    this.#vault.clearCache();
+    this.#unwrapped.clear();
+    return Promise.resolve();
+  }
+
+  secretOf({ key: arn, generation }: KmsUse): CustomerKey | Promise<CustomerKey> {
+    const record = this.#parts.keys.get(arn.slice(arn.lastIndexOf('/') + 1));
+    return this.#secret(this.#usable(record, arn), generation);
+  }
+
+  async choose(
+    account: string,
+    name: string | undefined,
+    permit?: (arn: string) => Promise<void>,
+  ): Promise<ChosenKey> {
+    this.#requireRegion(name);
+    const found = await this.#find(account, name ?? ALIAS_PREFIX + DEFAULT_ALIAS);
+    const record = found ?? (name === undefined ? await this.#createDefault(account) : undefined);
+    if (record !== undefined) await permit?.(this.#arnOf(record));
+    // Others do not learn which keys an account has.
+    else if ((KEY_ARN.exec(name ?? '')?.[2] ?? account) !== account) throw new S3Error('AccessDenied');
+    const usable = this.#usable(record, name ?? DEFAULT_ALIAS);
+    const generation = usable.secrets.length;
+    return { arn: this.#arnOf(usable), generation, secret: await this.#secret(usable, generation) };
+  }
+
+  describe(account: string, name = ALIAS_PREFIX + DEFAULT_ALIAS): { arn: string; alias: string } {
+    const record = this.#named(account, name);
+    if (record !== undefined) return this.#describe(record);
+    const isDefault = name === ALIAS_PREFIX + DEFAULT_ALIAS;
+    return { arn: isDefault ? this.#arnOf({ id: this.#defaultId(account), account }) : name, alias: '' };
+  }
+
+  readonly answer = async (request: Request): Promise<ReplyOf<'AdminKms'>> => {
+    const { action, key: name, account = '' } = request;
+    if (action === 'create') return this.#only(await this.#create(request));
+    if (action === undefined) await this.#refreshDeletions();
+    if (name === undefined) {
+      if (action !== undefined) throw refusal(`${action} needs a key`);
+      return this.#page(request);
+    }
+    const found = await this.#require(account, name);
+    if (action === undefined) return this.#only(found);
+    return this.#only(await this.#change(found, request));
+  };
+
+  async #change(found: KmsKeyRecord, request: Request): Promise<KmsKeyRecord> {
+    const { action } = request;
+    if (action === 'delete') await this.#deletion.requireAgreeingClock();
+    const next = action === 'rotate' ? await this.#nextSecrets(found) : NO_SECRETS;
+    const changed = await this.#parts.keys.change(found.id, (before) => this.#changed(before, request, next));
+    if (changed === undefined) throw refusal(`there is no key ${found.id}`);
+    this.#deletion.observe();
+    this.#parts.log.warn('A KMS key was changed', { id: found.id, action, state: changed.state });
+    return changed;
+  }
+
+  readonly use = async ({
+    key: name,
+    account = '',
+    after = '',
+  }: RequestOf<'AdminKmsUse'>): Promise<ReplyOf<'AdminKmsUse'>> => {
+    const found = await this.#require(account, name);
+    const { versionBytes, ...counted } = await this.#parts.keys.use(found.id, after);
+    const buckets = after === '' ? this.#bucketsUnder(found) : [];
+    return { arn: this.#arnOf(found), ...counted, version_bytes: versionBytes, buckets };
+  };
+
+  /** An alias is never resolved in another account than the one named: the command may be a deletion. */
+  async #require(account: string, name: string): Promise<KmsKeyRecord> {
+    const found = await this.#find(account, name);
+    if (found !== undefined) return found;
+    const owners = this.#parts.keys
+      .list()
+      .filter(({ alias, state }) => state !== 'deleted' && (name === alias || name === ALIAS_PREFIX + alias))
+      .slice(0, HINTED_ACCOUNTS_MAX);
+    const hint = ` in this account. Add --account ${owners.map((key) => key.account).join(' or ')}.`;
+    throw refusal(`there is no key ${name}${owners.length === 0 ? '' : hint}`);
+  }
+
+  /** Makes a listing show the present state. A listing still works while the stream does not answer. */
+  async #refreshDeletions(): Promise<void> {
+    const { clock, log, erasure } = this.#parts;
+    const deleting = this.#deleteDue();
+    supervise(deleting, log, 'deleting KMS keys that are due');
+    await settledWithin(clock, DELETION_WAIT_MS, deleting);
+    await erasure.refresh();
+  }
+
+  /** The buckets that have this key as their default. */
+  #bucketsUnder({ id }: KmsKeyRecord): string[] {
+    const under = this.#parts.buckets().filter((bucket) => {
+      const asked = requestedKmsKey(bucket, {});
+      if (asked === undefined) return false;
+      return this.#named(bucket.account, asked.name ?? ALIAS_PREFIX + DEFAULT_ALIAS)?.id === id;
+    });
+    return under.slice(0, KEY_BUCKETS_MAX).map(({ name }) => name);
+  }
+
+  #only(record: KmsKeyRecord): ReplyOf<'AdminKms'> {
+    return { keys: [this.#describe(record)], next: '' };
+  }
+
+  #page({ account, after = '' }: Request): ReplyOf<'AdminKms'> {
+    const all = this.#parts.keys.list();
+    const rest = all.filter((one) => one.id > after && (account === undefined || one.account === account));
+    const page = rest.slice(0, ACCESS_KEYS_PER_PAGE_MAX);
+    const next = rest.length > page.length ? (page.at(-1)?.id ?? '') : '';
+    return { keys: page.map((record) => this.#describe(record)), next };
+  }
+
+  async #create({ account, alias = '', description = '', guard }: Request): Promise<KmsKeyRecord> {
+    if (account === undefined) throw refusal('create needs an account');
+    if (alias.startsWith(RESERVED_ALIASES)) throw refusal('aliases that begin with aws/ are reserved');
+    if (this.#parts.keys.list().length >= ACCESS_KEYS_MAX)
+      throw refusal(`there are ${ACCESS_KEYS_MAX} keys already`);
+    if (alias !== '' && (await this.#find(account, ALIAS_PREFIX + alias)) !== undefined)
+      throw refusal(`the account has a key ${ALIAS_PREFIX}${alias} already`);
+    const id = uuidOf(this.#parts.random.bytes(UUID_BYTES));
+    const record = await this.#newRecord({ id, account, alias, description, ...(guard && { guard }) });
+    if (!(await this.#parts.keys.add(record))) throw refusal(`there is a key ${id} already`);
+    this.#parts.log.warn('A KMS key was created', { id, account, alias });
+    return record;
+  }
+
+  async #createDefault(account: string): Promise<KmsKeyRecord | undefined> {
+    const id = this.#defaultId(account);
+    const description = 'The default key of the account.';
+    const record = await this.#newRecord({ id, account, alias: DEFAULT_ALIAS, description });
+    if (await this.#parts.keys.add(record)) return record;
+    await this.#parts.keys.caughtUp();
+    return this.#parts.keys.get(id);
+  }
+
+  /**
+   * Derived from the account and the number of its deleted default keys, so that two nodes cannot create two.
+   */
+  #defaultId(account: string): string {
+    for (let deleted = 0; ; deleted += 1) {
+      const name = `${DEFAULT_ALIAS} ${account}${deleted === 0 ? '' : ` ${deleted}`}`;
+      const id = uuidOf(createHash('sha256').update(name).digest());
+      if (this.#parts.keys.get(id)?.state !== 'deleted') return id;
+    }
+  }
+
+  async #newRecord(named: NewKey): Promise<KmsKeyRecord> {
+    const created = new Date(this.#parts.clock.nowMs()).toISOString();
+    return { v: 1, ...named, created, state: 'enabled', secrets: [await this.#newSecret(named)] };
+  }
+
+  async #newSecret({ id, guard: vaultKey }: Pick<KmsKeyRecord, 'id' | 'guard'>): Promise<string> {
+    const { cipher, random } = this.#parts;
+    const secret = random.bytes(SECRET_BYTES);
+    if (vaultKey === undefined) return cipher.encrypt(id, secret.toString('base64'), random);
+    return this.#vault.wrap(vaultKey, secret);
+  }
+
+  /**
+   * Vault also wraps the old secrets under its newest key version, so that it may retire the earlier
+   * versions.
+   */
+  async #nextSecrets(record: KmsKeyRecord): Promise<NextSecrets> {
+    const { guard: vaultKey, secrets } = record;
+    const rewrapped = new Map<string, string>();
+    if (vaultKey !== undefined)
+      for (const wrapped of secrets) rewrapped.set(wrapped, await this.#vault.rewrap(vaultKey, wrapped));
+    return { secret: await this.#newSecret(record), rewrapped };
+  }
+
+  #changed(
+    before: KmsKeyRecord,
+    { action, days = DEFAULT_WAIT_DAYS }: Request,
+    { secret, rewrapped }: NextSecrets,
+  ): KmsKeyRecord {
+    if (before.state === 'deleted') throw refusal(`key ${before.id} has been deleted`);
+    if (before.state === 'deleting' && action !== 'restore')
+      throw refusal(`key ${before.id} is about to be deleted: restore it first`);
+    switch (action) {
+      case 'rotate':
+        return { ...before, secrets: [...before.secrets.map((one) => rewrapped.get(one) ?? one), secret] };
+      case 'enable':
+        return { ...before, state: 'enabled' };
+      case 'delete':
+        return this.#deletion.scheduled(before, days);
+      case 'restore':
+        return before.state === 'deleting' ? withDeletionCancelled(before) : before;
+      default:
+        return { ...before, state: 'disabled' };
+    }
+  }
+
+  /** A key that another node made a moment ago may not be in the view yet. */
+  async #find(account: string, name: string): Promise<KmsKeyRecord | undefined> {
+    const found = this.#named(account, name);
+    if (found !== undefined) return found;
+    await this.#parts.keys.caughtUp();
+    return this.#named(account, name);
+  }
+
+  #named(account: string, name: string): KmsKeyRecord | undefined {
+    const { keys } = this.#parts;
+    const [, , owner = account, kind, rest = name] = KEY_ARN.exec(name) ?? [];
+    if (kind === 'alias') return keys.withAlias(owner, rest);
+    if (rest.startsWith(ALIAS_PREFIX)) return keys.withAlias(owner, rest.slice(ALIAS_PREFIX.length));
+    const found = keys.get(rest);
+    // An ARN is of one account; operators name keys of all by their ids.
+    if (kind === 'key') return found?.account === owner ? found : undefined;
+    return found ?? keys.withAlias(owner, rest);
+  }
+
+  #requireRegion(name = ''): void {
+    const region = KEY_ARN.exec(name)?.[1] ?? this.#parts.region;
+    if (region !== this.#parts.region) throw new S3Error('KMS.NotFoundException', `Invalid arn ${region}`);
+  }
+
+  #usable(record: KmsKeyRecord | undefined, name: string): KmsKeyRecord {
+    const state = record?.state ?? 'deleted';
+    if (record === undefined || state === 'deleted')
+      throw new S3Error('KMS.NotFoundException', `Key '${name}' does not exist`);
+    const arn = this.#arnOf(record);
+    if (state === 'disabled') throw new S3Error('KMS.DisabledException', `${arn} is disabled.`);
+    if (state === 'deleting')
+      throw new S3Error('KMS.KMSInvalidStateException', `${arn} is pending deletion.`);
+    return record;
+  }
+
+  #secret(record: KmsKeyRecord, generation: number): CustomerKey | Promise<CustomerKey> {
+    const { id, secrets, guard: vaultKey } = record;
+    const wrapped = secrets[generation - 1];
+    if (vaultKey !== undefined && wrapped !== undefined)
+      return this.#vault.unwrap({ vaultKey, wrapped, arn: this.#arnOf(record) });
+    const known = wrapped === undefined ? undefined : this.#unwrapped.get(wrapped);
+    if (known !== undefined) return known;
+    const text = wrapped === undefined ? undefined : this.#parts.cipher.decrypt(id, wrapped);
+    if (wrapped === undefined || text === undefined)
+      throw new PredastoreError('metadata-corrupt', `encryption key ${id} cannot be read`);
+    const secret = { bytes: Buffer.from(text, 'base64') };
+    this.#unwrapped.set(wrapped, secret);
+    return secret;
+  }
+
+  #arnOf({ id, account }: Pick<KmsKeyRecord, 'id' | 'account'>): string {
+    return `arn:aws:kms:${this.#parts.region}:${account}:key/${id}`;
+  }
+
+  #describe(record: KmsKeyRecord): Description {
+    const { id, account, alias, description, created, state, deletes = '', secrets, guard } = record;
+    return {
+      key_id: id,
+      arn: this.#arnOf(record),
+      account,
+      alias: alias === '' ? '' : ALIAS_PREFIX + alias,
+      description,
+      created,
+      state,
+      deletes,
+      ...(guard !== undefined && { guard }),
+      rotations: Math.max(0, secrets.length - 1),
+      ...(state === 'deleted' && { erasure: this.#parts.erasure.reportOn(id) }),
+    };
+  }
+
+  #scheduleDeletions(): void {
+    this.#parts.clock.after(LOOK_EVERY_MS, () => {
+      if (this.#isStopped) return;
+      supervise(this.#deleteDue(), this.#parts.log, 'deleting KMS keys that are due');
+      this.#scheduleDeletions();
+    });
+  }
+
+  #deleteDue(): Promise<void> {
+    this.#unwrapped.clear();
+    return this.#deletion.deleteDue();
+  }
+}
+
+function uuidOf(bytes: Uint8Array): string {
+  const hex = Buffer.from(bytes.subarray(0, UUID_BYTES)).toString('hex');
+  return hex.replace(/^(.{8})(.{4})(.{4})(.{4})(.{12})$/, '$1-$2-$3-$4-$5');
+}
+
+function refusal(message: string): S3Error {
+  return new S3Error('InvalidRequest', message);
+}

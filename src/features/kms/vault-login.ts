@@ -1,0 +1,143 @@
+// Provides the Vault token of a node: from a file, which may be replaced at any time, or by an AppRole login.
+//
+// A token from a file is renewed for as long as Vault allows, so a periodic one lasts while the node runs. An
+// AppRole token is replaced before it expires, and after a 403. Every login leaves a token in Vault, so the
+// latter is rate-limited.
+
+import type { VaultConfig, VaultLoginConfig } from '../../contracts/config/config.ts';
+import { errorCodeOf, messageOf, PredastoreError } from '../../base/core/errors.ts';
+import type { Clock, Timer } from '../../base/platform/clock.ts';
+import type { Logger } from '../../base/platform/log.ts';
+import { readSecretFile } from '../../base/platform/text-file.ts';
+import type { VaultForbidden, VaultServer } from './vault-server.ts';
+
+const RENEW_MS_MIN = 60_000;
+const RENEW_MS_MAX = 3_600_000;
+/** An AppRole token is used for this part of its lifetime. */
+const LIFETIME_FRACTION = 0.8;
+/** The least time between two logins after Vault has called a token invalid or has refused a login. */
+const LOGIN_PAUSE_MS = 10_000;
+/** The same after a plain "permission denied", which is more often the policy than a revoked token. */
+const DENIED_LOGIN_PAUSE_MS = 5 * 60_000;
+
+export interface VaultLoginParts {
+  readonly config: Pick<VaultConfig, 'login'>;
+  readonly server: VaultServer;
+  readonly clock: Clock;
+  readonly log: Logger;
+}
+
+/** One AppRole login, which concurrent requests share. */
+interface Session {
+  readonly token: Promise<string>;
+  untilMs: number;
+}
+
+export class VaultLogin {
+  readonly #parts: VaultLoginParts;
+  #session: Session | undefined;
+  /** When a 403 last caused a login. */
+  #replacedMs = -Infinity;
+  #timer: Timer | undefined;
+  #warning = '';
+  #lifetimeMs = 0;
+
+  constructor(parts: VaultLoginParts) {
+    this.#parts = parts;
+  }
+
+  start(): void {
+    if (this.#parts.config.login.kind === 'token') this.#renewAfter(0);
+  }
+
+  stop(): void {
+    this.#timer?.cancel();
+    this.#timer = undefined;
+  }
+
+  async token(): Promise<string> {
+    const { config, clock } = this.#parts;
+    if (config.login.kind === 'token') return secretIn(config.login.file);
+    if (this.#session === undefined || clock.monotonicMs() >= this.#session.untilMs)
+      this.#session = this.#logIn(config.login);
+    return this.#session.token;
+  }
+
+  /**
+   * Returns a token to retry with after Vault has answered `refused` with 403; undefined if there is no
+   * other.
+   */
+  async replacementFor(refused: string, { isTokenInvalid }: VaultForbidden): Promise<string | undefined> {
+    const session = this.#session;
+    const isCurrent = (await session?.token) === refused && session === this.#session;
+    const nowMs = this.#parts.clock.monotonicMs();
+    if (isCurrent && nowMs - this.#replacedMs >= (isTokenInvalid ? LOGIN_PAUSE_MS : DENIED_LOGIN_PAUSE_MS)) {
+      this.#replacedMs = nowMs;
+      this.#session = undefined;
+    }
+    const token = await this.token();
+    return token === refused ? undefined : token;
+  }
+
+  #logIn({ mount, roleId, secretIdFile }: VaultLoginConfig & { readonly kind: 'approle' }): Session {
+    const { server, clock } = this.#parts;
+    const body = { role_id: roleId, secret_id: secretIn(secretIdFile) };
+    const token = server
+      .post({ path: `auth/${mount}/login`, body })
+      .then(({ auth }) => {
+        const issued = auth?.['client_token'];
+        if (typeof issued !== 'string')
+          throw new PredastoreError('peer-protocol', 'the login returned no token');
+        session.untilMs = clock.monotonicMs() + (lifetimeOf(auth) || Infinity) * LIFETIME_FRACTION;
+        return issued;
+      })
+      .catch((error: unknown) => {
+        session.untilMs = clock.monotonicMs() + (errorCodeOf(error) === 'peer-rejected' ? LOGIN_PAUSE_MS : 0);
+        throw error;
+      });
+    const session: Session = { token, untilMs: Infinity };
+    return session;
+  }
+
+  #renewAfter(delayMs: number): void {
+    this.#timer = this.#parts.clock.after(delayMs, () => {
+      void this.#renew().then((nextMs) => {
+        if (this.#timer !== undefined) this.#renewAfter(nextMs);
+      });
+    });
+  }
+
+  /** Returns the delay until the next renewal. */
+  async #renew(): Promise<number> {
+    const { server } = this.#parts;
+    try {
+      const request = { path: 'auth/token/renew-self', body: {}, token: await this.token() };
+      const lifetimeMs = lifetimeOf((await server.post(request)).auth);
+      const isCapped = lifetimeMs < this.#lifetimeMs - RENEW_MS_MIN;
+      this.#warnOnce(isCapped ? 'it is reaching its maximum lifetime; replace it' : '');
+      this.#lifetimeMs = lifetimeMs;
+      return Math.min(RENEW_MS_MAX, Math.max(RENEW_MS_MIN, lifetimeMs / 3));
+    } catch (error) {
+      this.#warnOnce(messageOf(error));
+      return errorCodeOf(error) === 'peer-rejected' ? RENEW_MS_MAX : RENEW_MS_MIN;
+    }
+  }
+
+  #warnOnce(reason: string): void {
+    if (reason !== this.#warning && reason !== '')
+      this.#parts.log.warn('The Vault token was not renewed', { reason });
+    this.#warning = reason;
+  }
+}
+
+/** In milliseconds; zero for a token that does not expire. */
+function lifetimeOf(auth: Readonly<Record<string, unknown>> | undefined): number {
+  return Number(auth?.['lease_duration'] ?? 0) * 1000;
+}
+
+/** Vault Agent makes its files readable by the group. */
+function secretIn(path: string): string {
+  return readSecretFile(path, (notice) => {
+    throw new PredastoreError('invalid-key-file', notice);
+  });
+}

@@ -1,0 +1,63 @@
+// Keeps the requests to a tenant's OIDC provider away from the networks around a node. The tenant chooses the
+// issuer, its DNS records and the URLs in its discovery document.
+//
+// Invariant: the addresses that are checked are those to which the socket connects, so a name cannot resolve
+// differently for the check and for the request.
+// Source: https://www.iana.org/assignments/iana-ipv4-special-registry and iana-ipv6-special-registry.
+
+import { lookup, type LookupAddress } from 'node:dns';
+import { isIP, isIPv4, type LookupFunction } from 'node:net';
+import { PredastoreError } from '../../base/core/errors.ts';
+import { parseIpRange, type IpRange } from '../../base/core/ip-range.ts';
+
+const rangesOf = (...lines: readonly string[]): readonly IpRange[] =>
+  lines.flatMap((line) => line.split(' ')).flatMap((range) => parseIpRange(range) ?? []);
+
+const GLOBAL_IPV6 = rangesOf('2000::/3');
+/** The IPv6 ranges include the tunnels that carry an IPv4 address. */
+const SPECIAL = rangesOf(
+  '0.0.0.0/8 10.0.0.0/8 100.64.0.0/10 127.0.0.0/8 169.254.0.0/16 172.16.0.0/12 192.0.0.0/24 192.0.2.0/24',
+  '192.88.99.0/24 192.168.0.0/16 198.18.0.0/15 198.51.100.0/24 203.0.113.0/24 224.0.0.0/3',
+  '2001::/23 2001:db8::/32 2002::/16 3fff::/20',
+);
+
+/** @internal */
+export function isPublicAddress(address: string): boolean {
+  const isIn = (ranges: readonly IpRange[]): boolean => ranges.some((range) => range.contains(address));
+  return (isIPv4(address) || isIn(GLOBAL_IPV6)) && !isIn(SPECIAL);
+}
+
+/**
+ * The options of a request that reaches only public addresses, unless the operator has listed its host.
+ * Throws if the URL itself has another address, because sockets look up only names.
+ */
+export function publicOnly(url: URL, internalHosts: readonly string[]): { readonly lookup?: LookupFunction } {
+  if (
+    internalHosts.some(
+      (host) => URL.canParse(`https://${host}`) && new URL(`https://${host}`).host === url.host,
+    )
+  )
+    return {};
+  const literal = url.hostname.replace(/^\[|\]$/g, '');
+  if (isIP(literal) !== 0 && !isPublicAddress(literal)) throw notPublic(url);
+  return {
+    lookup: (name, options, done) =>
+      lookup(name, options, (error, found, family) => {
+        // A failed lookup gets the same message, so that a tenant learns no internal names.
+        if (error === null && addressesIn(found).every(isPublicAddress)) done(null, found, family);
+        else done(notPublic(url, error ?? undefined), []);
+      }),
+  };
+}
+
+function addressesIn(found: string | readonly LookupAddress[]): readonly string[] {
+  return typeof found === 'string' ? [found] : found.map(({ address }) => address);
+}
+
+function notPublic({ host }: URL, cause?: unknown): PredastoreError {
+  return new PredastoreError(
+    'peer-unreachable',
+    `${host} has no public address. An operator can list it in [s3] internal_oidc_hosts, or add the provider with predastore oidc add.`,
+    cause,
+  );
+}

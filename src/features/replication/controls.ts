@@ -1,0 +1,143 @@
+// What operators have requested of replication in the whole cluster: a pause, or a verification.
+
+import type { KvBucket } from '../../net/bus/jetstream/kv-bucket.ts';
+import type { RequestOf } from '../../contracts/operations.ts';
+import { S3Error } from '../../contracts/s3-errors.ts';
+import type { LeaderLease } from '../events/leader-lease.ts';
+import type { Clock } from '../../base/platform/clock.ts';
+
+/** Holds a value while replication is paused. */
+const PAUSED_KEY = 'replication-paused';
+/** Its revision grows with every request for a verification of everything. */
+const VERIFY_KEY = 'replication-doubt';
+/** Lists the requests for a verification of one site or bucket. docs/formats.md has the format. */
+const SCOPES_KEY = 'replication-scopes';
+/** A value has at most 4 KiB. */
+const SCOPES_MAX = 20;
+const WRITE_TRIES_MAX = 10;
+const WRITE_AGAIN_MS = 50;
+
+/** What a verification covers. Without `site` or `bucket` it covers all of them. */
+export interface Scope {
+  readonly site?: string;
+  readonly bucket?: string;
+  /** Replicas are sent even to the bucket that they came from. */
+  readonly refill?: boolean;
+}
+
+/** `request` grows with every request. A request is done once it or a later one is. */
+export type Verification = Scope & { readonly request: number };
+
+export interface ControlState {
+  readonly isPaused: boolean;
+  /** Identifies the last request for a verification; 0 if there was none. */
+  readonly verifyRequest: number;
+  /** May include some that are done. */
+  readonly verifications: readonly Verification[];
+}
+
+type Values = Pick<KvBucket, 'read' | 'write'>;
+type Stored = Awaited<ReturnType<Values['read']>>;
+
+export class Controls {
+  readonly #values: Values;
+  readonly #clock: Clock;
+  readonly #lease: Pick<LeaderLease, 'position'>;
+
+  /** The position of `lease` is the last request that is done. */
+  constructor(values: Values, clock: Clock, lease: Pick<LeaderLease, 'position'>) {
+    this.#values = values;
+    this.#clock = clock;
+    this.#lease = lease;
+  }
+
+  async read(): Promise<ControlState> {
+    const [paused, scopes] = await Promise.all([
+      this.#values.read(PAUSED_KEY),
+      this.#values.read(SCOPES_KEY),
+    ]);
+    const verify = await this.#values.read(VERIFY_KEY);
+    // A request that arrived between the reads must not count as done together with a later one.
+    if ((await this.#values.read(SCOPES_KEY))?.sequence !== scopes?.sequence) return this.read();
+    const verifications = [{ request: verify?.sequence ?? 0 }, ...verificationsIn(scopes)];
+    const verifyRequest = Math.max(...verifications.map(({ request }) => request));
+    return { isPaused: (paused?.payload.length ?? 0) > 0, verifyRequest, verifications };
+  }
+
+  async request({ action, refill }: RequestOf<'AdminReplication'>): Promise<void> {
+    if (refill !== undefined && action !== 'verify')
+      throw new S3Error('InvalidRequest', '`refill` needs the action `verify`.');
+    if (action === 'verify') await this.#write(VERIFY_KEY, Buffer.from('requested'));
+    else if (action !== undefined)
+      await this.#write(PAUSED_KEY, action === 'pause' ? Buffer.from('paused') : undefined);
+    // Written last: a leader of an earlier release records the revision of VERIFY_KEY as done, but does not
+    // refill.
+    if (refill !== undefined && !(await this.#addScope({ ...refill, refill: true })))
+      throw new S3Error(
+        'InvalidRequest',
+        `${SCOPES_MAX} refills or verifications are unfinished. Wait for them, then refill a whole site at once.`,
+      );
+  }
+
+  /** Requests a verification of `scope`, or of everything if too many requests are unfinished. */
+  async verify(scope: Scope): Promise<void> {
+    if (!(await this.#addScope(scope))) await this.request({ action: 'verify' });
+  }
+
+  /** Returns false if the list is full. */
+  async #addScope(scope: Scope): Promise<boolean> {
+    const { sequence: done } = await this.#lease.position();
+    for (let tries = 0; tries < WRITE_TRIES_MAX; tries += 1) {
+      const kept = await this.#values.read(SCOPES_KEY);
+      const others = verificationsIn(kept).filter((it) => it.request > done && !isSameScope(it, scope));
+      if (others.length >= SCOPES_MAX) return false;
+      const value = Buffer.from(JSON.stringify({ v: 1, scopes: [...others, scope] }));
+      const outcome = await this.#values.write({
+        key: SCOPES_KEY,
+        value,
+        expectedSequence: kept?.sequence ?? 0,
+      });
+      if (outcome.kind === 'written') return true;
+      await this.#clock.sleep(WRITE_AGAIN_MS);
+    }
+    throw contended();
+  }
+
+  /**
+   * All nodes receive a request at the same time. The first one writes it, and the others accept that write.
+   */
+  async #write(key: string, value: Uint8Array | undefined): Promise<void> {
+    let first: number | undefined;
+    for (let tries = 0; tries < WRITE_TRIES_MAX; tries += 1) {
+      const kept = await this.#values.read(key);
+      const sequence = kept?.sequence ?? 0;
+      first ??= sequence;
+      const isSet = kept !== undefined && kept.payload.length > 0;
+      if (value === undefined ? !isSet : isSet && sequence > first) return;
+      if ((await this.#values.write({ key, value, expectedSequence: sequence })).kind === 'written') return;
+      await this.#clock.sleep(WRITE_AGAIN_MS);
+    }
+    throw contended();
+  }
+}
+
+/** The last entry has no `request`, because that is the revision of the value itself. */
+function verificationsIn(stored: Stored): readonly Verification[] {
+  if (stored === undefined || stored.payload.length === 0) return [];
+  const { v, scopes } = JSON.parse(Buffer.from(stored.payload).toString('utf8')) as {
+    readonly v: number;
+    readonly scopes: readonly Partial<Verification>[];
+  };
+  return v === 1 ? scopes.map((scope) => ({ request: stored.sequence, ...scope })) : [];
+}
+
+function isSameScope(one: Scope, other: Scope): boolean {
+  return one.site === other.site && one.bucket === other.bucket && one.refill === other.refill;
+}
+
+function contended(): S3Error {
+  return new S3Error(
+    'ServiceUnavailable',
+    'Other requests keep changing the state of replication. Try again.',
+  );
+}

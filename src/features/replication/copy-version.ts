@@ -1,0 +1,319 @@
+// Replicates one version to one destination, and records the result in the version's record.
+//
+// Invariants:
+//   1. Every version is sent with its id, a null version with its internal one. Predastore orders versions by
+//      id.
+//   2. A store that orders versions by arrival gets no version after a newer one of the same key.
+//   3. A replica is not sent to a bucket that it came from, unless an operator asks for a refill.
+//   4. Nothing is sent to a Predastore bucket without versioning, where it would replace a client's object.
+//   5. Verification of a completed copy never weakens its protection.
+
+import type { CopyRecord, RevisedProperty } from '../../contracts/records.ts';
+import { PredastoreError } from '../../base/core/errors.ts';
+import { NULL_VERSION } from '../../base/core/ids.ts';
+import { versionName } from '../../metadata/subjects.ts';
+import { withCopy } from '../../objects/copy-state.ts';
+import { takesReplicas } from '../../objects/later-changes.ts';
+import type { ReviseOutcome, ReviseRequest } from '../../objects/object-store.ts';
+import { replicationRules } from '../../objects/replication-rules.ts';
+import { ownerHeadersOf, digestsOf, headersOf, replicaHeadersOf, versionHeadersOf } from './copy-headers.ts';
+import { cameFrom, NOT_VERSIONED } from './destination.ts';
+import { hasCopy, wouldHideNullVersion, WORTH_ASKING_BYTES } from './find-copy.ts';
+import { travelsInParts } from './part-plan.ts';
+import type { SiteAnswer, SiteDone, SiteRefusal } from './remote-site.ts';
+import { sendChanges } from './send-changes.ts';
+import { sendParts } from './send-parts.ts';
+import { copyAt, type AddressedVersion, type CopyParts, type VersionToCopy } from './version-to-copy.ts';
+
+const REASON_LENGTH_MAX = 64;
+const SKIPPED = { kind: 'skipped' } as const;
+const NEEDS_UPGRADE: SiteRefusal = { kind: 'refused', status: 409, reason: 'DestinationNeedsUpgrade' };
+/** The empty name keeps nodes of earlier releases from sending the version when they verify copies. */
+const SUPERSEDED: CopyRecord = { state: 'SKIPPED', reason: 'Superseded', version: '' };
+const UNKNOWN_ORIGIN: CopyRecord = { state: 'SKIPPED', reason: 'UnknownOrigin' };
+
+/** `skipped`: nothing had to be sent, or nothing may be. */
+export type CopyEnding =
+  | { readonly kind: 'copied'; readonly bytes: number }
+  | { readonly kind: 'failed'; readonly reason: string }
+  | { readonly kind: 'skipped' };
+
+type CopyName = Pick<CopyRecord, 'version' | 'etag'>;
+
+/** Throws if the site cannot be reached. The version then keeps its state. */
+export async function copyVersion(
+  parts: CopyParts,
+  given: VersionToCopy,
+  signal: AbortSignal,
+): Promise<CopyEnding> {
+  const version = await addressed(parts, given);
+  if (version === undefined) return SKIPPED;
+  // The version was read from the view, so its hold exists. The bucket's settings may be older than that.
+  await parts.holds?.wait({ bucket: version.bucket.name, keys: [version.key] });
+  const { record, destination, arns, newerCopies } = version;
+  const isForwarded = record.replication === 'REPLICA' && version.isRefill !== true;
+  const isOrigin = isForwarded ? cameFrom(record, destination) : 'no';
+  if (isOrigin === 'yes' || (await hasCopy(parts, version)))
+    return updateCopy(parts, version, isOrigin !== 'no');
+  if (destination.refusal !== undefined) return fail(parts, version, destination.refusal);
+  if (isOrigin === 'unknown') return skip(parts, version, UNKNOWN_ORIGIN);
+  if (destination.store === 'other' && arns.some((arn) => newerCopies.has(arn)))
+    return skip(parts, version, SUPERSEDED);
+  if (await wouldHideNullVersion(version)) return fail(parts, version, NEEDS_UPGRADE);
+  return createCopy(parts, version, signal);
+}
+
+/** Resolves with undefined if the version no longer exists. */
+async function addressed(parts: CopyParts, version: VersionToCopy): Promise<AddressedVersion | undefined> {
+  const { bucket, rule, to } = version;
+  const { Bucket: arn } = rule.Destination;
+  const remote = parts.site.bucket(to, ownerHeadersOf(rule));
+  const isReplica = version.record.replication === 'REPLICA';
+  const destination = await parts.destinations.describe(`${bucket.id} ${arn}`, remote, isReplica);
+  const versionId = version.record.versionId ?? (await assignId(parts, version));
+  if (versionId === undefined) return undefined;
+  // An operator who adds a second site has to add the site's name to the ARNs of existing rules.
+  const aliases = parts.isDefault
+    ? [`arn:aws:s3:::${to}`, `arn:aws:s3:${parts.site.config.name}::${to}`]
+    : [];
+  const arns = [arn, ...aliases];
+  const stored = copyAt(version.record, arns);
+  const copy = stored?.state === 'SKIPPED' ? undefined : stored;
+  const isRefill = isReplica && (version.isRefill === true || copy?.refill !== undefined);
+  return { ...version, record: { ...version.record, versionId }, remote, destination, arns, copy, isRefill };
+}
+
+/** Gives an object from before versioning its internal id. */
+async function assignId(parts: CopyParts, version: VersionToCopy): Promise<string | undefined> {
+  const outcome = await revise(parts, version, {
+    versionId: NULL_VERSION,
+    assignsId: true,
+    change: (same) => same,
+  });
+  const isSame = outcome.kind === 'revised' && outcome.record.modified === version.record.modified;
+  return isSame ? outcome.record.versionId : undefined;
+}
+
+async function createCopy(
+  parts: CopyParts,
+  version: AddressedVersion,
+  signal: AbortSignal,
+): Promise<CopyEnding> {
+  const { record, destination } = version;
+  const answer = await withoutRefusedRetention(parts, version, (sent) => sendVersion(parts, sent, signal));
+  if (answer === undefined) return SKIPPED;
+  if (answer.kind === 'refused') return fail(parts, version, answer);
+  const name = nameIn(answer, record);
+  if (destination.store !== 'other' && name.version === '') return fail(parts, version, NOT_VERSIONED);
+  // The copy may be from an earlier attempt whose reply was lost, and so lack the changes since then.
+  const changes = unsentProperties(record);
+  // If a request below throws, the next attempt must find the copy and know that it is incomplete.
+  if (changes.length > 0) await recordCopy(parts, version, { ...name, state: 'PENDING' });
+  const refusal = await sendProperties(parts, version, name, { names: changes, mayShorten: true });
+  if (refusal !== undefined) return fail(parts, version, refusal, name);
+  await recordCopy(parts, version, { ...name, state: 'COMPLETED' });
+  return { kind: 'copied', bytes: record.size };
+}
+
+/** The destination has the bytes, or had them and is not to get them again. */
+async function updateCopy(
+  parts: CopyParts,
+  version: AddressedVersion,
+  mayBeOrigin: boolean,
+): Promise<CopyEnding> {
+  const { record, pendingWork, copy, isRefill } = version;
+  const name = nameOf(copy);
+  const names = outdatedProperties(parts, version, mayBeOrigin);
+  const mayShorten = !isRecordedAsComplete(version);
+  const refusal = await sendProperties(parts, version, name, { names, mayShorten });
+  const isDeletedThere = record.replication === 'REPLICA' && isRefill !== true && refusal?.status === 404;
+  if (refusal !== undefined && !isDeletedThere) return fail(parts, version, refusal);
+  if (!isRecordedAsComplete(version)) await recordCopy(parts, version, { ...name, state: 'COMPLETED' });
+  return pendingWork === 'changes' ? { kind: 'copied', bytes: 0 } : SKIPPED;
+}
+
+function isRecordedAsComplete({ record, pendingWork, copy }: AddressedVersion): boolean {
+  return pendingWork === undefined && (copy?.state ?? record.replication) === 'COMPLETED';
+}
+
+function outdatedProperties(
+  parts: CopyParts,
+  version: AddressedVersion,
+  mayBeOrigin: boolean,
+): readonly RevisedProperty[] {
+  const { record, pendingWork, copy, isCurrent } = version;
+  // A store without versions no longer has a noncurrent version.
+  if (copy?.version === '' && !isCurrent) return [];
+  if (pendingWork === 'changes') return revisedProperties(record);
+  if (isRecordedAsComplete(version)) return verifiedProperties(parts, version);
+  if (!mayBeOrigin) return unsentProperties(record);
+  return copy?.state === 'FAILED' || copy?.state === 'PENDING' ? revisedProperties(record) : [];
+}
+
+/**
+ * A destination that was restored from a backup may lack later changes. It cannot always recognize an
+ * outdated one, because earlier releases stored no timestamp for a client's change to a replica. So only a
+ * legal hold and a retention that are in force are sent again.
+ */
+function verifiedProperties(parts: CopyParts, version: AddressedVersion): readonly RevisedProperty[] {
+  const { record, destination, rule, isRefill } = version;
+  const sendsChanges = record.replication !== 'REPLICA' || isRefill === true || takesReplicas(rule);
+  if (!sendsChanges || destination.store !== 'predastore') return [];
+  const inForce: RevisedProperty[] = [];
+  if (record.legalHold === 'ON') inForce.push('legalHold');
+  if (record.retention !== undefined && !hasExpired(parts, record)) inForce.push('retention');
+  return inForce.filter((name) => record.revised?.[name] !== undefined);
+}
+
+function revisedProperties({ revised = {} }: VersionToCopy['record']): readonly RevisedProperty[] {
+  return Object.keys(revised) as RevisedProperty[];
+}
+
+/** An ACL is never sent with the bytes. */
+function unsentProperties(record: VersionToCopy['record']): readonly RevisedProperty[] {
+  const revised = revisedProperties(record);
+  return record.acl === undefined || revised.includes('acl') ? revised : [...revised, 'acl'];
+}
+
+function sendProperties(
+  parts: CopyParts,
+  version: AddressedVersion,
+  name: CopyName,
+  {
+    names: properties,
+    mayShorten,
+  }: { readonly names: readonly RevisedProperty[]; readonly mayShorten: boolean },
+): Promise<SiteRefusal | undefined> {
+  const { remote: to, bucket, key, rule } = version;
+  const keepsAcl = rule.Destination.AccessControlTranslation === undefined;
+  const names = properties.filter((property) => property !== 'acl' || keepsAcl);
+  const versionId = name.version === '' ? undefined : (name.version ?? version.record.versionId);
+  return withoutRefusedRetention(parts, version, ({ record }) => {
+    // An empty retention would remove the one that the destination has.
+    const isLeftOut = record.retention !== version.record.retention;
+    const sent = names.filter((property) => property !== 'retention' || !isLeftOut);
+    return sendChanges({ to, key, versionId, record, bucketOwner: bucket.account, mayShorten }, sent);
+  });
+}
+
+/**
+ * S3 refuses a retention date in the past. Predastore accepts one for a replica; other stores get the version
+ * without it.
+ */
+async function withoutRefusedRetention<Answer extends SiteAnswer | undefined>(
+  parts: CopyParts,
+  version: AddressedVersion,
+  send: (version: AddressedVersion) => Promise<Answer>,
+): Promise<Answer> {
+  const { retention: _expired, ...record } = version.record;
+  if (version.destination.store === 'predastore' || !hasExpired(parts, version.record)) {
+    const answer = await send(version);
+    if (answer?.kind !== 'refused' || answer.status !== 400 || !hasExpired(parts, version.record))
+      return answer;
+  }
+  return send({ ...version, record });
+}
+
+function hasExpired({ clock }: CopyParts, { retention }: VersionToCopy['record']): boolean {
+  return retention !== undefined && Date.parse(retention.until) <= clock.nowMs();
+}
+
+/** The id and ETag of the copy, if they differ from ours. A store without versions gives no id. */
+function nameIn({ headers, text }: SiteDone, { versionId, etag }: VersionToCopy['record']): CopyName {
+  const given = headers['x-amz-version-id'];
+  const version = typeof given === 'string' && given !== NULL_VERSION ? given : '';
+  if (version === versionId) return {};
+  // CompleteMultipartUpload returns the ETag in its body.
+  const tag = (headers.etag ?? /<ETag>([^<]*)</.exec(text)?.[1] ?? '').replace(/"|&quot;|&#34;/g, '');
+  return tag === '' || tag === etag ? { version } : { version, etag: tag };
+}
+
+function nameOf(copy: CopyRecord | undefined): CopyName {
+  const { version, etag } = copy ?? {};
+  return { ...(version !== undefined && { version }), ...(etag !== undefined && { etag }) };
+}
+
+async function fail(
+  parts: CopyParts,
+  version: AddressedVersion,
+  { reason }: SiteRefusal,
+  name = nameOf(version.copy),
+): Promise<CopyEnding> {
+  await recordCopy(parts, version, { ...name, state: 'FAILED', reason: reason.slice(0, REASON_LENGTH_MAX) });
+  return { kind: 'failed', reason };
+}
+
+async function skip(parts: CopyParts, version: AddressedVersion, copy: CopyRecord): Promise<CopyEnding> {
+  const stored = version.record.copies?.[version.rule.Destination.Bucket];
+  if (stored?.state !== copy.state || stored.reason !== copy.reason) await recordCopy(parts, version, copy);
+  return SKIPPED;
+}
+
+async function recordCopy(parts: CopyParts, version: AddressedVersion, result: CopyRecord): Promise<void> {
+  const { bucket, key, record, rule, isRefill } = version;
+  const isUnfinished = result.state === 'FAILED' || result.state === 'PENDING';
+  const copy: CopyRecord = isRefill === true && isUnfinished ? { ...result, refill: 'true' } : result;
+  const rules = replicationRules(bucket, key, record);
+  const sent = JSON.stringify(record.revised);
+  await revise(parts, version, {
+    versionId: record.versionId,
+    change: (properties) => {
+      const isOutdated = copy.state === 'COMPLETED' && JSON.stringify(properties.revised) !== sent;
+      return withCopy(properties, rule, isOutdated ? { ...copy, state: 'CHANGED' } : copy, rules);
+    },
+  });
+}
+
+async function revise(
+  { objects, newRequestId }: CopyParts,
+  { bucket, key }: VersionToCopy,
+  revision: Pick<ReviseRequest, 'versionId' | 'assignsId' | 'change'>,
+): Promise<ReviseOutcome> {
+  const outcome = await objects.revise({
+    bucket,
+    key,
+    ...revision,
+    markersToo: true,
+    requestId: newRequestId(),
+  });
+  if (outcome.kind !== 'conflict') return outcome;
+  throw new PredastoreError('metadata-unavailable', 'other requests keep changing the version');
+}
+
+const CUSTOMER_KEY_NEEDED: SiteRefusal = { kind: 'refused', status: 400, reason: 'CustomerKeyNeeded' };
+
+/** Resolves with undefined if the version no longer exists here. */
+async function sendVersion(
+  parts: CopyParts,
+  version: AddressedVersion,
+  signal: AbortSignal,
+): Promise<SiteAnswer | undefined> {
+  const { bucket, record, key, remote, rule } = version;
+  if (record.deleteMarker === true)
+    return remote.send({ method: 'DELETE', key, headers: versionHeadersOf(record, bucket) });
+  if (record.customerKey !== undefined && record.kms === undefined) return CUSTOMER_KEY_NEEDED;
+  const headers = headersOf(record, rule);
+  const replica = replicaHeadersOf(record, bucket);
+  // A later write can replace the version named `null`. The condition keeps its bytes from being sent under
+  // this id.
+  const source = { bucket, key, versionId: versionName(record), conditions: { ifMatch: `"${record.etag}"` } };
+  if (travelsInParts(record)) {
+    const found = await parts.objects.head({ ...source, recordOnly: true });
+    if (found.kind !== 'found') return undefined;
+    const transfer = { bucketId: bucket.id, key, version: record.versionId, to: rule.Destination.Bucket };
+    return sendParts(parts, { to: remote, source, record: found.record, transfer, headers, replica }, signal);
+  }
+  const put = async (): Promise<SiteAnswer | undefined> => {
+    // The replication rule authorizes the decryption.
+    const found = await parts.objects.get({ ...source, permitKms: () => Promise.resolve() });
+    if (found.kind !== 'found') return undefined;
+    const body = parts.bandwidth.throttle(found.body);
+    return remote.send({
+      method: 'PUT',
+      key,
+      headers: { ...headers, ...digestsOf(record), ...replica },
+      body,
+    });
+  };
+  return record.size < WORTH_ASKING_BYTES ? put() : parts.gate.pass(put);
+}

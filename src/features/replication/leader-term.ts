@@ -1,0 +1,315 @@
+// The work of the node that holds the replication lease, from taking the lease to losing it.
+//
+// The change feed starts before any scan, so every version is found by one of the two. A pause stops only the
+// site replicators: the feed and the inventory keep counting.
+
+import { setMaxListeners } from 'node:events';
+import type { TailMessage } from '../../net/bus/jetstream/stream-session.ts';
+import type { BucketRecord } from '../../contracts/records.ts';
+import { messageOf } from '../../base/core/errors.ts';
+import type { MetadataStore } from '../../metadata/metadata-store.ts';
+import { decodeSummary } from '../../metadata/records/record-codec.ts';
+import { parseSubject } from '../../metadata/subjects.ts';
+import type { Clock } from '../../base/platform/clock.ts';
+import { Limiter } from '../../base/platform/limiter.ts';
+import type { Logger } from '../../base/platform/log.ts';
+import type { ChangeFeed, ChangeListener } from './change-feed.ts';
+import type { Controls, Verification } from './controls.ts';
+import { DestinationWatch, type DestinationWatchParts } from './destination-watch.ts';
+import type { RemoteSite } from './remote-site.ts';
+import type { ScheduledVersion } from './retry-schedule.ts';
+import type { SiteReplicator, SiteReplicatorParts } from './site-replicator.ts';
+import type { ReplicationSites } from './sites/replication-sites.ts';
+import { Inventory } from './status/inventory.ts';
+import type { VersionReader } from './version-reader.ts';
+
+/** A full scan repairs whatever the change feed may have missed. */
+const FULL_SCAN_INTERVAL_MS = 3_600_000;
+/**
+ * Finds the records with pending work without decoding the others. Inside a JSON string these quotes would be
+ * escaped.
+ */
+const PENDING_MARKS = ['":"PENDING"', '"state":"CHANGED"', '"replication":"REPLICA"'];
+
+export type TermAccess = Pick<SiteReplicatorParts, 'site' | 'bucketOf' | 'pendingOnly' | 'isRefill'>;
+
+export interface LeaderTermParts {
+  readonly buckets: Pick<MetadataStore['buckets'], 'list'>;
+  readonly reader: VersionReader;
+  readonly sites: Pick<ReplicationSites, 'refresh' | 'route'>;
+  readonly controls: Pick<Controls, 'read' | 'verify'>;
+  readonly values: DestinationWatchParts['values'];
+  readonly openFeed: (listener: ChangeListener, signal: AbortSignal) => Promise<ChangeFeed>;
+  readonly newSiteReplicator: (access: TermAccess, signal: AbortSignal) => SiteReplicator;
+  readonly clock: Clock;
+  readonly log: Logger;
+}
+
+interface RunningSite {
+  readonly site: RemoteSite;
+  readonly replicator: SiteReplicator;
+  readonly stopping: AbortController;
+}
+
+export class LeaderTerm {
+  readonly inventory: Inventory;
+  readonly #parts: LeaderTermParts;
+  readonly #destinations: DestinationWatch;
+  readonly #ending = new AbortController();
+  readonly #refreshes = new Limiter(1, Infinity);
+  readonly #tasks = new Set<Promise<void>>();
+  /** By site name. A stopped replicator stays here until its last copy has ended. */
+  readonly #running = new Map<string, RunningSite>();
+  /**
+   * The buckets with replication rules, by id. `fingerprint` changes with the record and with the access to
+   * its sites.
+   */
+  #buckets: ReadonlyMap<string, { readonly record: BucketRecord; readonly fingerprint: string }> = new Map();
+  /** By site name: why some rule may not use the site. */
+  readonly #refusals = new Map<string, string>();
+  #feed: ChangeFeed | undefined;
+  #hasBuckets = false;
+  #isPaused = false;
+  #verifyRequest: number;
+  #verifiedRequest: number;
+  #verifications: readonly Verification[] = [];
+  #fullScanDueMs: number;
+
+  /** `verifiedRequest` is the last request for a verification that any leader has completed. */
+  constructor(parts: LeaderTermParts, verifiedRequest: number) {
+    this.#parts = parts;
+    this.#verifyRequest = verifiedRequest;
+    this.#verifiedRequest = verifiedRequest;
+    this.#fullScanDueMs = parts.clock.monotonicMs() + FULL_SCAN_INTERVAL_MS;
+    this.inventory = new Inventory(parts);
+    this.#destinations = new DestinationWatch(parts);
+  }
+
+  /** Fires when the term cannot go on. */
+  get signal(): AbortSignal {
+    return this.#ending.signal;
+  }
+
+  get isPaused(): boolean {
+    return this.#isPaused;
+  }
+
+  /** Whether the inventory has counted every record at least once. */
+  get isCounted(): boolean {
+    return this.#hasBuckets && this.inventory.isComplete;
+  }
+
+  get verifiedRequest(): number {
+    return this.#verifiedRequest;
+  }
+
+  get isVerifying(): boolean {
+    return this.#verifyRequest !== this.#verifiedRequest;
+  }
+
+  problemOf(site: string): string | undefined {
+    return this.#activeSite(site)?.problem ?? this.#refusals.get(site);
+  }
+
+  /** Why a pending version has not been sent to `site`; undefined if it only waits for its turn. */
+  reasonFor(site: string, version: ScheduledVersion): string | undefined {
+    return this.#isPaused ? 'replication is paused' : this.#activeSite(site)?.reasonFor(version);
+  }
+
+  retryNow(bucketId: string): void {
+    for (const replicator of this.#active()) replicator.retryNow(bucketId);
+  }
+
+  /** Reads the controls, sites and buckets, and starts or stops work to match them. */
+  refresh(): Promise<void> {
+    return this.#refreshes.run(() => this.#refresh());
+  }
+
+  /**
+   * Returns true if the inventory includes every commit that was acknowledged before the call. It waits only
+   * briefly.
+   */
+  async catchUp(): Promise<boolean> {
+    await this.refresh();
+    if (this.signal.aborted) return false;
+    if (this.#feed === undefined) return true;
+    const sequence = await this.#feed.catchUp();
+    return sequence !== undefined && this.inventory.catchUp(sequence);
+  }
+
+  /**
+   * Returns true if the inventory knows which ranges were changed by the commits acknowledged before the
+   * call.
+   */
+  async hasAllChanges(): Promise<boolean> {
+    await this.refresh();
+    return (await this.#feed?.catchUp()) !== undefined;
+  }
+
+  abort(): void {
+    this.#ending.abort();
+    for (const { stopping } of this.#running.values()) stopping.abort();
+  }
+
+  async close(): Promise<void> {
+    this.abort();
+    while (this.#tasks.size > 0) await Promise.all(this.#tasks);
+  }
+
+  async #refresh(): Promise<void> {
+    const { controls, sites, buckets, clock } = this.#parts;
+    // In this order, a verification covers every rule and site that was added before it was requested.
+    const { isPaused, verifyRequest, verifications } = await controls.read();
+    const all = await buckets.list();
+    const current = await sites.refresh();
+    if (
+      await this.#destinations.check(
+        current,
+        all.map(({ record }) => record),
+      )
+    )
+      return this.#refresh();
+    const replicated = all.filter(({ record }) => record.settings?.replication !== undefined);
+    if (replicated.length > 0 && !this.signal.aborted) this.#feed ??= await this.#openFeed();
+    if (this.signal.aborted) return;
+    const lastRequest = this.#verifyRequest;
+    this.#isPaused = isPaused;
+    this.#verifyRequest = verifyRequest;
+    this.#updateBuckets(replicated);
+    this.#hasBuckets = true;
+    // Only now, so that a changed bucket is not verified twice for a new request.
+    this.#verifications = verifications;
+    if (verifyRequest !== lastRequest) this.#startVerifications(lastRequest);
+    this.#updateSites(isPaused ? [] : current);
+    if (clock.monotonicMs() >= this.#fullScanDueMs) this.#fullScan();
+    const isIdle = current.every(({ config }) => this.#activeSite(config.name)?.isVerifying === false);
+    if (isIdle) this.#verifiedRequest = verifyRequest;
+  }
+
+  async #openFeed(): Promise<ChangeFeed> {
+    const listener: ChangeListener = {
+      apply: (messages) => this.#apply(messages),
+      missed: () => {
+        for (const { record } of this.#buckets.values()) this.inventory.reset(record);
+        this.#scanAll();
+      },
+    };
+    const feed = await this.#parts.openFeed(listener, this.signal);
+    this.#track(feed.ended.finally(() => this.abort()));
+    this.#track(this.inventory.run(this.signal));
+    return feed;
+  }
+
+  #updateBuckets(replicated: readonly { readonly record: BucketRecord; readonly revision: number }[]): void {
+    const before = this.#buckets;
+    this.#refusals.clear();
+    this.#buckets = new Map(
+      replicated.map(({ record, revision }) => {
+        const routes = record.settings?.replication?.Rules.map((rule) =>
+          this.#parts.sites.route(record, rule),
+        );
+        for (const route of routes ?? [])
+          if (route.kind === 'refused') this.#refusals.set(route.siteName, route.reason);
+        return [record.id, { record, fingerprint: JSON.stringify([revision, routes]) }];
+      }),
+    );
+    for (const id of before.keys()) if (!this.#buckets.has(id)) this.inventory.remove(id);
+    for (const [id, { record, fingerprint }] of this.#buckets) {
+      if (before.get(id)?.fingerprint === fingerprint) continue;
+      this.inventory.reset(record);
+      this.retryNow(id);
+      for (const site of this.#running.keys())
+        this.#activeSite(site)?.scan(record, this.#unfinished(site, record).length > 0);
+    }
+  }
+
+  #updateSites(wanted: readonly RemoteSite[]): void {
+    for (const { site, stopping } of this.#running.values()) if (!wanted.includes(site)) stopping.abort();
+    for (const site of wanted) if (!this.#running.has(site.config.name)) this.#startSite(site);
+  }
+
+  #startSite(site: RemoteSite): void {
+    const { name } = site.config;
+    const stopping = new AbortController();
+    // Every worker and every scan listens.
+    setMaxListeners(0, stopping.signal);
+    const access: TermAccess = {
+      site,
+      bucketOf: (id) => this.#buckets.get(id)?.record,
+      isRefill: (bucket) => this.#unfinished(name, bucket).some(({ refill }) => refill === true),
+      pendingOnly: (id) => this.inventory.only(id, (counts) => (counts.get(name)?.pendingVersions ?? 0) > 0),
+    };
+    const replicator = this.#parts.newSiteReplicator(access, stopping.signal);
+    this.#running.set(name, { site, replicator, stopping });
+    for (const { record } of this.#buckets.values())
+      replicator.scan(record, this.#unfinished(name, record).length > 0);
+    // If it fails, the next refresh starts another one.
+    this.#track(
+      replicator.run().finally(() => {
+        stopping.abort();
+        this.#running.delete(name);
+      }),
+    );
+  }
+
+  /** The requests that cover the bucket at the site. */
+  #unfinished(site: string, { name }: BucketRecord): readonly Verification[] {
+    return this.#verifications.filter(
+      (it) =>
+        it.request > this.#verifiedRequest && (it.site ?? site) === site && (it.bucket ?? name) === name,
+    );
+  }
+
+  #startVerifications(afterRequest: number): void {
+    for (const site of this.#running.keys())
+      for (const { record } of this.#buckets.values())
+        if (this.#unfinished(site, record).some(({ request }) => request > afterRequest))
+          this.#activeSite(site)?.scan(record, true);
+  }
+
+  #scanAll(): void {
+    for (const replicator of this.#active())
+      for (const { record } of this.#buckets.values()) replicator.scan(record, false);
+  }
+
+  #fullScan(): void {
+    this.#fullScanDueMs = this.#parts.clock.monotonicMs() + FULL_SCAN_INTERVAL_MS;
+    this.inventory.recheck();
+    this.#scanAll();
+  }
+
+  async #apply(messages: readonly TailMessage[]): Promise<void> {
+    const named = messages.map((message) => ({ name: parseSubject(message.subject), message }));
+    // The versions in this batch may already be subject to a new rule.
+    if (named.some(({ name }) => name.kind === 'bucket')) await this.refresh();
+    for (const { name, message } of named) {
+      if (name.kind !== 'object' && name.kind !== 'version') continue;
+      const bucket = this.#buckets.get(name.bucketId)?.record;
+      if (bucket === undefined) continue;
+      this.inventory.invalidate(bucket.id, name.key, message.sequence);
+      const { buffer, byteOffset, byteLength } = message.payload;
+      const text = Buffer.from(buffer, byteOffset, byteLength);
+      if (!PENDING_MARKS.some((mark) => text.includes(mark))) continue;
+      const version = { key: name.key.toString('utf8'), record: decodeSummary(text) };
+      for (const replicator of this.#active()) replicator.notify(bucket, version);
+    }
+  }
+
+  #activeSite(name: string): SiteReplicator | undefined {
+    const running = this.#running.get(name);
+    return running?.stopping.signal.aborted === false ? running.replicator : undefined;
+  }
+
+  #active(): readonly SiteReplicator[] {
+    return [...this.#running.keys()].flatMap((name) => this.#activeSite(name) ?? []);
+  }
+
+  #track(work: Promise<void>): void {
+    const task = work
+      .catch((error: unknown) =>
+        this.#parts.log.warn('a replication task failed', { reason: messageOf(error) }),
+      )
+      .finally(() => this.#tasks.delete(task));
+    this.#tasks.add(task);
+  }
+}

@@ -1,0 +1,108 @@
+// Elects the one node of the cluster that replicates, through a lease.
+//
+//   1. The records say what is pending. Nothing else has to survive a failover, so a new leader begins with a
+//      scan.
+//   2. A version counts as replicated only when the destination has confirmed it. After any interruption it
+//      is sent again under the same version id.
+//   3. The lease holds the last completed request for a verification, so the next leader repeats an
+//      unfinished one.
+
+import { messageOf } from '../../base/core/errors.ts';
+import { LEASE_RENEW_MS, type LeaderLease } from '../events/leader-lease.ts';
+import { untilTickMs } from '../../base/platform/clock.ts';
+import { supervise } from '../../base/platform/supervise.ts';
+import { LeaderTerm, type LeaderTermParts } from './leader-term.ts';
+import type { StatusReport } from './status/status-report.ts';
+
+const AFTER_FAILURE_MS = 1_000;
+const SITES_POLL_MS = 1_000;
+
+export interface ReplicatorParts extends LeaderTermParts {
+  readonly lease: Pick<LeaderLease, 'take' | 'hold'>;
+  readonly report: StatusReport;
+}
+
+export class Replicator {
+  readonly #parts: ReplicatorParts;
+  readonly #stopping = new AbortController();
+  #term: LeaderTerm | undefined;
+  #hasRules = false;
+  #running: Promise<void> = Promise.resolve();
+
+  constructor(parts: ReplicatorParts) {
+    this.#parts = parts;
+  }
+
+  /** Present while this node is the leader. */
+  get term(): LeaderTerm | undefined {
+    return this.#term?.signal.aborted === false ? this.#term : undefined;
+  }
+
+  start(): void {
+    supervise(this.#findRules(), this.#parts.log, 'reading the replication rules');
+    this.#running = this.#run();
+    supervise(this.#running, this.#parts.log, 'replication');
+  }
+
+  async stop(): Promise<void> {
+    this.#stopping.abort();
+    this.#term?.abort();
+    await this.#running;
+  }
+
+  /** Rules whose sites were all removed still need a leader, who counts their versions as excluded. */
+  async #findRules(): Promise<void> {
+    const { buckets, clock, log } = this.#parts;
+    const { signal } = this.#stopping;
+    while (!signal.aborted) {
+      try {
+        this.#hasRules = (await buckets.list()).some(
+          ({ record }) => record.settings?.replication !== undefined,
+        );
+        return;
+      } catch (error) {
+        log.debug('the replication rules cannot be read yet', { reason: messageOf(error) });
+        await clock.sleep(LEASE_RENEW_MS, signal);
+      }
+    }
+  }
+
+  async #run(): Promise<void> {
+    const { clock, log, lease, sites, report } = this.#parts;
+    const { signal } = this.#stopping;
+    while (!signal.aborted) {
+      try {
+        const current = await sites.refresh();
+        // A cluster that does not replicate holds no lease.
+        if (current.length === 0 && !this.#hasRules) {
+          await clock.sleep(untilTickMs(clock, SITES_POLL_MS), signal);
+          continue;
+        }
+        report.follow(current);
+        const position = await lease.take(signal);
+        if (position !== undefined) await this.#lead(position.sequence);
+      } catch (error) {
+        log.warn('replication was interrupted', { reason: messageOf(error) });
+        await clock.sleep(AFTER_FAILURE_MS, signal);
+      }
+    }
+  }
+
+  async #lead(verifiedRequest: number): Promise<void> {
+    const { lease, report, clock } = this.#parts;
+    await report.restore();
+    if (this.#stopping.signal.aborted) return;
+    const term = new LeaderTerm(this.#parts, verifiedRequest);
+    this.#term = term;
+    try {
+      while (!term.signal.aborted && (await lease.hold({ active: true, sequence: term.verifiedRequest }))) {
+        await term.refresh();
+        await report.publish(term);
+        await clock.sleep(LEASE_RENEW_MS, term.signal);
+      }
+    } finally {
+      report.follow();
+      await term.close();
+    }
+  }
+}

@@ -1,0 +1,314 @@
+// Sends pending versions to one site.
+//
+// Only a failure of the connection makes workers back off, for up to a minute, and the first answer of the
+// site wakes them all. After any other failure the version goes to the retry schedule and the worker takes
+// the next key.
+
+import type { BucketRecord } from '../../contracts/records.ts';
+import { messageOf } from '../../base/core/errors.ts';
+import type { ListedVersion } from '../../metadata/metadata-store.ts';
+import { NO_COPIES, pendingFor, withDeliveredCopies } from '../../objects/copy-state.ts';
+import { versionsOfKey } from '../../objects/read/find-record.ts';
+import { replicationRules } from '../../objects/replication-rules.ts';
+import type { Logger } from '../../base/platform/log.ts';
+import { backoffMs, type Random } from '../../base/platform/random.ts';
+import { Backlog, WORKERS_PER_SHARE, type SizeClass, type QueuedKey } from './backlog.ts';
+import { isConnectionFailure, SourceMonitor, type CopyFailure } from './copy-failure.ts';
+import { ownerHeadersOf } from './copy-headers.ts';
+import { copyVersion, type CopyEnding } from './copy-version.ts';
+import { travelsInParts } from './part-plan.ts';
+import { RetrySchedule, type ScheduledVersion } from './retry-schedule.ts';
+import { ScanScheduler, type ScanScope } from './scan-scheduler.ts';
+import type { ReplicationSites } from './sites/replication-sites.ts';
+import type { ScanOptions, VersionReader } from './version-reader.ts';
+import type { CopyParts, VersionToCopy } from './version-to-copy.ts';
+
+const WORKERS: Readonly<Record<SizeClass, number>> = { small: WORKERS_PER_SHARE + 2, large: 4 };
+/** Each worker of the large size class has at most one multipart upload open. */
+export const OPEN_UPLOADS = WORKERS.large;
+const RETRY_BASE_MS = 1_000;
+const RETRY_MAX_MS = 60_000;
+
+export interface SiteReplicatorParts extends CopyParts {
+  readonly sites: Pick<ReplicationSites, 'route'>;
+  readonly reader: VersionReader;
+  /** Undefined if the bucket has no replication rules. */
+  readonly bucketOf: (id: string) => BucketRecord | undefined;
+  /** Lets a scan skip the parts of a bucket where nothing is pending for this site. */
+  readonly pendingOnly: (bucketId: string) => ScanOptions;
+  /** Whether the running verification is to send the replicas of a bucket even to their origin. */
+  readonly isRefill: (bucket: BucketRecord) => boolean;
+  readonly onResult: (ending: CopyEnding) => void;
+  readonly random: Random;
+  readonly log: Logger;
+}
+
+type Version = Pick<ListedVersion, 'key' | 'record'>;
+type Copy = Omit<VersionToCopy, 'isCurrent' | 'newerCopies'>;
+/** `deferred`: the retry schedule has the version. `unreachable`: the connection failed. */
+type Outcome = 'done' | 'deferred' | 'unreachable';
+
+export class SiteReplicator {
+  readonly #parts: SiteReplicatorParts;
+  readonly #signal: AbortSignal;
+  readonly #backlog = new Backlog();
+  readonly #scans: ScanScheduler;
+  readonly #retries: RetrySchedule;
+  /** Present from a failure of the connection until the next answer of the site, which fires `ended`. */
+  #outage: { reason: string; readonly ended: AbortController } | undefined;
+  /** Why the site refused the last version; undefined if it accepted it. */
+  #refusal: string | undefined;
+
+  /** The replicator works until `signal` fires, and cannot be started again. */
+  constructor(parts: SiteReplicatorParts, signal: AbortSignal) {
+    const { clock, random, log } = parts;
+    this.#parts = parts;
+    this.#signal = signal;
+    this.#scans = new ScanScheduler({ scan: (bucketId, scope) => this.#scan(bucketId, scope), clock, log });
+    this.#retries = new RetrySchedule({
+      requeue: (entry) => this.#enqueue(entry, 'small'),
+      rescan: (bucketId, scope, when) => this.#scans.request(bucketId, scope, when),
+      clock,
+      random,
+    });
+  }
+
+  get isVerifying(): boolean {
+    return this.#scans.isVerifying || this.#backlog.isVerifying || this.#retries.isVerifying;
+  }
+
+  get problem(): string | undefined {
+    return this.#siteProblem ?? this.#retries.problem ?? this.#refusal;
+  }
+
+  /** Why a pending version has not been sent; undefined if it only waits for its turn. */
+  reasonFor(version: ScheduledVersion): string | undefined {
+    return this.#retries.reasonFor(version) ?? this.#siteProblem;
+  }
+
+  async run(): Promise<void> {
+    try {
+      // The uploads that the previous leader left open come first.
+      for (const { bucketId, key } of await this.#parts.uploads.load())
+        this.#enqueue({ bucketId, key, origin: 'scan', verify: false }, 'large');
+      const sizeClasses = ['small', 'large'] as const;
+      await Promise.all(
+        sizeClasses.flatMap((sizeClass) =>
+          Array.from({ length: WORKERS[sizeClass] }, () => this.#work(sizeClass)),
+        ),
+      );
+    } finally {
+      this.#retries.close();
+    }
+    await this.#scans.close();
+  }
+
+  /** Queues the key of a version that was just committed, if this site needs it. */
+  notify(bucket: BucketRecord, version: Version): void {
+    if (this.#needsWork(bucket, version, false))
+      this.#enqueue({ bucketId: bucket.id, key: version.key, origin: 'write', verify: false }, 'small');
+  }
+
+  /** Queues all pending keys of a bucket; with `verify` also those that are recorded as replicated. */
+  scan(bucket: BucketRecord, verify: boolean): void {
+    const rules = bucket.settings?.replication?.Rules ?? [];
+    const { sites, site } = this.#parts;
+    const routes = rules.map((rule) => sites.route(bucket, rule));
+    if (routes.some(({ kind, siteName }) => kind === 'allowed' && siteName === site.config.name))
+      this.#scans.request(bucket.id, { verify }, 'now');
+  }
+
+  /** Ends the delays of all versions of a bucket that wait for a retry. */
+  retryNow(bucketId: string): void {
+    this.#retries.retryNow(bucketId);
+  }
+
+  get #siteProblem(): string | undefined {
+    const { bandwidth, site } = this.#parts;
+    return bandwidth.isSuspended
+      ? `${site.config.name} is outside its full_speed hours`
+      : this.#outage?.reason;
+  }
+
+  #enqueue(entry: QueuedKey, sizeClass: SizeClass): void {
+    if (!this.#backlog.add(entry, sizeClass))
+      this.#scans.request(entry.bucketId, { verify: entry.verify }, 'later');
+  }
+
+  async #scan(bucketId: string, { verify, after = '' }: ScanScope): Promise<void> {
+    const { reader, bucketOf, pendingOnly } = this.#parts;
+    let queuedKey: string | undefined;
+    const options = { after: { key: after, version: '' }, ...(!verify && pendingOnly(bucketId)) };
+    for await (const version of reader.scan(bucketId, options)) {
+      const bucket = bucketOf(bucketId);
+      if (bucket === undefined || this.#signal.aborted) return;
+      if (version.key === queuedKey || !this.#needsWork(bucket, version, verify)) continue;
+      queuedKey = version.key;
+      await this.#backlog.push({ bucketId, key: queuedKey, origin: 'scan', verify }, this.#signal);
+    }
+  }
+
+  #needsWork(bucket: BucketRecord, version: Version, verify: boolean): boolean {
+    return this.#copiesOf(bucket, version, verify).some((copy) => !this.#retries.defers(copy, verify));
+  }
+
+  /** One for each bucket at this site that needs the version, and that the version may be sent to. */
+  #copiesOf(bucket: BucketRecord, { key, record }: Version, verify: boolean): readonly Copy[] {
+    const { sites, site } = this.#parts;
+    const isRefill = verify && this.#parts.isRefill(bucket);
+    const rules = replicationRules(bucket, key, record);
+    return rules.flatMap((rule) => {
+      const pendingWork = pendingFor(record, rule, rules);
+      const wasAttempted =
+        record.copies?.[rule.Destination.Bucket] !== undefined ||
+        (record.replication === 'REPLICA' ? isRefill : record.replication !== undefined);
+      if (pendingWork === undefined && !(verify && wasAttempted)) return [];
+      const route = sites.route(bucket, rule, record);
+      if (route.kind !== 'allowed' || route.siteName !== site.config.name) return [];
+      return [{ bucket, key, record, rule, to: route.bucket, pendingWork, isRefill }];
+    });
+  }
+
+  async #work(sizeClass: SizeClass): Promise<void> {
+    const { clock, random } = this.#parts;
+    let failures = 0;
+    for (;;) {
+      const entry = await this.#backlog.take(sizeClass, this.#signal);
+      if (entry === undefined) return;
+      const isReachable = await this.#copyKey(sizeClass, entry).catch((error: unknown) => {
+        this.#retries.keyFailed(entry, messageOf(error));
+        return true;
+      });
+      if (!isReachable) this.#enqueue(entry, sizeClass);
+      if (!isReachable && this.#outage !== undefined) {
+        const wake = AbortSignal.any([this.#signal, this.#outage.ended.signal]);
+        await clock.sleep(backoffMs(random, failures, RETRY_BASE_MS, RETRY_MAX_MS), wake);
+      }
+      failures = isReachable || this.#outage === undefined ? 0 : failures + 1;
+      this.#backlog.done(entry);
+    }
+  }
+
+  /** Returns false if the connection failed. */
+  async #copyKey(sizeClass: SizeClass, entry: QueuedKey): Promise<boolean> {
+    /** The destinations that still lack an older version of the key. */
+    const incomplete = new Set<string>();
+    for (const version of await this.#versionsToCopy(entry)) {
+      await this.#parts.bandwidth.begin(this.#signal);
+      if (this.#signal.aborted) break;
+      if (incomplete.has(version.to) && !(await this.#acceptsAnyOrder(version))) continue;
+      const outcome = await this.#copyIfDue(sizeClass, entry, version);
+      if (outcome === 'deferred') incomplete.add(version.to);
+      else if (outcome !== 'done') return outcome === 'moved';
+    }
+    return true;
+  }
+
+  async #copyIfDue(
+    sizeClass: SizeClass,
+    entry: QueuedKey,
+    version: VersionToCopy,
+  ): Promise<Outcome | 'moved'> {
+    if (!this.#isStillAllowed(version) || this.#retries.defers(version, entry.verify)) return 'deferred';
+    if (sizeClass === 'large' || version.pendingWork === 'changes' || !travelsInParts(version.record))
+      return this.#attempt(version, entry.verify);
+    this.#enqueue(entry, 'large');
+    return 'moved';
+  }
+
+  /** A store that orders versions by arrival could never get the older version afterwards. */
+  async #acceptsAnyOrder(version: VersionToCopy): Promise<boolean> {
+    const { bucket, rule, to } = version;
+    const { site, destinations } = this.#parts;
+    // A destination that has just failed for the whole group is not asked again.
+    if (this.#retries.defers(version, false)) return false;
+    const remote = site.bucket(to, ownerHeadersOf(rule));
+    const { store } = await destinations.describe(`${bucket.id} ${rule.Destination.Bucket}`, remote, false);
+    return store !== 'other';
+  }
+
+  /** Oldest first, so that a store without versioning ends with the newest. */
+  async #versionsToCopy({ bucketId, key, verify }: QueuedKey): Promise<readonly VersionToCopy[]> {
+    const bucket = this.#parts.bucketOf(bucketId);
+    if (bucket === undefined) return [];
+    const copies: VersionToCopy[] = [];
+    let newerCopies = NO_COPIES;
+    for await (const version of versionsOfKey(this.#parts.metadata, bucketId, key)) {
+      for (const copy of this.#copiesOf(bucket, version, verify))
+        copies.push({ ...copy, isCurrent: version.isLatest, newerCopies });
+      newerCopies = withDeliveredCopies(newerCopies, version.record);
+    }
+    return copies.reverse();
+  }
+
+  /** Access may have been withdrawn while the older versions of the key were sent. */
+  #isStillAllowed({ bucket: { id }, rule, record }: VersionToCopy): boolean {
+    const bucket = this.#parts.bucketOf(id);
+    return bucket !== undefined && this.#parts.sites.route(bucket, rule, record).kind === 'allowed';
+  }
+
+  async #attempt(version: VersionToCopy, verify: boolean): Promise<Outcome> {
+    const source = new SourceMonitor(this.#parts.objects);
+    this.#retries.begin(version);
+    try {
+      this.#record(
+        version,
+        await copyVersion({ ...this.#parts, objects: source.objects }, version, this.#signal),
+      );
+      return 'done';
+    } catch (error) {
+      if (this.#signal.aborted) return 'deferred';
+      const failure = source.classify(error);
+      if (failure.scope === 'site' && !(await this.#answersAfterAll(version))) {
+        this.#retries.abandoned(version);
+        this.#beginOutage(failure);
+        return 'unreachable';
+      }
+      if (this.#retries.failed(version, verify, failure))
+        this.#warn('a version cannot be replicated now and will be retried', version, failure.reason);
+      return 'deferred';
+    }
+  }
+
+  #record(version: VersionToCopy, ending: CopyEnding): void {
+    this.#retries.succeeded(version, ending.kind !== 'skipped');
+    this.#endOutage();
+    this.#parts.onResult(ending);
+    if (ending.kind === 'copied') this.#refusal = undefined;
+    if (ending.kind !== 'failed') return;
+    this.#refusal = ending.reason;
+    this.#warn('a site refused a version', version, ending.reason);
+  }
+
+  /**
+   * A server or proxy may reject a request by closing the connection. From the second failure in a row, a
+   * HEAD request tells that apart from an outage.
+   */
+  async #answersAfterAll({ to, key }: VersionToCopy): Promise<boolean> {
+    if (this.#outage === undefined) return false;
+    const probe = this.#parts.site.bucket(to).send({ method: 'HEAD', key });
+    const answers = await probe.then(
+      () => true,
+      (error: unknown) => !isConnectionFailure(error),
+    );
+    if (answers) this.#endOutage();
+    return answers;
+  }
+
+  #beginOutage({ reason }: CopyFailure): void {
+    const { log, site } = this.#parts;
+    if (this.#outage === undefined) log.warn('a site is unreachable', { site: site.config.name, reason });
+    this.#outage ??= { reason, ended: new AbortController() };
+    this.#outage.reason = reason;
+  }
+
+  #endOutage(): void {
+    this.#outage?.ended.abort();
+    this.#outage = undefined;
+  }
+
+  #warn(message: string, { bucket, key }: VersionToCopy, reason: string): void {
+    const { log, site } = this.#parts;
+    log.warn(message, { site: site.config.name, bucket: bucket.name, object: key, reason });
+  }
+}

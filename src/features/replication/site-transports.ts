@@ -1,0 +1,153 @@
+// Connections to another site: QUIC if the site answers it, otherwise HTTPS. Both carry the same requests.
+//
+//   1. A Predastore listens for QUIC on the UDP port with the number of its S3 port. That port is probed, so
+//      it needs no configuration.
+//   2. Without an answer HTTPS is used, and QUIC is probed again later. If HTTPS fails too, the link was
+//      down, and QUIC is probed at once.
+
+import { readFile } from 'node:fs/promises';
+import { Agent as HttpAgent } from 'node:http';
+import { Agent } from 'node:https';
+import type { Duplex } from 'node:stream';
+import type { SiteConfig } from '../../contracts/config/config.ts';
+import { errorOf, messageOf } from '../../base/core/errors.ts';
+import { nativeCore, type NativeCore } from '../../base/native/addon.ts';
+import { settledWithin, type Clock } from '../../base/platform/clock.ts';
+import type { Logger } from '../../base/platform/log.ts';
+import { supervise } from '../../base/platform/supervise.ts';
+import { trustedAuthorities } from '../../base/platform/trusted-authorities.ts';
+import { HttpQuicClient } from '../../net/transport/quic/http-over-quic.ts';
+
+const SOCKETS = { keepAlive: true, maxSockets: 16 };
+/** A handshake over a satellite link takes a second. */
+const HANDSHAKE_TIMEOUT_MS = 10_000;
+/** Requests wait this long for the handshake, and then use HTTPS. */
+const HANDSHAKE_WAIT_MS = 2_000;
+const PROBE_INTERVAL_MS = 300_000;
+
+export interface Transport {
+  readonly name: 'quic' | 'https' | 'http';
+  readonly agent: HttpAgent;
+}
+
+export class SiteTransports {
+  readonly #site: SiteConfig;
+  readonly #endpoint: URL;
+  readonly #clock: Clock;
+  readonly #log: Logger;
+  readonly #tcp: Transport;
+  /** Whether the CA certificates must be read before the next HTTPS request. */
+  #isCaStale = true;
+  #quicClient: HttpQuicClient | undefined;
+  #quic: Transport | undefined;
+  #probe: Promise<void> | undefined;
+  #nextProbeMs = -Infinity;
+
+  constructor(site: SiteConfig, clock: Clock, log: Logger) {
+    this.#site = site;
+    this.#endpoint = new URL(site.endpoint);
+    this.#clock = clock;
+    this.#log = log;
+    this.#tcp =
+      this.#endpoint.protocol === 'http:'
+        ? { name: 'http', agent: new HttpAgent(SOCKETS) }
+        : { name: 'https', agent: new Agent(SOCKETS) };
+  }
+
+  /** Returns the transport for the next request. */
+  async choose(): Promise<Transport> {
+    if (this.#quic === undefined && nativeCore !== null && this.#isProbeDue) {
+      this.#probe ??= this.#probeQuic(nativeCore).finally(() => (this.#probe = undefined));
+      await settledWithin(this.#clock, HANDSHAKE_WAIT_MS, this.#probe);
+    }
+    if (this.#quic !== undefined) return this.#quic;
+    if (this.#isCaStale) await this.#reloadCa();
+    return this.#tcp;
+  }
+
+  /** Reports that a request got no response. */
+  reportFailure({ name }: Transport): void {
+    if (name === 'quic') return;
+    this.#nextProbeMs = -Infinity;
+    this.#isCaStale = true;
+  }
+
+  async close(): Promise<void> {
+    this.#tcp.agent.destroy();
+    this.#quic?.agent.destroy();
+    await this.#quicClient?.close();
+  }
+
+  get #isProbeDue(): boolean {
+    return (
+      this.#endpoint.protocol === 'https:' &&
+      this.#site.quicPort !== 0 &&
+      this.#clock.monotonicMs() >= this.#nextProbeMs
+    );
+  }
+
+  /** Never rejects. */
+  async #probeQuic(core: NativeCore): Promise<void> {
+    try {
+      const quicClient = await this.#openQuicClient(core);
+      this.#quicClient = quicClient;
+      const { lost } = await quicClient.connect(HANDSHAKE_TIMEOUT_MS);
+      const transport = { name: 'quic', agent: new QuicAgent(quicClient) } as const;
+      this.#quic = transport;
+      const end = lost.then(() => {
+        transport.agent.destroy();
+        this.#quic = undefined;
+        return quicClient.close();
+      });
+      supervise(end, this.#log, 'the end of a connection to a site');
+    } catch (error) {
+      this.#nextProbeMs = this.#clock.monotonicMs() + PROBE_INTERVAL_MS;
+      const { name: site } = this.#site;
+      this.#log.debug('a site does not answer over QUIC', { site, reason: messageOf(error) });
+      await this.#quicClient?.close();
+    }
+  }
+
+  async #openQuicClient(core: NativeCore): Promise<HttpQuicClient> {
+    const { port, hostname } = this.#endpoint;
+    return HttpQuicClient.open(core, {
+      host: hostname.replace(/^\[|\]$/g, ''),
+      port: this.#site.quicPort ?? Number(port === '' ? 443 : port),
+      authorities: await this.#authorities(),
+      clock: this.#clock,
+    });
+  }
+
+  /** After a failure, the site may have been rebuilt with a new CA. */
+  async #reloadCa(): Promise<void> {
+    const { agent } = this.#tcp;
+    if (agent instanceof Agent) agent.options.ca = await this.#authorities();
+    this.#isCaStale = false;
+  }
+
+  #authorities(): Promise<string> {
+    const { ca, caFile } = this.#site;
+    if (ca !== undefined) return Promise.resolve(ca);
+    return caFile === undefined ? trustedAuthorities() : readFile(caFile, 'utf8');
+  }
+}
+
+/** An HTTP agent whose sockets are QUIC streams. */
+class QuicAgent extends HttpAgent {
+  readonly #quicClient: HttpQuicClient;
+
+  constructor(quicClient: HttpQuicClient) {
+    super(SOCKETS);
+    this.#quicClient = quicClient;
+  }
+
+  override createConnection(
+    _options: unknown,
+    done?: (error: Error | null, socket: Duplex) => void,
+  ): undefined {
+    this.#quicClient.openSocket().then(
+      (socket) => done?.(null, socket),
+      (error: unknown) => done?.(errorOf(error), undefined as never),
+    );
+  }
+}

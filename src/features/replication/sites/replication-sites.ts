@@ -1,0 +1,79 @@
+// Builds the site management of one node, and keeps one `RemoteSite` for each usable site.
+
+import { isDeepStrictEqual } from 'node:util';
+import type { ReplicationRule } from '../../../contracts/bucket-settings.ts';
+import type { BucketRecord } from '../../../contracts/records.ts';
+import type { Clock } from '../../../base/platform/clock.ts';
+import type { Logger } from '../../../base/platform/log.ts';
+import type { Random } from '../../../base/platform/random.ts';
+import { RemoteSite } from '../remote-site.ts';
+import { SiteAccess, type Route, type RoutedVersion } from './site-access.ts';
+import { SiteAdmin } from './site-admin.ts';
+import { SiteCatalog, type SiteCatalogParts } from './site-catalog.ts';
+
+export interface ReplicationSites {
+  /**
+   * The current sites. The result is the same array until a site is added, removed or reconfigured. An
+   * unchanged site keeps its `RemoteSite`; the connections of a replaced one are closed.
+   */
+  refresh(): Promise<readonly RemoteSite[]>;
+  /**
+   * Where a rule sends to, as of this node's view of the metadata. With `version`, it also checks that the
+   * owner of the bucket may read and decrypt that version.
+   */
+  route(bucket: BucketRecord, rule: ReplicationRule, version?: RoutedVersion): Route;
+  /** Closes the connections to all sites. */
+  close(): Promise<void>;
+}
+
+export interface Sites {
+  readonly access: SiteAccess;
+  readonly admin: SiteAdmin;
+  readonly connections: ReplicationSites;
+}
+
+export function openSites(
+  parts: SiteCatalogParts,
+  runtime: { readonly clock: Clock; readonly random: Random; readonly log: Logger },
+): Sites {
+  const { table, cipher } = parts;
+  const { clock, random } = runtime;
+  const log = runtime.log.child({ part: 'replication' });
+  const catalog = new SiteCatalog(parts);
+  const access = new SiteAccess(catalog, table, log);
+  return {
+    access,
+    admin: new SiteAdmin({ catalog, access, table, cipher, random, log }),
+    connections: siteConnections(catalog, access, { clock, log }),
+  };
+}
+
+function siteConnections(
+  catalog: SiteCatalog,
+  access: SiteAccess,
+  { clock, log }: { readonly clock: Clock; readonly log: Logger },
+): ReplicationSites {
+  let open: readonly RemoteSite[] = [];
+  let isClosed = false;
+  return {
+    refresh: async () => {
+      await access.assignToExistingRules();
+      if (isClosed) return open;
+      const wanted = catalog.list().flatMap(({ config }) => {
+        if (typeof config === 'string') return [];
+        return (
+          open.find((site) => isDeepStrictEqual(site.config, config)) ?? new RemoteSite(config, clock, log)
+        );
+      });
+      const outdated = open.filter((site) => !wanted.includes(site));
+      if (outdated.length > 0 || wanted.length !== open.length) open = wanted;
+      await Promise.all(outdated.map((site) => site.close()));
+      return open;
+    },
+    route: (bucket, rule, version) => access.route(bucket, rule, version),
+    close: async () => {
+      isClosed = true;
+      await Promise.all(open.map((site) => site.close()));
+    },
+  };
+}

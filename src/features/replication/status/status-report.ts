@@ -1,0 +1,164 @@
+// The status of replication, for `s3.admin.replication` and for Prometheus.
+//
+// Invariants:
+//   1. A reply is `exact` only if its counts include every commit that was acknowledged before the request.
+//   2. A reply of the leader that is not exact, or is given during a verification, never has 0 waiting keys.
+//   3. Until a scan has counted every record, no count falls below the last complete one, of whichever
+//      leader.
+
+import type { ReplyOf } from '../../../contracts/operations.ts';
+import { messageOf } from '../../../base/core/errors.ts';
+import type { MetadataStore } from '../../../metadata/metadata-store.ts';
+import type { Clock } from '../../../base/platform/clock.ts';
+import type { Logger } from '../../../base/platform/log.ts';
+import type { Metrics } from '../../../base/platform/metrics.ts';
+import type { CopyEnding } from '../copy-version.ts';
+import type { LeaderTerm } from '../leader-term.ts';
+import type { RemoteSite } from '../remote-site.ts';
+import type { ReplicationSites } from '../sites/replication-sites.ts';
+import { excludedVersions, mergeCounts, noCounts, totalOf, type Counts, type SiteCounts } from './counts.ts';
+import { ReplicationMetrics } from './replication-metrics.ts';
+import type { SavedCounts } from './saved-counts.ts';
+
+const PROBLEM_LENGTH_MAX = 1024;
+
+type Reply = ReplyOf<'AdminReplication'>;
+type Summary = NonNullable<Reply['last_report']>;
+
+export interface StatusReportParts {
+  readonly buckets: Pick<MetadataStore['buckets'], 'list'>;
+  readonly sites: Pick<ReplicationSites, 'refresh'>;
+  readonly saved: SavedCounts;
+  readonly metrics: Metrics;
+  readonly clock: Clock;
+  readonly log: Logger;
+}
+
+export class StatusReport {
+  readonly #parts: StatusReportParts;
+  readonly #metrics: ReplicationMetrics;
+  readonly #sinceStart = { copied: 0, copied_bytes: 0, refused: 0 };
+  #lastComplete: SiteCounts = new Map();
+
+  constructor(parts: StatusReportParts) {
+    this.#parts = parts;
+    this.#metrics = new ReplicationMetrics(parts.metrics);
+  }
+
+  /** Call when this node becomes the leader. */
+  async restore(): Promise<void> {
+    this.#lastComplete = await this.#parts.saved.load().catch((error: unknown) => {
+      this.#warn(error);
+      return this.#lastComplete;
+    });
+  }
+
+  /** Call while this node is not the leader. */
+  follow(sites: readonly RemoteSite[] = []): void {
+    for (const { config } of sites) this.#metrics.addSite(config.name);
+    this.#metrics.set({ state: 'elsewhere', sites: new Map(), nowMs: this.#parts.clock.nowMs() });
+  }
+
+  count(site: string, ending: CopyEnding): void {
+    this.#metrics.count(site, ending);
+    if (ending.kind === 'failed') this.#sinceStart.refused += 1;
+    if (ending.kind !== 'copied') return;
+    this.#sinceStart.copied += 1;
+    this.#sinceStart.copied_bytes += ending.bytes;
+  }
+
+  /** Updates the gauges and saves the counts for the next leader. */
+  async publish(term: LeaderTerm): Promise<void> {
+    const { sites, saved, clock } = this.#parts;
+    const names = (await sites.refresh()).map(({ config }) => config.name);
+    const counts = this.#countsOf(term);
+    for (const name of names) {
+      this.#metrics.addSite(name);
+      if (!term.isCounted) mergeCounts(counts, new Map([[name, ONE_KEY]]), Math.max);
+    }
+    this.#metrics.set({ state: stateOf(term), sites: counts, nowMs: clock.nowMs() });
+    await saved.save(this.#lastComplete).catch((error: unknown) => this.#warn(error));
+  }
+
+  /** `term` is undefined if this node is not the leader. */
+  async answer(term: LeaderTerm | undefined): Promise<Reply> {
+    const status = term === undefined ? await this.#followerStatus() : await this.#leaderStatus(term);
+    const sites = (await this.#parts.sites.refresh()).flatMap(({ config: { name }, transport: way }) =>
+      way === undefined ? [] : [{ name, way }],
+    );
+    return { ...status, ...this.#sinceStart, sites };
+  }
+
+  async #leaderStatus(term: LeaderTerm): Promise<Omit<Reply, 'copied' | 'copied_bytes' | 'refused'>> {
+    const exact = await term.catchUp();
+    const counts = this.#countsOf(term);
+    for (const { config } of await this.#parts.sites.refresh())
+      if (!counts.has(config.name)) counts.set(config.name, noCounts());
+    const verifying = term.isVerifying;
+    const summary = summaryOf(counts, exact && !verifying, (site) => term.problemOf(site));
+    const problem = summary.by_site.find((site) => site.problem !== '')?.problem ?? '';
+    return { state: stateOf(term), ...summary, exact, verifying, problem };
+  }
+
+  async #followerStatus(): Promise<Omit<Reply, 'copied' | 'copied_bytes' | 'refused'>> {
+    const { buckets, saved } = this.#parts;
+    const status = {
+      state: 'elsewhere',
+      waiting_keys: 0,
+      waiting_bytes: 0,
+      oldest: '',
+      problem: '',
+    } as const;
+    const hasRules = (await buckets.list()).some(({ record }) => record.settings?.replication !== undefined);
+    return hasRules
+      ? { ...status, last_report: summaryOf(await saved.load(), false, () => undefined) }
+      : status;
+  }
+
+  /** Replication goes on without the saved counts. */
+  #warn(error: unknown): void {
+    this.#parts.log.warn('the saved replication counts cannot be read or written', {
+      reason: messageOf(error),
+    });
+  }
+
+  #countsOf({ inventory, isCounted }: LeaderTerm): SiteCounts {
+    const counts = inventory.totals();
+    if (isCounted) this.#lastComplete = structuredClone(counts);
+    else mergeCounts(counts, this.#lastComplete, Math.max);
+    return counts;
+  }
+}
+
+const ONE_KEY: Counts = { ...noCounts(), pendingKeys: 1 };
+
+function stateOf({ isPaused }: LeaderTerm): 'paused' | 'copying' {
+  return isPaused ? 'paused' : 'copying';
+}
+
+function summaryOf(
+  sites: SiteCounts,
+  isFinal: boolean,
+  problemOf: (site: string) => string | undefined,
+): Summary {
+  const total = fieldsOf(totalOf(sites.values()));
+  const bySite = [...sites].map(([site, counts]) => ({
+    site,
+    ...fieldsOf(counts),
+    problem: (problemOf(site) ?? '').slice(0, PROBLEM_LENGTH_MAX),
+  }));
+  // Programs written for earlier releases know no other field that says "not done".
+  return { ...total, waiting_keys: Math.max(total.waiting_keys, isFinal ? 0 : 1), by_site: bySite };
+}
+
+function fieldsOf(counts: Counts): Omit<Summary, 'by_site'> {
+  return {
+    waiting_keys: counts.pendingKeys,
+    waiting_bytes: counts.pendingBytes,
+    oldest: counts.oldestMs === undefined ? '' : new Date(counts.oldestMs).toISOString(),
+    pending_versions: counts.pendingVersions,
+    failed_versions: counts.failedVersions,
+    excluded_versions: excludedVersions(counts),
+    excluded: { ...counts.excluded },
+  };
+}

@@ -1,0 +1,66 @@
+// The inputs of the replication of one version to one destination.
+
+import type { ReplicationRule } from '../../contracts/bucket-settings.ts';
+import type { BucketRecord, CopyRecord, ObjectRecord } from '../../contracts/records.ts';
+import type { ChangeHolds, MetadataStore } from '../../metadata/metadata-store.ts';
+import type { PendingWork } from '../../objects/copy-state.ts';
+import type { ObjectStore } from '../../objects/object-store.ts';
+import type { Clock } from '../../base/platform/clock.ts';
+import type { Destination, Destinations } from './destination.ts';
+import type { OpenUploads } from './open-uploads.ts';
+import type { RemoteBucket, RemoteSite } from './remote-site.ts';
+import type { BandwidthLimit } from './bandwidth-limit.ts';
+import type { TransferGate } from './transfer-gate.ts';
+
+export interface CopyParts {
+  readonly objects: Pick<ObjectStore, 'get' | 'head' | 'revise'>;
+  readonly metadata: Pick<MetadataStore, 'versions'>;
+  /** Absent: no node has read leases. */
+  readonly holds?: Pick<ChangeHolds, 'wait'>;
+  readonly newRequestId: () => string;
+  readonly site: RemoteSite;
+  /** Whether ARNs without a site name mean this site. */
+  readonly isDefault: boolean;
+  readonly destinations: Destinations;
+  readonly uploads: OpenUploads;
+  readonly gate: TransferGate;
+  readonly bandwidth: BandwidthLimit;
+  readonly clock: Clock;
+}
+
+export interface VersionToCopy {
+  readonly bucket: BucketRecord;
+  readonly key: string;
+  readonly record: Omit<ObjectRecord, 'blobs' | 'parts'>;
+  readonly isCurrent: boolean;
+  /**
+   * See `withDeliveredCopies`: the destinations that order by arrival and have a newer version of the key.
+   */
+  readonly newerCopies: ReadonlySet<string>;
+  /** Undefined: nothing is pending, and the copy is to be verified. */
+  readonly pendingWork: PendingWork | undefined;
+  /** An operator asked to send replicas even to the bucket that they came from. */
+  readonly isRefill?: boolean;
+  /** The rule that replicates the version to this destination. */
+  readonly rule: ReplicationRule;
+  /** Name of the destination bucket. */
+  readonly to: string;
+}
+
+/** A version that has an id, with what is known about its destination. */
+export interface AddressedVersion extends VersionToCopy {
+  readonly record: VersionToCopy['record'] & { readonly versionId: string };
+  readonly remote: RemoteBucket;
+  readonly destination: Destination;
+  /** The ARNs that name the destination, first that of the rule. */
+  readonly arns: readonly string[];
+  /** What the record says about the copy. Undefined: none was attempted. */
+  readonly copy: CopyRecord | undefined;
+}
+
+export function copyAt(
+  { copies }: Pick<ObjectRecord, 'copies'>,
+  arns: readonly string[],
+): CopyRecord | undefined {
+  return arns.map((arn) => copies?.[arn]).find((copy) => copy !== undefined);
+}

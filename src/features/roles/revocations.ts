@@ -1,0 +1,136 @@
+// Revokes one session, or all that a subject or a user holds, together with the keys that they have created.
+//
+// Invariant: sessions are revoked before their keys, and a creation checks its session again after it has
+// stored the key. So no key that is being created survives.
+
+import { subjectHolder, userHolder } from '../../auth/sessions/holders.ts';
+import { keyIdOfArn } from '../../auth/access-keys.ts';
+import { descendantsOf } from '../../cluster/key-lineage.ts';
+import { revokeDescendants } from '../../cluster/key-removal.ts';
+import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
+import type { AccessKeyRecord } from '../../contracts/records.ts';
+import {
+  parseProviderArn,
+  providerName,
+  REVOKED_SESSIONS_MAX,
+  type ProviderRecord,
+  type ProviderTable,
+  type RevokedSessionTable,
+  type RoleTable,
+} from '../../contracts/roles.ts';
+import type { S3Error } from '../../contracts/s3-errors.ts';
+import { SESSION_ID, SESSION_ID_PREFIX } from '../../contracts/sessions.ts';
+import type { Logger } from '../../base/platform/log.ts';
+import { invalidRequest } from '../../s3/service/handler.ts';
+
+const IS_SESSION_ID = new RegExp(`^${SESSION_ID}$`);
+
+type Request = RequestOf<'AdminRevokeSession'>;
+type Reply = ReplyOf<'AdminRevokeSession'>;
+type WebIdentity = NonNullable<Request['web_identity']>;
+
+interface Tables {
+  readonly roles: Pick<RoleTable, 'list'>;
+  readonly providers: Pick<ProviderTable, 'list' | 'catchUp'>;
+  readonly revokedSessions: Pick<RevokedSessionTable, 'add' | 'addHolder'>;
+  readonly accessKeys: Parameters<typeof revokeDescendants>[0];
+  readonly members: { readonly isFinalized: boolean };
+}
+
+export class Revocations {
+  readonly #tables: Tables;
+  readonly #log: Logger;
+
+  constructor(tables: Tables, log: Logger) {
+    this.#tables = tables;
+    this.#log = log;
+  }
+
+  readonly revoke = async ({ access_key_id: id, web_identity: identity }: Request): Promise<Reply> => {
+    if (id !== undefined && identity === undefined) return this.#revokeSession(id);
+    if (id === undefined && identity !== undefined) return this.#revokeSubject(identity);
+    throw invalidRequest('Send either access_key_id or web_identity.');
+  };
+
+  /** After the key `id` was revoked with these records: ends the role sessions of its user. */
+  readonly endRoleSessions = async (id: string, revoked: readonly AccessKeyRecord[]): Promise<void> => {
+    const { roles, revokedSessions, members } = this.#tables;
+    if (!members.isFinalized || roles.list().length === 0) return;
+    const users = revoked.flatMap(({ derived }) => {
+      if (derived?.role === undefined) return derived?.user ?? [];
+      return derived.creators.includes(id) ? (keyIdOfArn(derived.role.assumedBy) ?? []) : [];
+    });
+    for (const user of new Set([id, ...users])) {
+      if ((await revokedSessions.addHolder(userHolder(user))) === 'full')
+        throw tableFull('The key is revoked, but its sessions of roles continue. ');
+    }
+  };
+
+  async #revokeSession(id: string): Promise<Reply> {
+    // The message omits the text, which may be a secret that was pasted by mistake.
+    if (!IS_SESSION_ID.test(id)) {
+      throw invalidRequest(
+        `The access key id of a session has 20 characters and begins with ${SESSION_ID_PREFIX}. To revoke a long-lived key and its sessions, use key revoke.`,
+      );
+    }
+    const outcome = await this.#tables.revokedSessions.add(id);
+    if (outcome === 'full') throw tableFull();
+    this.#log.warn('a session was revoked', { id });
+    await this.#revokeKeys({ creator: id }, (keys) => descendantsOf(keys, id, undefined));
+    return { already_revoked: outcome === 'present' };
+  }
+
+  async #revokeSubject(identity: WebIdentity): Promise<Reply> {
+    const { providers, revokedSessions, members } = this.#tables;
+    const { provider, subject } = identity;
+    await providers.catchUp();
+    if (!members.isFinalized) {
+      throw invalidRequest(
+        'Revoking a subject needs a finalized upgrade. Run predastore upgrade finalize, or use role revoke-sessions.',
+      );
+    }
+    const ids = this.#providersOf(identity).map(({ id }) => id);
+    const endSessions = async (): Promise<void> => {
+      for (const id of ids)
+        if ((await revokedSessions.addHolder(subjectHolder(id, subject))) === 'full') throw tableFull();
+    };
+    const isOfSubject = ({ derived }: AccessKeyRecord): boolean => {
+      const creator = derived?.role?.webIdentity;
+      return creator?.subject === subject && ids.includes(creator.providerId);
+    };
+    await endSessions();
+    const count = await this.#revokeKeys({ subject }, (keys) => keys.filter(isOfSubject));
+    // One of its keys may have assumed a role in the meantime.
+    await endSessions();
+    this.#log.warn('the sessions of a subject were revoked', { provider, subject });
+    return { already_revoked: false, revoked_keys: count };
+  }
+
+  #providersOf({ provider, account }: WebIdentity): readonly ProviderRecord[] {
+    const { account: ofArn, name } = parseProviderArn(provider) ?? { name: providerName(provider) };
+    const accounts = [account, ofArn].filter((one) => one !== undefined);
+    const found = this.#tables.providers
+      .list()
+      .filter((one) => providerName(one.issuer) === name && accounts.every((id) => id === one.account));
+    if (found.length > 0) return found;
+    const where = account === undefined ? '' : ` in account ${account}`;
+    throw invalidRequest(`There is no provider ${provider}${where}. predastore oidc list shows them.`);
+  }
+
+  async #revokeKeys(
+    fields: Readonly<Record<string, string>>,
+    select: (keys: readonly AccessKeyRecord[]) => readonly AccessKeyRecord[],
+  ): Promise<number> {
+    const { accessKeys } = this.#tables;
+    const revoked = await revokeDescendants(accessKeys, () => select(accessKeys.list()));
+    for (const { id, account } of revoked)
+      this.#log.warn('an access key was revoked with its creator', { id, account, ...fields });
+    return revoked.length;
+  }
+}
+
+function tableFull(effect = ''): S3Error {
+  return invalidRequest(
+    `${effect}There were ${REVOKED_SESSIONS_MAX} revocations in the last two days, which is the limit. Use role revoke-sessions.`,
+  );
+}

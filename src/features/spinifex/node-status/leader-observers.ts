@@ -1,0 +1,42 @@
+// Observes the leader of the metadata stream, from a node with or without a view of the metadata.
+
+import type { Bus } from '../../../net/bus/connection.ts';
+import { storageNodes, type Config } from '../../../contracts/config/config.ts';
+import { askOverBus, firstAnswer } from '../../../cluster/health/observe.ts';
+import { isReady } from '../../../cluster/health/shard-state.ts';
+import type { MetadataPlane } from '../../../metadata/metadata-store.ts';
+import type { LeaderObserver } from './leader-check.ts';
+
+/**
+ * A NATS server that is cut off names its last leader for some seconds. The read barrier does not pass then,
+ * because it needs a quorum to confirm the leader.
+ */
+export function observeThroughView(
+  metadata: MetadataPlane,
+  layout: { readonly isRemoved: boolean },
+): LeaderObserver {
+  return async () => {
+    await metadata.blobs.catchUp();
+    const { leader, lastRevision, safeRevision } = await metadata.status();
+    // A fenced node has a view problem, too.
+    if (leader === '' || metadata.viewProblem !== undefined || layout.isRemoved) return undefined;
+    return { server: leader, commitIndex: String(lastRevision), appliedIndex: String(safeRevision) };
+  };
+}
+
+/** A host without a blob node has no view. It reports the leader of a ready storage node that it reaches. */
+export function observeThroughPeers(config: Config, bus: Bus): LeaderObserver {
+  const ask = askOverBus(bus);
+  return () =>
+    firstAnswer(
+      storageNodes(config).map(async ({ id }) => {
+        const status = await ask(id, 'AdminStatus');
+        if (status === undefined || !isReady(status) || status.leader === '') return undefined;
+        return {
+          server: status.leader,
+          commitIndex: status.commit_index,
+          appliedIndex: status.applied_index,
+        };
+      }),
+    );
+}

@@ -1,0 +1,172 @@
+// Stores the undelivered events of all webhooks in the JetStream stream S3_WEBHOOKS.
+//
+// A message has the subject `s3.webhooks.<webhook id>.<account>`, which NATS client keys can neither publish
+// nor subscribe to. Its payload is the body of the HTTP request, its message id is the `webhook-id`, and its
+// note is the ordering key. The dispatcher deletes a message when it is delivered or dropped.
+//
+// The stream never discards a message by itself. The dispatcher keeps it about half empty, so an append is
+// refused only while no dispatcher runs or the NATS servers are full. The event publisher then waits.
+
+import { createHash } from 'node:crypto';
+import type { BusConnection } from '../../net/bus/connection.ts';
+import { StreamAdmin, type StreamSettings } from '../../net/bus/jetstream/stream-admin.ts';
+import { StreamClient, type LastMessage, type LastOutcome } from '../../net/bus/jetstream/stream-client.ts';
+import { countBySubject, deleteMessage } from '../../net/bus/jetstream/stream-messages.ts';
+import type { TailMessage } from '../../net/bus/jetstream/stream-session.ts';
+import type { WebhookTable } from '../../contracts/webhooks.ts';
+import { PredastoreError } from '../../base/core/errors.ts';
+import { METADATA_REQUEST_TIMEOUT_MS as TIMEOUT_MS } from '../../base/core/limits.ts';
+import type { WebhookEvent } from '../events/event-publisher.ts';
+
+export const BACKLOG_STREAM = 'S3_WEBHOOKS';
+const SUBJECT_ROOT = 's3.webhooks';
+export const BACKLOG_SUBJECTS = `${SUBJECT_ROOT}.>`;
+/** JetStream reserves this on disk. Where it cannot, the stream is created with a sixteenth. */
+const STREAM_BYTES_MAX = 256 * 1024 * 1024;
+const EVENT_BYTES_MAX = 16 * 1024;
+/** Longer than a failover of the event publisher, whose successor repeats its last appends. */
+const DUPLICATE_WINDOW_MS = 120_000;
+const CONSUMERS_MAX = 100;
+/** What the stream stores besides the payload: subject, headers and framing. */
+const MESSAGE_OVERHEAD_BYTES = 200;
+const ORDERING_KEY_CHARACTERS = 16;
+
+/** Selects events by webhook and account. An omitted part selects all. */
+export interface BacklogFilter {
+  readonly webhookId?: string;
+  readonly account?: string | undefined;
+}
+
+export interface BacklogCount {
+  readonly webhookId: string;
+  readonly account: string;
+  readonly events: number;
+}
+
+/** What the dispatcher keeps in memory for one event. */
+export interface QueuedEvent {
+  readonly sequence: number;
+  readonly storedMs: number;
+  readonly bytes: number;
+  /** Equal for the events of one object key. */
+  readonly orderingKey: string;
+}
+
+export interface BacklogStreamParts {
+  readonly connection: BusConnection;
+  readonly table: Pick<WebhookTable, 'get' | 'catchUp'>;
+  /** The replicas of the stream, if it has to be created. */
+  readonly replicas: number;
+}
+
+export class BacklogStream {
+  readonly #parts: BacklogStreamParts;
+  readonly #client: StreamClient;
+  #opening: Promise<unknown> | undefined;
+  /** The sequence of the metadata stream that the view had reached at the last barrier. */
+  #viewedTo = 0;
+
+  constructor(parts: BacklogStreamParts) {
+    this.#parts = parts;
+    this.#client = new StreamClient(parts.connection, BACKLOG_STREAM);
+  }
+
+  /** Creates the stream unless it exists. */
+  async ensure(): Promise<void> {
+    await (await this.#admin()).ensure(settingsOf(this.#parts.replicas));
+  }
+
+  /** Resolves when a quorum has stored the event. An event for a webhook that does not exist is skipped. */
+  async append({ webhook, account, id, sequence, orderedBy, document }: WebhookEvent): Promise<void> {
+    const { table } = this.#parts;
+    // The publisher reads the metadata stream itself, so it can be ahead of the view.
+    if (sequence > this.#viewedTo || table.get(webhook) === undefined) this.#viewedTo = await table.catchUp();
+    const record = table.get(webhook);
+    if (record === undefined) return;
+    const message = {
+      subject: subjectOf({ webhookId: record.id, account }),
+      payload: Buffer.from(JSON.stringify(document)),
+      messageId: id,
+      note: createHash('sha256').update(orderedBy).digest('base64url').slice(0, ORDERING_KEY_CHARACTERS),
+    };
+    try {
+      await (this.#opening ??= this.ensure());
+      const outcome = await this.#client.append(message, TIMEOUT_MS);
+      if (outcome.kind !== 'stored') throw unavailable('reason' in outcome ? outcome.reason : outcome.kind);
+    } catch (error) {
+      // The stream may have been deleted.
+      this.#opening = undefined;
+      throw error;
+    }
+  }
+
+  /** The first event that matches, at or after `sequence`. */
+  async first(filter: BacklogFilter, sequence = 1): Promise<LastMessage | undefined> {
+    return messageIn(await this.#client.next(subjectOf(filter), sequence, TIMEOUT_MS));
+  }
+
+  async last(filter: BacklogFilter): Promise<LastMessage | undefined> {
+    return messageIn(await this.#client.last(subjectOf(filter), TIMEOUT_MS));
+  }
+
+  /** The number of events of each webhook and account that has any. */
+  async counts(filter: BacklogFilter): Promise<readonly BacklogCount[]> {
+    const counts = await countBySubject(await this.#admin(), BACKLOG_STREAM, subjectOf(filter));
+    return Object.entries(counts).map(([subject, events]) => ({ ...addressOf(subject), events }));
+  }
+
+  async remove(sequence: number): Promise<void> {
+    await deleteMessage(await this.#admin(), BACKLOG_STREAM, sequence);
+  }
+
+  /** Removes the events that match, up to and including `sequence`. */
+  async removeThrough(filter: BacklogFilter, sequence: number): Promise<void> {
+    await (await this.#admin()).forget(BACKLOG_STREAM, subjectOf(filter), sequence);
+  }
+
+  #admin(): Promise<StreamAdmin> {
+    return StreamAdmin.open(this.#parts.connection);
+  }
+}
+
+export function addressOf(subject: string): { readonly webhookId: string; readonly account: string } {
+  const [, , webhookId = '', account = ''] = subject.split('.');
+  return { webhookId, account };
+}
+
+export function queuedEventOf({ sequence, storedMs = 0, payload, note = '' }: TailMessage): QueuedEvent {
+  // A substring would keep all headers of the message in memory.
+  const orderingKey = Buffer.from(note).toString();
+  return { sequence, storedMs, bytes: payload.length + MESSAGE_OVERHEAD_BYTES, orderingKey };
+}
+
+function subjectOf({ webhookId = '*', account = '*' }: BacklogFilter): string {
+  return `${SUBJECT_ROOT}.${webhookId}.${account}`;
+}
+
+function messageIn(outcome: LastOutcome): LastMessage | undefined {
+  if (outcome.kind === 'unanswered') throw unavailable(outcome.reason);
+  return outcome.kind === 'message' ? outcome.message : undefined;
+}
+
+function unavailable(reason: string): PredastoreError {
+  return new PredastoreError(
+    'metadata-unavailable',
+    `the stream ${BACKLOG_STREAM} is unavailable: ${reason}`,
+  );
+}
+
+function settingsOf(replicas: number): StreamSettings {
+  return {
+    name: BACKLOG_STREAM,
+    subjects: [BACKLOG_SUBJECTS],
+    replicas,
+    purpose: 'log',
+    history: 0,
+    messageBytesMax: EVENT_BYTES_MAX,
+    duplicateWindowMs: DUPLICATE_WINDOW_MS,
+    consumersMax: CONSUMERS_MAX,
+    bytesMax: STREAM_BYTES_MAX,
+    whenFull: 'refuse',
+  };
+}

@@ -1,0 +1,256 @@
+// Admission control of one node, for requests over HTTP and NATS alike.
+//
+// Every request of a user first takes a slot (request-slots.ts). If it moves a body, it then reserves memory
+// (memory-budget.ts) before the first byte is read. A request gives its slot back as soon as it moves a long
+// body, waits for memory or waits for a slow client, so transfers never block other requests.
+
+import { SHORT_BODY_BYTES_MAX, type BodyAdmission, type Reservation } from '../../base/core/body-admission.ts';
+import { PredastoreError } from '../../base/core/errors.ts';
+import type { Clock } from '../../base/platform/clock.ts';
+import { Limiter } from '../../base/platform/limiter.ts';
+import type { CounterMetric, Metrics } from '../../base/platform/metrics.ts';
+import type { PressureGauge } from '../../base/platform/pressure.ts';
+import type { Claimant } from './fair-queue.ts';
+import { MemoryBudget } from './memory-budget.ts';
+import { RequestSlots, type Slot } from './request-slots.ts';
+import { SYSTEM_ACCOUNT } from './shares.ts';
+
+export interface AdmissionOptions {
+  readonly clock: Clock;
+  readonly metrics: Metrics;
+  readonly budgetBytes: number;
+  readonly uploadsMax: number;
+  /**
+   * Each function that it returns gives the fraction of the time since its last call in which the event loop
+   * was busy.
+   */
+  readonly utilizationMeter: () => () => number;
+  /** While it gives a reason, every new request is refused. Queued requests are still admitted. */
+  readonly pressure: PressureGauge;
+}
+
+export interface AdmittedRequest extends BodyAdmission {
+  /** Releases the slot and the reservations of uploads. Call it when the handler has returned. */
+  end(): void;
+}
+
+/** How much of a body a transfer may move in one turn. */
+const PORTION_BYTES = 1024 * 1024;
+/** `/-/readyz` mentions a refusal for this long. */
+const REFUSAL_SHOWN_MS = 5_000;
+const SAMPLE_MS = 100;
+const READS_RUNNING_MAX = 8;
+const READS_STARTING_MAX = 2;
+const READ_STARTING_MS = 10;
+
+const REFUSALS = {
+  pressure: 'the node is under pressure',
+  'queue-full': 'too many requests are waiting',
+  timeout: 'no request slot became free in time',
+  budget: 'too many transfers are running',
+};
+type Refusal = keyof typeof REFUSALS;
+type ReadPacer = BodyAdmission['readOnDemand'];
+
+export class Admission {
+  readonly #options: AdmissionOptions;
+  readonly #slots: RequestSlots;
+  readonly #budget: MemoryBudget;
+  readonly #refusals: CounterMetric;
+  readonly #scheduleSample: () => void;
+  readonly #systemReads: ReadPacer;
+  readonly #tenantReads: ReadPacer;
+  #lastRefusal: { readonly reason: Refusal; readonly atMs: number } | undefined;
+
+  constructor(options: AdmissionOptions) {
+    const { clock, metrics, budgetBytes, uploadsMax, utilizationMeter } = options;
+    this.#options = options;
+    this.#systemReads = readPacer(clock);
+    this.#tenantReads = readPacer(clock);
+    this.#slots = new RequestSlots({
+      clock,
+      utilization: utilizationMeter(),
+      refuse: (reason) => this.#refuse(reason),
+    });
+    this.#budget = new MemoryBudget({
+      clock,
+      budgetBytes,
+      uploadsMax,
+      utilization: utilizationMeter(),
+      refuse: () => this.#refuse('budget'),
+      onChange: () => this.#scheduleSample(),
+    });
+    metrics.gauge('predastore_admission_budget_bytes', 'Memory that transfers may reserve').set(budgetBytes);
+    this.#scheduleSample = gaugeSampler(options, this.#slots, this.#budget);
+    this.#refusals = metrics.counter('predastore_admission_refused_total', 'Refused requests by reason', [
+      'reason',
+    ]);
+    for (const reason of Object.keys(REFUSALS)) this.#refusals.add(0, { reason });
+  }
+
+  get reservedBytes(): number {
+    return this.#budget.reservedBytes;
+  }
+
+  /** Whether requests are waiting or being refused, so that optional work should not start. */
+  readonly isCongested = (): boolean =>
+    this.#slots.isLimited ||
+    this.#slots.waiting + this.#budget.waiting > 0 ||
+    this.#options.pressure() !== undefined;
+
+  /** Why a request was refused in the last few seconds, if one was. */
+  get recentRefusal(): string | undefined {
+    const last = this.#lastRefusal;
+    const isRecent = last !== undefined && this.#options.clock.monotonicMs() - last.atMs < REFUSAL_SHOWN_MS;
+    return isRecent ? REFUSALS[last.reason] : undefined;
+  }
+
+  /** For a caller that refuses its request if this gives a reason. The refusal is counted. */
+  readonly checkPressure: PressureGauge = () => {
+    const kind = this.#options.pressure();
+    if (kind !== undefined) this.#refusals.add(1, { reason: 'pressure' });
+    return kind;
+  };
+
+  /** Resolves when the request may run, or rejects with `overloaded`. Anonymous callers share one account. */
+  async admit(accountId: string | undefined, signal?: AbortSignal): Promise<AdmittedRequest> {
+    if (this.#options.pressure() !== undefined) throw this.#refuse('pressure');
+    const claimant = { account: accountId ?? '', signal };
+    const slot = this.#slots.take(claimant);
+    this.#scheduleSample();
+    const reads = accountId === SYSTEM_ACCOUNT ? this.#systemReads : this.#tenantReads;
+    return new RunningRequest(claimant, slot instanceof Promise ? await slot : slot, this.#budget, reads);
+  }
+
+  #refuse(reason: Refusal): PredastoreError {
+    this.#lastRefusal = { reason, atMs: this.#options.clock.monotonicMs() };
+    this.#refusals.add(1, { reason });
+    return new PredastoreError('overloaded', REFUSALS[reason]);
+  }
+}
+
+/**
+ * Returns a function that schedules a sample of the gauges, because setting them for every request costs CPU.
+ * Sampling goes on until the node is idle again.
+ */
+function gaugeSampler(
+  { clock, metrics }: AdmissionOptions,
+  slots: RequestSlots,
+  budget: MemoryBudget,
+): () => void {
+  const reserved = metrics.gauge('predastore_admission_reserved_bytes', 'Memory reserved by transfers');
+  const running = metrics.gauge('predastore_admission_running', 'Requests that hold a slot');
+  const waiting = metrics.gauge('predastore_admission_waiting', 'Requests waiting for a slot or memory', [
+    'resource',
+  ]);
+  const tenantLimit = metrics.gauge('predastore_admission_tenant_limit', 'Concurrency limit of tenants');
+  let isScheduled = false;
+  const schedule = (): void => {
+    if (!isScheduled) clock.after(SAMPLE_MS, sample);
+    isScheduled = true;
+  };
+  const sample = (): void => {
+    isScheduled = false;
+    reserved.set(budget.reservedBytes);
+    running.set(slots.running);
+    waiting.set(slots.waiting, { resource: 'slot' });
+    waiting.set(budget.waiting, { resource: 'memory' });
+    tenantLimit.set(slots.tenantLimit);
+    if (slots.running + slots.waiting + budget.waiting > 0 || slots.isLimited) schedule();
+  };
+  sample();
+  return schedule;
+}
+
+/**
+ * Paces the reads of slow downloads, each of which opens the shards for one cell.
+ *
+ * Every step of a running read delays every step of a small request, so only two reads start at a time. A
+ * read that waits for a disk or a distant node lets the next one start. The total is limited because each
+ * holds buffers.
+ */
+function readPacer(clock: Clock): ReadPacer {
+  // The memory budget bounds both queues: a download has one read at a time.
+  const running = new Limiter(READS_RUNNING_MAX, Infinity);
+  const starting = new Limiter(READS_STARTING_MAX, Infinity);
+  return (read) =>
+    running.run(async () => {
+      const release = await starting.acquire();
+      const timer = clock.after(READ_STARTING_MS, release);
+      try {
+        return await read();
+      } finally {
+        timer.cancel();
+        release();
+      }
+    });
+}
+
+class RunningRequest implements AdmittedRequest {
+  readonly #claimant: Claimant;
+  readonly #slot: Slot;
+  readonly #budget: MemoryBudget;
+  readonly readOnDemand: ReadPacer;
+  #upload: Reservation | undefined;
+  #keepsTurn = false;
+  #hasEnded = false;
+  #portionBytes = 0;
+
+  constructor(claimant: Claimant, slot: Slot, budget: MemoryBudget, reads: ReadPacer) {
+    this.#claimant = claimant;
+    this.#slot = slot;
+    this.#budget = budget;
+    this.readOnDemand = reads;
+  }
+
+  async reserveDownload(bytes: number, lengthBytes: number): Promise<Reservation> {
+    const waiting = lengthBytes > SHORT_BODY_BYTES_MAX ? this.#slot.nextTurn() : undefined;
+    if (waiting !== undefined) {
+      this.#slot.release();
+      await waiting;
+      // The request may have ended meanwhile, if it began to read before it had its record.
+      if (this.#hasEnded) this.#slot.endTurn();
+    }
+    return this.#budget.reserveDownload(this.#claimant, bytes, lengthBytes);
+  }
+
+  async reserveUpload(bytes: number, lengthBytes: number): Promise<Reservation> {
+    // A copy that starts again must not wait for more while it holds its first reservation.
+    this.#upload?.release();
+    if (lengthBytes > SHORT_BODY_BYTES_MAX) {
+      this.#slot.release();
+      await this.#slot.nextTurn();
+    }
+    const reserved = this.#budget.reserveUpload(this.#claimant, bytes, lengthBytes);
+    if (reserved instanceof Promise) this.yieldSlot();
+    this.#upload = reserved instanceof Promise ? await reserved : reserved;
+    return this.#upload;
+  }
+
+  beforeMoving(bytes: number): Promise<unknown> | undefined {
+    this.#portionBytes += bytes;
+    if (this.#portionBytes <= PORTION_BYTES) return undefined;
+    this.#portionBytes = bytes;
+    return this.#slot.nextTurn();
+  }
+
+  keepTurn(): void {
+    this.#keepsTurn = true;
+  }
+
+  endTurn(): void {
+    this.#slot.endTurn();
+  }
+
+  yieldSlot(): void {
+    this.#slot.release();
+    this.#slot.endTurn();
+  }
+
+  end(): void {
+    this.#hasEnded = true;
+    this.#upload?.release();
+    this.#slot.release();
+    if (!this.#keepsTurn) this.#slot.endTurn();
+  }
+}

@@ -1,0 +1,423 @@
+// The sending end of a body stream. body-stream.ts describes the protocol.
+//
+// Invariants:
+//   S1. At most one window of chunks is unacknowledged, which applies backpressure to the source.
+//   S2. If the stream ends before the source does, the sender releases the source (`return()`).
+//   S3. A receiver that disconnects, goes silent or stops consuming fails the stream after a timeout. Timing
+//       out a slow source is the receiver's job, so the sender flushes a partial chunk within a second.
+//   S4. The sender can switch to a direct pipe (byte-pipe.ts) only before the first byte. The pipe's flow
+//       control then replaces chunks and acknowledgements. Control messages still use NATS.
+//
+// Two ways to lower the latency of small calls during a transfer were measured and rejected: a pause of 1 or
+// 2 ms after each MiB, and half the window. Both cost a fifth of the throughput and left tail latency
+// unchanged.
+
+import type { Msg } from '@nats-io/transport-node';
+
+import type { DigestClaim } from '../../../base/core/body.ts';
+import { errorOf, PredastoreError } from '../../../base/core/errors.ts';
+import { STREAM_PROGRESS_TIMEOUT_MS, STREAM_SILENCE_TIMEOUT_MS } from '../../../base/core/limits.ts';
+import { s3ErrorOf } from '../../../contracts/s3-error-of.ts';
+import { settled } from '../../../base/platform/supervise.ts';
+import type { BulkLink } from './bulk-link.ts';
+import { PIPE_ERROR_GRACE_MS, type BytePipe } from './byte-pipe.ts';
+import {
+  GONE_GRACE_MS,
+  PROBE_AFTER_MS,
+  agreeShape,
+  isNoResponders,
+  type LinkedStream,
+  type WindowShape,
+} from './body-stream.ts';
+import type { EndRecord } from '../../../contracts/messages.ts';
+import {
+  HEADER,
+  errorPayload,
+  parseObject,
+  readError,
+  singleHeader,
+  textOf,
+  wireClaims,
+} from '../rpc/envelope.ts';
+
+const EMPTY = new Uint8Array(0);
+
+export interface OutgoingStream {
+  readonly lengthBytes: number;
+  readonly bytes: AsyncIterable<Uint8Array>;
+  /** Read after the last byte. */
+  readonly claims?: () => readonly DigestClaim[];
+}
+
+export class BodySender implements LinkedStream {
+  /** Base of the subjects on which the receiver answers. */
+  readonly ack: string;
+  readonly #link: BulkLink;
+  readonly #body: OutgoingStream;
+  readonly #starter: 'receiver' | 'owner';
+  #shape: WindowShape;
+  /** Data subject of the receiver, once known. */
+  #to: string | undefined;
+  #finalReply: Msg | undefined;
+  #failure: Error | undefined;
+  /** The receiver explained itself or ended the stream: it needs no abort from us. */
+  #receiverKnows = false;
+  #gone = false;
+
+  #sent = 0;
+  #acked = 0;
+  #bytesSent = 0;
+  /**
+   * One buffer per place in the window; a buffer is filled again only when its chunk was acknowledged. Every
+   * byte is copied into one: a source may use its own memory again as soon as it is asked for more.
+   */
+  readonly #buffers: Buffer[] = [];
+  #partialBytes = 0;
+  /** Takes the bytes in place of chunks. */
+  #pipe: BytePipe | undefined;
+  #isPipeEnded = false;
+
+  #readingSource = false;
+  #wake: (() => void) | undefined;
+  #interrupt: ((reason: Error) => void) | undefined;
+  #lastSignMs: number;
+  #progressMs: number;
+
+  /**
+   * `starter` says who starts the stream: the receiver, within a timeout, or the owner of this sender. The
+   * receiver may reduce `shape`. `login` is the receiver, if it is one.
+   */
+  constructor(
+    link: BulkLink,
+    body: OutgoingStream,
+    starter: 'receiver' | 'owner',
+    { shape = link.shape, login }: { readonly shape?: WindowShape; readonly login?: string | undefined } = {},
+  ) {
+    this.#link = link;
+    this.#body = body;
+    this.#starter = starter;
+    this.#shape = shape;
+    this.#lastSignMs = link.clock.monotonicMs();
+    this.#progressMs = this.#lastSignMs;
+    this.ack = link.add(this, login);
+  }
+
+  /** Begins at once, towards a receiver that granted the stream. */
+  start(to: string, shape: { chunk: unknown; window: unknown }): void {
+    if (!this.#link.isPeerSubject(this.ack, to))
+      throw new PredastoreError('peer-protocol', 'the data subject of the body stream is not allowed');
+    this.#shape = agreeShape(this.#shape, shape.chunk, shape.window);
+    this.#to = to;
+    this.#noteLife();
+    this.#wake?.();
+  }
+
+  /**
+   * The bytes go into `pipe`; everything else to `to`, as ever. False when the body is on its way already, or
+   * over. To be called before `start`, and in its place.
+   */
+  takePipe(pipe: BytePipe, to: string | undefined): boolean {
+    const isFree = this.#to === undefined && this.#failure === undefined && this.#finalReply === undefined;
+    if (!isFree || !this.#link.isPeerSubject(this.ack, to)) return false;
+    this.#pipe = pipe;
+    this.#to = to;
+    this.#noteLife();
+    this.#wake?.();
+    return true;
+  }
+
+  /** Sends the body once the stream has started, and resolves with the receiver's final reply. */
+  async run(): Promise<Msg> {
+    const iterator = this.#body.bytes[Symbol.asyncIterator]();
+    try {
+      await this.#until(() => this.#to !== undefined);
+      await this.#sendAll(iterator);
+      return await this.#end();
+    } catch (error) {
+      settled(
+        Promise.resolve(iterator.return?.()),
+        'the source is told to stop; the stream has ended already',
+      );
+      this.#leavePipe(error);
+      if (error instanceof EarlyFinalReply) return error.msg;
+      this.#notifyReceiver(error);
+      throw error;
+    } finally {
+      this.#link.remove(this.ack);
+    }
+  }
+
+  /** In place of `run`, when the body is not wanted: releases its source. */
+  async discard(): Promise<void> {
+    this.#link.remove(this.ack);
+    await this.#body.bytes[Symbol.asyncIterator]().return?.();
+  }
+
+  /** Gives the stream up; `run` rejects with `error`, the receiver is told. */
+  abort(error: Error): void {
+    this.#fail(error);
+  }
+
+  onLost(error: PredastoreError): void {
+    this.#fail(error);
+  }
+
+  onPiece(): void {
+    // A receiver has no reason to send bytes.
+  }
+
+  onMessage(msg: Msg, tail: string | undefined): void {
+    if (isNoResponders(msg)) {
+      this.#receiverGone();
+      return;
+    }
+    this.#lastSignMs = this.#link.clock.monotonicMs();
+    switch (tail) {
+      case 'x':
+        this.#receiverKnows = true;
+        this.#fail(readError(textOf(msg.data)));
+        return;
+      case 'f':
+        this.#receiverKnows = true;
+        this.#finalReply ??= msg;
+        this.#interruptSource();
+        return this.#wake?.();
+      case 'p':
+        this.#acknowledge(Number(textOf(msg.data)));
+        return;
+      case '0':
+        this.#startAsked(msg);
+        return;
+      case 'q': // being here is the answer
+      case undefined:
+        return;
+      default:
+        this.#acknowledge(Number(tail));
+        return;
+    }
+  }
+
+  onTick(nowMs: number): void {
+    if (this.#failure !== undefined || this.#finalReply !== undefined) return;
+    // The owner times out a request that is queued at the node, because it receives the heartbeats.
+    if (this.#to === undefined && this.#starter === 'owner') return;
+    if (this.#readingSource) {
+      if (this.#partialBytes > 0) this.#flushPartial();
+      return;
+    }
+    const silentMs = nowMs - this.#lastSignMs;
+    if (silentMs >= STREAM_SILENCE_TIMEOUT_MS) {
+      this.#fail(new PredastoreError('peer-stalled', `receiver silent for ${Math.round(silentMs)} ms`));
+    } else if (nowMs - this.#progressMs >= STREAM_PROGRESS_TIMEOUT_MS) {
+      this.#fail(new PredastoreError('peer-stalled', 'the receiver stopped consuming the body'));
+    } else if (silentMs >= PROBE_AFTER_MS / 2 && this.#to !== undefined) {
+      this.#control('ping', EMPTY, 'p');
+    }
+  }
+
+  async #sendAll(iterator: AsyncIterator<Uint8Array>): Promise<void> {
+    for (;;) {
+      const step = await this.#readSource(iterator);
+      if (step.done === true) break;
+      await (this.#pipe === undefined ? this.#append(step.value) : this.#writeToPipe(this.#pipe, step.value));
+      if (this.#bytesSent + this.#partialBytes > this.#body.lengthBytes) {
+        throw new PredastoreError('body-too-long', `body goes on past ${this.#body.lengthBytes} bytes`);
+      }
+    }
+    if (this.#partialBytes > 0) this.#flushPartial();
+    if (this.#bytesSent !== this.#body.lengthBytes) {
+      const message = `body ended after ${this.#bytesSent} of ${this.#body.lengthBytes} bytes`;
+      throw new PredastoreError('body-incomplete', message);
+    }
+  }
+
+  /** One step of the source; a failure of the stream interrupts the wait. */
+  async #readSource(iterator: AsyncIterator<Uint8Array>): Promise<IteratorResult<Uint8Array>> {
+    this.#throwIfOver();
+    this.#readingSource = true;
+    try {
+      return await new Promise((resolve, reject) => {
+        this.#interrupt = reject;
+        iterator.next().then(resolve, reject);
+      });
+    } finally {
+      this.#readingSource = false;
+      this.#interrupt = undefined;
+      this.#noteLife();
+    }
+  }
+
+  /** Into the pipe, which copies them. Over-long bodies show before a byte too many was sent. */
+  async #writeToPipe(pipe: BytePipe, piece: Uint8Array): Promise<void> {
+    this.#bytesSent += piece.length;
+    if (this.#bytesSent > this.#body.lengthBytes) return;
+    await this.#orReason(pipe.write(piece));
+    this.#throwIfOver();
+    this.#progressMs = this.#link.clock.monotonicMs();
+  }
+
+  /** If the write fails, waits briefly for the receiver's more specific error to arrive over NATS. */
+  async #orReason(writing: Promise<void>): Promise<void> {
+    try {
+      await writing;
+    } catch (error) {
+      let isLate = false;
+      const timer = this.#link.clock.after(PIPE_ERROR_GRACE_MS, () => {
+        isLate = true;
+        this.#wake?.();
+      });
+      try {
+        await this.#until(() => isLate);
+      } finally {
+        timer.cancel();
+      }
+      throw error;
+    }
+  }
+
+  async #append(piece: Uint8Array): Promise<void> {
+    const { chunkBytes } = this.#shape;
+    let rest = piece;
+    while (rest.length > 0) {
+      if (this.#partialBytes === 0 && !this.#hasCredit()) await this.#until(() => this.#hasCredit());
+      const taken = rest.subarray(0, chunkBytes - this.#partialBytes);
+      this.#fillBuffer().set(taken, this.#partialBytes);
+      this.#partialBytes += taken.length;
+      rest = rest.subarray(taken.length);
+      if (this.#partialBytes === chunkBytes) this.#flushPartial();
+    }
+  }
+
+  /** The buffer of the next chunk. There is credit, so the chunk that had it a window ago is acknowledged. */
+  #fillBuffer(): Buffer {
+    const place = this.#sent % this.#shape.windowChunks;
+    const buffer = this.#buffers[place] ?? Buffer.allocUnsafeSlow(this.#shape.chunkBytes);
+    this.#buffers[place] = buffer;
+    return buffer;
+  }
+
+  #flushPartial(): void {
+    const chunk = this.#fillBuffer().subarray(0, this.#partialBytes);
+    this.#partialBytes = 0;
+    this.#publishChunk(chunk);
+  }
+
+  #publishChunk(chunk: Uint8Array): void {
+    if (this.#to === undefined) return;
+    this.#sent += 1;
+    this.#bytesSent += chunk.length;
+    this.#link.sendChunk(this.#to, `${this.ack}.${this.#sent}`, chunk);
+  }
+
+  async #end(): Promise<Msg> {
+    const claims = this.#body.claims?.() ?? [];
+    const record: EndRecord = {
+      chunks: this.#sent,
+      bytes: this.#bytesSent,
+      ...(claims.length === 0 ? {} : { claims: wireClaims(claims) }),
+    };
+    if (this.#pipe === undefined) this.#control('end', JSON.stringify(record), 'f');
+    else {
+      await this.#orReason(this.#pipe.end(Buffer.from(JSON.stringify(record))));
+      this.#isPipeEnded = true;
+    }
+    await this.#until(() => this.#finalReply !== undefined);
+    if (this.#finalReply === undefined)
+      throw new PredastoreError('internal', 'the body stream ended without a final reply');
+    return this.#finalReply;
+  }
+
+  #control(kind: 'ping' | 'end' | 'abort', payload: Uint8Array | string, tail: string | undefined): void {
+    if (this.#to === undefined) return;
+    const reply = tail === undefined ? {} : { reply: `${this.ack}.${tail}` };
+    this.#link.publish(this.#to, payload, { headers: singleHeader(HEADER.stream, kind), ...reply });
+  }
+
+  #startAsked(msg: Msg): void {
+    if (this.#to !== undefined || !this.#link.isPeerSubject(this.ack, msg.reply)) return;
+    const wishes = msg.data.length === 0 ? undefined : parseObject(textOf(msg.data));
+    this.start(msg.reply, { chunk: wishes?.['chunk'], window: wishes?.['window'] });
+  }
+
+  #hasCredit(): boolean {
+    return this.#sent - this.#acked < this.#shape.windowChunks;
+  }
+
+  #acknowledge(chunk: number): void {
+    if (!Number.isInteger(chunk) || chunk > this.#sent) {
+      this.#fail(new PredastoreError('peer-protocol', 'receiver acknowledged what was never sent'));
+      return;
+    }
+    if (chunk <= this.#acked) return;
+    this.#acked = chunk;
+    this.#progressMs = this.#lastSignMs;
+    this.#wake?.();
+  }
+
+  /** Restarts the silence and progress timeouts. */
+  #noteLife(): void {
+    this.#lastSignMs = this.#link.clock.monotonicMs();
+    this.#progressMs = this.#lastSignMs;
+  }
+
+  async #until(isTrue: () => boolean): Promise<void> {
+    for (;;) {
+      if (this.#failure === undefined && isTrue()) return;
+      this.#throwIfOver();
+      await new Promise<void>((resolve) => {
+        this.#wake = resolve;
+      });
+    }
+  }
+
+  /** Stops the transfer after a failure, or when the receiver rejected the body with an early final reply. */
+  #throwIfOver(): void {
+    if (this.#failure !== undefined) throw this.#failure;
+    if (this.#finalReply !== undefined) throw new EarlyFinalReply(this.#finalReply);
+  }
+
+  #interruptSource(): void {
+    if (this.#finalReply === undefined) return;
+    const early = new EarlyFinalReply(this.#finalReply);
+    this.#interrupt?.(early);
+    this.#leavePipe(early);
+  }
+
+  /** What is being written or will be rejects with `reason`. */
+  #leavePipe(reason: unknown): void {
+    if (this.#isPipeEnded) return;
+    this.#pipe?.abort(errorOf(reason));
+  }
+
+  #receiverGone(): void {
+    if (this.#gone) return;
+    this.#gone = true;
+    this.#link.clock.after(GONE_GRACE_MS, () =>
+      this.#fail(new PredastoreError('peer-unreachable', 'the receiver of a body is gone')),
+    );
+  }
+
+  #fail(error: Error): void {
+    if (this.#failure !== undefined || this.#finalReply !== undefined) return;
+    this.#failure = error;
+    this.#interrupt?.(error);
+    this.#leavePipe(error);
+    this.#wake?.();
+  }
+
+  #notifyReceiver(error: unknown): void {
+    if (this.#receiverKnows) return;
+    this.#control('abort', errorPayload(s3ErrorOf(error)), undefined);
+  }
+}
+
+/** Not a failure of the stream: the receiver answered before it had the whole body. */
+class EarlyFinalReply extends Error {
+  override readonly name = 'EarlyFinalReply';
+  readonly msg: Msg;
+
+  constructor(msg: Msg) {
+    super('the receiver answered before the end of the body');
+    this.msg = msg;
+  }
+}

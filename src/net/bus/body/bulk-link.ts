@@ -1,0 +1,259 @@
+// The NATS connection that carries the body streams of a client or a node. It has one wildcard subscription,
+// routes each message to its stream by id, and allocates the streams' flow-control windows.
+//
+// Invariants:
+//   K1. The windows of all incoming streams together stay well below the size at which a NATS server
+//       disconnects a slow consumer. A node limits the windows of outgoing bodies in the same way, because it
+//       holds their chunks in memory. A client's uploads are limited by the nodes' grants. No stream waits
+//       for another.
+//   K2. A message for an unknown stream is answered with an abort, which stops replays and late chunks.
+//   K3. When the connection is lost, every stream on it fails.
+//   K4. On a node's link for logins, the id of a stream begins with its login, which alone may publish there.
+//       Such a stream accepts only subjects in the inbox of that login. Whatever no window limits is metered.
+
+import type { Msg, MsgHdrs } from '@nats-io/transport-node';
+
+import { PredastoreError } from '../../../base/core/errors.ts';
+import { S3Error } from '../../../contracts/s3-errors.ts';
+import { lagFree, type TimeoutClock } from '../../../base/platform/clock.ts';
+import type { ChunkPiece } from './chunk-filter.ts';
+import { ChunkWire } from './chunk-wire.ts';
+import type { BusConnection, Bus } from '../connection.ts';
+import {
+  isLoginStreamSubject,
+  isReplySubject,
+  shapeFor,
+  type LinkedStream,
+  type WindowShape,
+} from './body-stream.ts';
+import { LOGIN_STREAMS } from '../logins/login-subjects.ts';
+import { HEADER, errorPayload, singleHeader } from '../rpc/envelope.ts';
+import { sizeOf } from '../rpc/held-requests.ts';
+import { StreamWindows } from './stream-windows.ts';
+import { Sweep } from '../sweep.ts';
+
+const TICK_MS = 500;
+const RECONNECT_TIMEOUT_MS = 2_000;
+const UNKNOWN_STREAM = new S3Error('InvalidRequest', 'There is no such stream here, or it has ended.');
+
+/** Returns the function that counts the messages of each login on a connection. */
+export type LoginMeter = (connection: BusConnection) => (login: string, bytes: number) => void;
+
+/** An opened bulk connection. */
+export class BulkLink {
+  readonly clock: TimeoutClock;
+  readonly receiving = new StreamWindows();
+  /** Of the bodies of replies, from their offer on: an offered body holds what it is read from. */
+  readonly offering = new StreamWindows();
+  readonly #connection: BusConnection;
+  readonly #wire: ChunkWire;
+  readonly #base: string;
+  readonly #streams = new Map<string, LinkedStream>();
+  readonly #sweep: Sweep;
+  /** Why no message arrives any more: the subscription has ended (permissions that were taken away, say). */
+  #subscriptionError: PredastoreError | undefined;
+  #count: ReturnType<LoginMeter> | undefined;
+  #lastId = 0;
+  #whenIdle: (() => void)[] = [];
+
+  private constructor(connection: BusConnection, wire: ChunkWire, clock: TimeoutClock) {
+    this.#connection = connection;
+    this.#wire = wire;
+    this.#base = wire.base;
+    this.clock = clock;
+    wire.onPiece = (piece) => this.#takePiece(piece);
+    this.#sweep = new Sweep(clock, TICK_MS, (nowMs) => this.#tick(nowMs));
+    connection.onLost((error) => this.abortAll(error));
+  }
+
+  /** Opens a connection whose streams live under `<prefix>.<random>.`. */
+  static async open(bus: Bus, prefix: string, meter?: LoginMeter): Promise<BulkLink> {
+    const base = `${prefix}.${bus.random.bytes(12).toString('hex')}.`;
+    const wire = new ChunkWire(base, base.startsWith(`${LOGIN_STREAMS}.`) ? 2 : 1);
+    const connection = await bus.openBulk(wire);
+    const link = new BulkLink(connection, wire, lagFree(bus.clock));
+    link.#count = meter?.(connection);
+    connection.subscribe(`${base}>`, {
+      onMessage: (msg) => link.#dispatch(msg),
+      onError: (error) => link.#failSubscription(error),
+    });
+    // The server must know the subscription before a subject below it is announced.
+    await connection.nats.flush();
+    await link.check();
+    return link;
+  }
+
+  get shape(): WindowShape {
+    return shapeFor(this.#connection.maxPayloadBytes);
+  }
+
+  whenConnected(): Promise<void> {
+    return this.#connection.whenConnected(RECONNECT_TIMEOUT_MS);
+  }
+
+  /**
+   * Throws when the subscription of the link has ended, after closing its connection: another one has to be
+   * opened.
+   */
+  async check(): Promise<void> {
+    if (this.#subscriptionError === undefined) return;
+    await this.#connection.close();
+    throw this.#subscriptionError;
+  }
+
+  get streams(): number {
+    return this.#streams.size;
+  }
+
+  /** Takes a stream in; the returned subject is its own. */
+  add(stream: LinkedStream, login?: string): string {
+    if (this.#subscriptionError !== undefined) throw this.#subscriptionError;
+    if (!this.#connection.connected) throw new PredastoreError('peer-unreachable', 'not connected to NATS');
+    this.#lastId += 1;
+    const id = (login === undefined ? '' : `${login}.`) + this.#lastId.toString(36);
+    this.#streams.set(id, stream);
+    this.#sweep.start();
+    return this.#base + id;
+  }
+
+  /** Whether the peer that writes to our subject `own` may have us publish to `subject`. */
+  isPeerSubject(own: string, subject: string | undefined): subject is string {
+    if (this.#connection.login !== undefined) return isLoginStreamSubject(subject);
+    if (subject !== undefined && !this.#connection.allowsReplyTo(subject)) return false;
+    const isForLogins = this.#wire.idTokens > 1;
+    return isReplySubject(subject, isForLogins ? this.#loginOf(own) : undefined);
+  }
+
+  #loginOf(own: string): string {
+    return own.slice(this.#base.length).split('.', 1)[0] ?? '';
+  }
+
+  remove(subject: string): void {
+    this.#streams.delete(subject.slice(this.#base.length));
+    if (this.#streams.size > 0) return;
+    for (const resolve of this.#whenIdle.splice(0)) resolve();
+  }
+
+  /** Resolves when no stream is left. */
+  idle(): Promise<void> {
+    if (this.#streams.size === 0) return Promise.resolve();
+    return new Promise((resolve) => this.#whenIdle.push(resolve));
+  }
+
+  publish(
+    subject: string,
+    payload: Uint8Array | string,
+    options: { reply?: string; headers?: MsgHdrs } = {},
+  ): void {
+    if (this.#connection.connected) this.#connection.nats.publish(subject, payload, options);
+  }
+
+  /** Sends one chunk, which must not change until it is acknowledged. */
+  sendChunk(subject: string, reply: string, bytes: Uint8Array): void {
+    if (!this.#connection.connected) return;
+    if (!this.#wire.send(subject, reply, bytes)) this.#connection.nats.publish(subject, bytes, { reply });
+  }
+
+  #dispatch(msg: Msg): void {
+    this.#count?.(this.#loginOf(msg.subject), sizeOf(msg));
+    const path = msg.subject.slice(this.#base.length);
+    const dot = path.indexOf('.', this.#wire.idTokens > 1 ? path.indexOf('.') + 1 : 0);
+    const id = dot < 0 ? path : path.slice(0, dot);
+    const tail = dot < 0 ? undefined : path.slice(dot + 1);
+    const stream = this.#streams.get(id);
+    if (stream === undefined) this.#refuse(msg, tail);
+    else stream.onMessage(msg, tail);
+  }
+
+  #takePiece(piece: ChunkPiece): void {
+    const stream = this.#streams.get(piece.subject.slice(this.#base.length));
+    if (stream !== undefined) stream.onPiece(piece);
+    else if (piece.isFirst) {
+      this.#count?.(this.#loginOf(piece.subject), piece.sizeBytes);
+      this.#refuse(piece, undefined);
+    }
+  }
+
+  #refuse(
+    msg: { readonly subject: string; readonly reply?: string | undefined },
+    tail: string | undefined,
+  ): void {
+    const { reply } = msg;
+    if (!this.isPeerSubject(msg.subject, reply)) return;
+    const payload = errorPayload(UNKNOWN_STREAM);
+    if (tail === undefined) {
+      // A sender: its reply subject is `<ack>.<something>`.
+      const end = reply.lastIndexOf('.');
+      if (end > 0) this.publish(`${reply.slice(0, end)}.x`, payload);
+    } else {
+      // A receiver that starts a stream or asks whether we are there: its reply subject is its data subject.
+      this.publish(reply, payload, { headers: singleHeader(HEADER.stream, 'abort') });
+    }
+  }
+
+  #failSubscription(cause: Error): void {
+    this.#subscriptionError = new PredastoreError(
+      'peer-unreachable',
+      'NATS ended the subscription for body streams; check the permissions of this NATS user',
+      cause,
+    );
+    this.abortAll(this.#subscriptionError);
+  }
+
+  #tick(nowMs: number): boolean {
+    for (const stream of [...this.#streams.values()]) stream.onTick(nowMs);
+    return this.#streams.size > 0;
+  }
+
+  /** Fails every stream. */
+  abortAll(error: PredastoreError): void {
+    for (const stream of [...this.#streams.values()]) stream.onLost(error);
+  }
+}
+
+/** Opens the link when it is first needed; a failure to open is tried again by the next one who needs it. */
+export class LazyBulkLink {
+  readonly #bus: Bus;
+  readonly #prefix: string;
+  readonly #meter: LoginMeter | undefined;
+  #opening: Promise<BulkLink> | undefined;
+  #link: BulkLink | undefined;
+
+  constructor(bus: Bus, prefix: string, meter?: LoginMeter) {
+    this.#meter = meter;
+    this.#bus = bus;
+    this.#prefix = prefix;
+  }
+
+  /** The link, if it was ever opened. */
+  get opened(): BulkLink | undefined {
+    return this.#link;
+  }
+
+  /**
+   * After a lost server the control connection may be back a moment before this one: that moment is waited
+   * for.
+   */
+  async get(): Promise<BulkLink> {
+    this.#opening ??= this.#open();
+    const link = await this.#opening;
+    try {
+      await link.check();
+    } catch (error) {
+      this.#opening = undefined;
+      throw error;
+    }
+    await link.whenConnected();
+    return link;
+  }
+
+  async #open(): Promise<BulkLink> {
+    try {
+      this.#link = await BulkLink.open(this.#bus, this.#prefix, this.#meter);
+      return this.#link;
+    } catch (error) {
+      this.#opening = undefined;
+      throw error;
+    }
+  }
+}

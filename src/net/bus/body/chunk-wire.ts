@@ -1,0 +1,176 @@
+// The fast path for chunks between a body stream and the socket of its NATS connection.
+//
+// On a bulk connection this module reads `MSG` and writes `PUB` for chunks itself
+// (docs/decisions/0010-chunk-wire.md). The client library still handles connecting, authentication, TLS,
+// reconnecting, subscriptions and all other messages.
+//
+// Invariants:
+//   W1. Chunks and the library's messages never interleave on the socket. Chunks are written in the order of
+//       the `send` calls, and before any message published later.
+//   W2. The fast path is unavailable if other code in the process has connected with its own transport.
+//       `send` then returns false and chunks arrive through the subscription, which is slower but equivalent.
+//   W3. The caller must not modify a sent chunk until it is acknowledged.
+
+import type { Socket } from 'node:net';
+import { checkServerIdentity, type PeerCertificate, type TLSSocket, type TlsOptions } from 'node:tls';
+
+import {
+  NatsConnectionImpl,
+  setTransportFactory,
+  type NatsConnection,
+  type NodeConnectionOptions,
+  type ServerInfo,
+} from '@nats-io/transport-node';
+import { NodeTransport, nodeResolveHost } from '@nats-io/transport-node/lib/node_transport.js';
+
+import { STREAM_CHUNK_BYTES_MAX } from '../../../base/core/limits.ts';
+import type { TimeoutClock } from '../../../base/platform/clock.ts';
+import { trustedAuthorities, trustedContext } from '../../../base/platform/trusted-authorities.ts';
+import { ReadPacer } from '../read-pacer.ts';
+import { ChunkFilter, type ChunkPiece } from './chunk-filter.ts';
+
+const LINE_END = Buffer.from('\r\n');
+
+/** One for each bulk connection; it outlives the sockets of that connection. */
+export class ChunkWire {
+  readonly base: string;
+  readonly idTokens: number;
+  /** Hears every chunk whose subject is `base` and `idTokens` more tokens, in pieces. It must not throw. */
+  onPiece: (piece: ChunkPiece) => void = () => undefined;
+  #socket: Socket | undefined;
+  #isCorked = false;
+
+  constructor(base: string, idTokens = 1) {
+    this.base = base;
+    this.idTokens = idTokens;
+  }
+
+  /**
+   * Writes one chunk; false when it has to go through the library. The subjects are checked by the caller.
+   */
+  send(subject: string, reply: string, bytes: Uint8Array): boolean {
+    const socket = this.#socket;
+    if (socket === undefined || socket.destroyed) return false;
+    if (!this.#isCorked) {
+      this.#isCorked = true;
+      socket.cork();
+      process.nextTick(() => {
+        this.#isCorked = false;
+        socket.uncork();
+      });
+    }
+    // A peer chooses `subject`. Latin-1 would truncate some of its letters to spaces and line ends.
+    socket.write(`PUB ${subject} ${reply} ${bytes.length}\r\n`, 'utf8');
+    socket.write(bytes);
+    socket.write(LINE_END);
+    return true;
+  }
+
+  /** A connection was made (again): what it gives is filtered, the rest is handed to `pass`. */
+  attach(socket: Socket, pass: (bytes: Uint8Array) => void): void {
+    const piece = (arrived: ChunkPiece): void => this.onPiece(arrived);
+    const { base, idTokens } = this;
+    const filter = new ChunkFilter({ base, idTokens, chunkBytesMax: STREAM_CHUNK_BYTES_MAX, pass, piece });
+    this.#socket = socket;
+    this.#isCorked = false;
+    socket.on('data', (frame: Buffer) => filter.take(frame));
+  }
+}
+
+/** A server that has introduced itself, and has not been sent any credentials yet. */
+export interface DialedServer {
+  readonly info: ServerInfo | undefined;
+  readonly isEncrypted: boolean;
+  readonly address: string;
+}
+
+/** Options of the library, which hands unknown ones through to the transport. */
+export type WiredOptions = NodeConnectionOptions & {
+  chunkWire?: ChunkWire;
+  /** Called at every attempt to connect. It throws to end the attempt. */
+  checkServer?: (server: DialedServer) => void;
+  /** If present, reads are paced. `onSocket` receives the pacer of each new socket. */
+  pacing?: { readonly clock: TimeoutClock; readonly onSocket: (pacer: ReadPacer) => void };
+};
+
+class WiredTransport extends NodeTransport {
+  #info: ServerInfo | undefined;
+  #pacer: ReadPacer | undefined;
+
+  override async peekInfo(): Promise<ServerInfo> {
+    this.#info = await super.peekInfo();
+    return this.#info;
+  }
+
+  /**
+   * The library asks for certificates only where its options speak of TLS, and refuses servers without it
+   * where they do.
+   */
+  override startTLS(): Promise<TLSSocket> {
+    // The library checks a server that is dialed by address only against the name `localhost`.
+    const address = this.tlsName === '' ? this.socket.remoteAddress : undefined;
+    const checkName = (name: string, certificate: PeerCertificate): Error | undefined =>
+      checkServerIdentity(name, certificate) && checkServerIdentity(address ?? name, certificate);
+    const tls = { ...this.options.tls, checkServerIdentity: checkName };
+    this.options = { ...this.options, tls };
+    return super.startTLS();
+  }
+
+  /**
+   * Where no authority is named those of the machine count; asked at every connection, because they change.
+   */
+  override async loadClientCerts(): Promise<TlsOptions> {
+    const given = (await super.loadClientCerts()) ?? {};
+    if (given.ca !== undefined) return given;
+    if (given.cert !== undefined) return { ...given, ca: await trustedAuthorities() };
+    return { secureContext: await trustedContext() };
+  }
+
+  override setupHandlers(): void {
+    super.setupHandlers();
+    const { chunkWire, checkServer, pacing } = this.options as WiredOptions;
+    checkServer?.({
+      info: this.#info,
+      isEncrypted: this.isEncrypted(),
+      address: this.socket.remoteAddress ?? '',
+    });
+    const pacer = pacing && new ReadPacer(this.socket, pacing.clock);
+    this.#pacer = pacer;
+    if (pacer !== undefined) pacing?.onSocket(pacer);
+    if (chunkWire === undefined) return;
+    this.socket.removeAllListeners('data');
+    chunkWire.attach(this.socket, (bytes) => {
+      this.yields.push(bytes);
+      this.signal.resolve();
+    });
+    if (pacer === undefined) return;
+    this.socket.prependListener('data', () => pacer.begin());
+    this.socket.on('data', () => pacer.end());
+  }
+
+  override [Symbol.asyncIterator](): AsyncIterableIterator<Uint8Array> {
+    return this.#pacer === undefined ? this.iterate() : paced(this.iterate(), this.#pacer);
+  }
+
+  /** The library first waits for what is unsent, which a server that has stopped reading never takes. */
+  override disconnect(): void {
+    if (this.#pacer === undefined || this.done) super.disconnect();
+    else this.socket.destroy();
+  }
+}
+
+/** The library parses a read and calls its subscribers before it asks for the next one. */
+async function* paced(reads: AsyncIterable<Uint8Array>, pacer: ReadPacer): AsyncGenerator<Uint8Array> {
+  for await (const bytes of reads) {
+    pacer.begin();
+    yield bytes;
+    pacer.end();
+  }
+}
+
+/** `connect` of the library, with a chunk wire where one is given. */
+export function connectWired(options: WiredOptions, wire?: ChunkWire): Promise<NatsConnection> {
+  setTransportFactory({ factory: () => new WiredTransport(), dnsResolveFn: nodeResolveHost });
+  const wired: WiredOptions = wire === undefined ? options : { ...options, chunkWire: wire };
+  return NatsConnectionImpl.connect(wired);
+}

@@ -1,0 +1,542 @@
+// Manages the NATS connections of this process: authentication, retries of the first connection, detection of
+// a lost connection, and shutdown order. Only code in bus/ should use the underlying NatsConnection.
+//
+// Invariants:
+//   C1. An established connection reconnects indefinitely. With the library's default of ten attempts, a long
+//       outage would leave the process disconnected until it is restarted.
+//   C2. Core NATS delivers at most once, so code that waits for a message learns of a lost connection through
+//       `onLost`.
+//   C3. Body streams never share a connection with control messages: `openBulk` opens a separate one.
+//   C4. `subscribe` logs and drops a message whose handler throws. An exception that reached the library
+//       would stop its read loop, and any sender can make header parsing throw.
+//   C5. On a shared system, `subscribe` drops a message whose reply subject is not allowed there.
+//   C6. Tenants' messages never share a connection with control messages: `openPaced` opens a separate bus.
+
+import {
+  credsAuthenticator,
+  tokenAuthenticator,
+  usernamePasswordAuthenticator,
+  type Authenticator,
+  type Msg,
+  type NatsConnection,
+  type PublishOptions,
+  type RequestOptions,
+  type Status,
+  type Subscription,
+} from '@nats-io/transport-node';
+
+import { PredastoreError, isPredastoreError, messageOf, systemCodeOf } from '../../base/core/errors.ts';
+import { within, type Clock } from '../../base/platform/clock.ts';
+import type { Logger } from '../../base/platform/log.ts';
+import { backoffMs, type Random } from '../../base/platform/random.ts';
+import { supervise } from '../../base/platform/supervise.ts';
+import { connectWired, type ChunkWire, type DialedServer, type WiredOptions } from './body/chunk-wire.ts';
+import {
+  isEmbeddedServer,
+  loginOptions,
+  REFUSAL_CAUSES,
+  type AccessKeyLogin,
+} from './logins/access-key-login.ts';
+import { inboxPrefixOf, loginOf } from './logins/login-subjects.ts';
+import { signChallenge } from './nkey.ts';
+import { Outbox } from './outbox.ts';
+import type { ReadPacer } from './read-pacer.ts';
+
+export type BusAuth =
+  | { readonly kind: 'token'; readonly token: string }
+  | { readonly kind: 'password'; readonly user: string; readonly password: string }
+  /** `seed` as `nk` prints it: SU… */
+  | { readonly kind: 'nkey'; readonly seed: string }
+  /** The text of a `.creds` file. */
+  | { readonly kind: 'creds'; readonly creds: string }
+  /** Only the embedded servers accept it. */
+  | ({ readonly kind: 'access-key' } & AccessKeyLogin);
+
+export interface BusTls {
+  readonly caFile?: string;
+  /** The authority itself, as PEM. */
+  readonly ca?: string;
+  readonly certFile?: string;
+  readonly keyFile?: string;
+  /** TLS before the server's INFO line, for servers that want it so. */
+  readonly handshakeFirst?: boolean;
+}
+
+export interface BusOptions {
+  /** May be a getter: it is read at every attempt to connect, and by `Bus.refreshServers`. */
+  readonly servers: readonly string[];
+  /** Tries them as they stand; otherwise by chance. */
+  readonly inOrder?: boolean;
+  /** Shown by `nats server report connections`. */
+  readonly name: string;
+  readonly auth?: BusAuth;
+  /** Used without `auth`, and only if the server turns out to be an embedded one. */
+  readonly fallbackLogin?: AccessKeyLogin;
+  readonly tls?: BusTls;
+  /** Reply subjects start with it; permission templates give every role its own. */
+  readonly inboxPrefix?: string;
+  /** How long the first connection may take, all attempts together. */
+  readonly connectTimeoutMs?: number;
+  /** For connections that untrusted senders reach (read-pacer.ts). */
+  readonly isPaced?: true;
+  /** For a NATS system that is not the cluster's own. */
+  readonly shared?: {
+    /** A peer may have us publish only to subjects that begin with one of these. */
+    readonly replyPrefixes: readonly string[];
+    /** It throws to end an attempt to connect. */
+    readonly checkServer: (server: DialedServer) => void;
+  };
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly log: Logger;
+}
+
+export interface SubscribeOptions {
+  readonly queue?: string;
+  readonly onMessage: (msg: Msg) => void;
+  readonly onError?: (error: Error) => void;
+}
+
+/** The pacer of a connection's current socket. */
+interface Pacing {
+  pacer?: ReadPacer;
+}
+
+type LostListener = (reason: PredastoreError) => void;
+
+const CONNECT_TIMEOUT_MS = 60_000;
+const DIAL_TIMEOUT_MS = 5_000;
+const RECONNECT_WAIT_MS = 250;
+/** A revoked login never stops trying, and each attempt costs a node an auth callout. */
+const LOGIN_RECONNECT_WAIT_MS = 2_000;
+const RECONNECT_JITTER_MS = 250;
+const RETRY_MAX_MS = 5_000;
+/** A server that answers no ping for two of these is taken for dead. */
+const PING_INTERVAL_MS = 5_000;
+const LAG_ALLOWANCE_MS = 30_000;
+const timedOut = (): Error => new PredastoreError('peer-stalled', 'timeout');
+const PINGS_OUT_MAX = 2;
+const CLOSE_TIMEOUT_MS = 5_000;
+const DEFAULT_MAX_PAYLOAD_BYTES = 1024 * 1024;
+const LOST_EVENTS: ReadonlySet<Status['type']> = new Set(['disconnect', 'staleConnection', 'forceReconnect']);
+
+/** One connection, and what is known of its health. */
+export class BusConnection {
+  readonly nats: NatsConnection;
+  readonly inboxPrefix: string;
+  /** Set if the connection has logged in with an access key or a session. */
+  readonly login: AccessKeyLogin | undefined;
+  /** For small messages of many requests. */
+  readonly outbox = new Outbox();
+  /** Resolves when the connection is closed for good; with an error when `close` was not called. */
+  readonly closed: Promise<Error | undefined>;
+  /** The last error that a server has reported since the connection was last made. */
+  lastError: string | undefined;
+  /** The first subject to which a server has refused a subscription. The library does not repeat it. */
+  refusedSubscription: string | undefined;
+  readonly #log: Logger;
+  readonly #clock: Clock;
+  readonly #replyPrefixes: readonly string[] | undefined;
+  readonly #pacing: Pacing;
+  readonly #lostListeners = new Set<LostListener>();
+  readonly #reconnectWaiters = new Set<() => void>();
+  #connected = true;
+  #closing = false;
+  #maxPayloadBytes: number;
+
+  constructor(nats: NatsConnection, options: BusOptions, pacing: Pacing = {}) {
+    this.nats = nats;
+    this.#replyPrefixes = options.shared?.replyPrefixes;
+    this.#pacing = pacing;
+    this.login = isEmbeddedServer(nats.info) ? accessKeyOf(options) : undefined;
+    const ownPrefix = this.login && inboxPrefixOf(loginOf(this.login.accessKeyId));
+    this.inboxPrefix = options.inboxPrefix ?? ownPrefix ?? '_INBOX';
+    this.#log = options.log;
+    this.#clock = options.clock;
+    this.#maxPayloadBytes = nats.info?.max_payload ?? DEFAULT_MAX_PAYLOAD_BYTES;
+    this.closed = this.#watchClosed();
+    supervise(this.#watchStatus(), options.log, 'watching a NATS connection');
+  }
+
+  /** False while the client is looking for a server; what is published then is lost. */
+  get connected(): boolean {
+    return this.#connected;
+  }
+
+  /** Whether the server of a paced connection has left much unread. */
+  get isBacklogged(): boolean {
+    return this.#pacing.pacer?.isBacklogged === true;
+  }
+
+  /** Whether this NATS system's own rule lets a peer name `subject`. `isReplySubject` applies as well. */
+  allowsReplyTo(subject: string): boolean {
+    return this.#replyPrefixes?.some((prefix) => subject.startsWith(prefix)) ?? true;
+  }
+
+  /** Resolves when there is a connection; rejects when there is none after `limitMs`. */
+  async whenConnected(limitMs: number): Promise<void> {
+    if (this.#connected) return;
+    let waiter: () => void = () => undefined;
+    const reconnected = new Promise<void>((resolve) => {
+      waiter = resolve;
+      this.#reconnectWaiters.add(resolve);
+    });
+    const failure = (): Error => new PredastoreError('peer-unreachable', 'not connected to NATS');
+    try {
+      await within(this.#clock, limitMs, reconnected, failure);
+    } finally {
+      this.#reconnectWaiters.delete(waiter);
+    }
+  }
+
+  /** Reconnects to the first server of the list that answers. Messages in flight are lost. */
+  async reconnect(limitMs: number): Promise<void> {
+    await this.nats.reconnect();
+    this.#connected = false;
+    await this.whenConnected(limitMs);
+  }
+
+  /** What the server takes in one message, headers included. */
+  get maxPayloadBytes(): number {
+    return this.#maxPayloadBytes;
+  }
+
+  /**
+   * Calls `listener` every time messages may have been lost, and once when the connection is closed for good.
+   */
+  onLost(listener: LostListener): () => void {
+    this.#lostListeners.add(listener);
+    return () => this.#lostListeners.delete(listener);
+  }
+
+  /** Calls `listener` whenever a lost connection is back. */
+  onReconnect(listener: () => void): () => void {
+    this.#reconnectWaiters.add(listener);
+    return () => this.#reconnectWaiters.delete(listener);
+  }
+
+  subscribe(subject: string, { queue, onMessage, onError }: SubscribeOptions): Subscription {
+    return this.nats.subscribe(subject, {
+      ...(queue === undefined ? {} : { queue }),
+      callback: (failure, msg) => {
+        try {
+          if (failure !== null) {
+            this.refusedSubscription ??= subject;
+            onError?.(failure);
+          } else if (this.#replyPrefixes === undefined || !msg.reply || this.allowsReplyTo(msg.reply)) {
+            onMessage(msg);
+          }
+        } catch (error) {
+          this.#log.warn('dropped a NATS message because its handler failed', { subject, error });
+        }
+      },
+    });
+  }
+
+  /** Sends one message; it is lost when there is no connection just now. */
+  publish(subject: string, payload: Uint8Array | string, options?: PublishOptions): void {
+    if (this.#connected) this.nats.publish(subject, payload, options);
+  }
+
+  /** Like the library's `request`, but the lag of our own event loop does not count towards the timeout. */
+  request(subject: string, payload: Uint8Array | string, options: RequestOptions): Promise<Msg> {
+    const { timeout } = options;
+    // The library's timer runs in real time. It only has to free the entry of a request that is never
+    // answered.
+    const reply = this.nats.request(subject, payload, { ...options, timeout: timeout + LAG_ALLOWANCE_MS });
+    return within(this.#clock, timeout, reply, timedOut);
+  }
+
+  /** The first answer to a message, however many hear it. Rejects when none comes in time. */
+  async ask(subject: string, payload: Uint8Array | string, timeoutMs: number): Promise<Buffer> {
+    try {
+      const { data } = await this.request(subject, payload, { timeout: timeoutMs });
+      return Buffer.from(data.buffer, data.byteOffset, data.byteLength);
+    } catch (error) {
+      throw new PredastoreError('peer-unreachable', `no answer on ${subject}: ${messageOf(error)}`, error);
+    }
+  }
+
+  /** Sends what is pending and closes. Ends within seconds, also when no server is there. */
+  async close(): Promise<void> {
+    if (this.#closing) {
+      await this.closed;
+      return;
+    }
+    this.#closing = true;
+    try {
+      if (this.#connected) await within(this.#clock, CLOSE_TIMEOUT_MS, this.nats.drain(), drainTooSlow);
+    } catch (error) {
+      this.#log.warn('a NATS connection was closed before it was drained', { reason: messageOf(error) });
+    }
+    await this.nats.close();
+  }
+
+  async #watchStatus(): Promise<void> {
+    for await (const status of this.nats.status()) {
+      this.#report(status);
+      if (LOST_EVENTS.has(status.type)) this.#lose(`connection to NATS: ${status.type}`);
+      if (status.type === 'reconnect') {
+        this.#connected = true;
+        this.lastError = undefined;
+        this.#maxPayloadBytes = this.nats.info?.max_payload ?? this.#maxPayloadBytes;
+        for (const resolve of this.#reconnectWaiters) resolve();
+      }
+    }
+  }
+
+  #report(status: Status): void {
+    switch (status.type) {
+      case 'ping':
+      case 'reconnecting':
+      case 'update':
+      case 'close':
+        this.#log.debug(`NATS ${status.type}`);
+        return;
+      case 'error':
+        this.lastError = status.error.message;
+        this.#log.warn('NATS reports an error', { reason: status.error.message });
+        return;
+      case 'disconnect':
+      case 'reconnect':
+      case 'ldm':
+        this.#log.warn(`NATS ${status.type}`, { server: status.server });
+        return;
+      default:
+        this.#log.warn(`NATS ${status.type}`);
+        return;
+    }
+  }
+
+  #lose(message: string): void {
+    this.#connected = false;
+    const reason = new PredastoreError('peer-unreachable', message);
+    for (const listener of [...this.#lostListeners]) listener(reason);
+  }
+
+  async #watchClosed(): Promise<Error | undefined> {
+    const reason = await this.nats.closed();
+    this.#lose('connection to NATS: closed');
+    if (this.#closing) return undefined;
+    const error =
+      reason instanceof Error ? reason : new PredastoreError('internal', 'closed without a reason');
+    this.#log.error('a NATS connection closed permanently', { error });
+    return error;
+  }
+}
+
+function drainTooSlow(): Error {
+  return new PredastoreError('peer-stalled', `not drained within ${CLOSE_TIMEOUT_MS} ms`);
+}
+
+/** The process's way to NATS: the control connection, and bulk connections on demand. */
+export class Bus {
+  readonly control: BusConnection;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly log: Logger;
+  readonly #options: BusOptions;
+  readonly #bulk = new Set<BusConnection>();
+  readonly #paced: Bus[] = [];
+  #closed = false;
+
+  constructor(control: BusConnection, options: BusOptions) {
+    this.control = control;
+    this.clock = options.clock;
+    this.random = options.random;
+    this.log = options.log;
+    this.#options = options;
+  }
+
+  /** One more connection, for body streams, whose chunks go by `wire`; closed together with the bus. */
+  async openBulk(wire: ChunkWire): Promise<BusConnection> {
+    const connection = await openConnection({ ...this.#options, name: `${this.#options.name} bulk` }, wire);
+    if (this.#closed) {
+      await connection.close();
+      throw new PredastoreError('store-closed', 'the bus is closed');
+    }
+    this.#bulk.add(connection);
+    void connection.closed.then(() => this.#bulk.delete(connection));
+    return connection;
+  }
+
+  /** Another bus to the same servers, whose reads are paced. It moves and closes together with this one. */
+  async openPaced(purpose: string): Promise<Bus> {
+    const options = this.#options;
+    const bus = await connectBus({
+      ...options,
+      name: `${options.name} ${purpose}`,
+      isPaced: true,
+      get servers() {
+        return options.servers;
+      },
+    });
+    if (this.#closed) {
+      await bus.close();
+      throw new PredastoreError('store-closed', 'the bus is closed');
+    }
+    this.#paced.push(bus);
+    return bus;
+  }
+
+  #connections(): readonly BusConnection[] {
+    return [this.control, ...this.#bulk, ...this.#paced.flatMap((bus) => bus.#connections())];
+  }
+
+  /** Makes the current `servers` of the options the ones to reconnect to. No connection is interrupted. */
+  refreshServers(): void {
+    for (const { nats } of this.#connections())
+      if (!nats.isClosed()) nats.setServers([...this.#options.servers]);
+  }
+
+  /** The connections to a server whose name `isWanted` rejects. */
+  connectionsOutside(isWanted: (serverName: string) => boolean): readonly BusConnection[] {
+    return this.#connections().filter(
+      ({ connected, nats: { info } }) => connected && info !== undefined && !isWanted(info.server_name),
+    );
+  }
+
+  /** Closes every connection. Servers and clients on the bus are stopped before. */
+  async close(): Promise<void> {
+    this.#closed = true;
+    await Promise.all([...this.#bulk, ...this.#paced].map((opened) => opened.close()));
+    await this.control.close();
+  }
+}
+
+/** Connects to NATS, trying again until `connectTimeoutMs` is over. Refused credentials fail at once. */
+export async function connectBus(options: BusOptions): Promise<Bus> {
+  return new Bus(await openConnection(options), options);
+}
+
+async function openConnection(options: BusOptions, wire?: ChunkWire): Promise<BusConnection> {
+  const { clock, log, random } = options;
+  const deadlineMs = clock.monotonicMs() + (options.connectTimeoutMs ?? CONNECT_TIMEOUT_MS);
+  for (let attempt = 0; ; attempt += 1) {
+    try {
+      return await connectOnce(options, wire);
+    } catch (error) {
+      const reason = messageOf(error);
+      if (isPredastoreError(error) && error.code === 'invalid-config') throw error;
+      if (isRefusal(error)) {
+        const causes = accessKeyOf(options) === undefined ? '' : `. ${REFUSAL_CAUSES}`;
+        throw new PredastoreError(
+          'invalid-config',
+          `NATS rejected the credentials: ${reason}${causes}`,
+          error,
+        );
+      }
+      const waitMs = RECONNECT_WAIT_MS / 2 + backoffMs(random, attempt, RECONNECT_WAIT_MS, RETRY_MAX_MS);
+      if (clock.monotonicMs() + waitMs > deadlineMs) {
+        const servers = options.servers.join(', ');
+        throw new PredastoreError('peer-unreachable', `no NATS server at ${servers}: ${reason}`, error);
+      }
+      log.warn('cannot connect to NATS yet; retrying', { servers: options.servers, attempt, reason });
+      await clock.sleep(waitMs);
+    }
+  }
+}
+
+async function connectOnce(options: BusOptions, wire?: ChunkWire): Promise<BusConnection> {
+  const { shared, isPaced, clock } = options;
+  const pacing: Pacing = {};
+  const onSocket = (pacer: ReadPacer): void => void (pacing.pacer = pacer);
+  const guards = {
+    ...(shared && { checkServer: shared.checkServer }),
+    ...(isPaced && { pacing: { clock, onSocket } }),
+  };
+  return new BusConnection(
+    await connectWired({ ...connectionOptions(options), ...guards }, wire),
+    options,
+    pacing,
+  );
+}
+
+/** A login that came too late for a busy server has the same name as a wrong one. */
+function isRefusal(error: unknown): boolean {
+  const isAboutLogin =
+    typeof error === 'object' && error !== null && 'name' in error && error.name === 'AuthorizationError';
+  return isAboutLogin && !/timeout/i.test(messageOf(error));
+}
+
+function accessKeyOf({ auth, fallbackLogin }: BusOptions): AccessKeyLogin | undefined {
+  if (auth === undefined) return fallbackLogin;
+  return auth.kind === 'access-key' ? auth : undefined;
+}
+
+function isTlsUrl(url: string): boolean {
+  return url.startsWith('tls://');
+}
+
+function connectionOptions(options: BusOptions): WiredOptions {
+  // The library ignores the scheme, and insists on TLS only if it has TLS options.
+  const { auth, inboxPrefix, tls = options.servers.some(isTlsUrl) ? {} : undefined } = options;
+  const login = accessKeyOf(options);
+  return {
+    servers: [...options.servers],
+    noRandomize: options.inOrder === true,
+    name: options.name,
+    timeout: DIAL_TIMEOUT_MS,
+    maxReconnectAttempts: -1,
+    reconnectTimeWait: login === undefined ? RECONNECT_WAIT_MS : LOGIN_RECONNECT_WAIT_MS,
+    reconnectJitter: RECONNECT_JITTER_MS,
+    reconnectJitterTLS: RECONNECT_JITTER_MS,
+    // Credentials may be refused for a moment while a server reloads; giving up then would be for ever.
+    ignoreAuthErrorAbort: true,
+    pingInterval: PING_INTERVAL_MS,
+    maxPingOut: PINGS_OUT_MAX,
+    noAsyncTraces: true,
+    ...(auth === undefined || auth.kind === 'access-key' ? {} : { authenticator: authenticatorOf(auth) }),
+    ...(login && loginOptions(login, auth === undefined)),
+    ...(tls === undefined ? {} : { tls }),
+    ...(inboxPrefix === undefined ? {} : { inboxPrefix }),
+  };
+}
+
+function authenticatorOf(auth: Exclude<BusAuth, AccessKeyLogin>): Authenticator {
+  switch (auth.kind) {
+    case 'token':
+      return tokenAuthenticator(auth.token);
+    case 'password':
+      return usernamePasswordAuthenticator(auth.user, auth.password);
+    case 'nkey':
+      return (nonce) => signChallenge(auth.seed, nonce);
+    case 'creds':
+      return credsAuthenticator(new TextEncoder().encode(auth.creds));
+  }
+}
+
+const ANSWER_LIMIT_MS = 2_000;
+/** What TLS says of a server whose certificate another authority has signed. */
+const UNTRUSTED_CA_CODES: ReadonlySet<unknown> = new Set([
+  'CERT_SIGNATURE_FAILURE',
+  'DEPTH_ZERO_SELF_SIGNED_CERT',
+  'SELF_SIGNED_CERT_IN_CHAIN',
+  'UNABLE_TO_GET_ISSUER_CERT',
+  'UNABLE_TO_GET_ISSUER_CERT_LOCALLY',
+  'UNABLE_TO_VERIFY_LEAF_SIGNATURE',
+]);
+
+export type LoginProbeResult = 'accepted' | 'refused' | 'silent';
+
+/**
+ * Checks whether a NATS server accepts our credentials, with one attempt and no retry.
+ *
+ * `refused`: the server knows other logins, or is of another authority; `silent`: there was no answer of a
+ * NATS server.
+ */
+export async function probeLogin(options: BusOptions): Promise<LoginProbeResult> {
+  const once = { timeout: ANSWER_LIMIT_MS, reconnect: false, maxReconnectAttempts: 0 };
+  try {
+    const connection = await connectWired({ ...connectionOptions(options), ...once });
+    await connection.close();
+    return 'accepted';
+  } catch (error) {
+    options.log.debug('the NATS login probe failed', { servers: options.servers, reason: messageOf(error) });
+    return isRefusal(error) || isUntrustedCa(error) ? 'refused' : 'silent';
+  }
+}
+
+function isUntrustedCa(error: unknown): boolean {
+  return UNTRUSTED_CA_CODES.has(systemCodeOf(error));
+}

@@ -1,0 +1,81 @@
+// Inspects and changes the set of servers of a JetStream cluster, through the system account.
+//
+// JetStream keeps a Raft group of all its servers, the meta group, which assigns streams to them. A new
+// server joins that group by itself. A server that stops counts for its quorum until it is removed here.
+
+import { createHash } from 'node:crypto';
+import { PredastoreError } from '../../../base/core/errors.ts';
+import { METADATA_REQUEST_TIMEOUT_MS } from '../../../base/core/limits.ts';
+import type { BusConnection } from '../connection.ts';
+
+const PEER_ID_LENGTH = 8;
+const PEER_ID_DIGITS = '0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz';
+/** The leader sends a heartbeat every second. */
+const SILENT_MAX_NS = 5_000_000_000;
+
+/** What the leader of the meta group knows of a server. `absent`: it is not in the group. */
+export type ServerStanding = 'leader' | 'following' | 'silent' | 'absent';
+
+interface MetaPeer {
+  readonly peer?: string;
+  readonly offline?: boolean;
+  /** Nanoseconds since the leader heard from it; 0: never. */
+  readonly active?: number;
+}
+
+interface ApiReply {
+  readonly error?: { readonly description?: string };
+  readonly data?: {
+    readonly meta_cluster?: { readonly leader?: string; readonly replicas?: readonly MetaPeer[] };
+  };
+}
+
+export class ServerAdmin {
+  readonly #system: BusConnection;
+
+  constructor(system: BusConnection) {
+    this.#system = system;
+  }
+
+  /** Asks the leader of the meta group. The returned function looks a server up by its name. */
+  async standings(): Promise<(server: string) => ServerStanding> {
+    const { data } = await this.#ask('$SYS.REQ.SERVER.PING.JSZ', { leader_only: true });
+    const { leader = '', replicas = [] } = data?.meta_cluster ?? {};
+    if (leader === '') throw new PredastoreError('metadata-unavailable', 'JetStream has no leader');
+    return (server) => {
+      if (server === leader) return 'leader';
+      const found = replicas.find(({ peer }) => peer === peerIdOf(server));
+      if (found === undefined) return 'absent';
+      const { offline = false, active = 0 } = found;
+      return offline || active === 0 || active > SILENT_MAX_NS ? 'silent' : 'following';
+    };
+  }
+
+  /** Copies the replica on `server` to another server, and then drops it. JetStream does that by itself. */
+  async moveStreamOff(server: string, account: string, stream: string): Promise<void> {
+    await this.#ask(`$JS.API.ACCOUNT.STREAM.MOVE.${account}.${stream}`, { server });
+  }
+
+  /** Makes the leader of the meta group hand over to another server. */
+  async stepDown(): Promise<void> {
+    await this.#ask('$JS.API.META.LEADER.STEPDOWN', {});
+  }
+
+  /** Removes a server from the meta group. JetStream assigns the replicas that it still had to others. */
+  async remove(server: string): Promise<void> {
+    await this.#ask('$JS.API.SERVER.REMOVE', { peer: server, peer_id: peerIdOf(server) });
+  }
+
+  async #ask(subject: string, request: object): Promise<ApiReply> {
+    const answer = await this.#system.ask(subject, JSON.stringify(request), METADATA_REQUEST_TIMEOUT_MS);
+    const reply = JSON.parse(answer.toString('utf8')) as ApiReply;
+    if (reply.error === undefined) return reply;
+    throw new PredastoreError('metadata-unavailable', `${subject}: ${reply.error.description ?? 'refused'}`);
+  }
+}
+
+/** The Raft id that NATS derives from a name. Servers forget the name of a dead peer when they restart. */
+function peerIdOf(server: string): string {
+  const digest = createHash('sha256').update(server).digest().subarray(0, PEER_ID_LENGTH);
+  return [...digest].map((byte) => PEER_ID_DIGITS.charAt(byte % PEER_ID_DIGITS.length)).join('');
+}

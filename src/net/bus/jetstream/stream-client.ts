@@ -1,0 +1,451 @@
+// A client for one JetStream stream. It appends messages conditionally, and reads messages and the stream's
+// last sequence from the leader.
+//
+// The client encodes these requests and classifies every response. It does not retry, because callers set
+// their own deadlines. It does not use direct get, which any replica may answer: up to 18 % of such reads
+// were stale when measured.
+//
+// Invariants:
+//   1. A response that does not prove an outcome is reported as `unanswered`, never as `conflict` or `none`.
+//   2. Only the stream leader answers reads. JetStream guarantees this for STREAM.MSG.GET, and `info` rejects
+//      any other response to STREAM.INFO. While a stream has no leader, each replica responds with its own
+//      state, which can lack old acknowledged writes (30,000 messages on one replica that was catching up).
+
+import { JetStreamApiError, type StreamInfo } from '@nats-io/jetstream';
+import { headers, type MsgHdrs, type RequestOptions } from '@nats-io/transport-node';
+import { assert } from '../../../base/core/assert.ts';
+import { messageOf, PredastoreError } from '../../../base/core/errors.ts';
+import type { BusConnection } from '../connection.ts';
+
+export interface OutgoingMessage {
+  readonly subject: string;
+  /** Empty for a tombstone. */
+  readonly payload: Uint8Array;
+  /** Repeats with the same id are stored once (within the stream's duplicate window). */
+  readonly messageId?: string;
+  /** Followers see it as the message id, but the stream does not treat it as one. */
+  readonly label?: string | undefined;
+  /** Sequence of the subject's last message for the append to happen; 0: the subject has none. */
+  readonly expectedSequence?: number;
+  /** The subject that `expectedSequence` speaks of, where it is another one. */
+  readonly expectedSubject?: string;
+  /** Sequence of the last message of the whole stream for the append to happen. It needs a `messageId`. */
+  readonly expectedStreamSequence?: number | undefined;
+  /** Marks a tombstone the way NATS KV does, so that `nats kv` shows a deleted key. */
+  readonly tombstone?: boolean;
+  /** A note for followers of the stream (`TailMessage.note`). */
+  readonly note?: string | undefined;
+  /** Who asked for the message (`TailMessage.caller`). */
+  readonly caller?: string | undefined;
+  /** Another note for them (`TailMessage.wasAbsent`). */
+  readonly wasAbsent?: boolean | undefined;
+  /** Asked immediately before the message is sent. If it is true, nothing is sent. */
+  readonly isExpired?: () => boolean;
+}
+
+export interface OutgoingBatch {
+  /** Without ids of their own; the last one commits. */
+  readonly messages: readonly OutgoingMessage[];
+  readonly batchId: string;
+  /** As for a single message: if it is true, the batch is not committed. */
+  readonly isExpired?: () => boolean;
+  readonly messageId: string;
+}
+
+/** Nothing is known: the request may have been carried out, now or a little later. */
+export interface Unanswered {
+  readonly kind: 'unanswered';
+  readonly reason: string;
+  /** The server knows no such stream, or has not loaded it yet. */
+  readonly withoutStream?: true;
+  /** A server answered, but the stream has no leader just now. */
+  readonly leaderless?: true;
+}
+
+export type AppendOutcome =
+  | { readonly kind: 'stored'; readonly sequence: number; readonly duplicate: boolean }
+  /** The last sequence of the subject or the stream is another one; nothing was stored by this request. */
+  | { readonly kind: 'conflict' }
+  /** No room, by whatever limit; nothing was stored by this request. */
+  | { readonly kind: 'full'; readonly reason: string }
+  | Unanswered;
+
+export interface LastMessage {
+  readonly sequence: number;
+  /** Empty for a tombstone. */
+  readonly payload: Buffer;
+  /** That of the append or of the batch; empty when the message has none. */
+  readonly messageId: string;
+  /** When the leader took it, by the leader's clock: milliseconds since 1970. */
+  readonly storedMs: number;
+}
+
+export type LastOutcome =
+  { readonly kind: 'message'; readonly message: LastMessage } | { readonly kind: 'none' } | Unanswered;
+
+export type InfoOutcome = { readonly kind: 'info'; readonly info: StreamInfo } | Unanswered;
+
+export type ExtentOutcome =
+  | {
+      readonly kind: 'extent';
+      /** When the stream was made, in the words of the server: its identity. */
+      readonly created: string;
+      /** Of the last message there ever was, also where it is gone. */
+      readonly lastSequence: number;
+      /** The server that answered, and the Raft group it leads; empty without a cluster. */
+      readonly leader: string;
+      readonly group: string;
+    }
+  | Unanswered;
+
+interface SendOptions {
+  readonly lines?: MsgHdrs | undefined;
+  readonly isExpired?: (() => boolean) | undefined;
+}
+
+interface ApiError {
+  readonly code: number;
+  readonly err_code?: number;
+  readonly description?: string;
+}
+
+interface AppendReply {
+  readonly error?: ApiError;
+  readonly seq?: number;
+  /** Of a batch: how many messages. */
+  readonly count?: number;
+  readonly duplicate?: boolean;
+}
+
+interface MessageReply {
+  readonly error?: ApiError;
+  readonly message?: {
+    readonly seq: number;
+    readonly data?: string;
+    readonly hdrs?: string;
+    readonly time?: string;
+  };
+}
+
+/** What the library's type lacks. */
+interface ClusterOfLeader {
+  readonly leader?: string;
+  readonly raft_group?: string;
+}
+
+type InfoReply = Partial<StreamInfo> & { readonly error?: ApiError };
+
+const NO_MESSAGE_FOUND = 10_037;
+/** Room ran out: of the account, of the server, of file storage. */
+const FULL_CODES: ReadonlySet<number> = new Set([10_002, 10_023, 10_047]);
+/** The same of the stream itself, which has its own words under a code for all that can go wrong. */
+const STREAM_FULL = /maximum (bytes|messages) exceeded/i;
+const STREAM_NOT_FOUND = 10_059;
+/** Wrong last sequence; and the same against an append that is still on its way to the quorum. */
+const CONFLICT_CODES: ReadonlySet<number> = new Set([10_071, 10_164]);
+/**
+ * Transient 4xx errors: our earlier attempt is in flight (10158), the stream is not loaded yet (10059), the
+ * leader changed during a batch (10176), too many batches are open (10210).
+ */
+const TRANSIENT_CODES: ReadonlySet<number> = new Set([10_158, STREAM_NOT_FOUND, 10_176, 10_210]);
+/** Errors of the client that no retry cures. */
+const FINAL_ERRORS: ReadonlySet<string> = new Set([
+  'ClosedConnectionError',
+  'DrainingConnectionError',
+  'InvalidArgumentError',
+  'InvalidSubjectError',
+  'PermissionViolationError',
+  'AuthorizationError',
+]);
+/** What `OutgoingMessage.note` travels in. */
+export const NOTE_HEADER = 'Predastore-Note';
+export const CALLER_HEADER = 'Predastore-Caller';
+export const WAS_ABSENT_HEADER = 'Predastore-Was-Absent';
+export const MESSAGE_ID_HEADER = 'Nats-Msg-Id';
+/** The same of every message of a batch, where a server takes each `Nats-Msg-Id` once only. */
+export const BATCH_ID_HEADER = 'Predastore-Batch';
+const NO_QUERY = new Uint8Array(0);
+const MESSAGE_ID_LINE = new RegExp(`^(?:${MESSAGE_ID_HEADER}|${BATCH_ID_HEADER}): ?(.*)$`, 'm');
+/** What the server takes of a batch's own id. */
+const BATCH_ID_CHARACTERS_MAX = 64;
+
+/** With the name of a stream: where its new leader introduces itself. */
+const LEADER_ELECTED = '$JS.EVENT.ADVISORY.STREAM.LEADER_ELECTED';
+
+export class StreamClient {
+  readonly #stream: string;
+  /** Each ends the wait for an answer. */
+  readonly #waiting = new Set<(outcome: Unanswered) => void>();
+  readonly #connection: BusConnection;
+  readonly #getSubject: string;
+  readonly #infoSubject: string;
+  readonly #purgeSubject: string;
+
+  constructor(connection: BusConnection, stream: string) {
+    this.#connection = connection;
+    this.#stream = stream;
+    this.#getSubject = `$JS.API.STREAM.MSG.GET.${stream}`;
+    this.#infoSubject = `$JS.API.STREAM.INFO.${stream}`;
+    this.#purgeSubject = `$JS.API.STREAM.PURGE.${stream}`;
+  }
+
+  /**
+   * Makes pending requests end as `unanswered` when the stream elects a new leader, because a leader that
+   * steps down drops them silently. It is for callers that retry, and lasts as long as the connection.
+   */
+  failOnLeaderChange(): this {
+    this.#connection.subscribe(`${LEADER_ELECTED}.${this.#stream}`, {
+      onMessage: () => {
+        for (const end of this.#waiting) end({ kind: 'unanswered', reason: 'the stream has a new leader' });
+      },
+    });
+    return this;
+  }
+
+  /** Appends one message; `stored` means it is on a quorum of disks. */
+  async append(message: OutgoingMessage, timeoutMs: number): Promise<AppendOutcome> {
+    const answer = await this.#request(message.subject, message.payload, timeoutMs, {
+      lines: headersOf(message),
+      isExpired: message.isExpired,
+    });
+    if (!Buffer.isBuffer(answer)) return answer;
+    const reply = parseReply(answer) as AppendReply | undefined;
+    if (reply?.error !== undefined) return failedAppend(reply.error);
+    if (typeof reply?.seq !== 'number') return { kind: 'unanswered', reason: 'malformed acknowledgement' };
+    return { kind: 'stored', sequence: reply.seq, duplicate: reply.duplicate === true };
+  }
+
+  /**
+   * Appends all of the messages or none, one right after the other (atomic batch publish). `conflict`: one of
+   * their expectations does not hold. `stored` has the sequence of the first. `batchId` is new for every try;
+   * `messageId` is what the messages carry for good.
+   */
+  async appendBatch(batch: OutgoingBatch, timeoutMs: number): Promise<AppendOutcome> {
+    const { messages, batchId, messageId } = batch;
+    assert(
+      batchId.length <= BATCH_ID_CHARACTERS_MAX && messages.length > 1,
+      'a batch has an id and messages',
+    );
+    const last = messages.length - 1;
+    const lined = messages.map((message, index) => {
+      const lines = headersOf(message) ?? headers();
+      lines.append('Nats-Batch-Id', batchId);
+      lines.append('Nats-Batch-Sequence', String(index + 1));
+      lines.append(BATCH_ID_HEADER, messageId);
+      if (index === last) lines.append('Nats-Batch-Commit', '1');
+      return { message, lines };
+    });
+    const commit = lined.pop();
+    assert(commit !== undefined, 'a batch has a last message');
+    try {
+      for (const { message, lines } of lined) {
+        this.#connection.nats.publish(message.subject, message.payload, { headers: lines });
+      }
+    } catch (error) {
+      return unansweredOf(error);
+    }
+    const answer = await this.#request(commit.message.subject, commit.message.payload, timeoutMs, {
+      lines: commit.lines,
+      isExpired: batch.isExpired,
+    });
+    if (!Buffer.isBuffer(answer)) return answer;
+    const reply = parseReply(answer) as AppendReply | undefined;
+    if (reply?.error !== undefined) return failedAppend(reply.error);
+    if (typeof reply?.seq !== 'number' || reply.count !== messages.length) {
+      return { kind: 'unanswered', reason: 'malformed acknowledgement' };
+    }
+    return { kind: 'stored', sequence: reply.seq - last, duplicate: false };
+  }
+
+  /** The last message of a subject, from the leader. */
+  last(subject: string, timeoutMs: number): Promise<LastOutcome> {
+    return this.#get(`{"last_by_subj":${JSON.stringify(subject)}}`, timeoutMs);
+  }
+
+  /** The first message of a subject at or after `sequence` that the stream still has, from the leader. */
+  next(subject: string, sequence: number, timeoutMs: number): Promise<LastOutcome> {
+    return this.#get(`{"seq":${sequence},"next_by_subj":${JSON.stringify(subject)}}`, timeoutMs);
+  }
+
+  /**
+   * Removes all but the last `keep` messages of a subject. It takes a quorum, like an append, and no room.
+   * `thinned` also where there was nothing to remove.
+   */
+  async thin(
+    subject: string,
+    timeoutMs: number,
+    keep = 1,
+  ): Promise<{ readonly kind: 'thinned' } | Unanswered> {
+    const query = JSON.stringify({ filter: subject, keep });
+    const answer = await this.#request(this.#purgeSubject, Buffer.from(query), timeoutMs);
+    if (!Buffer.isBuffer(answer)) return answer;
+    const reply = parseReply(answer) as { readonly error?: ApiError; readonly success?: boolean } | undefined;
+    if (reply?.error !== undefined) return transientOrThrow(reply.error);
+    return reply?.success === true ? { kind: 'thinned' } : { kind: 'unanswered', reason: 'malformed answer' };
+  }
+
+  async #get(query: string, timeoutMs: number): Promise<LastOutcome> {
+    const answer = await this.#request(this.#getSubject, Buffer.from(query), timeoutMs);
+    if (!Buffer.isBuffer(answer)) return answer;
+    const reply = parseReply(answer) as MessageReply | undefined;
+    if (reply?.error?.err_code === NO_MESSAGE_FOUND) return { kind: 'none' };
+    if (reply?.error !== undefined) return transientOrThrow(reply.error);
+    if (reply?.message === undefined) return { kind: 'unanswered', reason: 'malformed answer' };
+    const { seq, data, hdrs, time } = reply.message;
+    const headerText = hdrs === undefined ? '' : Buffer.from(hdrs, 'base64').toString('latin1');
+    return {
+      kind: 'message',
+      message: {
+        sequence: seq,
+        payload: Buffer.from(data ?? '', 'base64'),
+        messageId: messageIdOf(headerText),
+        storedMs: Date.parse(time ?? ''),
+      },
+    };
+  }
+
+  /** How far the stream goes, from the leader: everything acknowledged before the call is within. */
+  async extent(timeoutMs: number): Promise<ExtentOutcome> {
+    const outcome = await this.info(timeoutMs);
+    if (outcome.kind === 'unanswered') return outcome;
+    const { created, state } = outcome.info;
+    const { leader = '', raft_group: group = '' }: ClusterOfLeader = outcome.info.cluster ?? {};
+    return { kind: 'extent', created, lastSequence: state.last_seq, leader, group };
+  }
+
+  /**
+   * Settings and state of the stream, from the leader; with the messages of the subject that is `counted`.
+   */
+  async info(timeoutMs: number, counted?: string): Promise<InfoOutcome> {
+    const query =
+      counted === undefined ? NO_QUERY : Buffer.from(JSON.stringify({ subjects_filter: counted }));
+    const answer = await this.#request(this.#infoSubject, query, timeoutMs);
+    if (!Buffer.isBuffer(answer)) return answer;
+    const reply = parseReply(answer) as InfoReply | undefined;
+    if (reply?.error !== undefined) return transientOrThrow(reply.error);
+    if (!isInfo(reply)) return { kind: 'unanswered', reason: 'malformed answer' };
+    if (isOfLeader(reply)) return { kind: 'info', info: reply };
+    return { kind: 'unanswered', reason: 'the stream has no leader just now', leaderless: true };
+  }
+
+  async #request(
+    subject: string,
+    payload: Uint8Array,
+    timeoutMs: number,
+    { lines: withHeaders, isExpired }: SendOptions = {},
+  ): Promise<Buffer | Unanswered> {
+    await this.#connection.outbox.turn();
+    if (isExpired?.() === true)
+      return { kind: 'unanswered', reason: 'the deadline passed before it was sent' };
+    const timeout = Math.max(1, Math.ceil(timeoutMs));
+    const options = withHeaders === undefined ? { timeout } : { timeout, headers: withHeaders };
+    return new Promise((resolve, reject) => {
+      this.#waiting.add(resolve);
+      void this.#ask(subject, payload, options)
+        .then(resolve, reject)
+        .then(() => this.#waiting.delete(resolve));
+    });
+  }
+
+  async #ask(subject: string, payload: Uint8Array, options: RequestOptions): Promise<Buffer | Unanswered> {
+    try {
+      const { data } = await this.#connection.request(subject, payload, options);
+      return Buffer.from(data.buffer, data.byteOffset, data.byteLength);
+    } catch (error) {
+      return unansweredOf(error);
+    }
+  }
+}
+
+function headersOf(message: OutgoingMessage): MsgHdrs | undefined {
+  const { messageId, label, expectedSequence, tombstone, note, caller } = message;
+  const isPlain =
+    (messageId ?? label) === undefined && expectedSequence === undefined && (note ?? caller) === undefined;
+  if (isPlain && tombstone !== true && message.wasAbsent !== true) return undefined;
+  const lines = headers();
+  if (messageId !== undefined) lines.append(MESSAGE_ID_HEADER, messageId);
+  if (label !== undefined) lines.append(BATCH_ID_HEADER, label);
+  appendExpectations(lines, message);
+  appendNotes(lines, message);
+  if (tombstone === true) lines.append('KV-Operation', 'DEL');
+  return lines;
+}
+
+function appendNotes(lines: MsgHdrs, { note, caller, wasAbsent }: OutgoingMessage): void {
+  if (caller !== undefined) lines.append(CALLER_HEADER, caller);
+  if (note !== undefined) lines.append(NOTE_HEADER, note);
+  if (wasAbsent === true) lines.append(WAS_ABSENT_HEADER, '1');
+}
+
+function appendExpectations(lines: MsgHdrs, message: OutgoingMessage): void {
+  const { expectedSequence, expectedSubject, expectedStreamSequence } = message;
+  if (expectedSequence !== undefined) {
+    lines.append('Nats-Expected-Last-Subject-Sequence', String(expectedSequence));
+    if (expectedSubject !== undefined)
+      lines.append('Nats-Expected-Last-Subject-Sequence-Subject', expectedSubject);
+  }
+  if (expectedStreamSequence !== undefined)
+    lines.append('Nats-Expected-Last-Sequence', String(expectedStreamSequence));
+}
+
+function messageIdOf(headerText: string): string {
+  return MESSAGE_ID_LINE.exec(headerText)?.[1]?.trim() ?? '';
+}
+
+function parseReply(bytes: Buffer): object | undefined {
+  try {
+    const value: unknown = JSON.parse(bytes.toString('utf8'));
+    return typeof value === 'object' && value !== null ? value : undefined;
+  } catch {
+    return undefined; // reported by the callers as a malformed answer
+  }
+}
+
+function isInfo(reply: InfoReply | undefined): reply is StreamInfo {
+  return typeof reply?.created === 'string' && typeof reply.state?.last_seq === 'number';
+}
+
+/**
+ * A server that answers leaves itself out of the replicas, unless it knows no leader. Without a cluster there
+ * are none.
+ */
+function isOfLeader({ cluster }: StreamInfo): boolean {
+  if (cluster === undefined) return true;
+  const { leader = '', replicas = [] } = cluster;
+  return leader !== '' && replicas.every(({ name }) => name !== leader);
+}
+
+function failedAppend(error: ApiError): AppendOutcome {
+  const { err_code: code = 0, description = '' } = error;
+  if (CONFLICT_CODES.has(code)) return { kind: 'conflict' };
+  if (FULL_CODES.has(code) || STREAM_FULL.test(description)) {
+    return { kind: 'full', reason: `${description} (${code})` };
+  }
+  return transientOrThrow(error);
+}
+
+function transientOrThrow(error: ApiError): Unanswered {
+  const reason = `${error.description ?? 'error'} (${error.err_code ?? error.code})`;
+  if (error.code >= 500 || (error.err_code !== undefined && TRANSIENT_CODES.has(error.err_code))) {
+    return {
+      kind: 'unanswered',
+      reason,
+      ...(error.err_code === STREAM_NOT_FOUND && { withoutStream: true }),
+    };
+  }
+  const cause = new JetStreamApiError({ description: '', err_code: 0, ...error });
+  throw new PredastoreError('metadata-unavailable', `JetStream refused a metadata request: ${reason}`, cause);
+}
+
+/**
+ * Timeouts, missing responders and lost connections are transient. A closed connection or a forbidden subject
+ * throws.
+ */
+function unansweredOf(error: unknown): Unanswered {
+  const name = error instanceof Error ? error.name : '';
+  const cause = error instanceof Error && error.cause instanceof Error ? error.cause.name : '';
+  if (FINAL_ERRORS.has(name) || FINAL_ERRORS.has(cause)) {
+    throw new PredastoreError('metadata-unavailable', `NATS: ${messageOf(error)}`, error);
+  }
+  return { kind: 'unanswered', reason: messageOf(error) };
+}

@@ -1,0 +1,262 @@
+// Follows a stream continuously. When a session fails, the next one resumes where it ended.
+//
+// The tail tracks two sequences: `applied`, the last message given to the follower, and `safe`, the last
+// point at which the follower was consistent. They differ because a key-value stream drops superseded
+// messages: a follower may skip sequence 5 (superseded by 9), reach 7, and still hold the old value. After a
+// skip, `safe` does not advance until the follower reaches the last sequence that the leader reported after
+// the skip, because the superseding message was committed by then.
+//
+// Invariants:
+//   1. safe ≤ applied. Neither decreases, unless the follower chooses to restart.
+//   2. At `safe`, the follower has exactly the stream's state at that sequence, for every subject.
+//   3. `apply` receives one batch at a time; the next call waits until the previous one has resolved.
+
+import { errorCodeOf, messageOf, PredastoreError } from '../../../base/core/errors.ts';
+import { TAIL_BATCH_MESSAGES } from '../../../base/core/limits.ts';
+import type { Clock } from '../../../base/platform/clock.ts';
+import type { Logger } from '../../../base/platform/log.ts';
+import { backoffMs, type Random } from '../../../base/platform/random.ts';
+import { supervise } from '../../../base/platform/supervise.ts';
+import type { StreamAdmin, StreamState } from './stream-admin.ts';
+import type { BusConnection } from '../connection.ts';
+import { StreamSession, type TailMessage } from './stream-session.ts';
+
+/**
+ * A server tells its consumers that it stops before it tells the other servers, which would place the next
+ * one on it.
+ */
+const SHUTDOWN_MS = 200;
+const RETRY_BASE_MS = 50;
+const RETRY_MAX_MS = 1_000;
+/** Retry schedule for moving the consumer. With five servers, all quick attempts fail once in 70,000 runs. */
+const QUICK_MOVES = 50;
+const QUICK_MOVE_MS = 500;
+const LATE_MOVE_MS = 30_000;
+
+export interface TailPosition {
+  /** Sequence of the last message applied. */
+  readonly applied: number;
+  /** Sequence up to which nothing is missing, see above. */
+  readonly safe: number;
+}
+
+export interface TailBatch extends TailPosition {
+  readonly messages: readonly TailMessage[];
+}
+
+export interface TailFollower {
+  /**
+   * Looks at the stream before each session and says where to go on: at `position`, or at the beginning.
+   * `undefined` ends the tail: the stream is not the one followed before.
+   */
+  accept(state: StreamState | undefined, position: TailPosition): Promise<TailPosition | undefined>;
+  /** Applies messages and position together, or neither. */
+  apply(batch: TailBatch): Promise<void>;
+}
+
+export interface TailOptions {
+  readonly connection: BusConnection;
+  readonly admin: StreamAdmin;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+  readonly stream: string;
+  readonly filter: string;
+  /** Prefix of the consumers' names: says in `nats consumer ls` whose they are. */
+  readonly name: string;
+  /**
+   * Moves the consumer to the connected server. A remote consumer adds up to a round trip to each message,
+   * and stalls for seconds when its server fails.
+   */
+  readonly preferLocalConsumer?: boolean;
+  readonly start: TailPosition;
+  readonly follower: TailFollower;
+}
+
+export class StreamTail {
+  readonly #options: TailOptions;
+  readonly #stopping = new AbortController();
+  #applied: number;
+  #safe: number;
+  /** Nothing is safe before this sequence; 0 when nothing was skipped. */
+  #fence = 0;
+  #session: StreamSession | undefined;
+  /** What waits for the end of the session. */
+  #interlude: (() => Promise<void>) | undefined;
+  #hasEnded = false;
+
+  constructor(options: TailOptions) {
+    this.#options = options;
+    this.#applied = options.start.applied;
+    this.#safe = options.start.safe;
+  }
+
+  /** Runs until `stop` or until the follower does not accept the stream. */
+  async run(): Promise<void> {
+    await this.#followOn();
+    this.#hasEnded = true;
+    await this.#runPendingWork();
+  }
+
+  /**
+   * Ends the session, and does `work` before the next one: the follower is left alone meanwhile. One at a
+   * time.
+   */
+  async between(work: () => Promise<void>): Promise<void> {
+    if (this.#hasEnded) return work();
+    const done = new Promise<void>((resolve, reject) => {
+      this.#interlude = () => work().then(resolve, reject);
+    });
+    await Promise.all([done, this.#session?.close()]);
+  }
+
+  async #runPendingWork(): Promise<void> {
+    const interlude = this.#interlude;
+    this.#interlude = undefined;
+    await interlude?.();
+  }
+
+  async #followOn(): Promise<void> {
+    const { clock, random, logger } = this.#options;
+    for (let attempt = 0; !this.#isStopping(); attempt += 1) {
+      await this.#runPendingWork();
+      const before = this.#applied;
+      try {
+        if (!(await this.#follow())) return;
+      } catch (error) {
+        if (this.#isStopping()) return;
+        if (this.#interlude !== undefined) continue;
+        logger.warn('tail of the metadata stream interrupted', {
+          reason: messageOf(error),
+          code: errorCodeOf(error),
+          applied: this.#applied,
+        });
+        if (messageOf(error).includes('Server Shutdown'))
+          await clock.sleep(SHUTDOWN_MS, this.#stopping.signal);
+      }
+      if (this.#applied > before) attempt = 0;
+      await clock.sleep(backoffMs(random, attempt, RETRY_BASE_MS, RETRY_MAX_MS), this.#stopping.signal);
+    }
+  }
+
+  async stop(): Promise<void> {
+    this.#stopping.abort();
+    await this.#session?.close();
+  }
+
+  #isStopping(): boolean {
+    return this.#stopping.signal.aborted;
+  }
+
+  /** One session; false when the stream is not accepted. */
+  async #follow(): Promise<boolean> {
+    const { admin, stream, follower, logger } = this.#options;
+    const state = await admin.state(stream);
+    const position = await follower.accept(state, { applied: this.#applied, safe: this.#safe });
+    if (position === undefined) return false;
+    this.#applied = position.applied;
+    this.#safe = position.safe;
+    if (state === undefined) throw new PredastoreError('metadata-unavailable', `no stream ${stream}`);
+    // The new consumer may sit on a replica that lags behind the one where the skip was seen.
+    if (this.#safe < this.#applied) this.#fence = Math.max(this.#fence, state.lastSequence);
+    this.#session = await this.#open(state);
+    const ended = new AbortController();
+    if (this.#options.preferLocalConsumer === true)
+      supervise(this.#moveToLocalServer(state.created, ended.signal), logger, 'moving a consumer');
+    try {
+      while (!this.#isStopping() && this.#interlude === undefined) await this.#takeFrom(this.#session);
+      return true;
+    } finally {
+      ended.abort();
+      const session = this.#session;
+      this.#session = undefined;
+      // Its server may be gone, and reads wait for the next session.
+      supervise(session.close(), logger, 'deleting a consumer');
+    }
+  }
+
+  #open({ subjects }: StreamState): Promise<StreamSession> {
+    const { name, random } = this.#options;
+    const consumer = `${name}-${random.bytes(6).toString('hex')}`;
+    return StreamSession.open({ ...this.#options, subjects, consumer, startSequence: this.#applied + 1 });
+  }
+
+  /**
+   * NATS places consumers at random. This creates extra consumers until one lands on the connected server,
+   * then switches to it.
+   */
+  async #moveToLocalServer(created: string, ended: AbortSignal): Promise<void> {
+    const { connection, clock, logger } = this.#options;
+    for (let tries = 0; this.#session?.server !== undefined; tries += 1) {
+      await clock.sleep(tries < QUICK_MOVES ? QUICK_MOVE_MS : LATE_MOVE_MS, ended);
+      if (ended.aborted) return;
+      const near = connection.nats.info?.server_name ?? '';
+      if (this.#session.server === near) continue;
+      await this.#tryMove(near, created, ended).catch((error: unknown) =>
+        logger.debug('could not move a consumer to the local NATS server', { reason: messageOf(error) }),
+      );
+    }
+  }
+
+  async #tryMove(near: string, created: string, ended: AbortSignal): Promise<void> {
+    const { admin, stream } = this.#options;
+    const state = await admin.state(stream);
+    if (state?.created !== created || !state.servers.includes(near)) return;
+    // A server that is away may be chosen, and one that catches up would hold us back.
+    if (state.replicas.following < state.replicas.configured) return;
+    const before = this.#session;
+    const other = await this.#open(state);
+    const isTaken =
+      other.server === near && !ended.aborted && !this.#isStopping() && this.#interlude === undefined;
+    if (isTaken) this.#session = other;
+    await (isTaken ? before : other)?.close();
+  }
+
+  async #takeFrom(session: StreamSession): Promise<void> {
+    let messages;
+    try {
+      messages = await session.next(TAIL_BATCH_MESSAGES);
+    } catch (error) {
+      if (session === this.#session) throw error;
+      return;
+    }
+    // Both consumers deliver what came while the second one was made.
+    const unseen = messages.filter(({ sequence }) => sequence > this.#applied);
+    if (unseen.length > 0) await this.#take(unseen);
+  }
+
+  async #take(messages: readonly TailMessage[]): Promise<void> {
+    let applied = this.#applied;
+    let skipped = false;
+    for (const message of messages) {
+      if (message.sequence !== applied + 1) skipped = true;
+      applied = message.sequence;
+    }
+    if (skipped) await this.#raiseFence();
+    const safe = applied >= this.#fence ? applied : this.#safe;
+    await this.#options.follower.apply({ messages, applied, safe });
+    this.#applied = applied;
+    this.#safe = safe;
+  }
+
+  async #raiseFence(): Promise<void> {
+    const { admin, stream } = this.#options;
+    const state = await admin.state(stream);
+    if (state === undefined) throw new PredastoreError('metadata-unavailable', `no stream ${stream}`);
+    this.#fence = Math.max(this.#fence, state.lastSequence);
+    if (state.firstSequence > this.#applied + 1) await this.#lookAgain(state);
+  }
+
+  /**
+   * What is missing at the beginning of the stream was replaced by later messages, or has left it: the
+   * follower knows.
+   */
+  async #lookAgain(state: StreamState): Promise<void> {
+    const before = this.#applied;
+    const position = await this.#options.follower.accept(state, { applied: before, safe: this.#safe });
+    if (position?.applied === before) return;
+    this.#applied = position?.applied ?? before;
+    this.#safe = position?.safe ?? this.#safe;
+    throw new PredastoreError('metadata-unavailable', 'the stream no longer has the next messages');
+  }
+}

@@ -1,0 +1,95 @@
+// Calls an operation inside the process that serves it, without a NATS message. Nothing is encoded: the
+// handler reads the caller's own body stream, and the caller receives the handler's own result object.
+//
+// Invariants:
+//   D1. A direct call uses the server's admission control, validators and metrics, so it is rejected whenever
+//       the same request over NATS would be.
+//   D2. Every failure is an S3Error. If a call is rejected, the caller must still release its body.
+
+import { PredastoreError } from '../../../base/core/errors.ts';
+import { s3ErrorOf } from '../../../contracts/s3-error-of.ts';
+import { S3Error } from '../../../contracts/s3-errors.ts';
+import { withoutAbsent } from '../../../contracts/validators.ts';
+import { operations, type OperationName } from '../../../contracts/operations.ts';
+import type { IncomingBody, OutgoingBody } from '../../../base/core/body.ts';
+import type { CallContext, OperationReply } from './operation.ts';
+import { permitFor, type ServedOperation, type ServerParts } from './operation-parts.ts';
+
+export interface DirectOptions {
+  readonly context: CallContext;
+  readonly body?: IncomingBody;
+  readonly signal?: AbortSignal;
+}
+
+export interface DirectReply {
+  readonly result: Readonly<Record<string, unknown>>;
+  readonly body?: OutgoingBody;
+  /** By lower-case name. */
+  readonly headers: Readonly<Record<string, string>>;
+}
+
+/** What a client of the same process asks before it sends a message. */
+export interface DirectCalls {
+  /** Undefined: not served in this process; ask over the bus. */
+  direct(name: OperationName, parameters: object, options: DirectOptions): Promise<DirectReply> | undefined;
+}
+
+/** Operations whose round trip through the NATS server is a good part of what the caller waits for. */
+const OF_OBJECTS: ReadonlySet<OperationName> = new Set<OperationName>([
+  'GetObject',
+  'HeadObject',
+  'PutObject',
+  'UploadPart',
+  'ListObjects',
+  'ListObjectsV2',
+  'ListObjectVersions',
+  'ResolveWebsite',
+  // Only a direct call learns that its HTTP client has disconnected.
+  'Watch',
+]);
+
+/** Reads, writes and listings of objects directly, everything else as messages. */
+export function directObjects(calls: DirectCalls): DirectCalls {
+  return {
+    direct: (name, parameters, options) =>
+      OF_OBJECTS.has(name) ? calls.direct(name, parameters, options) : undefined,
+  };
+}
+
+const NEVER = new AbortController().signal;
+
+export async function callDirectly(
+  parts: ServerParts,
+  operation: ServedOperation,
+  parameters: object,
+  options: DirectOptions,
+): Promise<DirectReply> {
+  const { context, body, signal = NEVER } = options;
+  const permit = await permitFor(parts, operation, context, options.signal);
+  try {
+    const name = operation.description.name;
+    const checked = withoutAbsent(parameters as Record<string, unknown>, operations[name].request);
+    const problem = operation.validate(checked);
+    if (problem !== undefined) throw new S3Error('ValidationError', problem);
+    if (signal.aborted) throw new PredastoreError('cancelled', 'the caller gave up');
+    const reply = await operation.handler({
+      operation: name,
+      context,
+      parameters: checked,
+      ...(body === undefined ? {} : { body }),
+      admission: permit.admission,
+      signal,
+    });
+    return directReply(reply, context);
+  } catch (error) {
+    throw s3ErrorOf(error);
+  } finally {
+    permit.end();
+  }
+}
+
+function directReply({ result, body, headers = {} }: OperationReply, context: CallContext): DirectReply {
+  const lower: Record<string, string> = { 'x-amz-request-id': context.requestId };
+  for (const name in headers) lower[name.toLowerCase()] = headers[name] ?? '';
+  return { result, headers: lower, ...(body === undefined ? {} : { body }) };
+}

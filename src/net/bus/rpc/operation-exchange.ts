@@ -1,0 +1,403 @@
+// Handles one request on the node, from decoding it to sending the reply.
+//
+// Invariants:
+//   X1. Every request gets exactly one reply. The payload of an error reply is only {"Code","Message"}.
+//   X2. The node grants a body stream when the handler first reads the body, so a request that is rejected
+//       earlier causes no upload.
+//   X3. A body that a handler returns is either sent to the caller or released.
+
+import { headers as newHeaders, type Msg, type MsgHdrs } from '@nats-io/transport-node';
+
+import { bodyOf, collect, once, type IncomingBody, type OutgoingBody } from '../../../base/core/body.ts';
+import { present } from '../../../base/core/assert.ts';
+import { errorOf, PredastoreError } from '../../../base/core/errors.ts';
+import { INLINE_BODY_BYTES_MAX, RESULT_BYTES_MAX } from '../../../base/core/limits.ts';
+import { operations } from '../../../contracts/operations.ts';
+import { s3ErrorOf } from '../../../contracts/s3-error-of.ts';
+import { S3Error } from '../../../contracts/s3-errors.ts';
+import { withoutAbsent } from '../../../contracts/validators.ts';
+import { supervise } from '../../../base/platform/supervise.ts';
+import { BodyReceiver } from '../body/body-receiver.ts';
+import { BodySender } from '../body/body-sender.ts';
+import {
+  HEADER,
+  NAME,
+  PROTOCOL_VERSION,
+  asciiJson,
+  errorPayload,
+  headerJson,
+  headerMap,
+  readContext,
+  requiresEndpoint,
+  singleHeader,
+  type HeaderMap,
+} from './envelope.ts';
+import type { AcceptHeader, BodyHeader, GrantHeader } from '../../../contracts/messages.ts';
+import { addressIn, ownerOf } from '../logins/login-subjects.ts';
+import { LazyBytes } from '../body/lazy-bytes.ts';
+import type { CallContext, OperationCall, OperationReply } from './operation.ts';
+import {
+  decodeRequest,
+  readAccept,
+  receiveParameters,
+  requireBoundedParameters,
+  type RequestBody,
+} from './operation-request.ts';
+import type { StreamWindow } from '../body/stream-windows.ts';
+import type { GrantedTicket, TicketHolder } from '../body/ticket-registry.ts';
+import {
+  isAdminOperation,
+  permitFor,
+  type Permit,
+  type ServedOperation,
+  type ServerParts,
+} from './operation-parts.ts';
+
+const EMPTY = new Uint8Array(0);
+/** Room for the headers beside an inline body or result. */
+const HEADER_ROOM_BYTES = 64 * 1024;
+
+export class OperationExchange {
+  readonly #parts: ServerParts;
+  readonly #operation: ServedOperation;
+  readonly #msg: Msg;
+  readonly #replyTo: string;
+  /** Set if the request arrived on the subjects of a login. */
+  readonly #login: string | undefined;
+  #headers: HeaderMap = new Map();
+  #context: CallContext;
+  #accept: AcceptHeader = { v: PROTOCOL_VERSION };
+  #receiver: BodyReceiver | undefined;
+  #aborter: AbortController | undefined;
+  #abortReason: Error | undefined;
+  #saidAliveMs: number;
+  #replied = false;
+
+  constructor(parts: ServerParts, operation: ServedOperation, msg: Msg, replyTo: string) {
+    this.#parts = parts;
+    this.#operation = operation;
+    this.#msg = msg;
+    this.#replyTo = replyTo;
+    this.#login = ownerOf(msg.subject);
+    this.#context = { requestId: '' };
+    this.#saidAliveMs = parts.clock.monotonicMs();
+  }
+
+  /** Reads the request, has it handled and replies. Returns the error code, if it was one. Never rejects. */
+  async run(): Promise<string | undefined> {
+    try {
+      this.#readHeaders();
+      const { operators, callerChecks } = this.#parts;
+      await (isAdminOperation(this.#operation) ? operators : callerChecks).run(() => this.#checkCaller());
+      if (requiresEndpoint(this.#headers) && this.#context.origin?.endpoint === undefined)
+        throw new S3Error('AccessDenied', 'The VPC endpoint of the request cannot be verified.');
+      const permit = await permitFor(this.#parts, this.#operation, this.#context);
+      try {
+        const reply = await this.#operation.handler(await this.#readCall(permit));
+        // The key that signed the request may have been revoked or have expired meanwhile.
+        if (this.#operation.description.longPoll === true) await this.#checkCaller();
+        await this.#reply(reply);
+        return undefined;
+      } finally {
+        permit.end();
+      }
+    } catch (error) {
+      return this.#replyError(error);
+    }
+  }
+
+  /** Instead of `run`: replies with `error` without reading the request, and returns its code. */
+  refuse(error: S3Error): string {
+    this.#context = { requestId: this.#parts.newRequestId() };
+    return this.#replyError(error);
+  }
+
+  /** Tells a caller that asked for it that we are still at work. */
+  sayAlive(nowMs: number): void {
+    const { alive } = this.#accept;
+    if (alive === undefined || this.#replied || this.#receiver !== undefined) return;
+    if (nowMs - this.#saidAliveMs < alive) return;
+    this.#saidAliveMs = nowMs;
+    this.#parts.publish(this.#replyTo, EMPTY, singleHeader(HEADER.alive, '1'));
+  }
+
+  #readHeaders(): void {
+    this.#headers = headerMap(this.#msg);
+    this.#context = { requestId: this.#parts.newRequestId() };
+    this.#context = readContext(this.#headers, () => this.#context.requestId);
+    this.#accept = readAccept(this.#headers.get(NAME.accept));
+  }
+
+  async #checkCaller(): Promise<void> {
+    const { callers, logins } = this.#parts;
+    const { name, subject } = this.#operation.description;
+    const unchecked = { operation: name, subject, headers: this.#headers, payload: this.#msg.data };
+    const call = { ...unchecked, context: this.#context };
+    const checked =
+      this.#login === undefined
+        ? (callers?.check(call) ?? this.#context)
+        : present(logins, 'the check of logins').callerOf(this.#login, call, addressIn(this.#msg.subject));
+    this.#context = checked instanceof Promise ? await checked : checked;
+  }
+
+  async #readCall({ admission }: Permit): Promise<OperationCall> {
+    const { description } = this.#operation;
+    const { takesBody, name } = description;
+    requireBoundedParameters(this.#msg, this.#headers, description);
+    const request = decodeRequest(this.#msg, this.#headers, takesBody);
+    const sent = this.#bodyOf(request.body);
+    const document = request.parameters ?? (await receiveParameters(sent, description));
+    const parameters = withoutAbsent(document, operations[name].request);
+    const problem = this.#operation.validate(parameters);
+    if (problem !== undefined) throw new S3Error('ValidationError', problem);
+    const body = takesBody && request.parameters !== undefined ? sent : undefined;
+    if (body !== undefined) checkLength(parameters['ContentLength'], body.lengthBytes, request.body.kind);
+    const signal = (): AbortSignal => this.#signal();
+    return {
+      operation: name,
+      context: this.#context,
+      parameters,
+      ...(body === undefined ? {} : { body }),
+      admission,
+      get signal() {
+        return signal();
+      },
+    };
+  }
+
+  #bodyOf(body: RequestBody): IncomingBody {
+    switch (body.kind) {
+      case 'none':
+        return bodyOf(EMPTY);
+      case 'bytes':
+        return {
+          lengthBytes: body.bytes.length,
+          bytes: once(body.bytes),
+          announced: body.announced,
+          claims: () => body.claims,
+        };
+      case 'stream':
+        if (!this.#parts.allowsReplyTo(body.ack))
+          throw new S3Error(
+            'ValidationError',
+            `${HEADER.send} needs an inbox subject of this NATS system as ack`,
+          );
+        return {
+          lengthBytes: body.lengthBytes,
+          bytes: new LazyBytes(
+            () => this.#grant(body),
+            () => undefined,
+          ),
+          announced: body.announced,
+          claims: () => this.#receiver?.claims ?? [],
+        };
+    }
+  }
+
+  /** Creates the receiver for the request body and sends the grant to the caller. */
+  async #grant(body: RequestBody & { kind: 'stream' }): Promise<BodyReceiver> {
+    const link = await this.#parts.bulk.get();
+    const { shape, release } = link.receiving.take(this.#context.accountId, link.shape);
+    let receiver: BodyReceiver;
+    const ticket = this.#ticketFor({
+      node: 'receives',
+      take: (_pipe, reader) => this.#receiver?.takePipe(reader) ?? false,
+    });
+    try {
+      receiver = new BodyReceiver({
+        link,
+        ack: body.ack,
+        login: this.#login,
+        lengthBytes: body.lengthBytes,
+        shape,
+        ownerFinishes: true,
+        onClose: (failure) => {
+          release();
+          ticket?.withdraw();
+          if (failure !== undefined) this.#abort(failure);
+        },
+      });
+    } catch (error) {
+      release();
+      ticket?.withdraw();
+      throw error;
+    }
+    const grant: GrantHeader = {
+      v: PROTOCOL_VERSION,
+      to: receiver.subject,
+      chunk: shape.chunkBytes,
+      window: shape.windowChunks,
+      ...(ticket === undefined ? {} : { quic: ticket.header }),
+    };
+    this.#receiver = receiver;
+    this.#parts.publish(this.#replyTo, EMPTY, singleHeader(HEADER.grant, headerJson(grant)));
+    return receiver;
+  }
+
+  async #reply(reply: OperationReply): Promise<void> {
+    const headers = newHeaders();
+    headers.append(HEADER.requestId, this.#context.requestId);
+    for (const [name, value] of Object.entries(reply.headers ?? {})) headers.append(name, value);
+    const payload = JSON.stringify(reply.result);
+    if (reply.body !== undefined) return this.#replyWithBody(payload, headers, reply.body);
+    if (payload.length * 3 <= this.#roomBytes() || Buffer.byteLength(payload) <= this.#roomBytes()) {
+      this.#respond(payload, headers);
+      return;
+    }
+    return this.#replyLargeResult(Buffer.from(payload), headers);
+  }
+
+  async #replyWithBody(result: string, headers: MsgHdrs, body: OutgoingBody): Promise<void> {
+    const fitsInline = body.lengthBytes <= Math.min(INLINE_BODY_BYTES_MAX, this.#roomBytes());
+    if (this.#accept.stream === true && fitsInline && result.length * 6 < HEADER_ROOM_BYTES / 2) {
+      const bytes = await collectExactly(body);
+      const header: BodyHeader = { v: PROTOCOL_VERSION, kind: 'inline', length: body.lengthBytes };
+      headers.append(HEADER.body, headerJson(header));
+      headers.append(HEADER.result, asciiJson(result));
+      this.#respond(bytes, headers);
+    } else if (this.#accept.stream === true) {
+      await this.#offerStream(result, headers, body);
+    } else {
+      await this.#replyInJson(result, headers, body);
+    }
+  }
+
+  /** For manual use and simple clients: returns the body in base64, as a field of the result. */
+  async #replyInJson(result: string, headers: MsgHdrs, body: OutgoingBody): Promise<void> {
+    const encodedBytes = Math.ceil(body.lengthBytes / 3) * 4;
+    const room = this.#roomBytes() - Buffer.byteLength(result);
+    if (body.lengthBytes > INLINE_BODY_BYTES_MAX || encodedBytes > room) {
+      await releaseBody(body);
+      throw new S3Error(
+        'InvalidRequest',
+        `A body of ${body.lengthBytes} bytes does not fit a message: ask for a Range, or for a stream with the header ${HEADER.accept}.`,
+      );
+    }
+    const bytes = await collectExactly(body);
+    const document = { ...(JSON.parse(result) as object), Body: bytes.toString('base64') };
+    this.#respond(JSON.stringify(document), headers);
+  }
+
+  /** A result beyond max_payload travels like a body, to callers that can take one. */
+  async #replyLargeResult(result: Buffer, headers: MsgHdrs): Promise<void> {
+    if (result.length > RESULT_BYTES_MAX || this.#accept.stream !== true) {
+      throw new S3Error(
+        'InvalidRequest',
+        `A reply of ${result.length} bytes does not fit a message: ask for less.`,
+      );
+    }
+    await this.#offerStream('', headers, bodyOf(result));
+  }
+
+  async #offerStream(result: string, headers: MsgHdrs, body: OutgoingBody): Promise<void> {
+    let sender: BodySender;
+    let window: StreamWindow | undefined;
+    let ticket: GrantedTicket | undefined;
+    try {
+      const link = await this.#parts.bulk.get();
+      window = link.offering.take(this.#context.accountId, link.shape);
+      sender = new BodySender(link, body, 'receiver', { shape: window.shape, login: this.#login });
+      const taker = sender;
+      ticket = this.#ticketFor({ node: 'sends', take: (pipe, _reader, to) => taker.takePipe(pipe, to) });
+      const header: BodyHeader = {
+        v: PROTOCOL_VERSION,
+        kind: 'stream',
+        length: body.lengthBytes,
+        ack: sender.ack,
+        chunk: window.shape.chunkBytes,
+        window: window.shape.windowChunks,
+        ...(ticket === undefined ? {} : { quic: ticket.header }),
+      };
+      headers.append(HEADER.body, headerJson(header));
+    } catch (error) {
+      window?.release();
+      await releaseBody(body);
+      throw error;
+    }
+    const sending = this.#sendBody(sender, window).finally(() => ticket?.withdraw());
+    supervise(sending, this.#parts.log, 'sending a body');
+    this.#respond(result, headers);
+  }
+
+  /** Issues a ticket for a direct transfer, if both the caller and this node support it. */
+  #ticketFor(holder: TicketHolder): GrantedTicket | undefined {
+    const { quic: client } = this.#accept;
+    return client === undefined ? undefined : this.#parts.tickets?.grant(client, holder);
+  }
+
+  async #sendBody(sender: BodySender, window: StreamWindow): Promise<void> {
+    try {
+      await sender.run();
+    } catch (error) {
+      this.#parts.log.debug('sending a reply body was interrupted', {
+        requestId: this.#context.requestId,
+        error,
+      });
+      this.#abort(errorOf(error));
+    } finally {
+      window.release();
+    }
+  }
+
+  #replyError(error: unknown): string {
+    const s3 = s3ErrorOf(error);
+    this.#logError(s3, error);
+    const headers = newHeaders();
+    headers.append(HEADER.requestId, this.#context.requestId);
+    headers.append(HEADER.status, String(s3.status));
+    headers.append(HEADER.errorCode, String(s3.status));
+    headers.append(HEADER.error, headerJson(`${s3.code}: ${s3.message}`).slice(1, -1));
+    const { fields, headers: extra } = s3;
+    if (Object.keys(fields).length > 0 || Object.keys(extra).length > 0) {
+      headers.append(HEADER.errorDetail, headerJson({ fields, headers: extra }));
+    }
+    this.#respond(errorPayload(s3), headers);
+    return s3.code;
+  }
+
+  #logError(s3: S3Error, error: unknown): void {
+    const fields = { operation: this.#operation.description.name, requestId: this.#context.requestId, error };
+    if (s3.code === 'InternalError') this.#parts.log.error('an operation failed', fields);
+    else if (s3.status >= 500 && s3.code !== 'SlowDown')
+      this.#parts.log.warn('could not complete an operation', fields);
+    else this.#parts.log.debug('an operation was refused', fields);
+  }
+
+  #respond(payload: Uint8Array | string, headers: MsgHdrs): void {
+    this.#replied = true;
+    if (this.#receiver !== undefined) this.#receiver.finish(payload, headers);
+    else this.#parts.publish(this.#replyTo, payload, headers);
+  }
+
+  #roomBytes(): number {
+    return this.#parts.maxPayloadBytes() - HEADER_ROOM_BYTES;
+  }
+
+  /** Made when a handler first looks at it: most never do. */
+  #signal(): AbortSignal {
+    this.#aborter ??= new AbortController();
+    if (this.#abortReason !== undefined) this.#aborter.abort(this.#abortReason);
+    return this.#aborter.signal;
+  }
+
+  #abort(reason: Error): void {
+    this.#abortReason ??= reason;
+    this.#aborter?.abort(reason);
+  }
+}
+
+function checkLength(declared: unknown, actual: number, kind: RequestBody['kind']): void {
+  if (typeof declared !== 'number' || declared === actual) return;
+  const hint = kind === 'none' ? `: send it inline, or ask for a stream with the header ${HEADER.send}` : '';
+  throw new S3Error('IncompleteBody', `ContentLength is ${declared}, the body has ${actual} bytes${hint}.`);
+}
+
+async function collectExactly(body: OutgoingBody): Promise<Buffer> {
+  const bytes = await collect(body.bytes, body.lengthBytes);
+  if (bytes.length === body.lengthBytes) return bytes;
+  throw new PredastoreError('internal', `a body of ${body.lengthBytes} bytes ended after ${bytes.length}`);
+}
+
+async function releaseBody(body: OutgoingBody): Promise<void> {
+  await body.bytes[Symbol.asyncIterator]().return?.();
+}

@@ -1,0 +1,89 @@
+// The types and the admission step that the operation server, its exchanges and direct calls share.
+
+import type { MsgHdrs } from '@nats-io/transport-node';
+import type { Admission } from '../../admission/admission.ts';
+import type { BodyAdmission } from '../../../base/core/body-admission.ts';
+import type { LazyBulkLink } from '../body/bulk-link.ts';
+import type { Sender } from '../logins/floods.ts';
+import type { HeaderMap } from './envelope.ts';
+import type { CallContext, OperationHandler } from './operation.ts';
+import type { TicketRegistry } from '../body/ticket-registry.ts';
+import type { OperationDescription, OperationName } from '../../../contracts/operations.ts';
+import type { Clock } from '../../../base/platform/clock.ts';
+import type { Limiter } from '../../../base/platform/limiter.ts';
+import type { Logger } from '../../../base/platform/log.ts';
+
+export interface ServedOperation {
+  readonly description: OperationDescription;
+  readonly handler: OperationHandler;
+  /** What is wrong with the parameters, naming the field; undefined when nothing is. */
+  readonly validate: (parameters: unknown) => string | undefined;
+}
+
+const OPERATORS = 's3.admin.';
+
+export function isAdminOperation({ description }: Pick<ServedOperation, 'description'>): boolean {
+  return description.subject.startsWith(OPERATORS);
+}
+
+/** The permission to run a handler. */
+export interface Permit {
+  readonly admission?: BodyAdmission;
+  end(): void;
+}
+
+/** Waits until the operation may run for this caller, or throws `overloaded`. */
+export async function permitFor(
+  { admission, operators }: Pick<ServerParts, 'admission' | 'operators'>,
+  operation: ServedOperation,
+  { accountId }: CallContext,
+  signal?: AbortSignal,
+): Promise<Permit> {
+  if (isAdminOperation(operation)) return { end: await operators.acquire() };
+  const request = await admission.admit(accountId, signal);
+  return { admission: request, end: () => request.end() };
+}
+
+/** What exchanges share. */
+export interface ServerParts {
+  readonly clock: Clock;
+  readonly log: Logger;
+  readonly admission: Pick<Admission, 'admit'>;
+  /** Operators have slots of their own, so they are answered however many users wait. */
+  readonly operators: Limiter;
+  /** Bounds the checks of callers, which come before admission because admission needs the account. */
+  readonly callerChecks: Limiter;
+  readonly bulk: LazyBulkLink;
+  /** Undefined if direct transfers over QUIC are disabled. */
+  readonly tickets: TicketRegistry | undefined;
+  /** Absent: callers are who their headers say. */
+  readonly callers: CallerCheck | undefined;
+  readonly logins: LoginCallers | undefined;
+  maxPayloadBytes(): number;
+  allowsReplyTo(subject: string): boolean;
+  newRequestId(): string;
+  /** Publishes on the connection of the request; a reply that cannot be sent is logged, not thrown. */
+  publish(subject: string, payload: Uint8Array | string, headers: MsgHdrs): void;
+}
+
+/** A request as it came: nothing in it is proven. */
+export interface UncheckedCall {
+  readonly operation: OperationName;
+  /** The operation's own subject, whichever one the request came on. */
+  readonly subject: string;
+  readonly headers: HeaderMap;
+  readonly payload: Uint8Array;
+  readonly context: CallContext;
+}
+
+/** Returns the caller of a request on the subjects of a login; throws an S3Error if it is invalid. */
+export interface LoginCallers {
+  callerOf(login: string, call: UncheckedCall, address: string | undefined): Promise<CallContext>;
+  /** Until this node has checked the login, the login stands in for its account. */
+  senderOf(login: string): Sender;
+}
+
+/** Returns the caller; throws an S3Error for an identity that is not proven. */
+export interface CallerCheck {
+  check(call: UncheckedCall): CallContext | Promise<CallContext>;
+}

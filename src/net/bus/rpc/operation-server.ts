@@ -1,0 +1,408 @@
+// Serves a node's operations on NATS: subscriptions, concurrency limits, metrics and graceful shutdown.
+//
+// Invariants:
+//   O1. Each operation is served on its general subject (in a queue group, if it has one), on its aliases,
+//       and on a subject specific to this node.
+//   O2. The handler of a user request runs only after admission control admits it. Admin operations have
+//       separate slots, so that an overloaded node still reports its state.
+//   O3. `stop` first unsubscribes, then answers the requests already received, then waits for body streams.
+//       It aborts only what is left after the grace period.
+//   O4. A direct call (direct-call.ts) is counted, queued and drained like a request over NATS.
+//   O5. A request whose reply subject is missing or not allowed (`isReplySubject`) is dropped.
+//   O6. While `cannotServe` returns a reason, the node leaves the queue groups of user operations, so NATS
+//       routes those requests to other nodes. It still serves admin operations and its node-specific
+//       subjects.
+//   O7. The subjects of logins are served only with `logins`, and only for user operations. Their
+//       requests, replies and bodies have paced connections that carry nothing else.
+//   O8. With `held`, a request above its limits gets SlowDown before anything of it is parsed.
+
+import type { Msg, MsgHdrs, Subscription } from '@nats-io/transport-node';
+
+import type { Admission } from '../../admission/admission.ts';
+import { PredastoreError } from '../../../base/core/errors.ts';
+import type { NodeId } from '../../../base/core/ids.ts';
+import {
+  ADMIN_OPERATIONS_RUNNING_MAX,
+  ADMIN_OPERATIONS_WAITING_MAX,
+  CALL_ALIVE_INTERVAL_MS,
+  CALLS_PENDING_MAX,
+  OPERATION_WAIT_MAX_MS,
+  OPERATIONS_RUNNING_MAX,
+} from '../../../base/core/limits.ts';
+import { s3ErrorOf } from '../../../contracts/s3-error-of.ts';
+import { S3Error } from '../../../contracts/s3-errors.ts';
+import { subjectAtNode, type OperationName } from '../../../contracts/operations.ts';
+import { untilTickMs, settledWithin } from '../../../base/platform/clock.ts';
+import { Limiter } from '../../../base/platform/limiter.ts';
+import { LATENCY_BUCKETS_S, noMetrics, type HistogramMetric, type Metrics } from '../../../base/platform/metrics.ts';
+import { settled, supervise } from '../../../base/platform/supervise.ts';
+import { isReplySubject } from '../body/body-stream.ts';
+import { LazyBulkLink } from '../body/bulk-link.ts';
+import {
+  type CallerCheck,
+  isAdminOperation,
+  type LoginCallers,
+  type ServedOperation,
+  type ServerParts,
+} from './operation-parts.ts';
+import type { Bus, BusConnection } from '../connection.ts';
+import { BacklogMeter, onFloodReport, reportFlood, type Treatment } from '../logins/floods.ts';
+import { LOGIN_STREAMS, ownerOf, requestSubjectOf } from '../logins/login-subjects.ts';
+import { callDirectly, type DirectCalls, type DirectOptions, type DirectReply } from './direct-call.ts';
+import { HeldRequests, LOGIN_LIMITS, sizeOf } from './held-requests.ts';
+import { MicroService, type EndpointStats } from './micro-service.ts';
+import { OperationExchange } from './operation-exchange.ts';
+import { Sweep } from '../sweep.ts';
+import type { TicketRegistry } from '../body/ticket-registry.ts';
+
+export type { ServedOperation } from './operation-parts.ts';
+
+export interface OperationServerOptions {
+  readonly bus: Bus;
+  readonly node: NodeId;
+  readonly operations: readonly ServedOperation[];
+  /** Issues tickets for direct body transfers to callers that support them. */
+  readonly tickets?: TicketRegistry | undefined;
+  /** Authenticates callers. Without it their headers are trusted, and requests have no origin. */
+  readonly callers?: CallerCheck;
+  /** Only for embedded servers: no other server is known to reserve a login's subjects for it. */
+  readonly logins?: LoginCallers | undefined;
+  /** In place of the operations' own queue group. */
+  readonly queueGroup?: string;
+  /** Semantic version, for `nats micro`. */
+  readonly version: string;
+  readonly metrics?: Metrics;
+  readonly admission: Pick<Admission, 'admit'>;
+  /** Why this node cannot serve users right now; undefined if it can. It is polled. */
+  readonly cannotServe?: () => string | undefined;
+  /** Called by `stop` when no more requests arrive, so that it need not wait for long polls. */
+  readonly endLongPolls?: () => void;
+  /** The subjects that address this node are not served. */
+  readonly generalSubjectsOnly?: true;
+  readonly held?: HeldRequests;
+}
+
+const SERVICE_NAME = 'predastore';
+const SERVICE_DESCRIPTION = 'S3 operations of a Predastore node';
+const SWEEP_MS = CALL_ALIVE_INTERVAL_MS / 4;
+const SERVING_CHECK_MS = 250;
+const TOO_MANY = new S3Error('SlowDown', undefined, { headers: { 'Retry-After': '1' } });
+
+interface Listening {
+  readonly operation: ServedOperation;
+  readonly stats: EndpointStats;
+}
+
+/** A connection on which requests arrive and are answered. */
+interface Channel {
+  readonly connection: BusConnection;
+  readonly parts: ServerParts;
+  readonly held: HeldRequests | undefined;
+  /** Set on the channel of logins. */
+  readonly count?: (login: string, bytes: number) => Treatment;
+}
+
+export class OperationServer implements DirectCalls {
+  readonly #options: OperationServerOptions;
+  readonly #parts: ServerParts;
+  readonly #main: Channel;
+  #logins: Channel | undefined;
+  readonly #exchanges = new Set<OperationExchange>();
+  readonly #subscriptions: Subscription[] = [];
+  /** The queue subscriptions of user operations; undefined while the node has left them. */
+  #shared: readonly Subscription[] | undefined;
+  readonly #servingCheck: Sweep;
+  readonly #listening = new Map<string, Listening>();
+  readonly #sweep: Sweep;
+  readonly #service: MicroService;
+  readonly #seconds: HistogramMetric;
+  #directCalls = 0;
+  #whenIdle: (() => void)[] = [];
+
+  constructor(options: OperationServerOptions) {
+    const { bus, node } = options;
+    this.#options = options;
+    const wait = { clock: bus.clock, waitMaxMs: OPERATION_WAIT_MAX_MS };
+    this.#parts = {
+      clock: bus.clock,
+      log: bus.log,
+      admission: options.admission,
+      operators: new Limiter(ADMIN_OPERATIONS_RUNNING_MAX, ADMIN_OPERATIONS_WAITING_MAX, wait),
+      callerChecks: new Limiter(OPERATIONS_RUNNING_MAX, CALLS_PENDING_MAX, wait),
+      bulk: new LazyBulkLink(bus, `s3.io.${node}`),
+      tickets: options.tickets,
+      callers: options.callers,
+      logins: undefined,
+      maxPayloadBytes: () => bus.control.maxPayloadBytes,
+      allowsReplyTo: (subject) => bus.control.allowsReplyTo(subject),
+      newRequestId: () => bus.random.bytes(8).toString('hex').toUpperCase(),
+      publish: (subject, payload, headers) => this.#publish(bus.control, subject, payload, headers),
+    };
+    this.#main = { connection: bus.control, parts: this.#parts, held: options.held };
+    this.#sweep = new Sweep(bus.clock, SWEEP_MS, (nowMs) => this.#sayAlive(nowMs));
+    const untilCheckMs = (): number => untilTickMs(bus.clock, SERVING_CHECK_MS);
+    this.#servingCheck = new Sweep(bus.clock, untilCheckMs, () => {
+      this.#updateQueueGroups();
+      return true;
+    });
+    this.#service = new MicroService(bus, {
+      name: SERVICE_NAME,
+      version: options.version,
+      description: SERVICE_DESCRIPTION,
+      metadata: { node: String(node) },
+    });
+    this.#seconds = (options.metrics ?? noMetrics).histogram(
+      'predastore_operation_seconds',
+      'Latency from a request to its reply, by operation and error code (ok on success)',
+      LATENCY_BUCKETS_S,
+      ['operation', 'code'],
+    );
+  }
+
+  /** Requests being handled. */
+  get inFlight(): number {
+    return this.#exchanges.size + this.#directCalls;
+  }
+
+  /**
+   * Handles an operation for the client of this process, without a message; undefined when it is not served
+   * (any more).
+   */
+  direct(name: OperationName, parameters: object, options: DirectOptions): Promise<DirectReply> | undefined {
+    const served = this.#listening.get(name);
+    return served === undefined ? undefined : this.#direct(served, parameters, options);
+  }
+
+  async #direct(listening: Listening, parameters: object, options: DirectOptions): Promise<DirectReply> {
+    const { clock } = this.#parts;
+    const startedMs = clock.monotonicMs();
+    let code: string | undefined;
+    this.#directCalls += 1;
+    try {
+      return await callDirectly(this.#parts, listening.operation, parameters, options);
+    } catch (error) {
+      code = s3ErrorOf(error).code;
+      throw error;
+    } finally {
+      this.#directCalls -= 1;
+      this.#count(listening, startedMs, code);
+      this.#noteIdle();
+    }
+  }
+
+  #count({ operation, stats }: Listening, startedMs: number, code: string | undefined): void {
+    const tookMs = this.#parts.clock.monotonicMs() - startedMs;
+    stats.record(tookMs, code);
+    if (operation.description.longPoll === true) return;
+    this.#seconds.observe(tookMs / 1000, { operation: operation.description.name, code: code ?? 'ok' });
+  }
+
+  /** Begins to listen; resolves when the server knows every subscription. */
+  async start(): Promise<void> {
+    const { logins } = this.#options;
+    this.#logins = logins && (await this.#openLoginChannel(logins));
+    for (const operation of this.#options.operations) this.#listen(operation);
+    this.#updateQueueGroups();
+    if (this.#options.cannotServe !== undefined) this.#servingCheck.start();
+    this.#service.start();
+    await Promise.all(this.#channels().map(({ connection }) => connection.nats.flush()));
+  }
+
+  async #openLoginChannel(logins: LoginCallers): Promise<Channel> {
+    const { bus: own, node, metrics = noMetrics } = this.#options;
+    const bus = await own.openPaced('tenants');
+    const meter = ({ nats }: BusConnection): NonNullable<Channel['count']> => {
+      const backlog = new BacklogMeter(
+        () => nats.flush(),
+        (flood) => reportFlood(own.control, flood),
+        bus.clock,
+      );
+      this.#subscriptions.push(onFloodReport(own.control, (flood) => backlog.dropBacklogOf(flood)));
+      return (login, bytes) => backlog.count(logins.senderOf(login), bytes);
+    };
+    const refused = metrics.counter(
+      'predastore_nats_login_refused_total',
+      'Requests of NATS logins that got SlowDown because the node held too many of their account',
+    );
+    const wait = { clock: bus.clock, waitMaxMs: OPERATION_WAIT_MAX_MS };
+    const parts: ServerParts = {
+      ...this.#parts,
+      logins,
+      callerChecks: new Limiter(OPERATIONS_RUNNING_MAX, CALLS_PENDING_MAX, wait),
+      bulk: new LazyBulkLink(bus, `${LOGIN_STREAMS}.${node}`, meter),
+      publish: (subject, payload, headers) => this.#publish(bus.control, subject, payload, headers),
+    };
+    const held = new HeldRequests(refused, LOGIN_LIMITS);
+    return { connection: bus.control, parts, held, count: meter(bus.control) };
+  }
+
+  #channels(): readonly Channel[] {
+    return this.#logins === undefined ? [this.#main] : [this.#main, this.#logins];
+  }
+
+  /**
+   * Stops listening, answers what was received, lets streams run out; what is left after `graceMs` is cut
+   * off.
+   */
+  async stop(graceMs: number): Promise<void> {
+    const { clock } = this.#parts;
+    const deadlineMs = clock.monotonicMs() + graceMs;
+    const rest = (): number => Math.max(0, deadlineMs - clock.monotonicMs());
+    this.#servingCheck.stop();
+    this.#listening.clear();
+    this.#service.stop();
+    // Rejects only when the connection is lost or closed: then nothing more arrives either.
+    const subscriptions = [...this.#subscriptions, ...(this.#shared ?? [])];
+    const drained = Promise.allSettled(subscriptions.map((subscription) => subscription.drain()));
+    await settledWithin(clock, rest(), drained);
+    this.#options.endLongPolls?.();
+    await settledWithin(clock, rest(), this.#idle());
+    for (const { parts } of this.#channels()) {
+      const link = parts.bulk.opened;
+      if (link === undefined) continue;
+      await settledWithin(clock, rest(), link.idle());
+      link.abortAll(new PredastoreError('store-closed', 'the node is shutting down'));
+    }
+    for (const { connection } of this.#channels()) {
+      await connection.outbox.turn();
+      await settledWithin(clock, rest(), connection.nats.flush());
+    }
+    this.#sweep.stop();
+  }
+
+  #listen(operation: ServedOperation): void {
+    const { description } = operation;
+    const queue = this.#queueGroupOf(operation);
+    const stats = this.#service.addEndpoint({
+      name: description.name,
+      subject: description.subject,
+      queueGroup: queue ?? '',
+      metadata: { request: description.requestSchema, reply: description.replySchema },
+    });
+    const listening = { operation, stats };
+    this.#listening.set(description.name, listening);
+    if (!isShared(operation)) this.#subscriptions.push(...this.#subscribeGeneral(listening));
+    if (this.#options.generalSubjectsOnly === true) return;
+    const own = subjectAtNode(description, this.#options.node);
+    this.#subscriptions.push(this.#subscribe(this.#main, own, undefined, listening));
+  }
+
+  #updateQueueGroups(): void {
+    const { log } = this.#parts;
+    const reason = this.#options.cannotServe?.();
+    if (reason === undefined) {
+      this.#shared ??= [...this.#listening.values()]
+        .filter(({ operation }) => isShared(operation))
+        .flatMap((listening) => this.#subscribeGeneral(listening));
+    } else if (this.#shared !== undefined) {
+      log.warn('this node cannot serve requests; NATS routes them to other nodes until it recovers', {
+        reason,
+      });
+      // Draining still answers the requests that the server has already sent here.
+      for (const subscription of this.#shared)
+        settled(subscription.drain(), 'a lost connection delivers nothing more either');
+      this.#shared = undefined;
+    }
+  }
+
+  #queueGroupOf({ description }: ServedOperation): string | undefined {
+    return description.queueGroup === undefined
+      ? undefined
+      : (this.#options.queueGroup ?? description.queueGroup);
+  }
+
+  #subscribeGeneral(listening: Listening): readonly Subscription[] {
+    const { subject, aliases } = listening.operation.description;
+    const queue = this.#queueGroupOf(listening.operation);
+    const general = [subject, ...aliases].map((name) => this.#subscribe(this.#main, name, queue, listening));
+    if (this.#logins === undefined || !isShared(listening.operation)) return general;
+    return [...general, this.#subscribe(this.#logins, requestSubjectOf('*', subject), queue, listening)];
+  }
+
+  #subscribe(
+    channel: Channel,
+    subject: string,
+    queue: string | undefined,
+    listening: Listening,
+  ): Subscription {
+    return channel.connection.subscribe(subject, {
+      ...(queue === undefined ? {} : { queue }),
+      onMessage: (msg) => this.#receive(channel, listening, msg),
+      onError: (error) => this.#parts.log.error('a subscription failed', { subject, error }),
+    });
+  }
+
+  #receive(channel: Channel, listening: Listening, msg: Msg): void {
+    const { parts, held, count } = channel;
+    const login = ownerOf(msg.subject);
+    const treatment = count?.(login ?? '', sizeOf(msg));
+    if (treatment === 'drop') return;
+    if (!isReplySubject(msg.reply, login)) {
+      this.#parts.log.debug('a request without a usable reply subject was dropped', { subject: msg.subject });
+      return;
+    }
+    const exchange = new OperationExchange(parts, listening.operation, msg, msg.reply);
+    const release = treatment === 'refuse' ? undefined : holdFor(channel, listening, msg);
+    if (held !== undefined && release === undefined) {
+      held.countRefusal();
+      listening.stats.record(0, exchange.refuse(TOO_MANY));
+      return;
+    }
+    this.#exchanges.add(exchange);
+    this.#sweep.start();
+    supervise(this.#run(exchange, listening, release), this.#parts.log, 'answering a request');
+  }
+
+  async #run(exchange: OperationExchange, listening: Listening, release?: () => void): Promise<void> {
+    const startedMs = this.#parts.clock.monotonicMs();
+    try {
+      this.#count(listening, startedMs, await exchange.run());
+    } finally {
+      this.#exchanges.delete(exchange);
+      release?.();
+      this.#noteIdle();
+    }
+  }
+
+  #publish(on: BusConnection, subject: string, payload: Uint8Array | string, headers: MsgHdrs): void {
+    if (!on.connected) return;
+    on.outbox.post(() => {
+      try {
+        on.nats.publish(subject, payload, { headers });
+      } catch (error) {
+        this.#parts.log.error('a reply could not be sent', { subject, error });
+      }
+    });
+  }
+
+  #sayAlive(nowMs: number): boolean {
+    for (const exchange of this.#exchanges) exchange.sayAlive(nowMs);
+    return this.#exchanges.size > 0;
+  }
+
+  #noteIdle(): void {
+    if (this.inFlight === 0) for (const resolve of this.#whenIdle.splice(0)) resolve();
+  }
+
+  #idle(): Promise<void> {
+    if (this.inFlight === 0) return Promise.resolve();
+    return new Promise((resolve) => this.#whenIdle.push(resolve));
+  }
+}
+
+function holdFor({ held, parts }: Channel, { operation }: Listening, msg: Msg): (() => void) | undefined {
+  const account = parts.logins?.senderOf(ownerOf(msg.subject) ?? '').account;
+  return held?.tryHold(msg, operation.description.longPoll === true, account);
+}
+
+/** Whether any one node answers this operation for users. */
+function isShared(operation: ServedOperation): boolean {
+  return operation.description.queueGroup !== undefined && !isAdminOperation(operation);
+}
+
+/** Starts serving; `stop` ends it. */
+export async function serveOperations(options: OperationServerOptions): Promise<OperationServer> {
+  const server = new OperationServer(options);
+  await server.start();
+  return server;
+}

@@ -1,0 +1,140 @@
+// Receives the replies to all requests of a client on one subscription.
+//
+// The library's `request` allocates a timer, two promises and a random token for each call. Here a call is
+// one map entry, and one periodic sweep enforces all timeouts.
+//
+// Invariants:
+//   R1. An entry ends exactly once: its owner calls `forget`, or its listener receives a failure.
+//   R2. When the connection is lost, every entry fails immediately, because its reply may have been lost.
+
+import type { Msg, MsgHdrs, Subscription } from '@nats-io/transport-node';
+
+import { PredastoreError, wrapError } from '../../../base/core/errors.ts';
+import { CALLS_PENDING_MAX } from '../../../base/core/limits.ts';
+import { lagFree, type Clock, type TimeoutClock } from '../../../base/platform/clock.ts';
+import type { Random } from '../../../base/platform/random.ts';
+import type { BusConnection } from '../connection.ts';
+import { Sweep } from '../sweep.ts';
+
+/** Aliases for modules that may not import the NATS library. */
+export type BusMessage = Msg;
+export type BusHeaders = MsgHdrs;
+
+export interface ReplyListener {
+  /** Replaces the timeout of the inbox for this call. */
+  readonly silenceTimeoutMs?: number | undefined;
+  /** Any message to this call's reply subject, signs of life and "no responders" included. */
+  onMessage(msg: Msg): void;
+  /** Nothing was heard for the silence bound, or the connection is gone. */
+  onFailure(error: PredastoreError): void;
+}
+
+interface PendingCall {
+  readonly listener: ReplyListener;
+  lastMessageMs: number;
+}
+
+const SWEEP_MS = 500;
+
+export class ReplyInbox {
+  readonly #connection: BusConnection;
+  readonly #clock: TimeoutClock;
+  readonly #silenceTimeoutMs: number;
+  readonly #prefix: string;
+  readonly #pending = new Map<string, PendingCall>();
+  readonly #sweep: Sweep;
+  readonly #subscription: Subscription;
+  readonly #stopListening: () => void;
+  #refusal: PredastoreError | undefined;
+  #lastId = 0;
+
+  constructor(connection: BusConnection, clock: Clock, random: Random, silenceTimeoutMs: number) {
+    this.#connection = connection;
+    this.#clock = lagFree(clock);
+    this.#silenceTimeoutMs = silenceTimeoutMs;
+    this.#prefix = `${connection.inboxPrefix}.${random.bytes(12).toString('hex')}.`;
+    this.#sweep = new Sweep(this.#clock, SWEEP_MS, (nowMs) => this.#expire(nowMs));
+    this.#subscription = connection.subscribe(`${this.#prefix}*`, {
+      onMessage: (msg) => this.#dispatch(msg),
+      onError: (error) => this.#refuse(error),
+    });
+    this.#stopListening = connection.onLost((error) => this.#failAll(error));
+  }
+
+  /** Resolves when the server has taken the subscription; rejects when it has refused it. */
+  async subscribed(): Promise<void> {
+    await this.#connection.nats.flush();
+    if (this.#refusal !== undefined) throw this.#refusal;
+  }
+
+  /** Sends a request; what comes back goes to `listener` until `forget`. Returns the id of the entry. */
+  send(subject: string, payload: Uint8Array | string, headers: MsgHdrs, listener: ReplyListener): string {
+    if (!this.#connection.connected) throw new PredastoreError('peer-unreachable', 'not connected to NATS');
+    if (this.#pending.size >= CALLS_PENDING_MAX) {
+      throw new PredastoreError('overloaded', 'too many calls are waiting for a reply');
+    }
+    this.#lastId += 1;
+    const id = this.#lastId.toString(36);
+    this.#pending.set(id, { listener, lastMessageMs: this.#clock.monotonicMs() });
+    this.#connection.outbox.post(() => this.#publish(id, subject, payload, headers));
+    this.#sweep.start();
+    return id;
+  }
+
+  /** What arrives for this call from now on is dropped. */
+  forget(id: string): void {
+    this.#pending.delete(id);
+  }
+
+  close(): void {
+    this.#stopListening();
+    this.#subscription.unsubscribe();
+    this.#failAll(new PredastoreError('store-closed', 'the client is closed'));
+  }
+
+  /** A message that the library refuses ends its call; one that was given up meanwhile is not sent. */
+  #publish(id: string, subject: string, payload: Uint8Array | string, headers: MsgHdrs): void {
+    const call = this.#pending.get(id);
+    if (call === undefined) return;
+    try {
+      this.#connection.nats.publish(subject, payload, { reply: this.#prefix + id, headers });
+    } catch (error) {
+      this.#pending.delete(id);
+      call.listener.onFailure(wrapError('peer-unreachable', 'a request could not be sent', error));
+    }
+  }
+
+  /** Fails the calls under way at once: no answer will ever reach them. */
+  #refuse(error: Error): void {
+    const { inboxPrefix } = this.#connection;
+    const remedy =
+      'Set inboxPrefix (NATS_INBOX_PREFIX) to the one that `predastore client-key` printed with this login';
+    const message = `NATS does not let this login read replies below ${inboxPrefix}. ${remedy}`;
+    this.#refusal = new PredastoreError('invalid-config', message, error);
+    this.#failAll(this.#refusal);
+  }
+
+  #dispatch(msg: Msg): void {
+    const call = this.#pending.get(msg.subject.slice(this.#prefix.length));
+    if (call === undefined) return; // the caller gave up meanwhile
+    call.lastMessageMs = this.#clock.monotonicMs();
+    call.listener.onMessage(msg);
+  }
+
+  #expire(nowMs: number): boolean {
+    for (const [id, call] of this.#pending) {
+      const timeoutMs = call.listener.silenceTimeoutMs ?? this.#silenceTimeoutMs;
+      if (nowMs - call.lastMessageMs < timeoutMs) continue;
+      this.#pending.delete(id);
+      const message = `no reply or heartbeat from the node for ${timeoutMs} ms`;
+      call.listener.onFailure(new PredastoreError('peer-stalled', message));
+    }
+    return this.#pending.size > 0;
+  }
+
+  #failAll(error: PredastoreError): void {
+    const calls = [...this.#pending.values()];
+    this.#pending.clear();
+    for (const call of calls) call.listener.onFailure(error);
+  }
+}

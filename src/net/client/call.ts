@@ -1,0 +1,34 @@
+// The options and the reply of a call, and the dependencies that the client's modules share.
+
+import type { LazyBulkLink } from '../bus/body/bulk-link.ts';
+import type { Bus } from '../bus/connection.ts';
+import type { CallContext } from '../bus/rpc/operation.ts';
+import type { ReplyInbox } from '../bus/rpc/reply-inbox.ts';
+import type { QuicBodyClient } from './quic-body-client.ts';
+import type { IncomingBody, OutgoingBody } from '../../base/core/body.ts';
+import type { NodeId } from '../../base/core/ids.ts';
+
+export interface CallOptions {
+  readonly context: CallContext;
+  readonly body?: IncomingBody;
+  /** Gives the call up: the body is let go, a late answer is dropped. */
+  readonly signal?: AbortSignal;
+  /** Asks this node instead of the one that the client was made for. */
+  readonly node?: NodeId;
+}
+
+export interface CallReply<Result = Readonly<Record<string, unknown>>> {
+  readonly result: Result;
+  readonly body?: OutgoingBody;
+  /** Headers of the reply by lower-case name, without those of the protocol. */
+  readonly headers: Readonly<Record<string, string>>;
+}
+
+/** The dependencies that sending and receiving a body need. */
+export interface ClientParts {
+  readonly bus: Bus;
+  readonly inbox: ReplyInbox;
+  readonly bulk: LazyBulkLink;
+  /** Transfers bodies directly over QUIC if a node grants a ticket. */
+  readonly quic: QuicBodyClient | undefined;
+}

@@ -1,0 +1,233 @@
+// The low-level client for `s3.*` operations, used by the gateway, the CLI and other programs. It chooses how
+// a body is transferred and converts failures to S3 errors. It treats all operations alike.
+//
+// Invariants:
+//   T1. Every failure is an S3Error. If no node is subscribed, the call fails immediately with
+//       ServiceUnavailable and Retry-After.
+//   T2. The client never retries. The outcome of an unanswered write is unknown, and only the caller knows
+//       whether repeating it is safe.
+//   T3. The client reads a request body to its end or releases it. The caller must read a reply body or call
+//       `return()` on it, as `break` does.
+//   T4. A body takes the cheapest available path: a direct call within the process, inline in the message, or
+//       as a flow-controlled stream. A stream uses QUIC only if the client enables it and the node grants a
+//       ticket.
+//   T5. The requests of a login wait in the client, below the amount that counts as a flood.
+
+import { PredastoreError } from '../../base/core/errors.ts';
+import type { NodeId } from '../../base/core/ids.ts';
+import {
+  CALL_ALIVE_INTERVAL_MS,
+  CALL_SILENCE_TIMEOUT_MS,
+  INLINE_BODY_BYTES_MAX,
+  LONG_POLL_ALIVE_MS,
+} from '../../base/core/limits.ts';
+import { LazyBulkLink } from '../bus/body/bulk-link.ts';
+import type { Bus } from '../bus/connection.ts';
+import type { AccessKeyLogin } from '../bus/logins/access-key-login.ts';
+import { loginOf, requestSubjectOf, withAddress } from '../bus/logins/login-subjects.ts';
+import { isAdminOperation } from '../bus/rpc/operation-parts.ts';
+import {
+  HEADER,
+  MALFORMED_ACCOUNT,
+  PROTOCOL_VERSION,
+  contextHeaders,
+  headerJson,
+} from '../bus/rpc/envelope.ts';
+import type { AcceptHeader } from '../../contracts/messages.ts';
+import type { DirectCalls } from '../bus/rpc/direct-call.ts';
+import type { OriginSigner } from '../bus/rpc/origin-signature.ts';
+import type { CallContext } from '../bus/rpc/operation.ts';
+import { ReplyInbox, type BusHeaders } from '../bus/rpc/reply-inbox.ts';
+import { operations, subjectAtNode, type OperationName } from '../../contracts/operations.ts';
+import { s3ErrorOf } from '../../contracts/s3-error-of.ts';
+import { S3Error } from '../../contracts/s3-errors.ts';
+import { Limiter } from '../../base/platform/limiter.ts';
+import type { CallOptions, CallReply, ClientParts } from './call.ts';
+import { PendingExchange } from './pending-exchange.ts';
+import type { QuicBodyClient } from './quic-body-client.ts';
+import { readReply } from './reply.ts';
+import { sendRequest } from './request-body.ts';
+import { messageSigner, type SigningOptions } from './request-signer.ts';
+
+export interface ClientOptions {
+  readonly bus: Bus;
+  /** Ask this node instead of any: the one of this process. */
+  readonly node?: NodeId;
+  /** The operations of this very process: called without a message while they are served. */
+  readonly direct?: DirectCalls;
+  /** Signs the origin of requests. Only processes of the cluster have one. */
+  readonly originSigner?: OriginSigner;
+  /** Transfers bodies directly over QUIC if a node grants a ticket. The caller must close it. */
+  readonly quic?: QuicBodyClient;
+  /** Signs every request, as clusters with `[nats] trust = "signed"` require. */
+  readonly signing?: SigningOptions;
+  /** A login names its address in each request, for policies with `aws:SourceIp`. */
+  readonly sendsAddress?: boolean;
+  /** How long to wait for an answer or a sign of life. */
+  readonly silenceTimeoutMs?: number;
+}
+
+/** The `S3-Accept` header of a call, and the timeout that matches its heartbeat interval. */
+interface Liveness {
+  readonly accept: string;
+  readonly silenceTimeoutMs: number;
+}
+
+/** A login has at most 1,024 requests or 8 MiB of inline bodies unanswered (bus/logins/floods.ts). */
+const LOGIN_SLOTS = 1024;
+const SLOT_BYTES = 8 * 1024;
+
+export class Client {
+  readonly #slots = new Limiter(LOGIN_SLOTS, Infinity);
+  readonly #parts: ClientParts;
+  readonly #node: NodeId | undefined;
+  readonly #direct: DirectCalls | undefined;
+  readonly #originSigner: OriginSigner | undefined;
+  readonly #signing: SigningOptions | undefined;
+  readonly #login: AccessKeyLogin | undefined;
+  readonly #sendsAddress: boolean;
+  readonly #usual: Liveness;
+  readonly #longPoll: Liveness;
+  readonly #subjects = new Map<OperationName, string>();
+
+  constructor(options: ClientOptions) {
+    const { bus, node } = options;
+    const silenceTimeoutMs = options.silenceTimeoutMs ?? CALL_SILENCE_TIMEOUT_MS;
+    this.#node = node;
+    this.#direct = options.direct;
+    this.#originSigner = options.originSigner;
+    this.#login = bus.control.login;
+    this.#sendsAddress = options.sendsAddress === true;
+    // The connection of a login already proves what a signature would.
+    this.#signing = this.#login === undefined ? options.signing : undefined;
+    this.#parts = {
+      bus,
+      inbox: new ReplyInbox(bus.control, bus.clock, bus.random, silenceTimeoutMs),
+      bulk: new LazyBulkLink(bus, bus.control.inboxPrefix),
+      quic: options.quic,
+    };
+    const accept: AcceptHeader = {
+      v: PROTOCOL_VERSION,
+      stream: true,
+      alive: Math.min(CALL_ALIVE_INTERVAL_MS, Math.ceil(silenceTimeoutMs / 4)),
+      ...(options.quic === undefined ? {} : { quic: options.quic.self }),
+    };
+    this.#usual = { accept: headerJson(accept), silenceTimeoutMs };
+    // Heartbeats at the usual interval would cost a node more than the polls that wait.
+    this.#longPoll = {
+      accept: headerJson({ ...accept, alive: LONG_POLL_ALIVE_MS }),
+      silenceTimeoutMs: LONG_POLL_ALIVE_MS + silenceTimeoutMs,
+    };
+  }
+
+  /** Whether requests say whose they are by their signature or their connection. */
+  get signs(): boolean {
+    return this.#signing !== undefined || this.#login !== undefined;
+  }
+
+  /** Resolves when the server lets us read our replies; rejects with the reason why it does not. */
+  hearsReplies(): Promise<void> {
+    return this.#parts.inbox.subscribed();
+  }
+
+  /** Calls an operation and resolves with its result; rejects with an S3Error. */
+  async call<Result = Readonly<Record<string, unknown>>>(
+    operation: OperationName,
+    parameters: object,
+    options: CallOptions,
+  ): Promise<CallReply<Result>> {
+    try {
+      return (await this.#call(operation, parameters, options)) as CallReply<Result>;
+    } catch (error) {
+      const failure = s3ErrorOf(error);
+      if (options.context.origin?.endpoint === undefined || failure.message !== MALFORMED_ACCOUNT)
+        throw failure;
+      // A retry may reach an upgraded node.
+      throw new S3Error('ServiceUnavailable', 'The node is too old to serve VPC endpoints. Upgrade it.');
+    }
+  }
+
+  /** Fails what is under way. The bus stays open: its owner closes it. */
+  close(): void {
+    this.#parts.inbox.close();
+    this.#parts.bulk.opened?.abortAll(new PredastoreError('store-closed', 'the client is closed'));
+  }
+
+  async #call(operation: OperationName, parameters: object, options: CallOptions): Promise<CallReply> {
+    const { body, node } = options;
+    const direct = node === undefined ? this.#direct?.direct(operation, parameters, options) : undefined;
+    if (direct !== undefined) return direct;
+    if (this.#login === undefined || operations[operation].longPoll === true)
+      return this.#send(operation, parameters, options);
+    const bytes = body?.lengthBytes ?? 0;
+    // The queue is in order, so calls that each need several slots cannot block one another.
+    const length = bytes > INLINE_BODY_BYTES_MAX ? 1 : Math.max(1, Math.ceil(bytes / SLOT_BYTES));
+    const releases = await Promise.all(Array.from({ length }, () => this.#slots.acquire()));
+    try {
+      return await this.#send(operation, parameters, options);
+    } finally {
+      for (const release of releases) release();
+    }
+  }
+
+  async #send(operation: OperationName, parameters: object, options: CallOptions): Promise<CallReply> {
+    const { context, body, signal, node } = options;
+    const headers = this.#headersOf(operation, context);
+    const { accept, silenceTimeoutMs } =
+      operations[operation].longPoll === true ? this.#longPoll : this.#usual;
+    headers.append(HEADER.accept, accept);
+    const sign =
+      this.#signing && messageSigner(this.#signing, this.#parts.bus.clock, operations[operation].subject);
+    const subject = node === undefined ? this.#subjectOf(operation) : this.#subjectAt(operation, node);
+    const exchange = new PendingExchange(this.#parts.inbox, subject, headers, {
+      signal,
+      sign,
+      silenceTimeoutMs,
+    });
+    try {
+      const answer = await sendRequest(this.#parts, exchange, parameters, body);
+      return await readReply(this.#parts, answer, context.accountId);
+    } finally {
+      exchange.end();
+    }
+  }
+
+  #headersOf(operation: OperationName, context: CallContext): BusHeaders {
+    const headers = contextHeaders(context);
+    if (this.#originSigner !== undefined && context.origin !== undefined) {
+      headers.append(HEADER.origin, this.#originSigner.sign(operation, context, context.origin));
+      if (context.sessionToken !== undefined) headers.append(HEADER.sessionToken, context.sessionToken);
+    }
+    if (this.#login?.sessionToken !== undefined) headers.set(HEADER.sessionToken, this.#login.sessionToken);
+    return headers;
+  }
+
+  #subjectOf(operation: OperationName): string {
+    // The address can change when the client reconnects.
+    if (this.#sendsAddress) return this.#subjectAt(operation, this.#node);
+    const known = this.#subjects.get(operation);
+    if (known !== undefined) return known;
+    const subject = this.#subjectAt(operation, this.#node);
+    this.#subjects.set(operation, subject);
+    return subject;
+  }
+
+  #subjectAt(operation: OperationName, node: NodeId | undefined): string {
+    const description = operations[operation];
+    if (this.#login === undefined)
+      return node === undefined ? description.subject : subjectAtNode(description, node);
+    // NATS would drop the request, and the call would time out.
+    if (node !== undefined || isAdminOperation({ description })) {
+      const message =
+        'On NATS, an access key cannot call admin operations or a chosen node. Use an operator key.';
+      throw new S3Error('AccessDenied', message);
+    }
+    const login = loginOf(this.#login.accessKeyId);
+    const address = this.#sendsAddress ? this.#parts.bus.control.nats.info?.client_ip : undefined;
+    return requestSubjectOf(address === undefined ? login : withAddress(login, address), description.subject);
+  }
+}
+
+export function createClient(options: ClientOptions): Client {
+  return new Client(options);
+}

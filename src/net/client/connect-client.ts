@@ -1,0 +1,83 @@
+// Creates a client with its own NATS connection, for programs that run outside a node.
+
+import { type BusAuth, type BusTls, connectBus } from '../bus/connection.ts';
+import type { AccessKeyLogin } from '../bus/logins/access-key-login.ts';
+import { type Client, createClient } from './client.ts';
+import { QuicBodyClient } from './quic-body-client.ts';
+import type { SigningOptions } from './request-signer.ts';
+import { systemClock } from '../../base/platform/clock.ts';
+import { type Logger, silentLogger } from '../../base/platform/log.ts';
+import { systemRandom } from '../../base/platform/random.ts';
+
+export interface ConnectedClient {
+  readonly client: Client;
+  /** Ends what is under way and disconnects. */
+  close(): Promise<void>;
+}
+
+/**
+ * For programs that want calls as they are on the wire and no retries; `connectStore` has methods and tries
+ * again.
+ */
+export async function connectClient(options: ConnectOptions): Promise<ConnectedClient> {
+  const log = options.log ?? silentLogger;
+  const quic = options.quic === true ? await QuicBodyClient.open(systemClock, log) : undefined;
+  const bus = await connectBus({
+    clock: systemClock,
+    random: systemRandom,
+    ...(options.connectPatienceMs !== undefined && { connectTimeoutMs: options.connectPatienceMs }),
+    ...options,
+    log,
+    name: options.name ?? 'predastore-client',
+  });
+  const client = createClient({
+    bus,
+    sendsAddress: options.sendsAddress === true,
+    ...(quic === undefined ? {} : { quic }),
+    ...(options.signing === undefined ? {} : { signing: options.signing }),
+  });
+  const close = async (): Promise<void> => {
+    client.close();
+    await quic?.close();
+    await bus.close();
+  };
+  try {
+    await client.hearsReplies();
+  } catch (error) {
+    await close();
+    throw error;
+  }
+  return { client, close };
+}
+
+export interface ConnectOptions {
+  /** `nats://host:4222`, one or more. */
+  readonly servers: readonly string[];
+  /** Shown in the server's list of connections. */
+  readonly name?: string;
+  readonly auth?: BusAuth;
+  /**
+   * The access key to log in with if there is no `auth` and the server is an embedded one. An external server
+   * never receives it.
+   */
+  readonly fallbackLogin?: AccessKeyLogin;
+  readonly tls?: BusTls;
+  readonly inboxPrefix?: string;
+  /** How long the first connection may take; 60 s. */
+  readonly connectTimeoutMs?: number;
+  /** An earlier name of `connectTimeoutMs`. */
+  readonly connectPatienceMs?: number;
+  /** Signs every request (AWS Signature Version 4); the request then is the owner of the key. */
+  readonly signing?: SigningOptions;
+  /**
+   * Transfers large bodies directly over QUIC with nodes that allow it (`[quic_tickets]`), and falls back to
+   * NATS otherwise. Default: false.
+   */
+  readonly quic?: boolean;
+  /**
+   * A login names its address in each request, so that conditions on `aws:SourceIp` can be evaluated. Every
+   * node must be upgraded. Default: false.
+   */
+  readonly sendsAddress?: boolean;
+  readonly log?: Logger;
+}

@@ -1,0 +1,152 @@
+// Decodes a reply into its result, body and headers, or throws the S3Error that it carries.
+
+import { bodyOf, collect, type OutgoingBody } from '../../base/core/body.ts';
+import { RESULT_BYTES_MAX } from '../../base/core/limits.ts';
+import { BodyReceiver } from '../bus/body/body-receiver.ts';
+import { agreeShape } from '../bus/body/body-stream.ts';
+import { NAME, errorPayload, headerMap, parseObject, readError, textOf } from '../bus/rpc/envelope.ts';
+import { LazyBytes } from '../bus/body/lazy-bytes.ts';
+import type { BusMessage } from '../bus/rpc/reply-inbox.ts';
+import type { StreamWindow } from '../bus/body/stream-windows.ts';
+import { s3ErrorOf } from '../../contracts/s3-error-of.ts';
+import { S3Error } from '../../contracts/s3-errors.ts';
+import { PredastoreError } from '../../base/core/errors.ts';
+import type { CallReply, ClientParts } from './call.ts';
+
+/** A body that is not read within this time gives its window back, because it may never be read. */
+const UNREAD_WINDOW_MS = 1_000;
+const PROTOCOL_HEADERS: ReadonlySet<string> = new Set(Object.values(NAME));
+
+/** Reads an answer; throws the error in it. */
+export async function readReply(
+  parts: ClientParts,
+  msg: BusMessage,
+  accountId: string | undefined,
+): Promise<CallReply> {
+  const all = headerMap(msg);
+  if (all.has(NAME.errorCode)) throw readError(textOf(msg.data), all.get(NAME.errorDetail));
+  const bodyHeader = all.get(NAME.body);
+  const headers = ownHeaders(all);
+  if (bodyHeader === undefined) return { result: parseResult(textOf(msg.data)), headers };
+  const body = await openBody(parts, msg, bodyHeader, accountId);
+  const resultHeader = all.get(NAME.result);
+  if (resultHeader !== undefined) return { result: parseResult(resultHeader), body, headers };
+  if (msg.data.length > 0) return { result: parseResult(textOf(msg.data)), body, headers };
+  // The reply has only a body: the body is the result, too large for a message.
+  const document = await collect(body.bytes, Math.min(RESULT_BYTES_MAX, body.lengthBytes));
+  return { result: parseResult(document.toString('utf8')), headers };
+}
+
+function ownHeaders(all: ReadonlyMap<string, string>): Record<string, string> {
+  const own: Record<string, string> = {};
+  for (const [name, value] of all) {
+    if (name === NAME.requestId || !PROTOCOL_HEADERS.has(name)) own[name] = value;
+  }
+  return own;
+}
+
+function parseResult(text: string): Readonly<Record<string, unknown>> {
+  const result = parseObject(text);
+  if (result === undefined) throw new S3Error('InternalError', 'the reply is not a JSON object');
+  return result;
+}
+
+async function openBody(
+  parts: ClientParts,
+  msg: BusMessage,
+  header: string,
+  accountId: string | undefined,
+): Promise<OutgoingBody> {
+  const { kind, length, ack, chunk, window, quic } = parseObject(header) ?? {};
+  if (typeof length !== 'number') throw unreadable(header);
+  switch (kind) {
+    case 'inline':
+      if (msg.data.length !== length) throw unreadable(header);
+      return bodyOf(msg.data);
+    case 'stream':
+      if (typeof ack !== 'string') throw unreadable(header);
+      return {
+        lengthBytes: length,
+        bytes: await streamBytes(parts, { accountId, ack, lengthBytes: length, chunk, window, quic }),
+      };
+    default:
+      throw unreadable(header);
+  }
+}
+
+function unreadable(header: string): S3Error {
+  return new S3Error('InternalError', `the reply's body cannot be understood: ${header}`);
+}
+
+interface OfferedStream {
+  readonly accountId: string | undefined;
+  readonly ack: string;
+  readonly lengthBytes: number;
+  readonly chunk: unknown;
+  readonly window: unknown;
+  /** A ticket, where the node grants one. */
+  readonly quic: unknown;
+}
+
+/**
+ * Asks the node to begin when the first byte is wanted; tells it when none is. The window is taken at once,
+ * so that a gateway can still answer SlowDown instead of cutting a body off.
+ */
+async function streamBytes(parts: ClientParts, stream: OfferedStream): Promise<LazyBytes> {
+  let early: StreamWindow | undefined;
+  const releaseEarly = (): void => {
+    early?.release();
+    early = undefined;
+  };
+  const decline = (): void => {
+    releaseEarly();
+    const cancelled = s3ErrorOf(new PredastoreError('cancelled', 'the reader stopped'));
+    parts.bus.control.publish(`${stream.ack}.x`, errorPayload(cancelled));
+  };
+  const takeWindow = async (): Promise<StreamWindow> => {
+    try {
+      const link = await parts.bulk.get();
+      return link.receiving.take(stream.accountId, agreeShape(link.shape, stream.chunk, stream.window));
+    } catch (error) {
+      decline();
+      throw error;
+    }
+  };
+  early = await takeWindow();
+  const unread = parts.bus.clock.after(UNREAD_WINDOW_MS, releaseEarly);
+  return new LazyBytes(async () => {
+    unread.cancel();
+    return receive(parts, stream, early ?? (await takeWindow()));
+  }, decline);
+}
+
+async function receive(
+  parts: ClientParts,
+  stream: OfferedStream,
+  { shape, release }: StreamWindow,
+): Promise<BodyReceiver> {
+  const { ack, lengthBytes } = stream;
+  try {
+    const link = await parts.bulk.get();
+    const receiver = new BodyReceiver({
+      link,
+      ack,
+      lengthBytes,
+      shape,
+      ownerFinishes: false,
+      onClose: release,
+    });
+    const admitted = await parts.quic?.pipeFor(stream.quic, receiver.subject);
+    if (admitted !== undefined) {
+      if (!receiver.takePipe(admitted.reader))
+        admitted.pipe.abort(new PredastoreError('cancelled', 'the reader stopped'));
+      return receiver;
+    }
+    const start = JSON.stringify({ chunk: shape.chunkBytes, window: shape.windowChunks });
+    link.publish(`${ack}.0`, start, { reply: receiver.subject });
+    return receiver;
+  } catch (error) {
+    release();
+    throw error;
+  }
+}

@@ -1,0 +1,235 @@
+// Issues the certificate of an S3 endpoint for which the operator supplied none. The certificate is reissued
+// when a name is missing, it is outside its validity or about to expire, or its issuer has changed.
+//
+// The issuer is the cluster CA (s3-authority.ts). A directory from an earlier version has its own CA, which
+// clients have installed. That CA continues to sign, and the served chain includes a cross-certificate from
+// the cluster CA, so that clients may trust either one.
+//
+// Invariants:
+//   1. A CA that clients may have installed is not replaced while it is usable.
+//   2. Private keys are written with mode 0600.
+
+import 'reflect-metadata';
+import { X509Certificate as NodeCertificate, createPrivateKey, webcrypto } from 'node:crypto';
+import { mkdir, readFile } from 'node:fs/promises';
+import { isIP } from 'node:net';
+import { join } from 'node:path';
+import * as x509 from '@peculiar/x509';
+import { isWildcard } from '../../contracts/config/address.ts';
+import type { Config, NodeConfig } from '../../contracts/config/config.ts';
+import { PredastoreError, messageOf } from '../../base/core/errors.ts';
+import { DAY_MS, type Clock } from '../../base/platform/clock.ts';
+import { PRIVATE_MODE, PUBLIC_MODE, replaceFile } from '../../base/platform/atomic-file.ts';
+import type { Random } from '../../base/platform/random.ts';
+import { certificateFilesIn, type CertificateFiles } from './certificate-files.ts';
+import { S3_ALGORITHM, isClusterAuthority, pemOf, type S3Authority } from './s3-authority.ts';
+import { ifExists } from '../../base/platform/if-exists.ts';
+
+/** Browsers and Apple's TLS refuse server certificates that last longer. */
+const SERVER_DAYS = 397;
+const RENEW_BEFORE_MS = 30 * DAY_MS;
+/** Clocks of other machines may be behind ours. */
+const BACKDATE_MS = DAY_MS;
+const SERIAL_BYTES = 16;
+const ALWAYS_NAMED = ['localhost', '127.0.0.1', '::1'];
+const DIRECTORY_MODE = 0o700;
+
+export interface CertificateRequest {
+  readonly directory: string;
+  /** Addresses and names clients use, in addition to those of the loopback. */
+  readonly hosts: readonly string[];
+  readonly authority: S3Authority;
+  readonly clock: Clock;
+  readonly random: Random;
+}
+
+/** Addresses and names by which clients call these nodes. */
+export function endpointNames(
+  { s3, website }: Pick<Config, 's3' | 'website'>,
+  nodes: readonly NodeConfig[],
+): readonly string[] {
+  const hosts = nodes.flatMap(({ host, gateway }) => (gateway === undefined ? [host] : [host, gateway.host]));
+  // Buckets are the first label of a domain.
+  const ofWebsites = website?.tls === true ? website.domains : [];
+  const domains = [...s3.domains, ...ofWebsites].flatMap((domain) => [domain, `*.${domain}`]);
+  return [...hosts.filter((host) => !isWildcard(host)), ...domains];
+}
+
+/** Who signs the certificate of the server. */
+interface Issuer extends S3Authority {
+  /** Leads from an authority of this directory to that of the cluster; absent where the cluster's signs. */
+  readonly bridge?: x509.X509Certificate;
+}
+
+/**
+ * Makes what is missing or out of date in `directory`; `renewed` is true if the server certificate is new.
+ */
+export async function ensureCertificates(
+  request: CertificateRequest,
+): Promise<CertificateFiles & { readonly renewed: boolean }> {
+  const { directory } = request;
+  x509.cryptoProvider.set(webcrypto);
+  await mkdir(directory, { recursive: true, mode: DIRECTORY_MODE });
+  const files = certificateFilesIn(directory);
+  const names = [...new Set([...ALWAYS_NAMED, ...request.hosts])];
+  const issuer = await issuerFor(request, files.caFile);
+  const current = await serverIsCurrent(request, { issuer, names, files });
+  if (!current) await issueServer(request, { issuer, names, files });
+  return { ...files, renewed: !current };
+}
+
+async function issuerFor(request: CertificateRequest, caFile: string): Promise<Issuer> {
+  const { authority, directory, clock } = request;
+  const clusterPem = pemOf(authority.certificate);
+  const installedPem = await ifExists(readFile(caFile, 'utf8'));
+  if (installedPem === clusterPem) return authority;
+  if (installedPem !== undefined) {
+    const installed = openCertificate(installedPem, caFile);
+    const lasts = installed.notAfter.getTime() - clock.nowMs() > RENEW_BEFORE_MS;
+    // That of a cluster key that was given up: it can no longer sign.
+    if (lasts && !isClusterAuthority(installed)) {
+      const key = await openAuthorityKey(join(directory, 'ca.key'), caFile);
+      return { certificate: installed, key, bridge: await vouchFor(installed, request) };
+    }
+  }
+  await replaceFile(caFile, clusterPem, PUBLIC_MODE);
+  return authority;
+}
+
+function openCertificate(pem: string, file: string): x509.X509Certificate {
+  try {
+    return new x509.X509Certificate(pem);
+  } catch (error) {
+    throw unusable(file, messageOf(error), error);
+  }
+}
+
+async function openAuthorityKey(keyFile: string, caFile: string): Promise<webcrypto.CryptoKey> {
+  const pem = await ifExists(readFile(keyFile, 'utf8'));
+  if (pem === undefined) throw unusable(caFile, `the authority has no key (${keyFile})`);
+  try {
+    const der = x509.PemConverter.decodeFirst(pem);
+    return await webcrypto.subtle.importKey('pkcs8', der, S3_ALGORITHM, false, ['sign']);
+  } catch (error) {
+    throw unusable(keyFile, messageOf(error), error);
+  }
+}
+
+function unusable(file: string, problem: string, cause?: unknown): PredastoreError {
+  const remedy = `Restore the file, or move ca.pem and ca.key aside and let clients trust the cluster CA (predastore ca)`;
+  return new PredastoreError('invalid-key-file', `${file}: ${problem}. ${remedy}.`, cause);
+}
+
+/** The same authority once more, signed by that of the cluster. */
+async function vouchFor(
+  installed: x509.X509Certificate,
+  { authority, random }: CertificateRequest,
+): Promise<x509.X509Certificate> {
+  return x509.X509CertificateGenerator.create({
+    serialNumber: newSerial(random),
+    subject: installed.subjectName,
+    issuer: authority.certificate.subjectName,
+    notBefore: installed.notBefore,
+    notAfter: installed.notAfter,
+    signingAlgorithm: S3_ALGORITHM,
+    publicKey: installed.publicKey,
+    signingKey: authority.key,
+    extensions: [
+      new x509.BasicConstraintsExtension(true, 0, true),
+      new x509.KeyUsagesExtension(x509.KeyUsageFlags.keyCertSign | x509.KeyUsageFlags.cRLSign, true),
+      await x509.SubjectKeyIdentifierExtension.create(installed.publicKey),
+      await x509.AuthorityKeyIdentifierExtension.create(authority.certificate.publicKey),
+    ],
+  });
+}
+
+interface ServerPlan {
+  readonly issuer: Issuer;
+  readonly names: readonly string[];
+  readonly files: CertificateFiles;
+}
+
+async function issueServer(
+  { clock, random }: CertificateRequest,
+  { issuer, names, files }: ServerPlan,
+): Promise<void> {
+  const keys = await webcrypto.subtle.generateKey(S3_ALGORITHM, true, ['sign', 'verify']);
+  const notBefore = clock.nowMs() - BACKDATE_MS;
+  const notAfter = Math.min(notBefore + SERVER_DAYS * DAY_MS, issuer.certificate.notAfter.getTime());
+  const certificate = await x509.X509CertificateGenerator.create({
+    serialNumber: newSerial(random),
+    subject: 'CN=Predastore S3 endpoint',
+    issuer: issuer.certificate.subjectName,
+    notBefore: new Date(notBefore),
+    notAfter: new Date(notAfter),
+    signingAlgorithm: S3_ALGORITHM,
+    publicKey: keys.publicKey,
+    signingKey: issuer.key,
+    extensions: [
+      new x509.BasicConstraintsExtension(false, undefined, true),
+      new x509.KeyUsagesExtension(x509.KeyUsageFlags.digitalSignature, true),
+      new x509.ExtendedKeyUsageExtension([x509.ExtendedKeyUsage.serverAuth]),
+      new x509.SubjectAlternativeNameExtension(
+        names.map((value) => ({ type: isIP(value) === 0 ? 'dns' : 'ip', value })),
+      ),
+      await x509.SubjectKeyIdentifierExtension.create(keys.publicKey),
+      await x509.AuthorityKeyIdentifierExtension.create(issuer.certificate.publicKey),
+    ],
+  });
+  const chain = issuer.bridge === undefined ? [certificate] : [certificate, issuer.bridge];
+  await writePrivateKey(files.keyFile, keys.privateKey);
+  await replaceFile(files.certFile, chain.map(pemOf).join(''), PUBLIC_MODE);
+}
+
+/**
+ * Whether the server certificate can stay: ours, for every name, with its key, in its time and not about to
+ * end.
+ */
+async function serverIsCurrent(
+  { authority, clock }: CertificateRequest,
+  { issuer, names, files }: ServerPlan,
+): Promise<boolean> {
+  const [chainPem, keyPem] = await Promise.all([
+    ifExists(readFile(files.certFile, 'utf8')),
+    ifExists(readFile(files.keyFile, 'utf8')),
+  ]);
+  if (chainPem === undefined || keyPem === undefined) return false;
+  try {
+    const chain = x509.PemConverter.decode(chainPem).map((der) => new NodeCertificate(Buffer.from(der)));
+    const [server, bridge] = chain;
+    const nowMs = clock.nowMs();
+    return (
+      server !== undefined &&
+      // A machine without a clock of its own may have made it decades ago or ahead.
+      Date.parse(server.validFrom) <= nowMs &&
+      Date.parse(server.validTo) - nowMs > RENEW_BEFORE_MS &&
+      isSignedBy(server, issuer) &&
+      server.checkPrivateKey(createPrivateKey(keyPem)) &&
+      names.every((name) => isNamed(server, name)) &&
+      (issuer.bridge === undefined || (bridge !== undefined && isSignedBy(bridge, authority)))
+    );
+  } catch {
+    return false; // unreadable: a new one takes its place
+  }
+}
+
+function isSignedBy(certificate: NodeCertificate, issuer: S3Authority): boolean {
+  return certificate.verify(new NodeCertificate(Buffer.from(issuer.certificate.rawData)).publicKey);
+}
+
+function isNamed(certificate: NodeCertificate, name: string): boolean {
+  const match = isIP(name) === 0 ? certificate.checkHost(name) : certificate.checkIP(name);
+  return match !== undefined;
+}
+
+/** A positive serial number without leading zero, as X.509 wants it. */
+function newSerial(random: Random): string {
+  const bytes = random.bytes(SERIAL_BYTES);
+  bytes[0] = ((bytes[0] ?? 0) & 0x3f) | 0x40;
+  return bytes.toString('hex');
+}
+
+async function writePrivateKey(path: string, key: webcrypto.CryptoKey): Promise<void> {
+  const der = await webcrypto.subtle.exportKey('pkcs8', key);
+  await replaceFile(path, `${x509.PemConverter.encode(der, 'PRIVATE KEY')}\n`, PRIVATE_MODE);
+}

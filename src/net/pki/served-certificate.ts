@@ -1,0 +1,185 @@
+// Holds the TLS certificate that this node's S3 listeners serve, whether the operator supplied it or the node
+// issued it, and reloads it without a restart.
+//
+// The files are polled and compared by content, because a file watch misses common updates: certbot replaces
+// a symbolic link, other tools rename a directory, and a network file system sends no events.
+//
+// Invariant: the served certificate always matches its key. If the files are missing or do not match, the
+// node logs a warning and keeps the current certificate.
+
+import { X509Certificate } from 'node:crypto';
+import { open } from 'node:fs/promises';
+import { createSecureContext } from 'node:tls';
+import { PredastoreError, messageOf } from '../../base/core/errors.ts';
+import type { GaugeMetric } from '../../base/platform/metrics.ts';
+import type { CertificateFiles } from './certificate-files.ts';
+import { endpointNames, ensureCertificates } from './certificates.ts';
+import type { NodeSettings, Runtime } from '../../contracts/config/node-settings.ts';
+import { openS3Authority } from './s3-authority.ts';
+
+/** Between two looks: at files of the operator's; at our own, which only time can outdate. */
+const FILES_INTERVAL_MS = 10_000;
+const OWN_INTERVAL_MS = 60_000;
+/** Of one file: a chain has some 10 KiB. */
+const FILE_BYTES_MAX = 1024 * 1024;
+
+/** PEM. */
+export interface TlsMaterial {
+  readonly cert: Buffer;
+  readonly key: Buffer;
+}
+
+export interface CertificateSource {
+  /** Where certificate and key lie; brings them up to date before where they are ours. */
+  locate(): Promise<Pick<CertificateFiles, 'certFile' | 'keyFile'>>;
+  /** Between two looks. */
+  readonly intervalMs: number;
+}
+
+export class ServedCertificate {
+  readonly #source: CertificateSource;
+  readonly #runtime: Runtime;
+  readonly #expires: GaugeMetric;
+  readonly #followers = new Set<(certificate: TlsMaterial) => void>();
+  readonly #stopping = new AbortController();
+  #current: TlsMaterial;
+  #running: Promise<void> = Promise.resolve();
+  #looking: Promise<void> = Promise.resolve();
+  /** What was wrong at the last look: it is logged once. */
+  #problem = '';
+
+  private constructor(source: CertificateSource, current: TlsMaterial, runtime: Runtime) {
+    this.#source = source;
+    this.#runtime = runtime;
+    this.#expires = runtime.metrics.gauge(
+      'predastore_certificate_expires_seconds',
+      'Expiry time of the certificate of the S3 endpoint, in seconds since 1970',
+    );
+    this.#current = current;
+    this.#logLoaded('loaded the TLS certificate of the S3 endpoint');
+  }
+
+  /** Throws `invalid-config` where there is no certificate to begin with. */
+  static async start(source: CertificateSource, runtime: Runtime): Promise<ServedCertificate> {
+    const served = new ServedCertificate(source, await load(source), runtime);
+    served.#running = served.#watch();
+    return served;
+  }
+
+  get current(): TlsMaterial {
+    return this.#current;
+  }
+
+  get expiresMs(): number {
+    return Date.parse(new X509Certificate(this.#current.cert).validTo);
+  }
+
+  /** Calls `take` with the certificate of now, and with each that takes its place. */
+  follow(take: (certificate: TlsMaterial) => void): void {
+    this.#followers.add(take);
+    take(this.#current);
+  }
+
+  /** Looks now instead of soon; what was found is in the log. */
+  look(): Promise<void> {
+    // One after the other: two at once might each make a certificate, and mix them.
+    this.#looking = this.#looking.then(() => this.#look());
+    return this.#looking;
+  }
+
+  async stop(): Promise<void> {
+    this.#stopping.abort();
+    await this.#running;
+  }
+
+  async #watch(): Promise<void> {
+    const { signal } = this.#stopping;
+    for (;;) {
+      await this.#runtime.clock.sleep(this.#source.intervalMs, signal);
+      if (signal.aborted) return;
+      await this.look();
+    }
+  }
+
+  async #look(): Promise<void> {
+    try {
+      const next = await load(this.#source);
+      if (!next.cert.equals(this.#current.cert) || !next.key.equals(this.#current.key)) {
+        for (const take of this.#followers) take(next);
+        this.#current = next;
+        this.#logLoaded('reloaded the TLS certificate of the S3 endpoint');
+      }
+      this.#problem = '';
+    } catch (error) {
+      const problem = messageOf(error);
+      if (problem === this.#problem) return;
+      this.#problem = problem;
+      this.#runtime.log.warn('failed to reload the TLS certificate; the S3 endpoint keeps the current one', {
+        problem,
+      });
+    }
+  }
+
+  #logLoaded(what: string): void {
+    const { expiresMs } = this;
+    this.#expires.set(expiresMs / 1000);
+    this.#runtime.log.info(what, { expires: new Date(expiresMs).toISOString() });
+  }
+}
+
+export interface CertificatePlan {
+  readonly settings: NodeSettings;
+  /** Where a certificate of our own making lies. */
+  readonly directory: string;
+  readonly clusterKey: Uint8Array;
+}
+
+/** Undefined when the node has no HTTPS endpoint. */
+export async function startServedCertificate(
+  { settings, directory, clusterKey }: CertificatePlan,
+  runtime: Runtime,
+): Promise<ServedCertificate | undefined> {
+  const { config, node, tls } = settings;
+  if (!config.s3.tls || node.gateway === undefined) return undefined;
+  if (tls !== undefined) return watchCertificateFiles(tls, runtime);
+  const authority = await openS3Authority(clusterKey);
+  const hosts = endpointNames(config, [node]);
+  const locate = (): Promise<CertificateFiles> =>
+    ensureCertificates({ directory, hosts, authority, ...runtime });
+  return ServedCertificate.start({ locate, intervalMs: OWN_INTERVAL_MS }, runtime);
+}
+
+/** Serves the operator's files, and reloads them when they change. */
+export function watchCertificateFiles(
+  files: NonNullable<NodeSettings['tls']>,
+  runtime: Runtime,
+): Promise<ServedCertificate> {
+  const source = { locate: () => Promise.resolve(files), intervalMs: FILES_INTERVAL_MS };
+  return ServedCertificate.start(source, runtime);
+}
+
+async function load(source: CertificateSource): Promise<TlsMaterial> {
+  const files = await source.locate();
+  try {
+    const [cert, key] = await Promise.all([readLimited(files.certFile), readLimited(files.keyFile)]);
+    createSecureContext({ cert, key }); // throws when they do not fit
+    return { cert, key };
+  } catch (error) {
+    const { certFile, keyFile } = files;
+    const remedy =
+      'Pass a certificate and its key with --tls-cert and --tls-key, or omit both to have them generated';
+    const problem = `TLS: ${certFile} and ${keyFile} cannot be used: ${messageOf(error)}. ${remedy}.`;
+    throw new PredastoreError('invalid-config', problem, error);
+  }
+}
+
+async function readLimited(path: string): Promise<Buffer> {
+  const file = await open(path, 'r');
+  try {
+    const { size } = await file.stat();
+    if (size > FILE_BYTES_MAX) throw new PredastoreError('invalid-config', `${path} is too large`);
+    return await file.readFile();
+  } finally {
+    await file.close();
+  }
+}

@@ -1,0 +1,77 @@
+// The server side of channels (channel.ts). It turns each pipe from an authenticated peer into a channel,
+// limits the channels per peer, and passes their streams to the handler.
+
+import { PredastoreError, wrapError } from '../../../base/core/errors.ts';
+import { TRANSPORT_STREAMS_MAX } from '../../../base/core/limits.ts';
+import type { Clock } from '../../../base/platform/clock.ts';
+import type { Logger } from '../../../base/platform/log.ts';
+import type { FramedStream } from './framed-stream.ts';
+import { Channel } from './channel.ts';
+import type { RawPipe } from './raw-pipe.ts';
+import type { PeerId, StreamHandler } from '../transport.ts';
+
+export interface ChannelAcceptorOptions {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly onStream: StreamHandler;
+}
+
+export class ChannelAcceptor {
+  readonly #options: ChannelAcceptorOptions;
+  readonly #channels = new Map<PeerId, Set<Channel>>();
+
+  constructor(options: ChannelAcceptorOptions) {
+    this.#options = options;
+  }
+
+  /**
+   * Carries the streams of `peer` on `pipe`; false, and the pipe destroyed, when the peer has too many
+   * already.
+   */
+  accept(pipe: RawPipe, peer: PeerId): Channel | undefined {
+    const channels = this.#channels.get(peer) ?? new Set();
+    if (channels.size >= TRANSPORT_STREAMS_MAX) {
+      this.#options.logger.warn('a peer opens too many streams', { peer });
+      pipe.destroy();
+      return undefined;
+    }
+    const channel: Channel = new Channel(pipe, {
+      role: 'acceptor',
+      clock: this.#options.clock,
+      events: {
+        stream: (stream) => this.#handle(stream, peer),
+        welcomed: () => channel.allowChannels(TRANSPORT_STREAMS_MAX),
+        idle: () => {},
+        gone: (gone, error, ending) => {
+          channels.delete(gone);
+          if (channels.size === 0) this.#channels.delete(peer);
+          if (ending === 'violation') this.#options.logger.warn('a peer broke the protocol', { peer, error });
+        },
+      },
+    });
+    channels.add(channel);
+    this.#channels.set(peer, channels);
+    channel.start();
+    return channel;
+  }
+
+  /** Fails every stream and lets go of every pipe. */
+  destroyAll(error: Error): void {
+    for (const channels of [...this.#channels.values()])
+      for (const channel of [...channels]) channel.destroy(error);
+  }
+
+  #handle(stream: FramedStream, peer: PeerId): void {
+    try {
+      this.#options.onStream(stream, peer);
+    } catch (error) {
+      this.#options.logger.error('a stream handler failed', { peer, error });
+      stream.abort(wrapError('internal', 'the handler failed', error));
+    }
+  }
+}
+
+/** What streams fail with when their listener closes. */
+export function listenerClosed(): PredastoreError {
+  return new PredastoreError('peer-unreachable', 'the listener was closed');
+}

@@ -1,0 +1,224 @@
+// The client side of a QUIC or TLS connection: a pool of channels (channel.ts) to one peer. Each new stream
+// reuses an idle channel or opens another.
+//
+// Invariants:
+//   C1. At most `channelsMax` channels are open or opening. Callers that find none idle wait in a bounded
+//       FIFO queue.
+//   C2. After the first fatal error, every channel, waiting caller and later call fails with that error.
+
+import { PredastoreError, wrapError } from '../../../base/core/errors.ts';
+import {
+  PEER_OPEN_TIMEOUT_MS,
+  TRANSPORT_IDLE_CHANNELS_MAX,
+  TRANSPORT_CHANNEL_WAITERS_MAX,
+} from '../../../base/core/limits.ts';
+import { lagFree, within, type Clock, type Timer } from '../../../base/platform/clock.ts';
+import { settled } from '../../../base/platform/supervise.ts';
+import { Channel, type ChannelCloseReason } from './channel.ts';
+import type { RawPipe } from './raw-pipe.ts';
+import type { PeerId, TransportConnection, TransportStream } from '../transport.ts';
+
+export interface ChannelPoolOptions {
+  readonly peer: PeerId;
+  readonly clock: Clock;
+  /** Lowered to what the acceptor takes. */
+  readonly channelsMax: number;
+  /** Channels being opened at once. */
+  readonly openingMax: number;
+  /** Opens one more pipe to the proven peer; settles within a bound of its own or when the peer is gone. */
+  readonly openPipe: () => Promise<RawPipe>;
+  /**
+   * Whether the death of one pipe means that the peer is gone: so for sockets, not for streams of one QUIC
+   * connection.
+   */
+  readonly pipeDeathIsFatal: boolean;
+  /** Lets go of what lies below the pipes; called once. */
+  readonly release: () => void;
+}
+
+/** The channels that an acceptor takes if it announces no number, as earlier releases do. */
+const UNANNOUNCED_CHANNELS_MAX = 1000;
+
+interface Waiter {
+  readonly resolve: (stream: TransportStream) => void;
+  readonly reject: (error: Error) => void;
+  readonly timer: Timer;
+}
+
+export class ChannelPool implements TransportConnection {
+  readonly peer: PeerId;
+  readonly closed: Promise<Error>;
+  readonly #options: ChannelPoolOptions;
+  readonly #channels = new Set<Channel>();
+  /** Last in, first out: the channel used last is the warmest. */
+  readonly #idle: Channel[] = [];
+  readonly #waiting = new Set<Waiter>();
+  #channelsAllowed = UNANNOUNCED_CHANNELS_MAX;
+  #opening = 0;
+  /** How many channels the other end has greeted us on. */
+  #welcomes = 0;
+  #failure: Error | undefined;
+  #settleClosed: (error: Error) => void = () => {};
+  #greeted = false;
+  #welcomed: () => void = () => {};
+
+  constructor(options: ChannelPoolOptions) {
+    this.peer = options.peer;
+    this.#options = options;
+    this.closed = new Promise((resolve) => (this.#settleClosed = resolve));
+  }
+
+  /**
+   * Opens the first channel on `pipe` and waits until the other end has greeted us: it took us for a member.
+   */
+  async greet(pipe: RawPipe): Promise<void> {
+    const welcome = new Promise<void>((resolve) => (this.#welcomed = resolve));
+    this.#idle.push(this.#adopt(pipe));
+    const refused = this.closed.then((error) => Promise.reject(error));
+    const late = (): Error =>
+      new PredastoreError('peer-unreachable', 'timed out waiting for the protocol preface of the peer');
+    try {
+      await within(this.#options.clock, PEER_OPEN_TIMEOUT_MS, Promise.race([welcome, refused]), late);
+      this.#greeted = true;
+    } catch (error) {
+      this.fail(wrapError('peer-unreachable', 'the peer sent no protocol preface', error));
+      throw this.#failure ?? error;
+    }
+  }
+
+  openStream(): Promise<TransportStream> {
+    if (this.#failure !== undefined) return Promise.reject(this.#failure);
+    const stream = this.tryOpenStream();
+    return stream === undefined ? this.#wait() : Promise.resolve(stream);
+  }
+
+  tryOpenStream(): TransportStream | undefined {
+    return this.#idle.pop()?.open();
+  }
+
+  close(): Promise<void> {
+    this.fail(new PredastoreError('peer-unreachable', 'the connection was closed'));
+    return Promise.resolve();
+  }
+
+  /** Ends everything with `error`; the first one counts. */
+  fail(error: Error): void {
+    if (this.#failure !== undefined) return;
+    this.#failure = error;
+    this.#idle.length = 0;
+    for (const channel of [...this.#channels]) channel.destroy(error);
+    for (const waiter of this.#waiting) {
+      waiter.timer.cancel();
+      waiter.reject(error);
+    }
+    this.#waiting.clear();
+    this.#options.release();
+    this.#settleClosed(error);
+  }
+
+  #wait(): Promise<TransportStream> {
+    if (this.#waiting.size >= TRANSPORT_CHANNEL_WAITERS_MAX) {
+      return Promise.reject(
+        new PredastoreError('overloaded', 'too many requests are waiting for a stream to the peer'),
+      );
+    }
+    const welcomesBefore = this.#welcomes;
+    return new Promise((resolve, reject) => {
+      const timer = lagFree(this.#options.clock).after(PEER_OPEN_TIMEOUT_MS, () => {
+        this.#waiting.delete(waiter);
+        reject(this.#waitedTooLong(this.#welcomes > welcomesBefore));
+      });
+      const waiter: Waiter = { resolve, reject, timer };
+      this.#waiting.add(waiter);
+      this.#openMore();
+    });
+  }
+
+  get #channelsMax(): number {
+    return Math.min(this.#options.channelsMax, this.#channelsAllowed);
+  }
+
+  /** A peer that accepted channels for earlier callers during the wait is reachable. */
+  #waitedTooLong(hasProgressed: boolean): PredastoreError {
+    return hasProgressed || this.#channels.size >= this.#channelsMax
+      ? new PredastoreError('overloaded', 'timed out waiting for a free stream to the peer')
+      : new PredastoreError('peer-unreachable', 'timed out opening a stream to the peer');
+  }
+
+  /** Opens channels for waiting callers. Each new channel goes to the head of the queue. */
+  #openMore(): void {
+    const wanted = Math.min(
+      this.#waiting.size,
+      this.#options.openingMax,
+      this.#channelsMax - this.#channels.size,
+    );
+    while (this.#opening < wanted && this.#failure === undefined) {
+      this.#opening += 1;
+      settled(this.#openChannel(), 'the first waiter receives a failure');
+    }
+  }
+
+  async #openChannel(): Promise<void> {
+    try {
+      const pipe = await this.#options.openPipe();
+      if (this.#failure === undefined) this.#onIdle(this.#adopt(pipe));
+      else pipe.destroy();
+    } catch (error) {
+      this.#firstWaiter()?.reject(wrapError('peer-unreachable', 'cannot open a stream to the peer', error));
+    } finally {
+      this.#opening -= 1;
+      this.#openMore();
+    }
+  }
+
+  #adopt(pipe: RawPipe): Channel {
+    const channel = new Channel(pipe, {
+      role: 'dialer',
+      clock: this.#options.clock,
+      events: {
+        stream: (stream) =>
+          stream.abort(new PredastoreError('peer-protocol', 'a dialler accepts no streams')),
+        welcomed: () => {
+          this.#welcomes += 1;
+          this.#welcomed();
+        },
+        channelsAllowed: (count) => {
+          this.#channelsAllowed = count;
+          this.#openMore();
+        },
+        idle: (free) => this.#onIdle(free),
+        gone: (dead, error, ending) => this.#onGone(dead, error, ending),
+      },
+    });
+    this.#channels.add(channel);
+    channel.start();
+    return channel;
+  }
+
+  #onIdle(channel: Channel): void {
+    const waiter = this.#firstWaiter();
+    if (waiter !== undefined) waiter.resolve(channel.open());
+    else if (this.#idle.length < TRANSPORT_IDLE_CHANNELS_MAX) this.#idle.push(channel);
+    else channel.retire();
+  }
+
+  #onGone(channel: Channel, error: Error, ending: ChannelCloseReason): void {
+    this.#channels.delete(channel);
+    const at = this.#idle.indexOf(channel);
+    if (at !== -1) this.#idle.splice(at, 1);
+    if (!this.#greeted || (ending === 'pipe' && this.#options.pipeDeathIsFatal)) {
+      this.fail(error);
+      return;
+    }
+    this.#openMore();
+  }
+
+  #firstWaiter(): Waiter | undefined {
+    for (const waiter of this.#waiting) {
+      this.#waiting.delete(waiter);
+      waiter.timer.cancel();
+      return waiter;
+    }
+    return undefined;
+  }
+}

@@ -1,0 +1,243 @@
+// Implements TransportStream on top of a carrier: a QUIC or TLS channel, or the in-process pipe. It buffers
+// received bytes, queues writes under backpressure, and tracks the end of each direction. The carrier does
+// the framing and flow control.
+//
+// Invariants:
+//   F1. Received bytes go either to a waiting reader, in the same tick, or into the buffer, never to both.
+//   F2. Chunks are sent in the order of the `write` calls, and `end` is sent last.
+//   F3. After a failure, every pending and later call rejects with the same error.
+
+import { AssertionFailure } from '../../../base/core/assert.ts';
+import { bodyBuffers } from '../../../base/core/buffer-pool.ts';
+import type { TransportStream } from '../transport.ts';
+
+/** What a stream needs from below. */
+export interface StreamCarrier {
+  /**
+   * Takes as many bytes as credit and room allow, copied or given away, and returns how many. `fin` is sent
+   * along once all of `bytes` are taken.
+   */
+  accept(bytes: Uint8Array, fin: boolean): number;
+  /** The reader took bytes: the other end may send as many again. */
+  consumed(bytes: number): void;
+  /** Tells the other end that the stream is given up. */
+  abort(reason: Error): void;
+}
+
+interface Outgoing {
+  bytes: Uint8Array;
+  readonly fin: boolean;
+  readonly resolve: () => void;
+  readonly reject: (error: Error) => void;
+}
+
+interface Reader {
+  readonly resolve: (portion: Uint8Array | null) => void;
+  readonly reject: (error: Error) => void;
+}
+
+const NOTHING = new Uint8Array(0);
+const ACCEPTED: Promise<void> = Promise.resolve();
+
+export class FramedStream implements TransportStream {
+  /** Undefined once both directions have ended in good order: then the carrier may serve the next stream. */
+  #carrier: StreamCarrier | undefined;
+  readonly #received = new ReceiveBuffer();
+  #reader: Reader | undefined;
+  #receivedAll = false;
+  readonly #outbox: Outgoing[] = [];
+  #endCalled = false;
+  #resuming = false;
+  #failure: Error | undefined;
+
+  constructor(carrier: StreamCarrier) {
+    this.#carrier = carrier;
+  }
+
+  write(chunk: Uint8Array): Promise<void> {
+    if (this.#failure !== undefined) return Promise.reject(this.#failure);
+    if (this.#endCalled) return Promise.reject(new AssertionFailure('write after end'));
+    return chunk.length === 0 ? ACCEPTED : this.#send(chunk, false);
+  }
+
+  end(last: Uint8Array = NOTHING): Promise<void> {
+    if (this.#failure !== undefined) return Promise.reject(this.#failure);
+    if (this.#endCalled) return Promise.reject(new AssertionFailure('end called twice'));
+    this.#endCalled = true;
+    return this.#send(last, true);
+  }
+
+  read(): Promise<Uint8Array | null> {
+    if (this.#failure !== undefined) return Promise.reject(this.#failure);
+    if (this.#reader !== undefined) return Promise.reject(new AssertionFailure('two reads at once'));
+    const portion = this.#received.shift();
+    if (portion !== undefined) {
+      this.#carrier?.consumed(portion.length);
+      return Promise.resolve(portion);
+    }
+    if (this.#receivedAll) return Promise.resolve(null);
+    return new Promise((resolve, reject) => (this.#reader = { resolve, reject }));
+  }
+
+  abort(reason: Error): void {
+    const carrier = this.#carrier;
+    if (this.#failure !== undefined) return;
+    // The carrier first: it asks how much was left unread, which failing forgets.
+    carrier?.abort(reason);
+    this.fail(reason);
+  }
+
+  // --- What the carrier calls
+  // ----------------------------------------------------------------------------------
+
+  /** Bytes arrived; they belong to the stream now. */
+  deliver(portion: Uint8Array): void {
+    if (this.#failure !== undefined) {
+      this.#carrier?.consumed(portion.length);
+      return;
+    }
+    const reader = this.#reader;
+    if (reader === undefined) {
+      this.#received.push(portion);
+      return;
+    }
+    this.#reader = undefined;
+    this.#carrier?.consumed(portion.length);
+    reader.resolve(portion);
+  }
+
+  /** The other end's direction ended in good order. */
+  deliverEnd(): void {
+    this.#receivedAll = true;
+    const reader = this.#reader;
+    this.#reader = undefined;
+    reader?.resolve(null);
+  }
+
+  /** Credit or room came back. */
+  resume(): void {
+    // Within one process taking a chunk can bring credit back at once, which lands here again.
+    if (this.#resuming) return;
+    this.#resuming = true;
+    this.#drainOutbox();
+    this.#resuming = false;
+  }
+
+  #drainOutbox(): void {
+    for (let next = this.#outbox[0]; next !== undefined; next = this.#outbox[0]) {
+      if (!this.#pass(next)) return;
+      this.#outbox.shift();
+      next.resolve();
+    }
+  }
+
+  /** Everything still pending, and every later call, rejects with `error`. */
+  fail(error: Error): void {
+    if (this.#failure !== undefined) return;
+    this.#failure = error;
+    const reader = this.#reader;
+    this.#reader = undefined;
+    reader?.reject(error);
+    const unread = this.#received.bytes;
+    this.#received.clear();
+    if (unread > 0) this.#carrier?.consumed(unread);
+    for (const outgoing of this.#outbox.splice(0)) outgoing.reject(error);
+  }
+
+  /** The carrier lets go; what was not read yet stays readable. Returns how many bytes that is. */
+  detach(): number {
+    this.#carrier = undefined;
+    return this.#received.bytes;
+  }
+
+  // --- Sending
+  // -------------------------------------------------------------------------------------------------
+
+  #send(bytes: Uint8Array, fin: boolean): Promise<void> {
+    const carrier = this.#carrier;
+    if (carrier === undefined)
+      return Promise.reject(new AssertionFailure('sending on a stream that is over'));
+    let rest = bytes;
+    if (this.#outbox.length === 0) {
+      const taken = carrier.accept(bytes, fin);
+      if (taken === bytes.length) return ACCEPTED;
+      rest = bytes.subarray(taken);
+    }
+    return new Promise((resolve, reject) => {
+      this.#outbox.push({ bytes: rest, fin, resolve, reject });
+      this.resume();
+    });
+  }
+
+  /** True when all of it was taken. */
+  #pass(outgoing: Outgoing): boolean {
+    for (;;) {
+      const taken = this.#carrier?.accept(outgoing.bytes, outgoing.fin) ?? 0;
+      if (taken === outgoing.bytes.length) return true;
+      if (taken === 0) return false;
+      outgoing.bytes = outgoing.bytes.subarray(taken);
+    }
+  }
+}
+
+/** Below this a portion is copied into the shared tail … */
+const SMALL_BYTES = 2048;
+/** … unless so few wait that their overhead does not matter. */
+const FEW = 8;
+const TAIL_BYTES = 16 * 1024;
+
+/**
+ * The receive buffer of a stream: bytes that have arrived but have not been read.
+ *
+ * Pieces are normally kept without copying. Once several are queued, small ones are merged, because a
+ * 100-byte view keeps its whole backing buffer alive, and many such views would use far more memory than the
+ * flow-control credit is meant to allow.
+ */
+export class ReceiveBuffer {
+  readonly #portions: Uint8Array[] = [];
+  #tail: Buffer | undefined;
+  #tailBytes = 0;
+  #bytes = 0;
+
+  /** Bytes waiting. */
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  push(portion: Uint8Array): void {
+    this.#bytes += portion.length;
+    if (portion.length >= SMALL_BYTES || (this.#tail === undefined && this.#portions.length < FEW)) {
+      this.#sealTail();
+      this.#portions.push(portion);
+      return;
+    }
+    if (this.#tailBytes + portion.length > TAIL_BYTES) this.#sealTail();
+    this.#tail ??= Buffer.allocUnsafeSlow(TAIL_BYTES);
+    this.#tail.set(portion, this.#tailBytes);
+    this.#tailBytes += portion.length;
+    bodyBuffers.give(portion);
+  }
+
+  /** The next portion, or undefined when nothing waits. */
+  shift(): Uint8Array | undefined {
+    if (this.#bytes === 0) return undefined;
+    if (this.#portions.length === 0) this.#sealTail();
+    const portion = this.#portions.shift();
+    this.#bytes -= portion?.length ?? 0;
+    return portion;
+  }
+
+  clear(): void {
+    this.#portions.length = 0;
+    this.#tail = undefined;
+    this.#tailBytes = 0;
+    this.#bytes = 0;
+  }
+
+  #sealTail(): void {
+    if (this.#tail === undefined) return;
+    this.#portions.push(this.#tail.subarray(0, this.#tailBytes));
+    this.#tail = undefined;
+    this.#tailBytes = 0;
+  }
+}

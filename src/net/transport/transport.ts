@@ -1,0 +1,68 @@
+// The interface for streams between nodes, which the QUIC and TLS adapters implement.
+//
+// Code outside transport/ does not see which one it uses. Both share one stream implementation with
+// explicit end, abort and credit-based flow control (framed-stream.ts), as does the in-process adapter of the
+// tests. test/integration/net/transport runs one conformance suite on all three.
+//
+// Invariants:
+//   T1. A stream ends normally only when `read()` returns null. If it stops in any other way, `read()`
+//       throws.
+//   T2. The sender blocks when TRANSPORT_CREDIT_BYTES are unread (backpressure).
+//   T3. `abort()` is synchronous and idempotent, never blocks, and reaches the peer as `stream-aborted`.
+//   T4. Both ends are authenticated as members before any stream is delivered. Unknown peers are rejected.
+//   T5. When a connection fails, every stream on it fails with `peer-unreachable`.
+//   T6. `write` and `end` copy their chunk, so the caller may reuse the memory once the call resolves. If the
+//       call rejects, the copy may still be pending.
+//   T7. The end that opens a stream sends first. The peer learns of the stream from its first bytes or its
+//       end.
+
+/** The lower-case hex of a node's 32-byte ed25519 public key: its identity on every adapter. */
+export type PeerId = string;
+
+export interface PeerAddress {
+  readonly host: string;
+  readonly port: number;
+}
+
+export interface TransportStream {
+  /** Sends bytes; resolves when accepted by the wire or credit, and copied (T6). */
+  write(chunk: Uint8Array): Promise<void>;
+  /** Sends `last` (if given) and the end of this direction, in one frame where possible. */
+  end(last?: Uint8Array): Promise<void>;
+  /**
+   * The next bytes in whatever portions they arrived, or null at the end. One outstanding call at a time. A
+   * portion is the caller's, who may give it to `bodyBuffers`.
+   */
+  read(): Promise<Uint8Array | null>;
+  /** Gives up both directions; pending and later calls reject with `reason`. */
+  abort(reason: Error): void;
+}
+
+export interface TransportConnection {
+  readonly peer: PeerId;
+  /** Resolves with the reason when the connection is gone; never rejects. */
+  readonly closed: Promise<Error>;
+  openStream(): Promise<TransportStream>;
+  /** Returns a stream if one is available without waiting. Otherwise use `openStream`. */
+  tryOpenStream?(): TransportStream | undefined;
+  close(): Promise<void>;
+}
+
+export type StreamHandler = (stream: TransportStream, peer: PeerId) => void;
+
+export interface TransportListener {
+  readonly port: number;
+  close(): Promise<void>;
+}
+
+export interface Transport {
+  /** Our own identity. */
+  readonly self: PeerId;
+  listen(address: PeerAddress, onStream: StreamHandler): Promise<TransportListener>;
+  /** Connects and proves that the other end is `expected`. */
+  connect(address: PeerAddress, expected: PeerId): Promise<TransportConnection>;
+  close(): Promise<void>;
+}
+
+/** Decides whether a proven identity belongs to the cluster; asked for every connection, both ways. */
+export type Membership = (peer: PeerId) => boolean;

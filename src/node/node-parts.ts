@@ -1,0 +1,379 @@
+// Starts the components that connect a node to its cluster, in dependency order: bus, metadata, disks and
+// shard transport. It then starts the services (node-services.ts). This module contains only wiring.
+
+import type { Bus } from '../net/bus/connection.ts';
+import type { StorageNode } from '../contracts/config/config.ts';
+import { present } from '../base/core/assert.ts';
+import { requireUnreservedId } from '../cluster/enrollment/activation.ts';
+import { startEnrollment } from '../cluster/enrollment/server/start-enrollment.ts';
+import type { MetadataPlane } from '../metadata/metadata-store.ts';
+import { finishRecovery, type FinishedRecovery } from '../cluster/node-recovery/finish-recovery.ts';
+import { endRecovery } from '../cluster/node-recovery/recovery-request.ts';
+import type { ShardStore } from '../storage/segments/shard-store.ts';
+import { withStartupRetry } from '../base/platform/startup-retry.ts';
+import { createShardClient } from '../storage/shards/client/node-shard-client.ts';
+import type { ShardClient } from '../storage/shards/shard-client.ts';
+import { createShardServer, type ShardServer } from '../storage/shard-server.ts';
+import { loadOrCreateNodeKey } from '../net/transport/node-key.ts';
+import type { Membership, Transport } from '../net/transport/transport.ts';
+import type { DataDirectory } from '../storage/data-directory/data-directory.ts';
+import { withClusterKeyCheck } from '../storage/data-directory/cluster-key-check.ts';
+import type { Lifecycle } from './lifecycle.ts';
+import { ShardViewTransport } from './start/start-view-transport.ts';
+import { CapacityPublisher } from '../cluster/layout/capacity-publisher.ts';
+import { startMember } from './start/start-layout.ts';
+import type { ClusterLayout } from '../cluster/layout/cluster-layout.ts';
+import { onShutdownNotice, announceShutdown } from '../cluster/shutdown-notices.ts';
+import { ClusterMembership, requirePinnedKey } from '../cluster/membership.ts';
+import type { NodeKeys } from '../storage/data-directory/node-keys.ts';
+import type { NodeSettings, Runtime } from '../contracts/config/node-settings.ts';
+import type { LocalRole } from '../cluster/members/local-role.ts';
+import { MetadataMembers } from '../cluster/members/metadata-members.ts';
+import { hasPublishedEvents } from './start/start-events.ts';
+import { startIdentities, type Identities, type IdentityPlan } from './start/start-identities.ts';
+import { startGatewayLink, startGatewayRegistry } from './start/start-gateway-reports.ts';
+import { startKeys } from './start/start-keys.ts';
+import { keepRollbackEvidence, rollbackPlanOf } from './start/start-rollback-check.ts';
+import { startMetadata } from './start/start-metadata.ts';
+import { natsServers } from '../cluster/nats-server/stream-replicas.ts';
+import { startTransport } from './start/start-storage.ts';
+import { earlierDataSearch, startDisks } from './start/start-disks.ts';
+import { TrafficExchange } from './observability/traffic/traffic-exchange.ts';
+import { tracedShards } from './observability/tracing/traced-parts.ts';
+import { startSites } from './start/start-replication.ts';
+import { mayHoldShards } from '../storage/disks/stored-disks.ts';
+import { startUsageGauges } from './observability/usage-gauges.ts';
+import { checksOfStorageNode, checksThroughPeers } from '../features/spinifex/admin-port/host-checks.ts';
+import type { HostObserver } from '../features/spinifex/admin-port/readiness-checks.ts';
+import type { LeaderObserver } from '../features/spinifex/node-status/leader-check.ts';
+import { observeThroughPeers, observeThroughView } from '../features/spinifex/node-status/leader-observers.ts';
+import { NodeServices, type Ground, type Planes } from './node-services.ts';
+
+/** What a storage node has once its metadata is open. */
+interface Base {
+  readonly bus: Bus;
+  readonly metadata: MetadataPlane;
+  readonly keys: NodeKeys;
+  readonly own: StorageNode;
+}
+
+export class NodeParts {
+  /** Set by `start`. */
+  isFenced = false;
+  readonly #parts: Lifecycle;
+  readonly #settings: NodeSettings;
+  readonly #runtime: Runtime;
+  readonly #directory: DataDirectory;
+  readonly #ground: Ground;
+  readonly #layout: ClusterLayout;
+  readonly #role: LocalRole;
+  readonly #weights: CapacityPublisher;
+  readonly #lines: ShardViewTransport;
+  #members: MetadataMembers | undefined;
+  #recovery: FinishedRecovery | undefined;
+
+  constructor(parts: Lifecycle, settings: NodeSettings, runtime: Runtime, ground: Ground) {
+    this.#parts = parts;
+    this.#settings = settings;
+    this.#runtime = runtime;
+    this.#directory = ground.directory;
+    this.#ground = ground;
+    this.#layout = ground.layout;
+    this.#role = ground.role;
+    this.#weights = new CapacityPublisher(ground.layout, runtime);
+    this.#lines = new ShardViewTransport(settings.config, runtime);
+  }
+
+  /** Resolves when the node answers requests: with its store, if it has opened one. */
+  async start(keys: NodeKeys): Promise<ShardStore | undefined> {
+    const { storage, gateway } = this.#settings.node;
+    if ((storage ?? gateway ?? this.#ground.statusPort) === undefined) return undefined;
+    const bus = await this.#withClusterKeyCheck(keys, () => this.#connectBus(keys.clusterKey));
+    const traffic = await this.#parts.start(
+      'traffic',
+      () => new TrafficExchange(bus, this.#settings.node.id, this.#runtime),
+      (started) => started.stop(),
+    );
+    const services = new NodeServices(this.#parts, this.#settings, this.#runtime, {
+      ...this.#ground,
+      traffic,
+    });
+    if (storage === undefined) {
+      await this.#startWithoutStorage(services, bus, keys);
+      return undefined;
+    }
+    this.#recovery = await this.#withClusterKeyCheck(keys, () => this.#finishRecovery(bus, keys));
+    const metadata = await this.#withClusterKeyCheck(keys, () => this.#startMetadata(bus, keys.clusterKey));
+    await this.#parts.start(
+      'layout',
+      () => this.#layout.follow(metadata.members),
+      () => this.#layout.stop(),
+    );
+    const tables = { accessKeys: metadata.accessKeys, sessionTables: metadata };
+    const identities = await this.#startIdentities({ bus, clusterKey: keys.clusterKey, ...tables });
+    if ((await metadata.status()).fenced) {
+      this.isFenced = true;
+      await services.startFenced(bus, metadata, identities);
+      return undefined;
+    }
+    return this.#startServing(
+      services,
+      { bus, metadata, keys, own: { ...this.#settings.node, storage } },
+      identities,
+    );
+  }
+
+  async #startServing(services: NodeServices, base: Base, identities: Identities): Promise<ShardStore> {
+    const { bus, metadata, keys } = base;
+    await this.#parts.start(
+      'rollback evidence',
+      () => keepRollbackEvidence(this.#ground, this.#runtime),
+      (stop) => stop(),
+    );
+    await this.#parts.start(
+      'usage gauges',
+      () => startUsageGauges(metadata.usage, this.#runtime),
+      (gauges) => gauges.stop(),
+    );
+    const planes = await this.#startPlanes(base);
+    const { outdatedMirrors } = planes.disks;
+    const keysPlan = {
+      ...this.#settings,
+      bus,
+      clusterKey: keys.clusterKey,
+      directory: this.#directory,
+      outdatedMirrors,
+    };
+    const made = await this.#parts.start(
+      'keys',
+      () => startKeys(metadata, keysPlan, this.#runtime),
+      (started) => started.stop(),
+    );
+    const sites = startSites(this.#settings.config, metadata.sites, keys.clusterKey, this.#runtime);
+    const joins = {
+      ...keysPlan,
+      settings: this.#settings,
+      layout: this.#layout,
+      certificate: this.#ground.certificate,
+    };
+    const enrollment = await this.#parts.start(
+      'enrollment',
+      () => startEnrollment({ ...joins, metadata }, this.#runtime),
+      (started) => started.stop(),
+    );
+    const members = present(this.#members, 'the metadata members');
+    const gateways = await this.#parts.start(
+      'gateway registry',
+      () => startGatewayRegistry({ bus, metadata, layout: this.#layout }, this.#runtime),
+      (started) => started.stop(),
+    );
+    await services.start(
+      { ...planes, members, gateways },
+      { ...made, identities, sites, enrollment, clusterKey: keys.clusterKey },
+    );
+    const leader = observeThroughView(metadata, this.#layout);
+    await this.#answerProbes(leader, {
+      checks: checksOfStorageNode({ layout: this.#layout, leader }, planes),
+      repair: () =>
+        this.#settings.config.maintenance.repair.enabled ? services.maintenance?.report.repair : undefined,
+    });
+    return planes.disks.store;
+  }
+
+  async #startWithoutStorage(services: NodeServices, bus: Bus, { clusterKey }: NodeKeys): Promise<void> {
+    if (this.#settings.node.gateway !== undefined) {
+      const link = await this.#parts.start(
+        'gateway link',
+        () => startGatewayLink({ ...this.#ground, bus }, this.#runtime),
+        async (started) => started?.stop(),
+      );
+      await services.startGatewayOnly(bus, await this.#startIdentities({ bus, clusterKey }), link);
+    }
+    const leader = observeThroughPeers(this.#settings.config, bus);
+    await this.#answerProbes(leader, { checks: checksThroughPeers({ layout: this.#layout, leader }, bus) });
+  }
+
+  async #answerProbes(observer: LeaderObserver, host: HostObserver): Promise<void> {
+    await this.#parts.start(
+      'readiness checks',
+      () => this.#ground.adminPort?.observe(host),
+      (end) => Promise.resolve().then(end),
+    );
+    await this.#parts.start(
+      'leader reports',
+      () => this.#ground.statusPort?.observe(observer),
+      (end) => Promise.resolve().then(end),
+    );
+  }
+
+  #withClusterKeyCheck<T>(keys: NodeKeys, work: () => Promise<T>): Promise<T> {
+    const { config, node } = this.#settings;
+    return withClusterKeyCheck({ ...keys, config, self: node.id }, this.#runtime, work);
+  }
+
+  #rollbackPlan(clusterKey: Uint8Array): ReturnType<typeof rollbackPlanOf> {
+    const { config, node } = this.#settings;
+    const { endpoint, certificate } = this.#ground;
+    const showWaiting = (reason: string): Promise<void> =>
+      endpoint.showWaiting(reason, { config, node, certificate });
+    return rollbackPlanOf({ ...this.#ground, clusterKey, showWaiting });
+  }
+
+  async #finishRecovery({ control: connection }: Bus, keys: NodeKeys): Promise<FinishedRecovery | undefined> {
+    const { config, node } = this.#settings;
+    const { onWaiting } = await this.#rollbackPlan(keys.clusterKey);
+    const plan = { config, self: node.id, connection, directory: this.#directory, keys, onWaiting };
+    return finishRecovery(plan, this.#runtime);
+  }
+
+  async #startMetadata(bus: Bus, clusterKey: Uint8Array): Promise<MetadataPlane> {
+    const { config, node } = this.#settings;
+    const hasSystem = config.nats.urls.length === 0 || config.nats.system !== undefined;
+    const isReplicated = natsServers(config) > 1;
+    const system = hasSystem && isReplicated ? await this.#connectBus(clusterKey, 'system') : undefined;
+    const { view, nats, restoreMarker } = this.#directory;
+    const holdsShards = await mayHoldShards(this.#directory);
+    const [layout, runtime] = [this.#layout, this.#runtime];
+    const plan = { config, layout, self: node.id, bus, system, directory: view, holdsShards, restoreMarker };
+    const rollback = await this.#rollbackPlan(clusterKey);
+    const earlierData = earlierDataSearch({ node, layout, directory: this.#directory }, clusterKey);
+    const history = { rollback, earlierData, hasLostNodes: this.#recovery?.hasLostNodes === true };
+    const metadata = await this.#parts.start(
+      'metadata',
+      () => startMetadata({ ...plan, ...history, natsServer: nats, lines: this.#lines }, runtime),
+      (plane) => plane.close(),
+    );
+    const links = { connection: bus.control, system: system?.control, participant: this.#role.participant };
+    const hasPublished = hasPublishedEvents.bind(undefined, { ...plan, metadata }, runtime);
+    this.#members = await this.#parts.start(
+      'metadata members',
+      () => MetadataMembers.start({ ...links, layout, metadata, hasPublished, runtime }),
+      (members) => members.stop(),
+    );
+    return metadata;
+  }
+
+  #startIdentities(
+    parts: Pick<IdentityPlan, 'bus' | 'clusterKey' | 'accessKeys' | 'sessionTables'>,
+  ): Promise<Identities> {
+    const { config, node } = this.#settings;
+    return this.#parts.start(
+      'identities',
+      () => startIdentities({ config, name: `predastore-${node.id}`, ...parts }, this.#runtime),
+      (started) => started.stop(),
+    );
+  }
+
+  #connectBus(masterKey: Uint8Array, role: 'node' | 'system' = 'node'): Promise<Bus> {
+    const { config, node } = this.#settings;
+    const plan = { config, masterKey, role, name: `predastore-${node.id}` };
+    // The servers of other nodes may be reading their streams for a long time.
+    const connectTimeoutMs = Infinity;
+    return this.#parts.start(
+      role === 'node' ? 'bus' : 'system bus',
+      () => this.#role.connect({ ...plan, connectTimeoutMs }),
+      (bus) => bus.close(),
+    );
+  }
+
+  /** Shards, ours and those of others: from here on the node is a member. */
+  async #startPlanes(base: Base): Promise<Omit<Planes, 'members' | 'gateways'>> {
+    const { bus, metadata, keys, own } = base;
+    const { config, node } = this.#settings;
+    const self = node.id;
+    const membership = new ClusterMembership(config, metadata.members);
+    const nodeKey = await loadOrCreateNodeKey(this.#directory.nodeKeyFile);
+    requirePinnedKey(own, nodeKey.peerId, this.#directory.nodeKeyFile);
+    await withStartupRetry(this.#runtime, 'checking the id', () =>
+      requireUnreservedId(metadata, self, nodeKey.peerId),
+    );
+    const mayConnect: Membership = (peer) => this.#lines.admits(peer, membership.isMember(peer));
+    const transport = await this.#parts.start(
+      'transport',
+      () => startTransport({ config, nodeKey, membership: mayConnect }, this.#runtime),
+      (started) => started.close(),
+    );
+    const disks = await this.#parts.start(
+      'segments',
+      () =>
+        startDisks(
+          {
+            ...this.#settings,
+            directory: this.#directory,
+            keys,
+            weights: this.#weights,
+            metadata,
+            layout: this.#layout,
+          },
+          this.#runtime,
+        ),
+      (started) => started.stop(),
+    );
+    const server = await this.#startShardServer(disks.store);
+    const shards = await this.#startShardClient(transport, server, { bus, membership });
+    const { host, port } = own.storage;
+    await this.#parts.start(
+      'shard listener',
+      () => transport.listen({ host, port }, this.#lines.before(server.onStream)),
+      (listener) => {
+        announceShutdown(bus.control, self);
+        return listener.close();
+      },
+    );
+    const startedAt = new Date(this.#runtime.clock.nowMs()).toISOString();
+    const record = { v: 1, id: self, host, port, peerId: nodeKey.peerId, startedAt } as const;
+    this.#lines.door = record;
+    const member = {
+      ...keys,
+      layout: this.#layout,
+      weights: this.#weights,
+      members: metadata.members,
+      record,
+      isRecovered: this.#recovery !== undefined,
+    };
+    await this.#parts.start(
+      'member',
+      () => startMember(member, this.#runtime),
+      (started) => started.stop(),
+    );
+    if (member.isRecovered) await endRecovery(this.#directory);
+    return { bus, metadata, membership, shards, disks };
+  }
+
+  #startShardClient(
+    transport: Transport,
+    server: ShardServer,
+    { bus, membership }: Pick<Planes, 'bus' | 'membership'>,
+  ): Promise<ShardClient> {
+    const { clock, random, log, metrics, tracer } = this.#runtime;
+    const options = {
+      transport,
+      self: this.#settings.node.id,
+      local: server.local,
+      resolve: membership.locate,
+      onReturn: membership.onReturn,
+      onShutdownNotice: onShutdownNotice.bind(undefined, bus.control),
+      clock,
+      random,
+      logger: log.child({ part: 'shards' }),
+      metrics,
+    };
+    return this.#parts.start(
+      'shard client',
+      () => {
+        const client = createShardClient(options);
+        return tracer === undefined ? client : tracedShards(tracer, client);
+      },
+      (client) => client.close(),
+    );
+  }
+
+  #startShardServer(store: ShardStore): Promise<ShardServer> {
+    const { clock, log, metrics } = this.#runtime;
+    return this.#parts.start(
+      'shard server',
+      () => createShardServer({ store, clock, logger: log.child({ part: 'storage' }), metrics }),
+      (server) => server.close(),
+    );
+  }
+}

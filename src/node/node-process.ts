@@ -1,0 +1,69 @@
+// Starts the nodes of one `s3d` process: its main node and any further blob nodes of the same `[[host]]`.
+// Each has its own data directory.
+
+import { RemovedNodeError } from '../cluster/layout/cluster-layout.ts';
+import { createMetrics } from '../base/platform/prometheus.ts';
+import { dataDirectoryOf } from '../storage/data-directory/data-directory.ts';
+import { rejectGoData } from '../storage/data-directory/go-data.ts';
+import { clusterKeyFileOf } from '../storage/data-directory/node-keys.ts';
+import { placeMetadata } from '../storage/data-directory/place-metadata.ts';
+import { startNode, type RunningNode } from './node.ts';
+import type { NodeSettings, Runtime } from '../contracts/config/node-settings.ts';
+
+/**
+ * Resolves when every node answers; stops those that were started when one cannot be, and the process should
+ * end then.
+ */
+export async function startNodes(settings: NodeSettings, runtime: Runtime): Promise<RunningNode> {
+  const { config, node, basePath } = settings;
+  const further = config.nodes.filter(({ runBy }) => runBy === node.id);
+  if (settings.besideGoData !== true) {
+    const roleDirectories = [node, ...further].flatMap(({ locations }) => [
+      locations.shardDirectory ?? [],
+      locations.metadataDirectory ?? [],
+    ]);
+    await rejectGoData(basePath, dataDirectoryOf(basePath, node.id), roleDirectories.flat());
+  }
+  for (const { id } of [node, ...further]) await placeMetadata(settings, id, runtime.random);
+  const directory = dataDirectoryOf(basePath, node.id);
+  // All of a process have the cluster key of the first one, whatever their own directories would choose.
+  const shared = { ...settings, clusterKeyFile: clusterKeyFileOf(settings, directory) };
+  const starting = [
+    startNode(settings, runtime),
+    ...further.map(async (own) => {
+      const log = runtime.log.child({ blobNode: own.id });
+      try {
+        return await startNode({ ...shared, node: own }, { ...runtime, log, metrics: createMetrics() });
+      } catch (error) {
+        if (!(error instanceof RemovedNodeError)) throw error;
+        log.warn('this blob node was removed from the cluster and is not started');
+        return undefined;
+      }
+    }),
+  ];
+  const running: (RunningNode | undefined)[] = [];
+  try {
+    await Promise.all(starting.map(async (one) => void running.push(await one)));
+  } catch (error) {
+    // What is still starting waits for a cluster that will not come; it ends with the process.
+    await Promise.all(running.map(async (one) => one?.stop()));
+    throw error;
+  }
+  return together((await Promise.all(starting)).filter((one) => one !== undefined));
+}
+
+function together(nodes: readonly RunningNode[]): RunningNode {
+  const [first, ...further] = nodes;
+  return {
+    isFenced: nodes.some((node) => node.isFenced),
+    stop: async () => {
+      // The first one has the NATS server, which the others need to end in order.
+      await Promise.all(further.map((node) => node.stop()));
+      await first?.stop();
+    },
+    rotateMasterKey: async () => {
+      for (const node of nodes) await node.rotateMasterKey();
+    },
+    renewCertificate: async () => first?.renewCertificate(),
+  };
+}

@@ -1,0 +1,468 @@
+// Starts what a node serves and does in the background: the NATS service, the S3 gateway and maintenance. It
+// builds on the components of node-parts.ts, and contains only wiring.
+
+import { withLoggedExpiry, withLoggedReads } from '../features/access-log/internal-accesses.ts';
+import { loggedByNodes } from '../features/access-log/service-calls.ts';
+import type { Bus } from '../net/bus/connection.ts';
+import { directObjects } from '../net/bus/rpc/direct-call.ts';
+import { createClient, type Client } from '../net/client/client.ts';
+import { storageNodes } from '../contracts/config/config.ts';
+import { present } from '../base/core/assert.ts';
+import type { NodeId } from '../base/core/ids.ts';
+import { doctorHandler } from '../cluster/doctor/node-doctor.ts';
+import type { Enrollment } from '../cluster/enrollment/server/start-enrollment.ts';
+import { answerFastReads } from '../features/fast-reads/fast-reads-admin.ts';
+import type { Readiness } from '../s3/gateway/node-routes.ts';
+import { withMd5Always } from '../s3/gateway/skip-md5.ts';
+import type { Maintenance } from '../objects/maintenance/maintenance.ts';
+import { startReclaimer } from '../objects/maintenance/reclaimer.ts';
+import type { MetadataPlane } from '../metadata/metadata-store.ts';
+import { Refusals } from '../s3/rate-limits/refusals.ts';
+import type { RunningAdmission } from './start/start-admission.ts';
+import { withStartupRetry } from '../base/platform/startup-retry.ts';
+import type { ShardClient } from '../storage/shards/shard-client.ts';
+import type { DataDirectory } from '../storage/data-directory/data-directory.ts';
+import type { Lifecycle } from './lifecycle.ts';
+import { ClusterRing } from '../cluster/cluster-ring.ts';
+import type { GatewayLink } from '../cluster/gateways/gateway-link.ts';
+import type { GatewayRegistry } from '../cluster/gateways/gateway-registry.ts';
+import { askOverBus } from '../cluster/health/observe.ts';
+import type { ClusterLayout } from '../cluster/layout/cluster-layout.ts';
+import { finalizeUpgrade } from '../cluster/upgrade/finalize-upgrade.ts';
+import { ClusterMembership } from '../cluster/membership.ts';
+import { adminStatusOf, gatewayReadiness, readinessOf, type StatusSources } from '../cluster/node-status.ts';
+import { readinessWithReach, statusWithReach, type ReachSources } from '../cluster/peer-reach.ts';
+import type { NodeSettings, Runtime } from '../contracts/config/node-settings.ts';
+import type { ServedCertificate } from '../net/pki/served-certificate.ts';
+import type { LocalRole } from '../cluster/members/local-role.ts';
+import type { MetadataMembers } from '../cluster/members/metadata-members.ts';
+import { startEvents } from './start/start-events.ts';
+import {
+  createFreeSpaceSurvey,
+  fastReadsParts,
+  startViperblockPreset,
+  type FastReadsPlan,
+} from './start/start-fast-reads.ts';
+import type { GatewayPlan, S3Endpoint } from './start/start-gateway.ts';
+import {
+  startHealthMonitor,
+  startPeerWatch,
+  startSweepCoverage,
+  type PeerWatchPlan,
+} from './start/start-health.ts';
+import type { Identities } from './start/start-identities.ts';
+import type { ClusterKeys } from './start/start-keys.ts';
+import { startLostObjects } from './start/start-lost-objects.ts';
+import { maintenanceHandler, startMaintenance, type MaintenanceParts } from './start/start-maintenance.ts';
+import { RingChanges } from '../cluster/ring-changes.ts';
+import { createStores, declareBuckets, startObjects, type Stores } from './start/start-objects.ts';
+import { createOidc } from './start/start-oidc.ts';
+import { startReencoding, type Reencoding, type ReencodingPlan } from './start/start-reencoding.ts';
+import { startRateLimits, withGatewayLimit } from './start/start-rate-limits.ts';
+import { startStorageConfig } from './start/start-storage-config.ts';
+import { startFencedService, startService, type ServicePlan } from './start/start-service.ts';
+import type { RunningDisks } from './start/start-disks.ts';
+import { roleHandlers } from './start/start-roles.ts';
+import { startTickets } from './start/start-tickets.ts';
+import { startWebhooks, type Webhooks } from './start/start-webhooks.ts';
+import { startAccessLog, type AccessLog } from './start/start-access-log.ts';
+import type { TrafficExchange } from './observability/traffic/traffic-exchange.ts';
+import { startReplication } from './start/start-replication.ts';
+import type { Sites } from '../features/replication/sites/replication-sites.ts';
+import { ChangeFeed } from '../s3/watch/change-feed.ts';
+import type { AdminPort } from '../features/spinifex/admin-port/admin-port.ts';
+import type { NodeStatusPort } from '../features/spinifex/node-status/node-status-port.ts';
+
+/** Operations under way may take this long to end. */
+const SERVICE_DRAIN_MS = 10_000;
+/** Pause between two looks at the queue of replaced blobs. */
+const RECLAIM_INTERVAL_MS = 5_000;
+
+/** The running components that the services of a storage node use. */
+export interface Planes {
+  readonly bus: Bus;
+  readonly metadata: MetadataPlane;
+  readonly membership: ClusterMembership;
+  readonly shards: ShardClient;
+  readonly disks: RunningDisks;
+  readonly members: MetadataMembers;
+  readonly gateways: Pick<GatewayRegistry, 'describe'>;
+}
+
+/** The secrets and identities that requests are checked with. */
+interface Authorities extends ClusterKeys {
+  readonly identities: Identities;
+  readonly sites: Sites;
+  readonly clusterKey: Uint8Array;
+  readonly enrollment: Enrollment;
+}
+
+interface GatewayParts {
+  readonly client: Client;
+  readonly identities: Identities;
+  readonly readiness: () => Promise<Readiness>;
+  /** Absent: this process has no view of the buckets, and the nodes that it calls write their logs. */
+  readonly accessLog?: AccessLog;
+  readonly buckets?: GatewayPlan['buckets'];
+  readonly join?: GatewayPlan['join'];
+}
+
+/** What the process provides. It outlives a restart of the components. */
+export interface Ground {
+  readonly directory: DataDirectory;
+  readonly load: RunningAdmission;
+  readonly certificate: ServedCertificate | undefined;
+  readonly statusPort: NodeStatusPort | undefined;
+  readonly adminPort: AdminPort | undefined;
+  readonly layout: ClusterLayout;
+  readonly role: LocalRole;
+  readonly endpoint: S3Endpoint;
+  readonly startsAlone: () => Promise<boolean>;
+}
+
+type AdminHandlers = Pick<
+  ServicePlan,
+  'adminStatus' | 'adminHealth' | 'adminMaintenance' | 'adminMembership' | 'adminTraffic' | 'clusterAdmin'
+>;
+
+export class NodeServices {
+  /** Undefined until the node has started its background tasks. */
+  maintenance: Maintenance | undefined;
+  readonly #parts: Lifecycle;
+  readonly #settings: NodeSettings;
+  readonly #runtime: Runtime;
+  readonly #ground: Ground;
+  readonly #refusals: Refusals;
+  readonly #traffic: TrafficExchange;
+
+  constructor(
+    parts: Lifecycle,
+    settings: NodeSettings,
+    runtime: Runtime,
+    { traffic, ...ground }: Ground & { readonly traffic: TrafficExchange },
+  ) {
+    this.#parts = parts;
+    this.#settings = settings;
+    this.#runtime = runtime;
+    this.#ground = ground;
+    this.#traffic = traffic;
+    this.#refusals = new Refusals(runtime);
+  }
+
+  /** A gateway without shards of its own asks whichever node is free. */
+  startGatewayOnly(bus: Bus, identities: Identities, link: GatewayLink | undefined): Promise<void> {
+    const client = createClient({ bus, originSigner: identities.originSigner });
+    const readiness = (): Promise<Readiness> => gatewayReadiness(this.#settings.config, bus, link?.problem);
+    return this.#startGateway({ client, identities, readiness });
+  }
+
+  /**
+   * Nothing may be written or read, so nothing is opened; what asks is told why. It lasts until the node is
+   * started again.
+   */
+  async startFenced(bus: Bus, metadata: MetadataPlane, identities: Identities): Promise<void> {
+    const { config, node } = this.#settings;
+    const self = node.id;
+    const { log } = this.#runtime;
+    log.error('metadata is fenced: this node serves nothing until the stream is restored (docs/recovery.md)');
+    const membership = new ClusterMembership(config, metadata.members);
+    const { layout, certificate, statusPort } = this.#ground;
+    const sources = { config, layout, self, metadata, membership, certificate, statusPort };
+    const reports = await this.#startReports(bus, new ClusterRing(config, metadata.members), sources);
+    const { admission } = this.#ground.load;
+    const plan = { config, layout, self, bus, identities, admission, metadata, ...reports };
+    await this.#parts.start(
+      'service',
+      () => startFencedService(plan, this.#runtime),
+      (started) => started.stop(SERVICE_DRAIN_MS),
+    );
+    if (node.gateway === undefined) return;
+    const client = createClient({ bus, node: self, originSigner: identities.originSigner });
+    await this.#startGateway({ client, identities, readiness: () => readinessOf(sources) });
+  }
+
+  /** Starts everything that a storage node serves. */
+  async start(planes: Planes, authorities: Authorities): Promise<void> {
+    const { bus, metadata, shards } = planes;
+    const { identities, adminKeys, keyService, sites, enrollment } = authorities;
+    const { config, node } = this.#settings;
+    const self = node.id;
+    const ring = new ClusterRing(config, metadata.members);
+    const stored = { config, self, metadata, shards, ring, kmsSecrets: keyService, load: this.#ground.load };
+    const freeSpace = createFreeSpaceSurvey({ config, bus, ring }, this.#runtime);
+    const objects = await startObjects(this.#parts, { ...stored, freeSpace }, this.#runtime);
+    const stores = createStores(objects);
+    await withStartupRetry(this.#runtime, 'declaring buckets', () => declareBuckets(config, stores.buckets));
+    const accessLog = await this.#startAccessLog({ bus, metadata });
+    const expiring = { ...stores, objects: withLoggedExpiry(stores.objects, accessLog) };
+    const { admin, readiness } = await this.#startAdministration(planes, authorities, {
+      objects,
+      ring,
+      stores: expiring,
+    });
+    const { layout, load } = this.#ground;
+    const tickets = await this.#startTickets();
+    const edges = { config, self, bus, stores, identities, admission: load.admission, metadata, accessLog };
+    const replicated = withLoggedReads(stores.objects, accessLog);
+    const replication = await this.#parts.start(
+      'replication',
+      () => startReplication({ ...edges, objects: replicated, sites: sites.connections }, this.#runtime),
+      (started) => started.stop(),
+    );
+    const webhooks = await this.#startWebhooks(planes, authorities);
+    const made = {
+      adminKeys,
+      userKeys: authorities.userKeys,
+      keyService,
+      sites,
+      webhooks: webhooks.admin,
+      oidc: createOidc({ config, metadata, clusterKey: authorities.clusterKey }, this.#runtime),
+      changeFeed: new ChangeFeed({ ...this.#runtime, metadata, tokens: authorities.positionTokens }),
+      adminReplication: replication.answer,
+      sharedNats: this.#settings.sharedNats,
+    };
+    const rateLimits = await this.#startRateLimits({ bus, metadata });
+    const plan = { ...edges, ...tickets, ...admin, ...made, layout, rateLimits, usage: metadata.usage };
+    const service = await this.#parts.start(
+      'service',
+      () => startService(plan, this.#runtime),
+      (started) => started.stop(SERVICE_DRAIN_MS),
+    );
+    if (node.gateway !== undefined) {
+      const direct = config.s3.directCalls ? { direct: directObjects(service) } : {};
+      const client = createClient({ bus, node: self, originSigner: identities.originSigner, ...direct });
+      const local = { readiness, buckets: stores.buckets, accessLog, join: enrollment.endpoint };
+      await this.#startGateway({ client, identities, ...local });
+    }
+    await this.#parts.start(
+      'storage config',
+      () => startStorageConfig(config, bus, this.#runtime),
+      (answer) => answer.stop(),
+    );
+    await this.#parts.start(
+      'events',
+      () => startEvents({ config, self, bus, metadata }, webhooks.backlog, this.#runtime),
+      (events) => events.stop(),
+    );
+    await this.#startReclaimer(planes);
+    await this.#startViperblockPreset({ config, metadata, ring, buckets: stores.buckets });
+    enrollment.enterRing(admin.adminMembership);
+  }
+
+  #startWebhooks({ bus, metadata }: Planes, { clusterKey }: Authorities): Promise<Webhooks> {
+    const { config, node } = this.#settings;
+    return this.#parts.start(
+      'webhooks',
+      () => startWebhooks({ config, self: node.id, bus, metadata, clusterKey }, this.#runtime),
+      (started) => started.stop(),
+    );
+  }
+
+  async #startViperblockPreset(plan: FastReadsPlan): Promise<void> {
+    if (this.#settings.viperblock !== true) return;
+    await this.#parts.start(
+      'Viperblock preset',
+      () => startViperblockPreset(plan, this.#runtime),
+      (started) => started.stop(),
+    );
+  }
+
+  /** Starts the background tasks, and returns the handlers of the operations that report and control them. */
+  async #startAdministration(
+    { bus, metadata, membership, disks, members, shards, gateways }: Planes,
+    { vault, enrollment, identities }: Authorities,
+    data: Pick<MaintenanceParts, 'objects'> & { readonly stores: Stores; readonly ring: ClusterRing },
+  ): Promise<{ admin: AdminHandlers; readiness: () => Promise<Readiness> }> {
+    const { config, node } = this.#settings;
+    const { layout, certificate, statusPort } = this.#ground;
+    const { clock, log } = this.#runtime;
+    const { ring } = data;
+    const self = node.id;
+    const upkeep = { ...data, metadata, store: disks.store, heldDisks: disks.held };
+    const { maintenance, sweeps } = await this.#startMaintenance({ bus, membership }, upkeep);
+    const lost = await this.#parts.start(
+      'lost objects',
+      () => startLostObjects({ bus, layout, maintenance, ...upkeep }, this.#runtime),
+      ({ count }) => Promise.resolve().then(() => count.stop()),
+    );
+    disks.connect({ config, self, metadata, ring, maintenance, coverage: sweeps.coverage });
+    const sources = { config, layout, self, metadata, membership, disks, sweeps, certificate, statusPort };
+    const reencoding = await this.#startReencoding({ bus, maintenance, ...upkeep });
+    const reports = await this.#startReports(bus, ring, { ...sources, vault, reencoding: reencoding.status });
+    const reach = await this.#startPeerWatch({ layout, ring, membership, shards });
+    const logger = log.child({ part: 'ring' });
+    const changes = new RingChanges({ members, metadata, ring, layout, ask: askOverBus(bus), clock, logger });
+    this.maintenance = maintenance;
+    this.#traffic.repairs = () => maintenance.report.repair;
+    const examined = { settings: this.#settings, members: metadata.members, bus, ...reports };
+    const fastReads = fastReadsParts({ config, metadata, ring, ...data.stores }, this.#runtime);
+    const admin: AdminHandlers = {
+      ...reports,
+      adminStatus: () => statusWithReach(reach, reports.adminStatus()),
+      adminMaintenance: maintenanceHandler(self, maintenance),
+      adminMembership: async (request) => ({ ...(await changes.answer(request)), ...gateways.describe() }),
+      adminTraffic: () => this.#traffic.answer(),
+      clusterAdmin: {
+        ...enrollment.admin,
+        ...lost.admin,
+        ...roleHandlers({ config, metadata, identities }, this.#runtime),
+        AdminDisks: disks.answer,
+        AdminMetadata: members.answer,
+        AdminFinalizeUpgrade: () =>
+          finalizeUpgrade({ config, metadata, ask: askOverBus(bus), traffic: this.#traffic, logger: log }),
+        AdminErasure: reencoding.answer,
+        AdminFastReads: (request) => answerFastReads(fastReads, request),
+        AdminConvertBucket: reencoding.convert,
+        AdminDoctor: doctorHandler({ ...examined, iam: identities.iam }, this.#runtime),
+      },
+    };
+    return { admin, readiness: async () => readinessWithReach(reach, await readinessOf(sources)) };
+  }
+
+  async #startPeerWatch(plan: PeerWatchPlan): Promise<ReachSources> {
+    const peers = await this.#parts.start(
+      'peer watch',
+      () => startPeerWatch(plan, this.#runtime),
+      (started) => started.stop(),
+    );
+    return { config: this.#settings.config, ring: plan.ring, peers };
+  }
+
+  /** Where the configuration asks for it, bodies of NATS clients may go past NATS. */
+  async #startTickets(): Promise<Pick<ServicePlan, 'tickets'>> {
+    const { config, node } = this.#settings;
+    if (config.quicTickets === undefined) return {};
+    const place = { host: node.host, port: config.quicTickets.port };
+    const { desk } = await this.#parts.start(
+      'tickets',
+      () => startTickets(place, this.#runtime),
+      (door) => door.close(),
+    );
+    return { tickets: desk };
+  }
+
+  async #startRateLimits({
+    bus,
+    metadata,
+  }: Pick<Planes, 'bus' | 'metadata'>): Promise<ServicePlan['rateLimits']> {
+    const plan = { self: this.#settings.node.id, bus, table: metadata.rateLimits, refusals: this.#refusals };
+    const { limiter } = await this.#parts.start(
+      'rate limits',
+      () => startRateLimits(plan, this.#runtime),
+      (started) => started.stop(),
+    );
+    return limiter;
+  }
+
+  async #startReclaimer({ metadata, shards, disks }: Planes): Promise<void> {
+    const { config, node } = this.#settings;
+    const { clock, log, metrics } = this.#runtime;
+    const self = node.id;
+    const logger = log.child({ part: 'reclaimer' });
+    const { graceMs } = config.reclaim;
+    const timing = { graceMs, intervalMs: RECLAIM_INTERVAL_MS, isPaused: disks.pausesReclaim };
+    await this.#parts.start(
+      'reclaimer',
+      () => startReclaimer({ self, metadata, shards, ...timing, clock, logger, metrics }),
+      (reclaimer) => reclaimer.stop(),
+    );
+  }
+
+  /** The answers to `s3.admin.status` and `s3.admin.health`. */
+  async #startReports(
+    bus: Bus,
+    ring: ClusterRing,
+    sources: StatusSources,
+  ): Promise<Pick<ServicePlan, 'adminStatus' | 'adminHealth'>> {
+    const { config, metadata } = sources;
+    const monitor = await this.#parts.start(
+      'health monitor',
+      () => startHealthMonitor({ config, bus, metadata, ring }, this.#runtime),
+      (started) => started.stop(),
+    );
+    return {
+      adminStatus: () => adminStatusOf({ ...sources, traffic: this.#traffic }),
+      adminHealth: () => monitor.health(),
+    };
+  }
+
+  async #startMaintenance(
+    peers: Pick<Planes, 'bus' | 'membership'>,
+    planes: Omit<MaintenanceParts, 'config' | 'stateFile' | 'copiesDirectory'> & {
+      readonly ring: ClusterRing;
+    },
+  ): Promise<{ readonly maintenance: Maintenance } & Required<Pick<StatusSources, 'sweeps'>>> {
+    const { config } = this.#settings;
+    const { maintenanceFile: stateFile, metadataCopies: copiesDirectory } = this.#ground.directory;
+    const maintenance = await this.#parts.start(
+      'maintenance',
+      () => startMaintenance({ config, stateFile, copiesDirectory, ...planes }, this.#runtime),
+      (started) => started.stop(),
+    );
+    const coverage = await this.#parts.start(
+      'sweep coverage',
+      () => startSweepCoverage({ config, maintenance, ...peers, ...planes }, this.#runtime),
+      (started) => started.stop(),
+    );
+    return {
+      maintenance,
+      sweeps: { coverage, report: () => maintenance.report.repair, losses: () => maintenance.losses?.counts },
+    };
+  }
+
+  #startReencoding(plan: Omit<ReencodingPlan, 'layout'>): Promise<Reencoding> {
+    return this.#parts.start(
+      're-encoding',
+      () => startReencoding({ layout: this.#ground.layout, ...plan }, this.#runtime),
+      (started) => started.stop(),
+    );
+  }
+
+  #startAccessLog(planes?: Pick<Planes, 'bus' | 'metadata'>): Promise<AccessLog> {
+    const { config, node } = this.#settings;
+    const nodes = (): readonly NodeId[] => storageNodes(config).map(({ id }) => id);
+    const ofBuckets = planes && {
+      metadata: planes.metadata,
+      peers: { connection: planes.bus.control, self: node.id, nodes },
+    };
+    return this.#parts.start(
+      'access log',
+      () => startAccessLog({ file: config.accessLog.file, ...ofBuckets }, this.#runtime),
+      (started) => started.stop(),
+    );
+  }
+
+  async #startGateway({
+    client: ours,
+    identities,
+    readiness: others,
+    accessLog,
+    buckets,
+    join,
+  }: GatewayParts): Promise<void> {
+    const { config, node } = this.#settings;
+    const at = present(node.gateway, 'the address of the gateway');
+    await this.#parts.start(
+      'client',
+      () => ours,
+      (started) => {
+        started.close();
+        return Promise.resolve();
+      },
+    );
+    const pressure = this.#ground.load.admission.checkPressure;
+    const readiness = (): Promise<Readiness> => this.#ground.load.readiness(others);
+    const logging = accessLog === undefined ? loggedByNodes(ours) : ours;
+    const sending = node.storage === undefined ? withMd5Always(logging) : logging;
+    const client = withGatewayLimit(sending, { config, refusals: this.#refusals }, this.#runtime);
+    const certificate = this.#ground.certificate;
+    const access = accessLog ?? (await this.#startAccessLog());
+    const hooks = { onAccess: access.add, isLogged: access.isLogged, traffic: this.#traffic.meter, join };
+    const plan = { config, node, at, client, ...identities, certificate, readiness, pressure, ...hooks };
+    await this.#parts.start(
+      'gateway',
+      () => this.#ground.endpoint.serve({ ...plan, buckets }, this.#runtime),
+      (gateway) => gateway.stop(),
+    );
+  }
+}

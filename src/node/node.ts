@@ -1,0 +1,226 @@
+// Starts one node: first its prerequisites (keys, data directory, certificate, NATS server), then its
+// components (node-parts.ts). A graceful shutdown stops them in reverse order.
+//
+// This module contains only wiring. Flags, environment variables and signals are handled in src/bin.
+
+import { loadMasterKey } from '../base/platform/master-key.ts';
+import { systemFiles } from '../base/platform/files.ts';
+import { requireKeyOfDisks } from '../storage/disks/stored-disks.ts';
+import { reportNativeCore } from '../base/platform/native-status.ts';
+import {
+  claimDataDirectory,
+  dataDirectoryOf,
+  releaseDataDirectory,
+  whileClaimed,
+  type DataDirectory,
+} from '../storage/data-directory/data-directory.ts';
+import { ClusterLayout } from '../cluster/layout/cluster-layout.ts';
+import { requireFreeAddresses } from '../cluster/free-addresses.ts';
+import { DRAIN_LIMIT_MS, Lifecycle } from './lifecycle.ts';
+import { zeroizeKeys, persistKeyChoice, loadNodeKeys, type NodeKeys } from '../storage/data-directory/node-keys.ts';
+import { nodeOf } from '../contracts/config/config.ts';
+import type { NodeSettings, Runtime } from '../contracts/config/node-settings.ts';
+import { startServedCertificate, type ServedCertificate } from '../net/pki/served-certificate.ts';
+import { SpaceReserve } from '../storage/data-directory/space-reserve.ts';
+import { startAdmission } from './start/start-admission.ts';
+import { requireStartupSpace } from '../storage/data-directory/startup-space.ts';
+import type { LastMessages } from '../cluster/nats-server/single-server-store.ts';
+import { LocalRole } from '../cluster/members/local-role.ts';
+import { RequestGate } from '../s3/gateway/request-gate.ts';
+import { AdminPort } from '../features/spinifex/admin-port/admin-port.ts';
+import { NodeStatusPort } from '../features/spinifex/node-status/node-status-port.ts';
+import { discardStream, StreamDiscarded } from '../cluster/node-recovery/discard-stream.ts';
+import { requirePreparedRecovery } from '../cluster/node-recovery/recovery-request.ts';
+import type { NodeComponents } from './node-components.ts';
+
+/** A member that still runs would hand the discarded stream back to this one. */
+const MEMBERS_STOP_MS = 3_000;
+
+export interface RunningNode {
+  /** The node started with fenced metadata, and serves no requests. */
+  readonly isFenced: boolean;
+  /**
+   * Drains and stops everything within DRAIN_LIMIT_MS, then the NATS server, which may have much to write.
+   * Calling it twice is harmless.
+   */
+  stop(): Promise<void>;
+  /**
+   * Reads the encryption key file again and wraps the data keys with what is in it now; nothing else stops or
+   * restarts.
+   */
+  rotateMasterKey(): Promise<void>;
+  /**
+   * Looks for another certificate of the S3 endpoint now; the node does so by itself, a few seconds later.
+   */
+  renewCertificate(): Promise<void>;
+}
+
+/** Resolves when the node answers requests; stops what it has started when a part cannot be. */
+export async function startNode(settings: NodeSettings, runtime: Runtime): Promise<RunningNode> {
+  try {
+    return await startOnce(settings, runtime);
+  } catch (error) {
+    if (!(error instanceof StreamDiscarded)) throw error;
+    runtime.log.warn('the metadata stream is outdated: starting again without it', { reason: error.message });
+    const directory = dataDirectoryOf(settings.basePath, settings.node.id);
+    await whileClaimed(directory, () => discardStream(directory, runtime));
+    await runtime.clock.sleep(MEMBERS_STOP_MS);
+    return startNode(settings, runtime);
+  }
+}
+
+async function startOnce(settings: NodeSettings, runtime: Runtime): Promise<RunningNode> {
+  const parts = new Lifecycle(runtime.clock, runtime.log);
+  const builder = new NodeBuilder(parts, settings, runtime);
+  const node = {
+    stop: () => parts.stop(DRAIN_LIMIT_MS),
+    rotateMasterKey: () => builder.rotateMasterKey(),
+    renewCertificate: () => builder.renewCertificate(),
+  };
+  try {
+    await builder.start();
+    return { ...node, isFenced: builder.isFenced };
+  } catch (error) {
+    await node.stop();
+    throw error;
+  }
+}
+
+class NodeBuilder {
+  isFenced = false;
+  readonly #parts: Lifecycle;
+  readonly #settings: NodeSettings;
+  readonly #runtime: Runtime;
+  readonly #directory: DataDirectory;
+  readonly #layout: ClusterLayout;
+  #components: NodeComponents | undefined;
+  #certificate: ServedCertificate | undefined;
+
+  constructor(parts: Lifecycle, settings: NodeSettings, runtime: Runtime) {
+    this.#parts = parts;
+    this.#layout = new ClusterLayout(settings, runtime);
+    this.#settings = { ...settings, config: this.#layout.config, node: this.#layout.node };
+    this.#runtime = runtime;
+    this.#directory = dataDirectoryOf(settings.basePath, settings.node.id);
+  }
+
+  async start(): Promise<void> {
+    for (const notice of this.#settings.config.notices) this.#runtime.log.warn(notice);
+    const keys = await loadNodeKeys(this.#settings, this.#directory);
+    try {
+      await this.#startWith(keys);
+    } finally {
+      zeroizeKeys(keys);
+    }
+  }
+
+  /** Takes the key that lies in the key file now for the store of this node. */
+  async rotateMasterKey(): Promise<void> {
+    const masterKey = await loadMasterKey(this.#settings.encryptionKeyFile);
+    try {
+      const outcome = await this.#components?.store?.rotateMasterKey(masterKey);
+      this.#runtime.log.info('the encryption key was read again', { outcome: outcome ?? 'no store' });
+    } finally {
+      masterKey.fill(0);
+    }
+  }
+
+  async renewCertificate(): Promise<void> {
+    await this.#certificate?.look();
+  }
+
+  async #startWith(keys: NodeKeys): Promise<void> {
+    await this.#reportNativeCore();
+    await requireFreeAddresses(this.#settings, this.#directory);
+    const adminPort = await this.#startAdminPort();
+    await this.#claimDirectory();
+    await requirePreparedRecovery(this.#directory);
+    await persistKeyChoice(this.#settings, this.#directory);
+    await this.#startCertificate(keys.clusterKey);
+    await requireKeyOfDisks(this.#directory, keys);
+    const load = await this.#parts.start(
+      'admission control',
+      () => startAdmission(this.#settings.config, this.#runtime),
+      (started) => started.stop(),
+    );
+    const [settings, runtime] = [this.#settings, this.#runtime];
+    const probed = { settings, file: this.#layout.file, certificate: this.#certificate };
+    const statusPort = await this.#parts.start(
+      'NodeStatus port',
+      () => NodeStatusPort.start(probed, runtime),
+      async (started) => started?.stop(),
+    );
+    const base = { directory: this.#directory, layout: this.#layout, gate: new RequestGate(runtime.clock) };
+    const role = await this.#parts.start(
+      'nats-server',
+      () => LocalRole.start({ ...base, settings, runtime, readLastMessages }, keys),
+      (started) => started.stop(),
+      { hasWatchdog: true },
+    );
+    // Loading the rest of the program takes a second, and the NATS servers need longer to elect their
+    // leaders.
+    const { NodeComponents } = await import('./node-components.ts');
+    const ground = { ...base, load, certificate: this.#certificate, statusPort, adminPort, role };
+    this.#components = await this.#parts.start(
+      'components',
+      () => new NodeComponents(settings, runtime, ground, keys),
+      (components) => components.stop(),
+      // They have a deadline of their own.
+      { hasWatchdog: true },
+    );
+    await role.run(this.#components);
+    this.isFenced = this.#components.isFenced;
+  }
+
+  #startAdminPort(): Promise<AdminPort | undefined> {
+    const { file, self } = this.#layout;
+    const exposed = file.s3.metrics && !file.hostEntries ? this.#runtime.metrics : undefined;
+    return this.#parts.start(
+      'admin port',
+      () => AdminPort.start(nodeOf(file, self).adminListener, { ...this.#runtime, exposed }),
+      async (started) => started?.stop(),
+    );
+  }
+
+  async #reportNativeCore(): Promise<void> {
+    await this.#parts.start(
+      'native core',
+      () => Promise.resolve(reportNativeCore(this.#runtime.log, this.#runtime.metrics)),
+      (stopReporting) => Promise.resolve().then(stopReporting),
+    );
+  }
+
+  async #claimDirectory(): Promise<void> {
+    const { path, nats, view } = this.#directory;
+    const { clock, log } = this.#runtime;
+    const directories = [path, nats, view];
+    const reserve = new SpaceReserve({ files: systemFiles, clock, log, directories });
+    await reserve.makeRoom();
+    await requireStartupSpace(systemFiles, directories);
+    await this.#parts.start(
+      'data directory',
+      () => claimDataDirectory(this.#directory),
+      () => releaseDataDirectory(this.#directory),
+    );
+    await this.#parts.start(
+      'space reserve',
+      () => reserve.start(),
+      () => reserve.stop(),
+    );
+  }
+
+  async #startCertificate(clusterKey: Uint8Array): Promise<void> {
+    const plan = { settings: this.#settings, directory: this.#directory.certificates, clusterKey };
+    this.#certificate = await this.#parts.start(
+      'certificate',
+      () => startServedCertificate(plan, this.#runtime),
+      async (certificate) => certificate?.stop(),
+    );
+  }
+}
+
+/** An ordinary start loads the events later, while the NATS servers elect their leaders. */
+async function readLastMessages(messages: LastMessages, runtime: Runtime): Promise<void> {
+  const { publishLastEvents } = await import('../features/events/last-events.ts');
+  await publishLastEvents(messages, runtime);
+}

@@ -1,0 +1,60 @@
+// Connects the search for lost objects to the parts of this node.
+
+import type { Bus } from '../../net/bus/connection.ts';
+import type { ClusterRing } from '../../cluster/cluster-ring.ts';
+import type { ClusterLayout } from '../../cluster/layout/cluster-layout.ts';
+import { storageNodes } from '../../contracts/config/config.ts';
+import type { Runtime } from '../../contracts/config/node-settings.ts';
+import type { NodeId } from '../../base/core/ids.ts';
+import { askOverBus } from '../../cluster/health/observe.ts';
+import { discardLost, listLost, type LostParts } from '../../objects/maintenance/lost/lost-admin.ts';
+import { LossCount } from '../../objects/maintenance/lost/loss-count.ts';
+import type { Maintenance } from '../../objects/maintenance/maintenance.ts';
+import type { MetadataPlane } from '../../metadata/metadata-store.ts';
+import type { BlobContext } from '../../objects/object-context.ts';
+import type { ClusterAdmin } from '../../s3/service/admin/operations.ts';
+
+export interface LostObjectsPlan {
+  readonly bus: Bus;
+  readonly layout: ClusterLayout;
+  readonly metadata: MetadataPlane;
+  readonly ring: ClusterRing;
+  readonly objects: Pick<BlobContext, 'shards'>;
+  readonly maintenance: Maintenance;
+}
+
+export interface LostObjects {
+  readonly admin: Pick<ClusterAdmin, 'AdminListLost' | 'AdminDiscardLost'>;
+  readonly count: LossCount;
+}
+
+export function startLostObjects(plan: LostObjectsPlan, { clock, random, log }: Runtime): LostObjects {
+  const { bus, layout, metadata, ring, objects, maintenance } = plan;
+  const ask = askOverBus(bus);
+  const membersNow = (): ReadonlySet<NodeId> => {
+    const known = [...ring.record.nodes, ...storageNodes(layout.config), ...metadata.members.list()];
+    return new Set(known.map(({ id }) => id).filter((id) => !layout.record?.removed.includes(id)));
+  };
+  const survey: LostParts['survey'] = async () => {
+    const reports = await Promise.all([...membersNow()].map((id) => ask(id, 'AdminMaintenance')));
+    const damaged = new Set(reports.flatMap((report) => report?.repair.damaged_writes ?? []));
+    return {
+      shards: objects.shards,
+      damaged,
+      // A node may join and take shards during a long search.
+      get members() {
+        return membersNow();
+      },
+    };
+  };
+  const parts = { metadata, survey, clock, random, logger: log.child({ part: 'lost objects' }) };
+  const count = new LossCount(parts, () => maintenance.ask('repair'));
+  maintenance.losses = count;
+  return {
+    count,
+    admin: {
+      AdminListLost: (request) => listLost(parts, request),
+      AdminDiscardLost: (request) => discardLost(parts, request),
+    },
+  };
+}

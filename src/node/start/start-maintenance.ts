@@ -1,0 +1,152 @@
+// Starts this node's background tasks (repair, scrubbing, orphan collection, lifecycle rules and metadata
+// backups), and answers `s3.admin.maintenance`.
+
+import { storageNodes, type Config } from '../../contracts/config/config.ts';
+import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
+import type { NodeId, WriteId } from '../../base/core/ids.ts';
+import { DAMAGED_WRITES_MAX } from '../../base/core/limits.ts';
+import { Maintenance, type MaintenanceReport } from '../../objects/maintenance/maintenance.ts';
+import { MetadataBackups, type BackupReport } from '../../objects/maintenance/metadata-backups.ts';
+import type { MaintenanceContext } from '../../objects/maintenance/maintenance-context.ts';
+import { MaintenanceState } from '../../objects/maintenance/maintenance-state.ts';
+import { Throttle } from '../../base/platform/throttle.ts';
+import type { MetadataPlane } from '../../metadata/metadata-store.ts';
+import { systemFiles } from '../../base/platform/files.ts';
+import { cpuUtilization } from '../../base/platform/process-usage.ts';
+import type { BlobContext } from '../../objects/object-context.ts';
+import type { MoveRing } from '../../objects/repair/shard-moves.ts';
+import type { ShardStore } from '../../storage/segments/shard-store.ts';
+import type { Runtime } from '../../contracts/config/node-settings.ts';
+import type { Stores } from './start-objects.ts';
+
+export interface MaintenanceParts {
+  readonly config: Config;
+  readonly stateFile: string;
+  /** Where copies of the metadata lie. */
+  readonly copiesDirectory: string;
+  readonly metadata: MetadataPlane;
+  readonly store: ShardStore;
+  readonly heldDisks: NonNullable<MaintenanceContext['heldDisks']>;
+  readonly objects: BlobContext;
+  readonly ring: MoveRing;
+  /** What lifecycle rules end things through. */
+  readonly stores: Pick<Stores, 'objects' | 'multipart'>;
+}
+
+export async function startMaintenance(parts: MaintenanceParts, runtime: Runtime): Promise<Maintenance> {
+  const { config, metadata, store, objects, ring, stores } = parts;
+  const { clock, metrics, random } = runtime;
+  const logger = runtime.log.child({ part: 'maintenance' });
+  const context = {
+    self: objects.self,
+    metadata,
+    store,
+    heldDisks: parts.heldDisks,
+    objects,
+    ring,
+    state: await MaintenanceState.open(parts.stateFile, logger),
+    pace: new Throttle(clock, config.maintenance.bytesPerSecondMax),
+    cpuUtilization,
+    clock,
+    logger,
+    metrics,
+  };
+  const { objects: objectStore, multipart } = stores;
+  const place = { self: objects.self, directory: parts.copiesDirectory, files: systemFiles };
+  const copies = await MetadataBackups.open(
+    { ...place, metadata, clock, logger, metrics },
+    {
+      ...config.maintenance.copies,
+      freeMin: config.watermark.fullFraction,
+      share: shareOf(config, objects.self),
+    },
+  );
+  return new Maintenance(context, { objects: objectStore, multipart, random, copies }, config.maintenance);
+}
+
+/** Where this node stands among those that have a view, 0 … 1. */
+function shareOf(config: Config, self: NodeId): number {
+  const nodes = storageNodes(config);
+  const at = nodes.findIndex(({ id }) => id === self);
+  return at < 0 ? 0 : at / nodes.length;
+}
+
+/** What `s3.admin.maintenance` is answered with. */
+export function maintenanceHandler(
+  self: NodeId,
+  maintenance: Maintenance,
+): (request: RequestOf<'AdminMaintenance'>) => Promise<ReplyOf<'AdminMaintenance'>> {
+  return ({ start, accept }) => {
+    if (start !== undefined) maintenance.ask(start, accept === true);
+    return Promise.resolve(replyOf(self, maintenance.report, maintenance.damagedWrites));
+  };
+}
+
+function replyOf(
+  self: NodeId,
+  { repair, scrub, orphans, lifecycle, copies }: MaintenanceReport,
+  damaged: readonly WriteId[],
+): ReplyOf<'AdminMaintenance'> {
+  return {
+    node_id: String(self),
+    repair: {
+      running: repair.running,
+      rebuilt_shards: repair.rebuilt,
+      rebuilt_bytes: repair.rebuiltBytes,
+      failures: repair.failures,
+      journal_paid: repair.journalCompleted,
+      journal_postponed: repair.journalPostponed,
+      sweep_blobs: repair.blobs,
+      sweep_lost: repair.lost,
+      sweep_owed: repair.pending,
+      sweep_failed: repair.failed,
+      sweep_completed: timeText(repair.completedMs),
+      sweep_total: repair.total,
+      sweep_moving: repair.moving,
+      eta_seconds: Math.ceil(repair.etaMs / 1000),
+      moved_shards: repair.moved,
+      moved_bytes: repair.movedBytes,
+      ...(damaged.length > 0 && { damaged_writes: damaged.slice(0, DAMAGED_WRITES_MAX) }),
+    },
+    scrub: {
+      running: scrub.running,
+      shards: scrub.shards,
+      shards_in_store: scrub.shardsInStore,
+      damaged: scrub.damaged,
+      bytes_per_second: scrub.bytesPerSecond,
+      started: timeText(scrub.startedMs),
+      completed: timeText(scrub.completedMs),
+    },
+    orphans: {
+      running: orphans.running,
+      shards: orphans.shards,
+      suspects: orphans.suspects,
+      collected: orphans.collected,
+      held: orphans.held,
+      completed: timeText(orphans.completedMs),
+    },
+    lifecycle: {
+      running: lifecycle.running,
+      examined: lifecycle.examined,
+      expired: lifecycle.expired,
+      marked: lifecycle.marked,
+      noncurrent: lifecycle.noncurrent,
+      markers: lifecycle.markers,
+      uploads: lifecycle.uploads,
+      passed_over: lifecycle.passedOver,
+      holder: lifecycle.holder,
+      held: lifecycle.held,
+      completed: lifecycle.completed,
+    },
+    ...(copies !== undefined && { copies: copiesOf(copies) }),
+  };
+}
+
+function copiesOf(copies: BackupReport): NonNullable<ReplyOf<'AdminMaintenance'>['copies']> {
+  const { running, kept, applied, records, failures, held } = copies;
+  return { running, kept, newest: timeText(copies.newestMs), applied, records, failures, held };
+}
+
+function timeText(timeMs: number): string {
+  return timeMs === 0 ? '' : new Date(timeMs).toISOString();
+}

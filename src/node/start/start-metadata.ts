@@ -1,0 +1,158 @@
+// Opens this node's metadata plane, and starts the task that maintains the replicas of the streams.
+
+import { existsSync } from 'node:fs';
+import { rm } from 'node:fs/promises';
+import type { Bus } from '../../net/bus/connection.ts';
+import { reconcileReplicas } from '../../net/bus/jetstream/replica-reconciler.ts';
+import { StreamAdmin } from '../../net/bus/jetstream/stream-admin.ts';
+import type { ClusterLayout } from '../../cluster/layout/cluster-layout.ts';
+import { replicaPlanOf } from '../../cluster/members/replica-plan.ts';
+import { natsNodes, storageNodes, type Config } from '../../contracts/config/config.ts';
+import type { NodeId } from '../../base/core/ids.ts';
+import { VIEW_RESERVE_BYTES } from '../../base/core/limits.ts';
+import { publishedSequence, resumePublisherAt } from '../../features/events/leader-lease.ts';
+import type { Durability, MetadataPlane } from '../../metadata/metadata-store.ts';
+import { openMetadata } from '../../metadata/open-metadata.ts';
+import type { Peer } from '../../metadata/open-streams.ts';
+import type { RollbackPlan } from '../../metadata/recovery/rollback-check.ts';
+import type { ViewTransport } from '../../metadata/recovery/view-transfer.ts';
+import { systemFiles } from '../../base/platform/files.ts';
+import type { Logger } from '../../base/platform/log.ts';
+import { supervise } from '../../base/platform/supervise.ts';
+import { discardCarriedStreams, restoreCarriedStreams } from '../../cluster/nats-server/carried-streams.ts';
+import { storageOfServers, syncsEveryWrite } from '../../cluster/nats-server/nats-monitor.ts';
+import { OWN_STREAMS } from '../../cluster/nats-server/nats-permissions.ts';
+import type { Runtime } from '../../contracts/config/node-settings.ts';
+import { natsServers, replicaNotices, streamReplicas } from '../../cluster/nats-server/stream-replicas.ts';
+import { BACKLOG_STREAM } from '../../features/webhooks/backlog-stream.ts';
+import { leaseBucket } from './start-events.ts';
+
+/**
+ * The stream keeps so many times as much for who is behind: a whole view is long on its way over a bad link,
+ * and events would be lost.
+ */
+const FOR_STRAGGLERS = 5;
+
+export interface MetadataPlan {
+  readonly config: Config;
+  readonly layout: ClusterLayout;
+  readonly self: NodeId;
+  readonly bus: Bus;
+  /** For the system account of the NATS servers. */
+  readonly system: Bus | undefined;
+  readonly lines: ViewTransport;
+  readonly directory: string;
+  /** Whether a disk of this node has shards, or may have some. */
+  readonly holdsShards: boolean;
+  readonly earlierData: () => Promise<string | undefined>;
+  /** Where the NATS server of this node writes, when it has one. */
+  readonly natsServer: string;
+  /** Where it is (`s3d rebuild-metadata --apply`), a lost stream is restored from the view of this node. */
+  readonly restoreMarker: string;
+  readonly rollback: RollbackPlan;
+  /** The node was recovered with --without. */
+  readonly hasLostNodes: boolean;
+}
+
+export async function startMetadata(plan: MetadataPlan, runtime: Runtime): Promise<MetadataPlane> {
+  const { config, self, bus, system, directory, holdsShards, natsServer, restoreMarker } = plan;
+  for (const notice of replicaNotices(config)) runtime.log.warn(notice);
+  let restores = false as boolean;
+  const leases = leaseBucket(plan, runtime);
+  const plane = await openMetadata({
+    viewReserveBytes: VIEW_RESERVE_BYTES,
+    get restores() {
+      return (restores = existsSync(restoreMarker));
+    },
+    rollback: plan.rollback,
+    isForming: plan.layout.record?.metadata?.change?.forming === true,
+    hasLostNodes: plan.hasLostNodes,
+    onRestore: async (upTo) => {
+      await restoreCarriedStreams({ connection: bus.control, directory: natsServer }, runtime);
+      await resumePublisherAt(leases, self, upTo);
+    },
+    peers: peersOf(config, self),
+    holdsShards,
+    earlierData: plan.earlierData,
+    connection: bus.control,
+    ...(system !== undefined && { system: system.control }),
+    believesLeader: config.nats.believesLeader,
+    self,
+    lines: plan.lines,
+    servers: natsServers(config),
+    replicas: streamReplicas(config),
+    directory,
+    streamMessages: config.nats.streamMessages,
+    keepForStragglers: FOR_STRAGGLERS * config.nats.streamMessages,
+    publishedSequence: () =>
+      publishedSequence(leases).catch((error: unknown) => {
+        runtime.log.warn(
+          'cannot read the position of the event publisher: truncation of the metadata stream waits',
+          { error },
+        );
+        return 0;
+      }),
+    durability: await durabilityOf(config, runtime.log),
+    ...(config.nats.urls.length === 0
+      ? { fileStoreBytes: config.nats.maxFileStoreBytes }
+      : { serverStorage: () => storageOfServers(config.nats) }),
+    serverDisk: () => systemFiles.statfs(natsServer),
+    members: () => ({
+      servers: natsServers(config),
+      hasOwn: existsSync(natsServer) && natsNodes(config).some(({ id }) => id === self),
+    }),
+    clock: runtime.clock,
+    random: runtime.random,
+    logger: runtime.log.child({ part: 'metadata' }),
+    metrics: runtime.metrics,
+  });
+  if (restores) {
+    await discardCarriedStreams(natsServer);
+    await rm(restoreMarker, { force: true });
+  }
+  if (streamReplicas(config) > 1)
+    supervise(runReplicaKeeper(plan, plane, runtime), runtime.log, 'keeping stream replicas');
+  return plane;
+}
+
+/** Runs until the connection closes. */
+async function runReplicaKeeper(
+  { config, layout, bus }: MetadataPlan,
+  { webhooks }: MetadataPlane,
+  { clock, log }: Runtime,
+): Promise<void> {
+  const closed = new AbortController();
+  const options = {
+    admin: await StreamAdmin.open(bus.control),
+    // External NATS servers need to grant access to the backlog only once there are webhooks.
+    get streams() {
+      return OWN_STREAMS.filter((stream) => stream !== BACKLOG_STREAM || webhooks.list().length > 0);
+    },
+    get plan() {
+      return replicaPlanOf(layout);
+    },
+    ownsPlacement: config.nats.urls.length === 0,
+    clock,
+    logger: log.child({ part: 'replicas' }),
+  };
+  await Promise.all([
+    reconcileReplicas(options, closed.signal),
+    bus.control.closed.finally(() => closed.abort()),
+  ]);
+}
+
+/**
+ * A cluster that grows keeps the `[[db]]` entries it had, so any metadata from before is on one of those
+ * nodes. With a cluster record the metadata members change, so any node may have it.
+ */
+function peersOf(config: Config, self: NodeId): readonly Peer[] {
+  const servers = new Set(natsNodes(config).map(({ id }) => id));
+  const others = storageNodes(config).filter(({ id }) => id !== self);
+  return others.map(({ id }) => ({ id, isRequired: servers.has(id) || config.clusterId !== undefined }));
+}
+
+async function durabilityOf({ nats }: Config, log: Logger): Promise<Durability> {
+  if (nats.allowUnsafeSync) return 'unsafe';
+  if (nats.urls.length === 0) return 'supervised';
+  return (await syncsEveryWrite(nats, log)) ? 'seen' : 'asserted';
+}

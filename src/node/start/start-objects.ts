@@ -1,0 +1,108 @@
+// Builds the object, multipart and bucket stores on top of this node's metadata plane and shard client.
+
+import { BodyScheduler } from '../../objects/body-scheduler.ts';
+import { CommitQueue } from '../../objects/commit/commit-queue.ts';
+import { createBucketStore } from '../../objects/buckets/stored-buckets.ts';
+import type { BucketStore } from '../../objects/buckets/bucket-store.ts';
+import type { Config } from '../../contracts/config/config.ts';
+import type { NodeId } from '../../base/core/ids.ts';
+import type { MetadataPlane } from '../../metadata/metadata-store.ts';
+import type { ObjectContext, PlacementRing } from '../../objects/object-context.ts';
+import type { KmsSecrets } from '../../objects/customer-key.ts';
+import { DamageReports } from '../../objects/repair/damage-reports.ts';
+import type { MultipartStore } from '../../objects/multipart/multipart-store.ts';
+import type { ObjectStore } from '../../objects/object-store.ts';
+import type { Restorer } from '../../objects/restore/restorer.ts';
+import { createObjectStore, createRestorer } from '../../objects/stored-objects.ts';
+import { createMultipartStore } from '../../objects/multipart/stored-uploads.ts';
+import { CachedReads } from '../../objects/read/cache/cached-reads.ts';
+import type { ReadContext } from '../../objects/read/get-object.ts';
+import type { Lifecycle } from '../lifecycle.ts';
+import type { RunningAdmission } from './start-admission.ts';
+import type { LocalView } from '../../s3/service/handler.ts';
+import { createErasureCode } from '../../storage/shards/erasure/reed-solomon.ts';
+import type { ShardClient } from '../../storage/shards/shard-client.ts';
+import type { Runtime } from '../../contracts/config/node-settings.ts';
+
+export interface ObjectsPlan {
+  readonly config: Config;
+  readonly self: NodeId;
+  readonly metadata: MetadataPlane;
+  readonly shards: ShardClient;
+  /** In force at this moment. */
+  readonly ring: PlacementRing;
+  readonly kmsSecrets: KmsSecrets;
+  readonly freeSpace: NonNullable<ObjectContext['freeSpace']>;
+}
+
+export interface Stores {
+  readonly objects: ObjectStore;
+  readonly multipart: MultipartStore;
+  readonly restorer: Restorer;
+  readonly buckets: BucketStore;
+  readonly view: LocalView;
+}
+
+/** Returns what operations on objects are done with; maintenance uses the same. */
+export async function startObjects(
+  parts: Lifecycle,
+  plan: ObjectsPlan & { readonly load: RunningAdmission },
+  runtime: Runtime,
+): Promise<ReadContext> {
+  const context = createObjectContext(plan, runtime);
+  const { readCache: cache, admission } = plan.load;
+  if (cache.capacityBytes === 0) return context;
+  const cachedReads = await parts.start(
+    'read-ahead',
+    () => new CachedReads(context, { cache, metrics: runtime.metrics, isCongested: admission.isCongested }),
+    (started) => started.stop(),
+  );
+  // A spread would evaluate the getter of the erasure code once.
+  return Object.assign(context, { cachedReads });
+}
+
+function createObjectContext(
+  { config, self, metadata, shards, ring, kmsSecrets, freeSpace }: ObjectsPlan,
+  runtime: Runtime,
+): ObjectContext {
+  const { clock, random } = runtime;
+  const logger = runtime.log.child({ part: 'objects' });
+  return {
+    self,
+    get coding() {
+      const { dataShards, parityShards, writeFloor } = config.erasure;
+      return { k: dataShards, m: parityShards, floor: writeFloor };
+    },
+    ring: () => ring,
+    holds: metadata.leases.holds,
+    turns: new CommitQueue(),
+    kmsSecrets,
+    freeSpace,
+    bodyTurns: new BodyScheduler(clock),
+    erasureCode: createErasureCode,
+    shards,
+    metadata,
+    clock,
+    random,
+    logger,
+    damage: new DamageReports({ metadata, clock, logger }),
+  };
+}
+
+export function createStores(context: ReadContext): Stores {
+  const { metadata, clock, random } = context;
+  return {
+    objects: createObjectStore(context),
+    multipart: createMultipartStore(context),
+    restorer: createRestorer(context),
+    buckets: createBucketStore({ metadata, clock, random }),
+    view: metadata.buckets,
+  };
+}
+
+/** Makes sure that the buckets of the configuration exist. */
+export async function declareBuckets(config: Config, buckets: BucketStore): Promise<void> {
+  for (const { name, region, accountId, public: isPublic } of config.buckets) {
+    await buckets.declare({ name, region, account: accountId, public: isPublic });
+  }
+}

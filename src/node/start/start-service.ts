@@ -1,0 +1,275 @@
+// Starts the NATS service that handles this node's S3 and admin operations.
+
+import { withAccessLog } from '../../features/access-log/service-calls.ts';
+import type { Admission } from '../../net/admission/admission.ts';
+import { principalArnOf } from '../../auth/credentials.ts';
+import { OPERATOR_ACCOUNT } from '../../auth/operator-keys.ts';
+import { SignatureVerifier } from '../../auth/sigv4.ts';
+import { createSnapshotBuckets } from '../../objects/buckets/snapshot-buckets.ts';
+import type { Bus } from '../../net/bus/connection.ts';
+import {
+  serveOperations,
+  type OperationServer,
+  type OperationServerOptions,
+} from '../../net/bus/rpc/operation-server.ts';
+import type { TicketRegistry } from '../../net/bus/body/ticket-registry.ts';
+import type { ClusterLayout } from '../../cluster/layout/cluster-layout.ts';
+import type { Config } from '../../contracts/config/config.ts';
+import type { LoginCallers } from '../../net/bus/rpc/operation-parts.ts';
+import type { OperationHandler } from '../../net/bus/rpc/operation.ts';
+import { missingSupport } from '../../contracts/cluster-version.ts';
+import { operationNames, operations, type ReplyOf } from '../../contracts/operations.ts';
+import { validateRequest } from '../../contracts/validators.ts';
+import { PredastoreError } from '../../base/core/errors.ts';
+import type { NodeId } from '../../base/core/ids.ts';
+import type { MetadataPlane } from '../../metadata/metadata-store.ts';
+import { BusCallers } from '../../s3/service/access/bus-callers.ts';
+import { requireValidSessions } from '../../s3/service/access/session-guard.ts';
+import type { ClusterAdmin, ClusterSource } from '../../s3/service/admin/operations.ts';
+import { IdempotencyStore, openIdempotencyBucket } from '../../s3/service/idempotency/idempotency-store.ts';
+import { withIdempotency } from '../../s3/service/idempotency/idempotent.ts';
+import { withCapacityCheck } from '../../s3/service/access/guards.ts';
+import type { KeyService } from '../../s3/service/handler.ts';
+import { logDelivery } from '../../s3/service/logging/delivery.ts';
+import { withNoEffectWarnings } from '../../s3/service/no-effect/warnings.ts';
+import type { WebhookSource } from '../../s3/service/notification/webhook-operations.ts';
+import type { IamSource } from '../../s3/service/iam/iam-parts.ts';
+import type { OidcSource } from '../../s3/service/oidc/operations.ts';
+import { createService, type OperationTable, type ServiceParts } from '../../s3/service/service.ts';
+import type { StsSource } from '../../s3/service/sts/sts-parts.ts';
+import { tracedHandler } from '../observability/tracing/traced-parts.ts';
+import { streamReplicas } from '../../cluster/nats-server/stream-replicas.ts';
+import type { NodeSettings, Runtime } from '../../contracts/config/node-settings.ts';
+import { predastoreVersion } from '../../base/platform/version.ts';
+import type { ChangeFeed } from '../../s3/watch/change-feed.ts';
+import type { AccessLog } from './start-access-log.ts';
+import { startIam, withKeyUses } from './start-iam.ts';
+import type { Identities } from './start-identities.ts';
+import { withLoginChecks, natsLoginsOf } from './start-nats-logins.ts';
+import type { Stores } from './start-objects.ts';
+import type { Oidc } from './start-oidc.ts';
+import { startSharedNats } from './start-shared-nats.ts';
+import { snapshotParts, withScheduler } from './start-snapshot-schedules.ts';
+import { stsParts } from './start-sts.ts';
+
+interface ServerPlan {
+  readonly config: Config;
+  readonly layout: Pick<ClusterLayout, 'isRemoved'>;
+  readonly self: NodeId;
+  readonly bus: Bus;
+  readonly metadata: MetadataPlane;
+  readonly identities: Identities;
+  readonly admission: Admission;
+  readonly tickets?: TicketRegistry;
+  readonly logins?: LoginCallers | undefined;
+  readonly changeFeed?: ChangeFeed;
+  readonly adminHealth: ClusterAdmin['AdminHealth'];
+  readonly adminStatus: () => Promise<ReplyOf<'AdminStatus'>>;
+}
+
+export interface ServicePlan extends ServerPlan {
+  readonly stores: Stores;
+  readonly clusterAdmin: Omit<ClusterAdmin, 'AdminHealth'>;
+  readonly accessLog: AccessLog;
+  readonly adminMaintenance: ServiceParts['adminMaintenance'];
+  readonly adminMembership: ServiceParts['adminMembership'];
+  readonly adminTraffic: ServiceParts['adminTraffic'];
+  readonly adminKeys: ServiceParts['adminKeys'];
+  readonly userKeys: NonNullable<ServiceParts['userKeys']>;
+  readonly keyService: KeyService;
+  readonly adminReplication: NonNullable<ServiceParts['adminReplication']>;
+  readonly sites: NonNullable<ServiceParts['sites']>;
+  readonly oidc: Oidc;
+  readonly webhooks: NonNullable<WebhookSource['webhooks']>;
+  readonly changeFeed: ChangeFeed;
+  readonly usage: NonNullable<ServiceParts['usage']>;
+  readonly rateLimits: NonNullable<ServiceParts['rateLimits']>;
+  readonly sharedNats: NodeSettings['sharedNats'];
+}
+
+export async function startService(
+  plan: ServicePlan,
+  runtime: Runtime,
+): Promise<Pick<OperationServer, 'direct' | 'stop'>> {
+  const { config, stores } = plan;
+  const iam = startIam(plan, runtime);
+  const parts: ServiceParts & ClusterSource & IamSource & OidcSource & StsSource & WebhookSource = {
+    ...stores,
+    snapshotBuckets: createSnapshotBuckets(plan.metadata, config.region),
+    leases: plan.metadata.leases,
+    identities: plan.identities.identities,
+    sessions: plan.identities.sessions,
+    sts: stsParts(plan, runtime),
+    iam,
+    oidc: plan.oidc,
+    verifyWebIdentity: plan.oidc.verifyWebIdentity,
+    accounts: plan.identities.accounts,
+    nowMs: () => runtime.clock.nowMs(),
+    region: config.region,
+    nodesKnowCrcEtags: () => missingSupport(plan.metadata.members) === undefined,
+    blockPublicAccess: config.s3.blockPublicAccess,
+    blockCustomerKeys: config.s3.blockCustomerKeys,
+    objectOwnership: config.s3.objectOwnership,
+    unlimitedListAccounts: new Set(config.s3.unlimitedListAccounts),
+    unlimitedListPrincipals: principalsWith(config, 'unlimitedList'),
+    everyAccountPrincipals: principalsWith(config, 'everyAccount'),
+    unlimitedPages: runtime.metrics.counter(
+      'predastore_unlimited_listings_total',
+      'Listings that returned more than 1000 entries because of unlimited_list_accounts or unlimited_list.',
+    ),
+    ...accountRemovalParts(plan, runtime),
+    clusterAdmin: { ...plan.clusterAdmin, AdminHealth: plan.adminHealth },
+    adminMaintenance: plan.adminMaintenance,
+    adminMembership: plan.adminMembership,
+    adminTraffic: plan.adminTraffic,
+    adminKeys: plan.adminKeys,
+    userKeys: plan.userKeys,
+    keyService: plan.keyService,
+    adminReplication: plan.adminReplication,
+    sites: plan.sites,
+    webhooks: plan.webhooks,
+    isFinalized: () => plan.metadata.members.isFinalized,
+    validateNotifications: config.s3.validateNotifications,
+    explicitReplicaPermission: config.s3.explicitReplicaPermission,
+    changeFeed: plan.changeFeed,
+    usage: plan.usage,
+    snapshots: snapshotParts(plan.metadata),
+    maxSnapshotLockDays: config.s3.maxSnapshotLockDays,
+    rateLimits: plan.rateLimits,
+  };
+  const table = withNoEffectWarnings(createService(parts), {
+    accounts: parts.accounts,
+    viewedBucket: (name) => plan.metadata.viewedBucket(name),
+    runsLifecycle: config.maintenance.lifecycle.enabled,
+    servesWebsites: config.website !== undefined,
+    clock: runtime.clock,
+    log: runtime.log,
+  });
+  const checked = withCapacityCheck(iam.keyUses.tracking(table), plan.metadata.room);
+  plan.accessLog.deliverWith(logDelivery(checked.PutObject));
+  // What was done while there was room is answered again without any.
+  const answered = withIdempotency(checked, startAnswerBook(plan, runtime), parts.sessions);
+  const logins = natsLoginsOf(plan, parts);
+  const server = await serveEverywhere({ ...plan, logins }, withAccessLog(answered, plan.accessLog), runtime);
+  return withLoginChecks(withScheduler(withKeyUses(server, iam), parts, runtime), plan.bus, logins);
+}
+
+/** With `[iam]`, a node takes part in the removal of accounts, and its status says so. */
+function accountRemovalParts(
+  { config, identities: { iam }, adminStatus }: ServerPlan,
+  { log }: Runtime,
+): Pick<ServiceParts, 'accountRemoval' | 'adminStatus'> {
+  if (iam === undefined) return { adminStatus };
+  const credentials = config.credentials.filter(
+    ({ accountId, policy }) => accountId === OPERATOR_ACCOUNT && policy === undefined,
+  );
+  return {
+    accountRemoval: {
+      principals: principalsWith({ credentials }, 'everyAccount'),
+      isTerminating: (account) => iam.isTerminating(account),
+      log: log.child({ part: 'account removal' }),
+    },
+    adminStatus: async () => ({ ...(await adminStatus()), removes_accounts: true }),
+  };
+}
+
+/**
+ * The service of a node whose metadata is fenced. It reports its status, so that an operator can see what
+ * happened even after a restart, and refuses every other request that is addressed to it with the reason.
+ */
+export function startFencedService(plan: ServerPlan, runtime: Runtime): Promise<OperationServer> {
+  const refuse: OperationHandler = async () => {
+    const { fenceReason } = await plan.metadata.status();
+    throw new PredastoreError('metadata-fenced', `metadata is fenced: ${fenceReason}`);
+  };
+  const state: OperationHandler = async () => ({ result: { ...(await plan.adminStatus()) } });
+  const health: OperationHandler = async () => ({ result: { ...(await plan.adminHealth({})) } });
+  const refusals = Object.fromEntries(operationNames.map((name) => [name, refuse])) as OperationTable;
+  const parts = { ...plan.identities, region: plan.config.region, nowMs: () => runtime.clock.nowMs() };
+  const table = { ...refusals, AdminStatus: state, AdminHealth: health };
+  return serve(plan, requireValidSessions(parts, table), runtime);
+}
+
+/** Serves on the cluster's own NATS system, and on the shared one if there is one. */
+async function serveEverywhere(
+  plan: ServerPlan & Pick<ServicePlan, 'sharedNats'>,
+  handlers: OperationTable,
+  runtime: Runtime,
+): Promise<Pick<OperationServer, 'direct' | 'stop'>> {
+  const { sharedNats } = plan;
+  if (sharedNats === undefined) return serve(plan, handlers, runtime);
+  const callers = new BusCallers({ trust: sharedNats.trust, verifier: verifierOf(plan, runtime) });
+  const service = { ...serviceOf(plan, handlers, runtime), callers };
+  const shared = startSharedNats(sharedNats, { ...plan, service }, runtime);
+  const AdminStatus: OperationHandler = async (call) => ({
+    result: { ...(await handlers.AdminStatus(call)).result, ...shared.status() },
+  });
+  try {
+    const own = await serve(plan, { ...handlers, AdminStatus }, runtime);
+    return {
+      direct: own.direct.bind(own),
+      stop: async (graceMs) => {
+        await Promise.all([shared.stop(graceMs), own.stop(graceMs)]);
+      },
+    };
+  } catch (error) {
+    await shared.stop(0);
+    throw error;
+  }
+}
+
+function serve(plan: ServerPlan, handlers: OperationTable, runtime: Runtime): Promise<OperationServer> {
+  const { config, identities } = plan;
+  const { originSigner } = identities;
+  return serveOperations({
+    ...serviceOf(plan, handlers, runtime),
+    bus: plan.bus,
+    tickets: plan.tickets,
+    callers: new BusCallers({ trust: config.nats.trust, originSigner, verifier: verifierOf(plan, runtime) }),
+    logins: plan.logins,
+    queueGroup: config.nats.queueGroup,
+    metrics: runtime.metrics,
+    admission: plan.admission,
+    endLongPolls: () => plan.changeFeed?.stop(),
+  });
+}
+
+/** What is the same on every NATS system. */
+function serviceOf(
+  plan: ServerPlan,
+  handlers: OperationTable,
+  { tracer }: Runtime,
+): Pick<OperationServerOptions, 'node' | 'operations' | 'version' | 'cannotServe'> {
+  return {
+    node: plan.self,
+    operations: operationNames.map((name) => ({
+      description: operations[name],
+      handler: tracer === undefined ? handlers[name] : tracedHandler(tracer, handlers[name]),
+      validate: (parameters) => validateRequest(name, parameters),
+    })),
+    version: predastoreVersion(),
+    cannotServe: () =>
+      plan.layout.isRemoved ? 'it was removed from the cluster' : plan.metadata.viewProblem,
+  };
+}
+
+/** Whom the credentials stand for that the configuration gives a switch. */
+export function principalsWith(
+  { credentials }: Pick<Config, 'credentials'>,
+  name: 'unlimitedList' | 'everyAccount',
+): ReadonlySet<string> {
+  const chosen = credentials.filter((credential) => credential[name] === true);
+  return new Set(chosen.map(({ accountId, accessKeyId }) => principalArnOf(accountId, accessKeyId)));
+}
+
+function verifierOf({ config, identities }: ServerPlan, { clock }: Runtime): SignatureVerifier {
+  return new SignatureVerifier({ credentials: identities.credentials, region: config.region, clock });
+}
+
+function startAnswerBook({ config, self, bus }: ServicePlan, runtime: Runtime): IdempotencyStore {
+  const { clock, random } = runtime;
+  const log = runtime.log.child({ part: 'idempotency' });
+  const replicas = streamReplicas(config);
+  const stream = openIdempotencyBucket({ connection: bus.control, replicas, clock, random });
+  return new IdempotencyStore({ stream, clock, random, log, node: self });
+}

@@ -1,0 +1,223 @@
+// Implements BucketStore on the metadata store.
+//
+// Buckets and objects share one totally ordered stream, so DeleteBucket and a concurrent PUT cannot both
+// succeed. See "Deleting a bucket" in docs/architecture.md.
+
+import { assert } from '../../base/core/assert.ts';
+import { PredastoreError } from '../../base/core/errors.ts';
+import {
+  BUCKETS_PER_ACCOUNT_MAX,
+  BUCKET_SETTINGS_BYTES_MAX,
+  METADATA_RETRY_TIMEOUT_MS,
+} from '../../base/core/limits.ts';
+import { isUnfinishedFork } from '../../contracts/forks.ts';
+import type { BucketRecord } from '../../contracts/records.ts';
+import type { MetadataStore, Versioned } from '../../metadata/metadata-store.ts';
+import type { Clock } from '../../base/platform/clock.ts';
+import type { Random } from '../../base/platform/random.ts';
+import type {
+  BucketPage,
+  BucketStore,
+  CreateBucketOutcome,
+  CreateBucketRequest,
+  ListBucketsRequest,
+  RemoveBucketOutcome,
+  ReviseOutcome,
+  Revision,
+} from './bucket-store.ts';
+import { removeUnfinishedFork } from './unfinished-fork.ts';
+
+export interface BucketContext {
+  readonly metadata: MetadataStore;
+  readonly clock: Clock;
+  readonly random: Random;
+}
+
+const CREATE_TRIES_MAX = 5;
+/** Open uploads that are read at once while a bucket goes. */
+const UPLOADS_PAGE = 1000;
+
+export function createBucketStore(context: BucketContext): BucketStore {
+  const { buckets } = context.metadata;
+  const recordOf = async (
+    lookup: Promise<Versioned<BucketRecord> | undefined>,
+  ): Promise<BucketRecord | undefined> => (await lookup)?.record;
+  return {
+    resolve: (name) => recordOf(buckets.lookup(name)),
+    head: (name) => recordOf(buckets.get(name)),
+    create: (request) => createBucket(context, request, { public: false, declared: false }),
+    remove: (name) => removeBucket(context, name),
+    revise: (bucket, revision) => reviseBucket(context, bucket, revision),
+    list: (request) => listBuckets(context, request),
+    declare: async ({ public: isPublic, ...request }) => {
+      const outcome = await createBucket(context, request, { public: isPublic, declared: true });
+      if (outcome.kind === 'too-many')
+        throw new PredastoreError('invalid-config', 'too many buckets are declared');
+      return outcome.record;
+    },
+  };
+}
+
+async function createBucket(
+  context: BucketContext,
+  request: CreateBucketRequest,
+  kind: { readonly public: boolean; readonly declared: boolean },
+): Promise<CreateBucketOutcome> {
+  const { buckets } = context.metadata;
+  if (!kind.declared && (await ownedBy(context, request.account)).length >= BUCKETS_PER_ACCOUNT_MAX) {
+    return { kind: 'too-many' };
+  }
+  const record: BucketRecord = {
+    v: 1,
+    id: context.random.bytes(8).toString('hex'),
+    name: request.name,
+    account: request.account,
+    region: request.region,
+    created: new Date(context.clock.nowMs()).toISOString(),
+    state: 'active',
+    ...kind,
+    ...(request.versioning && { versioning: request.versioning }),
+    ...(request.settings === undefined ? {} : { settings: request.settings }),
+    ...(request.fork && { fork: request.fork }),
+  };
+  for (let attempt = 0; attempt < CREATE_TRIES_MAX; attempt += 1) {
+    const existing = await buckets.get(request.name);
+    if (existing !== undefined) return { kind: 'exists', record: existing.record };
+    const outcome = await buckets.put(record, 'absent');
+    if (outcome.kind === 'committed') return { kind: 'created', record };
+  }
+  throw new PredastoreError(
+    'metadata-unavailable',
+    'the bucket was not created because of concurrent changes; retry',
+  );
+}
+
+async function removeBucket(context: BucketContext, name: string): Promise<RemoveBucketOutcome> {
+  const { buckets } = context.metadata;
+  const current = await buckets.get(name);
+  if (current === undefined) return { kind: 'absent' };
+  if (current.record.declared) return { kind: 'declared' };
+  if (isUnfinishedFork(current.record)) return removeUnfinishedFork(context.metadata, current);
+  const closing = await buckets.put({ ...current.record, state: 'deleting' }, { revision: current.revision });
+  if (closing.kind === 'conflict') return { kind: 'conflict' };
+  const isEmpty = await emptied(context, current.record.id).catch(async (error: unknown) => {
+    await reopen(context, current.record, closing.revision);
+    throw error;
+  });
+  if (!isEmpty) {
+    await reopen(context, current.record, closing.revision);
+    return { kind: 'not-empty' };
+  }
+  const removal = await buckets.remove(name, { revision: closing.revision });
+  return { kind: removal.kind === 'committed' ? 'removed' : 'conflict' };
+}
+
+/**
+ * Returns whether the bucket has no versions and no delete markers. If so, it aborts the open uploads, as AWS
+ * does. An upload that completes meanwhile clears the `deleting` state, as every commit does.
+ */
+async function emptied(context: BucketContext, bucketId: string): Promise<boolean> {
+  // The barrier of this list is later than the closing mark, so it holds every commit that came before the
+  // mark.
+  if (await holdsVersions(context, bucketId)) return false;
+  await endUploads(context, bucketId);
+  return true;
+}
+
+async function holdsVersions({ metadata }: BucketContext, bucketId: string): Promise<boolean> {
+  const first = { bucketId, prefix: '', delimiter: '', limit: 1, keyMarker: '', versionMarker: '' };
+  return (await metadata.versions.list(first)).entries.length > 0;
+}
+
+/** An upload that is created later sees the `deleting` state and removes itself. */
+async function endUploads({ metadata: { uploads } }: BucketContext, bucketId: string): Promise<void> {
+  let keyMarker = '';
+  let uploadIdMarker = '';
+  for (;;) {
+    const query = { bucketId, prefix: '', delimiter: '', limit: UPLOADS_PAGE, keyMarker, uploadIdMarker };
+    const { entries, truncated } = await uploads.list(query);
+    for (const entry of entries) {
+      assert(entry.kind === 'upload', 'uploads that are listed without a delimiter are not rolled up');
+      const { key, id } = entry.upload.record;
+      await uploads.remove({ bucketId, key, uploadId: id }, { revision: entry.upload.revision });
+      keyMarker = key;
+      uploadIdMarker = id;
+    }
+    if (!truncated) return;
+  }
+}
+
+/** Clears the `deleting` state. After a crash, the next PUT or DeleteBucket clears it. */
+async function reopen(context: BucketContext, record: BucketRecord, revision: number): Promise<void> {
+  await context.metadata.buckets.put({ ...record, state: 'active' }, { revision });
+}
+
+async function ownedBy(context: BucketContext, account: string): Promise<BucketRecord[]> {
+  const all = await context.metadata.buckets.list();
+  return all.map(({ record }) => record).filter((record) => record.account === account && !record.declared);
+}
+
+async function listBuckets(context: BucketContext, request: ListBucketsRequest): Promise<BucketPage> {
+  const owned = await ownedBy(context, request.account);
+  const matching = owned.filter(({ name }) => name.startsWith(request.prefix) && name > request.after);
+  return { records: matching.slice(0, request.limit), truncated: matching.length > request.limit };
+}
+
+// Updates the record of a bucket: its settings and its other mutable fields.
+//
+// Invariants:
+//   1. An update is computed from the record that it replaces and committed by compare-and-set, so concurrent
+//      updates do not overwrite each other.
+//   2. An update never changes the identity of the bucket (id, name, account, creation time).
+//   3. Like a PUT, an update clears the `deleting` state. Either the update or a concurrent DeleteBucket
+//      succeeds, never both.
+//   4. Once a change of versioning, Object Lock or lifecycle rules has resolved, no write that was decided on
+//      the old settings can be committed.
+
+/** Each lost race means that another change got through; ten settings changed at once all get theirs. */
+const REVISE_TRIES_MAX = 32;
+
+async function reviseBucket(
+  { metadata }: BucketContext,
+  bucket: Pick<BucketRecord, 'id' | 'name'>,
+  revision: Revision,
+): Promise<ReviseOutcome> {
+  for (let attempt = 0; attempt < REVISE_TRIES_MAX; attempt += 1) {
+    const current = await metadata.buckets.get(bucket.name);
+    if (current?.record.id !== bucket.id) return { kind: 'absent' };
+    const revised = revision(current.record);
+    if (revised === undefined) return { kind: 'refused' };
+    const record = withoutEmptySettings({ ...revised, state: 'active' });
+    assert(
+      record.id === bucket.id && record.name === bucket.name && record.account === current.record.account,
+      'a revision keeps the identity of its bucket',
+    );
+    if (settingsBytes(record) > BUCKET_SETTINGS_BYTES_MAX) return { kind: 'too-large' };
+    const outcome = await metadata.buckets.put(record, { revision: current.revision });
+    if (outcome.kind === 'conflict') continue;
+    if (retentionSettings(record) !== retentionSettings(current.record))
+      await metadata.buckets.enforce(outcome.revision);
+    if (await metadata.reached(outcome.revision, METADATA_RETRY_TIMEOUT_MS))
+      return { kind: 'revised', record };
+    throw new PredastoreError(
+      'metadata-unavailable',
+      'the bucket was changed, but this node does not see it yet',
+    );
+  }
+  return { kind: 'conflict' };
+}
+
+/** Nothing configured is no field, as in the record of a bucket that never was. */
+function withoutEmptySettings(record: BucketRecord): BucketRecord {
+  const { settings = {}, ...rest } = record;
+  return Object.keys(settings).length === 0 ? rest : record;
+}
+
+/** The settings that decide whether a write or an expiry destroys data. */
+function retentionSettings({ versioning, settings }: BucketRecord): string {
+  return JSON.stringify([versioning, settings?.objectLock, settings?.lifecycle]);
+}
+
+function settingsBytes({ settings }: BucketRecord): number {
+  return settings === undefined ? 0 : Buffer.byteLength(JSON.stringify(settings));
+}

@@ -1,0 +1,108 @@
+// Finds the records whose bytes cannot be read, one page at a time, and describes them for an operator.
+//
+// Invariant: a record is reported only if a current view still has it with the same shards after the nodes
+// were asked. Shards that were deleted or moved meanwhile are therefore never taken for lost.
+
+import type { ReplyOf } from '../../../contracts/operations.ts';
+import type { BlobRecord } from '../../../contracts/records.ts';
+import { sumOf } from '../../../base/core/amounts.ts';
+import type { BlobHolder, HolderQuery } from '../../../metadata/blobs/blob-holders.ts';
+import type { MetadataPlane } from '../../../metadata/metadata-store.ts';
+import { versionName } from '../../../metadata/subjects.ts';
+import { surveyBlobs, type BlobFault, type SurveyParts } from './shard-survey.ts';
+
+/** The limits of the reply's schema. */
+const PAGE_RECORDS = 100;
+const SNAPSHOT_NAMES_MAX = 10;
+
+const HELD_BY = { object: 'current', version: 'version', retained: 'snapshot', part: 'upload' } as const;
+
+export type UnreadableObject = ReplyOf<'AdminListLost'>['objects'][number];
+
+export interface Finding {
+  readonly holder: BlobHolder;
+  readonly object: UnreadableObject;
+}
+
+export interface FindingsPage {
+  readonly findings: readonly Finding[];
+  /** Undefined after the last page. */
+  readonly next: Buffer | undefined;
+}
+
+export async function findUnreadable(
+  metadata: MetadataPlane,
+  survey: SurveyParts,
+  query: Omit<HolderQuery, 'limit'>,
+): Promise<FindingsPage> {
+  const { rows, next } = metadata.blobs.holderPage({ ...query, limit: PAGE_RECORDS });
+  const faults = await surveyBlobs(
+    survey,
+    rows.flatMap(({ blobs }) => blobs),
+  );
+  if (faults.size === 0) return { findings: [], next };
+  const nameOf = await bucketNames(metadata);
+  await metadata.blobs.catchUp();
+  const byPlace = new Map([...faults].map(([blob, fault]) => [placeOf(blob), fault]));
+  const findings = rows.flatMap(({ blobs, read }) => {
+    const holder = blobs.some((blob) => faults.has(blob)) ? read() : undefined;
+    const own = holder?.record.blobs.map((blob) => byPlace.get(placeOf(blob))) ?? [];
+    if (holder === undefined || own.every((fault) => fault === undefined)) return [];
+    const names = { bucket: nameOf(holder.bucketId), ...namesOf(holder), ...snapshotsOf(metadata, holder) };
+    return { holder, object: { ...names, ...extentOf(holder, own) } };
+  });
+  return { findings, next };
+}
+
+function placeOf({ write, nodes }: BlobRecord): string {
+  return `${write} ${nodes.join()}`;
+}
+
+/** Snapshots remember the name of a bucket that was deleted. */
+async function bucketNames({ buckets, snapshots }: MetadataPlane): Promise<(bucketId: string) => string> {
+  const names = new Map((await buckets.list()).map(({ record }) => [record.id, record.name]));
+  return (bucketId) =>
+    names.get(bucketId) ??
+    snapshots.viewedOf(bucketId)[0]?.buckets.find(({ id }) => id === bucketId)?.name ??
+    bucketId;
+}
+
+function namesOf(
+  holder: BlobHolder,
+): Pick<UnreadableObject, 'key' | 'held_by' | 'version_id' | 'upload_id' | 'part_number'> {
+  const common = { key: holder.key, held_by: HELD_BY[holder.kind] };
+  if (holder.kind === 'part')
+    return { ...common, upload_id: holder.uploadId, part_number: holder.record.number };
+  const isVersioned = holder.kind === 'version' || holder.record.versionId !== undefined;
+  return isVersioned ? { ...common, version_id: versionName(holder.record) } : common;
+}
+
+function snapshotsOf(
+  { snapshots }: MetadataPlane,
+  { snapshots: numbers }: BlobHolder,
+): Pick<UnreadableObject, 'snapshots' | 'snapshot_count'> {
+  if (numbers.length === 0) return {};
+  const newest = numbers.slice(-SNAPSHOT_NAMES_MAX);
+  return {
+    snapshots: newest.map((number) => snapshots.viewed(number)?.name ?? String(number)),
+    snapshot_count: numbers.length,
+  };
+}
+
+/** `faults` has an entry for each blob of the record. */
+function extentOf(
+  { record }: BlobHolder,
+  faults: readonly (BlobFault | undefined)[],
+): Pick<UnreadableObject, 'state' | 'size' | 'lost_bytes' | 'partly_readable' | 'waiting_for'> {
+  const lost = record.blobs.filter(
+    (_, at) => faults[at]?.kind === 'lost' || faults[at]?.kind === 'partly-lost',
+  );
+  const nodes = new Set(faults.flatMap((fault) => fault?.waitingFor ?? []));
+  return {
+    state: lost.length > 0 ? 'lost' : 'unavailable',
+    size: record.size,
+    lost_bytes: sumOf(lost, ({ size }) => size),
+    partly_readable: lost.length > 0 && faults.some((fault) => fault?.kind !== 'lost'),
+    ...(nodes.size > 0 && { waiting_for: [...nodes].sort((a, b) => a - b) }),
+  };
+}

@@ -1,0 +1,42 @@
+// The dependencies that the maintenance tasks share: the local shard store, the metadata and a rate limiter.
+//
+// Each node maintains only its own shards. Only the process that has the shard index open can declare a shard
+// lost, so a node that is down, starting or slow is never mistaken for one that lost data.
+
+import type { NodeId } from '../../base/core/ids.ts';
+import type { MetadataPlane } from '../../metadata/metadata-store.ts';
+import type { BlobContext } from '../object-context.ts';
+import type { MoveRing } from '../repair/shard-moves.ts';
+import type { Clock } from '../../base/platform/clock.ts';
+import type { Logger } from '../../base/platform/log.ts';
+import type { Metrics } from '../../base/platform/metrics.ts';
+import type { ShardStore } from '../../storage/segments/shard-store.ts';
+import type { MaintenanceState } from './maintenance-state.ts';
+import type { Throttle } from '../../base/platform/throttle.ts';
+
+export interface MaintenanceContext {
+  readonly self: NodeId;
+  readonly metadata: MetadataPlane;
+  /** The shards of this node. */
+  readonly store: ShardStore;
+  /** The disks that may hold data of another history. Default: none. */
+  readonly heldDisks?: {
+    /** Names them with their reasons; empty if there are none. */
+    reason(): string;
+    accept(): void;
+    /** Whether a scan of the store sees every disk. */
+    areAllReadable(): boolean;
+  };
+  /** For rebuilding: reads from every node, writes to this one. */
+  readonly objects: BlobContext;
+  /** The ring in force: who should have what. */
+  readonly ring: MoveRing;
+  readonly state: MaintenanceState;
+  /** Shared by everything that moves shards. */
+  readonly pace: Throttle;
+  /** How busy the processors are, from 0 to 1. Default: not at all. */
+  readonly cpuUtilization?: () => number;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly metrics: Metrics;
+}

@@ -1,0 +1,97 @@
+// Persists maintenance state in one small file of the data directory: the scrub checkpoint, and the identity
+// of the metadata stream under which this node's shards were written.
+//
+// If the file is lost, scrubbing starts over, and the orphan collector adopts the current stream only if no
+// unreferenced shard is older than that stream.
+//
+// Invariants:
+//   1. The file is replaced atomically (platform/atomic-file.ts).
+//   2. A file that cannot be parsed is logged and replaced by an empty state.
+
+import { readFile } from 'node:fs/promises';
+import { messageOf, systemCodeOf } from '../../base/core/errors.ts';
+import type { Logger } from '../../base/platform/log.ts';
+import { PRIVATE_MODE, replaceFile } from '../../base/platform/atomic-file.ts';
+
+export interface ScrubCheckpoint {
+  /** Key of the last shard looked at, as text; empty: none in this pass. */
+  readonly after: string;
+  /** Milliseconds since 1970. */
+  readonly startedMs: number;
+  readonly shards: number;
+  readonly damaged: number;
+  /** When the last pass ended; 0: none has. */
+  readonly completedMs: number;
+}
+
+/** As `Notes.stream`: every record was carried over, so the next stream is adopted without a check. */
+export const NEXT_STREAM = 'next';
+
+export interface Notes {
+  readonly v: 1;
+  /**
+   * Identity of the metadata stream that the shards of this node were written under; empty: not known yet.
+   */
+  readonly stream: string;
+  readonly scrub: ScrubCheckpoint;
+}
+
+const BLANK: Notes = {
+  v: 1,
+  stream: '',
+  scrub: { after: '', startedMs: 0, shards: 0, damaged: 0, completedMs: 0 },
+};
+
+export class MaintenanceState {
+  readonly #path: string;
+  #notes: Notes;
+  #writing: Promise<void> = Promise.resolve();
+
+  private constructor(path: string, notes: Notes) {
+    this.#path = path;
+    this.#notes = notes;
+  }
+
+  static async open(path: string, logger: Logger): Promise<MaintenanceState> {
+    return new MaintenanceState(path, await readNotes(path, logger));
+  }
+
+  get notes(): Notes {
+    return this.#notes;
+  }
+
+  /** Durable once resolved; changes are written one after the other. */
+  update(change: Partial<Omit<Notes, 'v'>>): Promise<void> {
+    this.#notes = { ...this.#notes, ...change };
+    const text = JSON.stringify(this.#notes);
+    const write = (): Promise<void> => replaceFile(this.#path, text, PRIVATE_MODE);
+    this.#writing = this.#writing.then(write, write);
+    return this.#writing;
+  }
+}
+
+async function readNotes(path: string, logger: Logger): Promise<Notes> {
+  try {
+    const notes: unknown = JSON.parse(await readFile(path, 'utf8'));
+    if (areNotes(notes)) return notes;
+    logger.warn('the maintenance state file has an unknown format; resetting it', { path });
+  } catch (error) {
+    if (systemCodeOf(error) !== 'ENOENT') {
+      logger.warn('the maintenance state file cannot be read; resetting it', {
+        path,
+        reason: messageOf(error),
+      });
+    }
+  }
+  return BLANK;
+}
+
+function areNotes(value: unknown): value is Notes {
+  if (typeof value !== 'object' || value === null) return false;
+  const notes = value as Partial<Record<keyof Notes, unknown>>;
+  const scrub = notes.scrub as Partial<Record<keyof ScrubCheckpoint, unknown>> | null | undefined;
+  if (notes.v !== 1 || typeof notes.stream !== 'string' || typeof scrub !== 'object' || scrub === null)
+    return false;
+  const counts = [scrub.startedMs, scrub.shards, scrub.damaged, scrub.completedMs];
+  return typeof scrub.after === 'string' && counts.every((count) => Number.isSafeInteger(count));
+}

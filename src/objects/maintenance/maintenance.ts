@@ -1,0 +1,285 @@
+// Starts and stops the background tasks of a node: repair, scrubbing, orphan collection, lifecycle rules and
+// metadata backups.
+
+import type { BlobRecord } from '../../contracts/records.ts';
+import { AWS_CALENDAR } from '../expiry.ts';
+import { supervise } from '../../base/platform/supervise.ts';
+import { messageOf } from '../../base/core/errors.ts';
+import type { WriteId } from '../../base/core/ids.ts';
+import { DAY_MS, type Clock } from '../../base/platform/clock.ts';
+import type { Logger } from '../../base/platform/log.ts';
+import { RepairQueue } from './repair-queue.ts';
+import { RepairSweep, type SweepReport } from './repair-sweep.ts';
+import { Lifecycle, type LifecycleReport, type LifecycleSources } from './lifecycle.ts';
+import type { LossCount } from './lost/loss-count.ts';
+import type { MaintenanceContext } from './maintenance-context.ts';
+import type { BackupReport, MetadataBackups } from './metadata-backups.ts';
+import { Orphans, type OrphanReport } from './orphans.ts';
+import { Scrub, type ScrubReport } from './scrub.ts';
+import { ShardRepairer, type ShardRepairTotals } from './shard-repairer.ts';
+
+export interface MaintenancePlan {
+  readonly repair: { readonly enabled: boolean; readonly workers: number; readonly intervalMs: number };
+  readonly scrub: {
+    readonly enabled: boolean;
+    readonly periodMs: number;
+    readonly bytesPerSecondMax: number;
+  };
+  readonly orphans: { readonly enabled: boolean; readonly graceMs: number; readonly intervalMs: number };
+  readonly lifecycle: {
+    readonly enabled: boolean;
+    readonly intervalMs: number;
+    readonly deletionsPerSecondMax: number;
+    /** A debug setting: how long a day of a rule is; absent: a day, and rules become due at midnight UTC. */
+    readonly debugDayMs?: number;
+  };
+  readonly copies: { readonly enabled: boolean };
+}
+
+export interface MaintenanceReport {
+  readonly repair: ShardRepairTotals &
+    SweepReport & { readonly journalCompleted: number; readonly journalPostponed: number };
+  readonly scrub: ScrubReport;
+  readonly orphans: OrphanReport;
+  readonly lifecycle: LifecycleReport;
+  readonly copies: BackupReport | undefined;
+}
+
+export type MaintenanceTask = 'repair' | 'scrub' | 'orphans' | 'lifecycle' | 'copies';
+
+/** What lifecycle rules act upon, and the copies of the metadata, beside what all tasks have. */
+export type MaintenanceStores = Pick<LifecycleSources, 'objects' | 'multipart' | 'random'> & {
+  /** Absent: this process keeps none. */
+  readonly copies?: MetadataBackups;
+};
+
+/**
+ * Checks in each shortened debug day, so that objects expire promptly; at most one for each DEBUG_LOOK_MS.
+ */
+const DEBUG_LOOKS_A_DAY = 10;
+const DEBUG_LOOK_MS = 100;
+
+/** Delays after startup, so that the node serves requests before it starts background work. */
+const SWEEP_AFTER_MS = 10_000;
+const SCRUB_AFTER_MS = 60_000;
+
+const TASKS: readonly MaintenanceTask[] = ['repair', 'scrub', 'orphans', 'lifecycle', 'copies'];
+
+export class Maintenance {
+  /** Updated after every sweep. Undefined until the node has started it. */
+  losses: LossCount | undefined;
+  readonly #stopping = new AbortController();
+  readonly #repairer: ShardRepairer;
+  readonly #queue: RepairQueue;
+  readonly #sweep: RepairSweep;
+  readonly #scrub: Scrub;
+  readonly #orphans: Orphans;
+  readonly #lifecycle: Lifecycle;
+  readonly #copies: MetadataBackups | undefined;
+  readonly #tasks: Readonly<Record<MaintenanceTask, Periodic>>;
+  /** The count can take many minutes, so it runs beside the sweeps. */
+  readonly #counting: Periodic;
+  #isCountDue = false;
+  readonly #running: Promise<unknown>;
+
+  constructor(context: MaintenanceContext, stores: MaintenanceStores, plan: MaintenancePlan) {
+    const stopping = this.#stopping.signal;
+    const { workers } = plan.repair;
+    this.#repairer = new ShardRepairer(context, stopping);
+    this.#queue = new RepairQueue(context, this.#repairer, stopping);
+    this.#queue.onDamage = (write) => {
+      if (this.losses?.has(write) !== true) this.#tasks.repair.ask();
+    };
+    this.#sweep = new RepairSweep(context, this.#repairer, { stopping, workers });
+    this.#scrub = new Scrub(context, this.#repairer, { limits: plan.scrub, stopping });
+    this.#orphans = new Orphans(context, { graceMs: plan.orphans.graceMs, stopping });
+    const { deletionsPerSecondMax, debugDayMs } = plan.lifecycle;
+    const calendar = debugDayMs === undefined ? AWS_CALENDAR : { dayMs: debugDayMs, roundsToMidnight: false };
+    const lifecycleLimits = { calendar, deletionsPerSecondMax, stopping };
+    this.#lifecycle = new Lifecycle({ ...context, ...stores }, lifecycleLimits);
+    this.#copies = stores.copies;
+    this.#tasks = this.#periodic(context, plan);
+    this.#counting = new Periodic({
+      clock: context.clock,
+      logger: context.logger,
+      stopping,
+      name: 'the count of lost objects',
+      firstAfterMs: Infinity,
+      intervalMs: () => Infinity,
+      pass: async () => (this.#isCountDue ? this.losses?.update(stopping) : undefined),
+    });
+    const enabled = TASKS.filter((task) => plan[task].enabled);
+    this.#running = Promise.all([
+      ...enabled.map((task) => this.#tasks[task].run()),
+      ...(plan.repair.enabled ? [this.#queue.run(workers), this.#counting.run()] : []),
+    ]);
+    supervise(this.#running, context.logger, 'maintenance');
+  }
+
+  get report(): MaintenanceReport {
+    const { completed, postponed } = this.#queue.totals;
+    const { report } = this.#sweep;
+    return {
+      repair: {
+        ...this.#repairer.totals,
+        ...report,
+        journalCompleted: completed,
+        journalPostponed: postponed,
+      },
+      scrub: this.#scrub.report,
+      orphans: this.#orphans.report,
+      lifecycle: this.#lifecycle.report,
+      copies: this.#copies?.report,
+    };
+  }
+
+  /** The writes with a shard that a reader or scrubbing has reported, and that could not be rebuilt. */
+  get damagedWrites(): readonly WriteId[] {
+    return this.#queue.damagedWrites;
+  }
+
+  /** Starts a task now. With `accept`, an operator confirms that the orphans held back may be deleted. */
+  ask(task: MaintenanceTask, accept = false): void {
+    if (task === 'repair') this.#sweep.hurry();
+    if (task === 'orphans') this.#orphans.hurry();
+    if (task === 'scrub') this.#scrub.hurry();
+    if (task === 'lifecycle') this.#lifecycle.hurry();
+    if (task === 'orphans' && accept) this.#orphans.accept();
+    this.#tasks[task].ask();
+  }
+
+  /** Runs `add`, which takes a disk with shards into the store, and then checks where they come from. */
+  async whileAddingShards(add: () => Promise<void>): Promise<void> {
+    await this.#orphans.whileAddingShards(add);
+    this.ask('orphans');
+  }
+
+  noteNewBlob(blob: BlobRecord): void {
+    this.#sweep.noteNewBlob(blob);
+  }
+
+  /** Ends every task after the step under way. */
+  async stop(): Promise<void> {
+    this.#stopping.abort();
+    await this.#running;
+  }
+
+  async #sweepAndCountLosses(): Promise<void> {
+    await this.#sweep.pass();
+    this.#queue.dropUnreferenced();
+    const { missing, protection } = this.#sweep.report;
+    if (missing === 0) this.#queue.hurry();
+    // A failed move between two members leaves no shard missing.
+    this.#isCountDue = missing + (protection?.unplaced ?? 0) + this.damagedWrites.length > 0;
+    if (this.#isCountDue) this.#counting.ask();
+    else this.losses?.clear();
+  }
+
+  #periodic(context: MaintenanceContext, plan: MaintenancePlan): Readonly<Record<MaintenanceTask, Periodic>> {
+    const { clock, logger } = context;
+    const common = { clock, logger, stopping: this.#stopping.signal };
+    const lifecycleIntervalMs = lookEveryMs(plan.lifecycle);
+    return {
+      repair: new Periodic({
+        ...common,
+        name: 'the sweep for lost shards',
+        firstAfterMs: SWEEP_AFTER_MS,
+        intervalMs: () => plan.repair.intervalMs,
+        pass: () => this.#sweepAndCountLosses(),
+      }),
+      scrub: new Periodic({
+        ...common,
+        name: 'scrubbing',
+        firstAfterMs: Math.max(SCRUB_AFTER_MS, this.#scrub.restMs()),
+        intervalMs: () => Math.max(SCRUB_AFTER_MS, this.#scrub.restMs()),
+        pass: () => this.#scrub.pass(),
+      }),
+      orphans: new Periodic({
+        ...common,
+        name: 'the search for orphans',
+        firstAfterMs: Math.min(plan.orphans.graceMs, plan.orphans.intervalMs),
+        intervalMs: () => plan.orphans.intervalMs,
+        pass: () => this.#orphans.pass(),
+      }),
+      lifecycle: new Periodic({
+        ...common,
+        name: 'the lifecycle pass',
+        firstAfterMs: Math.min(SWEEP_AFTER_MS, lifecycleIntervalMs),
+        intervalMs: () => lifecycleIntervalMs,
+        pass: () => this.#lifecycle.pass(),
+      }),
+      copies: new Periodic({
+        ...common,
+        name: 'the metadata backup',
+        firstAfterMs: this.#copies?.firstAfterMs ?? Infinity,
+        intervalMs: () => this.#copies?.restMs() ?? Infinity,
+        pass: async () => this.#copies?.pass(this.#stopping.signal),
+      }),
+    };
+  }
+}
+
+function lookEveryMs({ intervalMs, debugDayMs }: MaintenancePlan['lifecycle']): number {
+  if (debugDayMs === undefined) return intervalMs;
+  return Math.min(intervalMs, Math.max(DEBUG_LOOK_MS, debugDayMs / DEBUG_LOOKS_A_DAY));
+}
+
+/**
+ * No timer waits longer: a pass that is not due yet does nothing. (Timers of the platform end at 2^31 ms.)
+ */
+const PAUSE_MAX_MS = DAY_MS;
+
+interface PeriodicOptions {
+  readonly name: string;
+  readonly firstAfterMs: number;
+  readonly intervalMs: () => number;
+  readonly pass: () => Promise<void>;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly stopping: AbortSignal;
+}
+
+/**
+ * Runs a task at intervals, and immediately on request.
+ *
+ * Invariants:
+ *   1. Passes never overlap. A request during a pass starts another pass after it.
+ *   2. A failed pass is logged and does not stop the schedule.
+ */
+class Periodic {
+  readonly #options: PeriodicOptions;
+  #asked = new AbortController();
+
+  constructor(options: PeriodicOptions) {
+    this.#options = options;
+  }
+
+  /** Has the next pass begin now, or after the one under way. */
+  ask(): void {
+    this.#asked.abort();
+  }
+
+  /** Runs until the signal fires. */
+  async run(): Promise<void> {
+    const { firstAfterMs, intervalMs, pass, logger, name } = this.#options;
+    await this.#pause(firstAfterMs);
+    while (!this.#isStopping()) {
+      this.#asked = new AbortController();
+      try {
+        await pass();
+      } catch (error) {
+        if (!this.#isStopping()) logger.warn(`${name} was interrupted`, { reason: messageOf(error) });
+      }
+      await this.#pause(intervalMs());
+    }
+  }
+
+  #isStopping(): boolean {
+    return this.#options.stopping.aborted;
+  }
+
+  #pause(delayMs: number): Promise<void> {
+    const { clock, stopping } = this.#options;
+    return clock.sleep(Math.min(delayMs, PAUSE_MAX_MS), AbortSignal.any([stopping, this.#asked.signal]));
+  }
+}

@@ -1,0 +1,205 @@
+// Schedules online backups of all metadata, for disaster recovery after JetStream and every view are lost.
+// backup-format.ts defines the file format, and backup-directory.ts names and prunes the files.
+//
+// Backups are rate-limited, and fail when free disk space is below the watermark for shards, so that they do
+// not use space that shards need. Nodes back up at different times: their first backups are spread over
+// several minutes, and each later one is timed from the previous. A failed backup is retried within RETRY_MS,
+// and `predastore_metadata_copy_failing` is 1 until one succeeds.
+
+import { messageOf, PredastoreError } from '../../base/core/errors.ts';
+import type { NodeId } from '../../base/core/ids.ts';
+import type { MetadataPlane } from '../../metadata/metadata-store.ts';
+import { BackupDirectory, type BackupFile } from '../recovery/backup-directory.ts';
+import type { Clock } from '../../base/platform/clock.ts';
+import type { Files } from '../../base/platform/files.ts';
+import type { Logger } from '../../base/platform/log.ts';
+import type { CounterMetric, GaugeMetric, Metrics } from '../../base/platform/metrics.ts';
+import { Throttle } from '../../base/platform/throttle.ts';
+
+export interface BackupLimits {
+  readonly intervalMs: number;
+  /** Copies that stay. */
+  readonly keep: number;
+  readonly bytesPerSecondMax: number;
+  /**
+   * The fraction of the disk that must be free for a backup: the watermark below which shards are rejected
+   * too.
+   */
+  readonly freeMin: number;
+  /**
+   * This node's offset in the backup schedule, from 0 to 1, so that nodes do not back up at the same time.
+   */
+  readonly share: number;
+}
+
+export interface BackupSources {
+  readonly self: NodeId;
+  readonly metadata: Pick<MetadataPlane, 'snapshot'>;
+  /** Where copies lie; on the disk of the shards, as a rule. */
+  readonly directory: string;
+  readonly files: Files;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly metrics: Metrics;
+}
+
+export interface BackupReport {
+  readonly running: boolean;
+  /** Copies there are. */
+  readonly kept: number;
+  /** When the newest was made; 0: there is none. */
+  readonly newestMs: number;
+  /** The last change that is in it. */
+  readonly applied: number;
+  readonly records: number;
+  /** Since the node was started. */
+  readonly failures: number;
+  /** Why the last try made none; empty: it made one. */
+  readonly held: string;
+}
+
+/** The node has just started: let it answer, and follow the stream, before it looks after itself. */
+const FIRST_AFTER_MS = 60_000;
+/** The first copies of all nodes are spread over this. */
+const FIRST_SPREAD_MS = 10 * 60_000;
+const RETRY_MS = 10 * 60_000;
+/** Free space is checked again after this many bytes. */
+const LOOK_BYTES = 8 * 1024 * 1024;
+
+export class MetadataBackups {
+  readonly #sources: BackupSources;
+  readonly #limits: BackupLimits;
+  readonly #shelf: BackupDirectory;
+  readonly #pace: Throttle;
+  readonly #gauges: Readonly<Record<'newest' | 'kept' | 'failing', GaugeMetric>>;
+  readonly #failures: CounterMetric;
+  #report: BackupReport = {
+    running: false,
+    kept: 0,
+    newestMs: 0,
+    applied: 0,
+    records: 0,
+    failures: 0,
+    held: '',
+  };
+
+  private constructor(sources: BackupSources, limits: BackupLimits) {
+    const { clock, metrics, directory, files } = sources;
+    this.#sources = sources;
+    this.#limits = limits;
+    this.#shelf = new BackupDirectory(directory, files);
+    this.#pace = new Throttle(clock, limits.bytesPerSecondMax);
+    this.#gauges = {
+      newest: metrics.gauge(
+        'predastore_metadata_copy_seconds',
+        'When the newest metadata backup was made, in seconds since 1970',
+      ),
+      kept: metrics.gauge('predastore_metadata_copies', 'Metadata backups on this node'),
+      failing: metrics.gauge('predastore_metadata_copy_failing', '1 if the last metadata backup failed'),
+    };
+    this.#failures = metrics.counter('predastore_metadata_copy_failures_total', 'Failed metadata backups');
+  }
+
+  /** Looks what is there, so that it is known when the next one is due. */
+  static async open(sources: BackupSources, limits: BackupLimits): Promise<MetadataBackups> {
+    const copies = new MetadataBackups(sources, limits);
+    try {
+      copies.#see(await copies.#shelf.copies());
+    } catch (error) {
+      sources.logger.warn('the metadata backups cannot be listed', { reason: messageOf(error) });
+    }
+    return copies;
+  }
+
+  get report(): BackupReport {
+    return this.#report;
+  }
+
+  /** Until the first copy of this process. */
+  get firstAfterMs(): number {
+    const { intervalMs, share } = this.#limits;
+    // All nodes may have been started together, with copies that are due: the first one is more urgent than
+    // an even spread, though.
+    const soonestMs = Math.min(FIRST_AFTER_MS, intervalMs) + share * Math.min(intervalMs, FIRST_SPREAD_MS);
+    return this.#report.newestMs === 0 ? soonestMs : Math.max(soonestMs, this.restMs());
+  }
+
+  restMs(): number {
+    const { intervalMs } = this.#limits;
+    if (this.#report.held !== '') return Math.min(intervalMs, RETRY_MS);
+    const restMs = this.#report.newestMs + intervalMs - this.#sources.clock.nowMs();
+    // A clock that was set is no reason to wait for longer, nor to copy without a pause.
+    return Math.min(intervalMs, Math.max(0, restMs));
+  }
+
+  async pass(stopping: AbortSignal): Promise<void> {
+    this.#report = { ...this.#report, running: true };
+    try {
+      await this.#copy(stopping);
+      this.#report = { ...this.#report, held: '' };
+      this.#gauges.failing.set(0);
+    } catch (error) {
+      if (!stopping.aborted) this.#fail(messageOf(error));
+    } finally {
+      this.#report = { ...this.#report, running: false };
+    }
+  }
+
+  async #copy(stopping: AbortSignal): Promise<void> {
+    const { metadata, clock, self, directory, files, logger } = this.#sources;
+    await files.mkdir(directory);
+    await this.#requireSpace();
+    const snapshot = await metadata.snapshot();
+    let unseen = 0;
+    const pace = async (bytes: number): Promise<void> => {
+      unseen += bytes;
+      if (unseen >= LOOK_BYTES) {
+        unseen = 0;
+        await this.#requireSpace();
+      }
+      await this.#pace.take(bytes, stopping);
+      stopping.throwIfAborted();
+    };
+    try {
+      const { applied, records, bytes } = await this.#shelf.add({
+        snapshot,
+        node: self,
+        takenMs: clock.nowMs(),
+        pace,
+      });
+      logger.info('metadata backup finished', { applied, records, bytes });
+    } finally {
+      snapshot.close();
+    }
+    await this.#shelf.prune(this.#limits.keep);
+    this.#see(await this.#shelf.copies());
+  }
+
+  async #requireSpace(): Promise<void> {
+    const { files, directory } = this.#sources;
+    const { availableBytes, totalBytes } = await files.statfs(directory);
+    const { freeMin } = this.#limits;
+    if (availableBytes >= totalBytes * freeMin) return;
+    throw new PredastoreError(
+      'store-full',
+      `less than ${Number((freeMin * 100).toFixed(2))} % of the disk are free`,
+    );
+  }
+
+  #see(copies: readonly BackupFile[]): void {
+    const [newest] = copies;
+    const { takenMs: newestMs = 0, applied = 0, records = 0 } = newest ?? {};
+    this.#report = { ...this.#report, kept: copies.length, newestMs, applied, records };
+    this.#gauges.kept.set(copies.length);
+    this.#gauges.newest.set(newestMs / 1000);
+  }
+
+  #fail(reason: string): void {
+    this.#report = { ...this.#report, failures: this.#report.failures + 1, held: reason };
+    this.#failures.add(1);
+    this.#gauges.failing.set(1);
+    const { newestMs } = this.#report;
+    const newest = newestMs === 0 ? 'none' : new Date(newestMs).toISOString();
+    this.#sources.logger.warn('metadata backup failed', { reason, newest });
+  }
+}

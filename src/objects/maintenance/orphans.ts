@@ -1,0 +1,444 @@
+// Garbage-collects orphans: shards on this node that no record references.
+//
+// Orphans come from crashes between writing a shard and committing its record, from lost replies, from
+// aborted uploads, and from shards that moved to another node. Shards of deleted or replaced objects normally
+// go through the reclaim queue (reclaimer.ts). They become orphans if this node was down for so long that it
+// missed the change.
+//
+// Invariants:
+//   1. A shard is deleted only after two scans, at least a grace period apart and each on an up-to-date view,
+//      found no record that places it on this node. A third check runs just before the deletion, after the
+//      write has been marked so that its first record can no longer be committed.
+//   2. Nothing is deleted while the view cannot prove that a record is absent (it is fenced, has unreadable
+//      records, or follows another stream than the shards were written under), or while there are more
+//      orphans than crashes or downtime explain. The collector then logs and reports the reason.
+//      A disk that is added with shards on it may come from another stream, so the check is then repeated.
+//      Nothing is deleted either while a disk is held (disks/history/).
+//   3. Shards in the reclaim queue are left alone.
+//   4. A quorum of views confirms that a shard is unreferenced before it is deleted.
+
+import { type ShardKey, shardKeyText } from '../../base/core/shard-key.ts';
+import { messageOf, PredastoreError } from '../../base/core/errors.ts';
+import { writeTimeMs, type WriteId } from '../../base/core/ids.ts';
+import type { ReferencedBlob, BlobWalk } from '../../metadata/blobs/blob-walk.ts';
+import type { CounterMetric, GaugeMetric } from '../../base/platform/metrics.ts';
+import { SHARD_KEYS_PER_REQUEST_MAX, SHARDS_MAX } from '../../base/core/limits.ts';
+import { shardBytes } from '../layout.ts';
+import { shapeOf } from '../read/read-plan.ts';
+import { decodeEmbeddedRecord } from '../write/embedded-record.ts';
+import { presencesOf } from '../../storage/shards/shard-presence.ts';
+import type { MaintenanceContext } from './maintenance-context.ts';
+import { rowStateOf } from './shard-state.ts';
+import { ScanThrottle } from './scan-throttle.ts';
+import { NEXT_STREAM } from './maintenance-state.ts';
+
+/** A millisecond or two of the thread. */
+const PAGE_KEYS = 50;
+/** Shards remembered between two looks; more are found by the next passes. */
+const SUSPECTS_MAX = 100_000;
+const DELETE_KEYS = 500;
+/** Shards that are looked up together, so that a large record is read once for all of them. */
+const CANDIDATES_MAX = 2_000;
+/**
+ * Crashes leave a few orphans. More than this, and more than this part of all shards, is a mistake about the
+ * metadata.
+ */
+const HOLD_SHARDS = 1000;
+const HOLD_FRACTION = 0.25;
+
+export const OLDER_THAN_STREAM =
+  'unreferenced shards are older than the metadata stream, so they were written under another one';
+
+export interface OrphanReport {
+  readonly running: boolean;
+  /** Shards seen in the pass under way, or the last one. */
+  readonly shards: number;
+  /** Shards that nobody named when last looked at, waiting for their grace. */
+  readonly suspects: number;
+  readonly collected: number;
+  /** Why nothing is collected; empty while it is. */
+  readonly held: string;
+  readonly completedMs: number;
+}
+
+interface Suspect {
+  readonly key: ShardKey;
+  readonly sinceMs: number;
+}
+
+/** What one walk over the store has found so far. */
+interface Look {
+  readonly suspects: Map<string, Suspect>;
+  readonly unnamed: UnreferencedWrites;
+  /** Shards that some record places on another node. Another record may still place them here. */
+  readonly candidates: ShardKey[];
+  /** When the stream was created, if it is not known to be that of the shards. Otherwise -Infinity. */
+  readonly newStreamMs: number;
+  /** Whether an unreferenced shard was written before `newStreamMs`. */
+  predatesStream: boolean;
+  shards: number;
+}
+
+export class Orphans {
+  readonly #context: MaintenanceContext;
+  readonly #graceMs: number;
+  readonly #stopping: AbortSignal;
+  readonly #throttle: ScanThrottle;
+  readonly #collected: CounterMetric;
+  readonly #suspectGauge: GaugeMetric;
+  readonly #heldGauge: GaugeMetric;
+  #suspects = new Map<string, Suspect>();
+  /** The operator has looked at what is held and says that it may go. */
+  #accepted = false;
+  /** Counts the beginnings and ends of `whileAddingShards`, so it is odd while a disk is being added. */
+  #additions = 0;
+  #report: OrphanReport = { running: false, shards: 0, suspects: 0, collected: 0, held: '', completedMs: 0 };
+
+  constructor(
+    context: MaintenanceContext,
+    options: { readonly graceMs: number; readonly stopping: AbortSignal },
+  ) {
+    const { metrics } = context;
+    this.#context = context;
+    this.#graceMs = options.graceMs;
+    this.#stopping = options.stopping;
+    this.#throttle = new ScanThrottle(context, options.stopping);
+    this.#collected = metrics.counter('predastore_orphans_collected_total', 'Orphaned shards deleted');
+    this.#suspectGauge = metrics.gauge(
+      'predastore_orphans_suspects',
+      'Unreferenced shards waiting for the grace period to end',
+    );
+    this.#heldGauge = metrics.gauge(
+      'predastore_orphans_held',
+      '1 while orphan collection is suspended because the metadata may be incomplete or wrong',
+    );
+  }
+
+  get report(): OrphanReport {
+    return this.#report;
+  }
+
+  /** Has the next pass collect what was held for its number or for its history. */
+  accept(): void {
+    this.#accepted = true;
+    this.#context.heldDisks?.accept();
+  }
+
+  /**
+   * Runs `add`, which brings shards of an unknown history into the store. What was established or accepted
+   * about the stream does not cover them. Calls must not overlap.
+   */
+  async whileAddingShards(add: () => Promise<void>): Promise<void> {
+    const { metadata, state } = this.#context;
+    this.#additions += 1;
+    this.#accepted = false;
+    try {
+      if ([metadata.blobs.stream, NEXT_STREAM].includes(state.notes.stream))
+        await state.update({ stream: '' });
+      await add();
+    } finally {
+      this.#additions += 1;
+    }
+  }
+
+  /** Somebody waits for the next pass. */
+  hurry(): void {
+    this.#throttle.hurry();
+  }
+
+  async pass(): Promise<void> {
+    const { clock, metadata, state } = this.#context;
+    const additions = this.#additions;
+    if (additions % 2 === 1) return;
+    this.#report = { ...this.#report, running: true, shards: 0 };
+    try {
+      const held = await this.#reasonToHold();
+      this.#hold(held);
+      if (held !== '') return;
+      await metadata.blobs.catchUp();
+      const { stream } = metadata.blobs;
+      const sawAllDisks = this.#seesAllDisks();
+      const look = await this.#look(state.notes.stream === '' ? Date.parse(stream) : -Infinity);
+      if (this.#stopping.aborted) return;
+      const { suspects } = look;
+      const reason = this.#accepted ? '' : await this.#whyImplausible(look);
+      if (additions !== this.#additions) return;
+      if (reason === '') await this.#adopt(stream, sawAllDisks);
+      this.#hold(reason);
+      this.#suspects = suspects;
+      // There are more than one pass collects, and their room may be needed.
+      if (reason === '' && suspects.size === SUSPECTS_MAX) this.hurry();
+      if (reason === '') await this.#collectDue();
+      this.#accepted = false;
+      this.#suspectGauge.set(this.#suspects.size);
+      this.#report = { ...this.#report, suspects: this.#suspects.size, completedMs: clock.nowMs() };
+    } finally {
+      this.#report = { ...this.#report, running: false };
+    }
+  }
+
+  #seesAllDisks(): boolean {
+    return this.#context.heldDisks?.areAllReadable() ?? true;
+  }
+
+  /** A disk that the scan has missed may hold shards of another stream, so the next scan checks again. */
+  async #adopt(stream: string, sawAllDisks: boolean): Promise<void> {
+    const { state } = this.#context;
+    const isProven = this.#accepted || (sawAllDisks && this.#seesAllDisks());
+    if (isProven && state.notes.stream === '') await state.update({ stream });
+  }
+
+  /**
+   * Returns why collection must be suspended, or ''. A different stream needs the operator's confirmation.
+   */
+  async #reasonToHold(): Promise<string> {
+    const { metadata, state, heldDisks } = this.#context;
+    const { stream, complete } = metadata.blobs;
+    if (!complete) return 'the metadata is fenced or has a record that cannot be read';
+    if (stream === '') return 'the metadata stream has not been seen yet';
+    const ofDisks = heldDisks?.reason() ?? '';
+    if (ofDisks !== '') return ofDisks;
+    const known = state.notes.stream;
+    if (known === stream || known === '') return '';
+    if (known !== NEXT_STREAM && !this.#accepted) {
+      return `the metadata stream was created at ${stream}, but the shards were written under the one of ${known}`;
+    }
+    await state.update({ stream });
+    return '';
+  }
+
+  /** Returns why the orphans are implausible, or '' if they are plausible. */
+  async #whyImplausible({ unnamed, shards, predatesStream }: Look): Promise<string> {
+    if (predatesStream) return OLDER_THAN_STREAM;
+    const usualMax = Math.max(HOLD_SHARDS, shards * HOLD_FRACTION);
+    if (unnamed.count <= usualMax) return '';
+    const finding = `${unnamed.count} of ${shards} shards are referenced by no record`;
+    try {
+      const kept = await unnamed.keptElsewhere(this.#context);
+      return kept > usualMax ? `${finding}: is this the right metadata?` : '';
+    } catch (error) {
+      return `${finding}, and not every node says whether it has deleted its shards of them: ${messageOf(error)}`;
+    }
+  }
+
+  #hold(reason: string): void {
+    if (reason !== '' && reason !== this.#report.held) {
+      this.#context.logger.error('orphan collection is suspended', { reason });
+    }
+    this.#heldGauge.set(reason === '' ? 0 : 1);
+    this.#report = { ...this.#report, held: reason };
+  }
+
+  async #look(newStreamMs: number): Promise<Look> {
+    const { metadata, store } = this.#context;
+    const look: Look = {
+      suspects: new Map(),
+      unnamed: new UnreferencedWrites(),
+      candidates: [],
+      newStreamMs,
+      predatesStream: false,
+      shards: 0,
+    };
+    const walk = metadata.blobs.walk();
+    this.#throttle.beginScan();
+    try {
+      let keys = await store.keys(undefined, PAGE_KEYS);
+      while (keys.length > 0 && !this.#stopping.aborted) {
+        await this.#lookAt(keys, walk, look);
+        look.shards += keys.length;
+        this.#report = { ...this.#report, shards: look.shards };
+        await this.#throttle.rest();
+        keys = await store.keys(keys.at(-1), PAGE_KEYS);
+      }
+      await this.#judgeCandidates(look);
+    } finally {
+      walk.close();
+    }
+    return look;
+  }
+
+  async #lookAt(keys: readonly ShardKey[], walk: BlobWalk, look: Look): Promise<void> {
+    const { blobs } = this.#context.metadata;
+    look.predatesStream ||= keys.some(
+      ({ writeId }) => writeTimeMs(writeId) < look.newStreamMs && blobs.fateOf(writeId) === 'unknown',
+    );
+    const named = new Set<WriteId>();
+    for (const key of keys.filter(({ writeId }) => !this.#isYoung(writeId))) {
+      const fate = blobs.fateOf(key.writeId);
+      if (fate === 'named') named.add(key.writeId);
+      if (fate !== 'unknown') continue;
+      look.unnamed.add(key);
+      this.#suspect(key, look);
+    }
+    let pages = 0;
+    for (const page of walk.around(named)) {
+      for (const names of page) look.candidates.push(...(await this.#placedElsewhere(names, keys)));
+      if (look.candidates.length >= CANDIDATES_MAX) await this.#judgeCandidates(look);
+      pages += 1;
+      if (pages > 1 || page.length < named.size) await this.#throttle.rest();
+      if (this.#stopping.aborted) return;
+    }
+  }
+
+  /**
+   * The shards of a blob that are stored here although its records place them elsewhere. `keys` is the
+   * current page of the store.
+   */
+  async #placedElsewhere(
+    { write, blobs, isOfLargeRecord }: ReferencedBlob,
+    keys: readonly ShardKey[],
+  ): Promise<readonly ShardKey[]> {
+    const { self, store } = this.#context;
+    const isElsewhere = ({ writeId, index }: ShardKey): boolean =>
+      writeId === write && blobs.every(({ nodes }) => nodes[index] !== self);
+    if (!isOfLargeRecord) return keys.filter(isElsewhere);
+    if (this.#isYoung(write)) return [];
+    // The walk does not report this blob again when the page with its shards comes.
+    const stored: ShardKey[] = [];
+    for (const index of blobs[0]?.nodes.keys() ?? []) {
+      const key = { writeId: write, index };
+      if (isElsewhere(key) && (await rowStateOf(store, key)) !== 'absent') stored.push(key);
+    }
+    return stored;
+  }
+
+  async #judgeCandidates(look: Look): Promise<void> {
+    const candidates = look.candidates.splice(0);
+    if (look.suspects.size >= SUSPECTS_MAX) return;
+    for (const key of await this.#unused(candidates)) this.#suspect(key, look);
+  }
+
+  #suspect(key: ShardKey, { suspects }: Look): void {
+    if (suspects.size >= SUSPECTS_MAX) return;
+    const name = shardKeyText(key);
+    suspects.set(name, this.#suspects.get(name) ?? { key, sinceMs: this.#context.clock.monotonicMs() });
+  }
+
+  /** Spares looking at what is being written; safety does not depend on clocks, it is the two looks. */
+  #isYoung(writeId: WriteId): boolean {
+    return writeTimeMs(writeId) > this.#context.clock.nowMs() - this.#graceMs;
+  }
+
+  /** Those of the shards that no record places on this node, and that do not wait to be reclaimed. */
+  async #unused(keys: readonly ShardKey[]): Promise<readonly ShardKey[]> {
+    const { metadata, self } = this.#context;
+    const uses = await metadata.blobs.usesOf(keys, self);
+    return keys.filter((_key, at) => uses[at] === 'unused');
+  }
+
+  async #collectDue(): Promise<void> {
+    const { clock, metadata } = this.#context;
+    const due = [...this.#suspects.values()].filter(
+      ({ sinceMs }) => clock.monotonicMs() - sinceMs >= this.#graceMs,
+    );
+    for (let at = 0; at < due.length && !this.#stopping.aborted; at += DELETE_KEYS) {
+      await metadata.blobs.catchUp();
+      if (!metadata.blobs.complete) return;
+      const batch = due.slice(at, at + DELETE_KEYS).map(({ key }) => key);
+      const candidates = await this.#unused(batch);
+      if (!(await this.#markAsOrphans(candidates))) return;
+      const unused = await metadata.confirmUnused(await this.#unused(candidates));
+      // A move to this node may have been recorded while the other nodes answered.
+      await this.#collect(await this.#unused(unused));
+    }
+  }
+
+  /**
+   * Marks the writes as orphans. A paused writer either commits before the mark, and the next check sees its
+   * record, or cannot commit at all. Returns false if the view cannot prove absence.
+   */
+  async #markAsOrphans(keys: readonly ShardKey[]): Promise<boolean> {
+    if (keys.length === 0) return true;
+    const { blobs } = this.#context.metadata;
+    await blobs.markOrphans([...new Set(keys.map(({ writeId }) => writeId))]);
+    await blobs.catchUp();
+    return blobs.complete;
+  }
+
+  async #collect(keys: readonly ShardKey[]): Promise<void> {
+    if (keys.length === 0) return;
+    const removed = await this.#context.store.delete(keys);
+    for (const key of keys) this.#suspects.delete(shardKeyText(key));
+    this.#collected.add(removed);
+    this.#report = { ...this.#report, collected: this.#report.collected + removed };
+    this.#context.logger.info('orphaned shards were collected', { shards: removed });
+  }
+}
+
+/** At least half as many are asked about. */
+const SAMPLE_MAX = 512;
+/** Each with every index that a code may have. */
+const WRITES_AT_ONCE = SHARD_KEYS_PER_REQUEST_MAX / SHARDS_MAX;
+
+/**
+ * Samples the writes that no record references, and asks the other nodes whether they still store shards of
+ * them. This gives the orphan collector evidence that does not depend on the metadata.
+ *
+ * Many unreferenced shards have two possible causes. After a long downtime, a node copies a peer's view and
+ * never learns which objects were replaced; the other nodes have then deleted their shards of those writes.
+ * If the metadata is wrong, they still have them.
+ */
+class UnreferencedWrites {
+  count = 0;
+  /** Spread evenly over all of them. */
+  #sample: ShardKey[] = [];
+  #stride = 1;
+
+  add(key: ShardKey): void {
+    if (this.count % this.#stride === 0) this.#sample.push(key);
+    this.count += 1;
+    if (this.#sample.length < SAMPLE_MAX) return;
+    this.#sample = this.#sample.filter((_key, at) => at % 2 === 0);
+    this.#stride *= 2;
+  }
+
+  /** About how many of them may be of living objects. Rejects when a node cannot tell. */
+  async keptElsewhere(context: MaintenanceContext): Promise<number> {
+    const { self, ring, objects } = context;
+    const others = [...ring.members.keys()].filter((node) => node !== self);
+    if (others.length === 0) return this.count;
+    let kept = 0;
+    for (let at = 0; at < this.#sample.length; at += WRITES_AT_ONCE) {
+      const writes = this.#sample.slice(at, at + WRITES_AT_ONCE);
+      const keys = writes.flatMap(({ writeId }) =>
+        Array.from({ length: SHARDS_MAX }, (_, index) => ({ writeId, index })),
+      );
+      const answers = await Promise.all(others.map((node) => presencesOf(objects.shards, node, keys)));
+      const unsure = others.find((_node, one) => answers[one]?.includes('unknown'));
+      if (unsure !== undefined)
+        throw new PredastoreError(
+          'peer-unreachable',
+          `node ${unsure} does not answer, or cannot read a disk`,
+        );
+      for (const [position, key] of writes.entries()) {
+        const first = position * SHARDS_MAX;
+        const shards = answers
+          .flatMap((held) => held.slice(first, first + SHARDS_MAX))
+          .filter((presence) => presence !== 'absent');
+        if (shards.length >= (await shardsOfLivingBlob(context, key))) kept += 1;
+      }
+    }
+    return Math.ceil((this.count * kept) / this.#sample.length);
+  }
+}
+
+/**
+ * How many shards on other nodes suggest that a blob still exists. Fewer nodes than its parity were away
+ * together with this one. The blob's own code counts, because the cluster's code may have changed since.
+ */
+async function shardsOfLivingBlob(context: MaintenanceContext, key: ShardKey): Promise<number> {
+  const { self, store, objects, logger } = context;
+  try {
+    const embedded = await store.record(key);
+    const blob = embedded && decodeEmbeddedRecord(embedded).record.blobs[0];
+    if (blob !== undefined) {
+      const others = blob.nodes.filter(
+        (node, index) => node !== self && shardBytes(shapeOf(blob), index) > 0,
+      );
+      return Math.min(blob.m, others.length);
+    }
+  } catch (error) {
+    logger.debug('cannot read the embedded record of a shard', { ...key, reason: messageOf(error) });
+  }
+  return Math.min(1, objects.coding.m);
+}

@@ -1,0 +1,73 @@
+// Records how well the weakest stored blobs are protected, while a repair sweep walks over all of them.
+
+import type { BlobRecord } from '../../contracts/records.ts';
+import type { NodeId } from '../../base/core/ids.ts';
+import { shardBytes } from '../layout.ts';
+import { shapeOf } from '../read/read-plan.ts';
+import type { MoveRing, ShardMove } from '../repair/shard-moves.ts';
+import { nodeFailuresTolerated } from '../../storage/shards/placement.ts';
+
+export interface Protection {
+  /** The fewest parity shards of any blob, less its unplaced shards; undefined if nothing is stored. */
+  readonly lowestParity: number | undefined;
+  /** The fewest node failures that any blob tolerates; undefined if nothing is stored. */
+  readonly nodeFailures: number | undefined;
+  /** Shards that await a move to any node. */
+  readonly toMove: number;
+  /** Shards of removed nodes that no node can take, because each holds another shard of the blob. */
+  readonly unplaced: number;
+  /** Failure domains that hold more shards of some blob than it has parity shards. */
+  readonly criticalDomains: readonly string[];
+}
+
+export class ProtectionCensus {
+  #lowestParity: number | undefined;
+  #nodeFailures: number | undefined;
+  #toMove = 0;
+  #unplaced = 0;
+  readonly #criticalDomains = new Set<string>();
+
+  get result(): Protection {
+    const criticalDomains = [...this.#criticalDomains].sort();
+    return {
+      lowestParity: this.#lowestParity,
+      nodeFailures: this.#nodeFailures,
+      toMove: this.#toMove,
+      unplaced: this.#unplaced,
+      criticalDomains,
+    };
+  }
+
+  /** `moves` are those of this blob under `ring`, towards any node. */
+  add(blob: BlobRecord, ring: MoveRing, moves: readonly ShardMove[]): void {
+    if (blob.size === 0) return;
+    // Small blobs leave some data shards empty, and losing one of those costs nothing.
+    const hasBytes = (index: number): boolean => shardBytes(shapeOf(blob), index) > 0;
+    const unplaced = blob.nodes.filter(
+      (node, index) =>
+        !ring.members.has(node) && hasBytes(index) && !moves.some((move) => move.index === index),
+    ).length;
+    this.#unplaced += unplaced;
+    this.#toMove += moves.length;
+    const parity = Math.max(0, blob.m - unplaced);
+    this.#lowestParity = Math.min(this.#lowestParity ?? Infinity, parity);
+    // A shard of a removed node counts where it is being rebuilt, because the verdict waits for that anyway.
+    // The other moves may put two shards on one node before the next sweep, so their result counts too.
+    const holdersIf = (stays: (node: NodeId) => boolean): readonly NodeId[] =>
+      blob.nodes.flatMap((node, index) => {
+        if (!hasBytes(index)) return [];
+        const target = stays(node) ? node : moves.find((move) => move.index === index)?.to;
+        return target ?? (ring.members.has(node) ? node : []);
+      });
+    const now = holdersIf((node) => ring.members.has(node));
+    const afterwards = moves.length === 0 ? [] : [holdersIf(() => false)];
+    const tolerated = [now, ...afterwards].map((holders) => nodeFailuresTolerated(holders, parity));
+    this.#nodeFailures = Math.min(this.#nodeFailures ?? Infinity, ...tolerated);
+    const domains = blob.nodes.flatMap((node, index) => {
+      const domain = ring.members.get(node)?.domain;
+      return domain !== undefined && hasBytes(index) ? [domain] : [];
+    });
+    for (const domain of domains)
+      if (domains.filter((other) => other === domain).length > blob.m) this.#criticalDomains.add(domain);
+  }
+}

@@ -1,0 +1,193 @@
+// Reads every shard of this node once in each period and authenticates every fragment. Each pass also
+// verifies the metadata view.
+//
+// Scrubbing detects silent corruption in rarely read data while enough intact shards remain to repair it.
+//
+// Invariants:
+//   1. A pass visits all shards in key order, and its checkpoint survives restarts.
+//   2. A routine pass reads just fast enough to finish within the period, but at least at RATE_MIN. No pass
+//      exceeds the configured maximum rate.
+//   3. A corrupt shard is repaired immediately. If that fails, it is added to the repair journal.
+
+import { errorCodeOf, messageOf } from '../../base/core/errors.ts';
+import { parseWriteId } from '../../base/core/ids.ts';
+import { shardKeyText, type ShardKey } from '../../base/core/shard-key.ts';
+import type { CounterMetric, GaugeMetric } from '../../base/platform/metrics.ts';
+import type { ShardVerdict } from '../../storage/segments/shard-store.ts';
+import type { MaintenanceContext } from './maintenance-context.ts';
+import type { ScrubCheckpoint } from './maintenance-state.ts';
+import { Throttle } from '../../base/platform/throttle.ts';
+import type { ShardRepairer } from './shard-repairer.ts';
+
+const PAGE_KEYS = 64;
+/** How much of a pass a crash may repeat. */
+const SAVE_MS = 10_000;
+/** A little data is not spread over the whole period: it would keep a disk from sleeping for nothing. */
+const RATE_MIN = 1024 * 1024;
+/** A shard costs this beside its bytes: one seek. */
+const SHARD_COST_BYTES = 64 * 1024;
+/** The rate is chosen so that a pass is through a little before its period ends. */
+const HASTE = 1.1;
+const MS_PER_SECOND = 1000;
+
+export interface ScrubLimits {
+  readonly periodMs: number;
+  readonly bytesPerSecondMax: number;
+}
+
+export interface ScrubReport extends ScrubCheckpoint {
+  readonly running: boolean;
+  readonly shardsInStore: number;
+  readonly bytesPerSecond: number;
+}
+
+export class Scrub {
+  readonly #context: MaintenanceContext;
+  readonly #repairer: ShardRepairer;
+  readonly #limits: ScrubLimits;
+  readonly #stopping: AbortSignal;
+  readonly #pace: Throttle;
+  readonly #bytes: CounterMetric;
+  readonly #damaged: CounterMetric;
+  readonly #completed: GaugeMetric;
+  #note: ScrubCheckpoint;
+  #running = false;
+  #shardsInStore = 0;
+  #savedMs = 0;
+  /** Somebody asked for this pass: then it runs as fast as it may. */
+  #hurried = false;
+
+  constructor(
+    context: MaintenanceContext,
+    repairer: ShardRepairer,
+    options: { readonly limits: ScrubLimits; readonly stopping: AbortSignal },
+  ) {
+    const { metrics, clock, state } = context;
+    this.#context = context;
+    this.#repairer = repairer;
+    this.#limits = options.limits;
+    this.#stopping = options.stopping;
+    this.#pace = new Throttle(clock, options.limits.bytesPerSecondMax);
+    this.#note = state.notes.scrub;
+    this.#bytes = metrics.counter(
+      'predastore_scrub_bytes_total',
+      'Bytes of shards read and authenticated by scrubbing',
+    );
+    this.#damaged = metrics.counter('predastore_scrub_damaged_total', 'Shards that scrubbing found damaged');
+    this.#completed = metrics.gauge(
+      'predastore_scrub_completed_seconds',
+      'When the last pass of scrubbing ended, in seconds since 1970; 0 before the first',
+    );
+    this.#completed.set(this.#note.completedMs / MS_PER_SECOND);
+  }
+
+  get report(): ScrubReport {
+    return {
+      ...this.#note,
+      running: this.#running,
+      shardsInStore: this.#shardsInStore,
+      bytesPerSecond: this.#pace.bytesPerSecond,
+    };
+  }
+
+  /** Has the pass under way, or the next one, run at the highest rate allowed. */
+  hurry(): void {
+    this.#hurried = true;
+    this.#pace.bytesPerSecond = this.#limits.bytesPerSecondMax;
+  }
+
+  /** When the next pass is due, from now: at once for one that was interrupted. */
+  restMs(): number {
+    if (this.#note.after !== '') return 0;
+    return Math.max(0, this.#note.startedMs + this.#limits.periodMs - this.#context.clock.nowMs());
+  }
+
+  /** One pass, from where the last one was interrupted; nothing when none is due and nobody asked. */
+  async pass(): Promise<void> {
+    const { clock, logger, metadata } = this.#context;
+    if (this.restMs() > 0 && !this.#hurried) return;
+    this.#running = true;
+    try {
+      if (this.#note.after === '') {
+        this.#note = { ...this.#note, startedMs: clock.nowMs(), shards: 0, damaged: 0 };
+        await metadata.scrubView({ isRoutine: !this.#hurried });
+      }
+      let keys = await this.#nextKeys();
+      while (keys.length > 0 && !this.#stopping.aborted) {
+        for (const key of keys) await this.#look(key);
+        if (clock.monotonicMs() - this.#savedMs > SAVE_MS) await this.#save();
+        keys = await this.#nextKeys();
+      }
+      if (this.#stopping.aborted) return;
+      this.#hurried = false;
+      this.#note = { ...this.#note, after: '', completedMs: clock.nowMs() };
+      this.#completed.set(this.#note.completedMs / MS_PER_SECOND);
+      const { shards, damaged } = this.#note;
+      logger.info('scrub pass finished', { shards, damaged });
+    } finally {
+      this.#running = false;
+      await this.#save();
+    }
+  }
+
+  async #nextKeys(): Promise<readonly ShardKey[]> {
+    const { store } = this.#context;
+    const { liveBytes, shards } = await store.status();
+    this.#shardsInStore = shards;
+    const bytes = liveBytes + shards * SHARD_COST_BYTES;
+    const due = (bytes * HASTE * MS_PER_SECOND) / this.#limits.periodMs;
+    if (!this.#hurried) {
+      this.#pace.bytesPerSecond = Math.min(this.#limits.bytesPerSecondMax, Math.max(RATE_MIN, due));
+    }
+    return store.keys(keyOf(this.#note.after), PAGE_KEYS);
+  }
+
+  async #look(key: ShardKey): Promise<void> {
+    if (this.#stopping.aborted) return;
+    const verdict = await this.#context.store.verify(key);
+    await this.#judge(key, verdict);
+    const damaged = this.#note.damaged + (verdict.kind === 'damaged' ? 1 : 0);
+    this.#note = { ...this.#note, after: shardKeyText(key), shards: this.#note.shards + 1, damaged };
+    const bytes = verdict.kind === 'whole' ? verdict.stat.lengthBytes : 0;
+    this.#bytes.add(bytes);
+    await this.#pace.take(bytes + SHARD_COST_BYTES, this.#stopping);
+  }
+
+  async #judge({ writeId, index }: ShardKey, verdict: ShardVerdict): Promise<void> {
+    if (verdict.kind !== 'damaged') return;
+    const { logger, metadata, self } = this.#context;
+    this.#damaged.add(1);
+    logger.error('scrubbing found a damaged shard', { write: writeId, index, reason: verdict.reason });
+    try {
+      await this.#repairer.repair({ write: writeId, index, suspect: true });
+    } catch (error) {
+      logger.warn('a damaged shard cannot be repaired yet', {
+        write: writeId,
+        index,
+        code: errorCodeOf(error),
+      });
+      const blob = await metadata.blobs.find(writeId, ({ nodes }) => nodes[index] === self);
+      if (blob === undefined) return;
+      await metadata.enqueueRepair({ v: 1, blob, damaged: [index] }).catch((reason: unknown) => {
+        logger.error('cannot queue a damaged shard; the next scrub retries it', {
+          reason: messageOf(reason),
+        });
+      });
+    }
+  }
+
+  async #save(): Promise<void> {
+    this.#savedMs = this.#context.clock.monotonicMs();
+    try {
+      await this.#context.state.update({ scrub: this.#note });
+    } catch (error) {
+      this.#context.logger.warn('the position of scrubbing cannot be saved', { reason: messageOf(error) });
+    }
+  }
+}
+
+/** The key that `shardKeyText` wrote. */
+function keyOf(text: string): ShardKey | undefined {
+  const [write = '', index = ''] = text.split('/');
+  return text === '' ? undefined : { writeId: parseWriteId(write), index: Number(index) };
+}

@@ -1,0 +1,318 @@
+// Reads and writes the file format of metadata backups (docs/formats.md). backup-directory.ts manages the
+// files, and backup-loader.ts restores from them.
+//
+// A backup is a gzip stream of frames. Lengths are big-endian:
+//   kind (1 byte) ‖ subject length (2) ‖ payload length (4) ‖ subject ‖ payload
+//
+//   1 head      JSON { "v", "node", "stream", "applied", "takenMs" }; the first frame, exactly once
+//   2 record    the subject and payload of a message of the metadata stream
+//   3 replaced  16 bytes: the id of a write that no record referenced any more
+//   4 end       JSON { "records", "replaced", "sha256" }, covering all earlier frames; the last frame
+//
+// Version 2 has the same frames. It is written once the cluster has taken a snapshot, because earlier
+// releases would skip the retained records and then restore their objects as live ones.
+//
+// Invariants:
+//   1. The reader rejects a file that is truncated, modified or has trailing data, with `metadata-corrupt`.
+//   2. Memory use is one frame and one chunk, whatever lengths the file declares.
+
+import { createHash, type Hash } from 'node:crypto';
+import { createReadStream } from 'node:fs';
+import { pipeline } from 'node:stream/promises';
+import { createGunzip, createGzip } from 'node:zlib';
+import { checked, count, fields, is, text, type Check } from '../../contracts/stored-fields.ts';
+import { messageOf, PredastoreError } from '../../base/core/errors.ts';
+import { writeIdBytes, type NodeId, type WriteId } from '../../base/core/ids.ts';
+import { METADATA_RECORD_BYTES_MAX } from '../../base/core/limits.ts';
+import type { OpenFile } from '../../base/platform/files.ts';
+import { nextTurn } from '../../base/platform/clock.ts';
+import { node } from '../../metadata/records/blob-pack.ts';
+import type { ViewSnapshot } from '../../metadata/view/view.ts';
+
+export interface BackupHeader {
+  readonly v: 1 | 2;
+  /** Which made it. */
+  readonly node: NodeId;
+  /** When the pictured stream was made. */
+  readonly stream: string;
+  /** The last change that is in it. */
+  readonly applied: number;
+  /** Milliseconds since 1970. */
+  readonly takenMs: number;
+}
+
+export interface BackupSummary extends BackupHeader {
+  readonly records: number;
+  readonly replaced: number;
+}
+
+export type BackupItem =
+  | { readonly kind: 'record'; readonly subject: string; readonly payload: Buffer }
+  | { readonly kind: 'replaced'; readonly write: WriteId };
+
+const HEAD = 1;
+const RECORD = 2;
+const REPLACED = 3;
+const END = 4;
+const FRAME_BYTES = 7;
+const CHUNK_BYTES = 64 * 1024;
+/** A key of 1 KiB, every byte encoded in three, and what stands before it. */
+const SUBJECT_BYTES_MAX = 4_096;
+/** Metadata is text that repeats itself: the fastest level has most of the gain. */
+const GZIP_LEVEL = 1;
+
+export interface BackupJob {
+  readonly snapshot: ViewSnapshot;
+  readonly node: NodeId;
+  /** Milliseconds since 1970. */
+  readonly takenMs: number;
+  /**
+   * Resolves when it is the turn of these bytes, not compressed yet: they cost processor time. Rejects to end
+   * the copy.
+   */
+  readonly pace: (bytes: number) => Promise<void>;
+}
+
+/** Fills an empty file, which is not synced. Number of records and bytes written. */
+export async function writeBackup(
+  file: OpenFile,
+  work: BackupJob,
+): Promise<{ readonly records: number; readonly bytes: number }> {
+  const counts = { records: 0, replaced: 0 };
+  const bytes = await writeCompressed(file, chunksOf(work, counts));
+  return { records: counts.records, bytes };
+}
+
+/** Returns the payload to store for a record: the same buffer if it stays. */
+export type RecordReplacer = (subject: string, payload: Buffer) => Buffer;
+
+/**
+ * Fills an empty file with the copy at `path` and some records replaced. The caller has verified that copy.
+ */
+export async function writeChangedBackup(
+  file: OpenFile,
+  path: string,
+  replace: RecordReplacer,
+  signal: AbortSignal,
+): Promise<void> {
+  await pipeline(
+    createReadStream(path),
+    createGunzip(),
+    (plain: AsyncIterable<Buffer>) => writeCompressed(file, changedChunks(plain, replace)),
+    { signal },
+  );
+}
+
+async function* changedChunks(plain: AsyncIterable<Buffer>, replace: RecordReplacer): AsyncGenerator<Buffer> {
+  const [read, written] = [createHash('sha256'), createHash('sha256')];
+  const counts = { records: 0, replaced: 0 };
+  let waiting: Buffer[] = [];
+  let waitingBytes = 0;
+  for await (const { kind, subject, payload, bytes } of frames(plain)) {
+    if (kind === END) {
+      checkEnd(payload, { ...counts, sha256: read.digest('hex') });
+      yield hashed(written, waiting);
+      yield frame(END, '', Buffer.from(JSON.stringify({ ...counts, sha256: written.digest('hex') })));
+      continue;
+    }
+    read.update(bytes);
+    if (kind === RECORD) counts.records += 1;
+    if (kind === REPLACED) counts.replaced += 1;
+    waiting.push(kind === RECORD ? frame(RECORD, subject, replace(subject, payload)) : bytes);
+    waitingBytes += bytes.length;
+    if (waitingBytes < CHUNK_BYTES) continue;
+    yield hashed(written, waiting);
+    [waiting, waitingBytes] = [[], 0];
+  }
+}
+
+/** Returns the bytes written. */
+async function writeCompressed(file: OpenFile, chunks: AsyncIterable<Buffer>): Promise<number> {
+  let bytes = 0;
+  await pipeline(chunks, createGzip({ level: GZIP_LEVEL }), async (source: AsyncIterable<Buffer>) => {
+    for await (const chunk of source) {
+      await file.pwrite(chunk, bytes);
+      bytes += chunk.length;
+    }
+  });
+  return bytes;
+}
+
+/**
+ * Frames in chunks: LMDB is read for a millisecond at a time, and between two of these the event loop has its
+ * turn.
+ */
+async function* chunksOf(
+  { snapshot, node, takenMs, pace }: BackupJob,
+  counts: { records: number; replaced: number },
+): AsyncGenerator<Buffer> {
+  const hash = createHash('sha256');
+  const { stream, position } = snapshot.state;
+  const head: BackupHeader = {
+    v: snapshot.hasSnapshotCounter ? 2 : 1,
+    node,
+    stream,
+    applied: position.applied,
+    takenMs,
+  };
+  let waiting: Buffer[] = [];
+  let waitingBytes = 0;
+  for (const bytes of framesOf(snapshot, head, counts)) {
+    waiting.push(bytes);
+    waitingBytes += bytes.length;
+    if (waitingBytes < CHUNK_BYTES) continue;
+    await pace(waitingBytes);
+    yield hashed(hash, waiting);
+    await nextTurn();
+    waiting = [];
+    waitingBytes = 0;
+  }
+  yield hashed(hash, waiting);
+  yield frame(END, '', Buffer.from(JSON.stringify({ ...counts, sha256: hash.digest('hex') })));
+}
+
+function* framesOf(
+  snapshot: ViewSnapshot,
+  head: BackupHeader,
+  counts: { records: number; replaced: number },
+): Generator<Buffer> {
+  yield frame(HEAD, '', Buffer.from(JSON.stringify(head)));
+  for (const write of snapshot.replaced()) {
+    counts.replaced += 1;
+    yield frame(REPLACED, '', writeIdBytes(write));
+  }
+  for (const { subject, payload } of snapshot.records()) {
+    counts.records += 1;
+    yield frame(RECORD, subject, payload);
+  }
+}
+
+function hashed(hash: Hash, frames: readonly Buffer[]): Buffer {
+  const chunk = Buffer.concat(frames);
+  hash.update(chunk);
+  return chunk;
+}
+
+function frame(kind: number, subject: string, payload: Uint8Array): Buffer {
+  const name = Buffer.from(subject);
+  const bytes = Buffer.allocUnsafe(FRAME_BYTES + name.length + payload.length);
+  bytes.writeUInt8(kind, 0);
+  bytes.writeUInt16BE(name.length, 1);
+  bytes.writeUInt32BE(payload.length, 3);
+  bytes.set(name, FRAME_BYTES);
+  bytes.set(payload, FRAME_BYTES + name.length);
+  return bytes;
+}
+
+/**
+ * What is in the copy, in an order in which it can be applied. Only when it has ended is it known to be
+ * whole: else it throws.
+ */
+export async function* readBackup(path: string): AsyncGenerator<BackupItem, BackupSummary> {
+  const source = createReadStream(path);
+  const plain = createGunzip();
+  // An error of the file has to end the reader; that of the reader is heard by the loop.
+  source.on('error', (error) => plain.destroy(error));
+  source.pipe(plain);
+  try {
+    return yield* readUncompressedBackup(plain as AsyncIterable<Buffer>, path);
+  } finally {
+    source.destroy();
+    plain.destroy();
+  }
+}
+
+/** As `readBackup`, of what was compressed. `name`: for the refusal. @internal */
+export async function* readUncompressedBackup(
+  chunks: AsyncIterable<Buffer>,
+  name: string,
+): AsyncGenerator<BackupItem, BackupSummary> {
+  try {
+    return yield* itemsOf(chunks);
+  } catch (error) {
+    throw new PredastoreError('metadata-corrupt', `${name} cannot be used: ${messageOf(error)}`, error);
+  }
+}
+
+async function* itemsOf(chunks: AsyncIterable<Buffer>): AsyncGenerator<BackupItem, BackupSummary> {
+  const hash = createHash('sha256');
+  const counts = { records: 0, replaced: 0 };
+  let head: BackupHeader | undefined;
+  let isEnded = false;
+  for await (const { kind, subject, payload, bytes } of frames(chunks)) {
+    demand(!isEnded, 'it has data after its end frame');
+    if (kind === END) {
+      checkEnd(payload, { ...counts, sha256: hash.digest('hex') });
+      isEnded = true;
+      continue;
+    }
+    hash.update(bytes);
+    if (head === undefined) {
+      demand(kind === HEAD, 'it has no header frame');
+      head = checked(copyHead, JSON.parse(payload.toString('utf8')), 'head');
+    } else if (kind === RECORD) {
+      counts.records += 1;
+      yield { kind: 'record', subject, payload };
+    } else {
+      demand(kind === REPLACED && payload.length === 16, 'it has a frame of an unknown kind');
+      counts.replaced += 1;
+      yield { kind: 'replaced', write: payload.toString('hex') as WriteId };
+    }
+  }
+  demand(head !== undefined && isEnded, 'it is truncated');
+  return { ...head, ...counts };
+}
+
+const version: Check<1 | 2> = is((value) => value === 1 || value === 2);
+const copyHead = fields({ v: version, node, stream: text, applied: count, takenMs: count }, {});
+const copyEnd = fields({ records: count, replaced: count, sha256: text }, {});
+
+function checkEnd(
+  payload: Buffer,
+  found: Readonly<Record<'records' | 'replaced' | 'sha256', unknown>>,
+): void {
+  const { records, replaced, sha256 } = checked(copyEnd, JSON.parse(payload.toString('utf8')), 'end');
+  const isSame = records === found.records && replaced === found.replaced && sha256 === found.sha256;
+  demand(isSame, 'its checksum or record count does not match');
+}
+
+interface Frame {
+  readonly kind: number;
+  readonly subject: string;
+  readonly payload: Buffer;
+  /** The whole of it. */
+  readonly bytes: Buffer;
+}
+
+async function* frames(chunks: AsyncIterable<Buffer>): AsyncGenerator<Frame> {
+  let rest: Buffer = Buffer.alloc(0);
+  for await (const chunk of chunks) {
+    rest = rest.length === 0 ? chunk : Buffer.concat([rest, chunk]);
+    for (let first = frameIn(rest); first !== undefined; first = frameIn(rest)) {
+      yield first;
+      rest = rest.subarray(first.bytes.length);
+    }
+  }
+  demand(rest.length === 0, 'its last frame is truncated');
+}
+
+/** The frame that these bytes begin with; undefined: not all of it is there yet. */
+function frameIn(bytes: Buffer): Frame | undefined {
+  if (bytes.length < FRAME_BYTES) return undefined;
+  const subjectBytes = bytes.readUInt16BE(1);
+  const payloadBytes = bytes.readUInt32BE(3);
+  demand(
+    subjectBytes <= SUBJECT_BYTES_MAX && payloadBytes <= METADATA_RECORD_BYTES_MAX,
+    'one of its frames is too long',
+  );
+  const subjectEnd = FRAME_BYTES + subjectBytes;
+  const end = subjectEnd + payloadBytes;
+  if (bytes.length < end) return undefined;
+  const subject = bytes.toString('utf8', FRAME_BYTES, subjectEnd);
+  const payload = bytes.subarray(subjectEnd, end);
+  return { kind: bytes.readUInt8(0), subject, payload, bytes: bytes.subarray(0, end) };
+}
+
+function demand(holds: boolean, problem: string): asserts holds {
+  if (!holds) throw new PredastoreError('metadata-corrupt', problem);
+}

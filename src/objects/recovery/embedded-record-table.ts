@@ -1,0 +1,166 @@
+// A temporary LMDB table for one metadata rebuild. It collects the object records that are embedded in the
+// shards of all scanned nodes, one for each write, and which nodes hold which shard. metadata-rebuild.ts
+// decides what to restore from them.
+//
+// Records are sorted into groups: the writes of one key, or the parts of one upload. Memory use is one batch
+// and one group, regardless of the number of shards.
+//
+// Re-encoding stores the bytes of a write again under another id, with the same embedded record. A group
+// lists such bytes once, under their origin, and `reencodingsOf` returns the other copies.
+
+import { createHash } from 'node:crypto';
+import { mkdir, rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import type { BlobRecord } from '../../contracts/records.ts';
+import { nodeId, writeIdBytes, type NodeId, type WriteId } from '../../base/core/ids.ts';
+import { queuedBlob, queueRow } from '../../metadata/blobs/blob-references.ts';
+import { openRows } from '../../metadata/view/view-tables.ts';
+import { decodeEmbeddedRecord, type EmbeddedRecord } from '../write/embedded-record.ts';
+
+/** As it lies on a node. */
+export interface FoundShard {
+  readonly node: NodeId;
+  readonly write: WriteId;
+  readonly index: number;
+  readonly seal: Uint8Array;
+}
+
+/** An embedded record, and the write that first stored its bytes. */
+export interface FoundEmbeddedRecord {
+  readonly write: WriteId;
+  readonly sealed: EmbeddedRecord;
+}
+
+export type AddOutcome = 'added' | 'known' | 'unreadable';
+
+const FILE = 'gathered.lmdb';
+const BATCH_SHARDS = 2_000;
+const GROUP_BYTES = 32;
+const WRITE_BYTES = 16;
+const INDEX_BYTES = 2;
+const NOTHING = Buffer.alloc(0);
+
+interface Waiting {
+  readonly seals: Map<string, readonly [Buffer, Buffer]>;
+  readonly shards: Buffer[];
+  readonly reencodings: (readonly [Buffer, Buffer])[];
+}
+
+export class EmbeddedRecordTable {
+  /**
+   *   seals   group ‖ write → sealed record
+   *   shards  write ‖ index ‖ node → nothing
+   *   reencodings  origin ‖ write → blob
+   */
+  readonly #tables: ReturnType<typeof openRows<'seals' | 'shards' | 'reencodings'>>;
+  readonly #path: string;
+  #waiting: Waiting = { seals: new Map(), shards: [], reencodings: [] };
+
+  private constructor(path: string) {
+    this.#path = path;
+    // What a crash leaves behind is thrown away at the next try.
+    this.#tables = openRows(path, ['seals', 'shards', 'reencodings'], { noSync: true });
+  }
+
+  /** In a directory of its own, which `close` removes. */
+  static async open(directory: string): Promise<EmbeddedRecordTable> {
+    await rm(directory, { recursive: true, force: true });
+    await mkdir(directory, { recursive: true, mode: 0o700 });
+    return new EmbeddedRecordTable(join(directory, FILE));
+  }
+
+  add({ node, write, index, seal }: FoundShard): AddOutcome {
+    const tail = Buffer.alloc(INDEX_BYTES + 2);
+    tail.writeUInt16BE(index, 0);
+    tail.writeUInt16BE(node, INDEX_BYTES);
+    this.#waiting.shards.push(Buffer.concat([writeIdBytes(write), tail]));
+    const outcome = this.#addSeal(write, seal);
+    if (this.#waiting.shards.length >= BATCH_SHARDS) this.flush();
+    return outcome;
+  }
+
+  #addSeal(write: WriteId, seal: Uint8Array): AddOutcome {
+    if (this.#waiting.seals.has(write)) return 'known';
+    let sealed: EmbeddedRecord;
+    try {
+      sealed = decodeEmbeddedRecord(seal);
+    } catch {
+      return 'unreadable';
+    }
+    const rowKey = Buffer.concat([groupOf(sealed), writeIdBytes(write)]);
+    if (this.#tables.seals.doesExist(rowKey)) return 'known';
+    this.#waiting.seals.set(write, [rowKey, Buffer.from(seal)]);
+    const [blob] = sealed.record.blobs;
+    if (blob?.origin !== undefined)
+      this.#waiting.reencodings.push([Buffer.from(blob.origin + write, 'hex'), queueRow(blob)]);
+    return 'added';
+  }
+
+  /** Before anything is asked. */
+  flush(): void {
+    const { seals, shards, reencodings } = this.#waiting;
+    this.#waiting = { seals: new Map(), shards: [], reencodings: [] };
+    this.#tables.root.transactionSync(() => {
+      for (const [key, seal] of seals.values()) this.#tables.seals.putSync(key, seal);
+      for (const shard of shards) this.#tables.shards.putSync(shard, NOTHING);
+      for (const [key, blob] of reencodings) this.#tables.reencodings.putSync(key, blob);
+    });
+  }
+
+  /**
+   * The writes of one key, or the parts of one upload, oldest write first; group after group in no order that
+   * means anything.
+   */
+  *groups(): Generator<readonly FoundEmbeddedRecord[]> {
+    let group = new Map<WriteId, FoundEmbeddedRecord>();
+    let current: Buffer | undefined;
+    for (const { key, value } of this.#tables.seals.getRange()) {
+      const name = key.subarray(0, GROUP_BYTES);
+      if (current !== undefined && !name.equals(current)) {
+        yield byOrigin(group);
+        group = new Map();
+      }
+      current = Buffer.from(name);
+      const sealed = decodeEmbeddedRecord(value);
+      const [blob] = sealed.record.blobs;
+      const write = blob?.origin ?? (key.toString('hex', GROUP_BYTES, GROUP_BYTES + WRITE_BYTES) as WriteId);
+      // The original must win even if clocks differed, because `reencodingsOf` does not return it.
+      if (blob?.origin === undefined || !group.has(write)) group.set(write, { write, sealed });
+    }
+    if (group.size > 0) yield byOrigin(group);
+  }
+
+  /** The re-encoded copies of the bytes of a write of which a shard was found, oldest first. */
+  reencodingsOf(origin: WriteId): readonly BlobRecord[] {
+    const start = writeIdBytes(origin);
+    const end = Buffer.concat([start, Buffer.alloc(WRITE_BYTES, 0xff)]);
+    return Array.from(this.#tables.reencodings.getRange({ start, end }), ({ value }) => queuedBlob(value));
+  }
+
+  /** Which nodes have which shard of a write. */
+  holders(write: WriteId): ReadonlyMap<number, readonly NodeId[]> {
+    const start = writeIdBytes(write);
+    const end = Buffer.concat([start, Buffer.alloc(INDEX_BYTES + 2, 0xff)]);
+    const found = new Map<number, NodeId[]>();
+    for (const key of this.#tables.shards.getKeys({ start, end })) {
+      const index = key.readUInt16BE(WRITE_BYTES);
+      const node = nodeId(key.readUInt16BE(WRITE_BYTES + INDEX_BYTES));
+      found.set(index, [...(found.get(index) ?? []), node]);
+    }
+    return found;
+  }
+
+  async close(): Promise<void> {
+    await this.#tables.root.close();
+    await rm(join(this.#path, '..'), { recursive: true, force: true });
+  }
+}
+
+function byOrigin(group: ReadonlyMap<WriteId, FoundEmbeddedRecord>): readonly FoundEmbeddedRecord[] {
+  return [...group.values()].sort((a, b) => (a.write < b.write ? -1 : 1));
+}
+
+function groupOf({ bucket, key, upload }: EmbeddedRecord): Buffer {
+  const name = upload === undefined ? `${bucket}\0o\0${key}` : `${bucket}\0u\0${upload}`;
+  return createHash('sha256').update(name).digest();
+}

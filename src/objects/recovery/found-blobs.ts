@@ -1,0 +1,98 @@
+// Checks the blobs of an old record against the shards that a recovery scan found: whether they are still
+// readable, and which nodes hold their shards now.
+//
+// If the bytes of a blob were re-encoded, every check uses the most complete copy of them. A record from
+// before the re-encoding therefore finds the new shards, and the partial result of an interrupted re-encoding
+// is not preferred to the original.
+
+import { originOf } from '../../contracts/blob-origin.ts';
+import type { BlobRecord } from '../../contracts/records.ts';
+import type { NodeId } from '../../base/core/ids.ts';
+import { SHARDS_MAX } from '../../base/core/limits.ts';
+import type { EmbeddedRecordTable } from './embedded-record-table.ts';
+import { shardBytes } from '../layout.ts';
+import { shapeOf } from '../read/read-plan.ts';
+
+interface WithBlobs {
+  readonly blobs: readonly BlobRecord[];
+}
+
+export class FoundBlobs {
+  readonly #seals: EmbeddedRecordTable;
+  readonly #asked: ReadonlySet<NodeId>;
+
+  /** `asked`: the nodes whose shards `seals` knows. */
+  constructor(seals: EmbeddedRecordTable, asked: ReadonlySet<NodeId>) {
+    this.#seals = seals;
+    this.#asked = asked;
+  }
+
+  /** Whether every blob can be read, or may be: a node that was not asked is taken to have what it should. */
+  isReadable({ blobs }: WithBlobs): boolean {
+    return blobs.every((blob) => this.#hasEnough(this.#bestCopy(blob)));
+  }
+
+  /** As `isReadable`; `gone`: not one shard of it is left on the nodes that were asked. */
+  standing({ blobs }: WithBlobs): 'whole' | 'short' | 'gone' {
+    if (this.isReadable({ blobs })) return 'whole';
+    return blobs.every((blob) => this.#copies(blob).every((copy) => this.#present(copy).length === 0))
+      ? 'gone'
+      : 'short';
+  }
+
+  /** The record with every shard where it was found. */
+  relocated<T extends WithBlobs>(record: T): T {
+    return { ...record, blobs: record.blobs.map((blob) => this.#relocate(this.#bestCopy(blob))) };
+  }
+
+  #copies(blob: BlobRecord): readonly BlobRecord[] {
+    return [blob, ...this.#seals.reencodingsOf(originOf(blob)).filter(({ write }) => write !== blob.write)];
+  }
+
+  /** Of equally good copies, the given one is kept. */
+  #bestCopy(blob: BlobRecord): BlobRecord {
+    return this.#copies(blob).reduce((best, copy) => (this.#flaws(copy) < this.#flaws(best) ? copy : best));
+  }
+
+  /** Being unreadable is worst, then having no shard that was seen, then each missing shard. */
+  #flaws(blob: BlobRecord): number {
+    const missing = countedShards(blob).length - this.#present(blob).length;
+    const isUnseen = this.#seals.holders(blob.write).size === 0;
+    return (2 * Number(!this.#hasEnough(blob)) + Number(isUnseen)) * (SHARDS_MAX + 1) + missing;
+  }
+
+  #hasEnough(blob: BlobRecord): boolean {
+    const counted = countedShards(blob);
+    // Shards of zeros alone are not stored, and known all the same.
+    return this.#present(blob).length >= blob.k - (blob.nodes.length - counted.length);
+  }
+
+  #present(blob: BlobRecord): readonly PlacedShard[] {
+    const holders = this.#seals.holders(blob.write);
+    return countedShards(blob).filter(({ node, index }) => holders.has(index) || !this.#asked.has(node));
+  }
+
+  #relocate(blob: BlobRecord): BlobRecord {
+    const holders = this.#seals.holders(blob.write);
+    const nodes = blob.nodes.map((node, index) => {
+      const found = holders.get(index) ?? [];
+      return found.includes(node) ? node : (found[0] ?? node);
+    });
+    const { missing = [], ...rest } = blob;
+    const still = missing.filter((index) => !holders.has(index));
+    return { ...rest, nodes, ...(still.length > 0 && { missing: still }) };
+  }
+}
+
+interface PlacedShard {
+  readonly node: NodeId;
+  readonly index: number;
+}
+
+/** Those that have bytes. */
+function countedShards(blob: BlobRecord): readonly PlacedShard[] {
+  const shape = shapeOf(blob);
+  return blob.nodes
+    .map((node, index) => ({ node, index }))
+    .filter(({ index }) => shardBytes(shape, index) > 0);
+}

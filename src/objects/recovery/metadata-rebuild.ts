@@ -1,0 +1,585 @@
+// Rebuilds the metadata from the records that are embedded in shards, after JetStream and every view are
+// lost.
+//
+// The caller scans the shards (embedded-record-table.ts). This module decides the state of each key and
+// writes it to a view, from which metadata/recovery/stream-succession.ts creates the new stream.
+//
+// A shard records its write, but not what happened to the object later. The rebuild therefore uses these
+// rules:
+//   - In an unversioned bucket, the last write of a key wins. It may never have been committed, so the key
+//     is reported if an earlier write is readable too. In a versioned bucket, each write is a version.
+//   - A write counts as deleted if the scanned nodes have too few of its shards to read it, because deleting
+//     an object deletes its shards. A node that was not scanned is assumed to have its shards.
+//   - Shards do not show whether an upload was completed. Parts become an open upload, or an object if the
+//     caller sets `completesUploads`. That object is a guess, so its key is reported.
+//   - A bucket gets the name, id and account that are embedded in its newest write.
+//
+// With a metadata backup (backup-loader.ts), the rebuild starts from the backup and skips every write that
+// the backup lists as referenced or replaced:
+//   - Writes after the backup are added by the rules above. If both the backed-up object and a newer write of
+//     its key are readable, the newer one wins and the key is reported: either the older one was replaced in
+//     the last minutes, or the newer one never committed.
+//   - A write that began before the backup and is not in it was in progress or never committed. It is added
+//     if it is the newest of its key, and reported.
+//   - An upload that began before the backup and is not open in it had already ended.
+//   - The snapshots of the backup keep their contents (snapshot-loader.ts).
+//
+// A truncated stream overrules both for the time that it covers (stream-replay.ts).
+//
+// Invariants:
+//   R1. The rebuild writes only to a view that was empty.
+//   R2. Everything that is not restored is counted in the report, by reason.
+//   R3. A guessed upload never replaces or hides a certain record, or another guess. It stays open instead.
+
+import { originOf } from '../../contracts/blob-origin.ts';
+import { CLUSTER_VERSION } from '../../contracts/cluster-version.ts';
+import type { BucketRecord, ObjectRecord, PartRecord, UploadRecord } from '../../contracts/records.ts';
+import { createHash } from 'node:crypto';
+import { assert } from '../../base/core/assert.ts';
+import {
+  composeVersionId,
+  NULL_VERSION,
+  versionIdBytes,
+  writeTimeMs,
+  type NodeId,
+  type WriteId,
+} from '../../base/core/ids.ts';
+import { MULTIPART_PARTS_MAX } from '../../base/core/limits.ts';
+import type { FoundEmbeddedRecord, EmbeddedRecordTable } from './embedded-record-table.ts';
+import {
+  decoded,
+  decodeObject,
+  decodeUpload,
+  encodeObject,
+  encodeRecord,
+} from '../../metadata/records/record-codec.ts';
+import type { EmbeddedBucket } from '../write/embedded-record.ts';
+import {
+  bucketSubject,
+  objectSubject,
+  partSubject,
+  uploadSubject,
+  VERSION_SUBJECT,
+  versionName,
+  versionSubject,
+} from '../../metadata/subjects.ts';
+import type { UploadAddress } from '../../metadata/metadata-store.ts';
+import { scanParts } from '../../metadata/view/upload-listing.ts';
+import type { View } from '../../metadata/view/view.ts';
+import { assembledObject } from '../multipart/assembled-object.ts';
+import { checksumOfParts } from '../multipart/part-checksums.ts';
+import { BackupLoader, type VerifiedBackup } from './backup-loader.ts';
+import { FoundBlobs } from './found-blobs.ts';
+import { NameList, type NamedKeys } from './name-list.ts';
+import type { SnapshotsReport } from './snapshot-loader.ts';
+import { CLOCK_SLACK_MS, StreamReplay, type TruncatedStream } from './stream-replay.ts';
+import { ViewFiller } from './view-filler.ts';
+
+export interface RebuildPlan {
+  readonly seals: EmbeddedRecordTable;
+  /** Empty. */
+  readonly view: View;
+  /** What is begun with; its records are held against the shards. */
+  readonly copy?: VerifiedBackup;
+  readonly stream?: TruncatedStream | undefined;
+  /** Every node whose shards were looked at. */
+  readonly nodes: ReadonlySet<NodeId>;
+  /** Uploads whose parts follow each other from 1 become objects; otherwise they are open again. */
+  readonly completesUploads: boolean;
+  /** The disks show that the cluster was finalized. Default false. */
+  readonly wasFinalized?: boolean;
+}
+
+export interface RebuildReport {
+  readonly buckets: number;
+  readonly objects: number;
+  readonly versions: number;
+  /** Open again. */
+  readonly uploads: number;
+  readonly parts: number;
+  /** Writes that a later one of the same key, or part, replaced. */
+  readonly replaced: number;
+  /** Writes with too few shards left: deleted, or lost. */
+  readonly unreadable: number;
+  /** Writes in a bucket whose name no shard knows: sealed by a version before this one. */
+  readonly nameless: number;
+  /** Restored without some of its ACL, tags, headers, metadata: they were too large for the seal. */
+  readonly partial: number;
+  /** Keys with an object that was made of an upload whose completion is not known. */
+  readonly guessed: NamedKeys;
+  /** Keys whose upload stays open in spite of `completesUploads` (R3). */
+  readonly leftOpen: NamedKeys;
+  /** Keys with several readable writes that the copy does not know. The newest counts, which is a guess. */
+  readonly contested: NamedKeys;
+  /** Present if a truncated stream was found. The counts above do not include its changes. */
+  readonly replayed?: ReplayReport;
+  /** With a copy: what became of it. */
+  readonly copied?: BackupRestoreReport;
+}
+
+export interface ReplayReport {
+  /** The stream is older than the backup or the shards, and was not used. */
+  readonly isOutdated: boolean;
+  readonly changes: number;
+  /** Keys with a readable write that is left out, because the stream does not have it. */
+  readonly uncommitted: NamedKeys;
+}
+
+/** Names are `bucket/key`. */
+export interface BackupRestoreReport {
+  readonly path: string;
+  readonly node: NodeId;
+  readonly takenMs: number;
+  readonly stream: string;
+  readonly applied: number;
+  /** Records in the copy. */
+  readonly records: number;
+  /** Of the copy, and left out: their shards are gone, and nothing newer has the name. */
+  readonly deleted: NamedKeys;
+  /** Of the copy, and left out: their shards are gone, and a newer write has the name. */
+  readonly replacedSince: number;
+  /** Older versions and parts of the copy whose shards are gone. */
+  readonly droppedVersions: number;
+  readonly droppedParts: number;
+  /** Stay, though too few of their shards are left. */
+  readonly unreadable: NamedKeys;
+  /** A newer write took the name of one that can be read as well. */
+  readonly undecided: NamedKeys;
+  /** Added, though their write began before the copy, which does not name them. */
+  readonly early: NamedKeys;
+  /** Empty, or bytes that have other names too: shards would not say that they were deleted. */
+  readonly unproven: NamedKeys;
+  /** Ids of KMS keys that were pending deletion, and are disabled instead. */
+  readonly keptKeys: NamedKeys;
+  readonly snapshots: SnapshotsReport;
+}
+
+type Counts = Record<
+  Exclude<keyof RebuildReport, 'copied' | 'guessed' | 'leftOpen' | 'contested' | 'replayed'>,
+  number
+>;
+
+const BATCH_ROWS = 1_000;
+
+export async function rebuildMetadata(plan: RebuildPlan): Promise<RebuildReport> {
+  assert(plan.view.position.applied === 0, 'metadata is rebuilt into an empty view');
+  plan.seals.flush();
+  return new MetadataRebuild(plan).run();
+}
+
+class MetadataRebuild {
+  readonly #plan: RebuildPlan;
+  readonly #blobs: FoundBlobs;
+  readonly #buckets = new Map<string, EmbeddedBucket>();
+  readonly #counts: Counts = {
+    buckets: 0,
+    objects: 0,
+    versions: 0,
+    uploads: 0,
+    parts: 0,
+    replaced: 0,
+    unreadable: 0,
+    nameless: 0,
+    partial: 0,
+  };
+  readonly #filler: ViewFiller;
+  readonly #copied: BackupLoader | undefined;
+  readonly #undecided = new NameList();
+  readonly #early = new NameList();
+  readonly #guesses = { guessed: new NameList(), leftOpen: new NameList(), contested: new NameList() };
+  #replay: StreamReplay | undefined;
+  /** For each key that has readable parts, by its subject: the ids of its uploads. */
+  readonly #uploads = new Map<string, readonly string[]>();
+
+  constructor(plan: RebuildPlan) {
+    this.#plan = plan;
+    const { copy, view, nodes } = plan;
+    this.#blobs = new FoundBlobs(plan.seals, nodes);
+    this.#filler = new ViewFiller(view);
+    const parts = { view, filler: this.#filler, blobs: this.#blobs, asked: nodes };
+    this.#copied = copy && new BackupLoader({ ...parts, copy });
+  }
+
+  async run(): Promise<RebuildReport> {
+    // The version in a backup replaces this one, so that a later one is still refused.
+    if (this.#plan.wasFinalized === true)
+      await this.#filler.put(VERSION_SUBJECT, encodeRecord({ v: 1, version: CLUSTER_VERSION }));
+    const { stream, copy } = this.#plan;
+    this.#replay = stream && (await StreamReplay.open(stream, copy?.summary, this.#newestWriteMs()));
+    await this.#copied?.load();
+    const deleted = await this.#restoreBuckets();
+    await this.#restoreWrites();
+    const takenMs = copy?.summary.takenMs ?? 0;
+    await this.#copied?.snapshots.keepDeletedBuckets(deleted, new Date(takenMs).toISOString());
+    const replayed = stream && (await this.#replayStream(stream));
+    return { ...(await this.#report()), ...(replayed && { replayed }) };
+  }
+
+  async #restoreWrites(): Promise<void> {
+    if (this.#plan.completesUploads) this.#findUploads();
+    // Uploads after the objects: a completed one is held against what its key has.
+    for (const isUpload of [false, true]) {
+      for (const group of this.#plan.seals.groups()) {
+        if ((group[0]?.sealed.upload !== undefined) === isUpload) await this.#restoreGroup(group);
+      }
+      await this.#filler.flush();
+    }
+  }
+
+  #newestWriteMs(): number {
+    let newestMs = 0;
+    for (const group of this.#plan.seals.groups())
+      for (const { write } of group) newestMs = Math.max(newestMs, writeTimeMs(write));
+    return newestMs;
+  }
+
+  async #replayStream({ lastSequence }: TruncatedStream): Promise<ReplayReport> {
+    const uncommitted = new NameList();
+    const changes = await this.#replay?.apply(this.#plan.view, this.#filler);
+    await this.#filler.reach(lastSequence + 1);
+    if (changes === undefined) return { isOutdated: true, changes: 0, uncommitted };
+    for (const group of this.#plan.seals.groups()) {
+      const left = group.find((found) => this.#isUncommitted(found))?.sealed;
+      if (left !== undefined) uncommitted.add(this.#nameOf(left.bucket, left.key));
+    }
+    return { isOutdated: false, changes, uncommitted };
+  }
+
+  /** Call it after the replay. */
+  #isUncommitted({ write, sealed }: FoundEmbeddedRecord): boolean {
+    if (sealed.upload !== undefined || !this.#blobs.isReadable(sealed.record)) return false;
+    if (this.#replay?.covers(writeTimeMs(write)) === true) return !this.#isKnown(write);
+    if (this.#replay?.hasKey(sealed.bucket, sealed.key) !== true) return false;
+    const current = this.#recordAt(objectSubject(sealed.bucket, sealed.key), decodeObject);
+    const isNamed = this.#plan.view.blobs.fateOf(write) === 'named';
+    return current !== undefined && current.modified < sealed.record.modified && !isNamed;
+  }
+
+  #nameOf(bucketId: string, key: string): string {
+    return `${this.#buckets.get(bucketId)?.name ?? bucketId}/${key}`;
+  }
+
+  async #report(): Promise<RebuildReport> {
+    const { copy } = this.#plan;
+    await this.#keepReplaced();
+    const counts = { ...this.#counts, ...this.#guesses };
+    if (this.#copied === undefined || copy === undefined) return counts;
+    const { path, summary } = copy;
+    const { node, takenMs, stream, applied, records } = summary;
+    // Beyond every view that the copy includes: their revisions differ, so their nodes have to fetch this
+    // one.
+    await this.#filler.reach(applied + 1);
+    const { deleted, replaced: replacedSince } = this.#copied.fates();
+    const { droppedParts, droppedVersions, unreadable, unproven, keptKeys } = this.#copied;
+    const told = { deleted, unreadable, unproven, keptKeys, undecided: this.#undecided, early: this.#early };
+    const copied = {
+      path,
+      node,
+      takenMs,
+      stream,
+      applied,
+      records,
+      replacedSince,
+      droppedVersions,
+      droppedParts,
+    };
+    return { ...counts, copied: { ...copied, ...told, snapshots: this.#copied.snapshots.report() } };
+  }
+
+  /**
+   * What was replaced on the way stays on the disks until an operator has looked at it (orphans are held back
+   * after a restoration).
+   */
+  async #keepReplaced(): Promise<void> {
+    const { reclaim } = this.#plan.view;
+    for (;;) {
+      const queued = reclaim.ripe(Number.MAX_SAFE_INTEGER - 1, BATCH_ROWS);
+      if (queued.length === 0) return;
+      await reclaim.remove(queued.map(({ id }) => id));
+    }
+  }
+
+  /** Returns the buckets of the backup whose names belong to newer buckets. */
+  async #restoreBuckets(): Promise<readonly BucketRecord[]> {
+    const known = this.#plan.view.decoded.buckets.list().map(({ record }) => record);
+    this.#nameBuckets();
+    const deleted: BucketRecord[] = [];
+    for (const [id, sealed] of this.#buckets) {
+      const before = known.find(({ name }) => name === sealed.name);
+      // Settings are not sealed: those of the copy stay, but for what newer writes say of versions.
+      const bucket: BucketRecord =
+        before?.id === id ? { ...before, ...versioningOf(sealed) } : { ...sealed, id, state: 'active' };
+      await this.#filler.put(bucketSubject(bucket.name), encodeRecord(bucket));
+      if (before === undefined) this.#counts.buckets += 1;
+      else if (before.id !== id && before.created < sealed.created) deleted.push(before);
+    }
+    const named = new Set([...this.#buckets.values()].map(({ name }) => name));
+    for (const bucket of [...known.filter(({ name }) => !named.has(name)), ...deleted])
+      this.#buckets.set(bucket.id, bucket);
+    await this.#filler.flush();
+    return deleted;
+  }
+
+  /** Whether the backup or the view already says what became of this write, or of a re-encoded copy of it. */
+  #isKnown(origin: WriteId): boolean {
+    const { copy, view, seals } = this.#plan;
+    const writes = [origin, ...seals.reencodingsOf(origin).map(({ write }) => write)];
+    return writes.some(
+      (write) => copy?.replaced.has(write) === true || view.blobs.fateOf(write) !== 'unknown',
+    );
+  }
+
+  /** Whether it was there when the copy was made; without one nothing is said to have been. */
+  #precedesCopy(timeMs: number, slackMs: number): boolean {
+    const { copy } = this.#plan;
+    return copy !== undefined && timeMs < copy.summary.takenMs - slackMs;
+  }
+
+  /** Made before the copy, and not in it: it had been deleted, or is in it under its own name. */
+  #wasBucketBefore({ id, created }: EmbeddedBucket & { readonly id: string }): boolean {
+    const known = this.#plan.view.decoded.buckets.list().some(({ record }) => record.id === id);
+    return !known && this.#precedesCopy(Date.parse(created), CLOCK_SLACK_MS);
+  }
+
+  /** A name belongs to the bucket that was made last: an earlier one of the same name had been deleted. */
+  #nameBuckets(): void {
+    const byName = new Map<string, { readonly writtenMs: number; readonly bucket: EmbeddedBucket }>();
+    for (const group of this.#plan.seals.groups()) {
+      for (const { write, sealed } of group) {
+        if (sealed.in === undefined || this.#isKnown(write) || !this.#blobs.isReadable(sealed.record))
+          continue;
+        if (this.#wasBucketBefore(sealed.in)) continue;
+        const known = byName.get(sealed.in.name);
+        const writtenMs = writeTimeMs(write);
+        if (known === undefined || isNewer({ writtenMs, bucket: sealed.in }, known))
+          byName.set(sealed.in.name, { writtenMs, bucket: sealed.in });
+      }
+    }
+    for (const { bucket } of byName.values()) this.#buckets.set(bucket.id, bucket);
+  }
+
+  async #restoreGroup(group: readonly FoundEmbeddedRecord[]): Promise<void> {
+    const news = group.filter(({ write }) => !this.#isKnown(write));
+    const readable = news.filter(({ sealed }) => this.#blobs.isReadable(sealed.record));
+    this.#counts.unreadable += news.length - readable.length;
+    const [first] = group;
+    // An upload that the copy has open may be complete without anything new.
+    if (first === undefined || (readable.length === 0 && first.sealed.upload === undefined)) return;
+    const { bucket, key, upload } = first.sealed;
+    if (!this.#buckets.has(bucket)) {
+      this.#counts.nameless += readable.length;
+      return;
+    }
+    this.#counts.partial += readable.filter(({ sealed }) => sealed.left !== undefined).length;
+    const uncovered = readable.filter(({ write }) => this.#replay?.covers(writeTimeMs(write)) !== true);
+    if (upload === undefined) await this.#restoreKey(bucket, key, uncovered.flatMap(objectOf));
+    else await this.#restoreUpload(bucket, key, upload, readable);
+  }
+
+  /** What was written of a key, on top of what the view has of it already. */
+  async #restoreKey(bucketId: string, key: string, written: readonly ObjectRecord[]): Promise<void> {
+    const nullSubject = versionSubject(bucketId, NULL_VERSION, key);
+    const current = this.#recordAt(objectSubject(bucketId, key), decodeObject);
+    const archivedNull = this.#recordAt(nullSubject, decodeObject);
+    const known = [current, archivedNull].filter((record) => record !== undefined);
+    const records = [...known, ...written].sort(byAge);
+    const isVersioned = records.some(({ versionId }) => versionId !== undefined);
+    const lastNull = records.findLast((record) => versionName(record) === NULL_VERSION);
+    // Without versions every write is named `null`, and the last one counts.
+    const kept = records.filter((record) => versionName(record) !== NULL_VERSION || record === lastNull);
+    this.#counts.replaced += records.length - kept.length;
+    if (this.#replay?.hasKey(bucketId, key) !== true)
+      this.#noteGuesses(bucketId, key, { known, written, kept });
+    if (isVersioned && lastNull !== undefined && !known.includes(lastNull))
+      await this.#filler.remove(nullSubject);
+    const head = kept.pop();
+    for (const record of kept) {
+      if (record === archivedNull) continue;
+      const subject = versionSubject(bucketId, versionName(record), key);
+      await this.#filler.put(subject, encodeObject(this.#blobs.relocated(record)));
+      this.#counts.versions += 1;
+    }
+    if (head === undefined || head === current) return;
+    await this.#filler.put(objectSubject(bucketId, key), encodeObject(this.#blobs.relocated(head)));
+    this.#counts.objects += 1;
+  }
+
+  #noteGuesses(
+    bucketId: string,
+    key: string,
+    { known, written, kept }: Record<'known' | 'written' | 'kept', readonly ObjectRecord[]>,
+  ): void {
+    const isReplaced = (record: ObjectRecord): boolean =>
+      record.deleteMarker !== true && !kept.includes(record);
+    if (known.some(isReplaced)) this.#undecided.add(this.#nameOf(bucketId, key));
+    else if (written.some((record) => isReplaced(record) && !known.includes(kept.at(-1) ?? record)))
+      this.#guesses.contested.add(this.#nameOf(bucketId, key));
+    if (this.#copied === undefined) return;
+    for (const { blobs } of kept.filter((record) => !known.includes(record))) {
+      if (blobs.every((blob) => this.#precedesCopy(writeTimeMs(originOf(blob)), 0)))
+        this.#early.add(this.#copied.nameOf(bucketId, key));
+    }
+  }
+
+  async #restoreUpload(
+    bucketId: string,
+    key: string,
+    uploadId: string,
+    seals: readonly FoundEmbeddedRecord[],
+  ): Promise<void> {
+    const address = { bucketId, key, uploadId };
+    const subject = uploadSubject(bucketId, uploadId, key);
+    const open = this.#recordAt(subject, decodeUpload);
+    const before = open === undefined ? [] : this.#partsOf(address);
+    if (open === undefined && this.#hadEnded(seals)) {
+      this.#counts.replaced += seals.length;
+      return;
+    }
+    const parts = newestParts([...before, ...seals.flatMap(partOf)]);
+    if (parts.length === 0) return;
+    this.#counts.replaced += before.length + seals.length - parts.length;
+    const upload = open ?? uploadOf(seals) ?? this.#plainUpload(bucketId, key, uploadId, seals);
+    if (this.#mayComplete(uploadId, parts)) {
+      await this.#filler.flush();
+      if (await this.#tryGuess(bucketId, key, await this.#completed(bucketId, upload, parts))) {
+        if (open !== undefined) await this.#filler.remove(subject);
+        return;
+      }
+    }
+    if (open === undefined) {
+      await this.#filler.put(uploadSubject(bucketId, uploadId, key), encodeRecord(upload));
+      this.#counts.uploads += 1;
+    }
+    for (const part of parts.filter((one) => !before.includes(one))) {
+      const subject = partSubject(bucketId, uploadId, part.number);
+      await this.#filler.put(subject, encodeRecord(this.#blobs.relocated(part)));
+      this.#counts.parts += 1;
+    }
+  }
+
+  #mayComplete(uploadId: string, parts: readonly PartRecord[]): boolean {
+    if (this.#replay?.hasUpload(uploadId) === true) return false;
+    return this.#plan.completesUploads && parts.every(({ number }, at) => number === at + 1);
+  }
+
+  #findUploads(): void {
+    for (const group of this.#plan.seals.groups()) {
+      const { bucket, key, upload } = group[0]?.sealed ?? {};
+      if (bucket === undefined || key === undefined || upload === undefined) continue;
+      const isOpen = this.#plan.view.recordAt(uploadSubject(bucket, upload, key)) !== undefined;
+      const counts = ({ write, sealed }: FoundEmbeddedRecord): boolean =>
+        (isOpen || !this.#isKnown(write)) && this.#blobs.isReadable(sealed.record);
+      const subject = objectSubject(bucket, key);
+      if (group.some(counts)) this.#uploads.set(subject, [...(this.#uploads.get(subject) ?? []), upload]);
+    }
+  }
+
+  /** Stores the object of an upload that may never have been completed, unless R3 forbids it. */
+  async #tryGuess(bucketId: string, key: string, guess: ObjectRecord): Promise<boolean> {
+    const subject = objectSubject(bucketId, key);
+    const current = this.#recordAt(subject, decodeObject);
+    const uploads = this.#uploads.get(subject) ?? [];
+    const isAllowed =
+      guess.versionId === undefined
+        ? current === undefined && uploads.length <= 1
+        : current === undefined || uploads.includes(current.upload ?? '') || byAge(guess, current) < 0;
+    (isAllowed ? this.#guesses.guessed : this.#guesses.leftOpen).add(this.#nameOf(bucketId, key));
+    if (isAllowed) await this.#restoreKey(bucketId, key, [guess]);
+    return isAllowed;
+  }
+
+  #recordAt<T>(subject: string, decode: (bytes: Buffer) => T): T | undefined {
+    return decoded(this.#plan.view.recordAt(subject), decode)?.record;
+  }
+
+  #partsOf(address: UploadAddress): readonly PartRecord[] {
+    const { parts } = scanParts(this.#plan.view.tables, address, 0, MULTIPART_PARTS_MAX);
+    return parts.map(({ record }) => record);
+  }
+
+  /**
+   * Of parts that were sealed without their upload: everything but the bytes is as if nothing had been said.
+   */
+  #plainUpload(
+    bucketId: string,
+    key: string,
+    id: string,
+    seals: readonly FoundEmbeddedRecord[],
+  ): UploadRecord {
+    this.#counts.partial += 1;
+    const [first] = seals;
+    const account = this.#buckets.get(bucketId)?.account ?? '';
+    const initiated = new Date(first === undefined ? 0 : writeTimeMs(first.write)).toISOString();
+    return { v: 1, id, key, initiated, headers: {}, meta: {}, account, request: '' };
+  }
+
+  /**
+   * As CompleteMultipartUpload made it, except for its time and version, which are those of its last part.
+   */
+  async #completed(
+    bucketId: string,
+    upload: UploadRecord,
+    parts: readonly PartRecord[],
+  ): Promise<ObjectRecord> {
+    const plan = upload.checksum;
+    const checksum = plan && (await checksumOfParts(plan, parts));
+    const modified = parts.reduce((last, part) => (part.modified > last ? part.modified : last), '');
+    const object = assembledObject({ upload, parts, plan, checksum, modified, request: upload.request });
+    if (this.#buckets.get(bucketId)?.versioning === undefined) return object;
+    const chance = createHash('sha256').update(upload.id).digest();
+    return { ...object, versionId: composeVersionId(Date.parse(modified), chance, undefined) };
+  }
+
+  /** An upload that the copy would have open. */
+  #hadEnded(seals: readonly FoundEmbeddedRecord[]): boolean {
+    const [first] = seals;
+    const initiated = uploadOf(seals)?.initiated;
+    if (first === undefined) return true;
+    const begunMs = initiated === undefined ? writeTimeMs(first.write) : Date.parse(initiated);
+    return this.#precedesCopy(begunMs, CLOCK_SLACK_MS);
+  }
+}
+
+/** One of each number, by number. */
+function newestParts(parts: readonly PartRecord[]): readonly PartRecord[] {
+  const byAge = [...parts].sort((a, b) => (a.modified < b.modified ? -1 : 1));
+  const byNumber = new Map(byAge.map((part) => [part.number, part]));
+  return [...byNumber.values()].sort((a, b) => a.number - b.number);
+}
+
+function versioningOf({ versioning }: EmbeddedBucket): Pick<BucketRecord, 'versioning'> {
+  return versioning === undefined ? {} : { versioning };
+}
+
+function isNewer(
+  one: { readonly writtenMs: number; readonly bucket: EmbeddedBucket },
+  other: { readonly writtenMs: number; readonly bucket: EmbeddedBucket },
+): boolean {
+  const { created } = one.bucket;
+  if (created !== other.bucket.created) return created > other.bucket.created;
+  return one.writtenMs >= other.writtenMs;
+}
+
+/**
+ * Versions in their order, after everything that was written before there were any; of that, what was written
+ * first.
+ */
+function byAge(a: ObjectRecord, b: ObjectRecord): number {
+  const order = versionIdBytes(a.versionId).compare(versionIdBytes(b.versionId));
+  if (order !== 0 || a.modified === b.modified) return order;
+  return a.modified < b.modified ? -1 : 1;
+}
+
+function objectOf({ sealed }: FoundEmbeddedRecord): readonly ObjectRecord[] {
+  return sealed.upload === undefined ? [sealed.record] : [];
+}
+
+function partOf({ sealed }: FoundEmbeddedRecord): readonly PartRecord[] {
+  return sealed.upload === undefined ? [] : [sealed.record];
+}
+
+function uploadOf(seals: readonly FoundEmbeddedRecord[]): UploadRecord | undefined {
+  for (const { sealed } of seals)
+    if (sealed.upload !== undefined && sealed.of !== undefined) return sealed.of;
+  return undefined;
+}

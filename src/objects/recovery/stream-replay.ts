@@ -1,0 +1,139 @@
+// Applies the changes that a truncated metadata stream still has to a view that was rebuilt from shards.
+//
+// Shards show that a write was stored, and the stream shows that it was committed. The stream therefore
+// decides every record that it mentions. It also shows that a write was never committed, if the write began
+// after its first change and is not in it.
+//
+// Snapshots are not replayed, because a snapshot would hold the rebuilt state and not the one of its time.
+
+import type { TailMessage } from '../../net/bus/jetstream/stream-session.ts';
+import { decodeBucket, decoded, decodeObject, encodeObject } from '../../metadata/records/record-codec.ts';
+import {
+  CLUSTER_SUBJECT,
+  isOperatorNote,
+  objectSubject,
+  parseSubject,
+  snapshotNumberOf,
+  versionName,
+  versionSubject,
+} from '../../metadata/subjects.ts';
+import { newestVersion } from '../../metadata/view/version-listing.ts';
+import type { View } from '../../metadata/view/view.ts';
+import type { BackupSummary } from './backup-format.ts';
+import type { ViewFiller } from './view-filler.ts';
+
+export interface TruncatedStream {
+  readonly created: string;
+  /** The stream has the last message of every subject that changed after this sequence. */
+  readonly truncatedTo: number;
+  readonly lastSequence: number;
+  /** The messages after `truncatedTo`, in order. It can be called again. */
+  readonly read: () => AsyncIterable<TailMessage> | Iterable<TailMessage>;
+}
+
+/** Clocks of nodes differ by less. */
+export const CLOCK_SLACK_MS = 60_000;
+
+/** Whether the backup has changes that the stream lacks. The times of streams compare as text. */
+export function isBeyond(backup: BackupSummary, { created, lastSequence }: TruncatedStream): boolean {
+  return backup.stream === created ? backup.applied > lastSequence : backup.stream > created;
+}
+
+export class StreamReplay {
+  readonly #stream: TruncatedStream;
+  /** The backup includes the messages up to this one. */
+  readonly #after: number;
+  readonly #subjects = new Set<string>();
+  readonly #uploads = new Set<string>();
+  readonly #buckets = new Set<string>();
+  #firstMs = Infinity;
+  #lastMs = 0;
+
+  private constructor(stream: TruncatedStream, backup: BackupSummary | undefined) {
+    this.#stream = stream;
+    this.#after = backup?.stream === stream.created ? backup.applied : -1;
+  }
+
+  /**
+   * Undefined if the stream is outdated, as one from an archive is: the backup goes further, or a write began
+   * long after its last change.
+   */
+  static async open(
+    stream: TruncatedStream,
+    backup: BackupSummary | undefined,
+    newestWriteMs: number,
+  ): Promise<StreamReplay | undefined> {
+    if (backup !== undefined && isBeyond(backup, stream)) return undefined;
+    const replay = new StreamReplay(stream, backup);
+    for await (const message of stream.read()) replay.#note(message);
+    return newestWriteMs > replay.#lastMs + CLOCK_SLACK_MS ? undefined : replay;
+  }
+
+  /** Whether a write that began at this time is in the stream or the backup if it was committed. */
+  covers(beganMs: number): boolean {
+    return this.#after >= this.#stream.truncatedTo || beganMs > this.#firstMs + CLOCK_SLACK_MS;
+  }
+
+  hasKey(bucketId: string, key: string): boolean {
+    return this.#subjects.has(objectSubject(bucketId, key));
+  }
+
+  /** The stream also has the end of such an upload, if it has ended. */
+  hasUpload(uploadId: string): boolean {
+    return this.#uploads.has(uploadId);
+  }
+
+  /** Leaves out the objects of buckets that nothing names. Returns the number of applied changes. */
+  async apply(view: View, filler: ViewFiller): Promise<number> {
+    for (const { record } of view.decoded.buckets.list()) this.#buckets.add(record.id);
+    let changes = 0;
+    for await (const { subject, payload, sequence } of this.#stream.read()) {
+      if (sequence <= this.#after || !this.#isReplayed(subject)) continue;
+      await filler.put(subject, Buffer.from(payload));
+      changes += 1;
+    }
+    await filler.flush();
+    for (const subject of this.#subjects) {
+      const name = parseSubject(subject);
+      if (name.kind === 'object' || name.kind === 'version')
+        await this.#settleVersions(view, filler, name.bucketId, name.key.toString('utf8'));
+    }
+    return changes;
+  }
+
+  #note({ subject, payload, sequence, storedMs = 0 }: TailMessage): void {
+    if (this.#firstMs === Infinity) this.#firstMs = storedMs;
+    this.#lastMs = Math.max(this.#lastMs, storedMs);
+    if (sequence <= this.#after) return;
+    const name = parseSubject(subject);
+    if (name.kind === 'object' || name.kind === 'version') this.#subjects.add(subject);
+    else if (name.kind === 'upload' || name.kind === 'part') this.#uploads.add(name.uploadId);
+    else if (name.kind === 'bucket' && payload.length > 0) this.#buckets.add(decodeBucket(payload).id);
+  }
+
+  /** The members and their ring are left out, because the stream may have only some of those records. */
+  #isReplayed(subject: string): boolean {
+    const name = parseSubject(subject);
+    if ('bucketId' in name) return name.kind !== 'retained' && this.#buckets.has(name.bucketId);
+    if (name.kind === 'bucket' || name.kind === 'accessKey') return true;
+    return isOperatorNote(subject) && subject !== CLUSTER_SUBJECT && snapshotNumberOf(subject) === undefined;
+  }
+
+  /** The shards may have made another version current than the stream knows. No version may exist twice. */
+  async #settleVersions(view: View, filler: ViewFiller, bucketId: string, key: string): Promise<void> {
+    const subject = objectSubject(bucketId, key);
+    const current = decoded(view.recordAt(subject), decodeObject)?.record;
+    if (current === undefined) return;
+    const archived = versionSubject(bucketId, versionName(current), key);
+    if (this.#subjects.has(subject)) {
+      if (view.recordAt(archived) === undefined) return;
+      await filler.remove(archived);
+    } else {
+      if (!this.#subjects.delete(archived)) return;
+      const newest = newestVersion(view.tables, bucketId, key)?.record;
+      await (newest === undefined ? filler.remove(subject) : filler.put(subject, encodeObject(newest)));
+      if (newest !== undefined) await filler.remove(versionSubject(bucketId, versionName(newest), key));
+    }
+    await filler.flush();
+  }
+}

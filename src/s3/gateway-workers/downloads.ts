@@ -1,0 +1,131 @@
+// Passes reply bodies from the main thread to a worker.
+//
+// The worker asks for each portion when its client has room, and the body chooses the length. So the memory
+// budget and the handling of slow clients work as they do on one thread.
+//
+// Invariant: every body is released, also when its worker ends.
+
+import { BorrowedBufferBody, releasing, type OutgoingBody } from '../../base/core/body.ts';
+import { PredastoreError } from '../../base/core/errors.ts';
+import { settled } from '../../base/platform/supervise.ts';
+import { movableBytes, type Channel } from './channel.ts';
+import type { DownloadOffer, DownloadPortion, MainMethods } from './protocol.ts';
+
+const WINDOW_BYTES = 512 * 1024;
+
+/** On the main thread: a body that is read in portions. */
+class Download {
+  readonly #body: OutgoingBody;
+  readonly #source: Pick<OutgoingBody, 'bytes'> & Required<Pick<OutgoingBody, 'fill'>>;
+  #endRetention: (() => void) | undefined;
+  #leftBytes: number;
+  #filling: Promise<unknown> = Promise.resolve();
+
+  constructor(body: OutgoingBody) {
+    const { lengthBytes, bytes, fill } = body;
+    this.#body = body;
+    this.#source = fill === undefined ? new BorrowedBufferBody(lengthBytes, bytes) : { bytes, fill };
+    this.#leftBytes = lengthBytes;
+  }
+
+  async read(): Promise<DownloadPortion> {
+    // Not earlier: an unread body frees its reservation after a timeout, unless it is retained.
+    this.#endRetention ??= this.#body.retain?.();
+    const window = movableBytes(Math.min(this.#leftBytes, this.#windowBytes));
+    const filling = this.#source.fill(window);
+    this.#filling = filling;
+    const filled = await filling;
+    this.#leftBytes -= filled;
+    return { bytes: window.subarray(0, filled), mayReadAhead: this.#windowBytes >= WINDOW_BYTES };
+  }
+
+  async readAll(): Promise<Uint8Array> {
+    const bytes = movableBytes(this.#leftBytes);
+    try {
+      do this.#leftBytes -= await this.#source.fill(bytes.subarray(bytes.length - this.#leftBytes));
+      while (this.#leftBytes > 0);
+      return bytes;
+    } finally {
+      this.release();
+    }
+  }
+
+  release(): void {
+    this.#endRetention?.();
+    if (this.#leftBytes === 0) return;
+    const stop = (): unknown => this.#source.bytes[Symbol.asyncIterator]().return?.();
+    settled(this.#filling.then(stop, stop), 'the worker has stopped reading the body');
+  }
+
+  get #windowBytes(): number {
+    return this.#body.windowBytes?.() ?? WINDOW_BYTES;
+  }
+}
+
+/** Reads a short body into memory that can move to a worker. */
+export function readWhole(body: OutgoingBody): Promise<Uint8Array> {
+  return new Download(body).readAll();
+}
+
+/** On the main thread: the bodies that one worker may read. */
+export class OfferedDownloads {
+  readonly #open = new Map<number, Download>();
+  #lastId = 0;
+  #isClosed = false;
+
+  offer(body: OutgoingBody): DownloadOffer {
+    const id = (this.#lastId += 1);
+    this.#open.set(id, new Download(body));
+    if (this.#isClosed) this.release(id);
+    return { id, lengthBytes: body.lengthBytes };
+  }
+
+  read(id: number): Promise<DownloadPortion> {
+    const download = this.#open.get(id);
+    return download?.read() ?? Promise.reject(new PredastoreError('cancelled', 'the download was closed'));
+  }
+
+  release(id: number): void {
+    this.#open.get(id)?.release();
+    this.#open.delete(id);
+  }
+
+  /** Releases all bodies, also those of calls that are still running. */
+  close(): void {
+    this.#isClosed = true;
+    for (const id of this.#open.keys()) this.release(id);
+  }
+}
+
+/** In a worker: the body that the main thread has offered. */
+export function offeredDownload(
+  { id, lengthBytes }: DownloadOffer,
+  main: Channel<MainMethods>,
+): OutgoingBody {
+  let isRetained = false;
+  const release = (): void => {
+    if (!isRetained) main.tell('releaseDownload', id);
+  };
+  async function* portions(): AsyncGenerator<Uint8Array> {
+    let ahead: Promise<DownloadPortion> | undefined;
+    try {
+      for (let left = lengthBytes; left > 0;) {
+        const { bytes, mayReadAhead }: DownloadPortion = await (ahead ?? main.ask('readDownload', id));
+        left -= bytes.length;
+        ahead = left > 0 && mayReadAhead ? main.ask('readDownload', id) : undefined;
+        if (ahead !== undefined) settled(ahead, 'the next turn of the loop awaits it');
+        yield bytes;
+      }
+    } finally {
+      release();
+    }
+  }
+  const retain = (): (() => void) => {
+    isRetained = true;
+    return () => {
+      isRetained = false;
+      release();
+    };
+  };
+  return { lengthBytes, bytes: releasing(portions(), release), retain };
+}

@@ -1,0 +1,175 @@
+// What the main thread and a gateway worker ask of each other. Both run the same release, so it has no
+// version.
+
+import type { Credential, CredentialEntry } from '../../auth/credentials.ts';
+import type { OperationName } from '../../contracts/operations.ts';
+import type { DigestAlgorithm, DigestClaim } from '../../base/core/body.ts';
+import type { NodeId } from '../../base/core/ids.ts';
+import type { AccessRecord } from '../gateway/access-record.ts';
+import type { GatewayOptions } from '../gateway/gateway.ts';
+import type { Readiness } from '../gateway/node-routes.ts';
+import type { RequestContext } from '../gateway/s3-client.ts';
+import type { Traffic } from '../gateway/traffic-meter.ts';
+import type { LogLevel } from '../../base/platform/log.ts';
+import type { PressureKind } from '../../base/platform/pressure.ts';
+import type { Series } from './relayed-metrics.ts';
+
+/** The options of the gateway that are not plain data. A worker has its own implementation of each. */
+export const LIVE_OPTIONS = [
+  'admitAnonymous',
+  'client',
+  'clock',
+  'console',
+  'credentials',
+  'isCertified',
+  'join',
+  'logger',
+  'mayOperate',
+  'metrics',
+  'nodeHosts',
+  'onAccess',
+  'pressure',
+  'random',
+  'readiness',
+  'tracer',
+  'traffic',
+] as const satisfies readonly (keyof GatewayOptions)[];
+
+export type PlainOptions = Omit<GatewayOptions, (typeof LIVE_OPTIONS)[number]>;
+
+/** What stays the same for as long as the process runs. */
+export interface ProcessSettings {
+  readonly node: NodeId;
+  readonly logLevel: LogLevel;
+  readonly configuredKeys: readonly CredentialEntry[];
+  /** The key of `SessionTokens`. */
+  readonly sessionKey: Uint8Array;
+  readonly consoleDirectory: string;
+}
+
+/** The `workerData` of a worker. */
+export interface WorkerSettings extends ProcessSettings {
+  readonly worker: number;
+  readonly options: PlainOptions;
+  readonly hasConsole: boolean;
+  readonly isTracing: boolean;
+}
+
+export interface Certificate {
+  readonly key: string;
+  readonly cert: string;
+  readonly minVersion: 'TLSv1.2' | 'TLSv1.3';
+}
+
+/** The address on which the main thread listens. */
+export interface ListenAddress {
+  readonly host: string;
+  readonly port: number;
+  readonly connectionsMax: number;
+}
+
+/** What the gateway reads synchronously, so that a worker needs a copy. */
+export interface NodeState {
+  readonly pressure: PressureKind | undefined;
+  readonly nodeHosts: readonly string[];
+}
+
+/** The digest is in base64. */
+export type EncodedClaim = Omit<DigestClaim, 'digest'> & { readonly digest: string };
+
+/** A request body that the main thread reads with `readUpload`. */
+export interface UploadOffer {
+  readonly id: number;
+  readonly lengthBytes: number;
+  readonly announced: readonly DigestAlgorithm[];
+  readonly claims: readonly EncodedClaim[];
+}
+
+export interface UploadPortion {
+  readonly bytes: Uint8Array;
+  /** Present in the last portion. */
+  readonly claims?: readonly EncodedClaim[];
+}
+
+/** A reply body that the worker reads with `readDownload`, and then releases. */
+export interface DownloadOffer {
+  readonly id: number;
+  readonly lengthBytes: number;
+}
+
+export interface DownloadPortion {
+  readonly bytes: Uint8Array;
+  /** Whether the memory reservation covers the next portion while this one is being sent. */
+  readonly mayReadAhead: boolean;
+}
+
+export interface Call {
+  readonly operation: string;
+  readonly parameters: object;
+  readonly context: RequestContext;
+  /** The same for calls whose context is the same object. */
+  readonly contextId: number;
+  /** Names the signal for `abort`. */
+  readonly signalId: number | undefined;
+  readonly node: NodeId | undefined;
+  readonly upload: UploadOffer | undefined;
+}
+
+export interface CallAnswer {
+  readonly result: Readonly<Record<string, unknown>>;
+  readonly headers: Readonly<Record<string, string>>;
+  /** False if no access log wants the request that made this call. */
+  readonly isLogged: boolean;
+  /** A short body. */
+  readonly bytes: Uint8Array | undefined;
+  readonly download: DownloadOffer | undefined;
+}
+
+export interface JoinCall {
+  readonly url: string | undefined;
+  readonly method: string | undefined;
+  readonly contentLength: string | undefined;
+  readonly remoteAddress: string | undefined;
+  readonly upload: UploadOffer;
+}
+
+export interface JoinAnswer {
+  readonly status: number;
+  readonly headers: Readonly<Record<string, string | number>>;
+  readonly text: string;
+}
+
+/** What a worker has counted since its last report. */
+export interface Report {
+  readonly series: readonly Series[];
+  readonly traffic: Traffic;
+}
+
+export interface MainMethods {
+  call(call: Call): Promise<CallAnswer>;
+  abort(signalId: number): void;
+  readDownload(id: number): Promise<DownloadPortion>;
+  releaseDownload(id: number): void;
+  findKey(key: { id: string; sessionToken: string | undefined }): Promise<Credential | undefined>;
+  mayOperate(call: { context: RequestContext; operation: string }): Promise<boolean>;
+  admitAnonymous(call: { operation: OperationName; bucket: string }): Promise<void>;
+  join(call: JoinCall): Promise<JoinAnswer | undefined>;
+  readiness(none: undefined): Promise<Readiness>;
+  renderMetrics(options: { readonly withTenants: boolean } | undefined): Promise<string>;
+  report(report: Report): void;
+  logAccess(record: AccessRecord): void;
+}
+
+export interface WorkerMethods {
+  listen(listener: { address: ListenAddress; certificate: Certificate }): Promise<void>;
+  secure(certificate: Certificate): Promise<void>;
+  setState(state: NodeState): void;
+  setHeld(isHeld: boolean): void;
+  /** Resolves with whether the running requests ended within the limit. */
+  drain(limitMs: number): Promise<boolean>;
+  readUpload(id: number): Promise<UploadPortion>;
+  /** Sends a `report` before it answers. */
+  reportNow(none: undefined): void;
+  /** Resolves when all connections have ended and everything is reported. */
+  close(drainMs: number): Promise<void>;
+}

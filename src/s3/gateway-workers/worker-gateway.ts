@@ -1,0 +1,182 @@
+// The gateway of a worker thread. It is the ordinary gateway, with options that ask the main thread for
+// everything that belongs to the node as a whole.
+//
+// Invariant: a worker keeps no access key except those of the configuration, which cannot change. It asks for
+// every other key on every request, so a revoked key is refused as soon as the main thread would refuse it.
+// It opens session tokens itself, because the node checks their revocation with every call.
+
+import { X509Certificate } from 'node:crypto';
+import { ConfiguredCredentials } from '../../auth/credentials.ts';
+import { SessionTokens } from '../../auth/sessions/session-tokens.ts';
+import { present } from '../../base/core/assert.ts';
+import { ConsolePages } from '../gateway/console-pages.ts';
+import { createGateway, type GatewayOptions } from '../gateway/gateway.ts';
+import type { Listener } from '../gateway/listener.ts';
+import { RequestGate } from '../gateway/request-gate.ts';
+import { TrafficMeter } from '../gateway/traffic-meter.ts';
+import { startTracing, type Tracing } from '../../base/platform/tracing/start-tracing.ts';
+import { settledWithin, type Clock, type Timer } from '../../base/platform/clock.ts';
+import type { Logger } from '../../base/platform/log.ts';
+import type { Random } from '../../base/platform/random.ts';
+import { openTlsFront } from '../../base/platform/tls-front.ts';
+import type { Channel } from './channel.ts';
+import type {
+  Certificate,
+  ListenAddress,
+  MainMethods,
+  NodeState,
+  UploadPortion,
+  WorkerMethods,
+  WorkerSettings,
+} from './protocol.ts';
+import { relayedJoin } from './relayed-join.ts';
+import { CollectedMetrics } from './relayed-metrics.ts';
+import { OfferedUploads } from './uploads.ts';
+import { WorkerClient } from './worker-client.ts';
+
+const REPORT_DELAY_MS = 250;
+/** A trace collector that does not answer must not delay the stop. */
+const LAST_TRACES_MS = 2_000;
+
+export interface WorkerRuntime {
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+}
+
+export class WorkerGateway implements WorkerMethods {
+  readonly #settings: WorkerSettings;
+  readonly #main: Channel<MainMethods>;
+  readonly #runtime: WorkerRuntime;
+  readonly #environment: NodeJS.ProcessEnv;
+  readonly #gate: RequestGate;
+  readonly #metrics: CollectedMetrics;
+  readonly #uploads = new OfferedUploads();
+  readonly #traffic = new TrafficMeter();
+  #state: NodeState = { pressure: undefined, nodeHosts: [] };
+  #certificate = '';
+  #listener: Promise<Listener> | undefined;
+  #tracing: Tracing | undefined;
+  #releaseGate: (() => void) | undefined;
+  #reportTimer: Timer | undefined;
+
+  constructor(
+    settings: WorkerSettings,
+    main: Channel<MainMethods>,
+    runtime: WorkerRuntime,
+    environment: NodeJS.ProcessEnv,
+  ) {
+    this.#settings = settings;
+    this.#main = main;
+    this.#runtime = runtime;
+    this.#environment = environment;
+    this.#gate = new RequestGate(runtime.clock);
+    this.#metrics = new CollectedMetrics(
+      (options) => main.ask('renderMetrics', options),
+      () => this.#reportSoon(),
+    );
+  }
+
+  async listen({
+    address,
+    certificate,
+  }: {
+    address: ListenAddress;
+    certificate: Certificate;
+  }): Promise<void> {
+    this.#certificate = certificate.cert;
+    this.#listener = this.#open(address, certificate);
+    await this.#listener;
+  }
+
+  async secure(certificate: Certificate): Promise<void> {
+    (await this.#listener)?.secure(certificate);
+    this.#certificate = certificate.cert;
+  }
+
+  setState(state: NodeState): void {
+    this.#state = state;
+  }
+
+  setHeld(isHeld: boolean): void {
+    const release = this.#releaseGate;
+    this.#releaseGate = isHeld ? this.#gate.hold() : undefined;
+    release?.();
+  }
+
+  drain(limitMs: number): Promise<boolean> {
+    return this.#gate.drain(limitMs);
+  }
+
+  readUpload(id: number): Promise<UploadPortion> {
+    return this.#uploads.read(id);
+  }
+
+  reportNow(): void {
+    this.#reportTimer?.cancel();
+    this.#reportTimer = undefined;
+    const traffic = this.#traffic.take();
+    this.#main.tell('report', { series: this.#metrics.take(), traffic });
+    // A long transfer records no metric before its end, but its bytes count as they move.
+    if (!this.#gate.isIdle) this.#reportSoon();
+  }
+
+  async close(drainMs: number): Promise<void> {
+    const { clock } = this.#runtime;
+    this.#gate.refuseHeld();
+    await (await this.#listener)?.close(drainMs);
+    // Requests whose connections were cut still write their access records.
+    await this.#gate.drain(REPORT_DELAY_MS);
+    this.reportNow();
+    if (this.#tracing !== undefined) await settledWithin(clock, LAST_TRACES_MS, this.#tracing.stop());
+  }
+
+  #reportSoon(): void {
+    this.#reportTimer ??= this.#runtime.clock.after(REPORT_DELAY_MS, () => this.reportNow());
+  }
+
+  async #open(address: ListenAddress, tls: Certificate): Promise<Listener> {
+    const { isTracing, node } = this.#settings;
+    if (isTracing) this.#tracing = await startTracing(this.#environment, node, this.#runtime.logger);
+    return createGateway(this.#options(), this.#gate).listen({
+      ...address,
+      tls,
+      openFront: async (front) => present(await openTlsFront({ ...front, assists: true }), 'the native core'),
+    });
+  }
+
+  #options(): GatewayOptions {
+    const { options, configuredKeys, hasConsole, consoleDirectory: directory } = this.#settings;
+    const { random } = this.#runtime;
+    const main = this.#main;
+    const client = new WorkerClient(main, this.#uploads);
+    const configured = new ConfiguredCredentials(configuredKeys);
+    const sessions = new SessionTokens(this.#settings.sessionKey, this.#runtime.clock);
+    return {
+      ...options,
+      ...this.#runtime,
+      ...(hasConsole && { console: new ConsolePages({ directory, region: options.region, random }) }),
+      client,
+      credentials: {
+        find: (id, sessionToken) =>
+          configured.find(id, sessionToken) ??
+          sessions.find(id, sessionToken) ??
+          main.ask('findKey', { id, sessionToken }),
+      },
+      metrics: this.#metrics,
+      traffic: this.#traffic,
+      tracer: this.#tracing?.tracer,
+      onAccess: client.logAccess,
+      pressure: () => this.#state.pressure,
+      nodeHosts: () => this.#state.nodeHosts,
+      isCertified: (name) =>
+        new X509Certificate(this.#certificate).checkHost(name, { wildcards: false }) === name,
+      readiness: () => main.ask('readiness', undefined),
+      ...(hasConsole && {
+        mayOperate: (context, operation) => main.ask('mayOperate', { context, operation }),
+      }),
+      admitAnonymous: (operation, bucket) => main.ask('admitAnonymous', { operation, bucket }),
+      join: relayedJoin(main, this.#uploads),
+    };
+  }
+}

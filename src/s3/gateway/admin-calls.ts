@@ -1,0 +1,97 @@
+// Serves the admin API (`s3.admin.*` on NATS) at `POST /-/admin/<Operation>`, for operators who have an
+// access key but no NATS connection. Requests and replies are the declared JSON; errors are S3's XML.
+//
+// Invariants:
+//   1. Only a Signature Version 4 in the headers is accepted, and it covers the body. A presigned URL, a
+//      version 2 signature or a public bucket grants no access here.
+//   2. The host authorizes callers (`mayOperate`). Without that callback, every call is denied.
+
+import { documentLimitsOf, jsonExcessOf } from '../../contracts/document-limits.ts';
+import { isOperationName, operations, type OperationName } from '../../contracts/operations.ts';
+import { S3Error } from '../../contracts/s3-errors.ts';
+import { bodyOf } from '../../base/core/body.ts';
+import { nodeId, NODE_ID_MAX, type NodeId } from '../../base/core/ids.ts';
+import type { GatewayReply, GatewayRequest, Operation } from './operation.ts';
+import type { RequestContext } from './s3-client.ts';
+
+const OPERATORS_PREFIX = '/-/admin/';
+const SUBJECTS = 's3.admin.';
+const SIGNED_BODY = /^[0-9a-f]{64}$/i;
+
+/** Whether the signer of a request may ask what operators ask. */
+export type OperatorCheck = (context: RequestContext, operation: string) => Promise<boolean>;
+
+/** The operation that a path below OPERATORS_PREFIX names. */
+export function adminCall(method: string, url: string, mayOperate: OperatorCheck | undefined): Operation {
+  const name = url.slice(OPERATORS_PREFIX.length).split('?', 1)[0] ?? '';
+  const isKnown = method === 'POST' && isOperationName(name) && operations[name].subject.startsWith(SUBJECTS);
+  return {
+    name: isKnown ? name : 'UnknownAdmin',
+    ofOperators: true,
+    handle: async (request) => {
+      requireProof(request);
+      if ((await mayOperate?.(request.context, name)) !== true)
+        throw new S3Error('AccessDenied', 'This access key does not operate the cluster.');
+      if (!isKnown) throw new S3Error('MethodNotAllowed', `There is no POST ${OPERATORS_PREFIX}${name}.`);
+      return answer(request, name);
+    },
+  };
+}
+
+/** Under the host name of a bucket every path is a key. */
+export function isAdminCall(url: string, hostBucket: string | undefined): boolean {
+  return hostBucket === undefined && url.startsWith(OPERATORS_PREFIX);
+}
+
+function requireProof({ authentication, isSecure, allowsPlainKeys }: GatewayRequest): void {
+  if (authentication.kind !== 'signed' || authentication.presigned || authentication.version === 2)
+    throw new S3Error('AccessDenied', 'Operators sign the headers of their requests, with Signature V4.');
+  if (!SIGNED_BODY.test(authentication.payload))
+    throw new S3Error('AccessDenied', 'The signature has to cover the body: x-amz-content-sha256.');
+  // Replies may have secrets in them, as requests with keys of clients do.
+  if (!isSecure && !allowsPlainKeys)
+    throw new S3Error('AccessDenied', 'The admin API is served over HTTPS only.');
+}
+
+async function answer(request: GatewayRequest, name: OperationName): Promise<GatewayReply> {
+  const parameters = jsonParameters(await request.text(name, 'InvalidRequest'), name);
+  const node = nodeIn(request.query);
+  const { queueGroup, readOnly } = operations[name];
+  // A gateway without shards asks all nodes at once, and each of them would do it.
+  if (node === undefined && queueGroup === undefined && !readOnly && Object.keys(parameters).length > 0)
+    throw new S3Error('InvalidRequest', 'This operation applies to one node: name one with ?node=ID.');
+  return jsonReply((await request.callAt(node, name, parameters)).result);
+}
+
+export function jsonReply(result: unknown): GatewayReply {
+  const text = Buffer.from(JSON.stringify(result));
+  const headers = {
+    'Content-Type': 'application/json',
+    'Content-Length': String(text.length),
+    'Cache-Control': 'no-store',
+  };
+  return { status: 200, headers, stream: bodyOf(text) };
+}
+
+export function jsonParameters(document: string, name: OperationName): object {
+  if (document === '') return {};
+  const excess = jsonExcessOf(Buffer.from(document), documentLimitsOf(name));
+  if (excess !== undefined) throw new S3Error('InvalidRequest', `The body ${excess}.`);
+  try {
+    const parameters: unknown = JSON.parse(document);
+    if (typeof parameters === 'object' && parameters !== null && !Array.isArray(parameters))
+      return parameters;
+  } catch {
+    // The error of the parser quotes the body, which may contain a secret.
+    throw new S3Error('InvalidRequest', 'The body is not JSON.');
+  }
+  throw new S3Error('InvalidRequest', 'The body has to be a JSON object.');
+}
+
+function nodeIn(query: ReadonlyMap<string, string>): NodeId | undefined {
+  const text = query.get('node');
+  if (text === undefined) return undefined;
+  if (!/^[1-9]\d{0,4}$/.test(text) || Number(text) > NODE_ID_MAX)
+    throw new S3Error('InvalidRequest', 'The node parameter must be a node id.');
+  return nodeId(Number(text));
+}

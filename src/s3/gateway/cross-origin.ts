@@ -1,0 +1,115 @@
+// CORS: produces the Access-Control-* headers of replies and answers preflight requests.
+//
+// Error replies carry the headers too. Without them, a browser hides the cause of the error from the script.
+
+import type { IncomingHttpHeaders } from 'node:http';
+import type { ReplyOf } from '../../contracts/operations.ts';
+import { S3Error } from '../../contracts/s3-errors.ts';
+import { headerValue } from './header-text.ts';
+import type { GatewayReply, GatewayRequest } from './operation.ts';
+import type { RequestTarget } from './request-target.ts';
+import type { RequestContext, S3Client } from './s3-client.ts';
+
+export type CrossOriginHeaders = Readonly<Record<string, string>>;
+
+const NONE: CrossOriginHeaders = {};
+
+/** Every origin may call STS, as at AWS. A call proves its caller itself, and never with a cookie. */
+export const STS_CROSS_ORIGIN: CrossOriginHeaders = {
+  'Access-Control-Allow-Origin': '*',
+  // SDKs correct their clock by `Date`.
+  'Access-Control-Expose-Headers': 'x-amzn-RequestId, Date, Retry-After',
+};
+const STS_PREFLIGHT_SECONDS = 86_400;
+
+/**
+ * Asks which headers the reply to a request gets. Resolves with none when the bucket allows nothing, or
+ * cannot be asked.
+ */
+export async function crossOriginHeadersOf(
+  client: S3Client,
+  context: RequestContext,
+  headers: IncomingHttpHeaders,
+  { method, target }: { readonly method: string; readonly target: RequestTarget },
+): Promise<CrossOriginHeaders> {
+  const origin = headerValue(headers, 'origin');
+  if (origin === undefined || target.level === 'service') return NONE;
+  const question = {
+    Bucket: target.bucket,
+    Origin: origin,
+    RequestMethod: headerValue(headers, 'access-control-request-method') ?? method,
+  };
+  try {
+    const asked = { ...question, RequestHeaders: [...requestedHeaders(headers)] };
+    const { result } = await client.call('OptionsObject', asked, { context });
+    // The client has checked the reply against the schema of this type.
+    return crossOriginHeaders(result as unknown as ReplyOf<'OptionsObject'>);
+  } catch {
+    // Not allowed, or not known: the browser keeps the reply to itself, which is the safe side. The request
+    // itself goes on.
+    return NONE;
+  }
+}
+
+/** The answer to a preflight: what a request that is to come may do. */
+export async function optionsObject(request: GatewayRequest): Promise<GatewayReply> {
+  const { headers, bucket, key } = request;
+  const origin = headerValue(headers, 'origin');
+  if (origin === undefined)
+    throw new S3Error('BadRequest', 'Insufficient information. Origin request header needed.');
+  const method = headerValue(headers, 'access-control-request-method');
+  if (method === undefined) throw new S3Error('BadRequest', 'Invalid Access-Control-Request-Method: null');
+  const { result } = await request.call('OptionsObject', {
+    Bucket: bucket,
+    ...(key === '' ? {} : { Key: key }),
+    Origin: origin,
+    RequestMethod: method,
+    RequestHeaders: [...requestedHeaders(headers)],
+  });
+  return { status: 200, headers: crossOriginHeaders(result) };
+}
+
+/** The answer to a preflight at `/`. Only the replies of STS are then readable, not those of S3 or IAM. */
+export function optionsOfSts({ headers }: GatewayRequest): Promise<GatewayReply> {
+  const allowed = {
+    ...STS_CROSS_ORIGIN,
+    'Access-Control-Allow-Methods': 'GET, POST',
+    ...list('Access-Control-Allow-Headers', requestedHeaders(headers)),
+    'Access-Control-Max-Age': String(STS_PREFLIGHT_SECONDS),
+    Vary: 'Access-Control-Request-Headers',
+  };
+  return Promise.resolve({ status: 200, headers: allowed });
+}
+
+/** RFC 9110, 5.6.2. */
+const HEADER_NAME = /^[!#$%&'*+\-.^_`|~0-9A-Za-z]+$/;
+
+/** The headers that a script wants to send; refuses what can be none. */
+function requestedHeaders(headers: IncomingHttpHeaders): readonly string[] {
+  const asked = headerValue(headers, 'access-control-request-headers') ?? '';
+  const names = asked
+    .split(',')
+    .map((name) => name.trim())
+    .filter((name) => name !== '');
+  const wrong = asked.split(',').find((name) => name.trim() !== '' && !HEADER_NAME.test(name.trim()));
+  if (wrong === undefined) return names;
+  throw new S3Error('BadRequest', `Access-Control-Request-Headers "${wrong}" contains invalid character.`);
+}
+
+function crossOriginHeaders(allowed: ReplyOf<'OptionsObject'>): CrossOriginHeaders {
+  return {
+    'Access-Control-Allow-Origin': allowed.AllowOrigin,
+    'Access-Control-Allow-Methods': allowed.AllowMethods.join(', '),
+    ...list('Access-Control-Allow-Headers', allowed.AllowHeaders),
+    ...list('Access-Control-Expose-Headers', allowed.ExposeHeaders),
+    ...(allowed.MaxAgeSeconds === undefined
+      ? {}
+      : { 'Access-Control-Max-Age': String(allowed.MaxAgeSeconds) }),
+    ...(allowed.AllowCredentials ? { 'Access-Control-Allow-Credentials': 'true' } : {}),
+    Vary: 'Origin, Access-Control-Request-Headers, Access-Control-Request-Method',
+  };
+}
+
+function list(header: string, values: readonly string[]): CrossOriginHeaders {
+  return values.length === 0 ? NONE : { [header]: values.join(', ') };
+}

@@ -1,0 +1,236 @@
+// Converts the path, headers and query of a request to the members of a message, and the members of a reply
+// to headers. The operation's declaration gives the HTTP location of each member.
+//
+// document-codec.ts handles XML documents, and upload.ts handles bodies and their declared digests.
+
+import { sentBody } from '../../contracts/members.ts';
+import { operationNames, operations, type OperationName, type RequestOf } from '../../contracts/operations.ts';
+import { invalidArgument, S3Error } from '../../contracts/s3-errors.ts';
+import { INT32_MAX, type AnyShape } from '../../contracts/shape.ts';
+import { present } from '../../base/core/assert.ts';
+import { trimmed } from '../../base/core/text.ts';
+import { USER_METADATA_BYTES_MAX } from '../../base/core/limits.ts';
+import { headerValue, receivedMetadata, sendableMetadata, sendableText } from './header-text.ts';
+import { invalidValue, isWithin, missingValue, refusesEmpty, refuseUnsupported } from './invalid-values.ts';
+import type { GatewayRequest } from './operation.ts';
+
+type Fields = readonly (readonly [member: string, shape: AnyShape])[];
+type Headers = GatewayRequest['headers'];
+
+/**
+ * What a request says to an operation beside its document and its body; a form has fields in place of
+ * headers.
+ */
+export function readFields<Name extends OperationName>(
+  request: GatewayRequest,
+  name: Name,
+  headers: Headers = request.headers,
+): RequestOf<Name> {
+  refuseUnsupported(headers, name);
+  const said: Record<string, unknown> = {};
+  for (const [member, shape] of present(REQUESTS.get(name), 'a declared operation')) {
+    const value = fieldOf(request, headers, member, shape);
+    if (value !== undefined) said[member] = value;
+    else if (shape.needed) requireValue(shape.place);
+  }
+  if (said['SSECustomerKey'] !== undefined || said['CopySourceSSECustomerKey'] !== undefined)
+    requireSecure(request);
+  // The client checks the parameters against the shape that they were read by.
+  return said as RequestOf<Name>;
+}
+
+/** What `sentBody` has is told by the body itself, once it is described. */
+const REQUESTS: ReadonlyMap<OperationName, Fields> = new Map(
+  operationNames.map((name) => {
+    const { request, takesBody } = operations[name];
+    const members = Object.entries(request.parts.members ?? {});
+    return [
+      name,
+      members.filter(([member, shape]) => isField(member, shape) && !(takesBody && member in sentBody)),
+    ];
+  }),
+);
+
+/** Bucket and key stand in the path. */
+function isField(member: string, { place }: AnyShape): boolean {
+  const { header, headers, query } = place;
+  return member === 'Bucket' || member === 'Key' || (header ?? headers ?? query) !== undefined;
+}
+
+function requireValue({ header, query }: AnyShape['place']): void {
+  const missing = missingValue(query ?? header ?? '');
+  if (missing !== undefined) throw missing;
+}
+
+function fieldOf(request: GatewayRequest, headers: Headers, member: string, shape: AnyShape): unknown {
+  const { header, headers: prefix, query } = shape.place;
+  if (member === 'Bucket') return request.bucket;
+  if (member === 'Key') return request.key;
+  if (query !== undefined) return typed(queryValue(request, query, shape), query, shape);
+  if (header === undefined) return metadataOf(headers, prefix ?? '');
+  const value = typed(headerValue(headers, header), header, shape);
+  if (isRefused(value, shape)) throw notImplemented('Header', header);
+  return value;
+}
+
+function queryValue({ query }: GatewayRequest, name: string, { place }: AnyShape): string | undefined {
+  const value = query.get(name);
+  if (value !== '') return value;
+  if (place.emptyIsNone !== true && refusesEmpty(name)) throw invalidValue(name, value);
+  return undefined;
+}
+
+function typed(text: string | undefined, name: string, { schema, parts }: AnyShape): unknown {
+  if (text === undefined) return undefined;
+  switch (schema['type']) {
+    case 'boolean':
+      return flagOf(text, name);
+    case 'integer':
+      return integerOf(text, name, schema);
+    case 'array':
+      return choicesOf(text, name, parts.items);
+    default:
+      if (schema['enum'] !== undefined) return choiceOf(text, name, schema['enum'] as readonly string[]);
+      if (name === 'content-encoding') return withoutFraming(text);
+      // A number, though messages carry it as text.
+      return name.endsWith('part-number-marker')
+        ? String(integerOf(text, name, { maximum: INT32_MAX }))
+        : text;
+  }
+}
+
+/** It would do harm to take an unknown value of these for false. */
+const STRICT_FLAGS: ReadonlySet<string> = new Set(['dry-run', 'x-amz-bucket-object-lock-enabled']);
+
+function flagOf(text: string, name: string): boolean {
+  const word = text.toLowerCase();
+  if (STRICT_FLAGS.has(name) && word !== 'true' && word !== 'false') throw invalidValue(name, text);
+  return word === 'true';
+}
+
+function integerOf(text: string, name: string, schema: AnyShape['schema']): number {
+  const value = /^-?\d{1,16}$/.test(text) ? Number(text) : Number.NaN;
+  if (isWithin(name, value, Number(schema['maximum']))) return value;
+  throw invalidValue(name, text);
+}
+
+/** Names of checksums are taken in any case. */
+function choiceOf(text: string, name: string, choices: readonly string[]): string | undefined {
+  const word = name.startsWith('x-amz-checksum-') ? text.toUpperCase() : text;
+  if (choices.includes(word)) return word;
+  if (name === 'x-amz-checksum-mode') return undefined;
+  throw invalidValue(name, text);
+}
+
+/** A comma-separated list. Fixed choices come once each, in declared order. Undefined if it is empty. */
+function choicesOf(text: string, name: string, items: AnyShape | undefined): readonly string[] | undefined {
+  const words = text
+    .split(',')
+    .map(trimmed)
+    .filter((word) => word !== '');
+  const choices = (items?.schema['enum'] ?? [...new Set(words)]) as readonly string[];
+  if (!words.every((word) => choices.includes(word))) throw invalidValue(name, words.join(','));
+  return words.length === 0 ? undefined : choices.filter((choice) => words.includes(choice));
+}
+
+/** `aws-chunked` is how the body travelled, not what it is. */
+function withoutFraming(value: string): string | undefined {
+  if (!value.includes('aws-chunked')) return value;
+  const rest = value
+    .split(',')
+    .map(trimmed)
+    .filter((token) => token !== 'aws-chunked' && token !== '');
+  return rest.length === 0 ? undefined : rest.join(',');
+}
+
+function metadataOf(headers: Headers, prefix: string): Record<string, string> | undefined {
+  // Not by assignment: `__proto__` is a name like any other.
+  const metadata = new Map<string, string>();
+  let bytes = 0;
+  for (const header in headers) {
+    if (!header.startsWith(prefix)) continue;
+    const name = header.slice(prefix.length);
+    if (name === '') throw invalidArgument('A user metadata header has no name.');
+    const value = receivedMetadata(String(headers[header]));
+    bytes += name.length + Buffer.byteLength(value);
+    metadata.set(name, value);
+  }
+  if (bytes === 0) return undefined;
+  if (bytes <= USER_METADATA_BYTES_MAX) return Object.fromEntries(metadata);
+  throw new S3Error('MetadataTooLarge', undefined, {
+    fields: { Size: String(bytes), MaxSizeAllowed: String(USER_METADATA_BYTES_MAX) },
+  });
+}
+
+/** Whether a value asks for what nothing here does. */
+export function isRefused(value: unknown, { place: { refused } }: AnyShape): boolean {
+  return refused !== undefined && value !== undefined && (refused === true || value === refused);
+}
+
+export function notImplemented(where: 'Element' | 'Header', name: string): S3Error {
+  return new S3Error('NotImplemented', `${name} is not implemented.`, { fields: { [where]: name } });
+}
+
+/** A client's key comes over an encrypted connection only, unless the operator says otherwise. */
+function requireSecure(request: GatewayRequest): void {
+  if (request.isSecure || request.allowsPlainKeys) return;
+  throw new S3Error(
+    'InvalidRequest',
+    'Requests specifying Server Side Encryption with Customer provided keys must be made over a secure connection.',
+  );
+}
+
+/** In messages these are ISO 8601, in headers RFC 9110. */
+const HTTP_DATES: ReadonlySet<string> = new Set(['last-modified', 'x-amz-abort-date']);
+
+interface ReplyPlan {
+  readonly fields: readonly { readonly member: string; readonly header: string; readonly isDate: boolean }[];
+  /** The dictionary that travels as headers of its own, and how they begin. */
+  readonly metadata?: { readonly member: string; readonly prefix: string };
+  readonly reportsEncryption: boolean;
+}
+
+const REPLIES: ReadonlyMap<OperationName, ReplyPlan> = new Map(
+  operationNames.map((name) => [name, replyPlanOf(operations[name].reply.parts.members ?? {})]),
+);
+
+function replyPlanOf(members: Readonly<Record<string, AnyShape>>): ReplyPlan {
+  const fields = Object.entries(members).flatMap(([member, { place }]) => {
+    const { header } = place;
+    return header === undefined ? [] : [{ member, header: spelled(header), isDate: HTTP_DATES.has(header) }];
+  });
+  const [metadata] = Object.entries(members).flatMap(([member, { place }]) =>
+    place.headers === undefined ? [] : [{ member, prefix: place.headers }],
+  );
+  return { fields, reportsEncryption: 'SSECustomerAlgorithm' in members, ...(metadata && { metadata }) };
+}
+
+/** `Content-Type`: old clients look for names as HTTP/1.1 documents write them. */
+function spelled(header: string): string {
+  if (header.startsWith('x-')) return header;
+  return header === 'etag' ? 'ETag' : header.replace(/\b[a-z]/g, (letter) => letter.toUpperCase());
+}
+
+/** AWS omits a flag that is false, with one exception. */
+function isOmitted(header: string, value: unknown): boolean {
+  return value === undefined || (value === false && header !== 'x-amz-access-point-alias');
+}
+
+export function replyHeaders(name: OperationName, reply: object): Record<string, string> {
+  const result = reply as Readonly<Record<string, string | number | boolean | undefined>>;
+  const { fields, metadata, reportsEncryption } = present(REPLIES.get(name), 'a declared operation');
+  const headers: Record<string, string> = {};
+  for (const { member, header, isDate } of fields) {
+    const value = result[member];
+    if (isOmitted(header, value)) continue;
+    headers[header] = isDate ? new Date(String(value)).toUTCString() : sendableText(String(value));
+  }
+  // What has no key of its client has one of the store, which is AES-256 too.
+  if (reportsEncryption && (result['SSECustomerAlgorithm'] ?? result['ServerSideEncryption']) === undefined)
+    headers['x-amz-server-side-encryption'] = 'AES256';
+  if (metadata !== undefined) {
+    const values = (result[metadata.member] ?? {}) as Readonly<Record<string, string>>;
+    for (const own in values) headers[metadata.prefix + own] = sendableMetadata(values[own] ?? '');
+  }
+  return headers;
+}

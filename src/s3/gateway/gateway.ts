@@ -1,0 +1,546 @@
+// The S3 HTTP gateway. It handles each request in this order: parse the target, find the operation, verify
+// the signature, run the operation, send the reply. The service, which the gateway calls through the client,
+// makes all decisions about objects and buckets.
+//
+// Invariants:
+//   1. No part of a body is read, and no `100 Continue` is sent, before the signature of the headers is
+//      verified. The small forms of STS and IAM are the exception: their signature needs the body.
+//   2. Only operations of the route tables reach the client, on behalf of the verified credential.
+//   3. Every request ends, either with a complete reply or with its connection closed.
+
+import express, { type Request, type Response } from 'express';
+import type { IncomingHttpHeaders, IncomingMessage, ServerResponse } from 'node:http';
+import type { Socket } from 'node:net';
+import { callerFieldsOf, type CredentialSource } from '../../auth/credentials.ts';
+import type { ReceivedRequest } from '../../auth/signature-claim.ts';
+import type { SignatureV2Use } from '../../auth/sigv2.ts';
+import { SignatureVerifier, UNSIGNED_PAYLOAD, type Authentication } from '../../auth/sigv4.ts';
+import { s3ErrorOf } from '../../contracts/s3-error-of.ts';
+import { isS3Error, S3Error, type S3ErrorDetail } from '../../contracts/s3-errors.ts';
+import { isReadableBucketName } from '../../contracts/snapshot-buckets.ts';
+import { PredastoreError } from '../../base/core/errors.ts';
+import { BODY_IDLE_TIMEOUT_MS } from '../../base/core/limits.ts';
+import type { PressureGauge } from '../../base/platform/pressure.ts';
+import type { Random } from '../../base/platform/random.ts';
+import type { SpanAttributes, Tracer } from '../../base/platform/tracer.ts';
+import { supervise } from '../../base/platform/supervise.ts';
+import { crossOriginHeadersOf, STS_CROSS_ORIGIN, type CrossOriginHeaders } from './cross-origin.ts';
+import { messageClassesOf } from './express-messages.ts';
+import { accessRecordOf, type AccessRecord } from './access-record.ts';
+import { GatewayMetrics, type InFlight, InFlightWatch, RequestIds } from './running-requests.ts';
+import { HandshakeFailures } from './handshake-failures.ts';
+import { HostNames, type HostNameOptions } from './host-names.ts';
+import { NodeRoutes, type NodeRouteOptions } from './node-routes.ts';
+import { Listener, type ListenOptions } from './listener.ts';
+import {
+  GatewayRequest,
+  type AnonymousCheck,
+  type GatewayReply,
+  type GatewayRequestParts,
+  type Operation,
+  type Site,
+} from './operation.ts';
+import { isAdminCall, adminCall, type OperatorCheck } from './admin-calls.ts';
+import { STS } from './query/actions.ts';
+import { protocolOf } from './query/protocol.ts';
+import { readQueryCall } from './query/query-call.ts';
+import { queryErrorReply } from './query/replies.ts';
+import { readControlCall } from './query/s3-control.ts';
+import { withoutDraining } from './request-document.ts';
+import { RequestGate } from './request-gate.ts';
+import { readableHeaders, requireHeaderSize, signedHeaders } from './request-headers.ts';
+import { parseTarget, type RequestTarget } from './request-target.ts';
+import { routeOf, UNSUPPORTED } from './routes.ts';
+import type { RequestContext } from './s3-client.ts';
+import type { HttpExchange } from './http-exchange.ts';
+import { sendError, sendReply } from './send-reply.ts';
+import { originOf, senderResolver, type SenderResolver } from './sender.ts';
+import { isSignInCall, signInCall } from './sign-in-calls.ts';
+import { expectsContinue, SocketBody } from './socket-body.ts';
+import type { TrafficMeter } from './traffic-meter.ts';
+
+export interface GatewayOptions extends HostNameOptions, NodeRouteOptions {
+  readonly credentials: CredentialSource;
+  readonly region: string;
+  readonly random: Random;
+  readonly bodyIdleTimeoutMs?: number;
+  /**
+   * While it gives a reason every request is answered SlowDown, before anything else is done for it. Probes
+   * are answered.
+   */
+  readonly pressure?: PressureGauge;
+  /** Take keys of clients (SSE-C) over connections without TLS. AWS never does. */
+  readonly plainCustomerKeys?: boolean;
+  /** Where Signature Version 2 is taken; nowhere when absent. */
+  readonly signatureV2?: SignatureV2Use;
+  /** Addresses and ranges of proxies that are believed about who sent a request, and how. */
+  readonly trustedProxies?: readonly string[];
+  /** Authorizes admin API calls. If absent, all are denied. */
+  readonly mayOperate?: OperatorCheck;
+  /** Judges anonymous callers before their document is read; absent: the store judges them afterwards. */
+  readonly admitAnonymous?: AnonymousCheck | undefined;
+  /** Called for every request that has ended, except probes. */
+  readonly onAccess?: ((record: AccessRecord) => void) | undefined;
+  readonly tracer?: Tracer | undefined;
+  /** Counts what users do; what operators ask is none of it. */
+  readonly traffic?: TrafficMeter | undefined;
+}
+
+export interface Gateway {
+  /** With `site`, the listener serves that in place of the S3 API. */
+  listen(options: ListenOptions, site?: Site): Promise<Listener>;
+  /** Serves the next requests of the open listeners with these options. */
+  replace(options: GatewayOptions): void;
+}
+
+/** ListBuckets belongs to no region; SDKs sign it for this one. */
+const GLOBAL_REGION = 'us-east-1';
+const CLIENT_CLOSED_STATUS = 499;
+const REGION_HEADER = 'x-amz-bucket-region';
+/**
+ * Their replies name the region that requests for the bucket are signed for, refusals too: one to HEAD has no
+ * document that could.
+ */
+const REPLIES_WITH_REGION: ReadonlySet<string> = new Set(['HeadBucket', 'ListObjects', 'ListObjectsV2']);
+const UNSIGNED: Authentication = { kind: 'anonymous', payload: UNSIGNED_PAYLOAD };
+
+export function createGateway(options: GatewayOptions, gate = new RequestGate(options.clock)): Gateway {
+  let handler = new RequestHandler(options);
+  const handshakeFailures = new HandshakeFailures(options.metrics, options.logger);
+  return {
+    replace: (next) => {
+      handler = new RequestHandler(next);
+    },
+    listen: (listenOptions, site) => {
+      const serve = (request: IncomingMessage, response: ServerResponse): void => {
+        const served = gate.pass(request, response, () =>
+          handler.handle(request, response, gate.draining, site),
+        );
+        supervise(served, options.logger, 'a request');
+      };
+      const app = express().disable('x-powered-by').disable('etag').set('query parser', false).use(serve);
+      // Express gives up on targets that it cannot parse; those get an S3 answer too.
+      return Listener.open(
+        (request, response) => app(request as Request, response as Response, () => serve(request, response)),
+        { ...options, messages: messageClassesOf(app), handshakeFailures },
+        listenOptions,
+      );
+    },
+  };
+}
+
+type Verified = Pick<GatewayRequestParts, 'target' | 'headers' | 'authentication' | 'context' | 'body'>;
+
+class RequestHandler {
+  readonly #options: GatewayOptions;
+  readonly #verifier: SignatureVerifier;
+  readonly #metrics: GatewayMetrics;
+  readonly #watch: InFlightWatch;
+  readonly #requestIds: RequestIds;
+  readonly #nodeRoutes: NodeRoutes;
+  readonly #hosts: HostNames;
+  readonly #senderOf: SenderResolver;
+  /** Names this process in errors, as `x-amz-id-2` does at AWS. */
+  readonly #hostId: string;
+
+  constructor(options: GatewayOptions) {
+    this.#options = options;
+    this.#verifier = new SignatureVerifier(options);
+    this.#metrics = new GatewayMetrics(options.metrics);
+    this.#watch = new InFlightWatch(options.clock, options.logger);
+    this.#requestIds = new RequestIds(options.random);
+    this.#hosts = new HostNames(options);
+    this.#senderOf = senderResolver(options.trustedProxies ?? []);
+    this.#hostId = options.random.bytes(24).toString('base64');
+    this.#nodeRoutes = new NodeRoutes(options);
+  }
+
+  async handle(
+    request: IncomingMessage,
+    response: ServerResponse,
+    draining: AbortSignal,
+    site?: Site,
+  ): Promise<void> {
+    const hostBucket = this.#hosts.bucketOf(request.headers.host);
+    const sender = this.#senderOf(request);
+    const mayBeForNode =
+      site === undefined && sender.endpoint === undefined && this.#nodeRoutes.mayAnswer(request);
+    if (mayBeForNode && (await this.#nodeRoutes.answer(request, response, hostBucket))) return;
+    const { clock } = this.#options;
+    const requestId = this.#requestIds.next();
+    const entry = this.#watch.start(requestId, request.method ?? 'GET', sender.address);
+    this.#metrics.running(this.#watch.size);
+    const traffic = site ? this.#options.traffic : this.#trafficOf(request, hostBucket);
+    let continued = !expectsContinue(request);
+    const body = new SocketBody(request, {
+      clock,
+      idleTimeoutMs: this.#idleTimeoutMs,
+      onFirstRead: () => {
+        if (!continued) response.writeContinue();
+        continued = true;
+      },
+      onReceived: traffic && ((bytes) => traffic.received(bytes)),
+    });
+    const exchange: HttpExchange = {
+      request,
+      sender,
+      response,
+      site,
+      isSandboxed: this.#couldPassForConsole(request, hostBucket, site),
+      clock,
+      idleTimeoutMs: this.#idleTimeoutMs,
+      requestId,
+      draining,
+      hostId: this.#hostId,
+      span: this.#options.tracer?.start(`S3 ${entry.method}`, 'server', traceOf(request).traceparent ?? ''),
+      continued: () => continued,
+      onSent: (bytes) => {
+        entry.sentBytes += bytes;
+        traffic?.sent(bytes);
+      },
+    };
+    try {
+      if (site === undefined) await this.#answer(exchange, entry, body, hostBucket);
+      else await this.#answerSite(site, exchange, entry, body);
+    } catch (error) {
+      await this.#answerError(exchange, entry, error);
+    } finally {
+      this.#finish(exchange, entry, traffic);
+    }
+  }
+
+  /** A website has its own port, but under a name of the store only that port tells it from the console. */
+  #couldPassForConsole({ headers }: IncomingMessage, hostBucket: string | undefined, site?: Site): boolean {
+    if (this.#options.console === undefined) return false;
+    return site === undefined ? hostBucket === undefined : this.#hosts.namesStore(headers.host);
+  }
+
+  #trafficOf({ url = '/' }: IncomingMessage, hostBucket: string | undefined): TrafficMeter | undefined {
+    return isAdminCall(url, hostBucket) ? undefined : this.#options.traffic;
+  }
+
+  get #idleTimeoutMs(): number {
+    return this.#options.bodyIdleTimeoutMs ?? BODY_IDLE_TIMEOUT_MS;
+  }
+
+  async #answer(
+    exchange: HttpExchange,
+    entry: InFlight,
+    body: SocketBody,
+    hostBucket?: string,
+  ): Promise<void> {
+    const { request, response } = exchange;
+    exchange.protocol = protocolOf(request, hostBucket);
+    if (exchange.protocol !== undefined) return this.#answerQuery(exchange, entry, body);
+    const url = request.url ?? '/';
+    // Operators are answered under pressure too: they may have come because of it.
+    if (!isAdminCall(url, hostBucket)) this.#refuseUnderPressure(response);
+    requireHeaderSize(request.rawHeaders);
+    const target = parseTarget(url, hostBucket);
+    const headers = readableHeaders(request.headers, request.rawHeaders, target.query);
+    const operation = this.#operationOf(entry, target, headers);
+    if (REPLIES_WITH_REGION.has(operation.name)) response.setHeader(REGION_HEADER, this.#options.region);
+    if (operation.unsigned !== true && operation.ofOperators !== true && headers.origin !== undefined) {
+      exchange.crossOrigin = this.#crossOrigin(exchange, target);
+    }
+    const authentication = operation.unsigned === true ? UNSIGNED : await this.#authenticate(request, target);
+    if (authentication.kind === 'signed') {
+      entry.account = authentication.credential.accountId;
+      entry.principal = authentication.credential.principalArn;
+    }
+    const context = contextOf(exchange, authentication, this.#options.clock.nowMs());
+    const { host } = request.headers;
+    if (this.#hosts.isUnknown(host, target))
+      await this.#hosts.requirePathStyle({ method: entry.method, host, target, authentication, context });
+    checkAccess(operation, target, authentication);
+    await this.#perform(exchange, entry, operation, { target, headers, authentication, context, body });
+  }
+
+  async #answerQuery(exchange: HttpExchange, entry: InFlight, body: SocketBody): Promise<void> {
+    const { headers, rawHeaders } = exchange.request;
+    const { format, service } = exchange.protocol ?? {};
+    if (format === 'query' && service === STS) exchange.crossOrigin = Promise.resolve(STS_CROSS_ORIGIN);
+    this.#refuseUnderPressure(exchange.response);
+    requireHeaderSize(rawHeaders);
+    const { operation, target, authentication } = await (format === 'control'
+      ? readControlCall(exchange, entry, this.#verifier)
+      : readQueryCall(exchange, entry, body, this.#verifier));
+    const context = contextOf(exchange, authentication, this.#options.clock.nowMs());
+    await this.#perform(exchange, entry, operation, { target, headers, authentication, context, body });
+  }
+
+  async #answerSite(site: Site, exchange: HttpExchange, entry: InFlight, body: SocketBody): Promise<void> {
+    const { url = '/', headers, rawHeaders } = exchange.request;
+    this.#refuseUnderPressure(exchange.response);
+    requireHeaderSize(rawHeaders);
+    const target = site.targetOf(url, headers.host);
+    const operation = site.operationOf(entry.method);
+    Object.assign(entry, { operation: operation.name, bucket: target.bucket, key: target.key });
+    if (operation.unsigned !== true) exchange.crossOrigin = this.#crossOrigin(exchange, target);
+    const anonymous = contextOf(exchange, UNSIGNED, this.#options.clock.nowMs());
+    const context = { ...anonymous, origin: { ...anonymous.origin, website: true } } as const;
+    await this.#perform(exchange, entry, operation, {
+      target,
+      headers,
+      authentication: UNSIGNED,
+      context,
+      body,
+    });
+  }
+
+  async #perform(
+    exchange: HttpExchange,
+    entry: InFlight,
+    operation: Operation,
+    parts: Verified,
+  ): Promise<void> {
+    const { target, headers, authentication, context, body } = parts;
+    const { request } = exchange;
+    entry.origin = context.origin;
+    try {
+      const gatewayRequest = new GatewayRequest({
+        http: request,
+        headers,
+        target,
+        authentication,
+        context,
+        client: this.#options.client,
+        verifier: this.#verifier,
+        clock: this.#options.clock,
+        body,
+        signal: closingOf(request.socket),
+        draining: exchange.draining,
+        allowsPlainKeys: this.#options.plainCustomerKeys ?? false,
+        admitAnonymous: this.#options.admitAnonymous,
+        entry,
+      });
+      const reply = await this.#run(operation, gatewayRequest, body);
+      // The key or the presigned URL may have been revoked or have expired meanwhile.
+      if (operation.longPoll === true) await this.#authenticate(request, target);
+      await sendReply(exchange, reply, gatewayRequest.forwardedHeaders);
+    } finally {
+      entry.receivedBytes = body.receivedBytes;
+    }
+  }
+
+  /** What is asked for, noted in `entry`. */
+  #operationOf(entry: InFlight, target: RequestTarget, headers: IncomingHttpHeaders): Operation {
+    const operation = this.#consoleCall(entry.method, target) ?? routeOf(entry.method, target, headers);
+    entry.operation = operation.name;
+    if (operation.longPoll === true) this.#metrics.running(this.#watch.exempt(entry));
+    if (operation.ofOperators !== true) Object.assign(entry, { bucket: target.bucket, key: target.key });
+    return operation;
+  }
+
+  #consoleCall(method: string, { raw, hostBucket }: RequestTarget): Operation | undefined {
+    if (isAdminCall(raw, hostBucket)) return adminCall(method, raw, this.#options.mayOperate);
+    return isSignInCall(raw, hostBucket)
+      ? signInCall(method, raw, this.#options.console !== undefined)
+      : undefined;
+  }
+
+  #refuseUnderPressure(response: ServerResponse): void {
+    const reason = this.#options.pressure?.();
+    if (reason === undefined) return;
+    // A kept connection holds a descriptor and memory; a client that retries opens a new one.
+    response.shouldKeepAlive = false;
+    throw new PredastoreError('overloaded', `the node is not accepting requests: ${reason}`);
+  }
+
+  async #run(operation: Operation, request: GatewayRequest, body: SocketBody): Promise<GatewayReply> {
+    try {
+      return await operation.handle(request);
+    } catch (error) {
+      const isAnonymous = request.isAnonymous && operation.signedInBody !== true;
+      throw isAnonymous ? deniedIfMalformed(error) : error;
+    } finally {
+      if (body.started) {
+        this.#metrics.received(body.receivedBytes);
+        await body.return();
+      }
+    }
+  }
+
+  /** Runs concurrently with the request itself; never rejects. */
+  #crossOrigin(exchange: HttpExchange, target: RequestTarget): Promise<CrossOriginHeaders> {
+    const { request } = exchange;
+    const method = request.method ?? 'GET';
+    const context = contextOf(exchange, UNSIGNED, this.#options.clock.nowMs());
+    return crossOriginHeadersOf(this.#options.client, context, request.headers, { method, target });
+  }
+
+  #authenticate(request: IncomingMessage, target: RequestTarget): Promise<Authentication> {
+    const received: ReceivedRequest = {
+      method: request.method ?? 'GET',
+      target: target.raw,
+      headers: signedHeaders(request.rawHeaders),
+      ...(target.hostBucket === undefined ? {} : { hostBucket: target.hostBucket }),
+    };
+    const otherRegion = target.level === 'service' ? GLOBAL_REGION : undefined;
+    return this.#verifier.authenticate(received, target.query, otherRegion);
+  }
+
+  async #answerError(exchange: HttpExchange, entry: InFlight, error: unknown): Promise<void> {
+    const { request, response } = exchange;
+    const shown = s3ErrorOf(error);
+    entry.code = shown.code;
+    this.#log(exchange, entry, shown, error);
+    if (response.headersSent || response.destroyed) {
+      // What was sent so far must not look like a whole reply.
+      response.destroy();
+      return;
+    }
+    // A client that signed for another region finds the right one here; a missing bucket has none.
+    if (shown.code === 'NoSuchBucket') response.removeHeader(REGION_HEADER);
+    else if (shown.fields['Region'] !== undefined && entry.bucket !== '')
+      response.setHeader(REGION_HEADER, shown.fields['Region']);
+    try {
+      const sent = withoutDraining(withResource(shown, entry), request, entry.operation);
+      await sendRefusal(exchange, sent);
+    } catch (failure) {
+      this.#options.logger.error('failed to send an error reply', {
+        error: failure,
+        requestId: entry.requestId,
+      });
+      response.destroy();
+    }
+  }
+
+  #log(exchange: HttpExchange, entry: InFlight, shown: S3Error, error: unknown): void {
+    const { logger } = this.#options;
+    const fields = {
+      requestId: exchange.requestId,
+      from: entry.from,
+      operation: entry.operation,
+      bucket: entry.bucket,
+      code: shown.code,
+      status: shown.status,
+    };
+    if (exchange.response.destroyed) logger.debug('S3 client went away', fields);
+    // A flood of refusals must not flood the log; what sheds the load reports it.
+    else if (shown.status >= 500 && shown.code !== 'NotImplemented' && shown.code !== 'SlowDown')
+      logger.warn('S3 request failed', { ...fields, error });
+    else logger.debug('S3 request refused', fields);
+  }
+
+  #finish(exchange: HttpExchange, entry: InFlight, traffic: TrafficMeter | undefined): void {
+    const { clock, logger, onAccess } = this.#options;
+    const { response } = exchange;
+    this.#watch.finish(entry);
+    this.#metrics.running(this.#watch.size);
+    const elapsedMs = clock.monotonicMs() - entry.startedMs;
+    const status = response.writableEnded ? response.statusCode : CLIENT_CLOSED_STATUS;
+    this.#metrics.sent(entry.sentBytes);
+    this.#metrics.finished(entry, status, elapsedMs);
+    if (!entry.isLongPoll) traffic?.finished(status, elapsedMs);
+    exchange.span?.end(attributesOf(entry, status), status >= 500 ? entry.code : undefined);
+    onAccess?.(accessRecordOf(entry, exchange, { status, endedMs: clock.nowMs(), elapsedMs }));
+    logger.debug('S3 request', {
+      requestId: entry.requestId,
+      method: entry.method,
+      from: entry.from,
+      operation: entry.operation,
+      bucket: entry.bucket,
+      object: entry.key,
+      status,
+      elapsedMs,
+    });
+  }
+}
+
+/** One per connection. It fires when the connection closes and no client is left to take a reply. */
+const closings = new WeakMap<Socket, AbortSignal>();
+
+/** One signal for all requests of a connection: making one costs as much as finding a record. */
+function closingOf(socket: Socket): AbortSignal {
+  const known = closings.get(socket);
+  if (known !== undefined) return known;
+  const closing = new AbortController();
+  if (socket.destroyed) closing.abort();
+  else socket.once('close', () => closing.abort());
+  closings.set(socket, closing.signal);
+  return closing.signal;
+}
+
+/** By the names that OpenTelemetry has for them. Keys stay out: a trace may go to others than the log. */
+function attributesOf({ operation, method, bucket, requestId }: InFlight, status: number): SpanAttributes {
+  return {
+    'rpc.system': 'aws-api',
+    'rpc.method': operation,
+    'http.request.method': method,
+    'http.response.status_code': status,
+    'aws.request_id': requestId,
+    // An invalid name can be a presigned URL whose `?` was encoded.
+    ...(isReadableBucketName(bucket) && { 'aws.s3.bucket': bucket }),
+  };
+}
+
+/**
+ * AWS checks access before it reads a document, so that anonymous callers get AccessDenied, not MalformedXML.
+ */
+function deniedIfMalformed(error: unknown): unknown {
+  return isS3Error(error) && error.code === 'MalformedXML'
+    ? new S3Error('AccessDenied', undefined, {}, error)
+    : error;
+}
+
+/** Refuses what the gateway can judge without the store. */
+function checkAccess(operation: Operation, target: RequestTarget, authentication: Authentication): void {
+  // Operators' calls name no bucket, and judge for themselves.
+  if (operation.ofOperators === true) return;
+  // The store decides about buckets: a policy or an access control list may allow anonymous requests.
+  if (target.level === 'service') {
+    if (authentication.kind === 'anonymous' && operation.name !== UNSUPPORTED && operation.unsigned !== true)
+      throw new S3Error('AccessDenied');
+    return;
+  }
+  // No policy of a bucket that does not exist can allow it.
+  if (authentication.kind === 'anonymous' && operation.name === 'CreateBucket')
+    throw new S3Error('AccessDenied', 'Anonymous users cannot invoke this API. Please authenticate.');
+  if (!isReadableBucketName(target.bucket)) {
+    throw new S3Error('InvalidBucketName', undefined, { fields: { BucketName: target.bucket } });
+  }
+}
+
+function contextOf(
+  { request, sender, requestId, span }: HttpExchange,
+  authentication: Authentication,
+  nowMs: number,
+): RequestContext {
+  return {
+    requestId,
+    origin: originOf(request, sender, authentication, nowMs),
+    ...(authentication.kind === 'signed' ? callerFieldsOf(authentication.credential) : {}),
+    ...traceOf(request),
+    ...(span === undefined ? {} : { traceparent: span.traceparent }),
+  };
+}
+
+function traceOf(request: IncomingMessage): Pick<RequestContext, 'traceparent' | 'tracestate'> {
+  const { traceparent, tracestate } = request.headers;
+  return {
+    ...(typeof traceparent === 'string' ? { traceparent } : {}),
+    ...(typeof tracestate === 'string' ? { tracestate } : {}),
+  };
+}
+
+function sendRefusal(exchange: HttpExchange, error: S3Error): Promise<void> {
+  const { site, protocol, request, requestId } = exchange;
+  if (protocol !== undefined) return sendReply(exchange, queryErrorReply(protocol, error, requestId), {});
+  if (site !== undefined) return sendReply(exchange, site.errorReply(error, requestId), {});
+  return sendError(exchange, error, (request.url ?? '/').split('?', 1)[0] ?? '/');
+}
+
+/** Names what is missing, as AWS does. */
+function withResource(error: S3Error, entry: InFlight): S3Error {
+  const detail = (fields: Readonly<Record<string, string>>): S3ErrorDetail => ({
+    fields: { ...fields, ...error.fields },
+    headers: error.headers,
+  });
+  if (error.code === 'NoSuchKey')
+    return new S3Error(error.code, error.message, detail({ Key: entry.key }), error);
+  if (error.code === 'NoSuchBucket') {
+    return new S3Error(error.code, error.message, detail({ BucketName: entry.bucket }), error);
+  }
+  return error;
+}

@@ -1,0 +1,277 @@
+// The HTTP or HTTPS server of the gateway, with its timeouts, connection limit and graceful shutdown.
+//
+// A request has no overall timeout, because objects may be large and links slow. Only the time without
+// progress is limited: for headers here, and for bodies in socket-body.ts and send-body.ts.
+
+import { createServer, type RequestListener, type Server, type ServerOptions } from 'node:http';
+import { createServer as createTlsServer, Server as TlsServer } from 'node:https';
+import { Server as NetServer, type AddressInfo, type Socket } from 'node:net';
+import type { Duplex } from 'node:stream';
+import { assert } from '../../base/core/assert.ts';
+import { systemCodeOf } from '../../base/core/errors.ts';
+import { HTTP_HEAD_BYTES_MAX, REQUEST_BUFFER_BYTES_MAX } from '../../base/core/limits.ts';
+import type { Clock } from '../../base/platform/clock.ts';
+import type { Logger } from '../../base/platform/log.ts';
+import { ALPN_PROTOCOLS, secureContextOf } from '../../base/platform/tls-fallback.ts';
+import {
+  handshakeFailureOf,
+  limitSendQueue,
+  openTlsFront,
+  type FrontOptions,
+  type HandshakeFailure,
+  type TlsFront,
+} from '../../base/platform/tls-front.ts';
+import { Connection } from './connection.ts';
+import type { MessageClasses } from './express-messages.ts';
+import type { HandshakeFailures } from './handshake-failures.ts';
+import { PLAIN_REFUSAL, UnparsedRequests, watchHandshakes } from './unparsed-requests.ts';
+
+export interface TlsOptions {
+  /** PEM. */
+  readonly key: string | Buffer;
+  /** PEM, with the chain. */
+  readonly cert: string | Buffer;
+  /** Default TLSv1.2. */
+  readonly minVersion?: 'TLSv1.2' | 'TLSv1.3';
+}
+
+export interface ListenOptions {
+  readonly host: string;
+  /** 0 takes a free one. */
+  readonly port: number;
+  /** Absent: plain HTTP, for loopback and behind proxies that terminate TLS. */
+  readonly tls?: TlsOptions;
+  readonly connectionsMax?: number;
+  /** If it returns true, the reply to the current request asks the client to open a new connection. */
+  readonly shouldReconnect?: ((socket: Socket) => boolean) | undefined;
+  /** Listens and terminates TLS in place of the usual front. It needs `tls`. */
+  readonly openFront?: (options: FrontOptions) => Promise<ListenerFront>;
+}
+
+/** Accepts connections, terminates their TLS and passes them to the HTTP server. */
+export type ListenerFront = Pick<TlsFront, 'port' | 'onSocket' | 'secure' | 'end' | 'closed'>;
+
+export interface ListenerContext {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly handshakeFailures?: HandshakeFailures;
+  /** Absent: Node's own classes. */
+  readonly messages?: MessageClasses;
+}
+
+/** A client that has not sent its headers by then is cut off. */
+const HEADERS_TIMEOUT_MS = 10_000;
+/**
+ * Longer than the 60 s after which load balancers usually drop idle connections, so that they are the ones to
+ * close.
+ */
+const KEEP_ALIVE_TIMEOUT_MS = 75_000;
+const TIMEOUT_CHECK_INTERVAL_MS = 2_000;
+/** Each costs some 50 KiB when idle; more than this is no workload but an attack. */
+export const CONNECTIONS_MAX = 10_000;
+
+export class Listener {
+  readonly #server: Server;
+  /** Ends TLS before the server, where the native core can. */
+  readonly #front: ListenerFront | undefined;
+  readonly #sockets: OpenSockets;
+  readonly #clock: Clock;
+  readonly port: number;
+
+  private constructor(
+    server: Server,
+    front: ListenerFront | undefined,
+    { sockets, clock }: { readonly sockets: OpenSockets; readonly clock: Clock },
+  ) {
+    this.#server = server;
+    this.#front = front;
+    this.#sockets = sockets;
+    this.#clock = clock;
+    this.port = front?.port ?? (server.address() as AddressInfo).port;
+  }
+
+  /** Starts to listen; rejects when the address cannot be had. */
+  static async open(
+    handler: RequestListener,
+    context: ListenerContext,
+    options: ListenOptions,
+  ): Promise<Listener> {
+    const connectionsMax = options.connectionsMax ?? CONNECTIONS_MAX;
+    const onRefused = (failure: HandshakeFailure): void =>
+      context.handshakeFailures?.record(failure, options.tls?.minVersion !== 'TLSv1.3');
+    const front = await frontFor(options, connectionsMax, context.logger, onRefused);
+    const server = serverFor(front === undefined ? options.tls : undefined, context);
+    server.maxConnections = connectionsMax;
+    // Otherwise Node.js drops the reply when a client closes its sending half.
+    Object.assign(server, { httpAllowHalfOpen: true });
+    const sockets = new OpenSockets(server, context.clock);
+    const serve: RequestListener = (request, response) => {
+      if (options.shouldReconnect?.(request.socket) === true) response.shouldKeepAlive = false;
+      sockets.connectionOf(request.socket)?.serve(request, response, handler);
+    };
+    server.on('request', serve);
+    // The handler says `100 Continue` itself, once the signature holds. Other expectations are ignored, as
+    // AWS does.
+    server.on('checkContinue', serve);
+    server.on('checkExpectation', serve);
+    const unparsed = new UnparsedRequests(context.logger, context.clock);
+    server.on('clientError', (error: Error, socket: Socket) => {
+      const connection = sockets.connectionOf(socket);
+      if (connection?.isHeld === true && systemCodeOf(error) === 'ERR_HTTP_REQUEST_TIMEOUT') return;
+      if (connection?.isBusy === true) socket.destroy();
+      else unparsed.refuse(error, socket);
+    });
+    server.on('drop', (client?: { readonly remoteAddress?: string }) => {
+      context.handshakeFailures?.recordConnectionLimit(client?.remoteAddress);
+    });
+    server.on('tlsClientError', (error: Error, socket: Socket) => {
+      onRefused(handshakeFailureOf(error, socket));
+    });
+    if (front === undefined) await listen(server, options);
+    else serveBehind(front, server);
+    server.on('error', (error) => context.logger.error('S3 listener failed', { error }));
+    return new Listener(server, front, { sockets, clock: context.clock });
+  }
+
+  /** New connections are shown this certificate; those that are open go on. */
+  secure(tls: TlsOptions): void {
+    if (this.#front !== undefined) {
+      this.#front.secure(withVersion(tls));
+      return;
+    }
+    assert(this.#server instanceof TlsServer, 'a listener with TLS');
+    this.#server.setSecureContext(secureContextOf(withVersion(tls)));
+  }
+
+  /** Takes a connection that came by another way, and whose TLS has ended. */
+  take(socket: Duplex): void {
+    if (this.#sockets.isEnding) socket.destroy();
+    else this.#server.emit(connectionEventOf(this.#server), socket);
+  }
+
+  /** Accepts nothing more, lets running requests end for up to `drainMs`, then cuts what is left. */
+  async close(drainMs: number): Promise<void> {
+    const stopped = new Promise<void>((resolve) => {
+      if (this.#front === undefined) NetServer.prototype.close.call(this.#server, () => resolve());
+      else void this.#front.closed.then(resolve);
+    });
+    this.#front?.end('gently');
+    this.#sockets.endIdle();
+    const timer = this.#clock.after(drainMs, () => {
+      this.#server.closeAllConnections();
+      this.#front?.end('now');
+    });
+    await Promise.all([stopped, this.#sockets.untilGone()]);
+    timer.cancel();
+    // Not earlier: that of Node.js cuts responses that are on their way to slow clients.
+    this.#server.close();
+  }
+}
+
+/** The connections of a server, and whether something is answered on them. */
+class OpenSockets {
+  readonly #open = new Map<Duplex, Connection>();
+  #isEnding = false;
+  #whenGone: () => void = () => {};
+
+  constructor(server: Server, clock: Clock) {
+    const add = (socket: Socket): void => {
+      this.#open.set(socket, new Connection(socket, clock));
+      socket.once('close', () => {
+        this.#open.delete(socket);
+        if (this.#open.size === 0) this.#whenGone();
+      });
+    };
+    server.on(connectionEventOf(server), add);
+  }
+
+  get isEnding(): boolean {
+    return this.#isEnding;
+  }
+
+  async untilGone(): Promise<void> {
+    if (this.#open.size > 0) await new Promise<void>((resolve) => (this.#whenGone = resolve));
+  }
+
+  /** Undefined once the socket has closed. */
+  connectionOf(socket: Duplex): Connection | undefined {
+    return this.#open.get(socket);
+  }
+
+  /** Ends those on which nothing is answered, now and later. */
+  endIdle(): void {
+    this.#isEnding = true;
+    for (const connection of this.#open.values()) connection.end();
+  }
+}
+
+/** With which a server of HTTP gets a socket. */
+function connectionEventOf(server: Server): 'secureConnection' | 'connection' {
+  return server instanceof TlsServer ? 'secureConnection' : 'connection';
+}
+
+/** Undefined where the server has to end TLS itself. */
+async function frontFor(
+  { tls, host, port, openFront }: ListenOptions,
+  connectionsMax: number,
+  logger: Logger,
+  onRefused: FrontOptions['onRefused'],
+): Promise<ListenerFront | undefined> {
+  assert(tls !== undefined || openFront === undefined, 'a front has a certificate');
+  if (tls === undefined) return undefined;
+  const refusal = Buffer.from(PLAIN_REFUSAL);
+  return (openFront ?? openTlsFront)({
+    ...withVersion(tls),
+    host,
+    port,
+    connectionsMax,
+    refusal,
+    logger,
+    onRefused,
+  });
+}
+
+/** The server gets its connections from the front and listens nowhere itself. */
+function serveBehind(front: ListenerFront, server: Server): void {
+  front.onSocket = (socket) => server.emit('connection', socket);
+  // Only then it watches over clients that never send their headers.
+  server.emit('listening');
+}
+
+function listen(server: Server, { host, port }: ListenOptions): Promise<void> {
+  return new Promise((resolve, reject) => {
+    server.once('error', reject);
+    server.listen(port, host, () => {
+      server.off('error', reject);
+      limitSendQueue(server);
+      resolve();
+    });
+  });
+}
+
+function serverFor(tls: TlsOptions | undefined, { messages, clock }: ListenerContext): Server {
+  const options: ServerOptions = {
+    ...messages,
+    maxHeaderSize: HTTP_HEAD_BYTES_MAX,
+    headersTimeout: HEADERS_TIMEOUT_MS,
+    requestTimeout: 0,
+    keepAliveTimeout: KEEP_ALIVE_TIMEOUT_MS,
+    connectionsCheckingInterval: TIMEOUT_CHECK_INTERVAL_MS,
+    highWaterMark: REQUEST_BUFFER_BYTES_MAX,
+    noDelay: true,
+    // The gateway answers a missing Host itself, in XML.
+    requireHostHeader: false,
+  };
+  if (tls === undefined) return createServer(options);
+  const server = createTlsServer({
+    ...options,
+    ...secureContextOf(withVersion(tls)),
+    ALPNProtocols: ALPN_PROTOCOLS,
+  });
+  watchHandshakes(server, clock);
+  return server;
+}
+
+function withVersion({ key, cert, minVersion = 'TLSv1.2' }: TlsOptions): Required<TlsOptions> {
+  return { key, cert, minVersion };
+}

@@ -1,0 +1,168 @@
+// Routes the requests that a node answers itself, without a signature: health checks, metrics and the
+// console. No bucket name begins with a hyphen, so the paths below `/-/` cannot hide an object. S3 requests
+// and the admin API, which is signed like them, never enter the router.
+//
+// Invariants:
+//   1. Information about tenants is returned only to a request with the metrics token.
+//   2. Under the host name of a bucket these paths are keys like any other. The console must not appear
+//      there, because the bucket's objects can run scripts in that origin.
+
+import { Router, type Request, type Response } from 'express';
+import { createHash, timingSafeEqual } from 'node:crypto';
+import type { IncomingMessage, ServerResponse } from 'node:http';
+import { isS3Error } from '../../contracts/s3-errors.ts';
+import type { Logger } from '../../base/platform/log.ts';
+import type { Metrics } from '../../base/platform/metrics.ts';
+import { isAdminCall } from './admin-calls.ts';
+import { CONSOLE_PATH, type ConsolePages } from './console-pages.ts';
+import type { S3Client } from './s3-client.ts';
+import { isSignInCall } from './sign-in-calls.ts';
+
+export interface Readiness {
+  readonly ready: boolean;
+  /** Names only, nothing secret: the probe needs no signature. */
+  readonly reason?: string;
+}
+
+/** The parts of a request and its response that joining needs. A worker thread can pass them on. */
+export interface JoinHttpRequest extends AsyncIterable<Uint8Array> {
+  readonly url?: string | undefined;
+  readonly method?: string | undefined;
+  readonly headers: { readonly 'content-length'?: string | undefined };
+  readonly socket: { readonly remoteAddress?: string | undefined; readonly encrypted?: boolean };
+}
+
+export interface JoinHttpResponse {
+  writeHead(status: number, headers: Record<string, string | number>): unknown;
+  end(text: string): unknown;
+}
+
+export type JoinHandler = (request: JoinHttpRequest, response: JoinHttpResponse) => Promise<boolean>;
+
+export interface NodeRouteOptions {
+  readonly client: S3Client;
+  readonly logger: Logger;
+  readonly metrics: Metrics;
+  /** Serve `/-/metrics`. */
+  readonly exposeMetrics: boolean;
+  /** The bearer token for metrics that identify tenants; without it they are not served. */
+  readonly metricsToken?: string | undefined;
+  /** What `/-/readyz` says; ready when absent. */
+  readonly readiness?: () => Readiness | Promise<Readiness>;
+  /** What `/-/console` is answered with; absent: 404. */
+  readonly console?: ConsolePages;
+  /** Answers `/-/join/…`, or resolves with false for a 404. It authenticates its requests itself. */
+  readonly join?: JoinHandler | undefined;
+}
+
+const BEARER = /^Bearer(?: +|$)(.*)$/i;
+const PROBE_URL = /^\/-\/(healthz|readyz|metrics)$/;
+/** Not a pattern with a parameter, which Express would percent-decode. */
+const CONSOLE_PATHS = /^\/-\/console(?:\/|$)/;
+const JOIN_PATHS = /^\/-\/join\//;
+const FRAGMENT_IN_PATH = /^[^?]*#/;
+
+export class NodeRoutes {
+  readonly #options: NodeRouteOptions;
+  readonly #router: Router;
+
+  constructor(options: NodeRouteOptions) {
+    this.#options = options;
+    this.#router = routerFor(options);
+  }
+
+  /** False for nearly all S3 requests, which need not wait for `answer`. */
+  mayAnswer(request: IncomingMessage): boolean {
+    const { url = '/' } = request;
+    if (url === '/') return this.#options.console !== undefined && isBrowserVisit(request);
+    return url.startsWith('/-/') && !isAdminCall(url, undefined) && !isSignInCall(url, undefined);
+  }
+
+  /** Resolves with false if the request belongs to the bucket that its host names. */
+  async answer(request: IncomingMessage, response: ServerResponse, hostBucket?: string): Promise<boolean> {
+    if (hostBucket !== undefined && !(await this.#isProbe(request, hostBucket))) return false;
+    this.#router(request as Request, response as Response, (error?: unknown) => {
+      if (error === undefined || error === null) {
+        sendText(response, 404, 'not found\n');
+        return;
+      }
+      this.#options.logger.error('failed to serve a health check, metrics or the console', { error });
+      response.destroy();
+    });
+    return true;
+  }
+
+  /** Monitors may call a node by a name below a domain, such as node1.s3.example.org, that is no bucket's. */
+  async #isProbe({ method, url = '/', headers }: IncomingMessage, bucket: string): Promise<boolean> {
+    const reads = method === 'GET' || method === 'HEAD';
+    const isSigned = headers.authorization !== undefined && !BEARER.test(headers.authorization);
+    if (!reads || !PROBE_URL.test(url) || isSigned) return false;
+    try {
+      await this.#options.client.call('HeadBucket', { Bucket: bucket }, { context: { requestId: 'probe' } });
+      return false;
+    } catch (error) {
+      // Probes must also work while the metadata is unavailable.
+      return !isS3Error(error) || error.code !== 'AccessDenied';
+    }
+  }
+}
+
+function routerFor(options: NodeRouteOptions): Router {
+  const { console: pages, readiness = (): Readiness => ({ ready: true }) } = options;
+  const router = Router({ caseSensitive: true, strict: true });
+  // Express would cut a fragment off and match the rest.
+  router.use(({ url }, _, next) => next(FRAGMENT_IN_PATH.test(url) ? 'router' : undefined));
+  router.all('/-/healthz', (_, response) => sendText(response, 200, 'ok\n'));
+  router.all('/-/readyz', async (_, response) => {
+    const { ready, reason } = await readiness();
+    sendText(response, ready ? 200 : 503, `${reason ?? (ready ? 'ready' : 'not ready')}\n`);
+  });
+  if (options.exposeMetrics)
+    router.all('/-/metrics', (request, response) => sendMetrics(request, response, options));
+  router.all(JOIN_PATHS, async (request, response, next) => {
+    if ((await options.join?.(request, response)) !== true) next();
+  });
+  if (pages === undefined) return router;
+  router.all(CONSOLE_PATHS, (request, response) => pages.answer(request, response));
+  router.get('/', (_, response) => {
+    response
+      .writeHead(307, { Location: CONSOLE_PATH, 'Content-Length': 0, 'Cache-Control': 'no-store' })
+      .end();
+  });
+  return router;
+}
+
+/** A user typed the address of the endpoint into a browser. AWS also redirects such requests to a page. */
+function isBrowserVisit({ method, headers }: IncomingMessage): boolean {
+  return method === 'GET' && headers['sec-fetch-dest'] === 'document' && !headers.authorization;
+}
+
+/**
+ * A node without a token ignores one that is sent: a proxy may need it, or the other nodes may have it
+ * already.
+ */
+async function sendMetrics(
+  { headers }: IncomingMessage,
+  response: ServerResponse,
+  { metrics, metricsToken: expected }: NodeRouteOptions,
+): Promise<void> {
+  const sent = BEARER.exec(headers.authorization ?? '')?.[1];
+  const withTenants = expected !== undefined && sent !== undefined;
+  response.setHeader('Cache-Control', 'no-store');
+  // Digests have the same length, so the time of the comparison reveals nothing about the token.
+  if (withTenants && !timingSafeEqual(digestOf(expected), digestOf(sent))) {
+    response.setHeader('WWW-Authenticate', 'Bearer');
+    sendText(response, 401, 'The token is not the one in [s3] metrics_token_file.\n');
+    return;
+  }
+  sendText(response, 200, await metrics.render({ withTenants }), 'text/plain; version=0.0.4; charset=utf-8');
+}
+
+function digestOf(token: string): Buffer {
+  return createHash('sha256').update(token).digest();
+}
+
+function sendText(response: ServerResponse, status: number, text: string, type = 'text/plain'): void {
+  response.writeHead(status, { 'Content-Type': type, 'Content-Length': Buffer.byteLength(text) });
+  response.end(text);
+}

@@ -1,0 +1,63 @@
+// Handles CopyObject and UploadPartCopy.
+
+import { invalidSource, parseCopySource } from '../../../contracts/copy-source.ts';
+import { contentHeaders } from '../../../contracts/members.ts';
+import type { RequestOf } from '../../../contracts/operations.ts';
+import { invalidArgument } from '../../../contracts/s3-errors.ts';
+import { isReadableBucketName } from '../../../contracts/snapshot-buckets.ts';
+import { declaredReply } from '../declared-operation.ts';
+import { readFields } from '../field-codec.ts';
+import type { GatewayReply, GatewayRequest } from '../operation.ts';
+import { checkKey } from '../request-target.ts';
+
+/** What a copy has from its source, unless the request says REPLACE. */
+const OF_SOURCE: ReadonlySet<string> = new Set(['ContentType', 'Metadata', ...Object.keys(contentHeaders)]);
+
+export async function copyObject(request: GatewayRequest): Promise<GatewayReply> {
+  const fields = readFields(request, 'CopyObject');
+  const { result } = await request.call('CopyObject', {
+    ...(fields.MetadataDirective === 'REPLACE' ? fields : withoutProperties(fields)),
+    CopySource: checkedSource(fields.CopySource),
+    TaggingDirective: fields.TaggingDirective ?? 'COPY',
+  });
+  return declaredReply('CopyObject', result);
+}
+
+function withoutProperties(fields: RequestOf<'CopyObject'>): RequestOf<'CopyObject'> {
+  return Object.fromEntries(
+    Object.entries(fields).filter(([name]) => !OF_SOURCE.has(name)),
+  ) as RequestOf<'CopyObject'>;
+}
+
+export async function uploadPartCopy(request: GatewayRequest): Promise<GatewayReply> {
+  const fields = readFields(request, 'UploadPartCopy');
+  checkRange(fields.CopySourceRange);
+  const CopySource = checkedSource(fields.CopySource);
+  const { result } = await request.call('UploadPartCopy', { ...fields, CopySource });
+  return declaredReply('UploadPartCopy', result);
+}
+
+/**
+ * The source as messages name it. AWS reads the header as a form: a plus is a space. In messages a plus is a
+ * plus.
+ */
+function checkedSource(header: string | undefined): string {
+  // An empty header counts as none where a request is read.
+  const source = (header ?? '').replaceAll('+', '%20');
+  const { bucketName, key } = parseCopySource(source);
+  if (!isReadableBucketName(bucketName)) throw invalidSource('Invalid copy source bucket name', source);
+  checkKey(key);
+  return source;
+}
+
+/** Unlike `Range`, a malformed one is refused: the client would take the whole object for a part of it. */
+function checkRange(range: string | undefined): void {
+  if (range === undefined) return;
+  const bounds = /^bytes=(\d{1,15})-(\d{1,15})$/.exec(range);
+  if (bounds !== null && Number(bounds[1]) <= Number(bounds[2])) return;
+  throw invalidArgument(
+    'The x-amz-copy-source-range value must be of the form bytes=first-last where first and last are the zero-based offsets of the first and last bytes to copy',
+    'x-amz-copy-source-range',
+    range,
+  );
+}

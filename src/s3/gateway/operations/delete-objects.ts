@@ -1,0 +1,54 @@
+// Handles DeleteObjects, which reports a separate outcome for each key.
+
+import { operations, type ReplyOf, type RequestOf } from '../../../contracts/operations.ts';
+import { S3_ERRORS } from '../../../contracts/s3-errors.ts';
+import { LIST_KEYS_MAX } from '../../../base/core/limits.ts';
+import { nextTurn } from '../../../base/platform/clock.ts';
+import { readDeclared, renderMembers } from '../document-codec.ts';
+import { readFields, replyHeaders } from '../field-codec.ts';
+import type { GatewayReply, GatewayRequest } from '../operation.ts';
+import { checkKey } from '../request-target.ts';
+import { document, malformed } from '../xml.ts';
+
+type Item = RequestOf<'DeleteObjects'>['Delete']['Objects'][number];
+type Refusal = NonNullable<ReplyOf<'DeleteObjects'>['Errors']>[number];
+
+const ENTRIES_PER_TURN = 100;
+
+export async function deleteObjects(request: GatewayRequest): Promise<GatewayReply> {
+  const fields = readFields(request, 'DeleteObjects');
+  const root = await request.xml('DeleteObjects', 'Delete');
+  const { Objects: items, Quiet = false } = readDeclared(root, 'DeleteObjects', 'Delete');
+  if (items.length === 0 || items.length > LIST_KEYS_MAX) throw malformed();
+  const refusals = items.flatMap(refusalOf);
+  const Objects = refusals.length === 0 ? items : items.filter((item) => refusalOf(item).length === 0);
+  if (Objects.length === 0) return replyOf({ Errors: refusals });
+  const { result } = await request.call('DeleteObjects', { ...fields, Delete: { Objects, Quiet } });
+  const Errors = [...refusals, ...(result.Errors ?? [])];
+  return replyOf(Quiet ? { Errors } : { ...result, Errors });
+}
+
+/** Escaping 1000 keys can take 100 ms, so other requests get a turn between batches. */
+async function replyOf(result: ReplyOf<'DeleteObjects'>): Promise<GatewayReply> {
+  const { members = {} } = operations.DeleteObjects.reply.parts;
+  const batches: string[] = [];
+  for (const list of ['Deleted', 'Errors'] as const) {
+    const entries = result[list] ?? [];
+    for (let at = 0; at < entries.length; at += ENTRIES_PER_TURN) {
+      if (at > 0) await nextTurn();
+      batches.push(renderMembers({ [list]: entries.slice(at, at + ENTRIES_PER_TURN) }, members));
+    }
+  }
+  const headers = replyHeaders('DeleteObjects', result);
+  return { status: 200, headers, xml: document('DeleteResult', ...batches) };
+}
+
+/** What is wrong with one item; the others are deleted all the same. */
+function refusalOf({ Key }: Item): readonly Refusal[] {
+  try {
+    checkKey(Key);
+    return [];
+  } catch {
+    return [{ Key, Code: 'KeyTooLongError', Message: S3_ERRORS.KeyTooLongError.message }];
+  }
+}

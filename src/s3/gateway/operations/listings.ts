@@ -1,0 +1,151 @@
+// The pages that list objects, versions, uploads and parts.
+//
+// Names are percent-encoded where the client asks for that (`encoding-type=url`), because XML cannot carry
+// every key.
+
+import { operations, type OperationName, type ReplyOf } from '../../../contracts/operations.ts';
+import { invalidArgument } from '../../../contracts/s3-errors.ts';
+import { present } from '../../../base/core/assert.ts';
+import { isLaterVersion, isVersionId } from '../../../base/core/ids.ts';
+import { writeMembers, type Spelling } from '../document-codec.ts';
+import { readFields, replyHeaders } from '../field-codec.ts';
+import { given } from '../header-text.ts';
+import type { GatewayReply, GatewayRequest, Handler } from '../operation.ts';
+import { tagsOf, XmlWriter } from '../xml-writer.ts';
+import { documentStart, FOREIGN_TO_XML } from '../xml.ts';
+
+type Versions = Pick<ReplyOf<'ListObjectVersions'>, 'Versions' | 'DeleteMarkers'>;
+type Version = NonNullable<Versions['Versions']>[number];
+type Marker = NonNullable<Versions['DeleteMarkers']>[number];
+
+/** Members that are names of objects, or parts of them. */
+const NAMES: ReadonlySet<string> = new Set([
+  ...['Key', 'Prefix', 'Delimiter', 'Marker', 'NextMarker', 'KeyMarker', 'NextKeyMarker', 'StartAfter'],
+]);
+
+/** Most keys need no encoding, and boto3 asks for it in every listing. */
+const UNRESERVED = /^[\w./~-]*$/;
+
+const encodeNames: Spelling = (member, text) => (NAMES.has(member) ? urlEncoded(text) : text);
+
+/** Percent-encoding with slashes left alone; a lone surrogate cannot occur, because keys are UTF-8. */
+export function urlEncoded(text: string): string {
+  if (UNRESERVED.test(text)) return text;
+  return encodeURIComponent(text)
+    .replaceAll('%2F', '/')
+    .replace(/[!'()]/g, (character) => `%${character.charCodeAt(0).toString(16).toUpperCase()}`);
+}
+
+/** A listing whose page is what its declaration says. */
+export function lister(
+  name: 'DiffSnapshots' | 'ListMultipartUploads' | 'ListParts' | 'RestoreSnapshot',
+): Handler {
+  return async (request) => {
+    const fields = readFields(request, name);
+    const { result } = await request.call(name, fields);
+    return pageOf(name, { ...result, ...given({ EncodingType: fields.EncodingType }) });
+  };
+}
+
+export function pageOf(
+  name: OperationName,
+  result: { readonly EncodingType?: 'url' | undefined },
+  spell: Spelling | undefined = result.EncodingType === 'url' ? encodeNames : undefined,
+  writeMore?: (out: XmlWriter) => void,
+): GatewayReply {
+  const { reply, replyDocument } = operations[name];
+  const root = present(replyDocument, 'the root of a page');
+  const out = new XmlWriter();
+  out.rendered(documentStart(root));
+  writeMembers(out, result, present(reply.parts.members, 'the members of a page'), spell);
+  writeMore?.(out);
+  out.rendered(`</${root}>`);
+  return { status: 200, headers: replyHeaders(name, result), xml: out.written };
+}
+
+export async function listObjects(request: GatewayRequest): Promise<GatewayReply> {
+  const fields = readFields(request, 'ListObjects');
+  const { result } = await request.call('ListObjects', fields);
+  // boto3 asks for names to be encoded and decodes all but the prefix of the page, so that one is written as
+  // the client sent it wherever a document can carry it.
+  const plain = FOREIGN_TO_XML.test(result.Prefix) ? undefined : result.Prefix;
+  const spell: Spelling = (member, text) =>
+    member === 'Prefix' && text === plain ? text : encodeNames(member, text);
+  const page = { ...result, ...given({ EncodingType: fields.EncodingType }) };
+  return pageOf('ListObjects', page, fields.EncodingType === 'url' ? spell : undefined);
+}
+
+export async function listObjectsV2(request: GatewayRequest): Promise<GatewayReply> {
+  const { query } = request;
+  if (query.get('list-type') !== '2')
+    throw invalidArgument('Invalid List Type', 'list-type', query.get('list-type') ?? '');
+  const fields = readFields(request, 'ListObjectsV2');
+  const { result } = await request.call('ListObjectsV2', fields);
+  const echo = { ContinuationToken: query.get('continuation-token'), StartAfter: query.get('start-after') };
+  return pageOf('ListObjectsV2', { ...result, ...given({ ...echo, EncodingType: fields.EncodingType }) });
+}
+
+export async function listObjectVersions(request: GatewayRequest): Promise<GatewayReply> {
+  const { query } = request;
+  const size = query.get('max-keys') ?? '';
+  // AWS has other words for this listing than for those of objects.
+  if (/^-0*[1-9]\d*$/.test(size)) throw invalidArgument('max-keys cannot be negative', 'maxKeys', size);
+  // Clients send both markers empty for the first page.
+  if (query.get('version-id-marker') === '' && (query.get('key-marker') ?? '') !== '')
+    throw invalidArgument('A version-id marker cannot be empty.', 'version-id-marker', '');
+  const fields = readFields(request, 'ListObjectVersions');
+  const { result } = await request.call('ListObjectVersions', fields);
+  const { Versions, DeleteMarkers, ...page } = result;
+  const spell = fields.EncodingType === 'url' ? encodeNames : undefined;
+  const entries = { Versions: Versions ?? [], DeleteMarkers: DeleteMarkers ?? [] };
+  return pageOf(
+    'ListObjectVersions',
+    { ...page, ...given({ EncodingType: fields.EncodingType }) },
+    spell,
+    (out) => writeInOrder(out, entries, spell),
+  );
+}
+
+const VERSION = { tags: tagsOf('Version'), members: membersOf('Versions') };
+const MARKER = { tags: tagsOf('DeleteMarker'), members: membersOf('DeleteMarkers') };
+
+function membersOf(
+  list: keyof Versions,
+): NonNullable<(typeof operations.ListObjectVersions.reply.parts)['members']> {
+  const { members } = operations.ListObjectVersions.reply.parts;
+  return present(members?.[list]?.parts.items?.parts.members, 'the members of an entry');
+}
+
+/** Versions and delete markers of a page in one order, as AWS writes them: by key, newest first. */
+function writeInOrder(
+  out: XmlWriter,
+  { Versions, DeleteMarkers }: Required<Versions>,
+  spell: Spelling | undefined,
+): void {
+  const write = ({ tags, members }: typeof VERSION, entry: Version | Marker): void => {
+    out.markup(tags.open);
+    writeMembers(out, entry, members, spell);
+    out.markup(tags.close);
+  };
+  let at = 0;
+  for (const version of Versions) {
+    for (; at < DeleteMarkers.length; at += 1) {
+      const marker = DeleteMarkers[at];
+      if (marker === undefined || !precedes(marker, version)) break;
+      write(MARKER, marker);
+    }
+    write(VERSION, version);
+  }
+  for (const marker of DeleteMarkers.slice(at)) write(MARKER, marker);
+}
+
+function precedes(marker: Marker, version: Version): boolean {
+  const byKey = Buffer.from(marker.Key).compare(Buffer.from(version.Key));
+  if (byKey !== 0) return byKey < 0;
+  if (marker.IsLatest || version.IsLatest) return marker.IsLatest;
+  // Ids ascend in the order in which versions became current; a body that came in slowly is older by its date
+  // than a deletion before it.
+  if (isVersionId(marker.VersionId) && isVersionId(version.VersionId))
+    return isLaterVersion(marker.VersionId, version.VersionId);
+  return marker.LastModified > version.LastModified;
+}

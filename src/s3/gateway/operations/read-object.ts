@@ -1,0 +1,137 @@
+// Handles GetObject and HeadObject, including preconditions and ranges.
+//
+// If-Range (RFC 9110, 13.1.5) requests a range only if the object is unchanged, and the whole object
+// otherwise. Browsers and download tools use it to resume. S3 honors it, although its API reference does not
+// mention it. If it were ignored, a client could join the bytes of two different objects.
+
+import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
+import { invalidArgument, isS3Error, S3Error } from '../../../contracts/s3-errors.ts';
+import { assert } from '../../../base/core/assert.ts';
+import { once } from '../../../base/core/body.ts';
+import { readFields, replyHeaders } from '../field-codec.ts';
+import { headerValue, sendableText } from '../header-text.ts';
+import type { GatewayReply, GatewayRequest } from '../operation.ts';
+
+type Parameters = RequestOf<'HeadObject'>;
+
+const ENCRYPTION = 'x-amz-server-side-encryption';
+/** Query parameters that replace a header of the reply. */
+const OVERRIDES: ReadonlyMap<string, string> = new Map([
+  ['response-content-type', 'Content-Type'],
+  ['response-content-language', 'Content-Language'],
+  ['response-expires', 'Expires'],
+  ['response-cache-control', 'Cache-Control'],
+  ['response-content-disposition', 'Content-Disposition'],
+  ['response-content-encoding', 'Content-Encoding'],
+]);
+
+export async function getObject(request: GatewayRequest): Promise<GatewayReply> {
+  const { result, body } = await readGuarded(request, async (parameters) => {
+    const reply = await request.call('GetObject', parameters);
+    // A node that cannot verify the origin may answer a whole read as a range (service/objects/skip-md5.ts).
+    if (reply.result.ContentRange !== undefined && !asksForRange(parameters))
+      Reflect.deleteProperty(reply.result, 'ContentRange');
+    return reply;
+  });
+  const stream = body ?? { lengthBytes: 0, bytes: once(new Uint8Array(0)) };
+  try {
+    assert(stream.lengthBytes === result.ContentLength, 'a body is as long as its reply says');
+    return { stream, ...headOf(request, result) };
+  } catch (error) {
+    // The body holds open shards and a part of the memory budget.
+    await stream.bytes[Symbol.asyncIterator]().return?.();
+    throw error;
+  }
+}
+
+export async function headObject(request: GatewayRequest): Promise<GatewayReply> {
+  const { result } = await readGuarded(request, (parameters) => request.call('HeadObject', parameters));
+  return headOf(request, result);
+}
+
+/** Reads with the parameters of the request: its range when If-Range allows it, else without one. */
+async function readGuarded<Reply>(
+  request: GatewayRequest,
+  read: (parameters: Parameters) => Promise<Reply>,
+): Promise<Reply> {
+  const parameters = parametersOf(request);
+  const validator = headerValue(request.headers, 'if-range');
+  if (validator === undefined || parameters.Range === undefined) return read(parameters);
+  const { Range: _range, ...whole } = parameters;
+  const guard = guardOf(validator, parameters);
+  if (guard === undefined) return read(whole);
+  try {
+    return await read({ ...parameters, ...guard });
+  } catch (error) {
+    if (isS3Error(error) && error.code === 'PreconditionFailed') return read(whole);
+    throw error;
+  }
+}
+
+function parametersOf(request: GatewayRequest): Parameters {
+  const encryption = headerValue(request.headers, ENCRYPTION);
+  // It says how an object is to be encrypted; an SDK that sends it with a read has mixed things up.
+  if (encryption !== undefined)
+    throw invalidArgument(
+      `${ENCRYPTION} header is not supported for this operation.`,
+      ENCRYPTION,
+      encryption,
+    );
+  const parameters = readFields(request, 'HeadObject');
+  if (parameters.PartNumber !== undefined && parameters.Range !== undefined)
+    throw new S3Error('InvalidRequest', 'Cannot specify both Range header and partNumber query parameter');
+  return parameters;
+}
+
+/**
+ * The condition that holds when the validator does; undefined: none can say it, and the whole is always
+ * right.
+ */
+function guardOf(
+  validator: string,
+  { IfMatch, IfUnmodifiedSince }: Parameters,
+): Pick<Parameters, 'IfMatch' | 'IfUnmodifiedSince'> | undefined {
+  if ((IfMatch ?? IfUnmodifiedSince) !== undefined) return undefined;
+  if (/^"[^"]*"$/.test(validator)) return { IfMatch: validator };
+  return Number.isNaN(Date.parse(validator)) ? undefined : { IfUnmodifiedSince: validator };
+}
+
+function asksForRange({ Range, PartNumber }: Parameters): boolean {
+  return (Range ?? PartNumber) !== undefined;
+}
+
+function headOf(
+  request: GatewayRequest,
+  result: ReplyOf<'GetObject'> | ReplyOf<'HeadObject'>,
+): { status: number; headers: Record<string, string> } {
+  const isRange = result.ContentRange !== undefined;
+  // SDKs compare a checksum with the body: a range has none, a part that was asked for by its number has its
+  // own.
+  const hasChecksums = !isRange || request.query.has('partNumber');
+  const headers = replyHeaders('HeadObject', hasChecksums ? result : withoutChecksums(result));
+  if (request.query.size > 0) applyOverrides(request, headers);
+  return { status: isRange ? 206 : 200, headers };
+}
+
+function withoutChecksums(result: object): object {
+  if (!Object.keys(result).some(isChecksum)) return result;
+  return Object.fromEntries(Object.entries(result).filter(([name]) => !isChecksum(name)));
+}
+
+function isChecksum(member: string): boolean {
+  return member.startsWith('Checksum');
+}
+
+function applyOverrides(request: GatewayRequest, headers: Record<string, string>): void {
+  for (const [parameter, header] of OVERRIDES) {
+    const value = request.query.get(parameter);
+    if (value === undefined) continue;
+    if (request.isAnonymous) {
+      throw new S3Error(
+        'InvalidRequest',
+        'Request specific response headers cannot be used for anonymous GET requests.',
+      );
+    }
+    headers[header] = sendableText(value);
+  }
+}

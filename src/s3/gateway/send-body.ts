@@ -1,0 +1,147 @@
+// Sends the body of a reply, with backpressure.
+//
+// Invariants:
+//   1. A 2xx reply ends normally only if its whole body was written and the source ended without an error.
+//      Otherwise the connection is closed, so that no client mistakes a truncated body for a complete one.
+//   2. A client that reads nothing times out, and the source is stopped. A client that reads 256 KiB in every
+//      BODY_IDLE_TIMEOUT_MS never times out.
+
+import type { Socket } from 'node:net';
+import { TLSSocket } from 'node:tls';
+import type { OutgoingBody } from '../../base/core/body.ts';
+import { bodyBuffers } from '../../base/core/buffer-pool.ts';
+import { PredastoreError } from '../../base/core/errors.ts';
+import { lagFree } from '../../base/platform/clock.ts';
+import { SecuredSocket } from '../../base/platform/secured-socket.ts';
+import { settled } from '../../base/platform/supervise.ts';
+import type { HttpExchange } from './http-exchange.ts';
+
+/** Each write to a socket wakes two threads, and costs some 50 µs beside its bytes. */
+const WINDOW_BYTES = 512 * 1024;
+/** What a client has to take within the idle timeout. */
+const PROGRESS_BYTES = 256 * 1024;
+/**
+ * Linux lets a send queue grow to 4 MiB, and reports room only after a third of it has left. The native TLS
+ * front keeps that queue short, but Node.js cannot.
+ */
+const UNREPORTED_BYTES = 1536 * 1024;
+
+export async function sendBody(exchange: HttpExchange, body: OutgoingBody): Promise<void> {
+  if (body.retain !== undefined && !exchange.response.destroyed)
+    exchange.response.once('close', body.retain());
+  if (body.fill === undefined) await sendPortions(exchange, body);
+  else await sendFilled(exchange, body, body.fill);
+}
+
+async function sendPortions(exchange: HttpExchange, body: OutgoingBody): Promise<void> {
+  const { response } = exchange;
+  let sent = 0;
+  let last: Uint8Array | undefined;
+  for await (const chunk of body.bytes) {
+    if (response.destroyed) throw wentAway();
+    sent += chunk.length;
+    if (sent > body.lengthBytes) throw new PredastoreError('internal', 'a body is longer than it said');
+    // The last bytes wait until the source has ended well.
+    if (sent === body.lengthBytes) last = chunk;
+    else await written(exchange, chunk);
+  }
+  if (sent !== body.lengthBytes) throw new PredastoreError('internal', 'a body is shorter than it said');
+  endWith(exchange, last);
+}
+
+/** Fills one window while another one is on its way. A body with short windows has only one at a time. */
+async function sendFilled(
+  exchange: HttpExchange,
+  { lengthBytes, bytes, windowBytes = () => WINDOW_BYTES }: OutgoingBody,
+  fill: NonNullable<OutgoingBody['fill']>,
+): Promise<void> {
+  let left = lengthBytes;
+  try {
+    let leaving: Promise<void> | undefined;
+    while (left > 0) {
+      if (windowBytes() < WINDOW_BYTES) await leaving;
+      const window = bodyBuffers.take(Math.min(left, windowBytes()));
+      const part = window.subarray(0, await fill(window));
+      await leaving;
+      left -= part.length;
+      // A window that never leaves is lost to the others: the socket may still read it.
+      const giveBack = (): void => bodyBuffers.give(window);
+      if (left === 0) endWith(exchange, part, giveBack);
+      else {
+        leaving = written(exchange, part).then(giveBack);
+        settled(leaving, 'the next turn of the loop awaits it');
+      }
+    }
+    if (lengthBytes === 0) endWith(exchange, undefined);
+  } finally {
+    if (left > 0) await bytes[Symbol.asyncIterator]().return?.();
+  }
+}
+
+/**
+ * What the socket has not taken is left to it, for as long as it moves; when it is done a socket kept open
+ * has a timeout of its own.
+ */
+export function endWith(
+  { request, response, idleTimeoutMs, onSent }: HttpExchange,
+  last: Uint8Array | undefined,
+  onTaken?: () => void,
+): void {
+  response.end(last, onTaken);
+  if (last !== undefined) onSent(last.length);
+  if (request.socket.writableNeedDrain) readInOrder(request.socket);
+  if (!response.writableFinished) request.socket.setTimeout(sendTimeoutMs(request.socket, idleTimeoutMs));
+}
+
+/** The time that the slowest accepted client may need before the socket reports that a write is done. */
+function sendTimeoutMs(socket: Socket, idleTimeoutMs: number): number {
+  const bytes = WINDOW_BYTES + (socket instanceof SecuredSocket ? 0 : UNREPORTED_BYTES);
+  return (idleTimeoutMs * bytes) / PROGRESS_BYTES;
+}
+
+/**
+ * While a reply is stuck, Node pauses a connection on which the next request arrives. Where it ends TLS
+ * itself, its parser gets the bytes past the stream, paused or not, and fails (HPE_PAUSED). A reader of the
+ * stream makes it take that way, too. It costs CPU: only connections with large replies pay for it.
+ */
+function readInOrder(socket: Socket): void {
+  if (!(socket instanceof TLSSocket) || inOrder.has(socket)) return;
+  inOrder.add(socket);
+  socket.once('data', () => undefined);
+}
+
+const inOrder = new WeakSet<Socket>();
+
+/** Writes a part of a body, and waits until the socket has taken it. */
+function written(exchange: HttpExchange, part: Uint8Array): Promise<void> {
+  const { request, response, clock, idleTimeoutMs } = exchange;
+  const timeoutMs = sendTimeoutMs(request.socket, idleTimeoutMs);
+  if (response.destroyed) return Promise.reject(wentAway());
+  return new Promise((resolve, reject) => {
+    const settle = (): void => {
+      timer.cancel();
+      response.off('close', onClose);
+    };
+    const onClose = (): void => {
+      settle();
+      reject(wentAway());
+    };
+    const timer = lagFree(clock).after(timeoutMs, () => {
+      settle();
+      reject(new PredastoreError('cancelled', `the client stalled reading the reply for ${timeoutMs} ms`));
+    });
+    response.on('close', onClose);
+    exchange.onSent(part.length);
+    const isTaken = response.write(part, (error) => {
+      settle();
+      // A failed write calls back before the response emits `close`.
+      if (error instanceof Error) reject(wentAway());
+      else resolve();
+    });
+    if (!isTaken) readInOrder(request.socket);
+  });
+}
+
+function wentAway(): PredastoreError {
+  return new PredastoreError('cancelled', 'the client went away');
+}

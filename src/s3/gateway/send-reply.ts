@@ -1,0 +1,130 @@
+// Writing replies: headers and documents. Bodies of objects are sent by send-body.ts.
+
+import type { OutgoingHttpHeaders } from 'node:http';
+import type { S3Error } from '../../contracts/s3-errors.ts';
+import { sendableText } from './header-text.ts';
+import { sandboxHeaders } from './object-sandbox.ts';
+import type { GatewayReply } from './operation.ts';
+import type { HttpExchange } from './http-exchange.ts';
+import { endWith, sendBody } from './send-body.ts';
+import { endAfterDraining, unreadBodyOf } from './socket-body.ts';
+import { escapeXml, leaf } from './xml.ts';
+
+/** Where AWS's differ from those of Node.js. Without a body, the SDK for Java finds `SlowDown` only here. */
+const REASON_PHRASES: Readonly<Record<string, string>> = {
+  SlowDown: 'Slow Down',
+  InvalidRange: 'Requested Range Not Satisfiable',
+  InvalidPartNumber: 'Requested Range Not Satisfiable',
+};
+
+function setReasonPhrase({ response }: HttpExchange, code: string): void {
+  const phrase = REASON_PHRASES[code];
+  if (phrase !== undefined) response.statusMessage = phrase;
+}
+
+/** Sends a reply; resolves when its last byte is handed to the socket. */
+export async function sendReply(
+  exchange: HttpExchange,
+  reply: GatewayReply,
+  extraHeaders: Readonly<Record<string, string>>,
+): Promise<void> {
+  const headers: OutgoingHttpHeaders = { ...reply.headers, ...extraHeaders };
+  if (exchange.crossOrigin !== undefined) Object.assign(headers, await exchange.crossOrigin);
+  // The error pages of websites name their code in a header.
+  if (reply.status >= 400) setReasonPhrase(exchange, reply.headers?.['x-amz-error-code'] ?? '');
+  if (reply.stream === undefined) {
+    await sendWhole(exchange, reply.status, headers, reply.xml);
+    return;
+  }
+  if (exchange.isSandboxed) Object.assign(headers, sandboxHeaders(reply.headers?.['Content-Type']));
+  try {
+    writeHead(
+      exchange,
+      reply.status,
+      headers,
+      unreadBodyOf(exchange.request, exchange.continued()) !== 'none',
+    );
+  } catch (error) {
+    await reply.stream.bytes[Symbol.asyncIterator]().return?.();
+    throw error;
+  }
+  await sendBody(exchange, reply.stream);
+}
+
+/** Sends an error as AWS does; `resource` is the path of the request. */
+export async function sendError(exchange: HttpExchange, error: S3Error, resource: string): Promise<void> {
+  const headers: OutgoingHttpHeaders = {};
+  for (const [name, value] of Object.entries(error.headers)) headers[name] = sendableText(value);
+  Object.assign(headers, await exchange.crossOrigin);
+  // A sender that stalled or broke off will not make sense of the connection any more.
+  if (error.code === 'RequestTimeout') headers['Connection'] = 'close';
+  setReasonPhrase(exchange, error.code);
+  const bodiless = error.status === 304;
+  await sendWhole(
+    exchange,
+    error.status,
+    headers,
+    bodiless ? undefined : errorDocument(exchange, error, resource),
+  );
+}
+
+function errorDocument(exchange: HttpExchange, error: S3Error, resource: string): string {
+  const fields = Object.entries(error.fields).map(([name, value]) => leaf(name, value));
+  const message = error.message === '' ? error.code : error.message;
+  return (
+    `<?xml version="1.0" encoding="UTF-8"?>\n<Error><Code>${error.code}</Code><Message>${escapeXml(message)}</Message>` +
+    `${fields.join('')}${leaf('Resource', resource)}${leaf('RequestId', exchange.requestId)}` +
+    `${leaf('HostId', exchange.hostId)}</Error>`
+  );
+}
+
+async function sendWhole(
+  exchange: HttpExchange,
+  status: number,
+  headers: OutgoingHttpHeaders,
+  xml: string | Buffer | undefined,
+): Promise<void> {
+  const { request, response } = exchange;
+  const body = typeof xml === 'string' ? Buffer.from(xml) : xml;
+  describeBody(headers, status, body);
+  const unread = unreadBodyOf(request, exchange.continued());
+  const gaveUp = headers['Connection'] === 'close';
+  writeHead(exchange, status, headers, unread === 'long' || unread === 'awaiting-continue');
+  const sentBody = request.method === 'HEAD' ? undefined : body;
+  if (gaveUp || unread === 'none' || unread === 'awaiting-continue') {
+    endWith(exchange, sentBody);
+    return;
+  }
+  if (sentBody === undefined) response.flushHeaders();
+  else {
+    response.write(sentBody);
+    exchange.onSent(sentBody.length);
+  }
+  await endAfterDraining(request, response, exchange.clock, status === 503 && unread === 'long');
+}
+
+function describeBody(headers: OutgoingHttpHeaders, status: number, body: Buffer | undefined): void {
+  if (body !== undefined) {
+    headers['Content-Type'] = 'application/xml';
+    headers['Content-Length'] = body.length;
+  } else if (headers['Content-Length'] === undefined && status !== 204 && status !== 304) {
+    headers['Content-Length'] = 0;
+  }
+}
+
+function writeHead(
+  exchange: HttpExchange,
+  status: number,
+  headers: OutgoingHttpHeaders,
+  closing: boolean,
+): void {
+  headers['x-amz-request-id'] = exchange.requestId;
+  headers['x-amz-id-2'] = exchange.hostId;
+  headers['Server'] = 'Predastore';
+  if (closing) headers['Connection'] = 'close';
+  if (headers['Content-Disposition'] !== undefined && headers['Content-Length'] !== undefined) {
+    // Node.js decodes a Content-Disposition that follows Content-Length, and then rejects or alters it.
+    const { 'Content-Length': length, ...others } = headers;
+    exchange.response.writeHead(status, { ...others, 'Content-Length': length });
+  } else exchange.response.writeHead(status, headers);
+}

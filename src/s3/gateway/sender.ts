@@ -1,0 +1,161 @@
+// Determines the client address of a request and whether it used TLS.
+//
+// Both come from the socket or, behind a reverse proxy, from X-Forwarded-For and X-Forwarded-Proto or
+// Forwarded (RFC 7239). Clients can forge these headers, so only values from configured trusted proxies
+// count. On a connection from a VPC endpoint they never count.
+
+import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
+import { isIP } from 'node:net';
+import { TLSSocket } from 'node:tls';
+import type { Authentication } from '../../auth/sigv4.ts';
+import { trimmed } from '../../base/core/text.ts';
+import { parseIpRange, plainAddress, type IpRange } from '../../base/core/ip-range.ts';
+import type { RequestOrigin, VpcEndpoint } from '../../base/core/request-origin.ts';
+import { receivedText } from './header-text.ts';
+
+export interface Sender {
+  /** Absent where no trusted proxy tells it. */
+  readonly address?: string;
+  readonly secure: boolean;
+  /** `1.3`; absent behind a proxy, which does not tell. */
+  readonly tlsVersion?: string;
+  readonly endpoint?: VpcEndpoint;
+}
+
+/** What a proxy says of the request as it came to it. */
+interface Hop {
+  readonly address: string | undefined;
+  readonly protocol: string | undefined;
+}
+
+export type SenderResolver = (request: IncomingMessage) => Sender;
+
+/** Believes proxies at `trusted`: addresses and ranges in CIDR notation. */
+export function senderResolver(trusted: readonly string[]): SenderResolver {
+  const ranges = trusted.map(parseIpRange).filter((range) => range !== undefined);
+  if (ranges.length === 0) return ({ socket }) => neighbour(socket);
+  return ({ socket, headers }) => {
+    const nearest = neighbour(socket);
+    if (nearest.endpoint !== undefined || !isIn(ranges, nearest.address)) return nearest;
+    const reported = [hopsOfList(headers, nearest.address), hopsOfForwarded(headers.forwarded)]
+      .filter((hops) => hops.length > 0)
+      .map((hops) => furthestOf(hops, ranges, nearest));
+    const [sender = nearest, other = sender] = reported;
+    // A proxy writes one kind and may let the other one through, as the client wrote it.
+    return sender.address === other.address && sender.secure === other.secure ? sender : { secure: false };
+  };
+}
+
+/** What a socket says of its other end stays the same for all of its requests. */
+const neighbours = new WeakMap<IncomingMessage['socket'], Sender>();
+
+/** Records that every request on a socket comes from the guest at `address`, through a VPC endpoint. */
+export function recordEndpoint(socket: TLSSocket, address: string, endpoint: VpcEndpoint): void {
+  neighbours.set(socket, { ...senderAt(socket), address, endpoint });
+}
+
+function neighbour(socket: IncomingMessage['socket']): Sender {
+  const known = neighbours.get(socket);
+  if (known !== undefined) return known;
+  const sender = senderAt(socket);
+  neighbours.set(socket, sender);
+  return sender;
+}
+
+function senderAt(socket: IncomingMessage['socket']): Sender {
+  const { remoteAddress } = socket;
+  const address = remoteAddress === undefined ? {} : { address: plainAddress(remoteAddress) };
+  // TLS ended before it, in the native core.
+  if ('tlsVersion' in socket) return { secure: true, tlsVersion: String(socket.tlsVersion), ...address };
+  if (!(socket instanceof TLSSocket)) return { secure: false, ...address };
+  const protocol = socket.getProtocol();
+  return { secure: true, ...address, ...(protocol !== null && { tlsVersion: protocol.replace('TLSv', '') }) };
+}
+
+function isIn(ranges: readonly IpRange[], address: string | undefined): boolean {
+  return address !== undefined && ranges.some((range) => range.contains(address));
+}
+
+/** Follows the proxies, the nearest first, as far as they are trusted. */
+function furthestOf(hops: readonly Hop[], ranges: readonly IpRange[], nearest: Sender): Sender {
+  let { secure } = nearest;
+  for (const { address, protocol } of hops) {
+    if (protocol !== undefined) secure = protocol === 'https';
+    if (!isIn(ranges, address)) return { ...(address !== undefined && { address }), secure };
+  }
+  const last = hops.at(-1)?.address;
+  return { ...(last !== undefined && { address: last }), secure };
+}
+
+/**
+ * X-Forwarded-For grows at its end. X-Forwarded-Proto does so too, or has one value from the proxy that met
+ * the client.
+ */
+function hopsOfList(headers: IncomingHttpHeaders, nearest: string | undefined): readonly Hop[] {
+  const addresses = listOf(headers['x-forwarded-for']).map(addressOf);
+  const protocols = listOf(headers['x-forwarded-proto']);
+  if (addresses.length === 0 && protocols.length > 0) addresses.push(nearest);
+  return addresses.map((address, at) => ({
+    address,
+    protocol: (protocols[at] ?? protocols.at(-1))?.toLowerCase(),
+  }));
+}
+
+/** The nearest first. */
+function listOf(header: string | string[] | undefined): string[] {
+  const text = trimmed(header?.toString() ?? '');
+  return text === '' ? [] : text.split(',').map(trimmed).reverse();
+}
+
+const FORWARDED_PAIR = /(?:^|[; \t])(for|proto)=("[^"]*"|[^; \t]*)/gi;
+
+function hopsOfForwarded(header: string | undefined): readonly Hop[] {
+  return listOf(header).map((element) => {
+    const pairs = new Map(
+      [...element.matchAll(FORWARDED_PAIR)].map(([, name = '', value = '']) => [
+        name.toLowerCase(),
+        value.replaceAll('"', ''),
+      ]),
+    );
+    return { address: addressOf(pairs.get('for') ?? ''), protocol: pairs.get('proto')?.toLowerCase() };
+  });
+}
+
+/**
+ * `192.0.2.1`, `192.0.2.1:4711`, `2001:db8::1`, `[2001:db8::1]:4711`; undefined for anything else, such as
+ * `unknown`.
+ */
+function addressOf(text: string): string | undefined {
+  const bare = /^\[([^\]]*)\](?::\d+)?$/.exec(text)?.[1] ?? text.replace(/^([\d.]+):\d+$/, '$1');
+  return isIP(bare) === 0 ? undefined : plainAddress(bare);
+}
+
+/**
+ * What the conditions of policies may ask about how a request came in. The store believes it because it comes
+ * from a gateway.
+ */
+export function originOf(
+  { headers }: IncomingMessage,
+  { address, secure, tlsVersion, endpoint }: Sender,
+  authentication: Authentication,
+  nowMs: number,
+): RequestOrigin {
+  const userAgent = headers['user-agent'];
+  const { referer } = headers;
+  return {
+    secure,
+    contentSha256: authentication.payload,
+    ...(address === undefined ? {} : { sourceIp: address }),
+    ...(tlsVersion === undefined ? {} : { tlsVersion }),
+    ...(endpoint === undefined ? {} : { endpoint }),
+    ...(userAgent === undefined ? {} : { userAgent: receivedText(userAgent) }),
+    ...(referer === undefined ? {} : { referer: receivedText(referer) }),
+    ...(authentication.kind === 'signed'
+      ? {
+          authType: authentication.presigned ? 'REST-QUERY-STRING' : 'REST-HEADER',
+          signatureAgeMs: nowMs - authentication.signedAtMs,
+          ...(authentication.version === 2 ? { signatureVersion: 'AWS' as const } : {}),
+        }
+      : {}),
+  };
+}

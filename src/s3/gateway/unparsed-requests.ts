@@ -1,0 +1,104 @@
+// Answers or closes connections that yield no request: malformed HTTP, plain HTTP on a TLS port, and clients
+// that stall before their first request.
+//
+// Invariant: only bytes that are not HTTP get InvalidRequest, which SDKs do not retry. Node.js also reports
+// failures of TLS and of the socket as client errors. A reply written then would wait for the end of the
+// handshake, and the client would take it for the answer to its first, valid request.
+
+import type { Server as TlsServer } from 'node:https';
+import type { Socket } from 'node:net';
+import { type S3ErrorCode, S3_ERRORS } from '../../contracts/s3-errors.ts';
+import { systemCodeOf } from '../../base/core/errors.ts';
+import { lagFree, type Clock, type Timer } from '../../base/platform/clock.ts';
+import type { Logger } from '../../base/platform/log.ts';
+import { escapeXml } from './xml.ts';
+
+const HANDSHAKE_TIMEOUT_MS = 10_000;
+/** For each reason, so that a flood of malformed requests does not flood the log. */
+const WARNING_INTERVAL_MS = 1_000;
+/** What OpenSSL makes of a first byte that is not TLS; only some methods of HTTP are known to it by name. */
+const NOT_TLS: readonly string[] = ['ERR_SSL_HTTP_REQUEST', 'ERR_SSL_WRONG_VERSION_NUMBER'];
+
+export const PLAIN_REFUSAL = rawRefusal(
+  'InvalidRequest',
+  'This endpoint speaks HTTPS, and the request came as plain HTTP. Write https:// in the address of the endpoint.',
+);
+
+export class UnparsedRequests {
+  readonly #logger: Logger;
+  readonly #clock: Clock;
+  /** By the error codes of the HTTP parser, of which there are about forty. */
+  readonly #warnedMs = new Map<string, number>();
+
+  constructor(logger: Logger, clock: Clock) {
+    this.#logger = logger;
+    this.#clock = clock;
+  }
+
+  /** Handles a `clientError` of Node.js on a connection that is not answering a request. */
+  refuse(error: Error, socket: Socket): void {
+    const refusal = socket.writable ? this.#refusalOf(error, socket) : undefined;
+    if (refusal === undefined) socket.destroy();
+    else socket.end(refusal, () => socket.destroy());
+  }
+
+  /** The parser's messages are fixed texts that quote nothing of the request. */
+  #refusalOf(error: Error, { remoteAddress: peer }: Socket): string | undefined {
+    const reason = systemCodeOf(error) ?? '';
+    if (reason === 'ERR_HTTP_REQUEST_TIMEOUT') return rawRefusal('RequestTimeout');
+    if (reason === 'HPE_HEADER_OVERFLOW') return rawRefusal('RequestHeaderSectionTooLarge');
+    if (!reason.startsWith('HPE_')) return undefined;
+    const nowMs = this.#clock.monotonicMs();
+    const isDue = nowMs - (this.#warnedMs.get(reason) ?? -Infinity) >= WARNING_INTERVAL_MS;
+    if (isDue) this.#warnedMs.set(reason, nowMs);
+    const fields = { peer, reason, detail: error.message };
+    this.#logger[isDue ? 'warn' : 'debug']('refused a request that is not valid HTTP', fields);
+    return rawRefusal('InvalidRequest', `The request is not valid HTTP (${error.message}).`);
+  }
+}
+
+/**
+ * Limits the time of a TLS handshake, and answers plain HTTP with an error that explains the mistake. Without
+ * that answer, curl would report an empty reply and the AWS CLI would retry silently.
+ *
+ * The timeout of Node.js is left at its default of two minutes, because it also counts the time in which this
+ * process was too busy to read the client's bytes.
+ */
+export function watchHandshakes(server: TlsServer, clock: Clock): void {
+  const handshakes = new Map<string, { readonly socket: Socket; readonly timer: Timer }>();
+  const forget = (peer: string): void => {
+    handshakes.get(peer)?.timer.cancel();
+    handshakes.delete(peer);
+  };
+  server.on('connection', (socket: Socket) => {
+    const peer = peerOf(socket);
+    forget(peer);
+    const timer = lagFree(clock).after(HANDSHAKE_TIMEOUT_MS, () => socket.destroy(handshakeTimeout()));
+    handshakes.set(peer, { socket, timer });
+    socket.once('close', () => forget(peer));
+    // The client may hang up before the answer; nothing else is written to this socket.
+    socket.on('error', () => forget(peer));
+  });
+  server.on('secureConnection', (socket) => forget(peerOf(socket)));
+  // This runs before the socket under the failed handshake is closed, so that it takes one more write.
+  server.prependListener('tlsClientError', (error, socket) => {
+    if (NOT_TLS.includes(systemCodeOf(error) ?? ''))
+      handshakes.get(peerOf(socket))?.socket.end(PLAIN_REFUSAL);
+  });
+}
+
+function handshakeTimeout(): Error {
+  return Object.assign(new Error('TLS handshake timeout'), { code: 'ERR_TLS_HANDSHAKE_TIMEOUT' });
+}
+
+/** A whole HTTP reply, after which the connection ends. */
+function rawRefusal(code: S3ErrorCode, message: string = S3_ERRORS[code].message): string {
+  const body = `<?xml version="1.0" encoding="UTF-8"?>\n<Error><Code>${code}</Code><Message>${escapeXml(message)}</Message></Error>`;
+  const headers = `Content-Type: application/xml\r\nContent-Length: ${Buffer.byteLength(body)}\r\nConnection: close`;
+  return `HTTP/1.1 ${S3_ERRORS[code].status} Bad Request\r\n${headers}\r\n\r\n${body}`;
+}
+
+/** One client port may be connected to several addresses of a listener. */
+function peerOf({ remoteAddress, remotePort, localAddress }: Socket): string {
+  return [remoteAddress, remotePort, localAddress].join(' ');
+}

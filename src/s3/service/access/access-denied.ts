@@ -1,0 +1,46 @@
+// Builds the AccessDenied error. Only callers in the account that owns the bucket are given the reason.
+//
+// Source: https://docs.aws.amazon.com/AmazonS3/latest/userguide/troubleshoot-403-errors.html (access denied
+// message examples).
+
+import { denialOf, resourceOf, type Denial, type Refusal } from '../../../auth/authorize.ts';
+import { S3Error } from '../../../contracts/s3-errors.ts';
+
+/** Builds the error for a denied request. Callers of the owning account also get the reason. */
+export function accessDenied(question: Refusal, cause?: S3Error): S3Error {
+  const { caller, bucket, action } = question;
+  const isOwn = bucket === undefined || !('account' in bucket) || bucket.account === caller.accountId;
+  const reason = isOwn && caller.accountId !== undefined ? reasonFor(question) : undefined;
+  if (reason === undefined) return new S3Error('AccessDenied', undefined, {}, cause);
+  const user = caller.arns[0] ?? `arn:aws:iam::${caller.accountId ?? ''}:root`;
+  const isOfNothing = bucket === undefined && question.resource === undefined;
+  const resource = isOfNothing ? 'arn:aws:s3:::*' : resourceOf(question, action.toLowerCase());
+  const message = `User: ${user} is not authorized to perform: ${action} on resource: "${resource}" ${reason}`;
+  return new S3Error('AccessDenied', message, {}, cause);
+}
+
+/** The end of a sentence that says what was refused. Only the owning account may learn it. */
+export function reasonFor(refusal: Refusal): string | undefined {
+  return refusal.reason ?? reasonOf(denialOf(refusal), refusal.action);
+}
+
+function reasonOf(denial: Denial, action: string): string | undefined {
+  switch (denial) {
+    case 'identity-deny':
+      return 'with an explicit deny in an identity-based policy';
+    case 'resource-deny':
+      return 'with an explicit deny in a resource-based policy';
+    case 'identity-silent':
+      return `because no identity-based policy allows the ${action} action`;
+    case 'session-deny':
+      return 'with an explicit deny in a session policy';
+    case 'session-silent':
+      return `because no session policy allows the ${action} action`;
+    case 'endpoint-deny':
+      return 'with an explicit deny in a VPC endpoint policy';
+    case 'endpoint-silent':
+      return `because no VPC endpoint policy allows the ${action} action`;
+    case 'ungranted':
+      return undefined;
+  }
+}

@@ -1,0 +1,566 @@
+// Authorizes requests, identically for HTTP and NATS. A handler first calls this module, which resolves the
+// bucket and the caller's identity and evaluates policies and ACLs.
+//
+// Invariants:
+//  1. Authorization fails closed. A request without an account is anonymous. A malformed account, or a
+//     principal of another account, is denied. An unknown principal has no permissions.
+//  2. If an identity source fails, the request fails with 503. It is neither allowed nor denied.
+//  3. An `every_account` credential acts as the account that owns the bucket, and as no other.
+//  4. As on AWS, only callers who may list the bucket learn whether a key exists.
+//  5. The policy of a VPC endpoint applies to every S3 action. It does not apply to the use of KMS keys.
+//  6. Policies and ACLs do not stop the removal of a Spinifex account (../account-removal/remover.ts).
+
+import type { CallContext, OperationCall } from '../../../net/bus/rpc/operation.ts';
+import { invalidArgument, S3Error } from '../../../contracts/s3-errors.ts';
+import type { BucketRecord, KmsUse, ObjectRecord } from '../../../contracts/records.ts';
+import { isSnapshotBucketName } from '../../../contracts/snapshot-buckets.ts';
+import { isBucketName } from '../../../base/core/bucket-name.ts';
+import {
+  authorize,
+  denialOf,
+  endpointVerdict,
+  type AccessRequest,
+  type EndpointCheck,
+  type OwnedBucket,
+  type StoredObject,
+} from '../../../auth/authorize.ts';
+import { compileBucketAccess, type BucketAccess } from '../../../auth/bucket-access.ts';
+import { accountOfArn, isRootArn, type Identity } from '../../../auth/identity.ts';
+import { endpointPolicyOf } from '../../../auth/policy/endpoint-policy.ts';
+import { accountCaller, ANONYMOUS, LOGGING_SERVICE } from '../../../auth/policy/principal.ts';
+import { isRemoving } from '../account-removal/remover.ts';
+import { leasedRecordOf } from '../fast-reads/leased-reads.ts';
+import { definedFields, type ServiceParts } from '../handler.ts';
+import { hasDefaultGrants, isGrantedByDefault } from '../multipart/default-grants.ts';
+import { requireFinished } from '../restore/unfinished-fork.ts';
+import { checkSnapshotAccess, concernsSnapshots } from '../snapshot-reads/snapshot-check.ts';
+import { requireSnapshotRead, resolveReadable, sourceNameOf } from '../snapshot-reads/snapshot-names.ts';
+import { accessDenied } from './access-denied.ts';
+import { requestValuesOf, type KeyUse, encryptionOfUpload, kmsKeyOfWrite } from './request-values.ts';
+import { isAclWaived, requiredActions } from './required-actions.ts';
+
+const ACCOUNT_ID_PATTERN = /^[0-9]{12}$/;
+
+export interface BucketRequest {
+  readonly Bucket: string;
+  readonly ExpectedBucketOwner?: string | undefined;
+}
+
+/** The bucket of a request, from the local view. current-view.ts ensures that the view is new enough. */
+export async function authorizeBucket(
+  parts: ServiceParts,
+  call: OperationCall,
+  request: BucketRequest,
+  action: string,
+): Promise<BucketRecord> {
+  requireNameFor(call, request.Bucket);
+  return admit(parts, call, { request, action, bucket: await resolveReadable(parts, request.Bucket) });
+}
+
+/** Authorizes reading the source of a copy, which may be in a snapshot although the operation writes. */
+export async function authorizeSourceBucket(
+  parts: ServiceParts,
+  call: OperationCall,
+  request: BucketRequest,
+): Promise<BucketRecord> {
+  if (!isSnapshotBucketName(request.Bucket)) requireBucketName(request.Bucket);
+  const bucket = await resolveReadable(parts, request.Bucket);
+  return admit(parts, call, { request, action: 's3:GetObject', bucket });
+}
+
+/** Like `authorizeBucket`, but with an up-to-date record, for operations on the bucket itself. */
+export async function authorizeCurrentBucket(
+  parts: ServiceParts,
+  call: OperationCall,
+  request: BucketRequest,
+  action: string,
+): Promise<BucketRecord> {
+  // Snapshots are only read, and current-view.ts repeats a read that was answered from an outdated view.
+  if (isSnapshotBucketName(request.Bucket)) return authorizeBucket(parts, call, request, action);
+  requireBucketName(request.Bucket);
+  return admit(parts, call, { request, action, bucket: await parts.buckets.head(request.Bucket) });
+}
+
+/**
+ * Like `authorizeCurrentBucket`, for policy operations. Other accounts are rejected regardless of the policy.
+ */
+export async function authorizeOwnBucket(
+  parts: ServiceParts,
+  call: OperationCall,
+  request: BucketRequest,
+  action: string,
+): Promise<BucketRecord> {
+  const bucket = await authorizeCurrentBucket(parts, call, request, action);
+  if (!isOfEveryAccount(parts, call.context) && accountOf(call.context) !== bucket.account) {
+    throw new S3Error('MethodNotAllowed');
+  }
+  return bucket;
+}
+
+/** Resolves the bucket without authorizing anything. The caller then checks each key (`isAllowedOnKey`). */
+export async function findBucket(
+  parts: ServiceParts,
+  call: OperationCall,
+  request: BucketRequest,
+): Promise<BucketRecord> {
+  requireNameFor(call, request.Bucket);
+  const bucket = await parts.buckets.resolve(request.Bucket);
+  if (bucket === undefined) throw noSuchBucket(request.Bucket);
+  requireExpectedOwner(bucket, request);
+  return bucket;
+}
+
+/** Authorizes an operation that has no existing bucket, and returns the caller's account. */
+export async function requireAccount(
+  parts: ServiceParts,
+  call: OperationCall,
+  action: string,
+  bucketName?: string,
+): Promise<string> {
+  const { context } = call;
+  const account = accountOf(context);
+  const identity = await identityOf(parts, context);
+  const bucket = bucketName === undefined ? {} : { bucket: { name: bucketName } };
+  for (const needed of requiredActions(action, call.parameters)) {
+    const sources = { identity, request: call.parameters };
+    const [values, endpoint] = [valuesOf(parts, call, sources), endpointCheckOf(parts, call, sources)];
+    const question = { action: needed, ...whoIs(identity), ...bucket, values, endpoint };
+    if (authorize(question) !== 'allow') throw accessDenied(question);
+  }
+  if (account === undefined) throw new S3Error('AccessDenied');
+  return account;
+}
+
+const ACCOUNT_OF_KEY = /^arn:aws:kms:[^:]*:(\d{12}):key\//;
+/** An account's default KMS key. On AWS, its key policy lets every principal of the account use it. */
+const USUAL_KEY = 'alias/aws/s3';
+
+/** The error for an anonymous request that needs a KMS key. */
+export function signatureRequiredError(): S3Error {
+  return invalidArgument(
+    'Requests specifying Server Side Encryption with AWS KMS managed keys require AWS Signature Version 4.',
+    'Authorization',
+    'null',
+  );
+}
+
+export interface KmsAccessRequest {
+  readonly action: `kms:${'Decrypt' | 'Encrypt' | 'GenerateDataKey' | 'ReEncryptFrom' | 'ReEncryptTo'}`;
+  readonly use: Omit<KmsUse, 'generation'>;
+  readonly object: { readonly bucketName: string; readonly key: string };
+}
+
+/** Throws unless the caller may use the KMS key. Only the key's own account can. */
+export async function requireKmsKey(
+  parts: ServiceParts,
+  call: OperationCall,
+  { action, use, object }: KmsAccessRequest,
+): Promise<void> {
+  const identity = await identityOf(parts, call.context);
+  // Version 2 is as good here, where the operator takes it: the AWS CLI 1 and boto3 write such links.
+  if (identity === undefined) throw signatureRequiredError();
+  const owner = ACCOUNT_OF_KEY.exec(use.key)?.[1];
+  const isOwn = identity.caller.accountId === owner;
+  if (!isOwn && !isOfEveryAccount(parts, call.context)) throw new S3Error('AccessDenied');
+  if (identity.policies === undefined) return;
+  const aliases = aliasesOf(parts, owner, use.key);
+  const keyUse = { aliases, context: keyContextOf(use, object) };
+  const values = valuesOf(parts, call, { identity, request: call.parameters, keyUse });
+  const question = { action, ...whoIs(identity), resource: use.key, values };
+  if (authorize(question) === 'allow') return;
+  if (!aliases.includes(USUAL_KEY) || !denialOf(question).endsWith('-silent')) throw accessDenied(question);
+}
+
+function aliasesOf({ keyService }: ServiceParts, owner = '', key: string): readonly string[] {
+  const alias = keyService?.describe(owner, key).alias ?? '';
+  return alias === '' ? [] : [alias];
+}
+
+/** The encryption context: the client's pairs plus the object's ARN, or the bucket's with a bucket key. */
+function keyContextOf(
+  { context, bucketKey }: KmsAccessRequest['use'],
+  { bucketName, key }: KmsAccessRequest['object'],
+): ReadonlyMap<string, string> {
+  const arn = `arn:aws:s3:::${bucketName}${bucketKey === true ? '' : `/${key}`}`;
+  const said = JSON.parse(Buffer.from(context ?? '', 'base64').toString() || '{}') as Record<string, string>;
+  return new Map([...Object.entries(said), ['aws:s3:arn', arn]]);
+}
+
+export function requireBucketName(name: string): void {
+  if (!isBucketName(name))
+    throw new S3Error('InvalidBucketName', undefined, { fields: { BucketName: name } });
+}
+
+function requireNameFor({ operation }: OperationCall, name: string): void {
+  if (isSnapshotBucketName(name)) requireSnapshotRead(operation, name);
+  else requireBucketName(name);
+}
+
+export function noSuchBucket(name: string): S3Error {
+  return new S3Error('NoSuchBucket', undefined, { fields: { BucketName: name } });
+}
+
+/** Which object of a bucket an action is about. */
+export interface KeyRequest {
+  readonly Key?: string | undefined;
+  readonly VersionId?: string | undefined;
+  /** Set for a listing. */
+  readonly Prefix?: string | undefined;
+  /** The preconditions of a deletion. */
+  readonly IfMatch?: string | undefined;
+  readonly IfMatchLastModifiedTime?: string | undefined;
+  readonly IfMatchSize?: number | undefined;
+}
+
+/** Whether the caller may do something to one key, for operations on many. */
+export async function isAllowedOnKey(
+  parts: ServiceParts,
+  call: OperationCall,
+  bucket: BucketRecord,
+  request: KeyRequest & { readonly action: string },
+): Promise<boolean> {
+  return (await refusalOnKey(parts, call, bucket, request)) === undefined;
+}
+
+/** Like `isAllowedOnKey`, but returns the denied check. */
+export async function refusalOnKey(
+  parts: ServiceParts,
+  call: OperationCall,
+  bucket: BucketRecord,
+  { action, ...request }: KeyRequest & { readonly action: string },
+): Promise<AccessRequest | undefined> {
+  const identity = effectiveIdentity(parts, call.context, await identityOf(parts, call.context), bucket);
+  if (isPlainlyOwn(parts, call.context, identity, bucket)) return undefined;
+  return refusalOf(parts, call, { identity, bucket, action, request: definedFields({ ...request }) });
+}
+
+/**
+ * Returns, for each key, whether the caller is denied. Throws if the caller belongs to another account and is
+ * denied on all of them.
+ */
+export async function refusedKeys(
+  parts: ServiceParts,
+  call: OperationCall,
+  bucket: BucketRecord,
+  { action, keys }: { readonly action: string; readonly keys: readonly KeyRequest[] },
+): Promise<readonly boolean[]> {
+  const refused: boolean[] = [];
+  for (const key of keys) refused.push(!(await isAllowedOnKey(parts, call, bucket, { ...key, action })));
+  const isOwn = accountOf(call.context) === bucket.account;
+  if (!isOwn && refused.every(Boolean)) throw new S3Error('AccessDenied');
+  requireFinished(bucket);
+  parts.rateLimits?.admitTo(call, bucket, actsAsOwner(parts, call.context, bucket));
+  return refused;
+}
+
+/** A key whose existence only callers learn who may list the bucket. */
+export interface Hidden {
+  readonly bucketName: string;
+  readonly key?: string;
+}
+
+/**
+ * Replaces a 404 with a 403 unless the caller may list the bucket, as AWS does, because a 404 reveals which
+ * keys exist. For policies that allow listing only some prefixes, the key is used as the prefix.
+ */
+export async function concealed(
+  parts: ServiceParts,
+  call: OperationCall,
+  { bucketName, key }: Hidden,
+  error: S3Error,
+): Promise<S3Error> {
+  // AWS's websites answer 404 to any caller who could read the key. The headers would reveal a deleted key.
+  if (call.context.origin?.website === true)
+    return new S3Error(error.code, error.message, { fields: error.fields }, error);
+  const bucket = await resolveReadable(parts, bucketName);
+  // The snapshot was deleted during the request, and the caller's right to list it is unknown.
+  if (bucket === undefined) return isSnapshotBucketName(bucketName) ? noSuchBucket(bucketName) : error;
+  const refusal = await refusalOnKey(parts, call, bucket, { action: 's3:ListBucket', Prefix: key });
+  return refusal === undefined ? error : accessDenied(refusal, error);
+}
+
+/** How the access of a bucket is set up; compiled once for each record. */
+export function accessOf(parts: Pick<ServiceParts, 'accounts'>, bucket: BucketRecord): BucketAccess {
+  const known = compiled.get(bucket);
+  if (known !== undefined) return known;
+  const aliases = (name: string): string | undefined => parts.accounts.principalOf(name);
+  const access = compileBucketAccess(bucket.name, bucket.settings ?? {}, aliases);
+  compiled.set(bucket, access);
+  return access;
+}
+
+/** The view of a node holds one record for each bucket until it changes. */
+const compiled = new WeakMap<BucketRecord, BucketAccess>();
+
+interface Entrance {
+  readonly request: BucketRequest;
+  readonly action: string;
+  readonly bucket: BucketRecord | undefined;
+}
+
+async function admit(parts: ServiceParts, call: OperationCall, entrance: Entrance): Promise<BucketRecord> {
+  const { bucket, request, action } = entrance;
+  if (bucket === undefined) throw noSuchBucket(request.Bucket);
+  const found = identityOf(parts, call.context);
+  const known = found instanceof Promise ? await found : found;
+  const identity = effectiveIdentity(parts, call.context, known, bucket);
+  if (!isPlainlyOwn(parts, call.context, identity, bucket)) {
+    const fields: Readonly<Record<string, unknown>> = { ...request };
+    const refusal = await refusalOf(parts, call, { identity, bucket, action, request: fields });
+    if (refusal !== undefined) throw accessDenied(refusal);
+  }
+  requireExpectedOwner(bucket, request);
+  if (action !== 's3:DeleteBucket') requireFinished(bucket);
+  parts.rateLimits?.admitTo(call, bucket, actsAsOwner(parts, call.context, bucket));
+  return bucket;
+}
+
+function actsAsOwner(parts: ServiceParts, context: CallContext, bucket: BucketRecord): boolean {
+  return context.accountId === bucket.account || isOfEveryAccount(parts, context);
+}
+
+function requireExpectedOwner(bucket: BucketRecord, { ExpectedBucketOwner: expected }: BucketRequest): void {
+  if (expected !== undefined && expected !== bucket.account) throw new S3Error('AccessDenied');
+}
+
+/** Returns the account to list: the caller's own, or any account for an `every_account` credential. */
+export function accountAskedFor(
+  parts: ServiceParts,
+  { context }: OperationCall,
+  own: string,
+  asked: string | undefined,
+): string {
+  if (asked === undefined || asked === own || isOfEveryAccount(parts, context)) return asked ?? own;
+  throw new S3Error('AccessDenied');
+}
+
+export function isOfEveryAccount(
+  parts: Pick<ServiceParts, 'everyAccountPrincipals'>,
+  { principalArn }: CallContext,
+): boolean {
+  return principalArn !== undefined && parts.everyAccountPrincipals?.has(principalArn) === true;
+}
+
+/** The caller's effective identity in a bucket. A credential's policies restrict it in every account. */
+export function effectiveIdentity(
+  parts: ServiceParts,
+  context: CallContext,
+  identity: Identity | undefined,
+  bucket: BucketRecord,
+): Identity | undefined {
+  if (identity === undefined || !isOfEveryAccount(parts, context)) return identity;
+  const caller = { ...identity.caller, ...accountCaller(bucket.account, identity.caller.arns) };
+  return { ...identity, caller, signer: identity };
+}
+
+/** The fast path: an account in its own bucket, with no setting that could change the decision. */
+function isPlainlyOwn(
+  parts: ServiceParts,
+  { origin }: CallContext,
+  identity: Identity | undefined,
+  bucket: BucketRecord,
+): boolean {
+  return (
+    origin?.endpoint?.policy === undefined &&
+    identity !== undefined &&
+    identity.policies === undefined &&
+    identity.caller.accountId === bucket.account &&
+    (bucket.settings === undefined || accessOf(parts, bucket).plain)
+  );
+}
+
+interface Question {
+  readonly identity: Identity | undefined;
+  readonly bucket: BucketRecord;
+  readonly action: string;
+  readonly request: Readonly<Record<string, unknown>>;
+}
+
+/** Returns the first denied access check, or undefined if the request is allowed. */
+async function refusalOf(
+  parts: ServiceParts,
+  call: OperationCall,
+  question: Question,
+): Promise<AccessRequest | undefined> {
+  const refusal = await firstRefusal(parts, call, question);
+  if (refusal === undefined || (await isRemoving(parts, call, question.bucket.account))) return undefined;
+  if (hasDefaultGrants(question.action)) {
+    const mayWrite = async (): Promise<boolean> =>
+      (await refusalOf(parts, call, { ...question, action: 's3:PutObject' })) === undefined;
+    return (await isGrantedByDefault(parts, question, refusal, mayWrite)) ? undefined : refusal;
+  }
+  if (question.action !== 's3:PutObject') return refusal;
+  // Parts carry no encryption headers, so policies are evaluated against those of their upload.
+  const encryption = await encryptionOfUpload(parts, question);
+  if (encryption === undefined) return refusal;
+  return firstRefusal(parts, call, { ...question, request: { ...question.request, ...encryption } });
+}
+
+async function firstRefusal(
+  parts: ServiceParts,
+  call: OperationCall,
+  question: Question,
+): Promise<AccessRequest | undefined> {
+  if (concernsSnapshots(question))
+    return checkSnapshotAccess(parts.objects, question, (action, request, object) =>
+      questionOf(parts, call, { ...question, action, request }, object),
+    );
+  const actions = requiredActions(question.action, question.request);
+  const creates = question.action === 's3:PutObject';
+  for (const action of actions) {
+    const asked = action === question.action ? question : { ...question, action };
+    // A condition on the object that a new one replaces is a question to the old one.
+    const isNew = creates && action !== 's3:GetObject';
+    const first = questionOf(parts, call, asked, isNew || hasDefaultGrants(action) ? 'new' : 'unknown');
+    const verdict = authorize(first);
+    if (verdict === 'allow') continue;
+    const refusal = verdict === 'deny' ? first : await refusalOfObject(parts, call, asked);
+    if (refusal === undefined) continue;
+    if (!creates || !isAclWaived(refusal, question.request, question.bucket.account)) return refusal;
+  }
+  return undefined;
+}
+
+/**
+ * Repeats the check with the stored object. If there is none, a caller who may list the bucket is allowed,
+ * and receives the 404 later.
+ */
+async function refusalOfObject(
+  parts: ServiceParts,
+  call: OperationCall,
+  question: Question,
+): Promise<AccessRequest | undefined> {
+  const object = await storedObject(parts, call, question);
+  const asked = questionOf(parts, call, question, object);
+  if (authorize(asked) === 'allow') return undefined;
+  if (object !== undefined || endpointVerdict(asked) !== 'allow') return asked;
+  const request = { ...question.request, Prefix: question.request['Key'] };
+  const listing = questionOf(parts, call, { ...question, action: 's3:ListBucket', request }, undefined);
+  return authorize(listing) === 'allow' ? undefined : listing;
+}
+
+async function storedObject(
+  { objects }: ServiceParts,
+  call: OperationCall,
+  { bucket, request }: Question,
+): Promise<ObjectRecord | undefined> {
+  const { Key: key, VersionId: versionId } = request as KeyRequest;
+  if (key === undefined) return undefined;
+  const version = versionId === undefined ? {} : { versionId };
+  const leased = leasedRecordOf(call);
+  const outcome = await objects.head({ bucket, key, leased, conditions: {}, ...version, recordOnly: true });
+  return outcome.kind === 'found' ? outcome.record : undefined;
+}
+
+function questionOf(
+  parts: ServiceParts,
+  call: OperationCall,
+  { identity, bucket, action, request }: Question,
+  object: ObjectRecord | 'new' | 'unknown' | undefined,
+): AccessRequest & { readonly bucket: BucketRecord; readonly access: BucketAccess } {
+  const stored = typeof object === 'object' ? object : undefined;
+  const key = request['Key'];
+  const sources = { identity, request, bucket, object: stored };
+  return {
+    action,
+    caller: identity?.caller ?? ANONYMOUS,
+    identity: identity?.policies,
+    bucket: bucket satisfies OwnedBucket,
+    access: accessOf(parts, bucket),
+    key: typeof key === 'string' ? key : undefined,
+    object: object satisfies StoredObject | 'new' | 'unknown' | undefined,
+    values: valuesOf(parts, call, sources),
+    endpoint: endpointCheckOf(parts, call, sources),
+  };
+}
+
+/** Undefined if no endpoint policy applies. None applies to the gateway's own lookup of a host name. */
+export function endpointCheckOf(
+  parts: ServiceParts,
+  call: OperationCall,
+  sources: KnownValues,
+): EndpointCheck | undefined {
+  const { origin } = call.context;
+  if (origin?.endpoint?.policy === undefined || origin.hostLookup === true) return undefined;
+  const identity = sources.identity?.signer ?? sources.identity;
+  return {
+    policy: endpointPolicyOf(origin.endpoint.policy),
+    caller: identity?.caller ?? ANONYMOUS,
+    values: valuesOf(parts, call, { ...sources, identity }),
+  };
+}
+
+function whoIs(identity: Identity | undefined): Pick<Parameters<typeof authorize>[0], 'caller' | 'identity'> {
+  return { caller: identity?.caller ?? ANONYMOUS, identity: identity?.policies };
+}
+
+interface KnownValues {
+  readonly identity: Identity | undefined;
+  readonly request: Readonly<Record<string, unknown>>;
+  readonly bucket?: BucketRecord;
+  readonly object?: ObjectRecord | undefined;
+  readonly keyUse?: KeyUse;
+}
+
+function valuesOf(
+  parts: ServiceParts,
+  { context, operation }: OperationCall,
+  sources: KnownValues,
+): ReturnType<typeof requestValuesOf> {
+  return requestValuesOf({
+    identity: sources.identity,
+    request: sources.request,
+    bucket: sources.bucket,
+    object: sources.object,
+    keyUse: sources.keyUse,
+    context,
+    operation,
+    region: parts.region,
+    nowMs: parts.nowMs(),
+    writtenUnder: () => kmsKeyOfWrite(parts, sources),
+    sourceNameOf: (name) => sourceNameOf(parts, name),
+  });
+}
+
+/** The identity of the caller; undefined: anonymous. */
+export function identityOf(
+  parts: Pick<ServiceParts, 'identities' | 'sessions'>,
+  context: CallContext,
+): Identity | undefined | Promise<Identity | undefined> {
+  const accountId = accountOf(context);
+  const { principalArn, sessionToken } = context;
+  if (sessionToken !== undefined) {
+    if (parts.sessions === undefined) throw new S3Error('InvalidToken');
+    return parts.sessions.identityOf(sessionToken);
+  }
+  if (accountId === undefined) {
+    if (principalArn !== undefined) throw new S3Error('AccessDenied');
+    return undefined;
+  }
+  if (principalArn !== undefined && accountOfArn(principalArn) !== accountId)
+    throw new S3Error('AccessDenied');
+  if (context.origin?.logSource !== undefined)
+    return { caller: { accountId, arns: [], actsAsAccount: false, service: LOGGING_SERVICE } };
+  const found = parts.identities.identityOf(accountId, principalArn);
+  if (found instanceof Promise) return found.then((identity) => resolved(identity, accountId, principalArn));
+  return resolved(found, accountId, principalArn);
+}
+
+function resolved(
+  found: Identity | 'suspended' | undefined,
+  accountId: string,
+  principalArn: string | undefined,
+): Identity {
+  if (found === 'suspended') throw new S3Error('AccessDenied');
+  if (found !== undefined) return found;
+  // On the bus an account needs no record here; an unknown principal has no policies.
+  if (principalArn === undefined || isRootArn(principalArn)) return { caller: accountCaller(accountId) };
+  return { caller: { accountId, arns: [principalArn], actsAsAccount: false }, policies: [] };
+}
+
+export function accountOf(context: CallContext): string | undefined {
+  const { accountId } = context;
+  if (accountId === undefined || accountId === '') return undefined;
+  if (!ACCOUNT_ID_PATTERN.test(accountId)) throw new S3Error('AccessDenied');
+  return accountId;
+}

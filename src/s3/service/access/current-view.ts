@@ -1,0 +1,111 @@
+// Makes every request depend on bucket settings and access keys that are at least as new as the request.
+//
+// The view of a node can lag for any time, for example after a pause or a partition. A request therefore
+// passes a barrier that was created after it began:
+//   - A write, a long poll or an operation that issues credentials passes it first.
+//   - A read is answered first, because reading a record passes a barrier anyway. If its bucket or its access
+//     key changed meanwhile, the answer is discarded and the read is repeated.
+//   - A read of a write-once key may rely on a recent barrier instead (../fast-reads/leased-reads.ts).
+//   - A small PutObject passes it between storing and committing the body, or with its commit
+//     (../objects/put-object.ts).
+
+import type { OperationCall, OperationHandler, OperationReply } from '../../../net/bus/rpc/operation.ts';
+import { operations } from '../../../contracts/operations.ts';
+import { isS3Error, S3Error } from '../../../contracts/s3-errors.ts';
+import { isSnapshotBucketName } from '../../../contracts/snapshot-buckets.ts';
+import { leasing } from '../fast-reads/leased-reads.ts';
+import {
+  discardReply,
+  type LocalView,
+  type ServiceParts,
+  mapHandlers,
+  type OperationTable,
+} from '../handler.ts';
+import { isOperator } from './operators.ts';
+
+/** With a larger body the cost of a barrier is negligible, and a refusal should come before the upload. */
+const SMALL_PUT_BYTES_MAX = 512 * 1024;
+
+export function withCurrentView(parts: ServiceParts, table: OperationTable): OperationTable {
+  const { view, leases } = parts;
+  if (view === undefined) return table;
+  return mapHandlers(table, (handler, name) => {
+    const { readOnly, queueGroup, longPoll, returnsSecret } = operations[name];
+    if (longPoll === true || returnsSecret === true) return writing(view, handler);
+    if (leases !== undefined && (name === 'GetObject' || name === 'HeadObject'))
+      return leasing(leases.records, handler, reading(parts, view, handler));
+    if (!name.startsWith('Admin')) return readOnly ? reading(parts, view, handler) : writing(view, handler);
+    // Reports, and what is asked of every node, must also work while the metadata is unavailable.
+    return readOnly || queueGroup === undefined ? handler : operating(parts, view, handler);
+  });
+}
+
+/** Whether the call is a PutObject that passes its own barrier. It must reveal nothing before its commit. */
+export function defersBarrier({ operation, parameters, body }: OperationCall): boolean {
+  if (operation !== 'PutObject' || (body?.lengthBytes ?? 0) > SMALL_PUT_BYTES_MAX) return false;
+  return (parameters['IfMatch'] ?? parameters['IfNoneMatch'] ?? parameters['ReplicaVersionId']) === undefined;
+}
+
+/** Whether an error may be the result of outdated settings. */
+export function isRefusal(error: unknown): boolean {
+  return isS3Error(error) && error.status < 500;
+}
+
+function writing(view: LocalView, handler: OperationHandler): OperationHandler {
+  return (call) =>
+    defersBarrier(call)
+      ? handler(call)
+      : view
+          .barrier()
+          .pass()
+          .then(() => handler(call));
+}
+
+/** The gateway has authorized an operator's request with its own view, which may have been outdated. */
+function operating(parts: ServiceParts, view: LocalView, handler: OperationHandler): OperationHandler {
+  return async (call) => {
+    if (call.context.origin === undefined) return handler(call);
+    await view.barrier().pass();
+    if (!(await isOperator(parts, call.context, call.operation))) throw new S3Error('AccessDenied');
+    return handler(call);
+  };
+}
+
+function reading(parts: ServiceParts, view: LocalView, handler: OperationHandler): OperationHandler {
+  return async (call) => {
+    const barrier = view.barrier();
+    const before = accessStateOf(parts, view, call);
+    let reply: OperationReply;
+    try {
+      reply = await handler(call);
+    } catch (error) {
+      if (!isRefusal(error)) throw error;
+      await barrier.pass();
+      if (accessStateOf(parts, view, call) === before) throw error;
+      return handler(call);
+    }
+    try {
+      await barrier.pass();
+      if (accessStateOf(parts, view, call) === before) return reply;
+    } catch (error) {
+      await discardReply(reply);
+      throw error;
+    }
+    await discardReply(reply);
+    return handler(call);
+  };
+}
+
+/** The state of a snapshot is that of its source bucket. It also changes when the snapshot is deleted. */
+function accessStateOf({ snapshotBuckets }: ServiceParts, view: LocalView, call: OperationCall): string {
+  const { Bucket: bucket } = call.parameters;
+  const name = typeof bucket === 'string' ? bucket : '';
+  if (!isSnapshotBucketName(name)) return view.accessState(name, accessKeyIdOf(call));
+  const source = snapshotBuckets?.viewed(name);
+  return `${source?.id ?? ''} ${view.accessState(source?.name ?? '', accessKeyIdOf(call))}`;
+}
+
+/** The last part of the caller's ARN. For an access key that was created at run time, that is its id. */
+export function accessKeyIdOf({ context: { principalArn = '' } }: OperationCall): string {
+  return principalArn.slice(principalArn.lastIndexOf('/') + 1);
+}

@@ -1,0 +1,142 @@
+// Wraps the operations in common checks: some operations require an account, Requester Pays buckets require
+// consent, a missing key is hidden from callers who may not list the bucket, and new records require free
+// metadata capacity.
+
+import type { OperationCall } from '../../../net/bus/rpc/operation.ts';
+import { parseCopySource } from '../../../contracts/copy-source.ts';
+import { type OperationName, operations } from '../../../contracts/operations.ts';
+import { isS3Error, S3Error } from '../../../contracts/s3-errors.ts';
+import { isReadableBucketName } from '../../../contracts/snapshot-buckets.ts';
+import { withHeldReplies } from '../fast-reads/held-replies.ts';
+import { type ServiceParts, mapHandlers, type OperationTable } from '../handler.ts';
+import { resolveReadable } from '../snapshot-reads/snapshot-names.ts';
+import { concealed, type Hidden } from './access.ts';
+import { withCurrentView } from './current-view.ts';
+import { requireValidSessions } from './session-guard.ts';
+
+/** Applies all guards. The outermost one runs first. */
+export function guarded(parts: ServiceParts, table: OperationTable): OperationTable {
+  const checked = requireValidSessions(parts, requirePayers(parts, concealKeys(parts, table)));
+  const current = withCurrentView(parts, checked);
+  return requireCallers(withHeldReplies(parts, current));
+}
+
+const NO_API = 'Anonymous users cannot invoke this API. Please authenticate.';
+/**
+ * Operations that require an account regardless of policies and ACLs, because they create something with an
+ * owner or change permissions. The messages are AWS's, which checks this first.
+ */
+export const NEEDS_ACCOUNT: ReadonlyMap<string, string> = new Map<OperationName, string>([
+  ['CopyObject', 'Anonymous users cannot copy objects. Please authenticate.'],
+  ['CreateBucket', NO_API],
+  ['CreateMultipartUpload', 'Anonymous users cannot initiate multipart uploads. Please authenticate.'],
+  ['DeleteBucketOwnershipControls', ownershipMessage('Put')],
+  ['GetBucketOwnershipControls', ownershipMessage('Get')],
+  ['PutBucketAcl', NO_API],
+  ['PutBucketOwnershipControls', ownershipMessage('Put')],
+  ['PutObjectAcl', NO_API],
+]);
+
+function ownershipMessage(verb: 'Get' | 'Put'): string {
+  return `s3:${verb}BucketOwnershipControls does not support Anonymous requests!`;
+}
+
+/** Rejects anonymous callers of the operations in NEEDS_ACCOUNT. */
+function requireCallers(table: OperationTable): OperationTable {
+  return mapHandlers(table, (handler, name) => {
+    const message = NEEDS_ACCOUNT.get(name);
+    if (message === undefined) return handler;
+    return async (call) => {
+      if ((call.context.accountId ?? '') === '') throw new S3Error('AccessDenied', message);
+      return handler(call);
+    };
+  });
+}
+
+/** In a Requester Pays bucket, other accounts must send `RequestPayer`, and anonymous callers are denied. */
+function requirePayers(parts: ServiceParts, table: OperationTable): OperationTable {
+  return mapHandlers(table, (handler, name) => {
+    const { request, reply } = operations[name];
+    if (request.parts.members?.['RequestPayer'] === undefined) return handler;
+    const reportsCharge = reply.parts.members?.['RequestCharged'] !== undefined;
+    return async (call) => {
+      if (!(await requirePayer(parts, call)) || !reportsCharge) return handler(call);
+      const answer = await handler(call);
+      return { ...answer, result: { ...answer.result, RequestCharged: 'requester' } };
+    };
+  });
+}
+
+/** Returns whether the caller is charged. Refuses a caller who would be, and has not agreed to it. */
+export async function requirePayer(parts: ServiceParts, call: OperationCall): Promise<boolean> {
+  if (!(await isCharged(parts, call))) return false;
+  const { accountId = '' } = call.context;
+  if (accountId === '' || call.parameters['RequestPayer'] !== 'requester') throw new S3Error('AccessDenied');
+  return true;
+}
+
+/** Whether the target or the copy source is a Requester Pays bucket of another account. */
+async function isCharged(parts: ServiceParts, { context, parameters }: OperationCall): Promise<boolean> {
+  const { Bucket: bucket, CopySource: source } = parameters;
+  const names = [bucket, typeof source === 'string' ? parseCopySource(source).bucketName : undefined];
+  for (const name of names) {
+    if (typeof name !== 'string' || !isReadableBucketName(name)) continue;
+    const record = await resolveReadable(parts, name);
+    if (record?.settings?.requestPayment === undefined || record.account === context.accountId) continue;
+    if (parts.everyAccountPrincipals?.has(context.principalArn ?? '') !== true) return true;
+  }
+  return false;
+}
+
+const REVEALING_CODES: ReadonlySet<string> = new Set(['NoSuchKey', 'NoSuchVersion']);
+
+/** The key whose existence the operation's error could reveal. */
+function keyToConceal({ parameters }: OperationCall): Hidden | undefined {
+  const { Bucket: bucketName, Key: key, CopySource: source } = parameters;
+  if (typeof source === 'string') return parseCopySource(source);
+  if (typeof bucketName !== 'string') return undefined;
+  return typeof key === 'string' ? { bucketName, key } : { bucketName };
+}
+
+/** Turns a 404 for a key into a 403 for callers who may not list the bucket, as AWS does. */
+function concealKeys(parts: ServiceParts, table: OperationTable): OperationTable {
+  return mapHandlers(table, (handler) => async (call) => {
+    try {
+      return await handler(call);
+    } catch (error) {
+      if (!isS3Error(error) || !REVEALING_CODES.has(error.code)) throw error;
+      const hidden = keyToConceal(call);
+      throw hidden === undefined ? error : await concealed(parts, call, hidden, error);
+    }
+  });
+}
+
+// While the metadata store is full, requests that would add records fail with 507 before their body is sent.
+//
+// Other requests continue. Reads need no capacity. Deletions, ended uploads, and changes of policies and
+// locks are how capacity is freed, so they use a reserve (metadata/space/metadata-capacity.ts).
+
+/** Checks the capacity of the metadata store. `require` throws if it is full. */
+export interface RecordCapacity {
+  require(use: 'object'): void;
+}
+
+const ADDING: ReadonlySet<OperationName> = new Set<OperationName>([
+  'CopyObject',
+  'CreateBucket',
+  'CreateMultipartUpload',
+  'PutObject',
+  'UploadPart',
+  'UploadPartCopy',
+]);
+
+/** Makes the operations that add records check the capacity first. */
+export function withCapacityCheck(table: OperationTable, capacity: RecordCapacity): OperationTable {
+  return mapHandlers(table, (handler, name) => {
+    if (!ADDING.has(name)) return handler;
+    return async (call) => {
+      capacity.require('object');
+      return handler(call);
+    };
+  });
+}

@@ -1,0 +1,324 @@
+// Supplies the values of policy condition keys, such as `aws:SourceIp`, for a request.
+//
+// Source: https://docs.aws.amazon.com/AmazonS3/latest/userguide/amazon-s3-policy-keys.html. A key that is not
+// listed here has no value, and the condition operator determines the result.
+
+import type { CallContext } from '../../../net/bus/rpc/operation.ts';
+import { parseCopySource } from '../../../contracts/copy-source.ts';
+import type { RequestOf } from '../../../contracts/operations.ts';
+import type { BucketRecord, ObjectRecord } from '../../../contracts/records.ts';
+import { sessionTagValue } from '../../../contracts/sessions.ts';
+import { isSnapshotBucket } from '../../../contracts/snapshot-buckets.ts';
+import type { Identity } from '../../../auth/identity.ts';
+import {
+  IS_SNAPSHOT_KEY,
+  PRINCIPAL_TAG_PREFIX,
+  SOURCE_IDENTITY_KEY,
+  TOKEN_ISSUE_TIME_KEY,
+} from '../../../auth/policy/condition-keys.ts';
+import { UNKNOWN_VALUE, type RequestValue, type RequestValues } from '../../../auth/policy/pattern.ts';
+import { claimOfKey } from '../../../auth/policy/trust-policy.ts';
+import { parseTagging } from '../tagging/tags.ts';
+import { DAY_MS } from '../../../base/platform/clock.ts';
+import { namedUpload } from '../multipart/default-grants.ts';
+import { requestedKmsKey, type RequestedEncryption } from '../encryption/rules.ts';
+import type { ServiceParts } from '../handler.ts';
+
+export interface ValueSources {
+  readonly context: CallContext;
+  /** The AWS name. */
+  readonly operation: string;
+  readonly request: Readonly<Record<string, unknown>>;
+  readonly identity: Identity | undefined;
+  readonly bucket: BucketRecord | undefined;
+  /** The stored object, where the decision asked for it. */
+  readonly object: ObjectRecord | undefined;
+  readonly region: string;
+  readonly nowMs: number;
+  /** Set if the request is checked against a KMS key. */
+  readonly keyUse?: KeyUse | undefined;
+  /** The ARN of the KMS key that would encrypt the write. */
+  readonly writtenUnder?: () => string | undefined;
+  /** Maps the name of a snapshot to that of its source bucket, which is the name that policies use. */
+  readonly sourceNameOf?: (bucketName: string) => string;
+}
+
+export interface KeyUse {
+  readonly aliases: readonly string[];
+  readonly context: ReadonlyMap<string, string>;
+}
+
+type Reader = (sources: ValueSources) => RequestValue;
+
+const REQUEST_TAG = 's3:requestobjecttag/';
+const EXISTING_TAG = 's3:existingobjecttag/';
+const KEY_CONTEXT = 'kms:encryptioncontext:';
+const YEAR_DAYS = 365;
+
+/** A parameter of the request. */
+const parameter =
+  (name: string): Reader =>
+  ({ request }) => {
+    const value = request[name];
+    if (typeof value === 'string') return value;
+    return typeof value === 'number' || typeof value === 'boolean' ? String(value) : undefined;
+  };
+
+/** A key that has no value for a service principal. */
+const unlessService =
+  (reader: Reader): Reader =>
+  (sources) =>
+    sources.identity?.caller.service === undefined ? reader(sources) : undefined;
+
+/** For each operation that `s3:PutObject` permits, whether it creates an object. */
+const CREATIONS: ReadonlyMap<string, boolean> = new Map([
+  ['PutObject', true],
+  ['CopyObject', true],
+  ['CompleteMultipartUpload', true],
+  ['CreateMultipartUpload', false],
+  ['UploadPart', false],
+  ['UploadPartCopy', false],
+]);
+
+const READERS: ReadonlyMap<string, Reader> = new Map<string, Reader>([
+  ['aws:sourceip', sourceIpOf],
+  ['aws:vpcsourceip', ({ context: { origin } }) => origin?.endpoint && origin.sourceIp],
+  ['aws:sourcevpce', ({ context }) => context.origin?.endpoint?.id],
+  ['aws:sourcevpc', ({ context }) => context.origin?.endpoint?.vpcId],
+  ['aws:securetransport', ({ context }) => flag(context.origin?.secure)],
+  ['aws:useragent', ({ context }) => context.origin?.userAgent],
+  ['aws:referer', ({ context }) => context.origin?.referer],
+  ['aws:currenttime', ({ nowMs }) => new Date(nowMs).toISOString()],
+  ['aws:epochtime', ({ nowMs }) => String(Math.floor(nowMs / 1000))],
+  ['aws:principalarn', unlessService(({ identity }) => principalArnOf(identity))],
+  ['aws:principalaccount', unlessService(({ identity }) => identity?.caller.accountId)],
+  ['aws:principaltype', unlessService(({ identity }) => principalTypeOf(identity))],
+  ['aws:principalisawsservice', ({ identity }) => flag(identity?.caller.service !== undefined)],
+  ['aws:principalservicename', ({ identity }) => identity?.caller.service],
+  ['aws:principalservicenameslist', ({ identity }) => identity?.caller.service],
+  ['aws:sourcearn', ({ context: { origin } }) => origin?.logSource && `arn:aws:s3:::${origin.logSource}`],
+  ['aws:sourceaccount', ({ context }) => context.origin?.logSource && context.accountId],
+  ['aws:username', ({ identity }) => identity?.userName],
+  ['aws:userid', unlessService(({ identity }) => identity?.userId ?? identity?.caller.accountId)],
+  [TOKEN_ISSUE_TIME_KEY, ({ identity }) => timeText(identity?.session?.issuedMs ?? identity?.keyIssuedMs)],
+  [SOURCE_IDENTITY_KEY, ({ identity }) => identity?.assumedRole?.sourceIdentity],
+  ['aws:requestedregion', ({ region }) => region],
+  ['aws:resourceaccount', ({ bucket }) => bucket?.account],
+  ['s3:resourceaccount', ({ bucket }) => bucket?.account],
+  [IS_SNAPSHOT_KEY, ({ bucket }) => flag(bucket !== undefined && isSnapshotBucket(bucket))],
+  ['s3:authtype', ({ context }) => context.origin?.authType],
+  [
+    's3:signatureversion',
+    ({ context }) => context.origin?.authType && (context.origin.signatureVersion ?? 'AWS4-HMAC-SHA256'),
+  ],
+  ['s3:signatureage', ({ context }) => numeral(context.origin?.signatureAgeMs)],
+  ['s3:tlsversion', ({ context }) => context.origin?.tlsVersion],
+  ['s3:x-amz-content-sha256', ({ context }) => context.origin?.contentSha256],
+  ['s3:prefix', parameter('Prefix')],
+  ['s3:delimiter', parameter('Delimiter')],
+  ['s3:max-keys', parameter('MaxKeys')],
+  ['s3:x-amz-acl', parameter('ACL')],
+  ['s3:x-amz-grant-read', parameter('GrantRead')],
+  ['s3:x-amz-grant-write', parameter('GrantWrite')],
+  ['s3:x-amz-grant-read-acp', parameter('GrantReadACP')],
+  ['s3:x-amz-grant-write-acp', parameter('GrantWriteACP')],
+  ['s3:x-amz-grant-full-control', parameter('GrantFullControl')],
+  ['s3:versionid', parameter('VersionId')],
+  ['s3:x-amz-copy-source', copySourceOf],
+  ['s3:x-amz-metadata-directive', parameter('MetadataDirective')],
+  ['s3:x-amz-storage-class', parameter('StorageClass')],
+  ['s3:if-match', parameter('IfMatch')],
+  ['s3:if-none-match', parameter('IfNoneMatch')],
+  ['s3:objectcreationoperation', ({ operation }) => flag(CREATIONS.get(operation))],
+  ['s3:x-amz-website-redirect-location', parameter('WebsiteRedirectLocation')],
+  ['s3:x-amz-server-side-encryption', parameter('ServerSideEncryption')],
+  ['s3:x-amz-server-side-encryption-customer-algorithm', parameter('SSECustomerAlgorithm')],
+  ['s3:x-amz-server-side-encryption-aws-kms-key-id', ({ writtenUnder }) => writtenUnder?.()],
+  ['kms:viaservice', ({ region }) => `s3.${region}.amazonaws.com`],
+  ['kms:calleraccount', ({ identity }) => identity?.caller.accountId],
+  ['kms:resourcealiases', ({ keyUse }) => keyUse?.aliases],
+  ['kms:encryptioncontextkeys', ({ keyUse }) => keyUse && [...keyUse.context.keys()]],
+  ['s3:x-amz-object-ownership', parameter('ObjectOwnership')],
+  ['s3:locationconstraint', ({ request }) => locationOf(request['CreateBucketConfiguration'])],
+  ['s3:object-lock-mode', ({ request }) => lockOf(request).mode],
+  ['s3:object-lock-legal-hold', ({ request }) => lockOf(request).legalHold],
+  ['s3:object-lock-retain-until-date', ({ request }) => lockOf(request).until],
+  ['s3:object-lock-remaining-retention-days', remainingRetentionDays],
+  ['s3:requestobjecttagkeys', ({ request }) => [...requestTags(request).keys()]],
+]);
+
+/** Looks keys up when a policy asks for them, and not before. */
+export function requestValuesOf(sources: ValueSources): RequestValues {
+  return (key) => {
+    const reader = READERS.get(key);
+    if (reader !== undefined) return reader(sources);
+    if (key.startsWith(REQUEST_TAG))
+      return tagValue(requestTags(sources.request), key.slice(REQUEST_TAG.length));
+    if (key.startsWith(KEY_CONTEXT))
+      return tagValue(sources.keyUse?.context ?? new Map(), key.slice(KEY_CONTEXT.length));
+    if (key.startsWith(EXISTING_TAG)) {
+      const tags = new Map(Object.entries(sources.object?.tags ?? {}));
+      return tagValue(tags, key.slice(EXISTING_TAG.length));
+    }
+    if (key.startsWith(PRINCIPAL_TAG_PREFIX))
+      return principalTag(sources.identity, key.slice(PRINCIPAL_TAG_PREFIX.length));
+    return webIdentityValue(sources.identity, key);
+  };
+}
+
+function principalTag(identity: Identity | undefined, lowerCaseKey: string): string | undefined {
+  const tagged = identity?.assumedRole ?? identity?.session?.key?.federatedUser;
+  return sessionTagValue(tagged?.tags ?? [], lowerCaseKey);
+}
+
+/** The value of `PROVIDER:sub` or `PROVIDER:aud`. */
+function webIdentityValue(identity: Identity | undefined, key: string): string | undefined {
+  const webIdentity = identity?.assumedRole?.webIdentity;
+  if (webIdentity === undefined) return undefined;
+  const claim = claimOfKey(key, webIdentity.provider);
+  if (claim === 'sub') return webIdentity.subject;
+  return claim === 'aud' ? webIdentity.audience : undefined;
+}
+
+function sourceIpOf({ context: { origin, natsClient } }: ValueSources): RequestValue {
+  if (natsClient !== undefined) return natsClient.address ?? UNKNOWN_VALUE;
+  return origin?.endpoint ? undefined : origin?.sourceIp;
+}
+
+function flag(value: boolean | undefined): string | undefined {
+  return value === undefined ? undefined : String(value);
+}
+
+function timeText(timeMs: number | undefined): string | undefined {
+  return timeMs === undefined ? undefined : new Date(timeMs).toISOString();
+}
+
+function numeral(value: number | undefined): string | undefined {
+  return value === undefined ? undefined : String(Math.max(0, Math.round(value)));
+}
+
+/** AWS: of a session the ARN of its role, of an account that of its root user. */
+function principalArnOf(identity: Identity | undefined): string | undefined {
+  if (identity === undefined) return undefined;
+  const { accountId, arns } = identity.caller;
+  return arns.at(-1) ?? (accountId === undefined ? undefined : `arn:aws:iam::${accountId}:root`);
+}
+
+function principalTypeOf(identity: Identity | undefined): string {
+  if (identity === undefined) return 'Anonymous';
+  if (identity.caller.arns.length > 1) return 'AssumedRole';
+  return identity.caller.actsAsAccount ? 'Account' : 'User';
+}
+
+/** `bucket/key`, decoded, as policies write it. */
+function copySourceOf({ request, sourceNameOf }: ValueSources): string | undefined {
+  const value = request['CopySource'];
+  if (typeof value !== 'string') return undefined;
+  try {
+    const { bucketName, key } = parseCopySource(value);
+    return `${sourceNameOf?.(bucketName) ?? bucketName}/${key}`;
+  } catch {
+    // The handler rejects it with its own error.
+    return value;
+  }
+}
+
+function locationOf(configuration: unknown): string | undefined {
+  if (typeof configuration !== 'object' || configuration === null) return undefined;
+  const location = (configuration as Readonly<Record<string, unknown>>)['LocationConstraint'];
+  return typeof location === 'string' ? location : undefined;
+}
+
+type LockDocuments = RequestOf<'PutObjectRetention'> &
+  RequestOf<'PutObjectLegalHold'> &
+  RequestOf<'PutObjectLockConfiguration'>;
+
+interface RequestedLock {
+  readonly mode?: string | undefined;
+  readonly until?: string | undefined;
+  readonly legalHold?: string | undefined;
+  /** The period of a default retention. */
+  readonly days?: number | undefined;
+}
+
+/** A lock as it comes with a new object, or in the document of an operation of its own. */
+function lockOf(request: ValueSources['request']): RequestedLock {
+  const fields = request as Partial<RequestOf<'PutObject'> & LockDocuments>;
+  const { Retention: retention, LegalHold: hold } = fields;
+  const byDefault = fields.ObjectLockConfiguration?.Rule?.DefaultRetention;
+  return {
+    mode: fields.ObjectLockMode ?? retention?.Mode ?? byDefault?.Mode,
+    until: fields.ObjectLockRetainUntilDate ?? retention?.RetainUntilDate,
+    legalHold: fields.ObjectLockLegalHoldStatus ?? hold?.Status,
+    days: byDefault && daysOf(byDefault),
+  };
+}
+
+function daysOf({ Days = 0, Years = 0 }: { readonly Days?: number; readonly Years?: number }): number {
+  return Days + Years * YEAR_DAYS;
+}
+
+function remainingRetentionDays({ request, nowMs }: ValueSources): string | undefined {
+  const { until, days } = lockOf(request);
+  if (days !== undefined) return String(days);
+  const untilMs = until === undefined ? Number.NaN : Date.parse(until);
+  return Number.isNaN(untilMs) ? undefined : String(Math.ceil((untilMs - nowMs) / DAY_MS));
+}
+
+/** Tags that a request brings: `a=1&b=2` with a new object, a TagSet in a document. */
+function requestTags(request: ValueSources['request']): ReadonlyMap<string, string> {
+  const tagging = request['Tagging'];
+  const set =
+    typeof tagging === 'object' && tagging !== null ? (tagging as { TagSet?: unknown }).TagSet : undefined;
+  const tags = typeof tagging === 'string' ? tagsOfText(tagging) : set;
+  if (!Array.isArray(tags)) return new Map();
+  return new Map(
+    (tags as readonly { Key?: unknown; Value?: unknown }[]).map(({ Key, Value }) => [
+      String(Key),
+      String(Value),
+    ]),
+  );
+}
+
+function tagsOfText(text: string): readonly unknown[] {
+  try {
+    return parseTagging(text);
+  } catch {
+    // The handler rejects it with its own error.
+    return [];
+  }
+}
+
+/** Condition keys ignore case, so that a tag is found in any. */
+function tagValue(tags: ReadonlyMap<string, string>, lowerCaseKey: string): string | undefined {
+  for (const [key, value] of tags) if (key.toLowerCase() === lowerCaseKey) return value;
+  return undefined;
+}
+
+interface Write {
+  readonly identity: Identity | undefined;
+  readonly bucket?: BucketRecord | undefined;
+  readonly request: Readonly<Record<string, unknown>>;
+}
+
+/** The ARN of the KMS key that will encrypt the write, from the request or the bucket's default. */
+export function kmsKeyOfWrite(
+  { keyService }: Pick<ServiceParts, 'keyService'>,
+  { identity, bucket, request }: Write,
+): string | undefined {
+  const asked = bucket && requestedKmsKey(bucket, request);
+  if (bucket === undefined || asked === undefined) return undefined;
+  return keyService?.describe(identity?.caller.accountId ?? bucket.account, asked.name).arn;
+}
+
+/** The encryption that an upload was created with. Undefined if there is no upload or it uses SSE-C. */
+export async function encryptionOfUpload(
+  parts: Pick<ServiceParts, 'multipart'>,
+  write: Write & { readonly bucket: BucketRecord },
+): Promise<RequestedEncryption | undefined> {
+  const upload = await namedUpload(parts, write);
+  if (upload === undefined) return undefined;
+  const { kms, customerKey } = upload;
+  if (kms !== undefined) return { ServerSideEncryption: kms.algorithm, SSEKMSKeyId: kms.key };
+  return customerKey === undefined ? { ServerSideEncryption: 'AES256' } : undefined;
+}

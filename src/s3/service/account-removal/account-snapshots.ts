@@ -1,0 +1,49 @@
+// Finds and deletes the snapshots and snapshot schedules of a terminating account. Those of the operator
+// stay, even if they include the account's buckets.
+
+import { isS3Error } from '../../../contracts/s3-errors.ts';
+import type { ScheduleRecord } from '../../../contracts/snapshot-schedules.ts';
+import type { SnapshotRecord } from '../../../contracts/snapshots.ts';
+import type { ServiceParts } from '../handler.ts';
+import { operatorCaller } from '../snapshots/caller.ts';
+import { deleteSnapshot, isLocked } from '../snapshots/locks.ts';
+import { snapshotPartsOf } from '../snapshots/snapshot-parts.ts';
+import type { Attempt } from './bucket-emptier.ts';
+
+interface AccountSnapshots {
+  readonly snapshots: readonly SnapshotRecord[];
+  readonly schedules: readonly ScheduleRecord[];
+}
+
+/** Passes a barrier. */
+export async function snapshotsOf(parts: ServiceParts, account: string): Promise<AccountSnapshots> {
+  const { catalog, schedules } = snapshotPartsOf(parts);
+  const isOwn = (record: { readonly account: string }): boolean => record.account === account;
+  const snapshots = (await catalog.list()).filter(isOwn);
+  return { snapshots, schedules: schedules.viewedAll().filter(isOwn) };
+}
+
+/** Deletes the schedules and the unlocked snapshots, and returns how many that were. */
+export async function deleteSnapshotsOf(
+  parts: ServiceParts,
+  account: string,
+  { isOver }: Attempt,
+): Promise<number> {
+  const { snapshots, schedules } = await snapshotsOf(parts, account);
+  let deleted = 0;
+  for (const { name } of schedules) {
+    if (isOver()) return deleted;
+    await snapshotPartsOf(parts).schedules.change(account, name, () => undefined);
+    deleted += 1;
+  }
+  for (const snapshot of snapshots.filter((one) => !isLocked(one, parts.nowMs()))) {
+    if (isOver()) break;
+    try {
+      await deleteSnapshot(parts, operatorCaller(account), snapshot);
+      deleted += 1;
+    } catch (error) {
+      if (!isS3Error(error) || !['SnapshotLocked', 'NoSuchSnapshot'].includes(error.code)) throw error;
+    }
+  }
+  return deleted;
+}

@@ -1,0 +1,125 @@
+// Delays every reply that may reveal a change, until no node can serve the old state under its read lease.
+//
+// That includes refusals, and the replies of other nodes than the writer: once any client knows of a change,
+// no later read may contradict it. A reply waits once, after its handler has returned, so it holds no commit
+// queue. It also gives up its admission slot.
+
+import type { OperationCall, OperationHandler, OperationReply } from '../../../net/bus/rpc/operation.ts';
+import { parseCopySource } from '../../../contracts/copy-source.ts';
+import { type OperationName, operations, type RequestOf } from '../../../contracts/operations.ts';
+import { isS3Error } from '../../../contracts/s3-errors.ts';
+import type { Revealed } from '../../../objects/object-store.ts';
+import { accessKeyIdOf, isRefusal } from '../access/current-view.ts';
+import { mapHandlers, type OperationTable, type ServiceParts } from '../handler.ts';
+import { sourceNameOf } from '../snapshot-reads/snapshot-names.ts';
+
+type ReplyHolds = NonNullable<ServiceParts['leases']>['holds'];
+
+const LISTINGS: ReadonlySet<string> = new Set<OperationName>([
+  'ListObjects',
+  'ListObjectsV2',
+  'ListObjectVersions',
+  'Watch',
+  // An upload that has left the list may have replaced an object.
+  'ListMultipartUploads',
+]);
+/**
+ * Other writes wait until the view has the commits of this node. PutObject of a write-once key has done that
+ * (objects/commit/bucket-condition.ts), and UploadPart changes no object.
+ */
+const ALREADY_NOTED: ReadonlySet<string> = new Set<OperationName>(['PutObject', 'UploadPart']);
+/** They reveal the state of other access keys than the caller's. */
+const KEY_OPERATIONS: ReadonlySet<string> = new Set<OperationName>([
+  'DeleteAccessKey',
+  'ListAccessKeys',
+  'UpdateAccessKey',
+]);
+
+export function withHeldReplies(
+  parts: Pick<ServiceParts, 'leases' | 'snapshotBuckets'>,
+  table: OperationTable,
+): OperationTable {
+  const { leases } = parts;
+  if (leases === undefined) return table;
+  // A snapshot reveals the objects and settings of its source, and the holds are on the name of the source.
+  const wait: ReplyHolds['wait'] = (revealed) => {
+    const { bucket } = revealed;
+    const source = bucket === undefined ? undefined : sourceNameOf(parts, bucket);
+    return leases.holds.wait(source === bucket ? revealed : { ...revealed, bucket: source });
+  };
+  return mapHandlers(table, (handler, name) => {
+    const { readOnly, queueGroup } = operations[name];
+    // What is asked of every node is about the node itself.
+    if (queueGroup === undefined) return handler;
+    return holding(leases.holds, wait, handler, !readOnly && !ALREADY_NOTED.has(name));
+  });
+}
+
+function holding(
+  holds: ReplyHolds,
+  wait: ReplyHolds['wait'],
+  handler: OperationHandler,
+  mayCommit: boolean,
+): OperationHandler {
+  return async (call) => {
+    let reply: OperationReply;
+    try {
+      reply = await handler(call);
+    } catch (error) {
+      if (isRefusal(error) && holds.isHolding) await waitFor(wait, call, isAboutKmsKey(error));
+      throw error;
+    }
+    const noting = mayCommit ? holds.noted() : undefined;
+    if (noting !== undefined) await noting;
+    if (holds.isHolding) await waitFor(wait, call, false);
+    return reply;
+  };
+}
+
+async function waitFor(wait: ReplyHolds['wait'], call: OperationCall, kmsKeys: boolean): Promise<void> {
+  const waits = revealedBy(call, kmsKeys).flatMap((revealed) => wait(revealed) ?? []);
+  if (waits.length === 0) return;
+  call.admission?.yieldSlot();
+  await Promise.all(waits);
+}
+
+/** A change of a KMS key shows only in the requests that it refuses. */
+function isAboutKmsKey(error: unknown): boolean {
+  return isS3Error(error) && (error.code.startsWith('KMS.') || error.code === 'AccessDenied');
+}
+
+function revealedBy(call: OperationCall, kmsKeys: boolean): readonly Revealed[] {
+  const { operation, parameters } = call;
+  if (operation.startsWith('Admin') || KEY_OPERATIONS.has(operation)) return [{ settings: true }];
+  const target = {
+    accessKeyId: accessKeyIdOf(call),
+    // Keys may be bound to a role too.
+    sessions: call.context.principalArn !== undefined,
+    kmsKeys,
+    bucket: textOf(parameters['Bucket']),
+    keys: keysOf(call),
+    prefix: LISTINGS.has(operation) ? (textOf(parameters['Prefix']) ?? '') : undefined,
+  };
+  const source = textOf(parameters['CopySource']);
+  return source === undefined ? [target] : [target, revealedOfSource(source)];
+}
+
+function revealedOfSource(source: string): Revealed {
+  try {
+    const { bucketName, key } = parseCopySource(source);
+    return { bucket: bucketName, keys: [key] };
+  } catch {
+    return {}; // the handler has refused the request, and has read no source
+  }
+}
+
+function keysOf({ operation, parameters }: OperationCall): readonly string[] {
+  if (operation === 'DeleteObjects')
+    return (parameters['Delete'] as RequestOf<'DeleteObjects'>['Delete']).Objects.map(({ Key }) => Key);
+  const key = textOf(parameters['Key']);
+  return key === undefined ? [] : [key];
+}
+
+function textOf(value: unknown): string | undefined {
+  return typeof value === 'string' ? value : undefined;
+}

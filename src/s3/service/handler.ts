@@ -1,0 +1,241 @@
+// Defines the typed form of an operation handler, its adapter to the untyped handlers of bus/, and the
+// dependencies that handlers receive (`ServiceParts`).
+
+import type { OperationCall, OperationHandler, OperationReply } from '../../net/bus/rpc/operation.ts';
+import type { ObjectOwnership, ReplicationRule } from '../../contracts/bucket-settings.ts';
+import type { BucketRecord } from '../../contracts/records.ts';
+import type { SnapshotBuckets } from '../../contracts/snapshot-buckets.ts';
+import type { UsageTable } from '../../contracts/usage.ts';
+import type { OperationName, ReplyOf, RequestOf } from '../../contracts/operations.ts';
+import type { AccountDirectory, IdentitySource } from '../../auth/identity.ts';
+import type { Sessions } from '../../auth/sessions/sessions.ts';
+import type { BucketStore } from '../../objects/buckets/bucket-store.ts';
+import type { CustomerKey } from '../../objects/customer-key.ts';
+import type { MultipartStore } from '../../objects/multipart/multipart-store.ts';
+import type { ChangeHolds, LeasedRecords, ObjectStore } from '../../objects/object-store.ts';
+import type { Restorer } from '../../objects/restore/restorer.ts';
+import type { CounterMetric } from '../../base/platform/metrics.ts';
+import type { RateLimiter } from '../rate-limits/rate-limiter.ts';
+import type { ChangeFeed } from '../watch/change-feed.ts';
+import { S3Error } from '../../contracts/s3-errors.ts';
+import type { AccountRemoval } from './account-removal/remover.ts';
+import type { SnapshotParts } from './snapshots/snapshot-parts.ts';
+import type { UserKeyStore } from './user-keys/user-key-store.ts';
+
+type AdminAnswer<Name extends OperationName> = (request: RequestOf<Name>) => Promise<ReplyOf<Name>>;
+
+export interface AdminKeys {
+  readonly create: AdminAnswer<'AdminCreateKey'>;
+  readonly list: AdminAnswer<'AdminListKeys'>;
+  readonly limit: AdminAnswer<'AdminLimitKey'>;
+  readonly revoke: AdminAnswer<'AdminRevokeKey'>;
+}
+
+export interface AdminReplication {
+  readonly status: AdminAnswer<'AdminReplication'>;
+  readonly list: AdminAnswer<'AdminReplicationList'>;
+  readonly retry: AdminAnswer<'AdminReplicationRetry'>;
+}
+
+/** A key that encrypts what is new, with its newest secret. */
+export interface ChosenKey {
+  readonly arn: string;
+  readonly generation: number;
+  readonly secret: CustomerKey;
+}
+
+/** The cluster's own keys for objects (SSE-KMS). */
+export interface KeyService {
+  /**
+   * Finds a key by id, ARN or alias. Without a name it returns the account's default key, which is created on
+   * first use. Throws AWS's error if the key is unusable. `permit` is called first with the ARN, so that an
+   * unauthorized caller learns nothing about the key's state.
+   */
+  choose(
+    account: string,
+    name: string | undefined,
+    permit?: (arn: string) => Promise<void>,
+  ): Promise<ChosenKey>;
+  /** The ARN and alias that `choose` would use. It neither creates a key nor checks its state. */
+  describe(account: string, name: string | undefined): { readonly arn: string; readonly alias: string };
+  readonly answer: AdminAnswer<'AdminKms'>;
+  readonly use: AdminAnswer<'AdminKmsUse'>;
+}
+
+/** The sites that buckets replicate to (src/features/replication/sites/). */
+export interface SiteService {
+  readonly access: {
+    /**
+     * Throws unless the bucket and the installer's account may use every destination. Returns the rules to
+     * store.
+     */
+    admit(
+      bucket: BucketRecord,
+      installer: string,
+      rules: readonly ReplicationRule[],
+    ): Promise<readonly ReplicationRule[]>;
+  };
+  readonly admin: {
+    readonly add: AdminAnswer<'AdminAddSite'>;
+    readonly set: AdminAnswer<'AdminSetSite'>;
+    readonly list: () => Promise<ReplyOf<'AdminListSites'>>;
+    readonly remove: (request: RequestOf<'AdminRemoveSite'>) => Promise<void>;
+  };
+}
+
+/** This node's copy of the metadata, which `buckets.resolve` and `identities` answer from. */
+export interface LocalView {
+  /** See `RequestBarrier` in metadata/log/commits.ts. */
+  barrier(): { pass(): Promise<void>; isSoleWriter(): boolean; probableEnd(): number | undefined };
+  /** A text that changes when the bucket, the access key, any role or any revocation changes in the view. */
+  accessState(bucketName: string, accessKeyId: string): string;
+}
+
+/** Everything the operations need. */
+export interface ServiceParts {
+  readonly objects: ObjectStore;
+  readonly multipart: MultipartStore;
+  readonly buckets: BucketStore;
+  /** Absent: there are no snapshots to read. */
+  readonly snapshotBuckets?: SnapshotBuckets;
+  /** Absent: `buckets` and `identities` never lag. */
+  readonly view?: LocalView;
+  /** Reads of write-once keys without a barrier, and the waits that they need. Absent: there are none. */
+  readonly leases?: {
+    readonly records: Pick<LeasedRecords, 'find'>;
+    readonly holds: Pick<ChangeHolds, 'isHolding' | 'wait' | 'noted'>;
+  };
+  /** Absent: listings have no position, and Watch is refused. */
+  readonly changeFeed?: Pick<ChangeFeed, 'poll' | 'positionOf'>;
+  readonly identities: IdentitySource;
+  /** Absent: every session token is refused. */
+  readonly sessions?: Sessions | undefined;
+  readonly accounts: AccountDirectory;
+  /** The time, for conditions of policies. */
+  readonly nowMs: () => number;
+  /** The one region of this store. */
+  readonly region: string;
+  /**
+   * Accounts whose listings without `MaxKeys` are returned as one page of up to `LIST_KEYS_UNLIMITED_MAX`
+   * entries. This serves programs that never paginate and treat missing keys as deleted.
+   */
+  readonly unlimitedListAccounts?: ReadonlySet<string>;
+  /** Credentials with unlimited listings, by principal ARN. */
+  readonly unlimitedListPrincipals?: ReadonlySet<string>;
+  /** Credentials that act in the buckets of every account, by the ARN of whom they stand for. */
+  readonly everyAccountPrincipals?: ReadonlySet<string>;
+  /** Absent: no Spinifex manages accounts. */
+  readonly accountRemoval?: AccountRemoval | undefined;
+  /** Counts those pages that held more than AWS would give: whether they are still needed. */
+  readonly unlimitedPages?: CounterMetric;
+  /** Absent: no bucket can be replicated. */
+  readonly sites?: SiteService;
+  /** Replica headers need a policy that names the action, even in the bucket's own account. */
+  readonly explicitReplicaPermission?: boolean;
+  /** Whether every node knows ETags that are made of a CRC (core/etag.ts). Absent: they all do. */
+  readonly nodesKnowCrcEtags?: () => boolean;
+  /** New buckets begin with all four switches of a public-access block on. */
+  readonly blockPublicAccess?: boolean;
+  /** New buckets block SSE-C by default. */
+  readonly blockCustomerKeys?: boolean;
+  /** Of new buckets whose client names none; absent: AWS's default. */
+  readonly objectOwnership?: ObjectOwnership;
+  /** The state of this node, for `s3.admin.status`. */
+  readonly adminStatus: () => Promise<ReplyOf<'AdminStatus'>>;
+  /** The traffic of all nodes in the last hour, for `s3.admin.traffic`. */
+  readonly adminTraffic: () => ReplyOf<'AdminTraffic'>;
+  /** Which nodes take shards, for `s3.admin.membership`, and changes of that. */
+  readonly adminMembership: (request: RequestOf<'AdminMembership'>) => Promise<ReplyOf<'AdminMembership'>>;
+  /** Usage and quotas. Absent: usage is not tracked. */
+  readonly usage?: UsageTable;
+  /** Absent: the snapshot operations are refused. */
+  readonly snapshots?: SnapshotParts;
+  /** The longest lock that a tenant may set on a snapshot. Absent: as long as an operator. */
+  readonly maxSnapshotLockDays?: number;
+  /** Present if `snapshots` is. */
+  readonly restorer?: Restorer;
+  /** Absent: no account or bucket has a rate limit. */
+  readonly rateLimits?: RateLimiter;
+  /** Access keys that are made while the cluster runs, for `s3.admin.createkey` and the others. */
+  readonly adminKeys: AdminKeys;
+  /** Absent: tenants cannot manage their keys. */
+  readonly userKeys?: UserKeyStore;
+  /** Copying to other sites; absent: there is none. */
+  readonly adminReplication?: AdminReplication;
+  /** Absent: nothing is encrypted under keys of the cluster. */
+  readonly keyService?: KeyService;
+  /** Reports this node's maintenance for `s3.admin.maintenance`, and starts the requested task. */
+  readonly adminMaintenance: (request: RequestOf<'AdminMaintenance'>) => Promise<ReplyOf<'AdminMaintenance'>>;
+}
+
+/** Replies are only read from here on, so that parts of records may stand in them as they are. */
+type DeepReadonly<T> = T extends object ? { readonly [Field in keyof T]: DeepReadonly<T[Field]> } : T;
+
+export type Result<Name extends OperationName> = DeepReadonly<ReplyOf<Name>>;
+
+interface TypedReply<Name extends OperationName> extends Omit<OperationReply, 'result'> {
+  readonly result: Result<Name>;
+}
+
+export type TypedHandler<Name extends OperationName> = (
+  request: Readonly<RequestOf<Name>>,
+  call: OperationCall,
+) => Promise<TypedReply<Name>>;
+
+/**
+ * Adapts a typed handler to the bus. The cast is safe because the bus has validated the parameters against
+ * the declaration that their type derives from.
+ */
+export function untyped<Name extends OperationName>(handler: TypedHandler<Name>): OperationHandler {
+  return (call) => {
+    const request = call.parameters as unknown as Readonly<RequestOf<Name>>;
+    return handler(request, call);
+  };
+}
+
+/** Every operation of the contract has its handler: a missing one does not compile. */
+export type OperationTable = Readonly<Record<OperationName, OperationHandler>>;
+
+/** Returns a table in which `wrap` has replaced each handler. */
+export function mapHandlers<Name extends OperationName, Handler>(
+  table: Readonly<Record<Name, Handler>>,
+  wrap: (handler: Handler, name: Name) => OperationHandler,
+): Record<Name, OperationHandler> {
+  const entries = (Object.keys(table) as Name[]).map((name) => [name, wrap(table[name], name)]);
+  return Object.fromEntries(entries) as Record<Name, OperationHandler>;
+}
+
+type ResultHandler<Name extends OperationName> = (
+  request: Readonly<RequestOf<Name>>,
+  call: OperationCall,
+) => Result<Name> | Promise<Result<Name>>;
+
+/** Builds the handlers of operations whose reply has neither headers nor a body. */
+export function resultHandlers<Names extends OperationName>(handlers: {
+  readonly [Name in Names]: ResultHandler<Name>;
+}): Record<Names, OperationHandler> {
+  return mapHandlers<Names, unknown>(handlers, (_, name) =>
+    untyped<Names>(async (request, call) => ({ result: await handlers[name](request, call) })),
+  );
+}
+
+/** Releases the body of a reply that will not be sent. */
+export async function discardReply({ body }: OperationReply): Promise<void> {
+  await body?.bytes[Symbol.asyncIterator]().return?.();
+}
+
+/** An object without the fields that are undefined. */
+export function definedFields<T extends object>(fields: { [Field in keyof T]: T[Field] | undefined }): T {
+  for (const name in fields) {
+    if (fields[name] === undefined) return strip(fields);
+  }
+  return fields as T;
+}
+
+function strip<T extends object>(fields: { [Field in keyof T]: T[Field] | undefined }): T {
+  return Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined)) as T;
+}
+
+export function invalidRequest(message: string): S3Error {
+  return new S3Error('InvalidRequest', message);
+}

@@ -1,0 +1,135 @@
+// Tracks when each access key last signed a request.
+//
+// A request only updates a map in memory. The node stores the map in the metadata STORE_DELAY_MS after its
+// first entry, and answers other nodes from it until then, on `s3.key-use.<node id>`. Only nodes may publish
+// there. So a node that stops, or does not answer, hides at most the uses of that last period.
+
+import { keyIdOfArn } from '../../../auth/access-keys.ts';
+import { principalArnOf } from '../../../auth/credentials.ts';
+import type { BusConnection } from '../../../net/bus/connection.ts';
+import { keyUseFields, keyUseGroupOf, type KeyUse, type KeyUseTable } from '../../../contracts/iam.ts';
+import { operations } from '../../../contracts/operations.ts';
+import { checked } from '../../../contracts/stored-fields.ts';
+import type { NodeId } from '../../../base/core/ids.ts';
+import { ACCESS_KEYS_MAX } from '../../../base/core/limits.ts';
+import type { Clock, Timer } from '../../../base/platform/clock.ts';
+import type { Logger } from '../../../base/platform/log.ts';
+import { isAuthenticated } from '../access/bus-callers.ts';
+import { mapHandlers, type OperationTable } from '../handler.ts';
+
+const STORE_DELAY_MS = 10 * 60_000;
+const SUBJECT = 's3.key-use.';
+const ANSWER_TIMEOUT_MS = 2_000;
+
+interface KeyUsesParts {
+  readonly table: KeyUseTable;
+  /** The ARN under which a key of this store signs; undefined if there is no such key. */
+  readonly arnOfKey: (id: string) => string | undefined;
+  readonly isFinalized: () => boolean;
+  readonly connection: Pick<BusConnection, 'ask' | 'subscribe'>;
+  readonly self: NodeId;
+  /** All storage nodes, including this one. */
+  readonly nodes: () => readonly NodeId[];
+  readonly clock: Clock;
+  readonly log: Logger;
+}
+
+export class KeyUses {
+  readonly #parts: KeyUsesParts;
+  readonly #subscription: { unsubscribe(): void };
+  /** The uses that are not stored yet, by the ARN of the caller. */
+  readonly #recent = new Map<string, KeyUse>();
+  /** Stays set while the uses are being stored. */
+  #timer: Timer | undefined;
+  #isStopped = false;
+
+  constructor(parts: KeyUsesParts) {
+    this.#parts = parts;
+    this.#subscription = parts.connection.subscribe(SUBJECT + String(parts.self), {
+      onMessage: (message) =>
+        void message.respond(JSON.stringify(this.#recent.get(message.string()) ?? null)),
+    });
+  }
+
+  /** A request counts even if it is refused. That of a session does not count for any key. */
+  tracking(table: OperationTable): OperationTable {
+    const { clock } = this.#parts;
+    return mapHandlers(table, (handler, name) => {
+      const service =
+        (['iam', 'sts'] as const).find((one) => operations[name].action?.startsWith(one)) ?? 's3';
+      return (call) => {
+        const { principalArn, sessionToken } = call.context;
+        if (principalArn !== undefined && sessionToken === undefined && isAuthenticated(call.context))
+          this.#note(principalArn, { atMs: Math.floor(clock.nowMs()), service });
+        return handler(call);
+      };
+    });
+  }
+
+  async lastUseOf(account: string, id: string): Promise<KeyUse | undefined> {
+    const { table, connection, self, nodes } = this.#parts;
+    const arn = principalArnOf(account, id);
+    const own = this.#recent.get(arn);
+    const asked = nodes()
+      .filter((node) => node !== self)
+      .map(async (node) => {
+        const use: unknown = JSON.parse(
+          (await connection.ask(SUBJECT + String(node), arn, ANSWER_TIMEOUT_MS)).toString(),
+        );
+        return use === null ? undefined : checked(keyUseFields, use, 'use of an access key');
+      });
+    const ofPeers = (await Promise.allSettled(asked)).map((one) =>
+      one.status === 'fulfilled' ? one.value : undefined,
+    );
+    // A node forgets a use after it has stored it, so the record is read last.
+    const stored = new Map(Object.entries((await table.read(keyUseGroupOf(id)))?.uses ?? {}));
+    return [...ofPeers, stored.get(id)].reduce(later, own);
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#timer?.cancel();
+    this.#subscription.unsubscribe();
+  }
+
+  #note(arn: string, use: KeyUse): void {
+    if (this.#recent.size < 2 * ACCESS_KEYS_MAX || this.#recent.has(arn)) this.#recent.set(arn, use);
+    this.#timer ??= this.#storeLater();
+  }
+
+  #storeLater(): Timer | undefined {
+    const { clock, log } = this.#parts;
+    if (this.#isStopped) return undefined;
+    return clock.after(STORE_DELAY_MS, () => {
+      void this.#store()
+        .catch((error: unknown) =>
+          log.warn('cannot store when access keys were last used; the node will try again', { error }),
+        )
+        .finally(() => (this.#timer = this.#recent.size > 0 ? this.#storeLater() : undefined));
+    });
+  }
+
+  async #store(): Promise<void> {
+    const { arnOfKey, isFinalized } = this.#parts;
+    const groups = new Map<string, (readonly [arn: string, id: string, use: KeyUse])[]>();
+    for (const [arn, use] of this.#recent) {
+      const id = keyIdOfArn(arn) ?? '';
+      const group = keyUseGroupOf(id);
+      if (arnOfKey(id) === arn) groups.set(group, [...(groups.get(group) ?? []), [arn, id, use]]);
+      else this.#recent.delete(arn);
+    }
+    for (const [group, entries] of groups) {
+      if (this.#isStopped || !isFinalized()) return;
+      await this.#parts.table.change(group, (before) => {
+        const uses = new Map(Object.entries(before?.uses ?? {}).filter(([id]) => arnOfKey(id) !== undefined));
+        for (const [, id, use] of entries) uses.set(id, later(uses.get(id), use) ?? use);
+        return { v: 1, uses: Object.fromEntries(uses) };
+      });
+      for (const [arn, , use] of entries) if (this.#recent.get(arn) === use) this.#recent.delete(arn);
+    }
+  }
+}
+
+function later(one: KeyUse | undefined, other: KeyUse | undefined): KeyUse | undefined {
+  return (other?.atMs ?? 0) > (one?.atMs ?? 0) ? other : one;
+}

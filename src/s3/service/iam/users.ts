@@ -1,0 +1,162 @@
+// Handles the IAM operations on users. ../user-keys/ handles those that change their access keys.
+
+import { principalArnOf } from '../../../auth/credentials.ts';
+import type { OperationCall } from '../../../net/bus/rpc/operation.ts';
+import { userIdOf, userRecordId } from '../../../contracts/iam.ts';
+import { isFirstKeyOf } from '../../../contracts/key-derivation.ts';
+import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
+import type { AccessKeyRecord } from '../../../contracts/records.ts';
+import { S3Error } from '../../../contracts/s3-errors.ts';
+import { ACCESS_KEYS_MAX } from '../../../base/core/limits.ts';
+import { identityOf } from '../access/access.ts';
+import { resultHandlers, type Result, type ServiceParts } from '../handler.ts';
+import { authorizedKeys } from '../user-keys/operations.ts';
+import { administratorHandlers, administratorOf, type Administrator } from './administrator.ts';
+import {
+  alreadyExists,
+  changeEntity,
+  changeTags,
+  createEntity,
+  emptyPage,
+  existing,
+  listTags,
+  noSuchEntity,
+  pageOf,
+  requireRootPath,
+  tagsOf,
+} from './entities.ts';
+import type { IamSource } from './iam-parts.ts';
+import {
+  deletePolicy,
+  getPolicy,
+  listPolicies,
+  newIdentity,
+  putPolicy,
+  requireNoPolicies,
+} from './inline-policies.ts';
+import { isNameOfOtherUser, userSlot } from './user-slot.ts';
+
+const USERS_PER_ACCOUNT_MAX = 500;
+const CLUSTER_RECORDS_MAX = ACCESS_KEYS_MAX * 0.9;
+/** AWS's quota. */
+const POLICY_BYTES_MAX = 2_048;
+
+type Parts = ServiceParts & IamSource;
+
+export const iamUserOperations = (parts: Parts) => ({
+  ...resultHandlers({
+    GetUser: ({ UserName }, call) => getUser(parts, call, UserName),
+    GetAccessKeyLastUsed: ({ AccessKeyId }, call) => getLastUse(parts, call, AccessKeyId),
+  }),
+  ...administratorHandlers(parts, {
+    CreateUser: createUser,
+    ListUsers: (request, caller) =>
+      pageOf('Users', usersOf(caller).map(described), (user) => user.UserName, request),
+    DeleteUser: async ({ UserName }, caller) => {
+      await changeEntity(userSlot(caller, UserName), (user) => {
+        requireNoPolicies(user.iam);
+        if (caller.iam.keys.ofAccount(user.account).some((key) => isFirstKeyOf(key, user)))
+          throw new S3Error('DeleteConflict', 'Cannot delete entity, must delete access keys first.');
+        return undefined;
+      });
+      return {};
+    },
+    PutUserPolicy: (request, caller) =>
+      putPolicy(userSlot(caller, request.UserName), request, POLICY_BYTES_MAX),
+    GetUserPolicy: ({ UserName, PolicyName }, caller) => ({
+      UserName,
+      ...getPolicy(userSlot(caller, UserName), PolicyName),
+    }),
+    ListUserPolicies: (request, caller) => listPolicies(userSlot(caller, request.UserName), request),
+    DeleteUserPolicy: ({ UserName, PolicyName }, caller) =>
+      deletePolicy(userSlot(caller, UserName), PolicyName),
+    ListAttachedUserPolicies: ({ UserName }, caller) =>
+      emptyPage('AttachedPolicies', userSlot(caller, UserName)),
+    ListGroupsForUser: ({ UserName }, caller) => emptyPage('Groups', userSlot(caller, UserName)),
+    TagUser: (request, caller) => changeTags(userSlot(caller, request.UserName), request),
+    UntagUser: (request, caller) => changeTags(userSlot(caller, request.UserName), request),
+    ListUserTags: (request, caller) => listTags(userSlot(caller, request.UserName), request),
+  }),
+});
+
+async function createUser(
+  { UserName: name, Path, Tags }: Readonly<RequestOf<'CreateUser'>>,
+  caller: Administrator,
+): Promise<Result<'CreateUser'>> {
+  const { parts, iam, account } = caller;
+  const slot = userSlot(caller, name);
+  requireRootPath(Path);
+  const user: AccessKeyRecord = {
+    v: 2,
+    id: userRecordId(account, name),
+    account,
+    name,
+    secret: '',
+    status: 'deleted',
+    created: new Date(parts.nowMs()).toISOString(),
+    ...newIdentity(caller, Tags),
+  };
+  if (await isNameOfOtherUser(caller, name)) throw alreadyExists(slot.title);
+  await createEntity(caller, slot, user, {
+    noun: 'users',
+    accountMax: USERS_PER_ACCOUNT_MAX,
+    clusterMax: CLUSTER_RECORDS_MAX,
+    inAccount: () => usersOf(caller).length,
+    inCluster: () => iam.keys.count(),
+  });
+  return describedWithTags(user);
+}
+
+async function getUser(
+  parts: Parts,
+  call: OperationCall,
+  name: string | undefined,
+): Promise<Result<'GetUser'>> {
+  const own = (await identityOf(parts, call.context))?.userName;
+  if (name !== undefined && name !== own)
+    return describedWithTags(existing(userSlot(await administratorOf(parts, call), name)));
+  const { account, userName, record } = await authorizedKeys(parts, call, name);
+  if (own === undefined)
+    throw new S3Error('ValidationError', 'Must specify userName when calling with non-User credentials');
+  if (record?.iam !== undefined) return describedWithTags(record);
+  const user = { Path: '/', UserName: userName, UserId: userName, Arn: principalArnOf(account, userName) };
+  return { User: { ...user, ...(record && { CreateDate: record.created }) } };
+}
+
+async function getLastUse(
+  parts: Parts,
+  call: OperationCall,
+  id: string,
+): Promise<Result<'GetAccessKeyLastUsed'>> {
+  const { iam, view, region } = parts;
+  await view?.barrier().pass();
+  const user = iam?.keys.get(iam.keys.get(id)?.derived?.user ?? '');
+  const isNamed = user?.iam !== undefined && user.account === call.context.accountId;
+  const keys = await authorizedKeys(parts, call, isNamed ? user.name : undefined);
+  if (!keys.list().some((key) => key.id === id)) throw noSuchEntity(`Access Key with id ${id}`);
+  const use = await iam?.keyUses.lastUseOf(keys.account, id);
+  const AccessKeyLastUsed =
+    use === undefined
+      ? { ServiceName: 'N/A' as const, Region: 'N/A' }
+      : { LastUsedDate: new Date(use.atMs).toISOString(), ServiceName: use.service, Region: region };
+  return { UserName: keys.userName, AccessKeyLastUsed };
+}
+
+function usersOf({ iam, account }: Administrator): readonly AccessKeyRecord[] {
+  return iam.keys.ofAccount(account).filter((record) => record.iam !== undefined);
+}
+
+function described(user: AccessKeyRecord): ReplyOf<'GetUser'>['User'] {
+  const { account, name, created } = user;
+  return {
+    Path: '/',
+    UserName: name,
+    UserId: userIdOf(user),
+    Arn: principalArnOf(account, name),
+    CreateDate: created,
+  };
+}
+
+function describedWithTags(user: AccessKeyRecord): Result<'GetUser'> {
+  return { User: { ...described(user), ...tagsOf(user) } };
+}

@@ -1,0 +1,162 @@
+// Makes mutating operations idempotent: a retry with the same idempotency key receives the stored reply and
+// is not executed again. Requests without a key pass through unchanged.
+//
+// A key is scoped to the account, principal and operation, and a retry must have the same parameters and
+// body. Only successful replies are stored. A failed request has changed nothing or is safe to run again, so
+// it releases its key. Sessions share a key only if they have the same name and permissions.
+
+import { createHash } from 'node:crypto';
+import type {
+  CallContext,
+  OperationCall,
+  OperationHandler,
+  OperationReply,
+} from '../../../net/bus/rpc/operation.ts';
+import { operations } from '../../../contracts/operations.ts';
+import { S3Error } from '../../../contracts/s3-errors.ts';
+import { IDEMPOTENCY_KEY_CHARS_MAX } from '../../../base/core/limits.ts';
+import type { SessionClaims } from '../../../contracts/sessions.ts';
+import { mapHandlers, type OperationTable, type ServiceParts, invalidRequest } from '../handler.ts';
+import type { IncomingBody } from '../../../base/core/body.ts';
+import type { IdempotencyStore } from './idempotency-store.ts';
+import type { DoneRecord } from './idempotency-record.ts';
+import type { Claim } from './claim.ts';
+
+/** Makes every mutating operation store its replies in `store`, unless they contain a secret. */
+export function withIdempotency(
+  table: OperationTable,
+  store: IdempotencyStore,
+  sessions?: ServiceParts['sessions'],
+): OperationTable {
+  return mapHandlers(table, (handler, name) =>
+    operations[name].readOnly || operations[name].returnsSecret === true
+      ? handler
+      : idempotent(handler, store, sessions),
+  );
+}
+
+function idempotent(
+  handler: OperationHandler,
+  store: IdempotencyStore,
+  sessions: ServiceParts['sessions'],
+): OperationHandler {
+  return async (call) => {
+    const { idempotencyKey, sessionToken } = call.context;
+    if (idempotencyKey === undefined) return handler(call);
+    requireUsable(call.context, idempotencyKey);
+    // This also refuses a session that has ended.
+    const identity = sessionToken === undefined ? undefined : await sessions?.identityOf(sessionToken);
+    const standing = await store.enter(
+      scopeOf(call, idempotencyKey, identity?.session),
+      fingerprintOfCall(call),
+    );
+    return standing.kind === 'done' ? replay(standing.record, call) : perform(handler, call, standing.claim);
+  };
+}
+
+function requireUsable({ accountId }: CallContext, key: string): void {
+  if (key.length > IDEMPOTENCY_KEY_CHARS_MAX) {
+    const message = `Spinifex-Idempotency-Key has more than ${IDEMPOTENCY_KEY_CHARS_MAX} characters`;
+    throw new S3Error('ValidationError', message);
+  }
+  if (accountId === undefined)
+    throw new S3Error('ValidationError', 'Spinifex-Idempotency-Key needs an account');
+}
+
+async function perform(
+  handler: OperationHandler,
+  call: OperationCall,
+  claim: Claim,
+): Promise<OperationReply> {
+  const hashed = call.body === undefined ? undefined : hashedBody(call.body);
+  let reply: OperationReply;
+  try {
+    reply = await handler(hashed === undefined ? call : withBody(call, hashed.body));
+  } catch (error) {
+    await claim.release();
+    throw error;
+  }
+  await claim.settle(answerOf(reply), hashed?.sha256());
+  return reply;
+}
+
+/** The call as it is, its lazily made signal included, with another body. */
+function withBody(call: OperationCall, body: NonNullable<OperationCall['body']>): OperationCall {
+  const { operation, context, parameters, admission } = call;
+  return {
+    operation,
+    context,
+    parameters,
+    body,
+    admission,
+    get signal() {
+      return call.signal;
+    },
+  };
+}
+
+function answerOf({ result, headers }: OperationReply): Pick<OperationReply, 'result' | 'headers'> {
+  return headers === undefined ? { result } : { result, headers };
+}
+
+async function replay(record: DoneRecord, call: OperationCall): Promise<OperationReply> {
+  if (record.bodySha256 !== undefined && call.body !== undefined) {
+    if ((await sha256Of(call.body)) !== record.bodySha256) throw new S3Error('IdempotentParameterMismatch');
+  }
+  if (record.answer !== undefined) return record.answer;
+  throw invalidRequest('The request already succeeded, but its reply was too large to store.');
+}
+
+/** The key of the stored reply. It has a fixed length, is safe in a subject, and is private to the caller. */
+function scopeOf(
+  { operation, context }: OperationCall,
+  key: string,
+  session: SessionClaims | undefined,
+): string {
+  const limits = session === undefined ? [] : [session.role ?? session.key];
+  const parts = [context.accountId, context.principalArn ?? '', operation, key, ...limits];
+  return createHash('sha256').update(JSON.stringify(parts)).digest('hex');
+}
+
+/** Parameters in canonical order, and the length of the body. */
+function fingerprintOfCall({ parameters, body }: OperationCall): string {
+  const text = JSON.stringify([canonical(parameters), body?.lengthBytes ?? 0]);
+  return createHash('sha256').update(text).digest('base64');
+}
+
+function canonical(value: unknown): unknown {
+  if (Array.isArray(value)) return value.map(canonical);
+  if (typeof value !== 'object' || value === null) return value;
+  const entries = Object.entries(value).sort(([one], [other]) => (one < other ? -1 : 1));
+  return entries.map(([name, member]) => [name, canonical(member)]);
+}
+
+// The digest of the body distinguishes a retry from a different request with the same idempotency key.
+
+export interface HashedBody {
+  readonly body: IncomingBody;
+  /** SHA-256 in base64 of the whole body; undefined before its end. */
+  sha256(): string | undefined;
+}
+
+function hashedBody(body: IncomingBody): HashedBody {
+  const hash = createHash('sha256');
+  let digest: string | undefined;
+  async function* pass(): AsyncGenerator<Uint8Array> {
+    for await (const piece of body.bytes) {
+      hash.update(piece);
+      yield piece;
+    }
+    digest = hash.digest('base64');
+  }
+  const { lengthBytes, announced } = body;
+  const hashed = { lengthBytes, announced, bytes: pass(), claims: () => body.claims() };
+  return { body: hashed, sha256: () => digest };
+}
+
+/** Reads a body to its end. */
+async function sha256Of(body: IncomingBody): Promise<string> {
+  const hash = createHash('sha256');
+  for await (const piece of body.bytes) hash.update(piece);
+  return hash.digest('base64');
+}

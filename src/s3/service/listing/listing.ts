@@ -1,0 +1,337 @@
+// Handles ListObjects, ListObjectsV2 and ListObjectVersions.
+//
+// A page is limited by MaxKeys and by its size in bytes, because the reply is one NATS message and S3 allows
+// short pages. Callers with unlimited listing are the exception. They never request a second page, so a page
+// cut short for its size would mislead them: theirs is returned whole or the request fails.
+
+import type { OperationCall } from '../../../net/bus/rpc/operation.ts';
+import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
+import type { BucketRecord, ObjectRecord } from '../../../contracts/records.ts';
+import { invalidArgument, S3Error } from '../../../contracts/s3-errors.ts';
+import { LIST_KEYS_MAX, LIST_KEYS_UNLIMITED_MAX, LIST_PAGE_BYTES_MAX } from '../../../base/core/limits.ts';
+import {
+  type ListedFields,
+  type ListEntry,
+  type ListPage,
+  versionName,
+  type VersionEntry,
+  type VersionQuery,
+} from '../../../objects/object-store.ts';
+import { authorizeBucket, noSuchBucket } from '../access/access.ts';
+import { type AccountFields, describeOwner } from '../account-fields.ts';
+import { definedFields, type ServiceParts, type TypedHandler } from '../handler.ts';
+import { listedChecksumsOf } from '../objects/checksums.ts';
+import { storageClassOf } from '../objects/object-headers.ts';
+import { quoted } from '../reading/object-reading.ts';
+import { versionOf } from '../versioning/version-id.ts';
+import { pageLimit } from '../multipart/upload-locator.ts';
+
+type ListingRequest = Readonly<Omit<RequestOf<'ListObjects'>, 'Marker'>>;
+
+/** The fields both versions answer. */
+type ListingFields = Pick<
+  ReplyOf<'ListObjectsV2'>,
+  | 'Position'
+  | 'Name'
+  | 'Prefix'
+  | 'Delimiter'
+  | 'MaxKeys'
+  | 'EncodingType'
+  | 'IsTruncated'
+  | 'Contents'
+  | 'CommonPrefixes'
+>;
+
+export interface Listing {
+  readonly fields: ListingFields;
+  readonly entryCount: number;
+  /** The last key or common prefix; set when there is more. */
+  readonly continueAfter?: string;
+}
+
+type Content = NonNullable<ReplyOf<'ListObjectsV2'>['Contents']>[number];
+type OwnerOf = (record: Pick<ObjectRecord, 'acl'>) => AccountFields;
+
+/** The JSON size of an entry without its name: ETag, time, size, class, owner, checksum algorithms. */
+const ENTRY_BYTES = 300;
+/** The most that one UTF-16 code unit takes in JSON. */
+const ESCAPED_BYTES_MAX = 6;
+/** A page of zero keys is never truncated. The store is asked only for its position. */
+const EMPTY_PAGE = { entries: [], truncated: false } as const;
+
+/** Lists what comes after `after`. */
+async function listPage(
+  parts: ServiceParts,
+  call: OperationCall,
+  request: ListingRequest,
+  view: { readonly after: string; readonly withOwner: boolean },
+): Promise<Listing> {
+  const isWhole = isUnlimited(parts, call, request);
+  const limit = isWhole ? LIST_KEYS_UNLIMITED_MAX : pageLimit(request.MaxKeys, LIST_KEYS_MAX, 'max-keys');
+  const bucket = await authorizeBucket(parts, call, request, 's3:ListBucket');
+  const { Prefix: prefix = '', Delimiter: delimiter = '' } = request;
+  const outcome = await parts.objects.list({ bucket, prefix, delimiter, after: view.after, limit });
+  if (outcome.kind === 'no-such-bucket') throw noSuchBucket(request.Bucket);
+  const found = limit === 0 ? EMPTY_PAGE : outcome.page;
+  const page = isWhole ? found : fitting(found, nameOf);
+  if (page.entries.length > LIST_KEYS_MAX) parts.unlimitedPages?.add(1);
+  const fields = fieldsOf(request, page, limit, view.withOwner ? ownerIn(parts, bucket) : undefined);
+  const last = page.entries.at(-1);
+  return {
+    fields: Object.assign(fields, positionOf(parts, bucket, outcome.page)),
+    entryCount: page.entries.length,
+    ...(page.truncated && last !== undefined ? { continueAfter: nameOf(last) } : {}),
+  };
+}
+
+function positionOf(
+  { changeFeed }: ServiceParts,
+  bucket: BucketRecord,
+  { position }: Pick<ListPage, 'position'>,
+): { Position?: string } {
+  return position && changeFeed ? { Position: changeFeed.positionOf(bucket, position) } : {};
+}
+
+function isUnlimited(parts: ServiceParts, { context }: OperationCall, request: ListingRequest): boolean {
+  if (request.MaxKeys !== undefined) return false;
+  const { accountId, principalArn } = context;
+  if (accountId !== undefined && parts.unlimitedListAccounts?.has(accountId) === true) return true;
+  return principalArn !== undefined && parts.unlimitedListPrincipals?.has(principalArn) === true;
+}
+
+interface Page<Entry> {
+  readonly entries: readonly Entry[];
+  readonly truncated: boolean;
+}
+
+/** Cuts a page before the first entry that does not fit into one message. */
+export function fitting<Entry>(page: Page<Entry>, name: (entry: Entry) => string): Page<Entry> {
+  const mostBytes = page.entries.reduce(
+    (sum, entry) => sum + ESCAPED_BYTES_MAX * (name(entry).length + 1),
+    0,
+  );
+  if (mostBytes + page.entries.length * ENTRY_BYTES <= LIST_PAGE_BYTES_MAX) return page;
+  let sizeBytes = 0;
+  const end = page.entries.findIndex((entry) => {
+    sizeBytes += ENTRY_BYTES + Buffer.byteLength(JSON.stringify(name(entry)));
+    return sizeBytes > LIST_PAGE_BYTES_MAX;
+  });
+  return end < 0 ? page : { entries: page.entries.slice(0, end), truncated: true };
+}
+
+function fieldsOf(
+  request: ListingRequest,
+  page: ListPage,
+  maxKeys: number,
+  ownerOf: OwnerOf | undefined,
+): ListingFields {
+  const contents: Content[] = [];
+  const prefixes: { Prefix: string }[] = [];
+  for (const entry of page.entries) {
+    if (entry.kind === 'prefix') prefixes.push({ Prefix: entry.prefix });
+    else contents.push(contentOf(entry, ownerOf));
+  }
+  const { Bucket, Prefix = '', Delimiter = '', EncodingType } = request;
+  return {
+    Name: Bucket,
+    Prefix,
+    MaxKeys: maxKeys,
+    IsTruncated: page.truncated,
+    ...(Delimiter === '' ? {} : { Delimiter }),
+    ...(EncodingType === undefined ? {} : { EncodingType }),
+    ...(contents.length === 0 ? {} : { Contents: contents }),
+    ...(prefixes.length === 0 ? {} : { CommonPrefixes: prefixes }),
+  };
+}
+
+function contentOf(entry: ListEntry & { kind: 'object' }, ownerOf: OwnerOf | undefined): Content {
+  const { key, record } = entry.object;
+  const content: Content = {
+    Key: key,
+    LastModified: record.modified,
+    ETag: quoted(record.etag),
+    Size: record.size,
+    StorageClass: storageClassOf(record),
+  };
+  Object.assign(content, listedChecksumsOf(record));
+  if (ownerOf !== undefined) content.Owner = ownerOf(record);
+  return content;
+}
+
+function ownerIn(parts: ServiceParts, bucket: BucketRecord): OwnerOf {
+  return (record) => describeOwner(parts, bucket, record);
+}
+
+function nameOf(entry: ListEntry): string {
+  return entry.kind === 'object' ? entry.object.key : entry.prefix;
+}
+
+// ListObjects (version 1) paginates by key. AWS returns NextMarker only with a delimiter. Other stores always
+// return it and clients rely on that, so every truncated page has it here.
+
+export function listObjects(parts: ServiceParts): TypedHandler<'ListObjects'> {
+  return async (request, call) => {
+    const { Marker: marker = '' } = request;
+    const listing = await listPage(parts, call, request, { after: marker, withOwner: true });
+    const result = { ...listing.fields, Marker: marker };
+    const { continueAfter } = listing;
+    return { result: continueAfter === undefined ? result : { ...result, NextMarker: continueAfter } };
+  };
+}
+
+// ListObjectsV2 paginates by an opaque token, which every truncated page carries.
+
+export function listObjectsV2(parts: ServiceParts): TypedHandler<'ListObjectsV2'> {
+  return async (request, call) => {
+    const { ContinuationToken: token, StartAfter: startAfter } = request;
+    // An empty token is as good as none, and echoed: AWS does so.
+    const after = token === undefined || token === '' ? (startAfter ?? '') : decodeToken(token);
+    const withOwner = request.FetchOwner ?? false;
+    const listing = await listPage(parts, call, request, { after, withOwner });
+    const next = listing.continueAfter;
+    const paging = definedFields<Partial<ReplyOf<'ListObjectsV2'>>>({
+      StartAfter: startAfter,
+      ContinuationToken: token,
+      NextContinuationToken: next === undefined ? undefined : encodeToken(next),
+    });
+    return { result: { ...listing.fields, KeyCount: listing.entryCount, ...paging } };
+  };
+}
+
+// A continuation token is the base64url of one version byte and the last name in UTF-8. It holds a name
+// rather than an offset, so objects created or deleted between two pages do not shift the listing.
+
+const VERSION = 1;
+const BASE64URL = /^[A-Za-z0-9_-]+$/;
+
+export function encodeToken(lastName: string): string {
+  return Buffer.concat([Uint8Array.of(VERSION), Buffer.from(lastName)]).toString('base64url');
+}
+
+/** Returns the name in a token. Throws S3's error for a token that this store did not issue. */
+export function decodeToken(token: string): string {
+  const bytes = BASE64URL.test(token) ? Buffer.from(token, 'base64url') : Buffer.alloc(0);
+  const name = bytes.toString('utf8', 1);
+  if (bytes[0] !== VERSION || encodeToken(name) !== token) {
+    throw invalidArgument('The continuation token provided is incorrect', 'continuation-token');
+  }
+  return name;
+}
+
+// ListObjectVersions lists versions and delete markers by key, newest first.
+
+type BriefEntry = VersionEntry<ListedFields>;
+type Listed = BriefEntry & { readonly kind: 'version' };
+type Versions = NonNullable<ReplyOf<'ListObjectVersions'>['Versions']>;
+type Markers = NonNullable<ReplyOf<'ListObjectVersions'>['DeleteMarkers']>;
+
+const ID_MARKER = 'version-id-marker';
+
+export function listObjectVersions(parts: ServiceParts): TypedHandler<'ListObjectVersions'> {
+  return async (request, call) => {
+    const range = rangeOf(request);
+    // Pages of versions are never unlimited: clean-up tools delete a page in one request of at most 1000.
+    const limit = pageLimit(request.MaxKeys, LIST_KEYS_MAX, 'max-keys');
+    const bucket = await authorizeBucket(parts, call, request, 's3:ListBucketVersions');
+    const outcome = await parts.objects.listVersionsBriefly({ bucket, ...range, limit });
+    if (outcome.kind === 'no-such-bucket') throw noSuchBucket(request.Bucket);
+    const found = limit === 0 ? EMPTY_PAGE : outcome.page;
+    const page = fitting(found, (entry) => (entry.kind === 'prefix' ? entry.prefix : entry.version.key));
+    return {
+      result: {
+        ...echoOf(request, range),
+        ...positionOf(parts, bucket, outcome.page),
+        MaxKeys: limit,
+        IsTruncated: page.truncated,
+        ...(page.truncated ? nextMarkersOf(page.entries.at(-1)) : {}),
+        ...contentsOf(page.entries, ownerIn(parts, bucket)),
+      },
+    };
+  };
+}
+
+type Range = Pick<VersionQuery, 'prefix' | 'delimiter' | 'keyMarker' | 'versionMarker'>;
+
+function rangeOf(request: RequestOf<'ListObjectVersions'>): Range {
+  const { Prefix: prefix = '', Delimiter: delimiter = '', KeyMarker: keyMarker = '' } = request;
+  const { VersionIdMarker: versionMarker = '' } = request;
+  if (versionMarker !== '' && keyMarker === '')
+    throw invalidArgument(
+      'A version-id marker cannot be specified without a key marker.',
+      ID_MARKER,
+      versionMarker,
+    );
+  const marked = versionMarker === '' ? undefined : versionOf(versionMarker, ID_MARKER).versionId;
+  return { prefix, delimiter, keyMarker, versionMarker: marked ?? '' };
+}
+
+function echoOf(
+  { Bucket, EncodingType, VersionIdMarker = '' }: RequestOf<'ListObjectVersions'>,
+  { prefix, delimiter, keyMarker }: Range,
+): Pick<
+  ReplyOf<'ListObjectVersions'>,
+  'Name' | 'Prefix' | 'Delimiter' | 'KeyMarker' | 'VersionIdMarker' | 'EncodingType'
+> {
+  return {
+    Name: Bucket,
+    Prefix: prefix,
+    ...(delimiter === '' ? {} : { Delimiter: delimiter }),
+    KeyMarker: keyMarker,
+    VersionIdMarker,
+    ...(EncodingType === undefined ? {} : { EncodingType }),
+  };
+}
+
+function nextMarkersOf(last: BriefEntry | undefined): Partial<ReplyOf<'ListObjectVersions'>> {
+  if (last === undefined) throw new S3Error('InternalError');
+  if (last.kind === 'prefix') return { NextKeyMarker: last.prefix };
+  const { key, record } = last.version;
+  return { NextKeyMarker: key, NextVersionIdMarker: versionName(record) };
+}
+
+function contentsOf(
+  entries: readonly BriefEntry[],
+  ownerOf: OwnerOf,
+): Partial<ReplyOf<'ListObjectVersions'>> {
+  const versions: Versions = [];
+  const markers: Markers = [];
+  const prefixes: { Prefix: string }[] = [];
+  for (const entry of entries) {
+    if (entry.kind === 'prefix') prefixes.push({ Prefix: entry.prefix });
+    else if (entry.version.record.deleteMarker === true) markers.push(markerOf(entry, ownerOf));
+    else versions.push(versionContentOf(entry, ownerOf));
+  }
+  return {
+    ...(versions.length === 0 ? {} : { Versions: versions }),
+    ...(markers.length === 0 ? {} : { DeleteMarkers: markers }),
+    ...(prefixes.length === 0 ? {} : { CommonPrefixes: prefixes }),
+  };
+}
+
+function markerOf({ version }: Listed, ownerOf: OwnerOf): Markers[number] {
+  const { key, record, isLatest } = version;
+  return {
+    Key: key,
+    VersionId: versionName(record),
+    IsLatest: isLatest,
+    LastModified: record.modified,
+    Owner: ownerOf(record),
+  };
+}
+
+function versionContentOf(entry: Listed, ownerOf: OwnerOf): Versions[number] {
+  const { key, record, isLatest } = entry.version;
+  // A spread of `markerOf` would take longer than all other work for the entry.
+  const content: Versions[number] = {
+    Key: key,
+    VersionId: versionName(record),
+    IsLatest: isLatest,
+    LastModified: record.modified,
+    Owner: ownerOf(record),
+    ETag: quoted(record.etag),
+    Size: record.size,
+    StorageClass: storageClassOf(record),
+  };
+  Object.assign(content, listedChecksumsOf(record));
+  return content;
+}

@@ -1,0 +1,21 @@
+// Describes the caller of a request as bucket events name it.
+//
+// Source: https://docs.aws.amazon.com/AmazonS3/latest/userguide/notification-content-structure.html.
+
+import { addressOf, type OperationCall } from '../../../net/bus/rpc/operation.ts';
+import { serviceCaller, type EventCaller } from '../../../contracts/event-caller.ts';
+import { identityOf } from '../access/access.ts';
+import type { ServiceParts } from '../handler.ts';
+
+/** The caller has been authorized, so its identity is cached. */
+export async function eventCallerOf(parts: ServiceParts, { context }: OperationCall): Promise<EventCaller> {
+  const { requestId, origin } = context;
+  if (origin?.logSource !== undefined) return serviceCaller(requestId);
+  const identity = await identityOf(parts, context);
+  const userId = identity?.userId ?? identity?.caller.accountId;
+  return {
+    principalId: userId === undefined ? 'Anonymous' : `AWS:${userId}`,
+    address: addressOf(context),
+    requestId,
+  };
+}

@@ -1,0 +1,174 @@
+// Validates and authorizes the Object Lock fields of requests, and builds the matching reply fields and
+// errors.
+
+import type { BucketRecord, ObjectProperties, RetentionRecord } from '../../../contracts/records.ts';
+import { invalidArgument, S3Error } from '../../../contracts/s3-errors.ts';
+import type { IncomingBody } from '../../../base/core/body.ts';
+import { carriesDigest, type BodyClaims } from '../objects/checksums.ts';
+import { definedFields, type ServiceParts, invalidRequest } from '../handler.ts';
+import type { OperationCall } from '../../../net/bus/rpc/operation.ts';
+import { isAllowedOnKey, type KeyRequest } from '../access/access.ts';
+
+export type Lock = Pick<ObjectProperties, 'retention' | 'legalHold'>;
+
+/** The lock fields of a request for a new version. */
+interface LockFields {
+  readonly ObjectLockMode?: string;
+  readonly ObjectLockRetainUntilDate?: string;
+  readonly ObjectLockLegalHoldStatus?: string;
+}
+
+const MODE_HEADER = 'x-amz-object-lock-mode';
+const UNTIL_HEADER = 'x-amz-object-lock-retain-until-date';
+const HOLD_HEADER = 'x-amz-object-lock-legal-hold';
+/** With a zone, so that it means one moment. */
+const ISO_8601 = /^\d{4}-\d\d-\d\dT\d\d:\d\d(:\d\d(\.\d{1,9})?)?(Z|[+-]\d\d:\d\d)$/;
+
+/** Validates the lock of a new version, in S3's order. `requireLockable` checks the bucket later. */
+export function requestedLock(request: LockFields, nowMs: number): Lock {
+  const { ObjectLockMode: mode, ObjectLockRetainUntilDate: until } = request;
+  const { ObjectLockLegalHoldStatus: legalHold } = request;
+  if ((mode ?? until ?? legalHold) === undefined) return {};
+  requireBoth(mode, until);
+  const moment = until === undefined ? undefined : retainUntil(until, UNTIL_HEADER, nowMs);
+  if (legalHold !== undefined && legalHold !== 'ON' && legalHold !== 'OFF')
+    throw invalidArgument("Legal Hold must be either of 'ON' or 'OFF'", HOLD_HEADER, legalHold);
+  if (mode === undefined || moment === undefined) return definedFields<Lock>({ legalHold });
+  if (mode !== 'GOVERNANCE' && mode !== 'COMPLIANCE')
+    throw invalidArgument('Unknown wormMode directive.', MODE_HEADER, mode);
+  return definedFields<Lock>({ retention: { mode, until: moment }, legalHold });
+}
+
+function requireBoth(mode: string | undefined, until: string | undefined): void {
+  if ((mode === undefined) === (until === undefined)) return;
+  throw invalidArgument(
+    `${UNTIL_HEADER} and ${MODE_HEADER} must both be supplied.`,
+    mode === undefined ? MODE_HEADER : UNTIL_HEADER,
+  );
+}
+
+/** The retention that PutObjectRetention asks for; undefined: none. */
+export function requestedRetention(
+  retention: { readonly Mode?: RetentionRecord['mode']; readonly RetainUntilDate?: string },
+  nowMs: number,
+): RetentionRecord | undefined {
+  const { Mode: mode, RetainUntilDate: until } = retention;
+  if (mode === undefined && until === undefined) return undefined;
+  if (mode === undefined || until === undefined || momentOf(until) === undefined)
+    throw new S3Error('MalformedXML');
+  return { mode, until: retainUntil(until, 'RetainUntilDate', nowMs) };
+}
+
+function retainUntil(text: string, argument: string, nowMs: number): string {
+  const moment = momentOf(text);
+  if (moment === undefined)
+    throw invalidArgument('The retain until date must be provided in ISO 8601 format', argument, text);
+  if (moment.getTime() <= nowMs)
+    throw invalidArgument('The retain until date must be in the future!', argument, text);
+  return moment.toISOString();
+}
+
+function momentOf(text: string): Date | undefined {
+  const moment = new Date(ISO_8601.test(text) ? text : Number.NaN);
+  return Number.isNaN(moment.getTime()) ? undefined : moment;
+}
+
+function isLock({ retention, legalHold }: Lock): boolean {
+  return retention !== undefined || legalHold !== undefined;
+}
+
+/** A locked version requires a digest of its body, because a corrupt one could not be deleted. */
+export function requireDigest(
+  bucket: BucketRecord,
+  lock: Lock,
+  sent: { readonly request: BodyClaims; readonly body: IncomingBody },
+): void {
+  const isLocked = isLock(lock) || bucket.settings?.objectLock?.Rule !== undefined;
+  if (isLocked && !carriesDigest(sent.request, sent.body)) throw digestMissing('Put Object');
+}
+
+export function digestMissing(operation: 'Put Object' | 'Put Part'): S3Error {
+  const header = 'Content-MD5 OR x-amz-checksum- HTTP header';
+  return invalidRequest(`${header} is required for ${operation} requests with Object Lock parameters`);
+}
+
+export function objectLocked(): S3Error {
+  return new S3Error('AccessDenied', 'Access Denied because object protected by object lock.');
+}
+
+interface LockReply {
+  ObjectLockMode?: RetentionRecord['mode'];
+  ObjectLockRetainUntilDate?: string;
+  ObjectLockLegalHoldStatus?: 'ON' | 'OFF';
+}
+
+/** The lock fields that a reader may see. */
+export type LockVisibility = Readonly<Record<'retention' | 'legalHold', boolean>>;
+
+/** The lock fields of the reply to a read. */
+export function lockFieldsOf({ retention, legalHold }: Lock, visibility: LockVisibility): LockReply {
+  const reply: LockReply = {};
+  if (retention !== undefined && visibility.retention) {
+    reply.ObjectLockMode = retention.mode;
+    reply.ObjectLockRetainUntilDate = retention.until;
+  }
+  if (legalHold !== undefined && visibility.legalHold) reply.ObjectLockLegalHoldStatus = legalHold;
+  return reply;
+}
+
+/** Rejects a write with a lock if the bucket has no Object Lock or the caller is anonymous. */
+export async function requireLockable(
+  parts: ServiceParts,
+  { context }: OperationCall,
+  bucket: BucketRecord,
+  lock: Lock,
+): Promise<void> {
+  if (!isLock(lock)) return;
+  await requireLocks(parts, bucket, 'Bucket is missing ObjectLockConfiguration');
+  if (context.accountId !== undefined) return;
+  throw invalidArgument(
+    'Put Object requests with Object Lock parameters require AWS Signature Version 4',
+    'Authorization',
+  );
+}
+
+export async function requireLocks(
+  { buckets }: ServiceParts,
+  bucket: BucketRecord,
+  message: string,
+): Promise<void> {
+  if (bucket.settings?.objectLock !== undefined) return;
+  // Perhaps this node has not seen yet that there are.
+  const current = await buckets.head(bucket.name);
+  if (current?.id === bucket.id && current.settings?.objectLock !== undefined) return;
+  throw invalidRequest(message);
+}
+
+/** Whether the caller asked to bypass GOVERNANCE retention and is allowed to. */
+export async function bypassesGovernance(
+  parts: ServiceParts,
+  call: OperationCall,
+  bucket: BucketRecord,
+  request: KeyRequest & { readonly BypassGovernanceRetention?: boolean },
+): Promise<boolean> {
+  const { BypassGovernanceRetention: asks = false, Key, VersionId } = request;
+  if (!asks) return false;
+  return isAllowedOnKey(parts, call, bucket, { action: 's3:BypassGovernanceRetention', Key, VersionId });
+}
+
+const NOT_VISIBLE: LockVisibility = { retention: false, legalHold: false };
+
+/** The lock fields that a reader may see: those that it is allowed to request separately. */
+export function lockVisibilityOf(
+  parts: ServiceParts,
+  call: OperationCall,
+  bucket: BucketRecord,
+  { Key, VersionId }: KeyRequest,
+): LockVisibility | Promise<LockVisibility> {
+  if (bucket.settings?.objectLock === undefined) return NOT_VISIBLE;
+  const may = (action: string): Promise<boolean> =>
+    isAllowedOnKey(parts, call, bucket, { action, Key, VersionId });
+  return Promise.all([may('s3:GetObjectRetention'), may('s3:GetObjectLegalHold')]).then(
+    ([retention, legalHold]) => ({ retention, legalHold }),
+  );
+}

@@ -1,0 +1,118 @@
+// Resolves the source of a copy, checks that the caller may read it, and maps read failures to S3 errors.
+
+import type { OperationCall } from '../../../net/bus/rpc/operation.ts';
+import { parseCopySource } from '../../../contracts/copy-source.ts';
+import type { RequestOf } from '../../../contracts/operations.ts';
+import type { BucketRecord, ObjectRecord } from '../../../contracts/records.ts';
+import { invalidArgument, S3Error } from '../../../contracts/s3-errors.ts';
+import type { CopySource, SourceRefusal } from '../../../objects/multipart/multipart-store.ts';
+import { authorizeSourceBucket, isAllowedOnKey, noSuchBucket } from '../access/access.ts';
+import { conditionsOf, preconditionFailed } from '../reading/object-reading.ts';
+import { keyErrorOf, sourceKeyOf } from '../encryption/customer-key.ts';
+import { kmsPermit } from '../encryption/kms.ts';
+import { type ServiceParts, invalidRequest } from '../handler.ts';
+import { noSuchVersion, versionFieldOf, versionOf } from '../versioning/version-id.ts';
+import { noSuchKey, requireKey } from './object-headers.ts';
+
+type CopyRequest = RequestOf<'CopyObject'>;
+type SourceRequest = Readonly<
+  Pick<CopyRequest, Extract<keyof CopyRequest, `CopySource${string}`> | 'ExpectedSourceBucketOwner'>
+>;
+
+const MARKER_NAMED =
+  'The source of a copy request may not specifically refer to a delete marker by version id.';
+
+/** Finds the source and checks that the caller may read it. */
+export async function authorizeCopySource(
+  parts: ServiceParts,
+  call: OperationCall,
+  request: SourceRequest,
+): Promise<CopySource> {
+  const { bucketName, key, versionId } = parseCopySource(request.CopySource);
+  requireKey(key);
+  const version = versionOf(versionId);
+  const entrance = {
+    Bucket: bucketName,
+    Key: key,
+    ExpectedBucketOwner: request.ExpectedSourceBucketOwner,
+    ...(versionId === undefined ? {} : { VersionId: versionId }),
+  };
+  const bucket = await authorizeSourceBucket(parts, call, entrance);
+  const conditions = conditionsOf(conditionFieldsOf(request));
+  return {
+    bucket,
+    key,
+    ...version,
+    conditions,
+    admission: call.admission,
+    ...sourceKeyOf(request),
+    ...kmsPermit(parts, call, { bucketName: bucket.name, key }),
+    ...parts.rateLimits?.copyPacing(call),
+  };
+}
+
+/** A copy takes the tags of its source along, and that needs the permissions of reading and writing them. */
+export async function requireTagCopy(
+  parts: ServiceParts,
+  call: OperationCall,
+  from: CopySource,
+  to: { readonly bucket: BucketRecord; readonly key: string },
+): Promise<void> {
+  const { bucket, key, versionId } = from;
+  const reads = { action: 's3:GetObjectTagging', Key: key, VersionId: versionId };
+  const writes = { action: 's3:PutObjectTagging', Key: to.key };
+  const may =
+    (await isAllowedOnKey(parts, call, bucket, reads)) &&
+    (await isAllowedOnKey(parts, call, to.bucket, writes));
+  if (may) return;
+  const version = versionId === undefined ? {} : { versionId };
+  const source = await parts.objects.head({ bucket, key, conditions: {}, ...version });
+  const isTagged = source.kind === 'found' && Object.keys(source.record.tags ?? {}).length > 0;
+  if (isTagged) throw new S3Error('AccessDenied');
+}
+
+export function sourceErrorOf(
+  { refusal }: SourceRefusal,
+  request: SourceRequest & { readonly CopySourceRange?: string },
+): S3Error {
+  const { bucketName, key, versionId } = parseCopySource(request.CopySource);
+  switch (refusal.kind) {
+    case 'precondition-failed':
+      return preconditionFailed(conditionFieldsOf(request), 'x-amz-copy-source-');
+    case 'no-such-key':
+      return noSuchKey(key);
+    case 'no-such-version':
+      return noSuchVersion(key, versionId);
+    case 'delete-marker':
+      return refusal.isNamed ? invalidRequest(MARKER_NAMED) : noSuchKey(key);
+    case 'no-such-bucket':
+      return noSuchBucket(bucketName);
+    case 'invalid-range':
+      return invalidArgument(
+        `Range specified is not valid for source object of size: ${refusal.sizeBytes}`,
+        'x-amz-copy-source-range',
+        request.CopySourceRange ?? '',
+      );
+    default:
+      return keyErrorOf(refusal.kind);
+  }
+}
+
+/** The conditions on the source, under the names that those on an object have. */
+function conditionFieldsOf(request: SourceRequest): Parameters<typeof conditionsOf>[0] {
+  return {
+    IfMatch: request.CopySourceIfMatch,
+    IfNoneMatch: request.CopySourceIfNoneMatch,
+    IfModifiedSince: request.CopySourceIfModifiedSince,
+    IfUnmodifiedSince: request.CopySourceIfUnmodifiedSince,
+  };
+}
+
+/** The reply field for the version that was copied. */
+export function sourceVersionOf(
+  record: ObjectRecord,
+  { bucket, versionId }: CopySource,
+): { CopySourceVersionId?: string } {
+  const { VersionId } = versionFieldOf(record, bucket, versionId);
+  return VersionId === undefined ? {} : { CopySourceVersionId: VersionId };
+}

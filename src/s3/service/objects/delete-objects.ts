@@ -1,0 +1,181 @@
+// Handles DeleteObject and DeleteObjects. In DeleteObjects, each key succeeds or fails independently.
+
+import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
+import { s3ErrorOf } from '../../../contracts/s3-error-of.ts';
+import { invalidArgument, S3Error } from '../../../contracts/s3-errors.ts';
+import { CONCURRENT_DELETIONS_MAX, DELETIONS_PER_REQUEST_MAX } from '../../../base/core/limits.ts';
+import type { Conditions, RemoveOutcome, RemoveRequest } from '../../../objects/object-store.ts';
+import { Limiter } from '../../../base/platform/limiter.ts';
+import { authorizeBucket, findBucket, noSuchBucket, refusedKeys } from '../access/access.ts';
+import { definedFields, type ServiceParts, type TypedHandler } from '../handler.ts';
+import { eventCallerOf } from '../notification/event-caller.ts';
+import { objectLocked, bypassesGovernance } from '../object-lock/object-lock.ts';
+import { replicaIn } from '../replication/replica.ts';
+import { versionOf } from '../versioning/version-id.ts';
+import { noSuchKey, requireKey } from './object-headers.ts';
+
+type Target = RequestOf<'DeleteObjects'>['Delete']['Objects'][number];
+type Deleted = NonNullable<ReplyOf<'DeleteObjects'>['Deleted']>;
+type Removed = Deleted[number];
+type Failed = NonNullable<ReplyOf<'DeleteObjects'>['Errors']>;
+
+export function deleteObjects(parts: ServiceParts): TypedHandler<'DeleteObjects'> {
+  return async (request, call) => {
+    const bucket = await findBucket(parts, call, request);
+    const { requestId } = call.context;
+    const { Objects: targets, Quiet: quiet = false } = request.Delete;
+    const keys = targets.map(({ Key, VersionId, ...rest }) => ({
+      Key,
+      VersionId,
+      ...conditionsOfTarget(rest),
+    }));
+    const refused = await refusedKeys(parts, call, bucket, { action: 's3:DeleteObject', keys });
+    const { BypassGovernanceRetention = false } = request;
+    const caller = await eventCallerOf(parts, call);
+    const remove = async (target: Target, id: string): Promise<Removed | S3Error> => {
+      const asked = { ...target, BypassGovernanceRetention };
+      const bypassGovernance = await bypassesGovernance(parts, call, bucket, asked);
+      return removeOne(parts, target, { bucket, bypassGovernance, caller, requestId: id });
+    };
+    const limiter = new Limiter(CONCURRENT_DELETIONS_MAX, DELETIONS_PER_REQUEST_MAX);
+    const outcomes = await Promise.all(
+      targets.map((target, index) =>
+        // A request id of its own for each key: it is what makes a retried commit recognisable.
+        refused[index] === true
+          ? Promise.resolve(new S3Error('AccessDenied'))
+          : limiter.run(() => remove(target, `${requestId}-${index}`)),
+      ),
+    );
+    return { result: report(targets, outcomes, quiet) };
+  };
+}
+
+async function removeOne(
+  parts: ServiceParts,
+  target: Target,
+  common: Pick<RemoveRequest, 'bucket' | 'bypassGovernance' | 'caller' | 'requestId'>,
+): Promise<Removed | S3Error> {
+  try {
+    const { Key: key } = target;
+    requireKey(key);
+    const version = versionOf(target.VersionId);
+    const conditions = removalConditionsOf(conditionsOfTarget(target));
+    const outcome = await parts.objects.remove({ ...common, key, ...version, conditions });
+    return isGone(outcome) ? deletedOf(target, outcome) : removalErrorOf(outcome, { ...common, key });
+  } catch (error) {
+    return s3ErrorOf(error);
+  }
+}
+
+function conditionsOfTarget({ ETag, LastModifiedTime, Size }: Omit<Target, 'Key'>): ConditionalRemoval {
+  return definedFields({ IfMatch: ETag, IfMatchLastModifiedTime: LastModifiedTime, IfMatchSize: Size });
+}
+
+/** A new delete marker has its own version id, in addition to the requested one. */
+function deletedOf(
+  { Key, VersionId: asked }: Target,
+  outcome: RemoveOutcome & { readonly kind: 'removed' | 'absent' },
+): Removed {
+  const { versionId, deleteMarker } = outcome;
+  return {
+    Key,
+    ...(asked === undefined ? {} : { VersionId: asked }),
+    ...(deleteMarker === undefined ? {} : { DeleteMarker: true }),
+    ...(deleteMarker === undefined || versionId === undefined ? {} : { DeleteMarkerVersionId: versionId }),
+  };
+}
+
+function report(
+  targets: readonly Target[],
+  outcomes: readonly (Removed | S3Error)[],
+  quiet: boolean,
+): ReplyOf<'DeleteObjects'> {
+  const deleted: Deleted = [];
+  const failed: Failed = [];
+  targets.forEach(({ Key, VersionId }, index) => {
+    const outcome = outcomes[index];
+    if (outcome === undefined) return;
+    if (!(outcome instanceof S3Error)) deleted.push(outcome);
+    else {
+      const version = VersionId === undefined || VersionId === '' ? {} : { VersionId };
+      failed.push({ Key, ...version, Code: outcome.code, Message: outcome.message });
+    }
+  });
+  return {
+    ...(quiet || deleted.length === 0 ? {} : { Deleted: deleted }),
+    ...(failed.length === 0 ? {} : { Errors: failed }),
+  };
+}
+
+export function deleteObject(parts: ServiceParts): TypedHandler<'DeleteObject'> {
+  return async (request, call) => {
+    requireKey(request.Key);
+    const version = versionOf(request.VersionId);
+    const bucket = await authorizeBucket(parts, call, request, 's3:DeleteObject');
+    const { requestId } = call.context;
+    const conditions = removalConditionsOf(request);
+    const bypassGovernance = await bypassesGovernance(parts, call, bucket, request);
+    const replica = await replicaIn(parts, call, request, 's3:ReplicateDelete');
+    const removal = {
+      bucket,
+      key: request.Key,
+      ...version,
+      conditions,
+      bypassGovernance,
+      caller: await eventCallerOf(parts, call),
+      requestId,
+      ...replica,
+    };
+    const outcome = await parts.objects.remove(removal);
+    if (!isGone(outcome)) throw removalErrorOf(outcome, removal);
+    const result = definedFields<ReplyOf<'DeleteObject'>>({
+      DeleteMarker: outcome.deleteMarker === undefined ? undefined : true,
+      VersionId: request.VersionId ?? outcome.versionId,
+    });
+    return { result };
+  };
+}
+
+// The preconditions of a deletion, and the S3 replies and errors for its outcomes.
+
+type Gone = RemoveOutcome & { readonly kind: 'removed' | 'absent' };
+type Refused = Exclude<RemoveOutcome, Gone>;
+
+type Place = Pick<RemoveRequest, 'bucket' | 'key'>;
+
+type ConditionalRemoval = Pick<
+  RequestOf<'DeleteObject'>,
+  'IfMatch' | 'IfMatchLastModifiedTime' | 'IfMatchSize'
+>;
+
+/** AWS has the time and the size for directory buckets only; here every bucket takes them. */
+function removalConditionsOf(request: ConditionalRemoval): Conditions {
+  const { IfMatch, IfMatchLastModifiedTime: time, IfMatchSize } = request;
+  if (time !== undefined && Number.isNaN(Date.parse(time)))
+    throw invalidArgument('The time is not valid', 'x-amz-if-match-last-modified-time', time);
+  return definedFields<Conditions>({
+    ifMatch: IfMatch,
+    ifMatchLastModified: time,
+    ifMatchSizeBytes: IfMatchSize,
+  });
+}
+
+/** Gone, by us or before us. */
+function isGone(outcome: RemoveOutcome): outcome is Gone {
+  return outcome.kind === 'removed' || outcome.kind === 'absent';
+}
+
+function removalErrorOf({ kind }: Refused, { bucket, key }: Place): S3Error {
+  switch (kind) {
+    case 'precondition-failed':
+      return new S3Error('PreconditionFailed');
+    case 'no-such-key':
+      return noSuchKey(key);
+    case 'no-such-bucket':
+      return noSuchBucket(bucket.name);
+    case 'locked':
+      return objectLocked();
+    case 'conflict':
+      return new S3Error('ConditionalRequestConflict');
+  }
+}

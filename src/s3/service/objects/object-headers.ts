@@ -1,0 +1,145 @@
+// Converts an object's content headers, user metadata, storage class and website redirect between AWS's
+// fields and the stored record. It also validates object keys.
+
+import type { ObjectProperties, ObjectRecord } from '../../../contracts/records.ts';
+import { invalidArgument, S3Error } from '../../../contracts/s3-errors.ts';
+import { OBJECT_KEY_BYTES_MAX, USER_METADATA_BYTES_MAX } from '../../../base/core/limits.ts';
+import { definedFields } from '../handler.ts';
+
+/** AWS field → header in the record. */
+const CONTENT_HEADERS = {
+  ContentType: 'content-type',
+  CacheControl: 'cache-control',
+  ContentDisposition: 'content-disposition',
+  ContentEncoding: 'content-encoding',
+  ContentLanguage: 'content-language',
+  Expires: 'expires',
+} as const;
+
+type ContentField = keyof typeof CONTENT_HEADERS;
+const CONTENT_FIELDS = Object.keys(CONTENT_HEADERS) as readonly ContentField[];
+
+export type ContentFields = Partial<Record<ContentField, string>>;
+
+/** AWS's type for an object that was stored without a Content-Type. */
+const CONTENT_TYPE_DEFAULT = 'binary/octet-stream';
+
+/** Go's SDK structs carry times as RFC 3339; HTTP wants its own form. */
+const RFC_3339 = /^\d{4}-\d\d-\d\dT/;
+
+/** The content headers and user metadata to store with a new object. */
+export function contentOf(
+  request: Readonly<ContentFields> & { readonly Metadata?: Readonly<Record<string, string>> },
+): Record<'headers' | 'meta', Record<string, string>> {
+  return { headers: contentHeadersOf(request), meta: userMetadataOf(request.Metadata) };
+}
+
+function contentHeadersOf(request: Readonly<ContentFields>): Record<string, string> {
+  const headers: Record<string, string> = {};
+  for (const field of CONTENT_FIELDS) {
+    const value = request[field];
+    if (value === undefined || value === '') continue;
+    headers[CONTENT_HEADERS[field]] = field === 'Expires' ? httpDateOf(value) : value;
+  }
+  return headers;
+}
+
+/** The content headers of a record, as fields of a reply. */
+export function contentFieldsOf(record: ObjectRecord): ContentFields & { ContentType: string } {
+  const fields: ContentFields & { ContentType: string } = { ContentType: CONTENT_TYPE_DEFAULT };
+  for (const field of CONTENT_FIELDS) {
+    const value = record.headers[CONTENT_HEADERS[field]];
+    if (value !== undefined) fields[field] = value;
+  }
+  return fields;
+}
+
+/** User metadata under lower-case names, within the bounds of AWS. */
+function userMetadataOf(metadata: Readonly<Record<string, string>> | undefined): Record<string, string> {
+  const kept = new Map<string, string>();
+  let sizeBytes = 0;
+  for (const [name, value] of Object.entries(metadata ?? {})) {
+    const lowerCase = name.toLowerCase();
+    if (kept.has(lowerCase)) throw invalidArgument(`Metadata names ${lowerCase} twice.`);
+    kept.set(lowerCase, value);
+    sizeBytes += Buffer.byteLength(lowerCase) + Buffer.byteLength(value);
+  }
+  if (sizeBytes > USER_METADATA_BYTES_MAX) {
+    const fields = { Size: String(sizeBytes), MaxSizeAllowed: String(USER_METADATA_BYTES_MAX) };
+    throw new S3Error('MetadataTooLarge', undefined, { fields });
+  }
+  return Object.fromEntries(kept);
+}
+
+/** A time as HTTP writes it; what is no RFC 3339 time passes unchanged, as S3 keeps any text in Expires. */
+function httpDateOf(text: string): string {
+  if (!RFC_3339.test(text)) return text;
+  const time = new Date(text);
+  return Number.isNaN(time.getTime()) ? text : time.toUTCString();
+}
+
+// The storage class and website redirect of an object.
+
+export interface PropertyFields {
+  readonly StorageClass?: string;
+  readonly WebsiteRedirectLocation?: string;
+}
+
+export const STORAGE_CLASS_DEFAULT = 'STANDARD';
+/**
+ * The AWS classes whose objects are readable immediately. They are stored and have no effect. Archive classes
+ * are rejected, because their clients would wait for a restore.
+ */
+const STORAGE_CLASSES: ReadonlySet<string> = new Set([
+  STORAGE_CLASS_DEFAULT,
+  ...['STANDARD_IA', 'ONEZONE_IA', 'INTELLIGENT_TIERING', 'REDUCED_REDUNDANCY', 'GLACIER_IR'],
+]);
+const REDIRECT = /^(\/|https?:\/\/)/;
+
+/** Throws what S3 answers to a class or a location that it does not know. */
+export function requestedProperties(
+  request: PropertyFields,
+): Pick<ObjectProperties, 'storageClass' | 'websiteRedirect'> {
+  const { StorageClass: storageClass, WebsiteRedirectLocation: websiteRedirect } = request;
+  if (storageClass !== undefined && !STORAGE_CLASSES.has(storageClass))
+    throw new S3Error('InvalidStorageClass', undefined, {
+      fields: { StorageClassRequested: storageClass },
+    });
+  if (websiteRedirect !== undefined && !REDIRECT.test(websiteRedirect))
+    throw new S3Error('InvalidRedirectLocation');
+  return definedFields<Pick<ObjectProperties, 'storageClass' | 'websiteRedirect'>>({
+    storageClass: storageClass === STORAGE_CLASS_DEFAULT ? undefined : storageClass,
+    websiteRedirect,
+  });
+}
+
+/** The class as listings name it. */
+export function storageClassOf({ storageClass }: ObjectProperties): string {
+  return storageClass ?? STORAGE_CLASS_DEFAULT;
+}
+
+/** As fields of a reply; S3 is silent about its default class. */
+export function propertyFieldsOf({ storageClass, websiteRedirect }: ObjectProperties): PropertyFields {
+  return definedFields<PropertyFields>({
+    StorageClass: storageClass,
+    WebsiteRedirectLocation: websiteRedirect,
+  });
+}
+
+// Keys are opaque: any text of bounded length that can be encoded as UTF-8 is valid.
+
+const LONE_SURROGATE = /\p{Surrogate}/u;
+
+/** Throws what S3 answers to a key that cannot be one. */
+export function requireKey(key: string): void {
+  const sizeBytes = Buffer.byteLength(key);
+  if (sizeBytes > OBJECT_KEY_BYTES_MAX) {
+    const fields = { Size: String(sizeBytes), MaxSizeAllowed: String(OBJECT_KEY_BYTES_MAX) };
+    throw new S3Error('KeyTooLongError', undefined, { fields });
+  }
+  if (LONE_SURROGATE.test(key)) throw new S3Error('InvalidURI', 'The key cannot be written in UTF-8.');
+}
+
+export function noSuchKey(key: string): S3Error {
+  return new S3Error('NoSuchKey', undefined, { fields: { Key: key } });
+}

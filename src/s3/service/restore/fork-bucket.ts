@@ -1,0 +1,169 @@
+// Handles ForkBucket: creates a bucket from a snapshot, and adds one page of the snapshot's objects to it.
+//
+// The record of the new bucket holds the progress, and it advances only past keys that were committed. So no
+// client can complete a fork that lacks objects, and any later call resumes it. The continuation token only
+// names the bucket, so that a delayed call does not create a deleted fork again.
+
+import type { OperationCall } from '../../../net/bus/rpc/operation.ts';
+import type { ForkRecord } from '../../../contracts/forks.ts';
+import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
+import type { BucketRecord, ObjectRecord } from '../../../contracts/records.ts';
+import { RESTORE_COMMITS_AT_ONCE, RESTORE_KEYS_MAX } from '../../../contracts/restore-limits.ts';
+import { S3Error } from '../../../contracts/s3-errors.ts';
+import type { SnapshotBucketRecord } from '../../../contracts/snapshot-buckets.ts';
+import { inParallel } from '../../../base/platform/parallel.ts';
+import { noSuchBucket, requireAccount, requireBucketName } from '../access/access.ts';
+import { changeBucket, currentBucket } from '../bucket-settings.ts';
+import { defaultSettings } from '../buckets/operations.ts';
+import { requestedKmsKey } from '../encryption/rules.ts';
+import type { ServiceParts } from '../handler.ts';
+import type { SnapshotCaller } from '../snapshots/caller.ts';
+import { noSuchSnapshot } from '../snapshots/find-snapshot.ts';
+import { openSource, requireReadable } from '../snapshots/snapshot-source.ts';
+import { pageToken, positionIn, restorerOf } from './pages.ts';
+import { requireForkWrite } from './restore-permissions.ts';
+
+type Request = Readonly<RequestOf<'ForkBucket'>>;
+
+const UNREADABLE_REMEDY = 'Repeat the fork with that permission, or delete the unfinished bucket.';
+
+interface Fork {
+  readonly bucket: BucketRecord;
+  readonly progress: ForkRecord;
+  readonly source: SnapshotBucketRecord;
+}
+
+export async function forkBucket(
+  parts: ServiceParts,
+  caller: SnapshotCaller,
+  request: Request,
+  call: OperationCall,
+): Promise<ReplyOf<'ForkBucket'>> {
+  requireBucketName(request.Bucket);
+  if (caller.call !== undefined) await requireAccount(parts, caller.call, 's3:CreateBucket', request.Bucket);
+  const { source } = await openSource(parts, caller, {
+    action: 's3:SnapshotFork',
+    reference: request.Snapshot,
+    bucketName: request.SourceBucket,
+    prefix: '',
+    listsLive: false,
+  });
+  const before = forkOf(await openBucket(parts, request, source), source);
+  const wasComplete = before.progress.state === 'complete';
+  if (!wasComplete)
+    await copyPage(parts, before, { caller, call, limit: request.MaxKeys ?? RESTORE_KEYS_MAX });
+  const current = await parts.buckets.head(request.Bucket);
+  if (current?.id !== before.bucket.id) throw noSuchBucket(request.Bucket);
+  const { state, objects, bytes } = forkOf(current, source).progress;
+  return {
+    Snapshot: source.snapshot,
+    Objects: objects,
+    Bytes: bytes,
+    DefaultEncryption: requestedKmsKey(current, {})?.algorithm ?? 'AES256',
+    SourceDeleted: source.deleted !== undefined,
+    WasComplete: wasComplete,
+    ...(state === 'copying' && { ContinuationToken: pageToken(current.id, '') }),
+  };
+}
+
+/** Returns the bucket of the requested name. Only a call without a token creates it. */
+async function openBucket(
+  parts: ServiceParts,
+  request: Request,
+  source: SnapshotBucketRecord,
+): Promise<BucketRecord> {
+  const { Bucket: name, ContinuationToken: token = '' } = request;
+  if (token !== '') {
+    const bucket = await currentBucket(parts, name);
+    positionIn(token, bucket.id);
+    return bucket;
+  }
+  const existing = await parts.buckets.head(name);
+  if (existing !== undefined) return existing;
+  const { id: sourceId, account, snapshot } = source;
+  const encryption = source.settings?.encryption;
+  const outcome = await parts.buckets.create({
+    name,
+    account,
+    region: parts.region,
+    settings: { ...defaultSettings(parts), ...(encryption && { encryption }) },
+    fork: { state: 'copying', snapshot, sourceId, source: source.name, after: '', objects: 0, bytes: 0 },
+  });
+  if (outcome.kind === 'too-many') throw new S3Error('TooManyBuckets');
+  return outcome.record;
+}
+
+/** Throws unless the bucket is a fork of this source that is not being deleted. */
+function forkOf(bucket: BucketRecord, source: SnapshotBucketRecord): Fork {
+  const { fork: progress, name } = bucket;
+  const fields = { BucketName: name };
+  if (bucket.account !== source.account) throw new S3Error('BucketAlreadyExists', undefined, { fields });
+  if (progress?.sourceId !== source.id || progress.snapshot !== source.snapshot) {
+    const message =
+      'You already have a bucket of this name, and it is not a fork of this snapshot. Choose another name.';
+    throw new S3Error('BucketAlreadyOwnedByYou', message, { fields });
+  }
+  if (progress.state !== 'abandoned') return { bucket, progress, source };
+  throw new S3Error(
+    'InvalidBucketState',
+    'This fork is being deleted. Finish deleting it, then fork again.',
+    { fields },
+  );
+}
+
+async function copyPage(
+  parts: ServiceParts,
+  { bucket, progress, source }: Fork,
+  {
+    caller,
+    call,
+    limit,
+  }: { readonly caller: SnapshotCaller; readonly call: OperationCall; readonly limit: number },
+): Promise<void> {
+  const { snapshot } = source;
+  const listed = await parts.objects.list({
+    bucket: source,
+    prefix: '',
+    delimiter: '',
+    after: progress.after,
+    limit,
+  });
+  if (listed.kind !== 'page') throw noSuchSnapshot(String(snapshot));
+  const { page } = listed;
+  const objects = page.entries.flatMap((entry) => (entry.kind === 'object' ? [entry.object] : []));
+  let copied = 0;
+  const copy = async ([index, { key }]: [number, { readonly key: string }]): Promise<void> => {
+    call.signal.throwIfAborted();
+    const permitRead = async (record: ObjectRecord): Promise<void> => {
+      if (caller.call === undefined) return;
+      await requireReadable(parts, caller.call, { source, key, remedy: UNREADABLE_REMEDY }, record);
+      await requireForkWrite(parts, caller.call, { bucket, key }, record);
+    };
+    const requestId = `${call.context.requestId}-${index}`;
+    const { kind } = await restorerOf(parts).forkKey({
+      bucket,
+      key,
+      source,
+      snapshot,
+      permitRead,
+      requestId,
+    });
+    if (kind === 'no-such-snapshot') throw noSuchSnapshot(String(snapshot));
+    if (kind === 'present') copied += 1;
+  };
+  await inParallel(objects.entries(), copy, RESTORE_COMMITS_AT_ONCE);
+  if (copied < objects.length) return;
+  const fork: ForkRecord = {
+    ...progress,
+    state: page.truncated ? 'copying' : 'complete',
+    after: page.truncated ? (objects.at(-1)?.key ?? progress.after) : '',
+    objects: progress.objects + objects.length,
+    bytes: objects.reduce((sum, { record }) => sum + record.size, progress.bytes),
+  };
+  // The change is refused if another call has advanced, completed or abandoned the fork.
+  await changeBucket(parts, bucket, (current) =>
+    current.fork?.state === 'copying' && current.fork.after === progress.after
+      ? { ...current, fork }
+      : undefined,
+  );
+}

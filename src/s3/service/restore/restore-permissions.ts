@@ -1,0 +1,153 @@
+// Decides what a restore or a fork may write to a single key. Each write is authorized like the ordinary
+// request that would have the same effect, so the permission to restore or fork gets around no other rule.
+
+import { isDeepStrictEqual } from 'node:util';
+import { cannedAcl, GROUP_URIS, isPublicAcl, OBJECT_CANNED_ACLS } from '../../../auth/acl.ts';
+import type { OperationCall } from '../../../net/bus/rpc/operation.ts';
+import type { AclPermission } from '../../../contracts/acl-record.ts';
+import type { AclRecord, BucketRecord, ObjectRecord } from '../../../contracts/records.ts';
+import { S3Error } from '../../../contracts/s3-errors.ts';
+import { versionName, type ObjectLocator } from '../../../objects/object-store.ts';
+import type { RestoreKeyRequest } from '../../../objects/restore/restorer.ts';
+import { accessOf, isAllowedOnKey, requireKmsKey } from '../access/access.ts';
+import { requireCustomerKeysAllowed } from '../encryption/rules.ts';
+import type { ServiceParts } from '../handler.ts';
+import { liveVersion } from '../snapshot-reads/snapshot-check.ts';
+import type { ChangedKey } from '../snapshots/snapshot-parts.ts';
+import { requireReadable } from '../snapshots/snapshot-source.ts';
+
+type Fields = Readonly<Record<string, string | undefined>>;
+
+const GRANT_FIELDS: Readonly<Record<AclPermission, string>> = {
+  READ: 'GrantRead',
+  WRITE: 'GrantWrite',
+  READ_ACP: 'GrantReadACP',
+  WRITE_ACP: 'GrantWriteACP',
+  FULL_CONTROL: 'GrantFullControl',
+};
+const URIS = new Map([...GROUP_URIS].map(([uri, group]) => [group, uri]));
+
+/** Without a call the caller is an operator, to whom the settings of the bucket apply, but no policy. */
+export function restorePermissions(
+  parts: ServiceParts,
+  call: OperationCall | undefined,
+  { bucket, snapshot }: { readonly bucket: BucketRecord; readonly snapshot: number },
+  change: ChangedKey,
+): Pick<RestoreKeyRequest, 'permittedAcl' | 'permitWrite' | 'permitRemoval'> {
+  const { key } = change;
+  const requireAllowed = async (
+    operation: 'PutObject' | 'DeleteObject',
+    fields: Fields = {},
+  ): Promise<void> => {
+    const request = { ...fields, action: `s3:${operation}`, Key: key };
+    if (call === undefined || (await isAllowedOnKey(parts, { ...call, operation }, bucket, request))) return;
+    throw new S3Error('AccessDenied', `The caller's policies do not allow this ${operation} request.`);
+  };
+  return {
+    permittedAcl: (acl) => permittedAcl(parts, bucket, acl),
+    permitRemoval: () => requireAllowed('DeleteObject'),
+    permitWrite: async (record, isNew) => {
+      if (call !== undefined)
+        await requireReadable(parts, call, { source: { ...bucket, snapshot }, key }, record);
+      await requireAllowed('PutObject', {
+        ...putFieldsOf(record, bucket),
+        IfNoneMatch: isNew ? '*' : undefined,
+      });
+      if (call !== undefined) await requireRetagging(parts, call, bucket, change);
+      const { kms: use, customerKey } = record;
+      if (use === undefined && customerKey !== undefined) requireCustomerKeysAllowed(bucket);
+      if (use === undefined || call === undefined) return;
+      // As for a copy of the object onto itself.
+      await requireKmsKey(parts, call, {
+        action: 'kms:GenerateDataKey',
+        use,
+        object: { bucketName: bucket.name, key },
+      });
+    },
+  };
+}
+
+/** Throws unless the caller may write the object to the fork. It gets no ACL there. */
+export async function requireForkWrite(
+  parts: ServiceParts,
+  call: OperationCall,
+  { bucket, key }: ObjectLocator,
+  { acl: _acl, ...record }: ObjectRecord,
+): Promise<void> {
+  const request = { ...putFieldsOf(record, bucket), IfNoneMatch: '*', action: 's3:PutObject', Key: key };
+  if (await isAllowedOnKey(parts, { ...call, operation: 'PutObject' }, bucket, request)) return;
+  throw new S3Error(
+    'AccessDenied',
+    `A fork needs s3:PutObject in the new bucket, and s3:PutObjectTagging for objects with tags. That is denied for ${JSON.stringify(key)}. Repeat the fork with that permission, or delete the unfinished bucket.`,
+  );
+}
+
+/**
+ * Tags that a version got after the snapshot can deny access to it. A restore returns the same data without
+ * them, so the caller must be allowed to change the tags of that version.
+ */
+async function requireRetagging(
+  parts: ServiceParts,
+  call: OperationCall,
+  bucket: BucketRecord,
+  { key, before, after }: ChangedKey,
+): Promise<void> {
+  if (before === undefined) return;
+  const { tags = {} } = before.record;
+  const live = await liveVersion(parts.objects, bucket, key, before.record);
+  if (live === undefined || isDeepStrictEqual(live.tags ?? {}, tags)) return;
+  const TagSet = Object.entries(tags).map(([Key, Value]) => ({ Key, Value }));
+  const operation = TagSet.length === 0 ? 'DeleteObjectTagging' : 'PutObjectTagging';
+  const isCurrent = after !== undefined && versionName(after.record) === versionName(live);
+  const VersionId = isCurrent ? undefined : versionName(live);
+  const request = { action: `s3:${operation}`, Key: key, VersionId, Tagging: { TagSet } };
+  if (await isAllowedOnKey(parts, { ...call, operation }, bucket, request)) return;
+  throw new S3Error(
+    'AccessDenied',
+    `The object's tags have changed since the snapshot, and the caller's policies do not allow ${operation}.`,
+  );
+}
+
+/** Drops the ACL if ACLs are disabled now, and its public grants if they are blocked. */
+function permittedAcl(
+  parts: ServiceParts,
+  bucket: BucketRecord,
+  acl: AclRecord | undefined,
+): AclRecord | undefined {
+  const { aclsEnabled, block } = accessOf(parts, bucket);
+  if (acl === undefined || !aclsEnabled) return undefined;
+  if (!block.BlockPublicAcls && !block.IgnorePublicAcls) return acl;
+  const { owner } = acl;
+  return { owner, grants: acl.grants.filter((grant) => !isPublicAcl({ owner, grants: [grant] })) };
+}
+
+/** The fields of the PutObject request that would write the record, as far as policies can test them. */
+function putFieldsOf(record: ObjectRecord, bucket: BucketRecord): Fields {
+  const { tags, acl, kms, customerKey, storageClass, websiteRedirect } = record;
+  const pairs = Object.entries(tags ?? {}).map((pair) => pair.map(encodeURIComponent).join('='));
+  const usesCustomerKey = kms === undefined && customerKey !== undefined;
+  return {
+    ...(acl && aclFieldsOf(acl, bucket)),
+    ...(usesCustomerKey
+      ? { SSECustomerAlgorithm: customerKey.algorithm }
+      : { ServerSideEncryption: kms?.algorithm ?? 'AES256', SSEKMSKeyId: kms?.key }),
+    Tagging: pairs.length === 0 ? undefined : pairs.join('&'),
+    StorageClass: storageClass,
+    WebsiteRedirectLocation: websiteRedirect,
+  };
+}
+
+function aclFieldsOf(acl: AclRecord, { account }: BucketRecord): Fields {
+  const canned = OBJECT_CANNED_ACLS.find((name) =>
+    isDeepStrictEqual(cannedAcl(name, acl.owner, account), acl),
+  );
+  if (canned !== undefined) return { ACL: canned };
+  const fields: Record<string, string> = {};
+  for (const { to, may } of acl.grants) {
+    const uri = URIS.get(to);
+    const grantee = uri === undefined ? `id=${to}` : `uri=${uri}`;
+    const before = fields[GRANT_FIELDS[may]];
+    fields[GRANT_FIELDS[may]] = before === undefined ? grantee : `${before}, ${grantee}`;
+  }
+  return fields;
+}

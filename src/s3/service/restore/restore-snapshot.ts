@@ -1,0 +1,165 @@
+// Handles RestoreSnapshot: puts one page of the changed keys of a bucket back to their state in a snapshot.
+//
+// With an undo snapshot, the restore reverts exactly the changes between the two snapshots. The result is the
+// same as if the whole restore had happened when the undo snapshot was taken, and all later writes after it.
+// Without one, it reverts what each page finds.
+//
+// A key that the caller may not read or write, or that does not fit the quota, is reported, and the restore
+// goes on.
+// A failure of the cluster fails the call, which can be repeated.
+
+import type { OperationCall } from '../../../net/bus/rpc/operation.ts';
+import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
+import type { BucketRecord } from '../../../contracts/records.ts';
+import {
+  RESTORE_COMMITS_AT_ONCE,
+  RESTORE_KEYS_MAX,
+  RESTORE_MESSAGE_MAX,
+} from '../../../contracts/restore-limits.ts';
+import { s3ErrorOf } from '../../../contracts/s3-error-of.ts';
+import { invalidArgument, S3Error } from '../../../contracts/s3-errors.ts';
+import { present } from '../../../base/core/assert.ts';
+import type { RestoreKeyOutcome } from '../../../objects/restore/restorer.ts';
+import { inParallel } from '../../../base/platform/parallel.ts';
+import { noSuchBucket } from '../access/access.ts';
+import type { ServiceParts } from '../handler.ts';
+import { eventCallerOf } from '../notification/event-caller.ts';
+import { fitting } from '../listing/listing.ts';
+import type { SnapshotCaller } from '../snapshots/caller.ts';
+import { findSnapshot, noSuchSnapshot } from '../snapshots/find-snapshot.ts';
+import { snapshotPartsOf, type ChangedKey } from '../snapshots/snapshot-parts.ts';
+import { openSource } from '../snapshots/snapshot-source.ts';
+import { pageToken, positionIn, restorerOf } from './pages.ts';
+import { restorePermissions } from './restore-permissions.ts';
+
+type Request = Readonly<RequestOf<'RestoreSnapshot'>>;
+type Reply = ReplyOf<'RestoreSnapshot'>;
+type Outcome = RestoreKeyOutcome | S3Error;
+
+interface Restore {
+  readonly bucket: BucketRecord;
+  readonly snapshot: number;
+  readonly undo: number | undefined;
+  readonly prefix: string;
+  readonly dryRun: boolean;
+}
+
+export async function restoreSnapshot(
+  parts: ServiceParts,
+  caller: SnapshotCaller,
+  request: Request,
+  call: OperationCall,
+): Promise<Reply> {
+  const restore = await authorizedRestore(parts, caller, request);
+  const { bucket, snapshot, undo, prefix, dryRun } = restore;
+  const identity = JSON.stringify([bucket.id, snapshot, undo, prefix, dryRun]);
+  const changes = await snapshotPartsOf(parts).catalog.changes({
+    bucketId: bucket.id,
+    from: snapshot,
+    to: undo,
+    prefix,
+    after: positionIn(request.ContinuationToken, identity),
+    limit: request.MaxKeys ?? RESTORE_KEYS_MAX,
+  });
+  if (changes === 'gone') throw noSuchSnapshot(request.Snapshot);
+  const page = fitting<ChangedKey>({ entries: changes.entries, truncated: false }, ({ key }) => key);
+  const outcomes = new Map<string, Outcome>();
+  const eventCaller = await eventCallerOf(parts, call);
+  const restoreOne = async ([index, change]: [number, ChangedKey]): Promise<void> => {
+    const { key, after } = change;
+    call.signal.throwIfAborted();
+    const permissions = restorePermissions(parts, caller.call, { bucket, snapshot }, change);
+    const requestId = `${call.context.requestId}-${index}`;
+    const asked = { bucket, key, snapshot, expected: after?.record, dryRun, requestId, ...permissions };
+    outcomes.set(
+      key,
+      await restorerOf(parts)
+        .restoreKey({ ...asked, caller: eventCaller })
+        .catch(refusalOf),
+    );
+  };
+  await inParallel(page.entries.entries(), restoreOne, RESTORE_COMMITS_AT_ONCE);
+  await waitForLeases(parts, restore, call);
+  const next = page.truncated ? page.entries.at(-1)?.key : changes.next;
+  const reply = reportOf(restore, page.entries, outcomes);
+  return next === undefined ? reply : { ...reply, ContinuationToken: pageToken(identity, next) };
+}
+
+async function authorizedRestore(
+  parts: ServiceParts,
+  caller: SnapshotCaller,
+  request: Request,
+): Promise<Restore> {
+  const { Bucket: name, Prefix: prefix = '', DryRun: dryRun = false, UndoSnapshot: undoName } = request;
+  const { snapshot, bucket } = await openSource(parts, caller, {
+    action: 's3:SnapshotRestore',
+    reference: request.Snapshot,
+    bucketName: name,
+    prefix,
+    listsLive: true,
+  });
+  if (bucket.deleted !== undefined) {
+    const message = `The bucket in snapshot ${snapshot.number} was deleted. Fork the snapshot to get it back.`;
+    throw new S3Error('NoSuchBucket', message, { fields: { BucketName: name } });
+  }
+  if (caller.call !== undefined) parts.rateLimits?.admitTo(caller.call, bucket, true);
+  const undo = undoName === undefined ? undefined : await findSnapshot(parts, caller, undoName);
+  if (
+    undo !== undefined &&
+    (undo.number <= snapshot.number || !undo.buckets.some(({ id }) => id === bucket.id))
+  )
+    throw invalidArgument(
+      'The undo snapshot must be a later snapshot of the same bucket.',
+      'undo-snapshot',
+      undoName,
+    );
+  return { bucket, snapshot: snapshot.number, undo: undo?.number, prefix, dryRun };
+}
+
+/** Returns a refusal that concerns only one key, and throws any other error. */
+function refusalOf(error: unknown): S3Error {
+  const refusal = s3ErrorOf(error);
+  if (refusal.status === 403 || refusal.code.startsWith('KMS.')) return refusal;
+  throw error;
+}
+
+/** The reply reveals changes of any key under the prefix (../fast-reads/held-replies.ts). */
+async function waitForLeases(
+  { leases }: ServiceParts,
+  { bucket, prefix }: Restore,
+  call: OperationCall,
+): Promise<void> {
+  await leases?.holds.noted();
+  const waiting = leases?.holds.wait({ bucket: bucket.name, prefix });
+  if (waiting === undefined) return;
+  call.admission?.yieldSlot();
+  await waiting;
+}
+
+function reportOf(
+  { bucket, snapshot }: Restore,
+  changes: readonly ChangedKey[],
+  outcomes: ReadonlyMap<string, Outcome>,
+): Reply {
+  const reply: Reply = { Snapshot: snapshot, Restored: [], Removed: [], Errors: [], Unchanged: 0 };
+  const fail = (Key: string, { code, message }: S3Error): number =>
+    reply.Errors.push({ Key, Code: code, Message: message.slice(0, RESTORE_MESSAGE_MAX) });
+  for (const { key } of changes) {
+    const outcome = present(outcomes.get(key), 'every key of a page has an outcome');
+    if (outcome instanceof S3Error) fail(key, outcome);
+    else if (outcome.kind === 'restored') reply.Restored.push({ Key: key, Size: outcome.sizeBytes });
+    else if (outcome.kind === 'removed') reply.Removed.push({ Key: key });
+    else if (outcome.kind === 'unchanged') reply.Unchanged += 1;
+    else if (outcome.kind === 'conflict') fail(key, writtenMeanwhile());
+    else if (outcome.kind === 'no-such-snapshot') throw noSuchSnapshot(String(snapshot));
+    else throw noSuchBucket(bucket.name);
+  }
+  return reply;
+}
+
+function writtenMeanwhile(): S3Error {
+  return new S3Error(
+    'ConditionalRequestConflict',
+    'The key was changed during the restore, and that change was kept. Restore again to revert it.',
+  );
+}

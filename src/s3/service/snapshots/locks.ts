@@ -1,0 +1,104 @@
+// Locks snapshots, and deletes those that are not locked.
+//
+// Invariants:
+//   1. Both are a compare-and-set on the snapshot's record, so a concurrent lock and deletion never both
+//      succeed.
+//   2. The end of a lock only moves later, also for an operator.
+//   3. A lock has expired when both this node's clock and that of the metadata stream's leader say so.
+
+import { invalidArgument, S3Error } from '../../../contracts/s3-errors.ts';
+import { LOCK_DAYS_MAX } from '../../../contracts/snapshot-schedules.ts';
+import type { SnapshotRecord } from '../../../contracts/snapshots.ts';
+import { DAY_MS } from '../../../base/platform/clock.ts';
+import type { ServiceParts } from '../handler.ts';
+import { controls, requireOnAll, type SnapshotCaller } from './caller.ts';
+import { noSuchSnapshot } from './find-snapshot.ts';
+import { snapshotPartsOf } from './snapshot-parts.ts';
+
+const TIME_WITH_ZONE = /^(\d{4}-\d\d-\d\d)T\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:\d\d)$/;
+
+/** The longest lock that the caller may set, in days. The configured limit does not apply to operators. */
+export function lockDaysOf(parts: ServiceParts, { call }: SnapshotCaller): number {
+  return (call && parts.maxSnapshotLockDays) ?? LOCK_DAYS_MAX;
+}
+
+export function lockLimitMessage(days: number): string {
+  if (days === 0) return 'The operator does not allow tenants to lock snapshots (max_snapshot_lock_days).';
+  return `A lock can end at most ${days} days from now. It can be extended later.`;
+}
+
+/** Checks the requested end of a lock, and returns it in UTC. */
+export function lockEndIn(parts: ServiceParts, caller: SnapshotCaller, text: string): string {
+  const [nowMs, days] = [parts.nowMs(), lockDaysOf(parts, caller)];
+  const refusal = (message: string): S3Error => invalidArgument(message, 'locked-until', text);
+  const [, day = ''] = TIME_WITH_ZONE.exec(text) ?? [];
+  const untilMs = Date.parse(text);
+  // Date.parse turns February 30 into a day of March.
+  if (day === '' || Number.isNaN(untilMs) || !new Date(day).toISOString().startsWith(day))
+    throw refusal('The end of a lock must be a time such as 2027-01-31T00:00:00Z.');
+  if (untilMs <= nowMs) throw refusal('The end of a lock must be in the future.');
+  if (untilMs > nowMs + days * DAY_MS) throw refusal(lockLimitMessage(days));
+  return new Date(untilMs).toISOString();
+}
+
+export function isLocked({ lockedUntil }: SnapshotRecord, nowMs: number): boolean {
+  return lockedUntil !== undefined && Date.parse(lockedUntil) > nowMs;
+}
+
+export async function lockSnapshot(
+  parts: ServiceParts,
+  caller: SnapshotCaller,
+  snapshot: SnapshotRecord,
+  lockedUntil: string,
+): Promise<void> {
+  await requireControl(parts, caller, snapshot, 's3:SnapshotLock');
+  await change(parts, snapshot, (record) => {
+    if (isLocked(record, Date.parse(lockedUntil))) throw locked(record, 'A lock cannot be shortened.');
+    return { ...record, lockedUntil };
+  });
+}
+
+/** `isWanted` is asked again on the view that the deletion is decided on. */
+export async function deleteSnapshot(
+  parts: ServiceParts,
+  caller: SnapshotCaller,
+  snapshot: SnapshotRecord,
+  isWanted = (): boolean => true,
+): Promise<void> {
+  const refusal = 'It cannot be deleted before then.';
+  await requireControl(parts, caller, snapshot, 's3:SnapshotDelete');
+  const { lockedUntil } = snapshot;
+  if (isLocked(snapshot, parts.nowMs())) throw locked(snapshot, refusal);
+  if (lockedUntil !== undefined && isLocked(snapshot, await snapshotPartsOf(parts).streamTimeMs()))
+    throw locked(snapshot, refusal);
+  await change(parts, snapshot, (record) => {
+    if (record.lockedUntil !== lockedUntil) throw locked(record, refusal);
+    return isWanted() ? undefined : record;
+  });
+}
+
+async function change(
+  parts: ServiceParts,
+  { number }: SnapshotRecord,
+  changed: (record: SnapshotRecord) => SnapshotRecord | undefined,
+): Promise<void> {
+  const outcome = await snapshotPartsOf(parts).catalog.change(number, changed);
+  if (outcome === undefined) throw noSuchSnapshot(String(number));
+}
+
+async function requireControl(
+  parts: ServiceParts,
+  caller: SnapshotCaller,
+  { account, buckets }: SnapshotRecord,
+  action: string,
+): Promise<void> {
+  if (!controls(caller, account))
+    throw new S3Error('AccessDenied', 'An operator took this snapshot. Ask an operator to change it.');
+  await requireOnAll(caller, action, buckets.map(snapshotPartsOf(parts).sourceOf));
+}
+
+function locked({ number, lockedUntil = '' }: SnapshotRecord, consequence: string): S3Error {
+  return new S3Error('SnapshotLocked', `Snapshot ${number} is locked until ${lockedUntil}. ${consequence}`, {
+    fields: { LockedUntil: lockedUntil },
+  });
+}

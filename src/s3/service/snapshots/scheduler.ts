@@ -1,0 +1,227 @@
+// Runs the snapshot schedules. Every node looks at its local view and runs what is due, so there is no
+// leader, and a cluster sends no message while nothing is due.
+//
+// Invariants:
+//   1. A schedule gets at most one snapshot in each interval, because `isDue` is checked again in the
+//      compare-and-set of the catalog. Missed intervals are skipped.
+//   2. A run has the permissions that the schedule's creator has at that time.
+//   3. A refusal is recorded in the schedule and ends the run of that interval. Any other failure is retried.
+
+import { isS3Error, type S3Error } from '../../../contracts/s3-errors.ts';
+import type { ScheduleRecord, ScheduleRun } from '../../../contracts/snapshot-schedules.ts';
+import type { SnapshotBucket } from '../../../contracts/snapshots.ts';
+import { s3ErrorOf } from '../../../contracts/s3-error-of.ts';
+import { messageOf } from '../../../base/core/errors.ts';
+import { DAY_MS, type Clock } from '../../../base/platform/clock.ts';
+import type { Logger } from '../../../base/platform/log.ts';
+import type { CounterMetric, Metrics } from '../../../base/platform/metrics.ts';
+import { isRefusal } from '../access/current-view.ts';
+import { definedFields, invalidRequest, type ServiceParts } from '../handler.ts';
+import { operatorCaller, tenantCaller, type SnapshotCaller } from './caller.ts';
+import { deleteSnapshot, lockDaysOf, lockLimitMessage } from './locks.ts';
+import { CLOCK_DIFFERENCE_MAX_MS, expiredSnapshots, isDue } from './schedule-rules.ts';
+import { snapshotPartsOf, type SnapshotParts } from './snapshot-parts.ts';
+import { takeSnapshot } from './take-snapshot.ts';
+
+const CHECK_INTERVAL_MS = 5_000;
+/** The pause after this node has found that its clock is wrong. */
+const CLOCK_RETRY_MS = 60_000;
+/** A lowered retention takes effect over several runs, so that it does not delay other schedules. */
+const DELETIONS_PER_RUN_MAX = 100;
+/** If a role's session created the schedule, each run gets a session like it. */
+const RUN_SESSION_SECONDS = 3_600;
+
+interface SchedulerRuntime {
+  readonly clock: Pick<Clock, 'sleep'>;
+  readonly log: Logger;
+  readonly metrics: Metrics;
+}
+
+interface RunResult {
+  readonly at: string;
+  readonly snapshot?: number;
+  readonly problem: S3Error | undefined;
+}
+
+/** Another node has run the schedule, or it was changed. */
+class RunSuperseded extends Error {
+  override readonly name = 'RunSuperseded';
+}
+
+export class SnapshotScheduler {
+  readonly #parts: ServiceParts;
+  readonly #snapshots: SnapshotParts;
+  readonly #runtime: SchedulerRuntime;
+  readonly #failures: CounterMetric;
+  readonly #stopping = new AbortController();
+  readonly #running: Promise<void>;
+
+  constructor(parts: ServiceParts, runtime: SchedulerRuntime) {
+    this.#parts = parts;
+    this.#snapshots = snapshotPartsOf(parts);
+    this.#runtime = runtime;
+    this.#failures = runtime.metrics.counter(
+      'predastore_snapshot_schedule_failures_total',
+      'Runs of snapshot schedules that failed on this node, completely or in part, by error code',
+      ['code'],
+    );
+    this.#running = this.#loop();
+  }
+
+  stop(): Promise<void> {
+    this.#stopping.abort();
+    return this.#running;
+  }
+
+  async #loop(): Promise<void> {
+    const { signal } = this.#stopping;
+    for (let pauseMs = CHECK_INTERVAL_MS; ;) {
+      await this.#runtime.clock.sleep(pauseMs, signal);
+      if (signal.aborted) return;
+      pauseMs = await this.#runDue().catch((error: unknown) => {
+        this.#report(s3ErrorOf(error).code, { reason: messageOf(error) });
+        return CHECK_INTERVAL_MS;
+      });
+    }
+  }
+
+  /** Returns the pause before the next check. */
+  async #runDue(): Promise<number> {
+    const { schedules, streamTimeMs } = this.#snapshots;
+    const due = schedules.viewedAll().filter((schedule) => this.#isDue(schedule));
+    if (due.length === 0) return CHECK_INTERVAL_MS;
+    const differenceMs = (await streamTimeMs()) - this.#parts.nowMs();
+    if (Math.abs(differenceMs) > CLOCK_DIFFERENCE_MAX_MS) {
+      const reason = "this node's clock differs from that of the metadata leader; synchronize the clocks";
+      this.#report('RequestTimeTooSkewed', { reason, differenceMs });
+      return CLOCK_RETRY_MS;
+    }
+    for (const schedule of due) {
+      if (this.#stopping.signal.aborted) break;
+      await this.#run(schedule).catch((error: unknown) => {
+        if (error instanceof RunSuperseded) return;
+        this.#report(s3ErrorOf(error).code, { ...fieldsOf(schedule), reason: messageOf(error) });
+      });
+    }
+    return CHECK_INTERVAL_MS;
+  }
+
+  /** The schedule as the view has it now, unless it was replaced or deleted. */
+  #current({ account, name, changed }: ScheduleRecord): ScheduleRecord | undefined {
+    const current = this.#snapshots.schedules.viewed(account, name);
+    return current?.changed === changed ? current : undefined;
+  }
+
+  #isDue(schedule: ScheduleRecord, all = () => this.#snapshots.catalog.viewedAll()): boolean {
+    const current = this.#current(schedule);
+    return current !== undefined && isDue(current, all, this.#parts.nowMs());
+  }
+
+  async #run(schedule: ScheduleRecord): Promise<void> {
+    if (!this.#isDue(schedule)) return;
+    const caller = await this.#callerOf(schedule);
+    const taken = await this.#take(schedule, caller);
+    // Of several nodes that were refused, only the one that records the run applies the retention.
+    await this.#record(schedule, runOf(taken), taken.snapshot === undefined);
+    const refusal = await this.#expire(schedule, caller);
+    if (taken.problem === undefined && refusal !== undefined)
+      await this.#record(schedule, runOf({ ...taken, problem: refusal }), false);
+    const problem = taken.problem ?? refusal;
+    if (problem !== undefined) this.#report(problem.code, { ...fieldsOf(schedule), reason: problem.message });
+  }
+
+  async #take(schedule: ScheduleRecord, caller: SnapshotCaller): Promise<RunResult> {
+    const { buckets: names, name, lockSeconds = 0 } = schedule;
+    // The operator may have lowered the limit since the schedule was created.
+    const days = lockDaysOf(this.#parts, caller);
+    const lockMs = Math.min(lockSeconds * 1000, days * DAY_MS);
+    const shortened =
+      lockMs < lockSeconds * 1000
+        ? invalidRequest(`The lock was shortened. ${lockLimitMessage(days)}`)
+        : undefined;
+    try {
+      const { snapshot, problem } = await takeSnapshot(this.#parts, caller, {
+        names,
+        schedule: name,
+        lockedUntil: lockMs === 0 ? undefined : new Date(this.#parts.nowMs() + lockMs).toISOString(),
+        check: (existing) => {
+          if (!this.#isDue(schedule, () => existing)) throw new RunSuperseded();
+        },
+      });
+      return { snapshot: snapshot.number, at: snapshot.created, problem: problem ?? shortened };
+    } catch (error) {
+      if (!isS3Error(error) || !isRefusal(error) || error.code === 'OperationAborted') throw error;
+      return { at: new Date(this.#parts.nowMs()).toISOString(), problem: error };
+    }
+  }
+
+  /** Deletes the expired snapshots, and returns the first refusal. */
+  async #expire(schedule: ScheduleRecord, caller: SnapshotCaller): Promise<S3Error | undefined> {
+    const exists = (bucket: SnapshotBucket): boolean =>
+      this.#snapshots.sourceOf(bucket).deleted === undefined;
+    const expired = (): ReturnType<typeof expiredSnapshots> =>
+      this.#current(schedule) === undefined
+        ? []
+        : expiredSnapshots(schedule, this.#snapshots.catalog.viewedAll(), this.#parts.nowMs(), exists);
+    let refusal: S3Error | undefined;
+    for (const snapshot of expired().slice(0, DELETIONS_PER_RUN_MAX)) {
+      if (this.#stopping.signal.aborted) break;
+      const isExpired = (): boolean => expired().some(({ number }) => number === snapshot.number);
+      try {
+        await deleteSnapshot(this.#parts, expiring(caller), snapshot, isExpired);
+      } catch (error) {
+        if (!isS3Error(error) || !isRefusal(error)) throw error;
+        // A snapshot that was locked or deleted meanwhile is no failure.
+        if (error.code === 'AccessDenied') refusal ??= error;
+      }
+    }
+    return refusal;
+  }
+
+  #record(schedule: ScheduleRecord, lastRun: ScheduleRun, onlyIfDue: boolean): Promise<void> {
+    return this.#snapshots.schedules.change(schedule.account, schedule.name, (before) => {
+      if (before?.changed !== schedule.changed || (onlyIfDue && !this.#isDue(before)))
+        throw new RunSuperseded();
+      return { ...before, lastRun };
+    });
+  }
+
+  async #callerOf({ account, name, creator }: ScheduleRecord): Promise<SnapshotCaller> {
+    if (creator === undefined) return operatorCaller(account);
+    const { role, ...caller } = creator;
+    const session =
+      role &&
+      (await this.#parts.sessions?.issueSession({ account, role, durationSeconds: RUN_SESSION_SECONDS }));
+    const token = session && { sessionToken: session.credential.sessionToken };
+    const successor = this.#parts.userKeys?.successorOf(account, caller.principalArn ?? '');
+    const rotated = successor !== undefined && { principalArn: successor };
+    const context = { requestId: `schedule ${name}`, accountId: account, ...caller, ...token, ...rotated };
+    const call = { operation: 'CreateSnapshot', context, parameters: {}, signal: this.#stopping.signal };
+    return tenantCaller(this.#parts, call);
+  }
+
+  #report(code: string, fields: Readonly<Record<string, unknown>>): void {
+    this.#failures.add(1, { code });
+    this.#runtime.log.warn('a snapshot schedule failed', { code, ...fields });
+  }
+}
+
+/**
+ * A schedule took its snapshots itself, so its creator's grant for the name of a bucket still lets it delete
+ * them after the bucket was deleted.
+ */
+function expiring(caller: SnapshotCaller): SnapshotCaller {
+  return {
+    ...caller,
+    refusal: (action, bucket) => caller.refusal(action, { ...bucket, deleted: undefined }),
+  };
+}
+
+function fieldsOf({ account, name }: ScheduleRecord): Readonly<Record<string, string>> {
+  return { account, schedule: name };
+}
+
+function runOf({ at, snapshot, problem }: RunResult): ScheduleRun {
+  const error = problem && { code: problem.code, message: problem.message.slice(0, 1024) };
+  return definedFields<ScheduleRun>({ at, snapshot, error });
+}

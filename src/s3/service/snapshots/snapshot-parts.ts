@@ -1,0 +1,59 @@
+// Declares what the snapshot operations and the scheduler need of the metadata.
+
+import type { BucketRecord, ObjectRecord } from '../../../contracts/records.ts';
+import { S3Error } from '../../../contracts/s3-errors.ts';
+import type { SourceRecord } from '../../../contracts/snapshot-buckets.ts';
+import type { ScheduleTable } from '../../../contracts/snapshot-schedules.ts';
+import type { SnapshotBucket, SnapshotRecord } from '../../../contracts/snapshots.ts';
+
+export interface ChangedKey {
+  readonly key: string;
+  readonly before?: { readonly record: ObjectRecord };
+  readonly after?: { readonly record: ObjectRecord };
+}
+
+interface ChangesQuery {
+  readonly bucketId: string;
+  readonly from: number;
+  readonly to?: number | undefined;
+  readonly prefix: string;
+  readonly after: string;
+  readonly limit: number;
+}
+
+type Creation =
+  | { readonly kind: 'created'; readonly record: SnapshotRecord }
+  | { readonly kind: 'refused'; readonly reason: string };
+
+/** metadata/snapshots/snapshot-table.ts implements and documents these methods. */
+interface SnapshotCatalog {
+  viewedAll(): readonly SnapshotRecord[];
+  get(number: number): Promise<SnapshotRecord | undefined>;
+  list(): Promise<readonly SnapshotRecord[]>;
+  create(decide: (number: number, existing: readonly SnapshotRecord[]) => SnapshotRecord): Promise<Creation>;
+  change(
+    number: number,
+    changed: (record: SnapshotRecord) => SnapshotRecord | undefined,
+  ): Promise<SnapshotRecord | undefined>;
+  changes(
+    query: ChangesQuery,
+  ): Promise<{ readonly entries: readonly ChangedKey[]; readonly next?: string } | 'gone'>;
+}
+
+export interface SnapshotParts {
+  readonly catalog: SnapshotCatalog;
+  readonly schedules: ScheduleTable;
+  /** Why no snapshot can be taken yet, with the remedy; undefined if one can. */
+  readonly historyProblem: () => string | undefined;
+  /** The buckets of all accounts in name order, with every change acknowledged before the call. */
+  readonly allBuckets: () => Promise<readonly BucketRecord[]>;
+  /** From the local view. A new bucket of the same name is another bucket. */
+  readonly sourceOf: (covered: SnapshotBucket) => SourceRecord;
+  /** The time by the clock of the metadata stream's leader. It costs a commit. */
+  readonly streamTimeMs: () => Promise<number>;
+}
+
+export function snapshotPartsOf({ snapshots }: { readonly snapshots?: SnapshotParts }): SnapshotParts {
+  if (snapshots === undefined) throw new S3Error('ServiceUnavailable', 'This service keeps no snapshots.');
+  return snapshots;
+}

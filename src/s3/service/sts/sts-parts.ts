@@ -1,0 +1,40 @@
+// The dependencies of the operations that issue sessions.
+
+import type { CredentialSource } from '../../../auth/credentials.ts';
+import type { Sessions } from '../../../auth/sessions/sessions.ts';
+import type { RoleTable } from '../../../contracts/roles.ts';
+import { S3Error } from '../../../contracts/s3-errors.ts';
+import type { VerifyWebIdentity } from '../../../contracts/web-identity.ts';
+import type { SessionAudit } from './session-audit.ts';
+
+export interface StsParts {
+  readonly sessions: Pick<Sessions, 'issueSession'>;
+  readonly roles: Pick<RoleTable, 'get' | 'principalId'>;
+  /** The keys of the configuration and those created at run time, but not Spinifex's. */
+  readonly ownKeys: CredentialSource;
+  /** Why the cluster cannot use sessions yet; undefined if it can. */
+  readonly missingSupport: () => string | undefined;
+  /** Until then, a node of the previous release may get the token, and would ignore its newer claims. */
+  readonly isFinalized: () => boolean;
+  readonly audit: SessionAudit;
+}
+
+export interface StsSource {
+  /** Absent: no session is issued. */
+  readonly sts?: StsParts;
+  /** Absent: every web identity token is refused. */
+  readonly verifyWebIdentity?: VerifyWebIdentity;
+}
+
+export function requireFinalized({ isFinalized }: StsParts, feature: string): void {
+  if (isFinalized()) return;
+  throw new S3Error('InvalidRequest', `${feature} is available after "predastore upgrade finalize".`);
+}
+
+/** Throws unless every node enforces the limits of sessions. */
+export function requireSts({ sts }: StsSource): StsParts {
+  if (sts === undefined) throw new S3Error('InvalidRequest', 'This node does not issue sessions.');
+  const problem = sts.missingSupport();
+  if (problem !== undefined) throw new S3Error('InvalidRequest', problem);
+  return sts;
+}

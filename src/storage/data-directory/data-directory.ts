@@ -1,0 +1,124 @@
+// Defines the layout of a node's data directory and claims the directory for one process.
+//
+// Invariants:
+//   1. Only one process uses a data directory. A second one is rejected while the first is running.
+//   2. The directory is created with mode 0700, and one that belongs to another user is rejected.
+
+import { existsSync } from 'node:fs';
+import { lstat, mkdir, rm } from 'node:fs/promises';
+import { join, resolve } from 'node:path';
+import { PredastoreError, messageOf } from '../../base/core/errors.ts';
+import type { NodeId } from '../../base/core/ids.ts';
+import { runAsOwnerText } from './file-owner.ts';
+import { readPointer, requireMetadataMounted } from './metadata-location.ts';
+import { runningProcess, writeRecord, type ProcessRecord } from './process-record.ts';
+
+const DIRECTORY_MODE = 0o700;
+
+export interface DataDirectory {
+  readonly path: string;
+  /** Holds `nats` and `view`. It is `path` unless --metadata-path has been used (metadata-location.ts). */
+  readonly metadata: string;
+  /** The embedded NATS server. */
+  readonly nats: string;
+  /** Shards: segments with their index. */
+  readonly segments: string;
+  /** The list of the node's disks (../disks/disk-records.ts). `segments` is the first of them. */
+  readonly diskListFile: string;
+  /** The ordered view of metadata. */
+  readonly view: string;
+  /** Certificates that were made here because none were given. */
+  readonly certificates: string;
+  /** Lies there when an operator wants a lost metadata stream restored from the view of this node. */
+  readonly restoreMarker: string;
+  /** Copies of the metadata. */
+  readonly metadataCopies: string;
+  /** What maintenance remembers over restarts. */
+  readonly maintenanceFile: string;
+  /** Identity of the node towards the others. */
+  readonly nodeKeyFile: string;
+  /** Lies there where the cluster key is that of `[iam]` (node-keys.ts). */
+  readonly iamKeyMarker: string;
+}
+
+/** `<basePath>/node-<id>`: nodes of one machine may share a base path. */
+export function dataDirectoryOf(basePath: string, id: NodeId): DataDirectory {
+  const path = join(resolve(basePath), `node-${id}`);
+  const metadata = readPointer(path)?.path ?? path;
+  return {
+    path,
+    metadata,
+    nats: join(metadata, 'nats'),
+    segments: join(path, 'segments'),
+    diskListFile: join(path, 'disks.json'),
+    view: join(metadata, 'view'),
+    certificates: join(path, 'certs'),
+    restoreMarker: join(path, 'restore-metadata'),
+    metadataCopies: join(path, 'metadata-copies'),
+    maintenanceFile: join(path, 'maintenance.json'),
+    nodeKeyFile: join(path, 'node.key'),
+    iamKeyMarker: join(path, 'cluster-key-is-that-of-iam'),
+  };
+}
+
+/** Whether a node has run here before. */
+export function isUsed({ nats, segments, view, nodeKeyFile }: DataDirectory): boolean {
+  return [nats, segments, view, nodeKeyFile].some((path) => existsSync(path));
+}
+
+/** Where a running s3d says that the directory is its own. */
+function nodeRecordFile(directory: DataDirectory): string {
+  return join(directory.path, 's3d.process.json');
+}
+
+/** Creates the directory when it is missing and claims it for this process. */
+export async function claimDataDirectory(directory: DataDirectory): Promise<void> {
+  await ensurePrivateDirectory(directory.path);
+  await requireUnused(directory);
+  requireMetadataMounted(directory.path);
+  await writeRecord(nodeRecordFile(directory), process.pid);
+}
+
+/** Refuses a directory that another process uses; nothing is written. */
+export async function requireUnused(directory: DataDirectory): Promise<void> {
+  const other = await runningNode(directory);
+  if (other === undefined || other.pid === process.pid) return;
+  const remedy = 'Stop it first, or use another --base-path or --node';
+  throw new PredastoreError(
+    'invalid-config',
+    `${directory.path} is in use by process ${other.pid}. ${remedy}.`,
+  );
+}
+
+/** The process that uses the directory, if one does. */
+export function runningNode(directory: DataDirectory): Promise<ProcessRecord | undefined> {
+  return runningProcess(nodeRecordFile(directory));
+}
+
+export async function releaseDataDirectory(directory: DataDirectory): Promise<void> {
+  await rm(nodeRecordFile(directory), { force: true });
+}
+
+/** Makes a directory that only we can enter; refuses one that somebody else prepared for us. */
+export async function ensurePrivateDirectory(path: string): Promise<void> {
+  try {
+    await mkdir(path, { recursive: true, mode: DIRECTORY_MODE });
+  } catch (error) {
+    throw new PredastoreError('invalid-config', `${path} cannot be created: ${messageOf(error)}`, error);
+  }
+  const stat = await lstat(path);
+  if (!stat.isDirectory())
+    throw new PredastoreError('invalid-config', `${path} is not a directory. Choose another one.`);
+  if (process.getuid !== undefined && stat.uid !== process.getuid())
+    throw new PredastoreError('invalid-config', await runAsOwnerText(path, stat.uid));
+}
+
+/** Runs `work` while no node can start in the directory. Refuses a directory that is in use. */
+export async function whileClaimed<T>(directory: DataDirectory, work: () => Promise<T>): Promise<T> {
+  await claimDataDirectory(directory);
+  try {
+    return await work();
+  } finally {
+    await releaseDataDirectory(directory);
+  }
+}

@@ -1,0 +1,89 @@
+// Keeps the evidence with which a node notices that its data directory came from a backup, and the marker of
+// `predastore node start-alone`. All of these files are empty.
+
+import { mkdir, open, readdir, rm, stat } from 'node:fs/promises';
+import { join } from 'node:path';
+import { NODE_ID_MAX, nodeId, type NodeId } from '../../base/core/ids.ts';
+import { PRIVATE_MODE, replaceFile } from '../../base/platform/atomic-file.ts';
+import { DAY_MS, type Clock } from '../../base/platform/clock.ts';
+import { systemFiles } from '../../base/platform/files.ts';
+import { ifExists } from '../../base/platform/if-exists.ts';
+import type { DataDirectory } from './data-directory.ts';
+
+const DIRECTORY_MODE = 0o700;
+const STAMP_TOLERANCE_MS = 1_000;
+
+export function startAloneMarker({ path }: Pick<DataDirectory, 'path'>): string {
+  return join(path, 'start-alone');
+}
+
+/**
+ * The result tells whether the operator has let this process start alone, and removes the marker. An old
+ * marker does not count, because it may have come back with the backup that it would excuse.
+ */
+export function startAloneReader(
+  directory: Pick<DataDirectory, 'path'>,
+  clock: Clock,
+): () => Promise<boolean> {
+  const marker = startAloneMarker(directory);
+  let isAlone = false;
+  return async () => {
+    const times = await ifExists(stat(marker));
+    if (times === undefined) return isAlone;
+    isAlone ||= clock.nowMs() - times.mtimeMs < DAY_MS;
+    await rm(marker, { force: true });
+    return isAlone;
+  };
+}
+
+/**
+ * Sets the modification time of a file to one day before its change time. No program can set a change time,
+ * so the two times of a copy are not one day apart. The rollback of a file system or of a virtual machine
+ * keeps both, and is not noticed.
+ */
+export async function stampAsOriginal(directory: DataDirectory, clock: Clock): Promise<void> {
+  const file = await open(stampFile(directory), 'a', PRIVATE_MODE);
+  try {
+    const time = new Date(clock.nowMs() - DAY_MS);
+    await file.utimes(time, time);
+    await file.sync();
+  } finally {
+    await file.close();
+  }
+}
+
+/** Whether the view is the one that was last stamped here, and not a copy of it. */
+export async function isOriginal(directory: DataDirectory): Promise<boolean> {
+  const times = await ifExists(stat(stampFile(directory)));
+  return times !== undefined && Math.abs(times.ctimeMs - times.mtimeMs - DAY_MS) < STAMP_TOLERANCE_MS;
+}
+
+/** The peers that the node had when it last served, even if its directory was restored since. */
+export async function notedPeers(directory: DataDirectory): Promise<readonly NodeId[]> {
+  const names = (await ifExists(readdir(peersDirectory(directory)))) ?? [];
+  return names
+    .filter((name) => /^[1-9]\d*$/.test(name) && Number(name) <= NODE_ID_MAX)
+    .map((name) => nodeId(Number(name)));
+}
+
+/** Each peer has a file of its own, so that unpacking an older archive over the base path removes none. */
+export async function notePeers(directory: DataDirectory, peers: readonly NodeId[]): Promise<void> {
+  const path = peersDirectory(directory);
+  const noted = await notedPeers(directory);
+  if (noted.length === 0 && peers.length > 0) {
+    await mkdir(path, { recursive: true, mode: DIRECTORY_MODE });
+    await systemFiles.syncDirectory(join(path, '..'));
+  }
+  for (const id of peers)
+    if (!noted.includes(id)) await replaceFile(join(path, String(id)), '', PRIVATE_MODE);
+  for (const id of noted) if (!peers.includes(id)) await rm(join(path, String(id)), { force: true });
+}
+
+function stampFile({ view }: DataDirectory): string {
+  return join(view, 'last-start');
+}
+
+/** Beside the data directory, because a restore replaces that. */
+function peersDirectory({ path }: DataDirectory): string {
+  return `${path}.peers`;
+}

@@ -1,0 +1,33 @@
+// Checks that the disks have enough free space for a node to start. The check runs before anything is
+// written, because LMDB may crash midway on a full disk.
+
+import { stat } from 'node:fs/promises';
+import { dirname, resolve } from 'node:path';
+import { PredastoreError } from '../../base/core/errors.ts';
+import type { Files } from '../../base/platform/files.ts';
+import { ifExists } from '../../base/platform/if-exists.ts';
+
+const KIB = 1024;
+/** A start was seen to take 200 KiB. */
+export const STARTUP_SPACE_BYTES_MIN = 512 * KIB;
+
+/**
+ * Throws `store-full` where one of the directories, or what is to hold it, lies on a disk that is too full.
+ */
+export async function requireStartupSpace(files: Files, directories: readonly string[]): Promise<void> {
+  for (const directory of directories) {
+    const { availableBytes } = await files.statfs(await standing(resolve(directory)));
+    if (availableBytes >= STARTUP_SPACE_BYTES_MIN) continue;
+    const free = `no space for ${directory}: ${Math.floor(availableBytes / KIB)} KiB are free there`;
+    const remedy = 'Free space on that file system, or choose a directory on another one.';
+    throw new PredastoreError(
+      'store-full',
+      `${free}, and a start needs ${STARTUP_SPACE_BYTES_MIN / KIB}. ${remedy}`,
+    );
+  }
+}
+
+/** The directory, or the nearest one above it that is there. */
+async function standing(directory: string): Promise<string> {
+  return (await ifExists(stat(directory))) === undefined ? standing(dirname(directory)) : directory;
+}

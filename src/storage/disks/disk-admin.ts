@@ -1,0 +1,306 @@
+// Answers `AdminDisks`: lists the disks of this node, and adds, drains, removes or replaces one.
+//
+// Invariants:
+//   1. Changes run one at a time, and all checks come before the first write, so a refusal changes nothing.
+//   2. A disk that holds the only copy of a shard on this node is given up only with `force`, or by replacing
+//      it after it has failed. No file on it is deleted, and `add` takes it in again with its shards.
+//   3. Such a disk is given up only after the metadata has refused the writes that wait for their commit.
+
+import { resolve } from 'node:path';
+import { bytesText, sumOf } from '../../base/core/amounts.ts';
+import { HOLD_REMEDY } from '../../contracts/disk-status.ts';
+import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
+import { S3Error } from '../../contracts/s3-errors.ts';
+import { errorCodeOf } from '../../base/core/errors.ts';
+import { within, type Clock } from '../../base/platform/clock.ts';
+import { Limiter } from '../../base/platform/limiter.ts';
+import type { Logger } from '../../base/platform/log.ts';
+import { systemFiles } from '../../base/platform/files.ts';
+import type { Disk } from './disk.ts';
+import { checkCandidate, refusal, type Candidate } from './disk-candidate.ts';
+import { deviceOf } from './disk-probe.ts';
+import { DISK_ID_MAX, DISKS_MAX, newEntry, type DiskEntry } from './disk-records.ts';
+import { disksStatus, isEmptied, movesOf } from './disk-report.ts';
+import { roomBytes } from './disk-space.ts';
+import type { NodeDisks } from './node-disks.ts';
+
+type Request = RequestOf<'AdminDisks'>;
+type Outcome = Pick<ReplyOf<'AdminDisks'>, 'disk' | 'warnings'>;
+
+const CHANGES_WAITING_MAX = 8;
+const CHECK_MS_MAX = 20_000;
+
+export class DiskAdmin {
+  readonly #node: NodeDisks;
+  readonly #clock: Clock;
+  readonly #log: Logger;
+  readonly #changes = new Limiter(1, CHANGES_WAITING_MAX);
+
+  constructor(node: NodeDisks, { clock, log }: { readonly clock: Clock; readonly log: Logger }) {
+    this.#node = node;
+    this.#clock = clock;
+    this.#log = log;
+  }
+
+  async answer(request: Request): Promise<ReplyOf<'AdminDisks'>> {
+    rejectUnusedFields(request);
+    const { action, node } = request;
+    const self = this.#node.plan.owner.node;
+    if (node !== undefined && node !== self)
+      throw refusal(`this is node ${self}, not node ${node}`, `Send the request to s3.admin.${node}.disks`);
+    const outcome =
+      action === undefined ? { warnings: [] } : await this.#changes.run(() => this.#change(request));
+    if (action !== undefined) this.#log.info('the disks were changed', { ...request, ...outcome });
+    return {
+      node_id: String(self),
+      ...outcome,
+      ...disksStatus(this.#node),
+      moves: movesOf(this.#node, this.#clock.monotonicMs()),
+    };
+  }
+
+  /** Adds the directory that the configuration names, once. An operator may remove it afterwards. */
+  async addConfigured(): Promise<void> {
+    const { configuredPath } = this.#node.plan;
+    if (configuredPath === undefined || configuredPath === this.#node.fields.configuredPath) return;
+    if (!this.#node.all.some(({ path }) => path === configuredPath)) await this.#add(configuredPath);
+    await this.#node.exchange({ fields: { configuredPath } });
+  }
+
+  #change({ action, disk, path = '', force = false }: Request): Promise<Outcome> {
+    if (action === 'add') return this.#add(normalized(path));
+    const named = this.#find(disk ?? '');
+    if (action === 'drain') return this.#drain(named);
+    if (action === 'remove') return this.#remove(named, force);
+    return this.#replace(named, path === '' ? named.path : normalized(path), force);
+  }
+
+  #find(name: string): Disk {
+    const { all, plan } = this.#node;
+    const disk = all.find(({ id, path }) => String(id) === name || path === normalized(name));
+    if (disk !== undefined) return disk;
+    const known = all.map(({ id }) => id).join(', ');
+    throw new S3Error('NoSuchDisk', `node ${plan.owner.node} has no disk ${name}. Its disks are: ${known}.`);
+  }
+
+  async #add(path: string): Promise<Outcome> {
+    const node = this.#node;
+    const listed = node.all.find((disk) => disk.path === path);
+    if (listed?.entry.state === 'draining' && listed.store !== undefined) {
+      await node.setState(listed, 'active');
+      return { disk: listed.id, warnings: [] };
+    }
+    const failed = listed?.condition === 'failed' ? listed : undefined;
+    const candidate = await this.#check(path, failed);
+    const known = node.all.find(({ entry }) => entry.store !== undefined && entry.store === candidate.store);
+    if (known !== undefined) return this.#reattach(known, path, candidate);
+    if (failed !== undefined)
+      throw refusal(
+        `${path} is disk ${failed.id}, which has failed`,
+        `Mount it, or run \`predastore disk replace ${failed.id}\``,
+      );
+    const { nextId } = node.fields;
+    if (node.all.length >= DISKS_MAX || nextId > DISK_ID_MAX)
+      throw refusal(`a node can have at most ${DISKS_MAX} disks`, 'Remove one first');
+    return this.#install(this.#entry(nextId, path, candidate), candidate, undefined);
+  }
+
+  /** The directory holds a listed disk, which has been mounted somewhere else or is to be tried again now. */
+  #reattach(disk: Disk, path: string, candidate: Candidate): Promise<Outcome> {
+    if (disk.condition !== 'failed')
+      throw refusal(
+        `${path} is a copy of disk ${disk.id} (${disk.path})`,
+        'Empty it, or name another directory',
+      );
+    const other = this.#node.all.find((one) => one !== disk && one.path === path);
+    if (other !== undefined)
+      throw refusal(
+        `disk ${disk.id} is mounted in the place of disk ${other.id}`,
+        `Mount it at ${disk.path}`,
+      );
+    return this.#install(
+      { ...this.#entry(disk.id, path, candidate), state: disk.entry.state },
+      candidate,
+      disk,
+    );
+  }
+
+  async #drain(disk: Disk): Promise<Outcome> {
+    const { all, plan } = this.#node;
+    if (disk.store === undefined) {
+      const remedy = `Run \`predastore disk replace ${disk.id}\`, or \`predastore disk remove ${disk.id} --force\``;
+      throw refusal(`disk ${disk.id} has failed, so its shards cannot be copied`, remedy);
+    }
+    if (disk.holdReason !== undefined)
+      throw refusal(`disk ${disk.id} is held: ${disk.holdReason}`, HOLD_REMEDY);
+    if (disk.entry.state === 'draining') return { disk: disk.id, warnings: [] };
+    this.#requireEnoughWithout(disk);
+    const others = all.filter((other) => other !== disk && other.takesShards);
+    const leaving = all.filter((other) => other === disk || other.entry.state === 'draining');
+    const needed = sumOf(leaving, ({ totals }) => totals?.liveBytes ?? 0);
+    const room = roomBytes(others, plan.storeOptions.watermarks.full);
+    if (others.length === 0 || needed > room) {
+      const cause = `draining disk ${disk.id} needs ${bytesText(needed)}, but the other disks have room for ${bytesText(room)}`;
+      throw refusal(cause, 'Add a disk first, or delete objects');
+    }
+    await this.#node.setState(disk, 'draining');
+    return { disk: disk.id, warnings: [] };
+  }
+
+  async #remove(disk: Disk, force: boolean): Promise<Outcome> {
+    const node = this.#node;
+    this.#requireEnoughWithout(disk);
+    const isEmpty = isEmptied(disk, node);
+    if (!isEmpty && !force) throw notEmpty(disk);
+    // This stops new shards in the same synchronous step as the check above.
+    const { state } = disk.entry;
+    disk.entry = { ...disk.entry, state: 'draining' };
+    try {
+      if (!isEmpty) await node.cluster?.refusePendingWrites();
+      await node.exchange({ removed: disk });
+    } catch (error) {
+      disk.entry = { ...disk.entry, state };
+      throw error;
+    }
+    return { disk: disk.id, warnings: isEmpty ? [] : await this.#afterLoss(disk) };
+  }
+
+  async #replace(disk: Disk, path: string, force: boolean): Promise<Outcome> {
+    const isEmpty = isEmptied(disk, this.#node);
+    if (disk.store !== undefined && !(disk.condition === 'read-only' && isEmpty)) {
+      const remedy = `Add the new disk, then drain and remove disk ${disk.id}`;
+      throw refusal(`disk ${disk.id} can still be read, and replacing it would discard its shards`, remedy);
+    }
+    const candidate = await this.#check(path, disk);
+    const known = this.#node.all.find(
+      ({ entry }) => entry.store !== undefined && entry.store === candidate.store,
+    );
+    if (known !== undefined)
+      throw refusal(
+        `${path} holds disk ${known.id}, not a new disk`,
+        `Run \`predastore disk add ${path}\` to use it`,
+      );
+    if (!force && disk.entry.isSeparate && candidate.store === undefined)
+      await this.#requireMounted(path, candidate);
+    if (!isEmpty) await this.#prepareLoss(disk);
+    const outcome = await this.#install(this.#entry(disk.id, path, candidate), candidate, disk);
+    return isEmpty
+      ? outcome
+      : { ...outcome, warnings: [...outcome.warnings, ...(await this.#afterLoss(disk))] };
+  }
+
+  /** A paused writer must not count a shard that is given up with the disk. */
+  async #prepareLoss(disk: Disk): Promise<void> {
+    await this.#node.cluster?.refusePendingWrites();
+    if (disk.store !== undefined) throw refusal(`disk ${disk.id} has returned`, 'It needs no replacement');
+  }
+
+  /** Also refuses the writes that stored a shard while the disk was given up. Resolves with warnings. */
+  async #afterLoss(disk: Disk): Promise<string[]> {
+    try {
+      await this.#node.cluster?.refusePendingWrites();
+      return [lossWarning(disk)];
+    } catch (error) {
+      const risk = `Uploads in progress may still count shards of disk ${disk.id}, because the metadata did not answer (${errorCodeOf(error)}).`;
+      return [lossWarning(disk), risk];
+    }
+  }
+
+  /** A bare mount point is on the root file system, or on the one of the data directory. */
+  async #requireMounted(path: string, { device }: Candidate): Promise<void> {
+    for (const place of [this.#node.directory.path, '/']) {
+      if (device !== deviceOf(await systemFiles.identityOf(place))) continue;
+      const cause = `${path} is on the same file system as ${place}, so no disk seems to be mounted there`;
+      throw refusal(cause, 'Mount the new disk, or use --force');
+    }
+  }
+
+  #requireEnoughWithout(disk: Disk): void {
+    const { all, cluster, plan } = this.#node;
+    const left = all.filter((other) => other !== disk && other.entry.state === 'active').length;
+    if (left === 0) {
+      const remedy = `Add another disk first, or run \`predastore node drain ${plan.owner.node}\``;
+      throw refusal(`disk ${disk.id} is the last active disk of node ${plan.owner.node}`, remedy);
+    }
+    const reason = disk.entry.state === 'active' ? cluster?.whyTooFew(left) : undefined;
+    if (reason !== undefined)
+      throw refusal(`without disk ${disk.id}, ${reason}`, 'Add a disk first, or replace this one');
+  }
+
+  #check(path: string, ignored: Disk | undefined): Promise<Candidate> {
+    const { all, directory, plan } = this.#node;
+    const context = { directory, owner: plan.owner, disks: all.filter((disk) => disk !== ignored) };
+    const silent = (): Error => refusal(`${path} does not answer`, 'Check the disk and the kernel log');
+    return within(this.#clock, CHECK_MS_MAX, checkCandidate(path, context), silent);
+  }
+
+  #entry(id: number, path: string, { store }: Candidate): DiskEntry {
+    const entry = newEntry(id, path === this.#node.directory.segments ? undefined : path);
+    return store === undefined ? entry : { ...entry, store, hasDuplicates: true };
+  }
+
+  async #install(entry: DiskEntry, candidate: Candidate, removed: Disk | undefined): Promise<Outcome> {
+    const node = this.#node;
+    const neighbor = node.all.find((disk) => disk !== removed && disk.device === candidate.device);
+    const added = node.create(entry);
+    if (removed !== undefined) removed.isBeingReplaced = true;
+    try {
+      await added.start(candidate.store === undefined);
+      if (added.condition !== 'ok')
+        throw new S3Error('InvalidRequest', `${added.path} cannot be used: ${added.problem ?? ''}`);
+      await this.#enlist(added, candidate, removed);
+    } catch (error) {
+      if (!node.all.includes(added)) await added.stop();
+      if (removed !== undefined) removed.isBeingReplaced = false;
+      throw error;
+    }
+    const warnings = neighbor && [
+      `${added.path} is on the same file system as disk ${neighbor.id}. It adds no capacity, and the two fail together. Is the disk mounted?`,
+    ];
+    return { disk: added.id, warnings: warnings ?? [] };
+  }
+
+  #enlist(added: Disk, { store }: Candidate, removed: Disk | undefined): Promise<void> {
+    const node = this.#node;
+    const fields = { nextId: Math.max(node.fields.nextId, added.id + 1) };
+    const add = (): Promise<void> => node.exchange({ added, fields, ...(removed && { removed }) });
+    const isUnknown = store !== undefined && store !== removed?.entry.store;
+    return isUnknown && node.cluster !== undefined ? node.cluster.whileAddingShards(add) : add();
+  }
+}
+
+/** Leaves a relative path as it is, for `checkCandidate` to refuse. */
+function normalized(path: string): string {
+  return path.startsWith('/') ? resolve(path) : path;
+}
+
+function rejectUnusedFields({ action, node, disk, path, force }: Request): void {
+  const changes = ['add', 'drain', 'remove', 'replace'];
+  const rules = [
+    ['node', node, ['', ...changes], changes],
+    ['disk', disk, ['drain', 'remove', 'replace'], ['drain', 'remove', 'replace']],
+    ['path', path, ['add', 'replace'], ['add']],
+    ['force', force, ['remove', 'replace'], []],
+  ] as const;
+  for (const [name, value, allowed, required] of rules) {
+    const isIn = (actions: readonly string[]): boolean => actions.includes(action ?? '');
+    if (value === undefined && isIn(required)) throw refusal(`${name} is missing`, 'Add it to the request');
+    if (value !== undefined && !isIn(allowed)) throw refusal(`${name} has no effect here`, 'Remove it');
+  }
+}
+
+function notEmpty(disk: Disk): S3Error {
+  const force = 'use --force to have repair rebuild its shards from the others';
+  if (disk.totals === undefined)
+    return refusal(`disk ${disk.id} has failed and may hold shards`, `Mount it, or ${force}`);
+  const first =
+    disk.entry.state === 'draining' ? 'Wait for its drain' : `Run \`predastore disk drain ${disk.id}\``;
+  return refusal(
+    `disk ${disk.id} still holds ${disk.totals.shards + disk.writers} shards`,
+    `${first}, or ${force}`,
+  );
+}
+
+function lossWarning({ id }: Disk): string {
+  return `Repair rebuilds the shards of disk ${id} if their objects have parity. Keep the old disk until \`predastore status\` is healthy.`;
+}

@@ -1,0 +1,349 @@
+// Moves shards between the disks of a node. It empties draining disks, copies the shards of read-only disks,
+// and removes the duplicates that a returning disk brings back. It also separates the shards of one write
+// that a node stored while it had only one disk, and evens out how full the disks are (disk-balance.ts).
+//
+// It stores no position. What remains on a disk is the work that remains, so a drain resumes after a crash.
+//
+// Invariants:
+//   1. A shard is deleted from its disk only under its lock, after a copy on another disk has been read back
+//      completely.
+//   2. A copy is committed only under the lock, and only if the original still exists and no other copy has
+//      appeared. A shard that was deleted or replaced meanwhile does not come back.
+//   3. One disk is worked on at a time.
+//   4. A disk is durably marked as having duplicates before its shards are copied for balance, so the first
+//      pass after a crash removes the second copy.
+
+import { PredastoreError, errorCodeOf, messageOf } from '../../base/core/errors.ts';
+import type { ShardKey } from '../../base/core/shard-key.ts';
+import { nextTurn, type Clock } from '../../base/platform/clock.ts';
+import type { Logger } from '../../base/platform/log.ts';
+import type { CounterMetric, Metrics } from '../../base/platform/metrics.ts';
+import { supervise } from '../../base/platform/supervise.ts';
+import { Throttle } from '../../base/platform/throttle.ts';
+import { compareKeys } from '../segments/index/shard-index.ts';
+import type { Disk } from './disk.ts';
+import type { DiskAllocator } from './disk-allocator.ts';
+import { BalancePlan } from './disk-balance.ts';
+import { holds, whileAnyStalled } from './disk-set.ts';
+import { guardedReader, type GuardedWriter } from './guarded-transfers.ts';
+import type { KeyLocks } from './key-locks.ts';
+
+const PAGE_KEYS = 128;
+/** Shards that are moved at once, so that they share their fsyncs. */
+const WORKERS = 8;
+/** What a shard costs in the throttle beside its bytes. */
+const SHARD_COST_BYTES = 4096;
+/** The pause before another pass over shards that could not be moved. */
+const RETRY_TICKS = 30;
+/** A read-only disk with more shards that cannot be copied gets another whole pass. */
+const RETRY_KEYS_MAX = 10_000;
+/** Six hours. A disk may stay fuller than the others, for example beside a larger mirror. */
+const BALANCE_PAUSE_TICKS = 10_800;
+
+export interface MoverParts {
+  readonly disks: () => readonly Disk[];
+  readonly allocator: DiskAllocator;
+  readonly locks: KeyLocks;
+  readonly bytesPerSecondMax: number;
+  readonly fullFraction: number;
+  readonly tickMs: number;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly metrics: Metrics;
+  /** Resolves when the list of disks says that this one may have duplicates. */
+  readonly markDuplicates: (disk: Disk) => Promise<void>;
+  /** No other disk has a copy of any shard of this disk any more. */
+  readonly onDeduplicated: (disk: Disk) => void;
+  /** Asks for a repair of a shard that cannot be copied. */
+  readonly reportDamage: (key: ShardKey) => Promise<void>;
+}
+
+export interface MoveProgress {
+  readonly startedMs: number;
+  shards: number;
+  bytes: number;
+  /** Shards that the last pass could not move, and the reason for the first of them. */
+  stuck: { count: number; reason: string };
+  /** Every shard of the disk has a copy on another one. */
+  isComplete: boolean;
+}
+
+type Visit = (key: ShardKey) => Promise<void>;
+
+interface Pass {
+  readonly disk: Disk;
+  readonly plan: BalancePlan | undefined;
+  readonly progress: MoveProgress;
+  readonly signal: AbortSignal;
+}
+
+export class DiskMover {
+  readonly #parts: MoverParts;
+  readonly #throttle: Throttle;
+  readonly #movedBytes: CounterMetric;
+  readonly #stopping = new AbortController();
+  readonly #running: Promise<void>;
+  #changed = new AbortController();
+  readonly #progress = new WeakMap<Disk, MoveProgress>();
+  /** Where the next pass over a read-only disk begins. Its bad shards may fail it at every attempt. */
+  readonly #resumeAfter = new WeakMap<Disk, ShardKey>();
+  /** The only shards of a read-only disk that have no verified copy. The others stay on it too. */
+  #uncopied = new WeakMap<Disk, readonly ShardKey[]>();
+  #nextBalanceMs = new WeakMap<Disk, number>();
+
+  constructor(parts: MoverParts) {
+    this.#parts = parts;
+    this.#throttle = new Throttle(parts.clock, parts.bytesPerSecondMax);
+    this.#movedBytes = parts.metrics.counter(
+      'predastore_disk_moved_bytes_total',
+      'Bytes of shards copied between the disks of the node',
+    );
+    this.#running = this.#run();
+    supervise(this.#running, parts.logger, 'moving shards between disks');
+  }
+
+  /** Undefined unless the disk is being emptied. The counts begin with this process. */
+  progressOf(disk: Disk): Readonly<MoveProgress> | undefined {
+    return isLeaving(disk) ? this.#progress.get(disk) : undefined;
+  }
+
+  /** The disks have changed. The current pass ends and a new one begins, because its result is outdated. */
+  restart(): void {
+    for (const disk of this.#parts.disks()) {
+      const progress = this.#progress.get(disk);
+      if (!isLeaving(disk)) this.#progress.delete(disk);
+      else if (progress !== undefined) progress.isComplete = false;
+    }
+    this.#nextBalanceMs = new WeakMap();
+    this.#uncopied = new WeakMap();
+    this.#changed.abort();
+  }
+
+  async stop(): Promise<void> {
+    this.#stopping.abort();
+    this.#changed.abort();
+    await this.#running;
+  }
+
+  async #run(): Promise<void> {
+    const { disks, clock, tickMs, logger } = this.#parts;
+    while (!this.#stopping.signal.aborted) {
+      this.#changed = new AbortController();
+      const { signal } = this.#changed;
+      const forEachDisk = async (work: (disk: Disk) => Promise<void> | undefined): Promise<void> => {
+        for (const disk of disks()) {
+          if (signal.aborted) return;
+          await work(disk)?.catch((error: unknown) =>
+            logger.warn('moving shards was interrupted', { disk: disk.id, reason: messageOf(error) }),
+          );
+        }
+      };
+      await forEachDisk((disk) => (this.#hasWork(disk) ? this.#pass(disk, undefined, signal) : undefined));
+      await forEachDisk((disk) => this.#balance(disk, signal));
+      const awaitsWriters = disks().some((disk) => isLeaving(disk) && this.#awaitsWriters(disk));
+      await clock.sleep((awaitsWriters ? 1 : RETRY_TICKS) * tickMs, signal);
+    }
+  }
+
+  #awaitsWriters(disk: Disk): boolean {
+    const progress = this.#progress.get(disk);
+    return progress?.isComplete === false && progress.stuck.count === 0;
+  }
+
+  #hasWork(disk: Disk): boolean {
+    if (disk.store === undefined || disk.isHeld) return false;
+    if (!isLeaving(disk)) return disk.entry.hasDuplicates;
+    return this.#parts.disks().length > 1 && this.#progress.get(disk)?.isComplete !== true;
+  }
+
+  async #balance(disk: Disk, signal: AbortSignal): Promise<void> {
+    const { disks, fullFraction, markDuplicates, clock, tickMs, logger } = this.#parts;
+    if (clock.monotonicMs() < (this.#nextBalanceMs.get(disk) ?? -Infinity)) return;
+    const plan = BalancePlan.of(disk, disks(), fullFraction);
+    if (plan === undefined) return;
+    await markDuplicates(disk);
+    logger.info('balancing the disks: moving shards off a fuller disk', { disk: disk.id });
+    await this.#pass(disk, plan, signal);
+    if (signal.aborted) return;
+    this.#nextBalanceMs.set(disk, clock.monotonicMs() + BALANCE_PAUSE_TICKS * tickMs);
+    logger.info('balancing has ended for a disk', { disk: disk.id });
+  }
+
+  async #pass(disk: Disk, plan: BalancePlan | undefined, signal: AbortSignal): Promise<void> {
+    const { clock, logger } = this.#parts;
+    const stuck = { count: 0, reason: '' };
+    const fresh = { startedMs: clock.monotonicMs(), shards: 0, bytes: 0, stuck, isComplete: false };
+    const progress = this.#progress.get(disk) ?? fresh;
+    if (isLeaving(disk)) this.#progress.set(disk, progress);
+    // A writer that is open now may commit behind the position of this pass.
+    const hadWriters = disk.writers > 0;
+    const stuckKeys: ShardKey[] = [];
+    await this.#forEachKey(disk, signal, (key) =>
+      this.#settle({ disk, plan, progress, signal }, key).catch(async (error: unknown) => {
+        stuck.count += 1;
+        if (stuckKeys.length < RETRY_KEYS_MAX) stuckKeys.push(key);
+        stuck.reason ||= messageOf(error);
+        if (errorCodeOf(error) === 'shard-corrupt') await this.#parts.reportDamage(key);
+      }),
+    );
+    if (signal.aborted) return;
+    progress.stuck = stuck;
+    if (disk.condition === 'read-only' && !hadWriters && stuckKeys.length === stuck.count)
+      this.#uncopied.set(disk, stuckKeys);
+    if (stuck.count > 0) {
+      logger.warn('some shards cannot be moved yet', { disk: disk.id, ...stuck });
+    } else if (isLeaving(disk)) {
+      progress.isComplete = !hadWriters;
+      if (!hadWriters) logger.info('all shards of a disk are on other disks', { disk: disk.id });
+    } else this.#parts.onDeduplicated(disk);
+  }
+
+  async #forEachKey(disk: Disk, signal: AbortSignal, visit: Visit): Promise<void> {
+    const isRescue = disk.condition === 'read-only';
+    const start = isRescue ? this.#resumeAfter.get(disk) : undefined;
+    const uncopied = this.#uncopied.get(disk);
+    for await (const page of uncopied ? [uncopied] : pagesOf(disk, start, signal)) {
+      const reached = (await visitAll(page, signal, visit)) ?? page.at(-1);
+      if (isRescue && reached !== undefined) this.#resumeAfter.set(disk, reached);
+      await this.#throttle.take(page.length * SHARD_COST_BYTES, signal);
+      await nextTurn();
+    }
+  }
+
+  async #settle({ disk, plan, progress, signal }: Pass, key: ShardKey): Promise<void> {
+    await whileAnyStalled(this.#parts.disks());
+    const hadCopy = this.#otherHolder(disk, key) !== undefined;
+    if (!hadCopy) {
+      const mustMove = isLeaving(disk) || this.#canSeparate(disk, key);
+      const targets = mustMove ? undefined : ((await plan?.reserve(key)) ?? []);
+      if (targets?.length === 0) return;
+      const bytes = await this.#copy(disk, key, signal, targets);
+      progress.shards += 1;
+      progress.bytes += bytes;
+      this.#movedBytes.add(bytes);
+    }
+    await whileAnyStalled(this.#parts.disks());
+    const verifiedBytes = await this.#parts.locks.run([key], () =>
+      this.#dropOneCopy(this.#worseHolder(disk, key), key),
+    );
+    // A read-only disk keeps its shards, so a pass that begins again verifies every earlier copy.
+    const isRepeated = hadCopy && disk.condition === 'read-only';
+    if (isRepeated || !isLeaving(disk)) await this.#throttle.take(verifiedBytes, signal);
+  }
+
+  /** Whether the shard shares its disk with another one of its write, and some disk has none of them. */
+  #canSeparate(disk: Disk, key: ShardKey): boolean {
+    // The shard with the lowest index stays.
+    if (!neighborsOn(disk, key).some((index) => index < key.index)) return false;
+    return this.#parts.disks().some((other) => other.takesShards && neighborsOn(other, key).length === 0);
+  }
+
+  /** The disk that gives up its copy: `disk`, unless only its copy is apart from the write's other shards. */
+  #worseHolder(disk: Disk, key: ShardKey): Disk {
+    if (isLeaving(disk) || neighborsOn(disk, key).length > 0) return disk;
+    const other = this.#otherHolder(disk, key);
+    return other !== undefined && neighborsOn(other, key).length > 0 ? other : disk;
+  }
+
+  #otherHolder(disk: Disk, key: ShardKey): Disk | undefined {
+    return this.#parts.disks().find((other) => other !== disk && other.takesShards && holds(other, key));
+  }
+
+  /** Resolves with the bytes copied. Without `targets`, any disk may take the copy. */
+  async #copy(disk: Disk, key: ShardKey, signal: AbortSignal, targets?: readonly Disk[]): Promise<number> {
+    const { allocator, locks, logger } = this.#parts;
+    const record = await disk.use((store) => store.record(key));
+    const reader = record && (await disk.use((store) => store.read(key)));
+    if (record === undefined || reader === undefined) return 0;
+    let writer: GuardedWriter | undefined;
+    try {
+      const request = { ...reader.stat, replaces: true } as const;
+      const target = (writer = await (targets
+        ? allocator.openAmong(targets, request)
+        : allocator.open(request)));
+      for await (const chunk of guardedReader(disk, reader, logger).bytes()) {
+        await this.#throttle.take(chunk.length, signal);
+        signal.throwIfAborted();
+        await target.write(chunk);
+      }
+      await whileAnyStalled(this.#parts.disks());
+      await locks.run([key], async () => {
+        if (holds(disk, key) && this.#otherHolder(disk, key) === undefined) await target.commit(record);
+      });
+      return reader.stat.lengthBytes;
+    } finally {
+      reader.close();
+      await writer?.abort();
+    }
+  }
+
+  /** Deletes the shard from `disk` if the other copy is intact. Resolves with the bytes that it verified. */
+  async #dropOneCopy(disk: Disk, key: ShardKey): Promise<number> {
+    if (!holds(disk, key)) return 0;
+    const other = this.#otherHolder(disk, key);
+    // The other disk has failed, or the shard was deleted and stays on a read-only disk.
+    if (other === undefined) {
+      if (isLeaving(disk)) throw new PredastoreError('store-failed', 'the copy of a shard has disappeared');
+      return 0;
+    }
+    const verdict = await other.use((store) => store.verify(key));
+    if (verdict.kind === 'whole') {
+      if (disk.condition === 'ok') await disk.use((store) => store.delete([key]));
+      return verdict.stat.lengthBytes;
+    }
+    if ((await disk.use((store) => store.verify(key))).kind !== 'whole')
+      throw new PredastoreError('shard-corrupt', 'both copies of a shard are damaged');
+    await other.use((store) => store.delete([key]));
+    if (isLeaving(disk))
+      throw new PredastoreError('store-failed', `disk ${other.id} damaged the copy of a shard`);
+    return 0;
+  }
+}
+
+/** All keys of the disk: those after `start`, and then the others. */
+async function* pagesOf(
+  disk: Disk,
+  start: ShardKey | undefined,
+  signal: AbortSignal,
+): AsyncGenerator<readonly ShardKey[]> {
+  let after = start;
+  let last: ShardKey | undefined;
+  while (!signal.aborted) {
+    const keys = await disk.use((store) => store.keys(after, PAGE_KEYS));
+    const page = keys.filter((key) => last === undefined || compareKeys(key, last) <= 0);
+    after = page.at(-1);
+    if (after !== undefined) yield page;
+    else if (last === start) return;
+    else last = start;
+  }
+}
+
+/** Resolves with the first key that `signal` has cut short, if any. */
+async function visitAll(
+  keys: readonly ShardKey[],
+  signal: AbortSignal,
+  visit: Visit,
+): Promise<ShardKey | undefined> {
+  const queue = [...keys].reverse();
+  const finished = new Set<ShardKey>();
+  const isAborted = (): boolean => signal.aborted;
+  const work = async (): Promise<void> => {
+    for (let key = queue.pop(); key !== undefined && !isAborted(); key = queue.pop()) {
+      await visit(key);
+      if (!isAborted()) finished.add(key);
+    }
+  };
+  const workers = Array.from({ length: WORKERS }, work);
+  await Promise.allSettled(workers);
+  await Promise.all(workers);
+  return keys.find((key) => !finished.has(key));
+}
+
+/** The indices of the other shards of the same write. */
+function neighborsOn(disk: Disk, { writeId, index }: ShardKey): readonly number[] {
+  return (disk.lookUp((store) => store.indicesOf(writeId)) ?? []).filter((other) => other !== index);
+}
+
+function isLeaving(disk: Disk): boolean {
+  return disk.entry.state === 'draining' || disk.condition === 'read-only';
+}

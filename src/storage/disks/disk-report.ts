@@ -1,0 +1,85 @@
+// Describes the disks of a node for the admin operations. It uses the results of the last probes and never
+// waits for a disk.
+
+import { sumOf } from '../../base/core/amounts.ts';
+import type { ReplyOf } from '../../contracts/operations.ts';
+import type { Disk } from './disk.ts';
+import { capacityBytes, freeBytes } from './disk-space.ts';
+import type { NodeDisks } from './node-disks.ts';
+
+export type DiskStatus = NonNullable<ReplyOf<'AdminStatus'>['disks']>[number];
+export type DisksStatus = Pick<
+  ReplyOf<'AdminDisks'>,
+  'disks' | 'capacity_bytes' | 'used_bytes' | 'free_bytes'
+>;
+
+const TEXT_LENGTH_MAX = 1024;
+const MS_PER_SECOND = 1000;
+
+export function disksStatus(node: NodeDisks): DisksStatus {
+  const disks = node.all.map((disk) => statusOf(disk, node));
+  return {
+    disks,
+    capacity_bytes: capacityBytes(node.all),
+    used_bytes: sumOf(disks, ({ used_bytes: bytes }) => bytes),
+    free_bytes: freeBytes(node.all),
+  };
+}
+
+/** Whether the disk holds nothing that the other disks lack. */
+export function isEmptied(disk: Disk, { mover }: NodeDisks): boolean {
+  if (disk.condition === 'read-only' && mover.progressOf(disk)?.isComplete === true) return true;
+  return disk.writers === 0 && disk.totals?.shards === 0;
+}
+
+function statusOf(disk: Disk, node: NodeDisks): DiskStatus {
+  const { totals } = disk;
+  const problem = problemOf(disk, node)?.slice(0, TEXT_LENGTH_MAX);
+  return {
+    disk: disk.id,
+    path: disk.path,
+    state: stateOf(disk, node),
+    ...(problem !== undefined && { problem }),
+    ...(disk.holdReason !== undefined && { held: disk.holdReason.slice(0, TEXT_LENGTH_MAX) }),
+    capacity_bytes: capacityBytes([disk]),
+    used_bytes: totals === undefined ? 0 : totals.liveBytes + totals.deadBytes,
+    free_bytes: freeBytes([disk]),
+    shards: totals?.shards ?? 0,
+  };
+}
+
+function stateOf(disk: Disk, node: NodeDisks): DiskStatus['state'] {
+  if (disk.store === undefined) return 'failed';
+  if (disk.entry.state === 'draining') return isEmptied(disk, node) ? 'drained' : 'draining';
+  return disk.condition === 'read-only' ? 'read-only' : 'active';
+}
+
+function problemOf(disk: Disk, { mover }: NodeDisks): string | undefined {
+  const stuck = mover.progressOf(disk)?.stuck;
+  if (stuck === undefined || stuck.count === 0) return disk.problem;
+  const text = `${stuck.count} shards cannot be moved yet (${stuck.reason}). Add a disk, or wait for repair.`;
+  return disk.problem === undefined ? text : `${disk.problem} ${text}`;
+}
+
+/** The progress of every disk that is being emptied. */
+export function movesOf(node: NodeDisks, nowMs: number): ReplyOf<'AdminDisks'>['moves'] {
+  return node.all.flatMap((disk) => {
+    const progress = node.mover.progressOf(disk);
+    if (progress === undefined) return [];
+    const complete = isEmptied(disk, node);
+    // Nothing is deleted from a read-only disk.
+    const keptBytes = disk.condition === 'read-only' ? progress.bytes : 0;
+    const leftBytes = complete ? 0 : Math.max(0, (disk.totals?.liveBytes ?? 0) - keptBytes);
+    const seconds = (nowMs - progress.startedMs) / MS_PER_SECOND;
+    const hasEstimate = !complete && progress.bytes > 0 && progress.stuck.count === 0;
+    return {
+      disk: disk.id,
+      complete,
+      moved_shards: progress.shards,
+      moved_bytes: progress.bytes,
+      left_bytes: leftBytes,
+      stuck_shards: progress.stuck.count,
+      ...(hasEstimate && { eta_seconds: Math.ceil((leftBytes * seconds) / progress.bytes) }),
+    };
+  });
+}

@@ -1,0 +1,263 @@
+// Presents the disks of a node as one ShardStore. There is no index of which disk has which shard: a lookup
+// asks the index of each disk, so nothing has to be kept in step when a disk leaves or returns. With one
+// disk, calls go straight to its store.
+//
+// Invariants:
+//   1. Finding the disk of a shard and opening the shard are one synchronous step, and a move commits the
+//      copy before it deletes the original. A reader therefore never misses a shard that is being moved.
+//   2. A shard may be on several disks for a while. Listings name it once, a deletion removes it from every
+//      disk that can be written, and a replacing commit removes the other copies.
+//   3. While a disk is unavailable, `stat` reports its shards as absent, so that repair rebuilds them. `read`
+//      fails instead, because it cannot know that the shard does not exist.
+//   4. A stalled disk delays only the calls whose outcome depends on it.
+
+import { sumOf } from '../../base/core/amounts.ts';
+import type { ByteRange } from '../../base/core/body.ts';
+import { PredastoreError } from '../../base/core/errors.ts';
+import { LIST_SHARDS_MAX } from '../../base/core/limits.ts';
+import { shardKeyText, type ShardKey } from '../../base/core/shard-key.ts';
+import type { Logger } from '../../base/platform/log.ts';
+import type { Watermarks } from '../segments/free-space.ts';
+import { compareKeys } from '../segments/index/shard-index.ts';
+import type {
+  AppendRequest,
+  CommitReceipt,
+  CompactionReport,
+  DiskStore,
+  ShardReader,
+  ShardStat,
+  ShardStore,
+  ShardVerdict,
+  ShardWriter,
+  StoreStatus,
+} from '../segments/shard-store.ts';
+import type { Disk } from './disk.ts';
+import type { DiskAllocator } from './disk-allocator.ts';
+import { capacityBytes, freeBytes } from './disk-space.ts';
+import { guardedReader, type GuardedWriter } from './guarded-transfers.ts';
+import type { KeyLocks } from './key-locks.ts';
+
+/** Reads that may wait for a stalled disk. More would take the slots that the other disks need. */
+const WAITING_READS_MAX = 64;
+
+export interface DiskSetParts {
+  readonly disks: () => readonly Disk[];
+  readonly allocator: DiskAllocator;
+  readonly locks: KeyLocks;
+  readonly watermarks: Watermarks;
+  readonly logger: Logger;
+  readonly rotateMasterKey: ShardStore['rotateMasterKey'];
+  readonly close: () => Promise<void>;
+}
+
+export function holds(disk: Disk, key: ShardKey): boolean {
+  return disk.lookUp((store) => store.holds(key)) === true;
+}
+
+export async function whileAnyStalled(disks: readonly Disk[]): Promise<void> {
+  while (disks.some(({ isStalled }) => isStalled))
+    await Promise.all(disks.map((disk) => disk.whileStalled()));
+}
+
+function allowsDeletion({ condition, isHeld }: Disk): boolean {
+  return condition === 'ok' && !isHeld;
+}
+
+export class DiskSet implements ShardStore {
+  readonly #parts: DiskSetParts;
+  #closing: Promise<void> | undefined;
+  #waitingReads = 0;
+
+  constructor(parts: DiskSetParts) {
+    this.#parts = parts;
+  }
+
+  async append(request: AppendRequest): Promise<ShardWriter> {
+    const isAlone = this.#disks().length === 1;
+    const writer = await this.#parts.allocator.open(request);
+    if (isAlone) return writer;
+    return {
+      write: (chunk) => writer.write(chunk),
+      commit: (record) => this.#parts.locks.run([request.key], () => this.#commit(request, writer, record)),
+      abort: () => writer.abort(),
+    };
+  }
+
+  async #commit(
+    { key, replaces }: AppendRequest,
+    writer: GuardedWriter,
+    record: Uint8Array,
+  ): Promise<CommitReceipt> {
+    // A new write does not wait for a stalled disk. A replacement must find the copy that it replaces.
+    if (replaces === true) await whileAnyStalled(this.#disks());
+    const others = this.#disks().filter(
+      (disk) => disk !== writer.disk && !disk.isStalled && holds(disk, key),
+    );
+    if (others.length > 0 && replaces !== true) {
+      await writer.abort();
+      throw new PredastoreError('shard-exists', `shard ${shardKeyText(key)} is already committed`);
+    }
+    await writer.commit(record);
+    for (const disk of others.filter(({ condition }) => condition === 'ok'))
+      await disk.use((store) => store.delete([key]));
+    // One disk that is nearly full is no reason for clients to slow down.
+    return { nearFull: this.#freeFraction() < this.#parts.watermarks.nearFull };
+  }
+
+  async read(key: ShardKey, range?: ByteRange): Promise<ShardReader | undefined> {
+    const disk = this.#diskOf(key);
+    if (disk === undefined) {
+      const stalled = this.#disks().find(({ isStalled }) => isStalled);
+      if (stalled !== undefined) return this.#readLater(stalled, key, range);
+      const unavailable = this.#disks().find(({ store }) => store === undefined);
+      if (unavailable !== undefined) throw unavailable.unavailable();
+      return undefined;
+    }
+    const reader = await disk.use((store) => store.read(key, range));
+    return reader && guardedReader(disk, reader, this.#parts.logger);
+  }
+
+  async #readLater(stalled: Disk, key: ShardKey, range?: ByteRange): Promise<ShardReader | undefined> {
+    if (stalled.isCongested || this.#waitingReads >= WAITING_READS_MAX) throw stalled.overloaded();
+    this.#waitingReads += 1;
+    await stalled.whileStalled();
+    this.#waitingReads -= 1;
+    return this.read(key, range);
+  }
+
+  async stat(key: ShardKey): Promise<ShardStat | undefined> {
+    return this.#onHolder(key, (store) => store.stat(key));
+  }
+
+  async record(key: ShardKey): Promise<Uint8Array | undefined> {
+    return this.#onHolder(key, (store) => store.record(key));
+  }
+
+  async verify(key: ShardKey): Promise<ShardVerdict> {
+    return (await this.#onHolder(key, (store) => store.verify(key))) ?? { kind: 'absent' };
+  }
+
+  /** Shards on a disk that is held or cannot be written are left to the orphan collector. */
+  async delete(keys: readonly ShardKey[]): Promise<number> {
+    const disks = this.#disks();
+    const [only] = disks;
+    if (only === undefined || disks.length > 1)
+      return this.#parts.locks.run(keys, () => this.#deleteOnAll(keys));
+    return allowsDeletion(only) ? only.use((store) => store.delete(keys)) : 0;
+  }
+
+  async #deleteOnAll(keys: readonly ShardKey[]): Promise<number> {
+    const found = new Set<string>();
+    const writable = this.#disks().filter(allowsDeletion);
+    const deletions = writable.map(async (disk) => {
+      await disk.whileStalled();
+      const own = keys.filter((key) => holds(disk, key));
+      for (const key of own) found.add(shardKeyText(key));
+      if (own.length > 0) await disk.use((store) => store.delete(own));
+    });
+    // The locks are held until every disk has answered.
+    await Promise.allSettled(deletions);
+    await Promise.all(deletions);
+    return found.size;
+  }
+
+  async keys(after: ShardKey | undefined, limit: number): Promise<readonly ShardKey[]> {
+    return merged(await this.#onReadable((store) => store.keys(after, limit)), (key) => key, limit);
+  }
+
+  async list(after: ShardKey | undefined, limit: number): Promise<readonly ShardStat[]> {
+    return merged(await this.#onReadable((store) => store.list(after, limit)), ({ key }) => key, limit);
+  }
+
+  /** Never waits for a disk. Free space is as of the last probe. */
+  status(): Promise<StoreStatus> {
+    const totals = this.#parts.disks().flatMap((disk) => disk.totals ?? []);
+    const { nearFull, full } = this.#parts.watermarks;
+    const freeFraction = this.#freeFraction();
+    const belowNearFull = freeFraction < nearFull ? 'nearfull' : 'none';
+    return Promise.resolve({
+      storeId: totals[0]?.storeId ?? '',
+      segments: sumOf(totals, ({ segments }) => segments),
+      pinnedSegments: sumOf(totals, ({ pinnedSegments }) => pinnedSegments),
+      shards: sumOf(totals, ({ shards }) => shards),
+      liveBytes: sumOf(totals, ({ liveBytes }) => liveBytes),
+      deadBytes: sumOf(totals, ({ deadBytes }) => deadBytes),
+      freeFraction,
+      pressure: freeFraction < full ? 'full' : belowNearFull,
+    });
+  }
+
+  async compact(): Promise<CompactionReport> {
+    const writable = this.#disks().filter(({ condition }) => condition === 'ok');
+    const reports = await Promise.all(writable.map((disk) => disk.use((store) => store.compact())));
+    return {
+      segments: sumOf(reports, ({ segments }) => segments),
+      shards: sumOf(reports, ({ shards }) => shards),
+      bytes: sumOf(reports, ({ bytes }) => bytes),
+      stuckShards: sumOf(reports, ({ stuckShards }) => stuckShards),
+      failedSegments: sumOf(reports, ({ failedSegments }) => failedSegments),
+    };
+  }
+
+  rotateMasterKey(masterKey: Uint8Array): Promise<'rotated' | 'unchanged'> {
+    return this.#parts.rotateMasterKey(masterKey);
+  }
+
+  close(): Promise<void> {
+    this.#closing ??= this.#parts.close();
+    return this.#closing;
+  }
+
+  #disks(): readonly Disk[] {
+    if (this.#closing !== undefined) throw new PredastoreError('store-closed', 'the store is closed');
+    return this.#parts.disks();
+  }
+
+  /** Of the disks that take new shards. */
+  #freeFraction(): number {
+    const disks = this.#parts.disks().filter((disk) => disk.takesShards);
+    const capacity = capacityBytes(disks);
+    // Some file systems report no size. The watermarks are not enforced there.
+    return capacity === 0 ? Math.min(1, disks.length) : freeBytes(disks) / capacity;
+  }
+
+  #onHolder<T>(key: ShardKey, work: (store: DiskStore) => Promise<T>): Promise<T | undefined> | undefined {
+    const disk = this.#diskOf(key);
+    if (disk !== undefined) return disk.use(work);
+    const stalled = this.#disks().find(({ isStalled }) => isStalled);
+    return stalled?.whileStalled().then(() => this.#onHolder(key, work));
+  }
+
+  /**
+   * Skips stalled disks. A copy on a disk that takes shards is preferred, because only there can a damaged
+   * one be replaced.
+   */
+  #diskOf(key: ShardKey): Disk | undefined {
+    const disks = this.#disks();
+    if (disks.length === 1) return disks[0]?.store && disks[0];
+    return (
+      disks.find((disk) => disk.takesShards && !disk.isStalled && holds(disk, key)) ??
+      disks.find((disk) => !disk.takesShards && !disk.isStalled && holds(disk, key))
+    );
+  }
+
+  /** All disks are listed in one step, so that a shard that is being moved is on one of the pages. */
+  async #onReadable<T>(work: (store: DiskStore) => Promise<T>): Promise<readonly T[]> {
+    while (this.#disks().some(({ isStalled }) => isStalled)) await whileAnyStalled(this.#disks());
+    const readable = this.#disks().filter(({ store }) => store !== undefined);
+    return Promise.all(readable.map((disk) => disk.use(work)));
+  }
+}
+
+/** Merges pages that are in key order into one, without duplicates. */
+function merged<T>(
+  pages: readonly (readonly T[])[],
+  keyOf: (item: T) => ShardKey,
+  limit: number,
+): readonly T[] {
+  if (pages.length <= 1) return pages[0] ?? [];
+  const all = pages.flat().sort((one, other) => compareKeys(keyOf(one), keyOf(other)));
+  const isFirst = (item: T, before: T | undefined): boolean =>
+    before === undefined || compareKeys(keyOf(before), keyOf(item)) !== 0;
+  return all.filter((item, at) => isFirst(item, all[at - 1])).slice(0, Math.min(limit, LIST_SHARDS_MAX));
+}

@@ -1,0 +1,125 @@
+// Opens the store of one disk, after checking that the directory holds the store that the node expects.
+//
+// Invariant: nothing is written to a directory that lacks the expected store, unless the caller has decided
+// that it is a new disk.
+
+import { isDeepStrictEqual } from 'node:util';
+import { isPredastoreError, messageOf } from '../../base/core/errors.ts';
+import { SpaceReserve } from '../data-directory/space-reserve.ts';
+import { requireStartupSpace } from '../data-directory/startup-space.ts';
+import type { Clock } from '../../base/platform/clock.ts';
+import { ifExists } from '../../base/platform/if-exists.ts';
+import type { Logger } from '../../base/platform/log.ts';
+import { openLmdbTables } from '../segments/index/lmdb-tables.ts';
+import { rebuildIndex } from '../segments/index/rebuild-index.ts';
+import { openSegmentStore } from '../segments/segment-store.ts';
+import type { DiskStore } from '../segments/shard-store.ts';
+import type { SegmentStoreOptions } from '../segments/store-options.ts';
+import type { DiskFiles } from './disk-files.ts';
+import { isDeviceError, storeIdAt } from './disk-probe.ts';
+import { foreignOwner, readLabel, writeLabel, type DiskEntry, type DiskOwner } from './disk-records.ts';
+import type { WriteAccess } from './write-access.ts';
+
+export interface OpenPlan {
+  readonly entry: DiskEntry;
+  readonly owner: DiskOwner;
+  /** Whether a store may be created in a directory that has none. */
+  readonly isNew: boolean;
+  readonly access: WriteAccess;
+  readonly options: SegmentStoreOptions & {
+    readonly files: DiskFiles;
+    readonly clock: Clock;
+    readonly logger: Logger;
+  };
+}
+
+export type OpenedDisk =
+  | { readonly kind: 'writable'; readonly store: DiskStore; readonly reserve: SpaceReserve }
+  | { readonly kind: 'read-only'; readonly store: DiskStore; readonly problem: string };
+
+export type OpenOutcome =
+  | OpenedDisk
+  /** The disk is not there, or something else is in its place. */
+  | { readonly kind: 'missing'; readonly problem: string }
+  /** The disk takes no writes, and its store cannot be opened without them. */
+  | { readonly kind: 'unusable'; readonly problem: string };
+
+export async function openDisk(plan: OpenPlan): Promise<OpenOutcome> {
+  const { files, directory } = plan.options;
+  // The identity is taken first, so that an unmount during the checks below stops every later write.
+  files.identity = await ifExists(files.identityOf(directory), ['ENOTDIR']);
+  const problem = await whyMissing(plan);
+  if (problem !== undefined) return { kind: 'missing', problem };
+  const writeProblem = await plan.access.problem();
+  if (writeProblem !== undefined) return openReadOnly(plan, writeProblem);
+  try {
+    return await openWritable(plan);
+  } catch (error) {
+    if (!isDeviceError(error)) throw error;
+    return openReadOnly(plan, plan.access.suspend(error));
+  }
+}
+
+async function openReadOnly({ isNew, options }: OpenPlan, problem: string): Promise<OpenOutcome> {
+  if (isNew) return { kind: 'unusable', problem };
+  try {
+    return { kind: 'read-only', store: await openSegmentStore({ ...options, isReadOnly: true }), problem };
+  } catch (error) {
+    if (isDeviceError(error)) throw error;
+    return { kind: 'unusable', problem: `${problem} Its shards cannot be read (${messageOf(error)}).` };
+  }
+}
+
+async function openWritable(plan: OpenPlan): Promise<OpenedDisk> {
+  const { files, directory, clock, logger } = plan.options;
+  const reserve = new SpaceReserve({ files, clock, log: logger, directories: [directory] });
+  await reserve.makeRoom();
+  await requireStartupSpace(files, [directory]);
+  // A new disk is labelled first, so that it can be added again if its creation is interrupted.
+  if (plan.isNew) await label(plan);
+  const store = await openOrRebuild(plan.options);
+  await label(plan).catch((error: unknown) =>
+    logger.warn('the label of a disk cannot be written', { reason: messageOf(error) }),
+  );
+  return { kind: 'writable', store, reserve };
+}
+
+async function whyMissing({ entry, owner, isNew, options }: OpenPlan): Promise<string | undefined> {
+  const { files, directory } = options;
+  const remedy = `Mount the disk, or run \`predastore disk replace ${entry.id}\` if it is lost`;
+  if (files.identity === undefined) return `${directory} does not exist. ${remedy}.`;
+  const found = await storeIdAt(files, directory);
+  if (found === undefined) return isNew ? undefined : `${directory} holds no store. ${remedy}.`;
+  if (found === entry.store) return undefined;
+  const theirs = await files.run(directory, () => readLabel(directory));
+  // The cluster key can change. The encryption key still has to open a store that is seen for the first time.
+  if (entry.store === undefined && (theirs === undefined || theirs.node === owner.node)) return undefined;
+  const otherOwner = theirs && foreignOwner(theirs, owner);
+  return `${directory} holds ${otherOwner === undefined ? 'another disk' : `a disk of ${otherOwner}`}. ${remedy}.`;
+}
+
+function label({ entry, owner, options: { files, directory } }: OpenPlan): Promise<void> {
+  const wanted = { cluster: owner.cluster, node: owner.node, disk: entry.id };
+  return files.run(directory, async () => {
+    if (!isDeepStrictEqual(await readLabel(directory), wanted)) await writeLabel(directory, wanted);
+  });
+}
+
+/**
+ * If the index is missing, or the files were restored from different times, the index is first rebuilt from
+ * the sidecars, because no operator may be near to do it.
+ */
+async function openOrRebuild(options: OpenPlan['options']): Promise<DiskStore> {
+  try {
+    return await openSegmentStore(options);
+  } catch (error) {
+    if (!isPredastoreError(error) || !['index-missing', 'store-rewound'].includes(error.code)) throw error;
+    const { logger } = options;
+    logger.error('the index of the shards is missing or outdated: rebuilding it from the sidecars', {
+      cause: error.message,
+    });
+    const report = await rebuildIndex({ openIndexTables: openLmdbTables, ...options });
+    logger.warn('the index was rebuilt', { ...report });
+    return openSegmentStore(options);
+  }
+}

@@ -1,0 +1,84 @@
+// Finds the disks of a node without opening their stores, for the checks before a start and for the commands
+// that work on a stopped node. It changes nothing.
+
+import { PredastoreError, errorCodeOf, messageOf } from '../../base/core/errors.ts';
+import type { DataDirectory } from '../data-directory/data-directory.ts';
+import { systemClock, within } from '../../base/platform/clock.ts';
+import { systemFiles } from '../../base/platform/files.ts';
+import { requireMatchingMasterKey } from '../segments/master-key-rotation.ts';
+import { holdsSegments } from '../segments/store-directory.ts';
+import { storeIdAt } from './disk-probe.ts';
+import { newEntry, pathOf, readDiskList, type DiskEntry } from './disk-records.ts';
+
+const ANSWER_MS_MAX = 20_000;
+
+export interface StoredDisk {
+  readonly id: number;
+  readonly path: string;
+  /** Why its store cannot be used, as a clause; absent if it can. */
+  readonly problem?: string;
+}
+
+/** The listed disks. A node without a list has one, or none if it has no store yet. */
+export async function storedDisks(directory: DataDirectory): Promise<readonly StoredDisk[]> {
+  const list = await readDiskList(directory);
+  const disks = await Promise.all(
+    (list?.disks ?? [newEntry(1, undefined)]).map((one) => find(one, directory)),
+  );
+  return list === undefined ? disks.filter(({ problem }) => problem !== NO_STORE) : disks;
+}
+
+const NO_STORE = 'it holds no store; it may not be mounted';
+
+async function find(entry: DiskEntry, directory: DataDirectory): Promise<StoredDisk> {
+  const disk = { id: entry.id, path: pathOf(entry, directory) };
+  const silent = (): Error => new PredastoreError('store-failed', 'it does not answer');
+  try {
+    const found = await within(systemClock, ANSWER_MS_MAX, storeIdAt(systemFiles, disk.path), silent);
+    if (found === undefined) return { ...disk, problem: NO_STORE };
+    return found === (entry.store ?? found) ? disk : { ...disk, problem: 'it holds another store' };
+  } catch (error) {
+    return { ...disk, problem: messageOf(error) };
+  }
+}
+
+/** One line that names a disk that a command had to leave out. */
+export function skippedText({ id, path, problem = '' }: StoredDisk): string {
+  return `disk ${id} (${path}) was left out: ${problem}`;
+}
+
+/** Whether the node may have shards. A listed disk that cannot be read may hold some. */
+export async function mayHoldShards(directory: DataDirectory): Promise<boolean> {
+  for (const { path, problem } of await storedDisks(directory)) {
+    if (problem === undefined ? await holdsSegments(systemFiles, path) : !(await wasDeleted(directory, path)))
+      return true;
+  }
+  return false;
+}
+
+/**
+ * Whether an operator has deleted `segments` or moved it aside. That cannot be an unmount, because the
+ * directory was on the file system of the list, and an unmount would leave the mount point or a link.
+ */
+export async function wasDeleted(directory: DataDirectory, path: string): Promise<boolean> {
+  if (path !== directory.segments) return false;
+  const entry = (await readDiskList(directory))?.disks.find((one) => one.path === undefined);
+  return entry?.isSeparate === false && !(await systemFiles.readdir(directory.path)).includes('segments');
+}
+
+/** Throws `invalid-key-file` if there are disks and the keys open none of them. */
+export async function requireKeyOfDisks(
+  directory: DataDirectory,
+  keys: { readonly masterKey: Uint8Array; readonly previousMasterKey: Uint8Array | undefined },
+): Promise<void> {
+  const present = (await storedDisks(directory)).filter(({ problem }) => problem === undefined);
+  for (const [at, { path }] of present.entries()) {
+    try {
+      await requireMatchingMasterKey({ ...keys, files: systemFiles, directory: path });
+      return;
+    } catch (error) {
+      // A disk that was absent during a key rotation fails alone.
+      if (errorCodeOf(error) !== 'invalid-key-file' || at === present.length - 1) throw error;
+    }
+  }
+}

@@ -1,0 +1,63 @@
+// Decides whether a disk is written to or only read.
+//
+// Invariants:
+//   1. After a write has failed with a device error, the disk is not written to for a while, so that it does
+//      not come and go.
+//   2. Such a disk counts as readable only if its device answers a read. The page cache can make a dead disk
+//      look readable, and a page fault in its memory-mapped index would end the process.
+
+import { join } from 'node:path';
+import { messageOf } from '../../base/core/errors.ts';
+import { ifExists } from '../../base/platform/if-exists.ts';
+import { STATE_FILE } from '../segments/format/state-file.ts';
+import type { DiskFiles } from './disk-files.ts';
+import { isDeviceError, probeWrite } from './disk-probe.ts';
+
+export const READ_ONLY_REMEDY =
+  'Mount it read-write, and let the user of s3d write to it (its systemd unit protects /usr, /etc and /home)';
+
+export interface WriteAccessParts {
+  readonly files: DiskFiles;
+  readonly path: string;
+  readonly tick: () => number;
+  readonly suspensionTicks: () => number;
+}
+
+export class WriteAccess {
+  readonly #parts: WriteAccessParts;
+  #suspension: { readonly problem: string; readonly untilTick: number } | undefined;
+
+  constructor(parts: WriteAccessParts) {
+    this.#parts = parts;
+  }
+
+  /** Why the disk takes no writes, with the remedy; undefined if it does. Rejects if it cannot be read. */
+  async problem(): Promise<string | undefined> {
+    const { files, path, tick } = this.#parts;
+    const suspension = this.#suspension;
+    const problem =
+      suspension !== undefined && tick() < suspension.untilTick ? suspension.problem : await this.#probe();
+    if (problem !== undefined) await ifExists(files.readUncached(join(path, STATE_FILE)));
+    return problem;
+  }
+
+  /** Stops the writes because of a device error. Returns the problem. */
+  suspend(error: unknown): string {
+    const { path, tick, suspensionTicks } = this.#parts;
+    const remedy = 'Add a disk if the node has no other, and remove this one once its shards are copied';
+    const problem = `${path} fails writes (${messageOf(error)}). ${remedy}.`;
+    this.#suspension = { problem, untilTick: tick() + suspensionTicks() };
+    return problem;
+  }
+
+  async #probe(): Promise<string | undefined> {
+    const { files, path } = this.#parts;
+    try {
+      if ((await probeWrite(files, path)) === 'writable') return undefined;
+      return `${path} is read-only. ${READ_ONLY_REMEDY}, or remove the disk.`;
+    } catch (error) {
+      if (!isDeviceError(error)) throw error;
+      return this.suspend(error);
+    }
+  }
+}

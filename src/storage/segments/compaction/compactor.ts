@@ -1,0 +1,220 @@
+// Reclaims the space of dead shards. The compactor schedules passes and picks mostly dead segments;
+// shard-mover.ts copies their live shards elsewhere, and segment-set.ts then removes the files.
+//
+// Invariants:
+//   P1. A segment is compacted only if it is retired, has no writer and is less than LIVE_FRACTION_MIN live.
+//       An active segment must be retired first.
+//   P2. An interrupted pass leaves at worst dead copies. The next pass starts from the state of the index.
+//   P3. A segment that cannot be emptied is skipped for an hour, so it never blocks the others.
+
+import { PredastoreError, messageOf } from '../../../base/core/errors.ts';
+import type { Clock } from '../../../base/platform/clock.ts';
+import type { Logger } from '../../../base/platform/log.ts';
+import { supervise } from '../../../base/platform/supervise.ts';
+import {
+  CompactionThrottle,
+  type CompactionSettings,
+  type CompactionThrottleParts,
+} from './compaction-throttle.ts';
+import type { OpenWriters } from '../write/open-writers.ts';
+import type { Segment } from '../write/segment.ts';
+import type { SegmentSet } from '../write/segment-set.ts';
+import type { MoveCount, ShardMover } from './shard-mover.ts';
+import type { CompactionReport } from '../shard-store.ts';
+import type { StoreMetrics } from '../store-metrics.ts';
+
+export interface CompactorParts extends CompactionThrottleParts {
+  readonly segments: SegmentSet;
+  readonly mover: ShardMover;
+  readonly writers: OpenWriters;
+  readonly logger: Logger;
+  readonly metrics: StoreMetrics;
+}
+
+/** A segment is worth emptying when less of it than this is alive: moving 70 % frees 30 %. */
+const LIVE_FRACTION_MIN = 0.7;
+/** Under disk pressure, a mostly dead active segment is retired once it has reached this size. */
+const ROLL_UNDER_PRESSURE_BYTES = 1024 * 1024;
+/**
+ * The minimum time between passes triggered by disk pressure, because a full disk triggers one on every
+ * write.
+ */
+const KICK_PAUSE_MS = 10_000;
+/**
+ * A segment with shards that cannot be moved is tried again after this long: repair may have replaced them.
+ */
+const SET_ASIDE_MS = 3_600_000;
+
+export class Compactor {
+  readonly #parts: CompactorParts;
+  readonly #stopping = new AbortController();
+  readonly #pace: CompactionThrottle;
+  /** Segments that could not be emptied, and when they may be tried again. */
+  readonly #setAside = new Map<number, number>();
+  #pass: Promise<CompactionReport> | undefined;
+  #loop: Promise<void> = Promise.resolve();
+  #wake = new AbortController();
+  #kickableAtMs = -Infinity;
+
+  constructor(parts: CompactorParts) {
+    this.#parts = parts;
+    this.#pace = new CompactionThrottle(parts);
+  }
+
+  /** Starts background compaction, if it is configured. */
+  start(): void {
+    const { settings, logger } = this.#parts;
+    if (settings === undefined) return;
+    this.#loop = this.#runLoop(settings);
+    supervise(this.#loop, logger, 'compaction');
+  }
+
+  /** Starts a pass because of disk pressure, at most once per KICK_PAUSE_MS. */
+  kick(): void {
+    const nowMs = this.#parts.clock.monotonicMs();
+    if (nowMs < this.#kickableAtMs) return;
+    this.#kickableAtMs = nowMs + KICK_PAUSE_MS;
+    this.#wake.abort();
+  }
+
+  /**
+   * Runs one unthrottled pass. Concurrent callers share it, and a pass that is already running stops
+   * throttling.
+   */
+  run(): Promise<CompactionReport> {
+    this.#pace.hurry();
+    return this.#sharedPass();
+  }
+
+  #sharedPass(): Promise<CompactionReport> {
+    this.#pass ??= this.#runPass().finally(() => {
+      this.#pass = undefined;
+      this.#pace.calm();
+    });
+    return this.#pass;
+  }
+
+  /** Ends within one step of moving. */
+  async stop(): Promise<void> {
+    this.#stopping.abort();
+    this.#wake.abort();
+    this.#pace.hurry();
+    await this.#loop;
+    await this.#pass?.catch(() => undefined);
+  }
+
+  async #runLoop({ intervalMs }: CompactionSettings): Promise<void> {
+    const { clock, logger } = this.#parts;
+    const pauseMs = intervalMs === 0 ? Number.MAX_SAFE_INTEGER : intervalMs;
+    for (;;) {
+      await this.#sleep(pauseMs, clock);
+      if (this.#isStopping()) return;
+      try {
+        await this.#sharedPass();
+      } catch (error) {
+        if (this.#isStopping()) return;
+        logger.error('compaction pass failed', { reason: messageOf(error) });
+      }
+    }
+  }
+
+  /** Timers of Node end at 2^31 ms. */
+  async #sleep(pauseMs: number, clock: Clock): Promise<void> {
+    const wake = this.#isStopping() ? this.#stopping : this.#wake;
+    await clock.sleep(Math.min(pauseMs, 2 ** 31 - 1), wake.signal);
+    if (!this.#isStopping()) this.#wake = new AbortController();
+  }
+
+  #isStopping(): boolean {
+    return this.#stopping.signal.aborted;
+  }
+
+  async #runPass(): Promise<CompactionReport> {
+    const { segments, writers, clock, logger, metrics } = this.#parts;
+    this.#forgetSetAside();
+    for (const name of await writers.abandonIdle(clock.monotonicMs())) {
+      metrics.abandonedWriters.add(1);
+      logger.warn('aborted a shard writer that made no progress', { shard: name });
+    }
+    const rollBytes = this.#parts.pressure() === 'none' ? undefined : ROLL_UNDER_PRESSURE_BYTES;
+    segments.retireWasteful(LIVE_FRACTION_MIN, rollBytes);
+    const report = { segments: 0, shards: 0, bytes: 0, stuckShards: 0, failedSegments: 0 };
+    for (let next = this.#next(); next !== undefined; next = this.#next()) {
+      if (this.#isStopping()) break;
+      await this.#empty(next, report);
+    }
+    await segments.idle();
+    return report;
+  }
+
+  /** Removes segments from the skip list if they no longer exist or may be retried. */
+  #forgetSetAside(): void {
+    const nowMs = this.#parts.clock.monotonicMs();
+    for (const [number, untilMs] of this.#setAside) {
+      if (untilMs <= nowMs || this.#parts.segments.find(number) === undefined) this.#setAside.delete(number);
+    }
+  }
+
+  /** The segment that gives most space for the least moving. */
+  #next(): Segment | undefined {
+    let best: Segment | undefined;
+    for (const segment of this.#parts.segments.all()) {
+      if (this.#setAside.has(segment.number) || !isCandidate(segment)) continue;
+      if (best === undefined || segment.liveFraction < best.liveFraction) best = segment;
+    }
+    return best;
+  }
+
+  async #empty(segment: Segment, report: Writable<CompactionReport>): Promise<void> {
+    const { mover, logger, metrics, clock } = this.#parts;
+    const { number, extentBytes } = segment;
+    // Whatever the outcome, a segment is tried only once per pass.
+    this.#setAside.set(number, clock.monotonicMs() + SET_ASIDE_MS);
+    try {
+      this.#pace.begin();
+      const moved = await mover.empty(segment, (step) => this.#afterStep(step, report));
+      if (segment.totals.liveShards > 0) {
+        const left = segment.totals.liveShards;
+        logger.warn('compaction skipped a segment: some of its shards cannot be moved', {
+          segment: number,
+          shards: left,
+        });
+        report.failedSegments += 1;
+        return;
+      }
+      report.segments += 1;
+      metrics.reclaimedBytes.add(extentBytes - moved.bytes);
+      this.#setAside.delete(number);
+      logger.info('compacted a segment', { segment: number, ...moved, extentBytes });
+    } catch (error) {
+      if (this.#isStopping()) return;
+      report.failedSegments += 1;
+      metrics.failedCompactions.add(1);
+      logger.error('failed to compact a segment', { segment: number, reason: messageOf(error) });
+    }
+  }
+
+  /** Counts a step, also one of a segment that fails later, and rests. */
+  async #afterStep(step: MoveCount, report: Writable<CompactionReport>): Promise<void> {
+    const { metrics } = this.#parts;
+    report.shards += step.shards;
+    report.bytes += step.bytes;
+    report.stuckShards += step.stuck;
+    metrics.movedShards.add(step.shards);
+    metrics.movedBytes.add(step.bytes);
+    this.#assertRunning();
+    await this.#pace.rest(step.bytes);
+    this.#assertRunning();
+  }
+
+  #assertRunning(): void {
+    if (this.#isStopping()) throw new PredastoreError('store-closed', 'the store is closing');
+  }
+}
+
+type Writable<T> = { -readonly [K in keyof T]: T[K] };
+
+function isCandidate(segment: Segment): boolean {
+  const isAtRest = segment.retired && segment.writers === 0;
+  return isAtRest && segment.totals.liveShards > 0 && segment.liveFraction < LIVE_FRACTION_MIN;
+}

@@ -1,0 +1,119 @@
+// Locks a data directory for one process, because two processes would remove each other's segments.
+//
+// The owner is recorded in the index: LMDB's writer lock makes check-and-set atomic across processes and is
+// released when its holder dies. An owner is identified by process id, start time and boot id, so a stale
+// record is never mistaken for a live process after a restart. The lock does not protect a directory that is
+// mounted by two hosts, or by two containers with separate PID namespaces.
+
+import { readFileSync } from 'node:fs';
+import { pid } from 'node:process';
+import { PredastoreError, systemCodeOf } from '../../base/core/errors.ts';
+import type { Files } from '../../base/platform/files.ts';
+import { onDisk } from './disk-errors.ts';
+import type { ShardIndex } from './index/shard-index.ts';
+
+interface Owner {
+  readonly pid: number;
+  /** Ticks since boot when the process started; empty where the system does not tell. */
+  readonly started: string;
+  readonly boot: string;
+  /** Device and inode of the directory: a copy of it is not owned. */
+  readonly directory: string;
+}
+
+export interface DirectoryLock {
+  /**
+   * Releases the lock. If that fails, the owner row remains, but it is ignored once this process has exited.
+   */
+  release(): Promise<void>;
+}
+
+let boot: string | undefined;
+let started: string | undefined;
+/** Directories this process holds or is about to. */
+const held = new Set<string>();
+
+/** Takes the directory for this process, or says who has it. */
+export async function lockDirectory(
+  index: ShardIndex,
+  files: Files,
+  directory: string,
+): Promise<DirectoryLock> {
+  const mine = ownerOf(await onDisk('looking at the data directory', files.identityOf(directory)));
+  if (held.has(mine.directory)) throw inUse(directory, `process ${pid}`);
+  held.add(mine.directory);
+  try {
+    await claim(index, directory, mine);
+  } catch (error) {
+    held.delete(mine.directory);
+    throw error;
+  }
+  return {
+    release: async () => {
+      try {
+        await index.disown();
+      } finally {
+        held.delete(mine.directory);
+      }
+    },
+  };
+}
+
+async function claim(index: ShardIndex, directory: string, mine: Owner): Promise<void> {
+  let other: Owner | undefined;
+  const claimed = await index.claim(Buffer.from(JSON.stringify(mine)), (bytes) => {
+    other = parseOwner(bytes);
+    return other !== undefined && lives(other, mine);
+  });
+  if (!claimed) throw inUse(directory, other === undefined ? 'another process' : `process ${other.pid}`);
+}
+
+function inUse(directory: string, holder: string): PredastoreError {
+  return new PredastoreError('store-failed', `the data directory ${directory} is in use by ${holder}`);
+}
+
+/** A row that cannot be parsed is corrupt and is treated as having no live owner. */
+function parseOwner(bytes: Buffer): Owner | undefined {
+  try {
+    return JSON.parse(bytes.toString()) as Owner;
+  } catch {
+    return undefined;
+  }
+}
+
+function ownerOf(directory: string): Owner {
+  // Neither changes while this process lives.
+  boot ??= bootId();
+  started ??= startOf(pid) ?? '';
+  return { pid, started, boot, directory };
+}
+
+function lives(owner: Owner, mine: Owner): boolean {
+  if (owner.boot !== mine.boot || owner.directory !== mine.directory) return false;
+  // `held` has ruled out a lock of this process, so its own row was left by a failed release.
+  if (owner.pid === mine.pid) return false;
+  return startOf(owner.pid) === owner.started;
+}
+
+/**
+ * When a process started, from field 22 of its stat line (the name before may hold spaces); `undefined` when
+ * it is gone.
+ */
+function startOf(processId: number): string | undefined {
+  const line = readIfPresent(`/proc/${processId}/stat`);
+  return line?.slice(line.lastIndexOf(')') + 2).split(' ')[19];
+}
+
+function bootId(): string {
+  return readIfPresent('/proc/sys/kernel/random/boot_id')?.trim() ?? '';
+}
+
+function readIfPresent(path: string): string | undefined {
+  try {
+    return readFileSync(path, 'utf8');
+  } catch (error) {
+    // ESRCH: the process ended between opening and reading its line.
+    if (systemCodeOf(error) === 'ENOENT' || systemCodeOf(error) === 'ESRCH') return undefined;
+    throw error;
+  }
+}

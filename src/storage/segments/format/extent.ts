@@ -1,0 +1,82 @@
+// Defines the extent and its size calculations. An extent is the location of a shard: one contiguous run of
+// fragments in one of the two files of a segment.
+
+import { FRAGMENT_BODY_BYTES } from '../../../base/core/limits.ts';
+import type { ShardKey } from '../../../base/core/shard-key.ts';
+
+/** Clear text in front of a sealed fragment. */
+export const FRAGMENT_HEADER_BYTES = 32;
+export const SEAL_TAG_BYTES = 16;
+/** A full fragment on disk: header, sealed body, tag. */
+export const FRAGMENT_BYTES = FRAGMENT_HEADER_BYTES + FRAGMENT_BODY_BYTES + SEAL_TAG_BYTES;
+/** A segment or sidecar begins with one page of header; the first fragment or row follows. */
+export const FILE_HEADER_BYTES = 4096;
+/**
+ * Fragments in one disk operation: 263,680 B, past the point where the cost of an asynchronous call still
+ * shows.
+ */
+export const WINDOW_FRAGMENTS = 32;
+/** The longest shard that may be stored inline, in the sidecar behind its row. */
+export const INLINE_BYTES_MAX = 8 * FRAGMENT_BODY_BYTES;
+
+/** What a fragment is bound to by its seal, in addition to its position. */
+export interface ShardIdentity {
+  readonly key: ShardKey;
+  readonly objectHash: Uint8Array;
+}
+
+interface ExtentBase {
+  readonly segment: number;
+  /** Of the first fragment, from the beginning of its file. */
+  readonly offset: number;
+  /** Orders the writes of one shard key: a later write has a higher number. */
+  readonly shardNumber: number;
+  readonly lengthBytes: number;
+  /** Which data key seals it, directly or through a segment key. */
+  readonly keyEpoch: number;
+}
+
+/** Read-only: sealed under the data key with counters as nonces, and padded to whole fragments. */
+interface Format1Extent extends ExtentBase {
+  readonly format: 1;
+  readonly isInline: false;
+  /** Number of the first fragment; the others follow without a gap. */
+  readonly firstFragment: number;
+}
+
+export interface Format2Extent extends ExtentBase {
+  readonly format: 2;
+  /** The fragments are in the sidecar, directly behind their row, and not in the `.seg` file. */
+  readonly isInline: boolean;
+  /** Of the segment key, in hex. */
+  readonly salt: string;
+}
+
+export type Extent = Format1Extent | Format2Extent;
+export type SegmentFormat = Extent['format'];
+type ExtentSize = Pick<Extent, 'format' | 'lengthBytes'>;
+
+export function fragmentsOf(lengthBytes: number): number {
+  return Math.ceil(lengthBytes / FRAGMENT_BODY_BYTES);
+}
+
+/** Bytes that the fragments of a shard take on disk. */
+export function extentBytes({ format, lengthBytes }: ExtentSize): number {
+  const fragments = fragmentsOf(lengthBytes);
+  if (format === 1) return fragments * FRAGMENT_BYTES;
+  return lengthBytes + fragments * (FRAGMENT_HEADER_BYTES + SEAL_TAG_BYTES);
+}
+
+/** Bytes that up to `count` fragments take on disk, beginning with fragment `first`. */
+export function runBytes(extent: ExtentSize, first: number, count: number): number {
+  return Math.min(count * FRAGMENT_BYTES, extentBytes(extent) - first * FRAGMENT_BYTES);
+}
+
+/**
+ * Bytes of its segment that a shard keeps alive. Format 1 does not count rows; an inline entry's `rowBytes`
+ * include its fragments.
+ */
+export function storedBytes(extent: Extent, rowBytes: number): number {
+  if (extent.format === 1) return extentBytes(extent);
+  return extent.isInline ? rowBytes : rowBytes + extentBytes(extent);
+}

@@ -1,0 +1,106 @@
+// Encrypts or decrypts consecutive fragments of one shard in place, starting at the beginning of a buffer.
+//
+// The native core does the work if it is loaded. Otherwise FragmentCodec processes one fragment at a time,
+// with the same result.
+
+import { assert } from '../../../base/core/assert.ts';
+import { zeros } from '../../../base/core/buffer-pool.ts';
+import { writeIdBytes } from '../../../base/core/ids.ts';
+import { FRAGMENT_BODY_BYTES } from '../../../base/core/limits.ts';
+import { FRAGMENT_TASKS, nativeCore, type NativeCore, type SealKey } from '../../../base/native/addon.ts';
+import { writeUint64 } from './big-endian.ts';
+import { NONCE_BYTES, writeCounterNonce, type DataKey } from './data-key.ts';
+import { FRAGMENT_BYTES, type Extent, type ShardIdentity } from './extent.ts';
+import { FragmentCodec, corruptFragment } from './fragment.ts';
+
+/**
+ * `seal`: the data lies where the fragments will have it, and is sealed in place. The first fragment of the
+ * run gets `nonce`, and the others count up from it. `open`: sealed fragments become their data, one behind
+ * the other from the beginning of the window.
+ */
+export type FragmentTask = { readonly kind: 'seal'; readonly nonce: Buffer } | { readonly kind: 'open' };
+
+export const OPEN: FragmentTask = { kind: 'open' };
+
+/**
+ * What the core must know of a shard: identity, format, key epoch, shard number, length, and then the base of
+ * the nonces.
+ */
+const NONCE_BASE_AT = 16 + 32 + 4 + 2 + 2 + 8 + 8;
+/** The last four bytes of a nonce count the fragments of a run. */
+const NONCE_COUNTER_AT = NONCE_BYTES - 4;
+
+export class FragmentRuns {
+  readonly #key: DataKey;
+  readonly #identity: ShardIdentity;
+  readonly #extent: Extent;
+  readonly #core: NativeCore | null;
+  #codec: FragmentCodec | undefined;
+  #shard: Buffer | undefined;
+
+  constructor(key: DataKey, identity: ShardIdentity, extent: Extent, core = nativeCore) {
+    this.#key = key;
+    this.#identity = identity;
+    this.#extent = extent;
+    this.#core = core;
+  }
+
+  /** Does a task on fragments `first` … `first + count - 1`. Throws `shard-corrupt`. */
+  run(task: FragmentTask, first: number, count: number, window: Buffer): void {
+    const core = this.#core;
+    if (core === null) {
+      this.#runFallback(task, first, count, window);
+      return;
+    }
+    const shard = (this.#shard ??= shardBytes(this.#key, this.#identity, this.#extent));
+    if (task.kind === 'seal') task.nonce.copy(shard, NONCE_BASE_AT);
+    const key = keyInCore(core, this.#key);
+    const result = core.fragments(FRAGMENT_TASKS.indexOf(task.kind), key, shard, first, count, window);
+    if (result === -1) return;
+    assert(result >= 0, 'the native core does what it is asked');
+    const how = result % 2 === 0 ? 'header' : 'seal';
+    throw corruptFragment(this.#identity, first + Math.floor(result / 2), how);
+  }
+
+  #runFallback(task: FragmentTask, first: number, count: number, window: Buffer): void {
+    this.#codec ??= new FragmentCodec(this.#key, this.#identity, this.#extent);
+    for (let at = 0; at < count; at += 1) {
+      const offset = at * FRAGMENT_BYTES;
+      if (task.kind === 'seal') this.#codec.seal(first + at, nonceAt(task.nonce, at), window, offset);
+      // Never reaches into the next sealed fragment: 8192 bytes a fragment against 8240.
+      else this.#codec.open(first + at, window, offset).copy(window, at * FRAGMENT_BODY_BYTES);
+    }
+  }
+}
+
+function nonceAt(base: Buffer, at: number): Buffer {
+  const nonce = Buffer.from(base);
+  nonce.writeUInt32BE((base.readUInt32BE(NONCE_COUNTER_AT) + at) >>> 0, NONCE_COUNTER_AT);
+  return nonce;
+}
+
+const keys = new WeakMap<DataKey, SealKey>();
+
+function keyInCore(core: NativeCore, dataKey: DataKey): SealKey {
+  const known = keys.get(dataKey);
+  if (known !== undefined) return known;
+  const plain = dataKey.key.export();
+  const key = core.sealKey(plain);
+  plain.fill(0);
+  keys.set(dataKey, key);
+  return key;
+}
+
+function shardBytes(key: DataKey, identity: ShardIdentity, extent: Extent): Buffer {
+  const bytes = zeros(NONCE_BASE_AT + NONCE_BYTES);
+  writeIdBytes(identity.key.writeId).copy(bytes, 0);
+  bytes.set(identity.objectHash, 16);
+  bytes.writeUInt32BE(identity.key.index, 48);
+  bytes.writeUInt16BE(extent.format, 52);
+  bytes.writeUInt16BE(key.epoch, 54);
+  writeUint64(bytes, extent.shardNumber, 56);
+  writeUint64(bytes, extent.lengthBytes, 64);
+  if (extent.format === 1)
+    writeCounterNonce(bytes.subarray(NONCE_BASE_AT), extent.firstFragment, key.storeId);
+  return bytes;
+}

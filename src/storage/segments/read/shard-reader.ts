@@ -1,0 +1,158 @@
+// Reads a byte range of one shard. It reads only the fragments that overlap the range, and authenticates each
+// before returning any of its bytes.
+//
+// Fragments are read in batches called windows, with one window of read-ahead when another thread does the
+// I/O. The reader pins its segment for its whole lifetime, so concurrent deletes do not
+// affect it. Window buffers are pooled, because allocating them outside the JavaScript heap triggers garbage
+// collection.
+
+import { assert } from '../../../base/core/assert.ts';
+import type { ByteRange } from '../../../base/core/body.ts';
+import { bodyBuffers } from '../../../base/core/buffer-pool.ts';
+import { PredastoreError, isPredastoreError, systemCodeOf } from '../../../base/core/errors.ts';
+import { FRAGMENT_BODY_BYTES } from '../../../base/core/limits.ts';
+import { shardKeyText } from '../../../base/core/shard-key.ts';
+import type { OpenFile } from '../../../base/platform/files.ts';
+import { settled } from '../../../base/platform/supervise.ts';
+import { diskError } from '../disk-errors.ts';
+import { FRAGMENT_BYTES, WINDOW_FRAGMENTS, runBytes, type Extent } from '../format/extent.ts';
+import type { FileCache } from './file-cache.ts';
+import type { SyncReadPolicy } from './sync-read-policy.ts';
+import { OPEN, type FragmentRuns } from '../format/fragment-runs.ts';
+import type { ShardReader, ShardStat } from '../shard-store.ts';
+
+/** Twice the write window, because each window costs thread wake-ups regardless of its size. */
+const READ_FRAGMENTS = 2 * WINDOW_FRAGMENTS;
+/** After this many synchronous reads, one uses the thread pool, which yields the event loop. */
+const WINDOWS_AT_ONCE_MAX = 4;
+
+export interface ReaderParts {
+  readonly stat: ShardStat;
+  readonly extent: Extent;
+  readonly range: ByteRange;
+  readonly path: string;
+  readonly runs: FragmentRuns;
+  readonly cache: FileCache;
+  readonly pace: SyncReadPolicy;
+  /** Reports corruption to the operator where it is detected; the caller of the reader only repairs it. */
+  readonly onCorrupt: (error: PredastoreError) => void;
+  /** Called once, when the segment is no longer needed. */
+  readonly release: () => void;
+}
+
+/** The data of fragments `first` … `first + count - 1`. */
+interface ReadWindow {
+  readonly first: number;
+  readonly count: number;
+  readonly bytes: Buffer;
+}
+
+export class SegmentShardReader implements ShardReader {
+  readonly #parts: ReaderParts;
+  #state: 'fresh' | 'reading' | 'released' = 'fresh';
+  /** Read on this thread since the last one that had to be waited for. */
+  #windowsAtOnce = 0;
+
+  constructor(parts: ReaderParts) {
+    this.#parts = parts;
+  }
+
+  get stat(): ShardStat {
+    return this.#parts.stat;
+  }
+
+  async *bytes(): AsyncGenerator<Uint8Array> {
+    assert(this.#state === 'fresh', 'a shard reader is read once');
+    this.#state = 'reading';
+    const { range, cache, path } = this.#parts;
+    const end = range.end > range.start ? Math.ceil(range.end / FRAGMENT_BODY_BYTES) : 0;
+    let fragment = Math.floor(range.start / FRAGMENT_BODY_BYTES);
+    let file: OpenFile | undefined;
+    let ahead: Promise<ReadWindow> | undefined;
+    try {
+      while (fragment < end) {
+        file ??= await this.#openFile();
+        const window = await (ahead ?? this.#readWindow(file, fragment, end));
+        fragment += window.count;
+        ahead = undefined;
+        // Read-ahead helps only while the thread pool does the I/O.
+        if (fragment < end && this.#windowsAtOnce === 0) {
+          ahead = this.#readWindow(file, fragment, end);
+          settled(ahead, 'the next turn of the loop awaits it');
+        }
+        yield this.#cut(window, range);
+        bodyBuffers.give(window.bytes);
+      }
+    } catch (error) {
+      if (isPredastoreError(error) && error.code === 'shard-corrupt') this.#parts.onCorrupt(error);
+      throw error;
+    } finally {
+      // The file is in use until the read ahead has ended.
+      await ahead?.catch(() => undefined);
+      if (file !== undefined) cache.release(path);
+      this.#release();
+    }
+  }
+
+  /** Authenticates the whole range and keeps none of it. Call in place of `bytes`. */
+  async verify(): Promise<void> {
+    let got = 0;
+    for await (const part of this.bytes()) got += part.length;
+    const { start, end } = this.#parts.range;
+    assert(got === end - start, 'a reader hands out the range or fails');
+  }
+
+  close(): void {
+    // Once reading has begun, ending the iteration releases the segment.
+    if (this.#state === 'fresh') this.#release();
+  }
+
+  #release(): void {
+    this.#state = 'released';
+    this.#parts.release();
+  }
+
+  async #openFile(): Promise<OpenFile> {
+    try {
+      return await this.#parts.cache.acquire(this.#parts.path);
+    } catch (error) {
+      if (systemCodeOf(error) === 'ENOENT')
+        throw this.#corrupt('cannot be read: its segment file is missing', error);
+      throw diskError('opening a segment', error);
+    }
+  }
+
+  /** A window whose reading failed is left to the collector. */
+  async #readWindow(file: OpenFile, first: number, end: number): Promise<ReadWindow> {
+    const { runs, extent } = this.#parts;
+    const count = Math.min(READ_FRAGMENTS, end - first);
+    const bytes = bodyBuffers.take(runBytes(extent, first, count));
+    await this.#fill(bytes, file, extent.offset + first * FRAGMENT_BYTES);
+    runs.run(OPEN, first, count, bytes);
+    return { first, count, bytes };
+  }
+
+  async #fill(target: Buffer, file: OpenFile, position: number): Promise<void> {
+    const { pace } = this.#parts;
+    let got;
+    try {
+      const isRead = this.#windowsAtOnce < WINDOWS_AT_ONCE_MAX && pace.readAtOnce(file, target, position);
+      this.#windowsAtOnce = isRead ? this.#windowsAtOnce + 1 : 0;
+      got = isRead ? target.length : await pace.readInPool(file, target, position);
+    } catch (error) {
+      throw diskError('reading a segment', error);
+    }
+    if (got < target.length) throw this.#corrupt('is cut short');
+  }
+
+  /** Cuts what the range wants out of a window. */
+  #cut({ first, count, bytes }: ReadWindow, range: ByteRange): Uint8Array {
+    const startOf = first * FRAGMENT_BODY_BYTES;
+    const endOf = Math.min(startOf + count * FRAGMENT_BODY_BYTES, this.#parts.extent.lengthBytes);
+    return bytes.subarray(Math.max(0, range.start - startOf), Math.min(endOf, range.end) - startOf);
+  }
+
+  #corrupt(how: string, cause?: unknown): PredastoreError {
+    return new PredastoreError('shard-corrupt', `shard ${shardKeyText(this.#parts.stat.key)} ${how}`, cause);
+  }
+}

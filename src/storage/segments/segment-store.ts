@@ -1,0 +1,519 @@
+// The storage engine of one data directory. It stores shards in encrypted, append-only segments and finds
+// them through an index. This module opens, recovers and closes the directory, and connects the read path,
+// the write path and compaction. The engine does not interpret objects and does not use the network.
+//
+// It guarantees S1–S4 of shard-store.ts. docs/formats.md specifies the files.
+
+import { dirname, join } from 'node:path';
+import { assert } from '../../base/core/assert.ts';
+import type { ByteRange } from '../../base/core/body.ts';
+import { PredastoreError, messageOf } from '../../base/core/errors.ts';
+import type { WriteId } from '../../base/core/ids.ts';
+import { LIST_SHARDS_MAX, SHARDS_MAX } from '../../base/core/limits.ts';
+import { shardKeyText, type ShardKey } from '../../base/core/shard-key.ts';
+import { ifExists } from '../../base/platform/if-exists.ts';
+import type { Logger } from '../../base/platform/log.ts';
+import { BatchDelay } from '../../base/platform/batch-delay.ts';
+import { PageCacheBudget } from './write/page-cache-budget.ts';
+import { Committer, type CommitRequest } from './write/committer.ts';
+import type { Expectation } from './write/publisher.ts';
+import { Compactor } from './compaction/compactor.ts';
+import { RecentLatency } from './compaction/recent-latency.ts';
+import {
+  KEY_BYTES,
+  STORE_ID_BYTES,
+  createKeySlot,
+  opensWith,
+  rewrapKeys,
+  unwrapWith,
+  type KeyRing,
+} from './format/data-key.ts';
+import { lockDirectory, type DirectoryLock } from './directory-lock.ts';
+import { onDisk } from './disk-errors.ts';
+import { extentBytes } from './format/extent.ts';
+import { FileCache } from './read/file-cache.ts';
+import { rejectForeignSegments, INDEX_DIRECTORY, SEGMENTS_DIRECTORY } from './store-directory.ts';
+import { FreeSpace } from './free-space.ts';
+import { randomNonces, type NonceSource } from './format/nonces.ts';
+import { ShardNumbers, StateFile, storeRewound } from './format/state-file.ts';
+import { OpenWriters } from './write/open-writers.ts';
+import type { Segment } from './write/segment.ts';
+import { SegmentSet } from './write/segment-set.ts';
+import { ShardAccess, statOf } from './read/shard-access.ts';
+import { findLateRows } from './index/late-rows.ts';
+import { NO_CHANGE, ShardIndex } from './index/shard-index.ts';
+import { ShardMover } from './compaction/shard-mover.ts';
+import type {
+  AppendRequest,
+  CommitReceipt,
+  CompactionReport,
+  DiskStore,
+  ShardReader,
+  ShardStat,
+  ShardVerdict,
+  ShardWriter,
+  StoreStatus,
+  StoreTotals,
+} from './shard-store.ts';
+import { SegmentShardWriter } from './write/shard-writer.ts';
+import { tornTailBytes } from './format/sidecar.ts';
+import { storeMetrics, type StoreMetrics } from './store-metrics.ts';
+import {
+  checkOptions,
+  masterKeysOf,
+  type CheckedOptions,
+  type SegmentStoreOptions,
+} from './store-options.ts';
+
+const FIRST_KEY_EPOCH = 1;
+/** Keys that one index transaction removes at most, so that a long list does not hold up commits. */
+const DELETE_KEYS_MAX = 1024;
+
+interface StoreParts {
+  readonly options: CheckedOptions;
+  /** A read-only store has none. */
+  readonly lock: DirectoryLock | undefined;
+  readonly state: StateFile;
+  readonly keys: KeyRing;
+  readonly index: ShardIndex;
+  readonly segments: SegmentSet;
+  readonly cache: FileCache;
+}
+
+/**
+ * A direct write fills a window of 1 MiB, four times the usual one, which many slow clients would hold for
+ * minutes.
+ */
+const DIRECT_WRITERS_MAX = 64;
+
+/** Opens (or makes) the store in `options.directory`; this process owns the directory until `close`. */
+export async function openSegmentStore(options: SegmentStoreOptions): Promise<DiskStore> {
+  const checked = checkOptions(options);
+  if (checked.isReadOnly) return openReadOnly(checked);
+  const { files, directory } = checked;
+  await onDisk('creating the data directory', files.mkdir(join(directory, SEGMENTS_DIRECTORY)));
+  await onDisk('creating the data directory', files.mkdir(join(directory, INDEX_DIRECTORY)));
+  const index = ShardIndex.open(join(directory, INDEX_DIRECTORY), checked.openIndexTables);
+  try {
+    await syncNames(checked);
+    const lock = await lockDirectory(index, files, directory);
+    try {
+      return new SegmentStore(await assemble(checked, index, lock));
+    } catch (error) {
+      await releaseLock(lock, checked.logger);
+      throw error;
+    }
+  } catch (error) {
+    await index.close();
+    throw error;
+  }
+}
+
+async function openReadOnly(options: CheckedOptions): Promise<DiskStore> {
+  const { files, directory } = options;
+  const indexDirectory = join(directory, INDEX_DIRECTORY);
+  // LMDB would create the directory.
+  if (((await ifExists(files.readdir(indexDirectory))) ?? []).length === 0)
+    throw new PredastoreError('index-missing', `${directory} has no index`);
+  const index = ShardIndex.open(indexDirectory, options.openIndexTables);
+  try {
+    return new SegmentStore(await assemble(options, index, undefined));
+  } catch (error) {
+    await index.close();
+    throw error;
+  }
+}
+
+/** A leftover owner row is harmless: it is ignored once this process has exited. */
+async function releaseLock(lock: DirectoryLock | undefined, logger: Logger): Promise<void> {
+  try {
+    await lock?.release();
+  } catch (error) {
+    logger.warn('failed to release the data directory lock', { reason: messageOf(error) });
+  }
+}
+
+/**
+ * Syncs the directory entries. LMDB syncs only its file, and a new data directory has an entry in its parent.
+ */
+async function syncNames({ files, directory, logger }: CheckedOptions): Promise<void> {
+  for (const path of [join(directory, INDEX_DIRECTORY), directory]) {
+    await onDisk('syncing the data directory', files.syncDirectory(path));
+  }
+  try {
+    await files.syncDirectory(dirname(directory));
+  } catch (error) {
+    // Parents are often not readable to a service; then the directory was made by the operator, long ago.
+    logger.warn('the parent of the data directory cannot be synced', { reason: messageOf(error) });
+  }
+}
+
+async function assemble(
+  options: CheckedOptions,
+  index: ShardIndex,
+  lock: DirectoryLock | undefined,
+): Promise<StoreParts> {
+  const { files, directory, clock, logger, random, isReadOnly } = options;
+  const segmentsDirectory = join(directory, SEGMENTS_DIRECTORY);
+  const state = await loadOrCreateState(options, index);
+  const { storeId, keySlots } = state.current;
+  const { keys, isCurrent } = unwrapWith(masterKeysOf(options), storeId, keySlots);
+  await rejectForeignSegments(files, segmentsDirectory, storeId);
+  if (index.stateSequence > state.current.sequence)
+    throw storeRewound('the state file is older than the index');
+  if (!isReadOnly) {
+    // This also replaces a version 1 state, before anything of format 2 is written.
+    const { sequence } = await state.update(() => ({}));
+    await index.setStateSequence(sequence);
+    if (!isCurrent) await rewrapDataKeys(options.masterKey, options, state, keys);
+  }
+  if (index.marks.size > 0) {
+    const shards = await findLateRows({
+      files,
+      directory: segmentsDirectory,
+      keys,
+      index,
+      syncs: !isReadOnly,
+    });
+    if (!isReadOnly) await index.apply(NO_CHANGE);
+    logger.info('unclean shutdown: recovered the newest index rows from the sidecars', {
+      shards,
+    });
+  }
+  const cache = new FileCache(files, options.openFilesMax, logger);
+  const segments = await SegmentSet.open({
+    files,
+    clock,
+    logger,
+    state,
+    index,
+    cache,
+    keys,
+    random,
+    isReadOnly,
+    inlineBytesMax: options.inlineBytesMax,
+    directory: segmentsDirectory,
+    segmentBytesMax: options.segmentBytesMax,
+  });
+  await reportTornTail(options, keys, segments);
+  return { options, lock, state, keys, index, segments, cache };
+}
+
+/**
+ * Wraps the data keys under `masterKey`; the state is replaced whole, so a crash leaves them under one key or
+ * the other.
+ */
+async function rewrapDataKeys(
+  masterKey: Uint8Array,
+  { random, logger }: CheckedOptions,
+  state: StateFile,
+  keys: KeyRing,
+): Promise<void> {
+  const keySlots = rewrapKeys(masterKey, keys, random);
+  await state.update(() => ({ keySlots }));
+  logger.info('the data keys were wrapped with a new master key', { keys: keySlots.length });
+}
+
+/**
+ * Logs a torn row at the end of the newest sidecar. No repair is needed, because the file is never appended
+ * to again.
+ */
+async function reportTornTail(options: CheckedOptions, keys: KeyRing, segments: SegmentSet): Promise<void> {
+  const newest = [...segments.all()].reduce<Segment | undefined>(
+    (best, segment) => (best === undefined || segment.number > best.number ? segment : best),
+    undefined,
+  );
+  if (newest === undefined) return;
+  try {
+    const file = await options.files.open(newest.sidecarPath, 'read');
+    try {
+      const bytes = await tornTailBytes(file, keys, newest.number);
+      if (bytes > 0) options.logger.warn('a sidecar ends in a torn row', { segment: newest.number, bytes });
+    } finally {
+      await file.close();
+    }
+  } catch (error) {
+    options.logger.error('a sidecar cannot be read', { segment: newest.number, reason: messageOf(error) });
+  }
+}
+
+async function loadOrCreateState(options: CheckedOptions, index: ShardIndex): Promise<StateFile> {
+  const { files, directory, masterKey, random } = options;
+  const loaded = await StateFile.load(files, directory);
+  const names = await onDisk('listing segments', files.readdir(join(directory, SEGMENTS_DIRECTORY)));
+  if (loaded !== undefined) {
+    // An empty index would declare every segment dead.
+    if (index.stateSequence === 0 && names.length > 0) {
+      const remedy = 'Rebuild it with `s3d rebuild-index`.';
+      throw new PredastoreError(
+        'index-missing',
+        `${directory} holds segments but its index is missing. ${remedy}`,
+      );
+    }
+    return loaded;
+  }
+  if (names.length > 0 || index.stateSequence > 0) {
+    throw new PredastoreError('store-damaged', `${directory} holds data but its state file is missing`);
+  }
+  const storeId = random.bytes(STORE_ID_BYTES);
+  return StateFile.create(files, directory, {
+    storeId,
+    sequence: 1,
+    // Zero stays unused: it is what a hole in a file looks like.
+    shardHighWater: 1,
+    nextSegment: 1,
+    keySlots: [createKeySlot(masterKey, storeId, FIRST_KEY_EPOCH, random)],
+  });
+}
+
+class SegmentStore implements DiskStore {
+  readonly #parts: StoreParts;
+  readonly #numbers: ShardNumbers;
+  readonly #nonces: NonceSource;
+  readonly #space: FreeSpace;
+  readonly #pageCacheBudget: PageCacheBudget;
+  readonly #committer: Committer;
+  readonly #metrics: StoreMetrics;
+  readonly #access: ShardAccess;
+  readonly #writers = new OpenWriters();
+  readonly #compactor: Compactor;
+  /** Appends and reads begun so far. */
+  #foreground = 0;
+  readonly #latency: RecentLatency;
+  #closing: Promise<void> | undefined;
+
+  constructor(parts: StoreParts) {
+    const { options, state, index, segments } = parts;
+    const { clock, logger, metrics } = options;
+    this.#parts = parts;
+    this.#numbers = new ShardNumbers(state);
+    this.#nonces = randomNonces(options.random, clock);
+    this.#space = new FreeSpace(options);
+    this.#pageCacheBudget = new PageCacheBudget(clock, options.cachedBurstBytes, options.cpuUtilization);
+    this.#metrics = storeMetrics(metrics);
+    this.#latency = new RecentLatency(clock);
+    this.#access = new ShardAccess({ ...parts, ...options, metrics: this.#metrics, latency: this.#latency });
+    const onBatch = (operations: number): void => this.#metrics.batch.observe(operations);
+    const batchDelay = new BatchDelay(clock, options.cpuUtilization);
+    this.#committer = new Committer({
+      index,
+      segments,
+      nonces: this.#nonces,
+      logger,
+      clock,
+      batchDelay,
+      lateness: options.lateness,
+      onBatch,
+    });
+    this.#compactor = this.#createCompactor();
+    if (!options.isReadOnly) this.#compactor.start();
+  }
+
+  #createCompactor(): Compactor {
+    const { options } = this.#parts;
+    const mover = new ShardMover({
+      ...this.#parts,
+      files: options.files,
+      logger: options.logger,
+      nonces: this.#nonces,
+      access: this.#access,
+      committer: this.#committer,
+    });
+    return new Compactor({
+      mover,
+      segments: this.#parts.segments,
+      writers: this.#writers,
+      clock: options.clock,
+      logger: options.logger,
+      metrics: this.#metrics,
+      pressure: () => this.#space.pressure,
+      foreground: () => this.#foreground,
+      foregroundLatencyMs: () => this.#latency.highestMs,
+      settings: options.compaction,
+    });
+  }
+
+  async append(request: AppendRequest): Promise<ShardWriter> {
+    this.#assertWritable();
+    this.#foreground += 1;
+    const { key, lengthBytes } = request;
+    assert(request.objectHash.length === 32, 'an object hash has 32 bytes');
+    assert(key.index >= 0 && key.index < SHARDS_MAX, 'a shard index is within the code');
+    assert(Number.isSafeInteger(lengthBytes) && lengthBytes >= 0, 'a shard has a length');
+    const pressure = await this.#space.pressureAfter(extentBytes({ format: 2, lengthBytes }));
+    if (pressure !== 'none') this.#compactor.kick();
+    if (pressure === 'full') {
+      throw new PredastoreError('store-full', 'the disk is full: free space is below the full watermark');
+    }
+    const identity = { key, objectHash: Buffer.from(request.objectHash) };
+    const shardNumber = await this.#numbers.take();
+    this.#assertOpen();
+    const isCached =
+      lengthBytes < this.#parts.options.directBytesMin ||
+      this.#writers.count >= DIRECT_WRITERS_MAX ||
+      this.#pageCacheBudget.take(lengthBytes);
+    const { segments } = this.#parts;
+    const reservation = await segments.reserve(lengthBytes, isCached ? 'new' : 'direct');
+    const expects: Expectation = { kind: request.replaces === true ? 'anything' : 'absent' };
+    const writer = new SegmentShardWriter({
+      identity,
+      shardNumber,
+      lengthBytes,
+      reservation,
+      nonces: this.#nonces,
+      clock: this.#parts.options.clock,
+      commit: (shard) => this.#commit({ expects, isSynced: false, ...shard }),
+      release: (unused) => {
+        this.#writers.remove(writer);
+        if (unused) segments.giveBack(reservation);
+        segments.releaseWriter(reservation);
+      },
+    });
+    this.#writers.add(writer, this.#parts.options.clock.monotonicMs());
+    return writer;
+  }
+
+  async #commit(request: CommitRequest): Promise<CommitReceipt> {
+    this.#assertOpen();
+    const { clock } = this.#parts.options;
+    const startedMs = clock.monotonicMs();
+    if ((await this.#committer.commit(request)) === 'refused') {
+      const name = shardKeyText(request.identity.key);
+      throw new PredastoreError('shard-exists', `shard ${name} is already committed`);
+    }
+    this.#latency.record(startedMs);
+    this.#metrics.commitSeconds.observe((clock.monotonicMs() - startedMs) / 1000);
+    this.#metrics.writtenBytes.add(request.extent.lengthBytes);
+    return { nearFull: this.#space.pressure !== 'none' };
+  }
+
+  read(key: ShardKey, range?: ByteRange): Promise<ShardReader | undefined> {
+    return attempt(() => {
+      this.#assertOpen();
+      this.#foreground += 1;
+      return this.#access.open(key, range);
+    });
+  }
+
+  stat(key: ShardKey): Promise<ShardStat | undefined> {
+    return attempt(() => {
+      this.#assertOpen();
+      return this.#access.stat(key);
+    });
+  }
+
+  async record(key: ShardKey): Promise<Uint8Array | undefined> {
+    this.#assertOpen();
+    return this.#access.record(key);
+  }
+
+  async verify(key: ShardKey): Promise<ShardVerdict> {
+    this.#assertOpen();
+    return this.#access.verify(key);
+  }
+
+  async delete(keys: readonly ShardKey[]): Promise<number> {
+    this.#assertWritable();
+    let removed = 0;
+    for (let at = 0; at < keys.length; at += DELETE_KEYS_MAX) {
+      removed += await this.#committer.delete(keys.slice(at, at + DELETE_KEYS_MAX));
+    }
+    return removed;
+  }
+
+  keys(after: ShardKey | undefined, limit: number): Promise<readonly ShardKey[]> {
+    return attempt(() => {
+      this.#assertOpen();
+      return this.#parts.index.keys(after, Math.min(limit, LIST_SHARDS_MAX));
+    });
+  }
+
+  list(after: ShardKey | undefined, limit: number): Promise<readonly ShardStat[]> {
+    return attempt(() => {
+      this.#assertOpen();
+      return this.#parts.index.list(after, Math.min(limit, LIST_SHARDS_MAX)).map(statOf);
+    });
+  }
+
+  holds(key: ShardKey): boolean {
+    this.#assertOpen();
+    return this.#parts.index.has(key);
+  }
+
+  indicesOf(writeId: WriteId): readonly number[] {
+    this.#assertOpen();
+    return this.#parts.index.indicesOf(writeId);
+  }
+
+  async status(): Promise<StoreStatus> {
+    this.#assertOpen();
+    await this.#space.refresh();
+    return { ...this.totals(), freeFraction: this.#space.freeFraction, pressure: this.#space.pressure };
+  }
+
+  totals(): StoreTotals {
+    const { segments, state } = this.#parts;
+    const status = { shards: 0, liveBytes: 0, deadBytes: 0, pinnedSegments: 0 };
+    for (const segment of segments.all()) {
+      status.shards += segment.totals.liveShards;
+      status.liveBytes += segment.totals.liveBytes;
+      status.deadBytes += segment.deadBytes;
+      if (segment.readers + segment.writers > 0) status.pinnedSegments += 1;
+    }
+    return {
+      ...status,
+      storeId: state.current.storeId.toString('hex'),
+      segments: segments.count,
+    };
+  }
+
+  async compact(): Promise<CompactionReport> {
+    this.#assertWritable();
+    return this.#compactor.run();
+  }
+
+  async rotateMasterKey(masterKey: Uint8Array): Promise<'rotated' | 'unchanged'> {
+    this.#assertWritable();
+    const { options, state, keys } = this.#parts;
+    if (masterKey.length !== KEY_BYTES) {
+      throw new PredastoreError('invalid-key-file', `the master key has ${masterKey.length} bytes, not 32`);
+    }
+    const { storeId, keySlots } = state.current;
+    if (keySlots.every((slot) => opensWith(masterKey, storeId, slot))) return 'unchanged';
+    await rewrapDataKeys(masterKey, options, state, keys);
+    return 'rotated';
+  }
+
+  close(): Promise<void> {
+    this.#closing ??= this.#close();
+    return this.#closing;
+  }
+
+  async #close(): Promise<void> {
+    const { segments, cache, index, lock, options } = this.#parts;
+    await this.#compactor.stop();
+    if (!options.isReadOnly) await this.#committer.close();
+    try {
+      await segments.close();
+    } finally {
+      // A disk that failed can be opened again only if its lock and its index were released.
+      await cache.close();
+      await releaseLock(lock, options.logger);
+      await index.close();
+    }
+  }
+
+  #assertWritable(): void {
+    this.#assertOpen();
+    if (this.#parts.options.isReadOnly) throw new PredastoreError('store-failed', 'the store is read-only');
+  }
+
+  #assertOpen(): void {
+    if (this.#closing !== undefined) throw new PredastoreError('store-closed', 'the store is closed');
+  }
+}
+
+/** Runs synchronous work as a promise, its exception as a rejection. */
+function attempt<T>(work: () => T): Promise<T> {
+  return new Promise((resolve) => resolve(work()));
+}

@@ -1,0 +1,152 @@
+// The interface of the storage engine, implemented by segment-store.ts for one directory and by
+// ../disks/disk-set.ts for all disks of a node.
+//
+// Invariants of every implementation:
+//   S1. A shard is not visible until it is committed. Once `commit` has resolved, all of it survives power
+//       loss.
+//   S2. Bytes are returned only after their fragment has been authenticated, so corruption causes an error
+//       and never wrong data.
+//   S3. A shard is immutable. A second commit of a key is rejected, unless it sets `replaces` (and has the
+//       same bytes).
+//   S4. A read that has started runs to its end, even if the shard is deleted or compacted meanwhile.
+
+import type { ByteRange } from '../../base/core/body.ts';
+import type { WriteId } from '../../base/core/ids.ts';
+import type { ShardKey } from '../../base/core/shard-key.ts';
+
+export interface AppendRequest {
+  readonly key: ShardKey;
+  /** SHA-256 of `bucket/key`: bound into the seal of every fragment. 32 bytes. */
+  readonly objectHash: Uint8Array;
+  /** Exact length of the shard; the extent is reserved for it. */
+  readonly lengthBytes: number;
+  /**
+   * The commit takes the place of a shard of this key, if there is one: repair puts a rebuilt shard where a
+   * damaged one lies.
+   */
+  readonly replaces?: true;
+}
+
+export interface CommitReceipt {
+  /** The store is below its near-full watermark: accept, but tell the client to slow down. */
+  readonly nearFull: boolean;
+}
+
+export interface ShardWriter {
+  /**
+   * Takes the next bytes; resolves when they are accepted (back-pressure). The caller may reuse `chunk`
+   * afterwards.
+   */
+  write(chunk: Uint8Array): Promise<void>;
+  /** Makes the shard durable, with a copy of its object record for rebuilding metadata, and then visible. */
+  commit(record: Uint8Array): Promise<CommitReceipt>;
+  /** Gives the reserved space back. Harmless after `commit`. */
+  abort(): Promise<void>;
+}
+
+export interface ShardStat {
+  readonly key: ShardKey;
+  readonly objectHash: Uint8Array;
+  readonly lengthBytes: number;
+}
+
+export interface ShardReader {
+  readonly stat: ShardStat;
+  /**
+   * The authenticated bytes of the range asked for. A portion is the caller's until it asks for the next one:
+   * its memory is used again. Ending the iteration early releases the extent. Call once.
+   */
+  bytes(): AsyncIterable<Uint8Array>;
+  /** Releases the extent without reading. Harmless after `bytes` was drained. */
+  close(): void;
+}
+
+/** What a look at every byte of a shard found. */
+export type ShardVerdict =
+  | { readonly kind: 'absent' }
+  | { readonly kind: 'whole'; readonly stat: ShardStat }
+  /**
+   * Some fragment, the object record or the index row is not what was committed, or the disk does not give it
+   * back.
+   */
+  | { readonly kind: 'damaged'; readonly reason: string };
+
+export interface StoreStatus {
+  readonly storeId: string;
+  readonly segments: number;
+  /** Segments that an open reader or writer keeps from being deleted. */
+  readonly pinnedSegments: number;
+  readonly shards: number;
+  readonly liveBytes: number;
+  readonly deadBytes: number;
+  readonly freeFraction: number;
+  readonly pressure: 'none' | 'nearfull' | 'full';
+}
+
+/** What a pass of compaction did. */
+export interface CompactionReport {
+  /** Segments that were emptied, and what of them had to be moved. */
+  readonly segments: number;
+  readonly shards: number;
+  readonly bytes: number;
+  /** Damaged shards that were left where they are; repair replaces them. */
+  readonly stuckShards: number;
+  /** Segments that could not be emptied. */
+  readonly failedSegments: number;
+}
+
+export interface ShardStore {
+  append(request: AppendRequest): Promise<ShardWriter>;
+  /** `undefined` when no such shard is committed. A range is clamped to the shard. */
+  read(key: ShardKey, range?: ByteRange): Promise<ShardReader | undefined>;
+  /**
+   * Rejects with `shard-corrupt` when the index row is damaged, or a file of the shard was missing or too
+   * short at the start.
+   */
+  stat(key: ShardKey): Promise<ShardStat | undefined>;
+  /** The object record that was committed with the shard. */
+  record(key: ShardKey): Promise<Uint8Array | undefined>;
+  /** Makes shards invisible and their space reclaimable. Resolves when durable, with how many existed. */
+  delete(keys: readonly ShardKey[]): Promise<number>;
+  /**
+   * Reads and authenticates every fragment of a shard and its object record, and hands nothing out. Meant for
+   * scrubbing: memory is one window, the thread is never blocked on the disk. Rejects only where nothing can
+   * be said of the shard (`store-closed`).
+   */
+  verify(key: ShardKey): Promise<ShardVerdict>;
+  /**
+   * Keys of committed shards in key order after `after`, at most `limit` and LIST_SHARDS_MAX; about 1 µs
+   * each.
+   */
+  keys(after: ShardKey | undefined, limit: number): Promise<readonly ShardKey[]>;
+  /**
+   * As `keys`, with what is known of each. A row that is damaged is left out: `keys` names it, `verify` says
+   * why.
+   */
+  list(after: ShardKey | undefined, limit: number): Promise<readonly ShardStat[]>;
+  status(): Promise<StoreStatus>;
+  /**
+   * One pass of compaction now, at full speed; it shares a pass that is running. The store also does it by
+   * itself.
+   */
+  compact(): Promise<CompactionReport>;
+  /**
+   * Wraps the data keys with another master key (32 bytes), durably; no data is rewritten. `unchanged`: it
+   * is the one in use. The next start needs the new key.
+   */
+  rotateMasterKey(masterKey: Uint8Array): Promise<'rotated' | 'unchanged'>;
+  /** Waits for running commits, then closes every file. */
+  close(): Promise<void>;
+}
+
+/** The part of the status that needs no system call. */
+export type StoreTotals = Omit<StoreStatus, 'freeFraction' | 'pressure'>;
+
+/** The store of one directory. Its synchronous lookups let a caller decide across disks in one step. */
+export interface DiskStore extends ShardStore {
+  /** Whether the index has a row for the shard, even a damaged one. */
+  holds(key: ShardKey): boolean;
+  /** The indices of the committed shards of one write. */
+  indicesOf(writeId: WriteId): readonly number[];
+  totals(): StoreTotals;
+}

@@ -1,0 +1,290 @@
+// Group commit. Every shard that is added, moved or deleted passes through this pipeline, in which concurrent
+// callers share fsyncs. shard-writer.ts has written the `.seg` file before, and publisher.ts updates the
+// index in the last step.
+//
+// Invariants:
+//   C1. A shard takes three steps: fsync of the `.seg` file, write and fsync of its sidecar entry, and
+//       publication in the index. A step begins only when the previous one is durable. An inline shard is
+//       part of its sidecar entry and skips the first step.
+//   C2. Batches stay in order. The steps may run concurrently, each on one batch at a time.
+//   C3. A failed fsync is never retried, because the kernel may have dropped the dirty pages. The segment is
+//       poisoned and its pending commits fail.
+
+import { present } from '../../../base/core/assert.ts';
+import { bodyBuffers } from '../../../base/core/buffer-pool.ts';
+import { PredastoreError } from '../../../base/core/errors.ts';
+import type { ShardKey } from '../../../base/core/shard-key.ts';
+import { afterTurn } from '../../../base/platform/clock.ts';
+import type { BatchDelay } from '../../../base/platform/batch-delay.ts';
+import type { NonceSource } from '../format/nonces.ts';
+import { diskError } from '../disk-errors.ts';
+import type { Format2Extent, ShardIdentity } from '../format/extent.ts';
+import {
+  Publisher,
+  type CommitOutcome,
+  type DurableShard,
+  type Expectation,
+  type PublisherParts,
+} from './publisher.ts';
+import type { Segment, SegmentHandles } from './segment.ts';
+import { entryOf } from '../index/shard-index.ts';
+import { encodeEntry, entryBytes, rowBytes } from '../format/sidecar-row.ts';
+
+/** Operations in one batch; bounds the time the first of them waits for the last. */
+const BATCH_MAX = 1024;
+/** With this many commits queued, the batch is not delayed: its cost per commit is already small. */
+const FULL_BATCH_COMMITS = 8;
+
+export interface CommitRequest {
+  readonly segment: Segment;
+  readonly identity: ShardIdentity;
+  /** The offset of an inline extent is set here, when its entry is written. */
+  readonly extent: Format2Extent;
+  readonly record: Buffer;
+  readonly expects: Expectation;
+  /** Resolves when every window has been written to the `.seg` file. */
+  readonly written: Promise<void>;
+  /** The sealed fragments of an inline shard; they must not change before the commit has ended. */
+  readonly inlineFragments: Buffer | undefined;
+  /** The fragments are durable already, by `syncAhead`: the batch need not wait for them. */
+  readonly isSynced: boolean;
+}
+
+interface Waiting<R, V> {
+  readonly request: R;
+  readonly resolve: (value: V) => void;
+  readonly reject: (error: unknown) => void;
+}
+type CommitTask = Waiting<CommitRequest, CommitOutcome>;
+type DeleteTask = Waiting<readonly ShardKey[], number>;
+
+export interface CommitterParts extends PublisherParts {
+  readonly nonces: NonceSource;
+  readonly batchDelay: BatchDelay;
+  /** Told about every batch: how many operations shared it. */
+  readonly onBatch: (operations: number) => void;
+}
+
+/** A commit that got through to the index step. */
+interface Persisted extends DurableShard {
+  readonly task: CommitTask;
+}
+
+export class Committer {
+  readonly #parts: CommitterParts;
+  readonly #publisher: Publisher;
+  #commits: CommitTask[] = [];
+  #deletes: DeleteTask[] = [];
+  #busy = false;
+  #running: Promise<void> = Promise.resolve();
+  /** Ends when the second and third step are free for the next batch; neither ever rejects. */
+  #rowsFree: Promise<void> = Promise.resolve();
+  #indexFree: Promise<void> = Promise.resolve();
+
+  constructor(parts: CommitterParts) {
+    this.#parts = parts;
+    this.#publisher = new Publisher(parts);
+  }
+
+  /** Resolves when the shard is durable and visible, or refused. */
+  commit(request: CommitRequest): Promise<CommitOutcome> {
+    return new Promise((resolve, reject) => {
+      this.#commits.push({ request, resolve, reject });
+      this.#kick();
+    });
+  }
+
+  /**
+   * Makes durable what was written to a segment so far. Compaction calls it before it hands over its copies,
+   * some megabytes at a time: in the batch, everybody's commits would wait for them.
+   */
+  async syncAhead(segment: Segment): Promise<void> {
+    await this.#sync(segment, handlesOf(segment).data.datasync());
+  }
+
+  /** Resolves when the shards are gone for good, with how many there were. */
+  delete(keys: readonly ShardKey[]): Promise<number> {
+    return new Promise((resolve, reject) => {
+      this.#deletes.push({ request: keys, resolve, reject });
+      this.#kick();
+    });
+  }
+
+  /** Waits until nothing is left to do, and the index has everything. */
+  async close(): Promise<void> {
+    while (this.#busy) await this.#running;
+    await this.#rowsFree;
+    await this.#indexFree;
+    await this.#publisher.close();
+  }
+
+  #kick(): void {
+    if (this.#busy) return;
+    this.#busy = true;
+    this.#running = this.#run();
+  }
+
+  async #run(): Promise<void> {
+    // The callers of one batch all return in the same event loop turn. Waiting for its end lets them share
+    // the next batch.
+    await endOfTurn();
+    while (this.#commits.length + this.#deletes.length > 0) {
+      // Wait for the second step before forming the batch, so that the batch grows meanwhile.
+      await this.#rowsFree;
+      const waitMs = this.#commits.length < FULL_BATCH_COMMITS ? this.#parts.batchDelay.waitMs() : 0;
+      if (waitMs > 0) await this.#parts.clock.sleep(waitMs);
+      await this.#batch(this.#commits.splice(0, BATCH_MAX), this.#deletes.splice(0, BATCH_MAX));
+      await endOfTurn();
+    }
+    // Cleared synchronously with the last check of the queues, so a later caller restarts the loop.
+    this.#busy = false;
+  }
+
+  /**
+   * Takes a batch through its first step and hands it on: three batches may be under way, each in another
+   * step.
+   */
+  async #batch(commits: readonly CommitTask[], deletes: readonly DeleteTask[]): Promise<void> {
+    this.#parts.onBatch(commits.length + deletes.length);
+    this.#parts.batchDelay.begin(commits.length + deletes.length);
+    const written = await this.#inSegments(this.#refuseKnown(commits), (segment, tasks) =>
+      this.#syncData(segment, tasks),
+    );
+    this.#rowsFree = this.#finish(written, deletes);
+  }
+
+  async #finish(written: readonly CommitTask[], deletes: readonly DeleteTask[]): Promise<void> {
+    const persisted = await this.#inSegments(written, (segment, tasks) => this.#syncRows(segment, tasks));
+    await this.#indexFree;
+    this.#indexFree = this.#publish(persisted, deletes);
+  }
+
+  /** Rejects commits of existing keys early to save their I/O. The publisher makes the final decision. */
+  #refuseKnown(commits: readonly CommitTask[]): readonly CommitTask[] {
+    return commits.filter((task) => {
+      const { expects, identity } = task.request;
+      if (expects.kind !== 'absent' || !this.#isKnown(identity.key)) return true;
+      task.resolve('refused');
+      return false;
+    });
+  }
+
+  #isKnown(key: ShardKey): boolean {
+    try {
+      return this.#parts.index.has(key);
+    } catch {
+      return false; // an index that cannot be read: the publication meets it again, where it fails its tasks
+    }
+  }
+
+  /** Runs a step for the tasks of each segment; a step that fails fails the tasks of its segment. */
+  async #inSegments<T>(
+    tasks: readonly CommitTask[],
+    step: (segment: Segment, tasks: readonly CommitTask[]) => Promise<readonly T[]>,
+  ): Promise<readonly T[]> {
+    const bySegment = new Map<Segment, CommitTask[]>();
+    for (const task of tasks) {
+      const others = bySegment.get(task.request.segment);
+      if (others === undefined) bySegment.set(task.request.segment, [task]);
+      else others.push(task);
+    }
+    const steps = [...bySegment].map(async ([segment, own]) => {
+      try {
+        return await step(segment, own);
+      } catch (error) {
+        for (const task of own) task.reject(error);
+        return [];
+      }
+    });
+    return (await Promise.all(steps)).flat();
+  }
+
+  async #syncData(segment: Segment, tasks: readonly CommitTask[]): Promise<readonly CommitTask[]> {
+    const handles = handlesOf(segment);
+    const whole = await this.#awaitWrites(tasks);
+    if (whole.some(({ request }) => !request.extent.isInline && !request.isSynced)) {
+      await this.#sync(segment, handles.data.datasync());
+    }
+    return whole;
+  }
+
+  /** A shard whose write failed fails alone. Returns the others. */
+  async #awaitWrites(tasks: readonly CommitTask[]): Promise<readonly CommitTask[]> {
+    const writes = await Promise.allSettled(tasks.map(({ request }) => request.written));
+    return tasks.filter((task, at) => {
+      const write = writes[at];
+      if (write?.status === 'rejected') task.reject(write.reason);
+      return write?.status === 'fulfilled';
+    });
+  }
+
+  /** Appends the entries of a batch to the sidecar with one write and one sync. */
+  async #syncRows(segment: Segment, tasks: readonly CommitTask[]): Promise<readonly Persisted[]> {
+    const handles = handlesOf(segment);
+    const start = segment.sidecarEnd;
+    const entries = bodyBuffers.take(tasks.reduce((sum, { request }) => sum + entryBytes(request), 0));
+    let at = 0;
+    const persisted = tasks.map((task) => {
+      const { request } = task;
+      const offset = start + at;
+      const bytes = entryBytes(request);
+      const seal = { key: handles.key, nonce: this.#parts.nonces(), offset };
+      encodeEntry(entries.subarray(at, at + bytes), request, seal, request.inlineFragments);
+      at += bytes;
+      const placed = { identity: request.identity, extent: placedExtent(request, offset) };
+      return { task, entry: entryOf(placed, offset, bytes), expects: request.expects };
+    });
+    try {
+      await handles.sidecar.pwrite(entries, start);
+    } catch (error) {
+      throw diskError('writing a sidecar', error);
+    } finally {
+      bodyBuffers.give(entries);
+    }
+    segment.sidecarEnd = start + at;
+    await this.#sync(segment, handles.sidecar.datasync());
+    return persisted;
+  }
+
+  async #sync(segment: Segment, work: Promise<void>): Promise<void> {
+    try {
+      await work;
+    } catch (error) {
+      // ENOSPC of a delayed allocation is still a lost write: the segment is given up whatever the reason.
+      const failure = diskError('syncing a segment', error);
+      this.#parts.segments.poison(segment, failure);
+      throw failure;
+    }
+  }
+
+  async #publish(persisted: readonly Persisted[], deletes: readonly DeleteTask[]): Promise<void> {
+    const keys = deletes.map(({ request }) => request);
+    try {
+      const { outcomes, removed } = await this.#publisher.publish(persisted, keys);
+      for (const [at, { task }] of persisted.entries()) task.resolve(present(outcomes[at], 'an outcome'));
+      for (const [at, task] of deletes.entries()) task.resolve(present(removed[at], 'a count'));
+    } catch (error) {
+      for (const { task } of persisted) task.reject(error);
+      for (const task of deletes) task.reject(error);
+    }
+  }
+}
+
+/** The extent of a shard whose entry begins at `entryOffset`. */
+function placedExtent({ extent, record }: CommitRequest, entryOffset: number): Format2Extent {
+  if (!extent.isInline) return extent;
+  const { format, segment, isInline, shardNumber, lengthBytes, keyEpoch, salt } = extent;
+  const offset = entryOffset + rowBytes(format, record.length);
+  return { format, segment, offset, isInline, shardNumber, lengthBytes, keyEpoch, salt };
+}
+
+/** Checked before every step, because another batch may have poisoned the segment. */
+function handlesOf({ handles, poison }: Segment): SegmentHandles {
+  if (poison !== undefined) throw poison;
+  if (handles === undefined) throw new PredastoreError('store-closed', 'the store is closed');
+  return handles;
+}
+
+function endOfTurn(): Promise<void> {
+  return new Promise(afterTurn);
+}

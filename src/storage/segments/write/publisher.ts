@@ -1,0 +1,228 @@
+// The last step of a commit, which adds, moves or removes shards in the index. committer.ts has made their
+// fragments and sidecar rows durable before.
+//
+// To save syncs, the index rows of new shards are kept in memory and written in batches
+// (docs/decisions/0015-late-index.md). For each sidecar that takes new shards the index stores a mark: the
+// offset from which crash recovery scans for rows that the index lacks.
+//
+// Invariants:
+//   U1. Publications run one at a time, in call order, so their index lookups are still valid when they are
+//       applied.
+//   U2. Only a new shard is acknowledged before the index on disk has it, and only if its row comes after a
+//       durable mark. Recovery finds it there (index/late-rows.ts).
+//   U3. Every other change waits until those shards are in the index, and moves the marks past all published
+//       rows, so recovery never restores a deleted shard.
+//   U4. A move replaces only the row that it was read from. It has no effect on a shard that was deleted,
+//       replaced or moved meanwhile.
+
+import { messageOf } from '../../../base/core/errors.ts';
+import type { ShardKey } from '../../../base/core/shard-key.ts';
+import type { Clock, Timer } from '../../../base/platform/clock.ts';
+import { Limiter } from '../../../base/platform/limiter.ts';
+import type { Logger } from '../../../base/platform/log.ts';
+import type { Extent } from '../format/extent.ts';
+import { IndexPlan, type Planned } from '../index/index-plan.ts';
+import {
+  NO_CHANGE,
+  totalsIn,
+  type IndexChange,
+  type IndexEntry,
+  type SegmentTotals,
+  type ShardIndex,
+} from '../index/shard-index.ts';
+import type { SegmentSet } from './segment-set.ts';
+
+/**
+ * Late rows are written to the index at this age or count. This bounds how much of the sidecars recovery must
+ * scan.
+ */
+export interface IndexFlushLimits {
+  readonly msMax: number;
+  readonly rowsMax: number;
+}
+
+/**
+ * The precondition for writing a row: the key is absent, no condition, or the key has exactly this extent.
+ */
+export type Expectation =
+  | { readonly kind: 'absent' }
+  | { readonly kind: 'anything' }
+  | { readonly kind: 'extent'; readonly extent: Extent };
+
+/** `refused`: the index did not say what was expected; the extent is dead space. */
+export type CommitOutcome = 'committed' | 'refused';
+
+/** A shard whose fragments and sidecar row are durable. */
+export interface DurableShard {
+  readonly entry: IndexEntry;
+  readonly expects: Expectation;
+}
+
+/** In the order of what was handed in. */
+export interface Publication {
+  readonly outcomes: readonly CommitOutcome[];
+  /** How many of each list of keys there were. */
+  readonly removed: readonly number[];
+}
+
+export interface PublisherParts {
+  readonly index: ShardIndex;
+  readonly segments: SegmentSet;
+  readonly logger: Logger;
+  readonly clock: Clock;
+  readonly lateness: IndexFlushLimits;
+}
+
+export class Publisher {
+  readonly #parts: PublisherParts;
+  /** By segment that takes new shards: where the rows end that were published. */
+  readonly #marks = new Map<number, number>();
+  /** Segments that surely have a mark on the disk. */
+  #marked: ReadonlySet<number> = new Set();
+  /** The queue stays short, because the committer submits one batch at a time. */
+  readonly #turns = new Limiter(1, Infinity);
+  #timer: Timer | undefined;
+
+  constructor(parts: PublisherParts) {
+    this.#parts = parts;
+  }
+
+  /** Applies the shards and then the deletes. If it rejects, their outcome is unknown. */
+  publish(shards: readonly DurableShard[], deletes: readonly (readonly ShardKey[])[]): Promise<Publication> {
+    return this.#turns.run(() => this.#publish(shards, deletes));
+  }
+
+  /** After the last publication: the index has everything, and no marks. Never rejects. */
+  close(): Promise<void> {
+    return this.#turns.run(async () => {
+      if (this.#marks.size + this.#marked.size + this.#parts.index.lateRows === 0) return;
+      this.#marks.clear();
+      await this.#catchUpOrLog();
+    });
+  }
+
+  async #publish(
+    shards: readonly DurableShard[],
+    deletes: readonly (readonly ShardKey[])[],
+  ): Promise<Publication> {
+    const { index, segments, lateness } = this.#parts;
+    // Must run before planning, because it removes the marks of retired segments.
+    if (index.lateRows >= lateness.rowsMax) await this.#catchUp();
+    const plan = new IndexPlan({
+      find: (key) => index.get(key),
+      totalsOf: (number) => segments.find(number)?.totals,
+    });
+    const outcomes = shards.map((shard) => planPut(plan, shard));
+    const removed = deletes.map((keys) => keys.filter((key) => plan.remove(key)).length);
+    const mayBeLate = removed.every((count) => count === 0) && shards.every((shard) => this.#isFound(shard));
+    if (!plan.isEmpty && !mayBeLate && index.lateRows > 0) await this.#catchUp();
+    for (const shard of shards) this.#moveMark(shard);
+    if (plan.isEmpty) return { outcomes, removed };
+    if (mayBeLate) this.#applyLate(plan.change());
+    else await this.#applyNow(plan.change());
+    this.#adopt(plan.totals);
+    if (plan.lostCount) await this.#recount();
+    return { outcomes, removed };
+  }
+
+  /** Whether a start would find the shard in its sidecar. */
+  #isFound({ entry, expects }: DurableShard): boolean {
+    return expects.kind === 'absent' && this.#marked.has(entry.extent.segment);
+  }
+
+  #moveMark({ entry, expects }: DurableShard): void {
+    // Segments of compaction get none: a start would take a copy of a deleted shard for a new one.
+    if (expects.kind !== 'extent') this.#marks.set(entry.extent.segment, entry.rowOffset + entry.rowBytes);
+  }
+
+  #applyLate(change: IndexChange): void {
+    this.#parts.index.applyLate(change);
+    this.#timer ??= this.#parts.clock.after(
+      this.#parts.lateness.msMax,
+      () => void this.#turns.run(() => this.#catchUpOrLog()),
+    );
+  }
+
+  async #applyNow(change: IndexChange): Promise<void> {
+    const { index, segments } = this.#parts;
+    try {
+      await this.#write(change);
+    } catch (error) {
+      // The outcome is unknown, so reload the totals from the index.
+      segments.adopt(index.count());
+      throw error;
+    }
+  }
+
+  /** A transaction of its own: however it fails, it can be repeated. */
+  async #catchUp(): Promise<void> {
+    this.#timer?.cancel();
+    this.#timer = undefined;
+    await this.#write(NO_CHANGE);
+  }
+
+  async #catchUpOrLog(): Promise<void> {
+    try {
+      await this.#catchUp();
+    } catch (error) {
+      this.#parts.logger.error(
+        'failed to write new shards to the index; a later commit or the next start will add them',
+        {
+          reason: messageOf(error),
+        },
+      );
+    }
+  }
+
+  async #write(change: IndexChange): Promise<void> {
+    const { index, segments } = this.#parts;
+    for (const number of this.#marks.keys()) {
+      if (segments.find(number)?.retired !== false) this.#marks.delete(number);
+    }
+    this.#marked = new Set([...this.#marked].filter((number) => this.#marks.has(number)));
+    await index.apply(change, this.#marks);
+    this.#marked = new Set(this.#marks.keys());
+  }
+
+  #adopt(totals: ReadonlyMap<number, SegmentTotals>): void {
+    for (const [number, alive] of totals) {
+      const segment = this.#parts.segments.find(number);
+      if (segment === undefined) continue;
+      segment.totals = alive;
+      this.#parts.segments.settle(segment);
+    }
+  }
+
+  /**
+   * Recomputes all totals after a corrupt row was removed. Its segment is unknown and would otherwise never
+   * be removed.
+   */
+  async #recount(): Promise<void> {
+    const { index, segments, logger } = this.#parts;
+    logger.warn('removed a damaged index row; recomputing the segment totals');
+    try {
+      const counted = index.recount();
+      const totals = new Map([...segments.all()].map(({ number }) => [number, totalsIn(counted, number)]));
+      await this.#write({ ...NO_CHANGE, totals });
+      this.#adopt(totals);
+    } catch (error) {
+      logger.error('failed to recompute the segment totals', { reason: messageOf(error) });
+    }
+  }
+}
+
+function planPut(plan: IndexPlan, { entry, expects }: DurableShard): CommitOutcome {
+  if (!isExpected(plan.find(entry.key), expects)) return 'refused';
+  plan.put(entry);
+  return 'committed';
+}
+
+function isExpected(found: Planned, expects: Expectation): boolean {
+  if (expects.kind === 'anything') return true;
+  if (expects.kind === 'absent') return found === undefined;
+  if (found === undefined || found === 'damaged') return false;
+  const { segment, offset, isInline, shardNumber } = expects.extent;
+  const { extent } = found;
+  const isSamePlace = extent.segment === segment && extent.isInline === isInline && extent.offset === offset;
+  return isSamePlace && extent.shardNumber === shardNumber;
+}

@@ -1,0 +1,271 @@
+// Splits one shard into fragments, encrypts them and writes them to the shard's extent. An inline shard stays
+// in memory until the committer writes it with its row. The committer makes the shard durable and visible.
+//
+// Fragments are written in batches called windows. While one window is being filled, at most one other is
+// being encrypted and written, which bounds memory and provides backpressure. Calls to a writer must not
+// overlap.
+
+import { assert } from '../../../base/core/assert.ts';
+import { bodyBuffers } from '../../../base/core/buffer-pool.ts';
+import { PredastoreError } from '../../../base/core/errors.ts';
+import { FRAGMENT_BODY_BYTES, SHARD_RECORD_BYTES_MAX } from '../../../base/core/limits.ts';
+import { shardKeyText } from '../../../base/core/shard-key.ts';
+import type { Clock, Timer } from '../../../base/platform/clock.ts';
+import { settled } from '../../../base/platform/supervise.ts';
+import type { CommitRequest } from './committer.ts';
+import { diskError } from '../disk-errors.ts';
+import type { NonceSource } from '../format/nonces.ts';
+import {
+  FRAGMENT_BYTES,
+  FRAGMENT_HEADER_BYTES,
+  fragmentsOf,
+  type Format2Extent,
+  type ShardIdentity,
+} from '../format/extent.ts';
+import { FragmentRuns } from '../format/fragment-runs.ts';
+import type { WatchedWriter } from './open-writers.ts';
+import type { Reservation } from './segment-set.ts';
+import { createWindowSink, type WindowSink } from './window-sink.ts';
+
+/** A window that has taken no byte for this long is written early, so that a slow upload holds none. */
+const IDLE_FLUSH_MS = 200;
+
+/** A shard whose fragments are all sealed, ready for the committer. */
+type SealedShard = Omit<CommitRequest, 'expects' | 'isSynced'>;
+
+export interface WriterParts<Receipt> {
+  readonly identity: ShardIdentity;
+  readonly shardNumber: number;
+  readonly lengthBytes: number;
+  readonly reservation: Reservation;
+  readonly nonces: NonceSource;
+  /** Times the early flush of an idle window. Absent where the bytes do not come from a client. */
+  readonly clock?: Pick<Clock, 'after'>;
+  /** Hands the sealed shard to the committer, with what is still on its way to the disk. */
+  readonly commit: (shard: SealedShard) => Promise<Receipt>;
+  /** Called once, at the end: `unused` when the extent was never offered to a commit. */
+  readonly release: (unused: boolean) => void;
+}
+
+/** The bodies of fragments `first` … `first + count - 1`, on their way to the disk. */
+interface FullWindow {
+  readonly window: Buffer;
+  readonly first: number;
+  readonly count: number;
+}
+
+export class SegmentShardWriter<Receipt> implements WatchedWriter {
+  readonly #parts: WriterParts<Receipt>;
+  readonly #extent: Format2Extent;
+  readonly #outlet: WindowSink;
+  readonly #runs: FragmentRuns;
+  #received = 0;
+  /** A call of the owner is running. */
+  #busy = false;
+  /** The window being filled: bodies lie where their fragments will have them. */
+  #window: Buffer | undefined;
+  /** The first fragment of the window, and the data in it. */
+  #first = 0;
+  #windowBytes = 0;
+  /** The window that is on its way to the disk. */
+  #writing: Promise<void> = Promise.resolve();
+  #idleTimer: Timer | undefined;
+  #failure: unknown;
+  #ended = false;
+
+  constructor(parts: WriterParts<Receipt>) {
+    const { identity, shardNumber, lengthBytes } = parts;
+    const { segment, key, offset, isInline } = parts.reservation;
+    this.#parts = parts;
+    this.#extent = {
+      format: 2,
+      segment: segment.number,
+      offset,
+      isInline,
+      shardNumber,
+      lengthBytes,
+      keyEpoch: key.epoch,
+      salt: key.salt,
+    };
+    this.#outlet = createWindowSink(segment, this.#extent);
+    this.#runs = new FragmentRuns(key, identity, this.#extent);
+  }
+
+  async write(chunk: Uint8Array): Promise<void> {
+    this.#assertOpen();
+    this.#busy = true;
+    try {
+      await this.#write(chunk);
+    } finally {
+      this.#busy = false;
+    }
+    this.#watchWindow();
+  }
+
+  #watchWindow(): void {
+    const [received, { isInline, lengthBytes }] = [this.#received, this.#extent];
+    if (this.#window === undefined || isInline || received === lengthBytes || this.#ended) return;
+    this.#idleTimer ??= this.#parts.clock?.after(IDLE_FLUSH_MS, () => {
+      this.#idleTimer = undefined;
+      if (this.#busy) return;
+      if (this.#received !== received) this.#watchWindow();
+      else if (received % FRAGMENT_BODY_BYTES === 0) this.#flushEarly();
+    });
+  }
+
+  /** Changes all state synchronously, because the owner may call again at any time. */
+  #flushEarly(): void {
+    const full = this.#detachWindow();
+    if (full === undefined) return;
+    const window = full.window.subarray(0, full.count * FRAGMENT_BYTES);
+    this.#writing = this.#writing.then(() => this.#writeWindow({ ...full, window }));
+    settled(this.#writing, 'the next flush or the commit awaits it');
+  }
+
+  async #write(chunk: Uint8Array): Promise<void> {
+    const { lengthBytes } = this.#extent;
+    if (this.#received + chunk.length > lengthBytes) {
+      throw new PredastoreError(
+        'body-too-long',
+        `${this.name} is longer than its declared ${lengthBytes} bytes`,
+      );
+    }
+    this.#received += chunk.length;
+    let at = 0;
+    while (at < chunk.length) {
+      at += this.#take(chunk, at);
+      if (this.#windowBytes === this.#outlet.fragments * FRAGMENT_BODY_BYTES) await this.#flush();
+    }
+  }
+
+  async commit(record: Uint8Array): Promise<Receipt> {
+    this.#assertOpen();
+    assert(record.length <= SHARD_RECORD_BYTES_MAX, 'an object record fits its row');
+    const { lengthBytes } = this.#extent;
+    if (this.#received !== lengthBytes) {
+      throw new PredastoreError(
+        'body-incomplete',
+        `${this.name} has ${this.#received} of ${lengthBytes} bytes`,
+      );
+    }
+    this.#ended = true;
+    try {
+      const { isInline } = this.#extent;
+      if (!isInline) await this.#flush();
+      return await this.#parts.commit({
+        segment: this.#parts.reservation.segment,
+        identity: this.#parts.identity,
+        extent: this.#extent,
+        record: Buffer.from(record.buffer, record.byteOffset, record.byteLength),
+        written: this.#writing,
+        inlineFragments: isInline ? this.#sealInline() : undefined,
+      });
+    } finally {
+      await this.#end(false);
+    }
+  }
+
+  /**
+   * After the last `write`: resolves when all fragments are in the `.seg` file, so that a sync ahead of the
+   * commit covers them.
+   */
+  async drain(): Promise<void> {
+    assert(this.#received === this.#extent.lengthBytes, 'only a complete shard is drained');
+    if (!this.#extent.isInline) await this.#flush();
+    await this.#writing;
+  }
+
+  async abort(): Promise<void> {
+    if (this.#ended) return;
+    this.#ended = true;
+    await this.#end(true);
+  }
+
+  get name(): string {
+    return `shard ${shardKeyText(this.#parts.identity.key)}`;
+  }
+
+  get receivedBytes(): number {
+    return this.#received;
+  }
+
+  get isIdle(): boolean {
+    return !this.#busy && !this.#ended;
+  }
+
+  async abandon(): Promise<void> {
+    this.#failure ??= new PredastoreError(
+      'cancelled',
+      `writing ${this.name} was aborted: it made no progress`,
+    );
+    await this.abort();
+  }
+
+  #assertOpen(): void {
+    if (this.#failure !== undefined) throw diskError('an earlier write failed', this.#failure);
+    assert(!this.#ended, `${this.name} is still being written`);
+  }
+
+  /** Takes bytes up to the end of a fragment. */
+  #take(chunk: Uint8Array, at: number): number {
+    this.#window ??= this.#outlet.take(this.#first);
+    const inFragment = this.#windowBytes % FRAGMENT_BODY_BYTES;
+    const count = Math.min(chunk.length - at, FRAGMENT_BODY_BYTES - inFragment);
+    const fragmentAt = Math.floor(this.#windowBytes / FRAGMENT_BODY_BYTES) * FRAGMENT_BYTES;
+    this.#window.set(chunk.subarray(at, at + count), fragmentAt + FRAGMENT_HEADER_BYTES + inFragment);
+    this.#windowBytes += count;
+    return count;
+  }
+
+  /** An inline shard fits one window; an empty one has none. */
+  #sealInline(): Buffer | undefined {
+    if (this.#window === undefined) return undefined;
+    const task = { kind: 'seal', nonce: this.#parts.nonces() } as const;
+    this.#runs.run(task, 0, fragmentsOf(this.#windowBytes), this.#window);
+    return this.#window;
+  }
+
+  #detachWindow(): FullWindow | undefined {
+    if (this.#window === undefined) return undefined;
+    const full = { window: this.#window, first: this.#first, count: fragmentsOf(this.#windowBytes) };
+    this.#window = undefined;
+    this.#windowBytes = 0;
+    this.#first += full.count;
+    return full;
+  }
+
+  /** Sends the window to the disk once the one before it has arrived there. */
+  async #flush(): Promise<void> {
+    const full = this.#detachWindow();
+    if (full === undefined) return;
+    try {
+      await this.#writing;
+    } catch (error) {
+      bodyBuffers.give(full.window);
+      throw error;
+    }
+    this.#writing = this.#writeWindow(full);
+    settled(this.#writing, 'the next flush or the commit awaits it');
+  }
+
+  async #writeWindow({ window, first, count }: FullWindow): Promise<void> {
+    try {
+      this.#runs.run({ kind: 'seal', nonce: this.#parts.nonces() }, first, count, window);
+      await this.#outlet.write(first, window);
+    } catch (error) {
+      this.#failure ??= error;
+      throw diskError('writing a segment', error);
+    } finally {
+      bodyBuffers.give(window);
+    }
+  }
+
+  /** The extent is let go only when no write is on its way into it. */
+  async #end(unused: boolean): Promise<void> {
+    this.#idleTimer?.cancel();
+    await this.#writing.catch(() => undefined);
+    if (this.#window !== undefined) bodyBuffers.give(this.#window);
+    this.#window = undefined;
+    this.#parts.release(unused);
+  }
+}

@@ -1,0 +1,97 @@
+// Tracks the read latency of one node and decides when to send a hedged read to another node. Latency only
+// affects which nodes are preferred; the circuit breaker decides which are usable. Callers supply all times.
+//
+// Invariants:
+//   A1. The hedge delay follows the recent 95th percentile and stays between HEDGE_MIN_MS and HEDGE_MAX_MS.
+//   A2. Hedged reads are limited to a tenth of the replies plus one per second, with bursts of BUDGET_MAX.
+//       When all nodes are slow, duplicate requests do not help.
+//   A3. A slow node is tried again every TRIAL_MS, and one reply clears its slow status.
+//   A4. The median latency of a node expires FORGET_MS after its last reply, because a node that is avoided
+//       produces no new samples.
+
+import { SHARD_READ_STALL_MS } from '../../../base/core/limits.ts';
+
+const SAMPLES = 128;
+/** The percentile is recomputed after so many answers. */
+const REFRESH = 16;
+/** Shorter delays would trigger hedged reads on scheduling jitter. */
+const HEDGE_MIN_MS = 25;
+const HEDGE_MAX_MS = SHARD_READ_STALL_MS;
+/** Before anything is known of a node. */
+const HEDGE_UNKNOWN_MS = 250;
+const HEDGE_FACTOR = 3;
+/** Unanswered hedges in a row that make a node a slow one. */
+const SLOW_AFTER = 3;
+const TRIAL_MS = 1_000;
+/**
+ * Rare enough to cost a node that is always slow little; a node that was busy for a moment is soon back among
+ * the others.
+ */
+const FORGET_MS = 5_000;
+const BUDGET_MAX = 20;
+const BUDGET_PER_ANSWER = 0.1;
+
+export class PeerLatency {
+  readonly #samples = new Float64Array(SAMPLES);
+  #count = 0;
+  #p50Ms = 0;
+  #p95Ms = 0;
+  #answeredMs = -Infinity;
+  #unanswered = 0;
+  #triedMs = -Infinity;
+  #budget = BUDGET_MAX;
+  #budgetMs = 0;
+
+  /** A read was answered after so long, just now. */
+  answered(tookMs: number, nowMs: number): void {
+    if (this.#isForgotten(nowMs)) this.#count = 0;
+    this.#answeredMs = nowMs;
+    this.#samples[this.#count % SAMPLES] = tookMs;
+    this.#count += 1;
+    this.#unanswered = 0;
+    this.#budget = Math.min(BUDGET_MAX, this.#budget + BUDGET_PER_ANSWER);
+    if (this.#count % REFRESH === 0 || this.#count === 1) this.#refresh();
+  }
+
+  /** Whether a read that waits for this node may ask another one; counts it when it may. */
+  hedge(nowMs: number): boolean {
+    this.#budget = Math.min(BUDGET_MAX, this.#budget + Math.max(0, nowMs - this.#budgetMs) / 1_000);
+    this.#budgetMs = nowMs;
+    if (this.#budget < 1) return false;
+    this.#budget -= 1;
+    this.#unanswered += 1;
+    return true;
+  }
+
+  /** How long to wait for an answer before another node is asked as well. */
+  get hedgeDelayMs(): number {
+    if (this.#count === 0) return HEDGE_UNKNOWN_MS;
+    return Math.min(HEDGE_MAX_MS, Math.max(HEDGE_MIN_MS, this.#p95Ms * HEDGE_FACTOR));
+  }
+
+  /** Usual time to an answer; undefined when nothing is known, or not any more. */
+  medianMs(nowMs: number): number | undefined {
+    return this.#isForgotten(nowMs) ? undefined : this.#p50Ms;
+  }
+
+  /**
+   * Whether other nodes should be preferred. Returns false once per TRIAL_MS, so that the node is measured
+   * again.
+   */
+  isSlow(nowMs: number): boolean {
+    if (this.#unanswered < SLOW_AFTER) return false;
+    if (nowMs - this.#triedMs < TRIAL_MS) return true;
+    this.#triedMs = nowMs;
+    return false;
+  }
+
+  #isForgotten(nowMs: number): boolean {
+    return nowMs - this.#answeredMs >= FORGET_MS;
+  }
+
+  #refresh(): void {
+    const sorted = this.#samples.slice(0, Math.min(this.#count, SAMPLES)).sort();
+    this.#p50Ms = sorted[Math.floor(sorted.length * 0.5)] ?? 0;
+    this.#p95Ms = sorted[Math.floor(sorted.length * 0.95)] ?? 0;
+  }
+}

@@ -1,0 +1,316 @@
+// The client side of shard protocol v1. It implements ShardPeer for a remote node, with one stream per
+// request.
+
+import { PredastoreError } from '../../../base/core/errors.ts';
+import { SHARD_KEYS_PER_REQUEST_MAX, SHARD_COALESCE_BYTES } from '../../../base/core/limits.ts';
+import type { ByteRange } from '../../../base/core/body.ts';
+import type { ShardKey } from '../../../base/core/shard-key.ts';
+import { assert } from '../../../base/core/assert.ts';
+import { settled } from '../../../base/platform/supervise.ts';
+import { RemoteOperation } from './remote-operation.ts';
+import {
+  decodeCount,
+  decodeDescriptionHead,
+  decodeHeld,
+  decodeShardLength,
+  DESCRIPTION_HEAD_BYTES,
+  encodeRequest,
+  GET_REPLY_BYTES,
+  REMOVE_REPLY_BYTES,
+  type ShardRequest,
+  decodePutFlags,
+  encodeRecord,
+  PUT_REPLY_BYTES,
+} from '../wire-format.ts';
+import type { Exchange } from '../exchange.ts';
+import type { NodeLink } from './node-link.ts';
+import type { OperationRecorder } from './operation-metrics.ts';
+import type {
+  ShardDescription,
+  ShardGetOutcome,
+  ShardPut,
+  ShardUpload,
+  ShardPeer,
+  ShardDownload,
+} from '../shard-client.ts';
+import { NO_MORE_BYTES, pulledBytes } from '../pulled-bytes.ts';
+
+export class RemotePeer implements ShardPeer {
+  readonly #link: NodeLink;
+  readonly #record: OperationRecorder;
+
+  constructor(link: NodeLink, record: OperationRecorder) {
+    this.#link = link;
+    this.#record = record;
+  }
+
+  async put(put: ShardPut): Promise<ShardUpload> {
+    const operation = new RemoteOperation('put', this.#link, this.#record);
+    try {
+      await operation.ready();
+      return new RemoteUpload(operation, put);
+    } catch (error) {
+      throw operation.fail(error);
+    }
+  }
+
+  async get(key: ShardKey, range: ByteRange): Promise<ShardGetOutcome> {
+    const operation = new RemoteOperation('get', this.#link, this.#record);
+    try {
+      const exchange = operation.openAtOnce() ?? (await operation.open());
+      await exchange.finish(encodeRequest({ kind: 'get', key, range }));
+      if ((await operation.status(exchange)) === 'absent') {
+        await exchange.expectEnd();
+        operation.succeed('absent');
+        return { kind: 'absent' };
+      }
+      const shardBytes = decodeShardLength(await exchange.take(GET_REPLY_BYTES - 1));
+      if (shardBytes < range.end)
+        throw new PredastoreError('shard-corrupt', 'the shard is shorter than the requested range');
+      const rangeBytes = range.end - range.start;
+      const download = new RemoteDownload(operation, exchange, { shardBytes, rangeBytes });
+      if (rangeBytes === 0) await download.complete();
+      return { kind: 'found', download };
+    } catch (error) {
+      throw operation.fail(error);
+    }
+  }
+
+  async stat(keys: readonly ShardKey[]): Promise<readonly boolean[]> {
+    const held: boolean[] = [];
+    for (const batch of batches(keys)) {
+      held.push(...(await this.#ask({ kind: 'stat', keys: batch }, batch.length, decodeHeld)));
+    }
+    return held;
+  }
+
+  async describe(key: ShardKey): Promise<ShardDescription | undefined> {
+    const operation = new RemoteOperation('describe', this.#link, this.#record);
+    try {
+      const exchange = await operation.open();
+      await exchange.finish(encodeRequest({ kind: 'describe', key }));
+      if ((await operation.status(exchange)) === 'absent') {
+        await exchange.expectEnd();
+        operation.succeed('absent');
+        return undefined;
+      }
+      const head = decodeDescriptionHead(await exchange.take(DESCRIPTION_HEAD_BYTES));
+      const record = await exchange.take(head.recordBytes);
+      await exchange.expectEnd();
+      operation.succeed('ok');
+      return { lengthBytes: head.lengthBytes, objectHash: head.objectHash, record };
+    } catch (error) {
+      throw operation.fail(error);
+    }
+  }
+
+  async remove(keys: readonly ShardKey[]): Promise<number> {
+    let removed = 0;
+    for (const batch of batches(keys)) {
+      removed += await this.#ask({ kind: 'remove', keys: batch }, REMOVE_REPLY_BYTES - 1, decodeCount);
+    }
+    return removed;
+  }
+
+  /** One request without a body and a reply of known length. */
+  async #ask<T>(request: ShardRequest, replyBytes: number, decode: (reply: Uint8Array) => T): Promise<T> {
+    const operation = new RemoteOperation(request.kind, this.#link, this.#record);
+    try {
+      const exchange = await operation.open();
+      await exchange.finish(encodeRequest(request));
+      if ((await operation.status(exchange)) === 'absent')
+        throw new PredastoreError(
+          'peer-protocol',
+          `unexpected status "absent" in the reply to a ${request.kind}`,
+        );
+      const reply = await exchange.take(replyBytes);
+      await exchange.expectEnd();
+      operation.succeed('ok');
+      return decode(reply);
+    } catch (error) {
+      throw operation.fail(error);
+    }
+  }
+}
+
+function* batches(keys: readonly ShardKey[]): Generator<readonly ShardKey[]> {
+  for (let first = 0; first < keys.length; first += SHARD_KEYS_PER_REQUEST_MAX) {
+    yield keys.slice(first, first + SHARD_KEYS_PER_REQUEST_MAX);
+  }
+}
+
+/**
+ * Streams a byte range of a shard from a remote node, at the speed of its reader.
+ *
+ * Invariants:
+ *   D1. The reader gets exactly the range or an error. The end of the stream is verified before the last
+ *       chunk is returned.
+ *   D2. Only one chunk is buffered here. The flow control of the stream holds back the rest.
+ *   D3. The stream is released as soon as the download completes, fails or is cancelled.
+ */
+class RemoteDownload implements ShardDownload {
+  readonly lengthBytes: number;
+  readonly bytes: AsyncIterable<Uint8Array>;
+  readonly #operation: RemoteOperation;
+  readonly #exchange: Exchange;
+  #remaining: number;
+  #failure: PredastoreError | undefined;
+
+  constructor(
+    operation: RemoteOperation,
+    exchange: Exchange,
+    size: { readonly shardBytes: number; readonly rangeBytes: number },
+  ) {
+    this.#operation = operation;
+    this.#exchange = exchange;
+    this.lengthBytes = size.shardBytes;
+    this.#remaining = size.rangeBytes;
+    this.bytes = pulledBytes({ next: () => this.#next(), cancel: () => this.cancel() });
+  }
+
+  cancel(): void {
+    if (this.#operation.ended) return;
+    this.#failure = this.#operation.fail(new PredastoreError('cancelled', 'the download was cancelled'));
+  }
+
+  async #next(): Promise<IteratorResult<Uint8Array, undefined>> {
+    if (this.#failure !== undefined) throw this.#failure;
+    this.#exchange.giveBack();
+    if (this.#remaining === 0) return NO_MORE_BYTES;
+    try {
+      const value = await this.#exchange.portion(this.#remaining);
+      this.#remaining -= value.length;
+      if (this.#remaining === 0) await this.complete();
+      return { done: false, value };
+    } catch (error) {
+      this.#failure ??= this.#operation.fail(error);
+      throw this.#failure;
+    }
+  }
+
+  /** Checks the end of the stream and lets go of it. */
+  async complete(): Promise<void> {
+    await this.#exchange.expectEnd();
+    this.#operation.succeed('ok');
+  }
+}
+
+interface PutReceipt {
+  readonly nearFull: boolean;
+}
+
+/**
+ * Uploads one shard to a remote node.
+ *
+ * A small shard is buffered until its commit and sent in one write: request, data, record and end of stream.
+ * A large shard is streamed while the reply is already being read, so that an early error such as a full disk
+ * stops the upload immediately.
+ *
+ * Invariants:
+ *   U1. No stream is opened until there is something to send, so waiting for a slow body holds no stream.
+ *   U2. The record is sent only after exactly the announced number of bytes. Without the record the node
+ *       never commits.
+ */
+class RemoteUpload implements ShardUpload {
+  readonly #operation: RemoteOperation;
+  readonly #lengthBytes: number;
+  /** What has not been sent yet: the request, and the data of a small shard. */
+  #held: Uint8Array[];
+  #takenBytes = 0;
+  #exchange: Exchange | undefined;
+  #reply: Promise<PutReceipt> | undefined;
+  #committing = false;
+  #failure: PredastoreError | undefined;
+
+  constructor(operation: RemoteOperation, put: ShardPut) {
+    this.#operation = operation;
+    this.#lengthBytes = put.lengthBytes;
+    this.#held = [encodeRequest({ kind: 'put', put })];
+  }
+
+  async write(chunk: Uint8Array): Promise<void> {
+    if (this.#failure !== undefined) throw this.#failure;
+    this.#takenBytes += chunk.length;
+    assert(this.#takenBytes <= this.#lengthBytes, 'more bytes than the shard was announced with');
+    if (this.#lengthBytes <= SHARD_COALESCE_BYTES) {
+      this.#held.push(Buffer.from(chunk));
+      return;
+    }
+    if (chunk.length === 0) return;
+    try {
+      const exchange = this.#exchange ?? (await this.#start());
+      await exchange.send(chunk);
+    } catch (error) {
+      throw this.#fail(error);
+    }
+  }
+
+  async commit(record: Uint8Array): Promise<PutReceipt> {
+    if (this.#failure !== undefined) throw this.#failure;
+    assert(this.#takenBytes === this.#lengthBytes, 'fewer bytes than the shard was announced with');
+    this.#committing = true;
+    try {
+      const tail = encodeRecord(record);
+      const last = this.#held.length === 0 ? tail : Buffer.concat([...this.#held, tail]);
+      this.#held = [];
+      const exchange = this.#exchange ?? (await this.#open());
+      await exchange.finish(last);
+      const receipt = await exchange.waitFor(this.#listen(exchange));
+      this.#operation.succeed('ok');
+      return receipt;
+    } catch (error) {
+      throw this.#fail(error);
+    }
+  }
+
+  abort(reason: Error): void {
+    const cancelled = new PredastoreError('cancelled', 'the upload was cancelled', reason);
+    this.#failure ??= cancelled;
+    this.#held = [];
+    this.#operation.fail(cancelled);
+  }
+
+  async #start(): Promise<Exchange> {
+    const exchange = await this.#open();
+    this.#listenEarly(exchange);
+    const request = this.#held.pop();
+    if (request !== undefined) await exchange.send(request);
+    return exchange;
+  }
+
+  async #open(): Promise<Exchange> {
+    this.#exchange = await this.#operation.open(false);
+    return this.#exchange;
+  }
+
+  #listen(exchange: Exchange): Promise<PutReceipt> {
+    this.#reply ??= this.#readReply(exchange);
+    return this.#reply;
+  }
+
+  /** A reply before the commit can only be a refusal; it must free a write that waits for credit. */
+  #listenEarly(exchange: Exchange): void {
+    const early = this.#listen(exchange).then(
+      () => {
+        if (!this.#committing)
+          this.#fail(new PredastoreError('peer-protocol', 'the node replied before the upload ended'));
+      },
+      (error: unknown) => this.#fail(error),
+    );
+    settled(early, 'failures are kept for the next call');
+  }
+
+  async #readReply(exchange: Exchange): Promise<PutReceipt> {
+    const status = await this.#operation.status(exchange);
+    if (status === 'absent')
+      throw new PredastoreError('peer-protocol', 'unexpected status "absent" in the reply to an upload');
+    const [flags = 0] = await exchange.take(PUT_REPLY_BYTES - 1);
+    await exchange.expectEnd();
+    return decodePutFlags(flags);
+  }
+
+  #fail(error: unknown): PredastoreError {
+    this.#failure ??= this.#operation.fail(error);
+    return this.#failure;
+  }
+}

@@ -1,0 +1,47 @@
+// `predastore bucket fork` creates a bucket from a snapshot, or resumes an unfinished fork.
+
+import { forkPages } from '../../../net/client/snapshot-pages.ts';
+import type { ReplyOf } from '../../../contracts/operations.ts';
+import { bytesText } from '../../../base/core/amounts.ts';
+import { present } from '../../../base/core/assert.ts';
+import { counted } from '../../../cluster/health/phrases.ts';
+import type { Input } from '../command-table.ts';
+import { EXIT, misuse, report } from '../command.ts';
+import { parseBucket } from '../store/location.ts';
+import { withSnapshotCalls } from './snapshot-calls.ts';
+
+export function bucketFork(input: Input<'bucket'>): Promise<number> {
+  const { flags, args } = input;
+  if (flags.snapshot === undefined)
+    throw misuse('bucket fork needs --snapshot. `predastore snapshot list` shows the snapshots.');
+  const request = {
+    SourceBucket: parseBucket(args[0]),
+    Bucket: parseBucket(args[1]),
+    Snapshot: flags.snapshot,
+  };
+  const output = input.output(flags.json === true, false);
+  return withSnapshotCalls(input, async (ask) => {
+    let last: ReplyOf<'ForkBucket'> | undefined;
+    try {
+      for await (last of forkPages({ forkBucket: (page) => ask('ForkBucket', page) }, request))
+        if (output.isTerminal) output.draw(`${request.Bucket}: ${totalsOf(last)}`);
+    } finally {
+      if (output.isTerminal) output.draw('');
+    }
+    const fork = present(last, 'a fork has at least one page');
+    if (fork.SourceDeleted && !fork.WasComplete)
+      output.log(
+        `${request.SourceBucket} was deleted with its settings, so new objects in the fork are encrypted with ${fork.DefaultEncryption}. Use PutBucketEncryption if it had a default KMS key.`,
+      );
+    const what = `${request.SourceBucket} in snapshot ${fork.Snapshot}`;
+    const line = fork.WasComplete
+      ? `${request.Bucket}: already forked from ${what}; nothing was changed`
+      : `${request.Bucket}: forked from ${what}, ${totalsOf(fork)}`;
+    report(flags, { Bucket: request.Bucket, ...fork }, [line]);
+    return EXIT.ok;
+  });
+}
+
+function totalsOf({ Objects, Bytes }: ReplyOf<'ForkBucket'>): string {
+  return `${counted(Objects, 'object')}, ${bytesText(Bytes)}`;
+}

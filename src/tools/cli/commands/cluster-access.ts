@@ -1,0 +1,221 @@
+// Finds the addresses, credentials and CA certificates that a command needs to connect to a running cluster,
+// from one of its nodes or from any other machine.
+//
+// There are four sources: the directory of `predastore up` or `dev`, which contains everything; the
+// configuration and key that `s3d` was started with; on machines that should hold neither, the NATS addresses
+// and an operator key (`predastore client-key --role operator`); or the node installed on this machine.
+
+import { constants, existsSync } from 'node:fs';
+import { access, readFile } from 'node:fs/promises';
+import { join } from 'node:path';
+import { isLoopback } from '../../../contracts/config/address.ts';
+import { natsEncrypted, natsUrls, type Config } from '../../../contracts/config/config.ts';
+import { withoutUndefined } from '../../../contracts/config/schema.ts';
+import { PredastoreError, messageOf, systemCodeOf } from '../../../base/core/errors.ts';
+import { dataDirectoryOf, isUsed } from '../../../storage/data-directory/data-directory.ts';
+import { clusterKeyFileOf, loadClusterKey } from '../../../storage/data-directory/node-keys.ts';
+import {
+  NODE_FILES,
+  NodeAccessError,
+  type InstalledNode,
+  type Variables,
+} from '../../../cluster/enrollment/installed-node.ts';
+import type { LocalCluster } from '../local/local-cluster.ts';
+import type { Input } from '../command-table.ts';
+import { misuse } from '../command.ts';
+import { clusterNamed } from './clusters.ts';
+import { clusterOfNode, defaultNode } from './default-node.ts';
+
+const ACCESS_OPTIONS = ['encryption-key-file', 'cluster-key-file', 'nkey', 'nats', 'ca'] as const;
+
+type AccessValues = Input<'ca'>['flags'];
+export type AccessInput = Pick<Input<'ca'>, 'flags' | 'cluster'>;
+
+export class ClusterAccess {
+  /** Absent: only addresses of servers are known, and the cluster has to say who its nodes are. */
+  readonly local: LocalCluster | undefined;
+  /** The node on this machine through which the cluster was found. */
+  readonly node: InstalledNode | undefined;
+  readonly #given: AccessValues;
+
+  constructor(local: LocalCluster | undefined, given: AccessValues = {}, node?: InstalledNode) {
+    this.local = local;
+    this.node = node;
+    this.#given = given;
+  }
+
+  get config(): Config | undefined {
+    return this.local?.config;
+  }
+
+  /** The one that is named; else that of the folder, or of the configuration. */
+  get encryptionKeyFile(): string {
+    const { local } = this;
+    const named = this.#given['encryption-key-file'];
+    if (named !== undefined) return named;
+    if (local === undefined) {
+      const remedy =
+        this.#given.nkey === undefined
+          ? 'Use --nkey or --encryption-key-file.'
+          : 'Use --encryption-key-file.';
+      throw refusal('no encryption key is named', remedy);
+    }
+    const configured = local.nodes.flatMap(({ locations }) => locations.encryptionKeyFile ?? []);
+    const found = [local.encryptionKeyFile, ...configured].find((file) => existsSync(file));
+    return found ?? local.encryptionKeyFile;
+  }
+
+  /** The seed of an operator's own key, which stands for the cluster's. */
+  get nkeyFile(): string | undefined {
+    return this.#given.nkey;
+  }
+
+  /** Named with --ca. */
+  get caFile(): string | undefined {
+    return this.#given.ca;
+  }
+
+  get natsUrls(): readonly string[] {
+    const { nats } = this.#given;
+    if (nats !== undefined) return nats.split(',').map((url) => url.trim());
+    return this.config === undefined ? [] : natsUrls(this.config);
+  }
+
+  /** Whether connections to its NATS servers are, as far as can be told from here. */
+  get natsEncrypted(): boolean {
+    if (this.config !== undefined) return natsEncrypted(this.config);
+    // The default of the embedded servers.
+    return this.natsUrls.some((url) => url.startsWith('tls://') || !isLoopback(hostOf(url)));
+  }
+
+  /** The CA certificates to trust for the cluster, as PEM. */
+  async authorities(of: 'nats' | 's3'): Promise<readonly string[]> {
+    const { ca, nkey } = this.#given;
+    const named = ca === undefined ? [] : [await readAuthority(ca)];
+    // Without the cluster's key they cannot be derived.
+    if (nkey !== undefined) return named;
+    const pem = await this.withClusterKey(async (key) =>
+      of === 'nats'
+        ? (await import('../../../net/pki/nats-certificates.ts')).natsAuthorityPem(key)
+        : (await import('../../../net/pki/s3-trust-anchor.ts')).s3TrustAnchorPem(key),
+    );
+    return [pem, ...named];
+  }
+
+  /** Calls `use` with the cluster key, from which logins and CAs are derived, and then zeroes the key. */
+  async withClusterKey<T>(use: (key: Buffer) => T | Promise<T>): Promise<T> {
+    const file = this.clusterKeyFile;
+    await requireKeyFile(file);
+    const key = await loadClusterKey(this.config ?? {}, file);
+    try {
+      return await use(key);
+    } finally {
+      key.fill(0);
+    }
+  }
+
+  /** Whether anything here opens its NATS servers: a key, or the login of the configuration. */
+  get hasLogin(): boolean {
+    const hasOwnServers = (this.config?.nats.urls.length ?? 0) > 0;
+    return hasOwnServers || this.nkeyFile !== undefined || existsSync(this.clusterKeyFile);
+  }
+
+  /** From which the cluster's logins and authorities come. */
+  get clusterKeyFile(): string {
+    const named = this.#given['cluster-key-file'];
+    if (named !== undefined) return named;
+    const { local, encryptionKeyFile } = this;
+    if (local === undefined) return encryptionKeyFile;
+    const { config, directory, nodes } = local;
+    const [first, ...others] = nodes.flatMap(({ id, locations: { dataDirectory = directory } }) =>
+      [directory, dataDirectory].map((base) => dataDirectoryOf(base, id)),
+    );
+    if (first === undefined) return encryptionKeyFile;
+    return clusterKeyFileOf({ config, encryptionKeyFile }, [first, ...others].find(isUsed) ?? first);
+  }
+}
+
+/** Unlike `s3d`, does not suggest generating a key: a new key cannot authenticate to a running cluster. */
+async function requireKeyFile(file: string): Promise<void> {
+  try {
+    await access(file, constants.R_OK);
+  } catch (error) {
+    if (systemCodeOf(error) !== 'ENOENT')
+      throw refusal(`${file}: ${messageOf(error)}`, 'Run this as the user of the nodes.', error);
+    const remedy =
+      'Name the one that the nodes were started with (--encryption-key-file FILE), or set PREDA_DIR to the folder of `predastore up` or `dev`. No node of `predastore init` or `join` was found either.';
+    throw refusal(`there is no key at ${file}`, remedy, error);
+  }
+}
+
+/** Builds a one-line usage error that ends with a pointer to the help. */
+export function refusal(problem: string, remedy: string, cause?: unknown): PredastoreError {
+  return misuse(`${problem}. ${remedy} See predastore status --help.`, cause);
+}
+
+/** Reads the connection options from the command line, or else from the environment. */
+export function clusterAccess({ flags, cluster: named }: AccessInput): ClusterAccess {
+  const { 'config-dir': configDir } = flags;
+  if (configDir !== undefined && named !== undefined)
+    throw misuse(`--config-dir and ${named} both name a cluster. Keep one of them.`);
+  const cluster = named ?? variable('config');
+  const given = ACCESS_OPTIONS.map((option) => [option, flags[option] ?? variable(option)] as const);
+  const known = Object.fromEntries(given.filter(([, value]) => value !== undefined)) as AccessValues;
+  if ((cluster ?? configDir) === undefined && known.nats !== undefined)
+    return new ClusterAccess(undefined, known);
+  const node = defaultNode({ configDir, cluster, environment: process.env });
+  if (node === undefined) return new ClusterAccess(clusterNamed(cluster), known);
+  return accessOfNode({ ...node, basePath: variable('base-path') ?? node.basePath }, known);
+}
+
+/** Whether this user has a key for the cluster. A tenant who works on a node has none. */
+export function hasClusterLogin(input: AccessInput): boolean {
+  try {
+    return clusterAccess(input).hasLogin;
+  } catch (error) {
+    if (error instanceof NodeAccessError) return false;
+    throw error;
+  }
+}
+
+/** The keys and the CA of an installed node are the defaults for the options that are not given. */
+export function accessOfNode(node: InstalledNode, given: AccessValues = {}): ClusterAccess {
+  const keyFile = variable('encryption-key-file', node.variables);
+  const caFile = join(node.directory, NODE_FILES.ca);
+  // Another encryption key stands for the cluster key too, as it does without an installed node.
+  const hasOwnKey = (given['encryption-key-file'] ?? keyFile) === keyFile;
+  const defaults = withoutUndefined({
+    'encryption-key-file': keyFile,
+    'cluster-key-file': hasOwnKey ? variable('cluster-key-file', node.variables) : undefined,
+    ca: existsSync(caFile) ? caFile : undefined,
+  });
+  return new ClusterAccess(clusterOfNode(node), { ...defaults, ...given }, node);
+}
+
+/**
+ * `PREDASTORE_ENCRYPTION_KEY_FILE` for `encryption-key-file`, as `s3d` has them; an empty one counts as not
+ * set.
+ */
+export function variable(option: string, environment: Variables = process.env): string | undefined {
+  const name = option.toUpperCase().replaceAll('-', '_');
+  // `s3d` reads the short names of keys as well.
+  const names = [`PREDASTORE_${name}`, ...(name.endsWith('_KEY_FILE') ? [name] : [])];
+  return names.map((known) => environment[known]).find((value) => value !== undefined && value !== '');
+}
+
+function hostOf(url: string): string {
+  const withScheme = url.includes('://') ? url : `nats://${url}`;
+  try {
+    return new URL(withScheme).hostname.replaceAll(/[[\]]/g, '');
+  } catch (error) {
+    throw misuse(`--nats: ${url} is not a valid URL`, error);
+  }
+}
+
+async function readAuthority(file: string): Promise<string> {
+  try {
+    return await readFile(file, 'utf8');
+  } catch (error) {
+    throw misuse(`--ca: ${messageOf(error)}`, error);
+  }
+}

@@ -1,0 +1,76 @@
+// Decides whether a command means the node that is installed on this machine, and describes that node's
+// cluster with the node's local copy of the layout.
+//
+// The installed node is the last default. A CLUSTER argument, PREDASTORE_CONFIG, PREDA_DIR and a running
+// cluster of `predastore up` or `dev` come first, and only `--config-dir` overrides them.
+
+import { accessSync, constants, existsSync } from 'node:fs';
+import { basename, dirname, join, resolve } from 'node:path';
+import { readLayoutCopy } from '../../../cluster/layout/layout-copy.ts';
+import { overlay } from '../../../cluster/layout/machines.ts';
+import { processNodes } from '../../../contracts/config/config.ts';
+import { loadConfig } from '../../../contracts/config/load-config.ts';
+import { systemCodeOf } from '../../../base/core/errors.ts';
+import { dataDirectoryOf } from '../../../storage/data-directory/data-directory.ts';
+import {
+  candidateDirectories,
+  findInstalledNode,
+  NODE_FILES,
+  NodeAccessError,
+  readInstalledNode,
+  type InstalledNode,
+  type Variables,
+} from '../../../cluster/enrollment/installed-node.ts';
+import { misuse } from '../command.ts';
+import type { LocalCluster } from '../local/local-cluster.ts';
+import { isUsualClusterRunning, localCluster } from './clusters.ts';
+
+export interface NodeChoice {
+  readonly configDir: string | undefined;
+  /** The CLUSTER argument or PREDASTORE_CONFIG. */
+  readonly cluster: string | undefined;
+  readonly environment: Variables;
+}
+
+export function defaultNode({ configDir, cluster, environment }: NodeChoice): InstalledNode | undefined {
+  if (configDir !== undefined) return findInstalledNode(configDir, environment);
+  if ((environment['PREDA_DIR'] ?? '') !== '') return undefined;
+  if (cluster !== undefined) return nodeOfFile(resolve(cluster), environment);
+  const isNamed = (environment['PREDASTORE_CONFIG_DIR'] ?? '') !== '';
+  return !isNamed && isUsualClusterRunning() ? undefined : findInstalledNode(undefined, environment);
+}
+
+/** The named file may be that of an installed node, whose data directory has the current layout. */
+function nodeOfFile(file: string, environment: Variables): InstalledNode | undefined {
+  const directory = dirname(file);
+  if (basename(file) !== NODE_FILES.config || !existsSync(file)) return undefined;
+  const isInstalled =
+    existsSync(join(directory, NODE_FILES.environment)) ||
+    candidateDirectories(undefined, environment).includes(directory);
+  const node = isInstalled ? readableNode(directory) : undefined;
+  return node && { ...node, configFile: file };
+}
+
+/** A user who names the file and has a key needs neither the environment file nor the data directory. */
+function readableNode(directory: string): InstalledNode | undefined {
+  try {
+    const node = readInstalledNode(directory);
+    accessSync(node.basePath, constants.X_OK);
+    return node;
+  } catch (error) {
+    if (error instanceof NodeAccessError || systemCodeOf(error) === 'EACCES') return undefined;
+    if (systemCodeOf(error) === 'ENOENT') return readInstalledNode(directory);
+    throw error;
+  }
+}
+
+/** The cluster of an installed node, with the machines that the node has last seen. */
+export function clusterOfNode({ configFile, basePath, id: own }: InstalledNode): LocalCluster {
+  const file = loadConfig(configFile);
+  const ids = processNodes(file).map(({ id }) => id);
+  const hasData = (id: (typeof ids)[number]): boolean => existsSync(dataDirectoryOf(basePath, id).path);
+  const self = ids.find((id) => id === own) ?? ids.find(hasData) ?? ids[0];
+  if (self === undefined) throw misuse(`${configFile} has no node. Add its [[storage]] entry.`);
+  const record = readLayoutCopy(dataDirectoryOf(basePath, self), file);
+  return localCluster(record === undefined ? file : overlay(file, record, self), basePath);
+}

@@ -1,0 +1,133 @@
+// `predastore disk` lists the disks of the nodes, and adds, drains, removes or replaces a disk of one node.
+
+import { hostname, networkInterfaces } from 'node:os';
+import { bytesText } from '../../../base/core/amounts.ts';
+import { isLoopback } from '../../../contracts/config/address.ts';
+import { processNodes } from '../../../contracts/config/config.ts';
+import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
+import { PredastoreError } from '../../../base/core/errors.ts';
+import type { NodeId } from '../../../base/core/ids.ts';
+import type { Input } from '../command-table.ts';
+import { EXIT, misuse, notFound, report } from '../command.ts';
+import type { ClusterAccess } from './cluster-access.ts';
+import { withCalls, type NodeCalls } from './node-calls.ts';
+
+type Reply = ReplyOf<'AdminDisks'>;
+
+/** Taking a disk back can include a rebuild of its index. */
+const CHANGE_TIMEOUT_MS = 120_000;
+const MINUTE_S = 60;
+
+export async function disk(input: Input<'disk'>): Promise<number> {
+  const { subcommand, flags } = input;
+  if (flags.node !== undefined && !/^[1-9]\d{0,4}$/.test(flags.node))
+    throw misuse(`--node must be the id of a node, got "${flags.node}".`);
+  const request = requestOf(input);
+  return withCalls(input, async (calls, access) => {
+    const nodes = await calls.storageNodes();
+    if (subcommand === 'list')
+      return list(calls, flags.node === undefined ? nodes : [named(flags.node, nodes)], flags);
+    const node = flags.node === undefined ? localNode(nodes, access) : named(flags.node, nodes);
+    const answer = await calls.ask<Reply>(node, 'AdminDisks', { node, ...request }, CHANGE_TIMEOUT_MS);
+    if (answer.kind === 'silent') throw failureOf(node, answer.reason);
+    const { result } = answer;
+    const done = `Disk ${result.disk ?? ''} of node ${node} ${DONE[subcommand]}.`;
+    report(flags, result, [done, ...describeNode(result)]);
+    for (const warning of result.warnings) process.stderr.write(`Warning: ${warning}\n`);
+    return EXIT.ok;
+  });
+}
+
+const DONE = {
+  add: 'is in service',
+  drain: 'takes no new shards. Remove it when `predastore disk list` shows it as drained',
+  remove: 'was removed. Its files were left in place',
+  replace: 'was replaced',
+} as const;
+
+function requestOf({ subcommand, flags, args: [name = ''] }: Input<'disk'>): RequestOf<'AdminDisks'> {
+  if (subcommand === 'list') return {};
+  const path = subcommand === 'add' ? name : flags.path;
+  if (path !== undefined && !path.startsWith('/'))
+    throw misuse(`"${path}" is not an absolute path. Name the directory as the node sees it.`);
+  return {
+    action: subcommand,
+    ...(subcommand !== 'add' && { disk: name }),
+    ...(path !== undefined && { path }),
+    ...(flags.force === true && { force: true }),
+  };
+}
+
+function named(id: string, nodes: readonly NodeId[]): NodeId {
+  const node = nodes.find((known) => known === Number(id));
+  if (node === undefined)
+    throw notFound(`there is no storage node ${id}. The nodes are: ${nodes.join(', ')}.`);
+  return node;
+}
+
+/** The installed node, that of PREDASTORE_NODE, the only node, or the one with an address of this machine. */
+function localNode(nodes: readonly NodeId[], { config, node: installed }: ClusterAccess): NodeId {
+  const variable = String(installed?.id ?? process.env['PREDASTORE_NODE'] ?? '');
+  if (variable !== '') return named(variable, nodes);
+  const addresses = Object.values(networkInterfaces()).flatMap((entries = []) => entries);
+  const names = [hostname(), ...addresses.map(({ address }) => address)].filter((name) => !isLoopback(name));
+  const here = (config === undefined ? [] : processNodes(config)).filter(({ host }) => names.includes(host));
+  const [only, another] =
+    nodes.length === 1 ? nodes : nodes.filter((id) => here.some((node) => node.id === id));
+  if (only !== undefined && another === undefined) return only;
+  throw misuse(`the cluster has several nodes. Use --node with one of: ${nodes.join(', ')}.`);
+}
+
+function failureOf(node: NodeId, reason: string): Error {
+  const [, code, message = ''] = /^(\w+): (.*)$/s.exec(reason) ?? [];
+  if (code === 'NoSuchDisk') return notFound(message);
+  if (code === 'InvalidRequest') return misuse(message);
+  const remedy = 'Check that it runs this release, and look at `predastore disk list` before you try again';
+  return new PredastoreError(
+    'peer-unreachable',
+    `node ${node} did not confirm the change (${reason}). ${remedy}.`,
+  );
+}
+
+async function list(
+  calls: NodeCalls,
+  nodes: readonly NodeId[],
+  flags: Input<'disk'>['flags'],
+): Promise<number> {
+  const answers = await Promise.all(nodes.map((id) => calls.ask<Reply>(id, 'AdminDisks', {})));
+  const documents = answers.map((answer) =>
+    answer.kind === 'answer' ? answer.result : { node_id: String(answer.node), error: answer.reason },
+  );
+  const lines = answers.flatMap((answer) =>
+    answer.kind === 'answer' ? describeNode(answer.result) : [`node ${answer.node}  ${answer.reason}`],
+  );
+  report(flags, { nodes: documents }, lines);
+  if (answers.every(({ kind }) => kind === 'answer')) return EXIT.ok;
+  return answers.some(({ kind }) => kind === 'answer') ? EXIT.failed : EXIT.unavailable;
+}
+
+function describeNode(reply: Reply): readonly string[] {
+  const lines = reply.disks.flatMap((one) => {
+    const move = reply.moves.find((candidate) => candidate.disk === one.disk);
+    const figures = one.state === 'failed' ? [] : [`${one.shards} shards`, describeSpace(one)];
+    return [
+      [`  disk ${one.disk}  ${one.state}`, one.path, ...figures].join('  |  '),
+      ...(move === undefined ? [] : [`    ${describeMove(move)}`]),
+      ...(one.problem === undefined ? [] : [`    ${one.problem}`]),
+      ...(one.held === undefined ? [] : [`    Held: ${one.held}.`]),
+    ];
+  });
+  return [`node ${reply.node_id}  ${describeSpace(reply)}`, ...lines];
+}
+
+function describeSpace(space: Pick<Reply, 'capacity_bytes' | 'used_bytes' | 'free_bytes'>): string {
+  return `${bytesText(space.used_bytes)} used, ${bytesText(space.free_bytes)} free of ${bytesText(space.capacity_bytes)}`;
+}
+
+function describeMove(move: Reply['moves'][number]): string {
+  if (move.complete) return 'The other disks have all of its shards, so it can be removed.';
+  const copied = `Copied ${move.moved_shards} shards (${bytesText(move.moved_bytes)}); ${bytesText(move.left_bytes)} remain`;
+  const { eta_seconds: seconds } = move;
+  if (seconds === undefined) return `${copied}.`;
+  return `${copied}, about ${seconds < MINUTE_S ? `${seconds} s` : `${Math.ceil(seconds / MINUTE_S)} min`}.`;
+}

@@ -1,0 +1,135 @@
+// Finds the nodes of this machine for `predastore doctor`, and checks one that cannot check itself. It reads
+// the same files and variables as `s3d`, and changes none of them.
+
+import { existsSync } from 'node:fs';
+import { stat } from 'node:fs/promises';
+import { configConflicts } from '../../../cluster/layout/config-conflicts.ts';
+import { readLayoutCopy } from '../../../cluster/layout/layout-copy.ts';
+import { overlay } from '../../../cluster/layout/machines.ts';
+import type { NodeSettings } from '../../../contracts/config/node-settings.ts';
+import { present } from '../../../base/core/assert.ts';
+import { messageOf } from '../../../base/core/errors.ts';
+import { dataDirectoryOf, runningNode } from '../../../storage/data-directory/data-directory.ts';
+import { attempt, failed, unknown, type Check } from '../../../cluster/doctor/check.ts';
+import { conflictWarning } from '../../../cluster/doctor/cluster-checks.ts';
+import { accountOf, type Account } from '../../../cluster/doctor/file-access.ts';
+import { SYSTEM_DIRECTORIES, type InstalledNode } from '../../../cluster/enrollment/installed-node.ts';
+import { systemClock } from '../../../base/platform/clock.ts';
+import { systemFiles } from '../../../base/platform/files.ts';
+import { ifExists } from '../../../base/platform/if-exists.ts';
+import { systemRandom } from '../../../base/platform/random.ts';
+import type { Flags } from '../command.ts';
+import { resolveSettings } from '../s3d-settings.ts';
+import { variable, type ClusterAccess } from './cluster-access.ts';
+
+const SERVICE_USER = 'predastore';
+
+export interface LocalNode {
+  readonly settings: NodeSettings;
+  /** Where its file disagrees with its copy of the cluster record. */
+  readonly conflicts: readonly string[];
+  /** The systemd unit runs the node. */
+  readonly isService: boolean;
+}
+
+export interface LocalNodes {
+  readonly nodes: readonly LocalNode[];
+  /** What would keep `s3d` from starting before it has its settings. */
+  readonly problems: readonly Check[];
+}
+
+/** `access` is undefined if the files of the installed node do not load. */
+export function localNodes(
+  access: ClusterAccess | undefined,
+  installed: InstalledNode | undefined,
+  flags: Flags,
+): LocalNodes {
+  const problems: Check[] = [];
+  const orElse = <T>(fallback: T, read: () => T): T => {
+    try {
+      return read();
+    } catch (error) {
+      problems.push(failed('configuration', 'The node of this machine cannot start.', messageOf(error)));
+      return fallback;
+    }
+  };
+  const own = { ...flags, 'config-dir': undefined };
+  const find = (): readonly NodeSettings[] => {
+    if (installed === undefined) return access === undefined ? [] : settingsOf(access, own);
+    const environment = { ...installed.variables, ...process.env };
+    return [resolveSettings({ ...own, config: installed.configFile }, environment).settings];
+  };
+  const nodes = orElse([], find).map((settings) => ({
+    ...orElse({ settings, conflicts: [] }, () => withLayout(settings)),
+    isService: installed?.directory === SYSTEM_DIRECTORIES.config,
+  }));
+  return { nodes, problems };
+}
+
+function settingsOf(access: ClusterAccess, flags: Flags): readonly NodeSettings[] {
+  const { local } = access;
+  if (local === undefined) return [];
+  const { config, directory, certificates } = local;
+  const hasOwnDirectory = local.nodes.some(
+    ({ locations: { dataDirectory } }) => dataDirectory !== undefined && existsSync(dataDirectory),
+  );
+  if (hasOwnDirectory || variable('base-path') !== undefined)
+    return [resolveSettings({ ...flags, config: config.file }, process.env).settings];
+  // The nodes of `predastore up` and `dev`.
+  const tls = { certFile: certificates.certFile, keyFile: certificates.keyFile };
+  return local.nodes
+    .filter(({ id }) => existsSync(dataDirectoryOf(directory, id).path))
+    .map((node) => ({ config, node, basePath: directory, encryptionKeyFile: access.encryptionKeyFile, tls }));
+}
+
+function withLayout(settings: NodeSettings): Pick<LocalNode, 'settings' | 'conflicts'> {
+  const { config: file, node, basePath } = settings;
+  const record = readLayoutCopy(dataDirectoryOf(basePath, node.id), file);
+  if (record === undefined) return { settings, conflicts: [] };
+  const config = overlay(file, record, node.id);
+  return {
+    settings: { ...settings, config, node: config.nodes.find(({ id }) => id === node.id) ?? node },
+    conflicts: configConflicts({ file, record, self: node.id }, { list: () => [], ring: undefined }),
+  };
+}
+
+export function checkLocalNode({ settings, conflicts, isService }: LocalNode): Promise<readonly Check[]> {
+  return attempt('node', async () => {
+    const { MachineChecks } = await import('../../../cluster/doctor/machine-checks.ts');
+    const { storedDisks } = await import('../../../storage/disks/stored-disks.ts');
+    const directory = dataDirectoryOf(settings.basePath, settings.node.id);
+    const pid = (await runningNode(directory))?.pid;
+    const user = await userOf(directory.path, pid, isService);
+    const unlisted: Check[] = [];
+    const disks = await storedDisks(directory).catch((error: unknown) => {
+      const detail = `The list of its disks cannot be read: ${messageOf(error)}`;
+      unlisted.push(unknown('disks', detail, 'Correct that error, or run the command as root.'));
+      return [];
+    });
+    const machine = new MachineChecks({ clock: systemClock, random: systemRandom, files: systemFiles });
+    const checks = [
+      ...(await machine.run({ settings, disks, user, pid })),
+      ...unlisted,
+      ...conflicts.map(conflictWarning),
+    ];
+    if (pid !== undefined) return checks;
+    const remedy = 'Start it, for example with `systemctl start predastore`. Its log says why it stopped.';
+    const incomplete = [
+      unknown('versions', 'A stopped node does not report its versions.', 'Start the node.'),
+      unknown(
+        'configuration',
+        "Its file was not compared with the other nodes' settings.",
+        'Start the node.',
+      ),
+    ];
+    return [failed('node', 'The node is not running.', remedy), ...checks, ...incomplete];
+  });
+}
+
+/** The user of the running process, or else that of the unit, or else the owner of the data directory. */
+async function userOf(directory: string, pid: number | undefined, isService: boolean): Promise<Account> {
+  const service = pid === undefined && isService ? await accountOf(SERVICE_USER) : undefined;
+  if (service !== undefined) return service;
+  const owned = await ifExists(stat(pid === undefined ? directory : `/proc/${pid}`));
+  return present(await accountOf(owned?.uid ?? process.getuid?.() ?? 0), 'the account of a uid');
+}

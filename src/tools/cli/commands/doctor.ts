@@ -1,0 +1,141 @@
+// `predastore doctor`: has every node check itself, checks local nodes that cannot, and prints the results.
+//
+// The command must work when nothing else does, so a failure to reach the cluster is one of its results.
+
+import type { Config } from '../../../contracts/config/config.ts';
+import type { ReplyOf } from '../../../contracts/operations.ts';
+import { messageOf } from '../../../base/core/errors.ts';
+import type { NodeId } from '../../../base/core/ids.ts';
+import { attempt, failed, ok, RESULTS, worstFirst, type Check, type Result } from '../../../cluster/doctor/check.ts';
+import { checkSynchronization } from '../../../cluster/doctor/clocks.ts';
+import { checkCluster, notChecked, type NodeReport } from '../../../cluster/doctor/cluster-checks.ts';
+import { checkPorts } from '../../../cluster/doctor/ports.ts';
+import type { InstalledNode } from '../../../cluster/enrollment/installed-node.ts';
+import { systemClock } from '../../../base/platform/clock.ts';
+import { systemRandom } from '../../../base/platform/random.ts';
+import type { Input } from '../command-table.ts';
+import { EXIT, report } from '../command.ts';
+import { clusterAccess, variable, type ClusterAccess } from './cluster-access.ts';
+import { defaultNode } from './default-node.ts';
+import { checkLocalNode, localNodes, type LocalNode } from './doctor-local.ts';
+import { NodeCalls } from './node-calls.ts';
+
+const CONNECT_TIMEOUT_MS = 3_000;
+
+/** Without `node`, the check concerns the cluster or the machine of this command. */
+type Row = { readonly node?: NodeId } & Check;
+
+interface Survey {
+  readonly connection: Check;
+  readonly reports: readonly NodeReport[];
+}
+
+export async function doctor(input: Input<'doctor'>): Promise<number> {
+  const { access, installed, problem } = locate(input);
+  const { nodes: local, problems } = localNodes(access, installed, input.flags);
+  const { connection, reports } =
+    access === undefined ? notAsked(problem) : await surveyCluster(access, local);
+  const selfChecked = reports.filter(({ isSelfChecked }) => isSelfChecked).map(({ node }) => node);
+  const unchecked = local.filter(({ settings }) => !selfChecked.includes(settings.node.id));
+  const direct = await Promise.all(
+    unchecked.map(async (one) => ({ node: one.settings.node.id, checks: await checkLocalNode(one) })),
+  );
+  const ofNodes = [...reports, ...direct]
+    .sort((a, b) => a.node - b.node)
+    .flatMap(({ node, checks }) => checks.map((check) => ({ node, ...check })));
+  const general = await checkThisMachine(access?.config, local.length > 0, connection);
+  const rows = worstFirst<Row>([...problems, connection, ...general, ...ofNodes]);
+  const result = rows[0]?.result ?? 'unknown';
+  report(
+    input.flags,
+    { result, counts: countsOf(rows), checks: rows },
+    linesOf(rows, input.flags.all === true),
+  );
+  return result === 'failed' ? EXIT.failed : EXIT.ok;
+}
+
+/** Unusable files of an installed node are a result. Any other error here is a usage error. */
+function locate(input: Input<'doctor'>): {
+  access?: ClusterAccess;
+  installed: InstalledNode | undefined;
+  problem?: unknown;
+} {
+  try {
+    const access = clusterAccess(input);
+    return { access, installed: access.node };
+  } catch (error) {
+    const configDir = input.flags['config-dir'];
+    const cluster = input.cluster ?? variable('config');
+    const installed = defaultNode({ configDir, cluster, environment: process.env });
+    if (installed === undefined || (configDir !== undefined && input.cluster !== undefined)) throw error;
+    return { installed, problem: error };
+  }
+}
+
+function notAsked(error: unknown): Survey {
+  const remedy = 'Correct the other failures, and start the nodes that are stopped.';
+  return {
+    connection: failed('cluster', `The cluster cannot be asked: ${messageOf(error)}`, remedy),
+    reports: [],
+  };
+}
+
+async function surveyCluster(access: ClusterAccess, local: readonly LocalNode[]): Promise<Survey> {
+  const isLocal = (id: NodeId): boolean => local.some(({ settings }) => settings.node.id === id);
+  const config: Config | undefined = local[0]?.settings.config ?? access.config;
+  const uncheckedOf = (asked: readonly NodeId[]): NodeReport[] =>
+    (config?.nodes ?? [])
+      .filter(({ id }) => !asked.includes(id) && !isLocal(id))
+      .map(({ id }) => ({ node: id, isSelfChecked: false, checks: [notChecked()] }));
+  let calls: NodeCalls | undefined;
+  try {
+    const connected = (calls = await NodeCalls.connect(access, CONNECT_TIMEOUT_MS));
+    const ids = await connected.storageNodes();
+    const reports = await checkCluster(
+      ids,
+      {
+        status: (node) => connected.report(node, 'AdminStatus'),
+        doctor: (node, request) => connected.ask<ReplyOf<'AdminDoctor'>>(node, 'AdminDoctor', request),
+      },
+      { clock: systemClock, isLocal },
+    );
+    // Nodes that store no shards have no admin operations.
+    const others = uncheckedOf(ids);
+    return {
+      connection: ok('cluster', 'This command is connected to NATS.'),
+      reports: [...reports, ...others],
+    };
+  } catch (error) {
+    return { ...notAsked(error), reports: uncheckedOf([]) };
+  } finally {
+    await calls?.close();
+  }
+}
+
+async function checkThisMachine(
+  config: Config | undefined,
+  isNode: boolean,
+  connection: Check,
+): Promise<readonly Check[]> {
+  if (isNode) return [await checkSynchronization()];
+  if (config === undefined || connection.result === 'ok') return [];
+  return attempt('ports', () => checkPorts(config, undefined, { clock: systemClock, random: systemRandom }));
+}
+
+function countsOf(rows: readonly Row[]): Readonly<Record<Result, number>> {
+  const entries = RESULTS.map((result) => [result, rows.filter((row) => row.result === result).length]);
+  return Object.fromEntries(entries) as Record<Result, number>;
+}
+
+function linesOf(rows: readonly Row[], showsAll: boolean): readonly string[] {
+  const counts = countsOf(rows);
+  const lines = rows
+    .filter(({ result }) => showsAll || result !== 'ok')
+    .flatMap(({ node, check, result, detail, remedy }) => [
+      `${result.padEnd(8)} ${node === undefined ? '' : `node ${node}, `}${check}: ${detail}`,
+      ...(remedy === undefined ? [] : [`${' '.repeat(8)} ${remedy}`]),
+    ]);
+  const summary = `${rows.length} checks: ${RESULTS.map((result) => `${counts[result]} ${result}`).join(', ')}.`;
+  // File names may contain control characters, which a terminal would interpret.
+  return [...lines, summary].map((line) => line.replace(/\p{Cc}/gu, '?'));
+}

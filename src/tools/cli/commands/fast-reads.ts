@@ -1,0 +1,103 @@
+// `predastore fast-reads` shows, sets and removes the fast-read options of a bucket.
+
+import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
+import { FAST_READ_LIMITS } from '../../../contracts/fast-read-limits.ts';
+import { bytesText } from '../../../base/core/amounts.ts';
+import { firstAnswer } from '../../../cluster/health/observe.ts';
+import { counted } from '../../../cluster/health/phrases.ts';
+import { systemClock } from '../../../base/platform/clock.ts';
+import type { Input } from '../command-table.ts';
+import { CommandError, EXIT, misuse, report } from '../command.ts';
+import { withCalls, type NodeCalls } from './node-calls.ts';
+
+type Flags = Input<'fast-reads'>['flags'];
+type Conversion = ReplyOf<'AdminConvertBucket'>;
+type Request = RequestOf<'AdminFastReads'>;
+
+const POLL_MS = 500;
+const PRINT_INTERVAL_MS = 10_000;
+
+export function fastReads(input: Input<'fast-reads'>): Promise<number> {
+  const request = requestOf(input.flags);
+  return withCalls(input, async (calls) => {
+    const reply = await calls.askAny('AdminFastReads', request);
+    if (input.flags.convert !== true) {
+      report(input.flags, reply, linesOf(reply));
+      return EXIT.ok;
+    }
+    const conversion = await convert(calls, reply.bucket);
+    report(input.flags, { ...reply, conversion }, [...linesOf(reply), progressOf(conversion)]);
+    if (conversion.failures === 0) return EXIT.ok;
+    throw new CommandError(EXIT.failed, 'Some objects were not converted. Repeat the command.');
+  });
+}
+
+/** Lets one node convert the bucket, and prints the progress to standard error meanwhile. */
+async function convert(calls: NodeCalls, bucket: string): Promise<Conversion> {
+  const ids = await calls.storageNodes();
+  const node = await firstAnswer(ids.map(async (id) => (await calls.report(id, 'AdminStatus')) && id));
+  if (node === undefined) throw new CommandError(EXIT.unavailable, 'No node answers. See predastore status.');
+  let printedMs = systemClock.monotonicMs();
+  for (let waitMs = 0; ; waitMs = POLL_MS) {
+    await systemClock.sleep(waitMs);
+    const answer = await calls.ask<Conversion>(node, 'AdminConvertBucket', { bucket });
+    if (answer.kind !== 'answer')
+      throw new CommandError(
+        EXIT.failed,
+        `Node ${node} failed to convert the bucket (${answer.reason}). Repeat the command to continue.`,
+      );
+    if (answer.result.state === 'done') return answer.result;
+    if (systemClock.monotonicMs() - printedMs < PRINT_INTERVAL_MS) continue;
+    printedMs = systemClock.monotonicMs();
+    process.stderr.write(`${progressOf(answer.result)}\n`);
+  }
+}
+
+function progressOf({ converted_blobs: blobs, converted_bytes: bytes, problem }: Conversion): string {
+  return `Converted ${counted(blobs, 'blob')} of ${bytesText(bytes)}.${problem === undefined ? '' : ` ${problem}`}`;
+}
+
+function requestOf(flags: Flags): Request {
+  const { bucket, remove = false, 'lease-ms': lease } = flags;
+  if (bucket === undefined || bucket === '') throw misuse('name the bucket with --bucket NAME');
+  const rules = rulesOf(flags);
+  if (remove && rules.length > 0)
+    throw misuse('--remove removes all options: leave out --write-once and --full-copy');
+  if (lease !== undefined && flags['write-once'] === undefined)
+    throw misuse('--lease-ms applies only together with --write-once PATTERN');
+  if (!remove && rules.length === 0) return { bucket };
+  return { bucket, rules, ...(lease !== undefined && { lease_ms: leaseMsOf(lease) }) };
+}
+
+function rulesOf(flags: Flags): NonNullable<Request['rules']> {
+  const { 'write-once': writeOnce = [], 'full-copy': fullCopy = [] } = flags;
+  const { rulesMax, patternLengthMax } = FAST_READ_LIMITS;
+  const patterns = [...new Set([...writeOnce, ...fullCopy])];
+  if (patterns.length > rulesMax)
+    throw misuse(`a bucket may have at most ${rulesMax} patterns; combine some with * or ?`);
+  if (patterns.some(({ length }) => length === 0 || length > patternLengthMax))
+    throw misuse(`a pattern has 1 to ${patternLengthMax} characters; '*' matches every key`);
+  return patterns.map((keys) => ({
+    keys,
+    write_once: writeOnce.includes(keys),
+    full_copy: fullCopy.includes(keys),
+  }));
+}
+
+function leaseMsOf(text: string): number {
+  const { leaseMsMin, leaseMsMax } = FAST_READ_LIMITS;
+  const leaseMs = Number(text);
+  if (/^\d+$/.test(text) && leaseMs >= leaseMsMin && leaseMs <= leaseMsMax) return leaseMs;
+  throw misuse(`--lease-ms takes a number from ${leaseMsMin} to ${leaseMsMax}, not "${text}"`);
+}
+
+function linesOf({ bucket, rules, lease_ms: leaseMs }: ReplyOf<'AdminFastReads'>): string[] {
+  if (rules.length === 0) return [`bucket ${bucket} has no fast-read options`];
+  return rules.map(({ keys, write_once: writeOnce, full_copy: fullCopy }) => {
+    const options = [
+      ...(writeOnce === true ? [`write-once with a lease of ${leaseMs} ms`] : []),
+      ...(fullCopy === true ? ['full copies'] : []),
+    ];
+    return `${bucket}/${keys}: ${options.join(', ')}`;
+  });
+}

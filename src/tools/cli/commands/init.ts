@@ -1,0 +1,68 @@
+// `predastore init` creates a cluster of one node on this machine, and prints its credentials.
+
+import { join } from 'node:path';
+import { isLoopback, PORT } from '../../../contracts/config/address.ts';
+import type { Config } from '../../../contracts/config/config.ts';
+import { present } from '../../../base/core/assert.ts';
+import { NODE_FILES } from '../../../cluster/enrollment/installed-node.ts';
+import { setUpFirstNode, type FirstNode } from '../../../cluster/enrollment/setup/first-node.ts';
+import { machineAddress } from '../../../cluster/enrollment/setup/machine-address.ts';
+import { systemClock } from '../../../base/platform/clock.ts';
+import { systemRandom } from '../../../base/platform/random.ts';
+import type { Input } from '../command-table.ts';
+import { EXIT, misuse } from '../command.ts';
+import { addressOf, portOf, refuseBeside, runSetup, warn, type Description } from '../setup/run-setup.ts';
+
+const DEFAULT_PORTS = { s3: 8443, shards: 9991, nats: 4222 } as const;
+const CLUSTER_PORT_OFFSET = 2000;
+
+export async function init(input: Input<'init'>): Promise<number> {
+  const { flags } = input;
+  const { region = 'us-east-1' } = flags;
+  if (!/^[a-z0-9-]{1,64}$/.test(region))
+    throw misuse(`--region must be lower-case letters, digits and hyphens, got "${region}".`);
+  refuseBeside('no-s3', ['port'], flags);
+  const ports = portsOf(flags);
+  const host = addressOf(flags.address) ?? (await machineAddress());
+  await runSetup(input, {
+    command: 'init',
+    write: async (setup) => {
+      await setUpFirstNode(setup, { host, region, ...ports }, { clock: systemClock, random: systemRandom });
+      if (flags.address === undefined && isLoopback(host))
+        warn(`this machine has no network address, so the node uses ${host} and no other machine can join`);
+    },
+    describe,
+  });
+  return EXIT.ok;
+}
+
+function portsOf(flags: Input<'init'>['flags']): Omit<FirstNode, 'host' | 'region'> {
+  const natsPort = portOf('--nats-port', flags['nats-port']) ?? DEFAULT_PORTS.nats;
+  const clusterPort = portOf('--cluster-port', flags['cluster-port']) ?? natsPort + CLUSTER_PORT_OFFSET;
+  if (clusterPort > PORT.max)
+    throw misuse(`--nats-port ${natsPort} leaves no default for --cluster-port. Pass one.`);
+  return {
+    s3Port: flags['no-s3'] === true ? undefined : (portOf('--port', flags.port) ?? DEFAULT_PORTS.s3),
+    shardPort: portOf('--shard-port', flags['shard-port']) ?? DEFAULT_PORTS.shards,
+    natsPort,
+    clusterPort,
+  };
+}
+
+function describe({ credentials, nodes }: Config, directory: string): Description {
+  const { accessKeyId, secretAccessKey } = present(credentials[0], 'the admin key');
+  return {
+    document: { access_key_id: accessKeyId, secret_access_key: secretAccessKey },
+    rows: [
+      ['Access key', accessKeyId],
+      ['Secret key', secretAccessKey],
+    ],
+    advice: [
+      `Keep a copy of ${directory} off this machine: the data cannot be read without ${join(directory, NODE_FILES.encryptionKey)}.`,
+      'Objects have no redundancy until you add disks or machines and run `predastore rs set`.',
+      nodes.some(({ gateway }) => gateway !== undefined)
+        ? 'To add a machine: predastore token create'
+        : `To add a machine, first set s3 = true in ${join(directory, NODE_FILES.config)} and restart: machines join through the S3 port.`,
+    ],
+  };
+}

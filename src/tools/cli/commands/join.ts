@@ -1,0 +1,79 @@
+// `predastore join` adds this machine to a cluster, with a token from `predastore token create`.
+
+import { collect } from '../../../base/core/body.ts';
+import { RING_WEIGHT_MAX } from '../../../base/core/limits.ts';
+import { requireSameCluster, setUpJoiningNode } from '../../../cluster/enrollment/setup/joining-node.ts';
+import { decodeToken } from '../../../cluster/enrollment/tokens/join-token.ts';
+import { systemClock } from '../../../base/platform/clock.ts';
+import { openTextFile, textIn } from '../../../base/platform/text-file.ts';
+import type { Input } from '../command-table.ts';
+import { EXIT, misuse } from '../command.ts';
+import { addressOf, portOf, refuseBeside, runSetup, warn } from '../setup/run-setup.ts';
+
+const TOKEN_BYTES_MAX = 4096;
+const WEIGHT_MIN = 0.01;
+/** The limit of `s3.admin.membership`. */
+const DOMAIN_LENGTH_MAX = 255;
+
+export async function join(input: Input<'join'>): Promise<number> {
+  const { flags } = input;
+  const wanted = {
+    host: addressOf(flags.address),
+    s3Port: portOf('--port', flags.port),
+    shardPort: portOf('--shard-port', flags['shard-port']),
+    domain: domainOf(flags.domain),
+    weight: weightOf(flags.weight),
+    onlyRole: onlyRoleOf(flags),
+  };
+  const token = decodeToken(await readToken(input.args[0], flags['token-file']));
+  await runSetup(input, {
+    command: 'join',
+    checkWritten: (setup) => requireSameCluster(setup, token),
+    write: async (setup) => {
+      for (const notice of await setUpJoiningNode(setup, token, wanted, systemClock)) warn(notice);
+    },
+    describe: () => ({ document: {}, rows: [], advice: ['`predastore status` shows the cluster.'] }),
+  });
+  return EXIT.ok;
+}
+
+function onlyRoleOf(flags: Input<'join'>['flags']): 'storage' | 'gateway' | undefined {
+  if (flags['no-s3'] === true && flags['no-storage'] === true)
+    throw misuse('a node with --no-s3 and --no-storage would do nothing. Keep one of them.');
+  refuseBeside('no-s3', ['port'], flags);
+  refuseBeside('no-storage', ['shard-port', 'domain', 'weight'], flags);
+  if (flags['no-s3'] === true) return 'storage';
+  return flags['no-storage'] === true ? 'gateway' : undefined;
+}
+
+async function readToken(argument: string | undefined, file: string | undefined): Promise<string> {
+  if ((argument === undefined) === (file === undefined))
+    throw misuse('pass the token once: on standard input with `-`, with --token-file, or as the argument.');
+  if ((argument ?? file) !== '-') return file === undefined ? (argument ?? '') : readTokenFile(file);
+  if (process.stdin.isTTY) warn('paste the token, then press Enter and Ctrl-D');
+  try {
+    return (await collect(process.stdin, TOKEN_BYTES_MAX)).toString('utf8');
+  } catch (error) {
+    if (!(error instanceof RangeError)) throw error;
+    throw misuse('standard input is too long for a token. Pass only the token.', error);
+  }
+}
+
+function readTokenFile(file: string): string {
+  // The messages about a file would quote its name.
+  if (/pdjoin\d+_[\w-]{64}/.test(file))
+    throw misuse('--token-file takes the name of a file, not the token itself.');
+  return textIn(file, openTextFile(file, { what: 'token file', limitBytes: TOKEN_BYTES_MAX }).decoded);
+}
+
+function weightOf(text: string | undefined): number | undefined {
+  if (text === undefined) return undefined;
+  const weight = Number(text);
+  if (weight >= WEIGHT_MIN && weight <= RING_WEIGHT_MAX) return weight;
+  throw misuse(`--weight must be a number from ${WEIGHT_MIN} to ${RING_WEIGHT_MAX}, got "${text}".`);
+}
+
+function domainOf(text: string | undefined): string | undefined {
+  if (text === undefined || (text.length > 0 && text.length <= DOMAIN_LENGTH_MAX)) return text;
+  throw misuse(`--domain must have 1 to ${DOMAIN_LENGTH_MAX} characters.`);
+}

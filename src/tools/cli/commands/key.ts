@@ -1,0 +1,211 @@
+// `predastore key` creates, lists, shows, restricts and revokes S3 access keys at run time.
+
+import { policyWithScope, type KeyScope } from '../../../auth/policy/key-scope.ts';
+import type { ReplyOf } from '../../../contracts/operations.ts';
+import { isS3Error } from '../../../contracts/s3-errors.ts';
+import { isPredastoreError, messageOf } from '../../../base/core/errors.ts';
+import { systemClock } from '../../../base/platform/clock.ts';
+import { readPrivateText } from '../../../base/platform/text-file.ts';
+import type { Input } from '../command-table.ts';
+import { misuse, notFound, report } from '../command.ts';
+import { NodeCalls, allPages, withCalls } from './node-calls.ts';
+import { readPolicyFile } from './policy-file.ts';
+import { exportLine } from './shell-lines.ts';
+
+type Flags = Input<'key'>['flags'];
+type Key = ReplyOf<'AdminListKeys'>['keys'][number];
+type Limits = Partial<KeyScope> & { readonly policy?: string; readonly expires?: string };
+
+export function key(input: Input<'key'>): Promise<number> {
+  const { flags, subcommand, args } = input;
+  if (flags['keep-created'] === true && subcommand !== 'revoke')
+    throw misuse('--keep-created applies only to key revoke');
+  return withCalls(input, async (calls, access) => {
+    const account = flags.account ?? access.config?.credentials[0]?.accountId;
+    await { list, create, show, limit, revoke }[subcommand](calls, { flags, id: args[0] ?? '', account });
+    return 0;
+  });
+}
+
+interface Asked {
+  readonly flags: Flags;
+  readonly id: string;
+  readonly account: string | undefined;
+}
+
+async function create(calls: NodeCalls, { flags, account }: Asked): Promise<void> {
+  if (account === undefined) throw misuse('the account is missing: pass --account DIGITS');
+  const { name, id, 'secret-file': secretFile } = flags;
+  const request = {
+    account,
+    ...(name !== undefined && { name }),
+    ...(id !== undefined && { access_key_id: id }),
+    ...(secretFile !== undefined && { secret_access_key: readPrivateText(secretFile) }),
+  };
+  const made = await sendLimits(
+    limitsIn(flags),
+    (limits) => calls.askAny('AdminCreateKey', { ...request, ...limits }),
+    () => Promise.resolve(''),
+  );
+  report(flags, made, [
+    exportLine('AWS_ACCESS_KEY_ID', made.access_key_id),
+    exportLine('AWS_SECRET_ACCESS_KEY', made.secret_access_key),
+  ]);
+  // Not among the lines that a shell is to read.
+  if (flags.json !== true) process.stderr.write(`${describe(made)}. The secret is shown only once.\n`);
+}
+
+async function list(calls: NodeCalls, { flags }: Asked): Promise<void> {
+  const pages = await allPages((cursor) => calls.askAny('AdminListKeys', cursor));
+  const keys = pages.flatMap((page) => page.keys);
+  const lines = keys.map((one) => `${one.access_key_id}  ${describe(one)}`);
+  report(flags, keys, keys.length === 0 ? ['no keys other than those in the configuration file'] : lines);
+}
+
+async function find(calls: NodeCalls, id: string): Promise<Key> {
+  const { keys } = await calls.askAny('AdminListKeys', { access_key_id: id });
+  const [found] = keys;
+  if (found === undefined) throw notFound(`there is no key ${id} among the keys created at run time`);
+  return found;
+}
+
+async function show(calls: NodeCalls, { flags, id }: Asked): Promise<void> {
+  const found = await find(calls, id);
+  const policy = found.limited ? [JSON.stringify(JSON.parse(found.policy ?? ''), undefined, 2)] : [];
+  report(flags, found, [`${found.access_key_id}  ${describe(found)}, made ${found.created}`, ...policy]);
+}
+
+async function limit(calls: NodeCalls, { flags, id }: Asked): Promise<void> {
+  const limits = limitsIn(flags);
+  if (Object.keys(limits).length === 0)
+    throw misuse(
+      'key limit needs at least one of --bucket, --read-only, --read-write, --replication, --policy, --expires',
+    );
+  const changed = await sendLimits(
+    limits,
+    (sent) => calls.askAny('AdminLimitKey', { access_key_id: id, ...sent }),
+    async () => (await find(calls, id)).policy ?? '',
+  );
+  report(flags, changed, [`${id}  ${describe(changed)}`]);
+}
+
+/**
+ * A node of an earlier version refuses a scope as an unknown field. It gets the equivalent policy instead.
+ */
+async function sendLimits<Reply>(
+  limits: Limits,
+  send: (limits: Limits) => Promise<Reply>,
+  currentPolicy: () => Promise<string>,
+): Promise<Reply> {
+  try {
+    return await send(limits);
+  } catch (error) {
+    if (!refusesScope(error)) throw error;
+  }
+  const { expires } = limits;
+  return send({
+    policy: policyFor(await currentPolicy(), limits),
+    ...(expires !== undefined && { expires }),
+  });
+}
+
+function refusesScope(error: unknown): boolean {
+  const cause = isPredastoreError(error) ? error.cause : undefined;
+  return isS3Error(cause) && cause.code === 'ValidationError' && cause.message.includes('unknown field');
+}
+
+function policyFor(before: string, change: Partial<KeyScope>): string {
+  try {
+    return policyWithScope(before, change);
+  } catch (error) {
+    throw isS3Error(error) ? misuse(messageOf(error)) : error;
+  }
+}
+
+async function revoke(calls: NodeCalls, { flags, id }: Asked): Promise<void> {
+  const keeping = flags['keep-created'] === true && { keep_created: true };
+  const ended = await calls.askAny('AdminRevokeKey', { access_key_id: id, ...keeping });
+  const created = (ended.also_revoked ?? []).map((other) => `${other}  is revoked with its creator`);
+  const what = ended.created === '' ? 'was deleted earlier' : `is revoked (${describe(ended)})`;
+  report(flags, ended, [`${id}  ${what}`, ...created]);
+}
+
+function limitsIn(flags: Flags): Limits {
+  const { policy: file, expires } = flags;
+  const scope = scopeIn(flags);
+  if (file !== undefined && Object.keys(scope).length > 0)
+    throw misuse('--policy cannot be combined with --bucket, --read-only, --read-write or --replication');
+  return {
+    ...scope,
+    ...(file !== undefined && { policy: policyIn(file) }),
+    ...(expires !== undefined && { expires: endOf(expires) }),
+  };
+}
+
+function scopeIn(flags: Flags): Partial<KeyScope> {
+  const readOnly = eitherOf(flags, 'read-only', 'read-write');
+  const replication = eitherOf(flags, 'replication', 'no-replication');
+  return {
+    ...(flags.bucket !== undefined && { buckets: flags.bucket }),
+    ...(readOnly !== undefined && { read_only: readOnly }),
+    ...(replication !== undefined && { replication }),
+  };
+}
+
+/** True for the first of two opposite flags, false for the second, undefined for neither. */
+function eitherOf(flags: Flags, on: keyof Flags, off: keyof Flags): boolean | undefined {
+  if (flags[off] !== true) return flags[on] === true ? true : undefined;
+  if (flags[on] === true) throw misuse(`give either --${on} or --${off}`);
+  return false;
+}
+
+function policyIn(file: string): string {
+  if (file === 'none') return '';
+  const { text, warnings } = readPolicyFile(file);
+  for (const warning of warnings) process.stderr.write(`predastore: warning: ${warning}\n`);
+  return text;
+}
+
+const SPAN = /^(\d{1,5})([dh])$/;
+const HOUR_MS = 3_600_000;
+
+function endOf(text: string): string {
+  if (text === 'never') return '';
+  const [, count, unit] = SPAN.exec(text) ?? [];
+  if (count !== undefined)
+    return new Date(systemClock.nowMs() + Number(count) * (unit === 'd' ? 24 : 1) * HOUR_MS).toISOString();
+  const endMs = Date.parse(text);
+  if (Number.isNaN(endMs)) throw misuse(`--expires ${text}: write it like 30d, 12h or 2027-01-31`);
+  return new Date(endMs).toISOString();
+}
+
+const STATUS_TEXTS = {
+  inactive: 'inactive',
+  deleted: "deleted, but its limits apply to its user's other keys",
+  ended: 'ended with its user or role',
+};
+
+function describe(key: Omit<Key, 'policy'>): string {
+  const { account, status, user, subject, created_by: creator = '' } = key;
+  const person = subject === undefined ? '' : ` (subject ${JSON.stringify(subject)})`;
+  return [
+    `account ${account}`,
+    ...(key.is_user === true ? ['a user from IAM'] : []),
+    ...(status === undefined ? [] : [STATUS_TEXTS[status]]),
+    ...(user === undefined ? describeLimits(key) : [`created by ${creator}`, `acts as ${user}${person}`]),
+    ...(user !== undefined && key.expires !== '' ? [`ends ${key.expires}`] : []),
+  ].join(', ');
+}
+
+function describeLimits({ name, expires, limited, scope }: Omit<Key, 'policy'>): string[] {
+  return [
+    ...(name === '' ? [] : [JSON.stringify(name)]),
+    limited ? 'limited by a policy' : 'may do what its account may',
+    ...(scope === undefined ? [] : [describeScope(scope)]),
+    expires === '' ? 'does not end' : `ends ${expires}`,
+  ];
+}
+
+function describeScope({ buckets, read_only: readOnly, replication }: KeyScope): string {
+  return `${readOnly ? 'read-only' : 'read-write'}${replication ? ' with replication' : ''} in ${buckets.join(' ') || 'all buckets'}`;
+}

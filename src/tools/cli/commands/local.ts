@@ -1,0 +1,127 @@
+// `predastore up`, `down`, `clean`, `certs` and `env` start, stop, delete and describe a cluster whose nodes
+// all run on this machine, in the background.
+
+import { cacheDirectoryFor } from '../../../cluster/nats-server/cache-directory.ts';
+import { ensureNatsServer } from '../../../cluster/nats-server/nats-binary.ts';
+import type { LogFields, Logger } from '../../../base/platform/log.ts';
+import type { LocalCluster } from '../local/local-cluster.ts';
+import type { Input } from '../command-table.ts';
+import { misuse, report, say } from '../command.ts';
+import {
+  chosenDirectory,
+  clusterDirectories,
+  clusterDirectory,
+  clusterNamed,
+  endpointsOf,
+} from './clusters.ts';
+import { awsLines, awsVariables } from './shell-lines.ts';
+import { clusterAccess } from './cluster-access.ts';
+
+export async function up({ flags, cluster: name }: Input<'up'>): Promise<number> {
+  const cluster = clusterNamed(name);
+  await cluster.requireSpaceAndAddresses();
+  await prepare(cluster, flags);
+  const started = [];
+  for (const { id } of cluster.nodes) if (await cluster.start(id)) started.push(id);
+  const others = cluster.nodes.length - started.length;
+  const { directory } = cluster;
+  if (flags.json !== true)
+    say(
+      `started ${started.length} nodes${others === 0 ? '' : `, ${others} ran already`}; logs in ${directory}/logs`,
+    );
+  if (flags.wait === true) await (await import('./node-readiness.ts')).untilServing(cluster);
+  const document = { started, directory, endpoints: endpointsOf(cluster) };
+  if (flags.wait === true)
+    report(flags, { ...document, environment: awsVariables(cluster) }, ['ready', ...awsLines(cluster)]);
+  else if (flags.json === true) report(flags, document, []);
+  return 0;
+}
+
+export async function down({ flags, cluster: name }: Input<'down'>): Promise<number> {
+  const clusters = name === undefined ? await clusterDirectories() : [clusterNamed(name).files];
+  const counts = await Promise.all(clusters.map((cluster) => cluster.stopAll()));
+  const stopped = counts.reduce((sum, count) => sum + count, 0);
+  // Only a configuration names endpoints, and PREDA_DIR does not say which one its cluster has.
+  const hasEndpoints = name !== undefined || chosenDirectory() === undefined;
+  const problems = hasEndpoints ? [...(await clusterNamed(name).unknownListeners())] : [];
+  for (const cluster of clusters) problems.push(...(await cluster.unrecordedNodes()).values());
+  const summary = stopped === 0 ? 'nothing was running' : `stopped ${stopped} nodes`;
+  report(flags, { stopped, problems }, [summary, ...problems]);
+  return problems.length === 0 ? 0 : 1;
+}
+
+export async function clean({ flags, cluster: name }: Input<'clean'>): Promise<number> {
+  const clusters = name === undefined ? await clusterDirectories() : [clusterNamed(name).files];
+  // A refusal comes before the first removal.
+  for (const cluster of clusters) await cluster.mayRemove();
+  const directories = [];
+  const lines = clusters.length === 0 ? ['nothing to remove'] : [];
+  for (const cluster of clusters) {
+    const { path } = cluster;
+    const isRemoved = await cluster.remove();
+    if (isRemoved) directories.push(path);
+    lines.push(
+      isRemoved ? `removed ${path}` : `nothing to remove: ${path} is not a development cluster of yours`,
+    );
+  }
+  // Programs for earlier releases read `removed`, which has always been one path.
+  report(flags, { removed: clusterDirectory(name), directories }, lines);
+  return 0;
+}
+
+export async function certs(input: Input<'certs'>): Promise<number> {
+  const cluster = clusterNamed(input.cluster);
+  await cluster.prepare();
+  const { caFile, certFile, keyFile } = cluster.certificates;
+  const text = `authority    ${caFile}
+certificate  ${certFile}
+private key  ${keyFile}
+
+To add the CA certificate to the system trust store:
+  Debian, Ubuntu  sudo cp ${caFile} /usr/local/share/ca-certificates/predastore.crt && sudo update-ca-certificates
+  RHEL, Fedora    sudo cp ${caFile} /etc/pki/ca-trust/source/anchors/predastore.pem && sudo update-ca-trust`;
+  report(input.flags, { ca_file: caFile, certificate_file: certFile, key_file: keyFile }, [text]);
+  return 0;
+}
+
+/** For `eval "$(predastore env)"`. */
+export function env(input: Input<'env'>): number {
+  const { local, caFile, node } = clusterAccess(input);
+  if (local === undefined)
+    throw misuse('name the configuration file, which lists the endpoints; see --help.');
+  if (input.flags.endpoints === true) {
+    const endpoints = endpointsOf(local);
+    report(input.flags, { endpoints }, [endpoints.join(',')]);
+    return 0;
+  }
+  const environment = awsVariables(local, caFile, node?.id);
+  report(input.flags, { environment }, awsLines(local, caFile, node?.id));
+  if (local.config.s3.tls && environment['AWS_CA_BUNDLE'] === undefined)
+    process.stderr.write(`${untrusted(caFile ?? local.certificates.caFile)}\n`);
+  return 0;
+}
+
+/** For the terminal, not for the shell that evaluates the lines. */
+function untrusted(caFile: string): string {
+  return `predastore: AWS_CA_BUNDLE is not set, because there is no ${caFile}. Set PREDA_DIR to the folder of \`predastore up\` or \`dev\`; elsewhere \`predastore ca > ca.pem\`, and --ca ca.pem here.`;
+}
+
+/** Also downloads nats-server if necessary, so that the nodes do not each download it. */
+export async function prepare(cluster: LocalCluster, flags: { readonly json?: boolean }): Promise<void> {
+  await cluster.prepare();
+  await ensureNatsServer({
+    cacheDirectory: await cacheDirectoryFor(cluster.directory, process.env),
+    environmentPath: process.env['NATS_SERVER_BIN'],
+    log: terminalLogger(flags.json === true ? process.stderr : process.stdout),
+  });
+}
+
+/** Writes plain lines for a person. */
+function terminalLogger(stream: NodeJS.WriteStream): Logger {
+  const print = (message: string, fields: LogFields = {}): void => {
+    const words = Object.entries(fields).map(([name, value]) => `${name} ${String(value)}`);
+    stream.write(`${[message, ...words].join(', ')}\n`);
+  };
+  const logger: Logger = { debug: () => {}, info: print, warn: print, error: print, child: () => logger };
+  return logger;
+}

@@ -1,0 +1,83 @@
+// `predastore repair`, `scrub`, `orphans`, `lifecycle` and `copies` show the status of a background task on
+// every storage node, or start it now.
+
+import type { ReplyOf } from '../../../contracts/operations.ts';
+import type { Input } from '../command-table.ts';
+import { report } from '../command.ts';
+import { withCalls } from './node-calls.ts';
+
+type Task = 'repair' | 'scrub' | 'orphans' | 'lifecycle' | 'copies';
+
+const MIB = 1024 * 1024;
+
+export function task(name: Task): (input: Input<'orphans'>) => Promise<number> {
+  return (input) =>
+    withCalls(input, async (calls) => {
+      const request =
+        input.subcommand === 'start'
+          ? { start: name, ...(input.flags.accept === true && { accept: true }) }
+          : {};
+      const nodes = await calls.storageNodes();
+      const answers = await Promise.all(
+        nodes.map((id) => calls.ask<ReplyOf<'AdminMaintenance'>>(id, 'AdminMaintenance', request)),
+      );
+      const documents = answers.map(({ node, ...answer }) =>
+        answer.kind === 'answer' ? { node, [name]: answer.result[name] } : { node, problem: answer.reason },
+      );
+      const lines = answers.map(
+        (answer) =>
+          `node ${answer.node}  ${answer.kind === 'answer' ? DESCRIBE[name](answer.result) : answer.reason}`,
+      );
+      report(input.flags, { nodes: documents }, lines);
+      return answers.every(({ kind }) => kind === 'answer') ? 0 : 1;
+    });
+}
+
+const DESCRIBE: Readonly<Record<Task, (reply: ReplyOf<'AdminMaintenance'>) => string>> = {
+  repair: ({ repair: now }) =>
+    [
+      now.running
+        ? `sweeping, ${now.sweep_blobs} blobs so far`
+        : `last sweep ${now.sweep_completed || 'never'}`,
+      `${now.sweep_lost} lost, ${now.sweep_owed} pending, ${now.sweep_failed} not repaired yet`,
+      `journal ${now.journal_paid} repaired, ${now.journal_postponed} postponed`,
+      `rebuilt ${now.rebuilt_shards} shards (${(now.rebuilt_bytes / MIB).toFixed(1)} MiB), ${now.failures} failures`,
+    ].join('  |  '),
+  scrub: ({ scrub: now }) =>
+    [
+      now.running ? `reading since ${now.started}` : `idle, last pass ended ${now.completed || 'never'}`,
+      `${now.shards} of ${now.shards_in_store} shards, ${now.damaged} damaged`,
+      `${(now.bytes_per_second / MIB).toFixed(1)} MiB/s`,
+    ].join('  |  '),
+  orphans: ({ orphans: now }) =>
+    [
+      now.running ? `searching, ${now.shards} shards so far` : `last search ${now.completed || 'never'}`,
+      `${now.suspects} in their grace period, ${now.collected} collected`,
+      ...(now.held === '' ? [] : [`HELD: ${now.held}`]),
+    ].join('  |  '),
+  lifecycle: ({ lifecycle: now }) =>
+    now === undefined ? 'this version does not support lifecycle rules' : lifecycleText(now),
+  copies: ({ copies: now }) =>
+    now === undefined ? 'this version does not support metadata backups' : copiesText(now),
+};
+
+function copiesText(now: NonNullable<ReplyOf<'AdminMaintenance'>['copies']>): string {
+  return [
+    now.running ? 'copying' : `newest copy ${now.newest || 'none'}`,
+    ...(now.kept === 0
+      ? []
+      : [`${now.kept} kept, the newest with ${now.records} records up to change ${now.applied}`]),
+    ...(now.held === '' ? [] : [`FAILING (${now.failures} times): ${now.held}`]),
+  ].join('  |  ');
+}
+
+function lifecycleText(now: NonNullable<ReplyOf<'AdminMaintenance'>['lifecycle']>): string {
+  const others = now.holder === '' ? '' : `, node ${now.holder} had it`;
+  return [
+    now.running ? 'expiring objects' : `last pass ended ${now.completed || 'never'}${others}`,
+    `${now.examined} examined`,
+    `expired ${now.expired} objects, ${now.noncurrent} versions, ${now.markers} delete markers, ${now.uploads} uploads`,
+    `${now.marked} marked deleted, ${now.passed_over} skipped`,
+    ...(now.held === '' ? [] : [`HELD: ${now.held}`]),
+  ].join('  |  ');
+}

@@ -1,0 +1,109 @@
+// `predastore metadata` lists and changes the metadata members.
+
+import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
+import { isPredastoreError } from '../../../base/core/errors.ts';
+import { NODE_ID_MAX } from '../../../base/core/ids.ts';
+import { nodeList } from '../../../cluster/health/phrases.ts';
+import { systemClock } from '../../../base/platform/clock.ts';
+import type { Input } from '../command-table.ts';
+import { EXIT, misuse, report } from '../command.ts';
+import { withCalls, type NodeCalls } from './node-calls.ts';
+
+const POLL_MS = 500;
+/** No node answers for a few seconds while the metadata moves from one server to three. */
+const UNANSWERED_MAX_MS = 120_000;
+
+type Members = ReplyOf<'AdminMetadata'>;
+
+const REPLICA_WORDS: Readonly<Record<Members['members'][number]['replica'], string>> = {
+  leader: 'leader',
+  current: 'up to date',
+  behind: 'not up to date',
+  none: 'no replica',
+  unknown: 'state unknown',
+};
+
+export function metadata(input: Input<'metadata'>): Promise<number> {
+  const request = requestOf(input);
+  return withCalls(input, async (calls) => {
+    const answer = await calls.askAny('AdminMetadata', request);
+    const members = input.flags.wait === true ? await untilComplete(calls, answer) : answer;
+    report(input.flags, members, describe(members));
+    return EXIT.ok;
+  });
+}
+
+function requestOf({
+  subcommand,
+  flags,
+  args: [first = '', second = ''],
+}: Input<'metadata'>): RequestOf<'AdminMetadata'> {
+  if (subcommand === 'list') return {};
+  const words = { add: first.split(','), move: [first, second], remove: [first] }[subcommand];
+  const [node, to, third] = words.map(idOf);
+  if (third !== undefined) throw misuse('At most two nodes can be added at once. Name one or two.');
+  return {
+    action: subcommand,
+    ...(node !== undefined && { node }),
+    ...(to !== undefined && { to }),
+    ...(flags.force === true && { force: true }),
+  };
+}
+
+function idOf(word: string): number {
+  if (/^[1-9]\d*$/.test(word) && Number(word) <= NODE_ID_MAX) return Number(word);
+  throw misuse(`"${word}" is not a node ID. See "predastore node list".`);
+}
+
+/** Prints on standard error what the change waits for, whenever that is something else. */
+async function untilComplete(calls: NodeCalls, first: Members): Promise<Members> {
+  let members = first;
+  let answeredMs = systemClock.monotonicMs();
+  let printed: string | undefined;
+  const print = (line: string): void => {
+    if (line !== printed) process.stderr.write(`${line}\n`);
+    printed = line;
+  };
+  if (first.change !== undefined) print(describeChange(first.change));
+  while (members.change !== undefined) {
+    await systemClock.sleep(POLL_MS);
+    try {
+      const next = await calls.askAny('AdminMetadata', {});
+      // Any node may answer, also one that has not heard of the change yet.
+      if (next.epoch >= members.epoch) members = next;
+      if (members.waiting !== undefined) print(`State: ${members.waiting}`);
+      answeredMs = systemClock.monotonicMs();
+    } catch (error) {
+      const isTemporary = isPredastoreError(error) && error.retryable;
+      if (!isTemporary || systemClock.monotonicMs() - answeredMs > UNANSWERED_MAX_MS) throw error;
+      print('State: waiting for a node to answer');
+    }
+  }
+  return members;
+}
+
+function describe({ automatic, members, change, waiting }: Members): readonly string[] {
+  const lines = members.map((member) =>
+    [
+      `node ${member.node}  ${member.role}`,
+      member.address,
+      ...(member.domain === '' ? [] : [`domain ${member.domain}`]),
+      REPLICA_WORDS[member.replica],
+      ...(member.running ? [] : ['the node does not answer']),
+    ].join('  |  '),
+  );
+  if (change !== undefined) lines.push(describeChange(change));
+  if (waiting !== undefined) lines.push(`State: ${waiting}`);
+  lines.push(
+    automatic ? 'The members follow the cluster as machines join.' : 'The members change only by command.',
+  );
+  return lines;
+}
+
+function describeChange({ adding, removing, since }: NonNullable<Members['change']>): string {
+  const parts = [
+    ...(adding.length > 0 ? [`adding ${nodeList(adding)}`] : []),
+    ...(removing.length > 0 ? [`removing ${nodeList(removing)}`] : []),
+  ];
+  return `A change is in progress since ${since}: ${parts.join(', ') || 'completing the replicas'}.`;
+}

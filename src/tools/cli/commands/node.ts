@@ -1,0 +1,199 @@
+// `predastore node` lists and changes cluster membership, and shows the progress of rebalancing.
+
+import { storageNodes, type Config } from '../../../contracts/config/config.ts';
+import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
+import { PredastoreError } from '../../../base/core/errors.ts';
+import { NODE_ID_MAX, nodeId, type NodeId } from '../../../base/core/ids.ts';
+import { RING_WEIGHT_MAX } from '../../../base/core/limits.ts';
+import type { Membership } from '../../../cluster/health/verdict.ts';
+import { releaseText } from '../../../base/platform/version.ts';
+import type { Input } from '../command-table.ts';
+import { misuse, notFound, report } from '../command.ts';
+import { NodeCalls, withCalls, type NodeAnswer } from './node-calls.ts';
+
+const MIB = 1024 * 1024;
+const MINUTE_S = 60;
+const WEIGHT_MIN = 0.01;
+const DOMAIN_PATTERN = /^\P{C}{1,255}$/u;
+/** Counting reads every record: a minute for a million. */
+const COUNTED_OBJECTS_MAX = 100_000;
+
+export async function node(input: Input<'node'>): Promise<number> {
+  const { subcommand } = input;
+  if (subcommand === 'start-alone') return (await import('./start-alone.ts')).startAlone(input);
+  const request = requestOf({ ...input, subcommand });
+  return withCalls(input, async (calls, access) => {
+    const { ids: nodes, membership } = await calls.members();
+    if (request.action !== undefined)
+      await first(calls, nodes, withPlacement(request, access.config, membership), membership);
+    // Programs read the counts, however long they take.
+    const count = input.flags.count === true || !process.stdout.isTTY || (await isSoonCounted(calls, nodes));
+    const ring = await first(calls, nodes, { count });
+    const ids = [...new Set([...nodes, ...ring.nodes.map((member) => nodeId(member.node))])];
+    const [states, releases] = await Promise.all([
+      Promise.all(ids.map((id) => calls.ask<ReplyOf<'AdminMaintenance'>>(id, 'AdminMaintenance', {}))),
+      releasesOf(calls, ids),
+    ]);
+    const omitted =
+      'Shard counts are omitted because counting this many objects is slow. Use --count to include them.';
+    report(input.flags, documentOf(ring, states, releases), [
+      ...describeRing(ring, states, releases),
+      ...(count ? [] : [omitted]),
+    ]);
+    return 0;
+  });
+}
+
+/**
+ * Without flags, a node joins with the weight and failure domain that this file sets, or else its own file.
+ * One that is only draining keeps those of the ring.
+ */
+function withPlacement(
+  request: RequestOf<'AdminMembership'>,
+  config: Config | undefined,
+  membership: Membership | undefined,
+): RequestOf<'AdminMembership'> {
+  const isDraining = membership?.nodes.some(
+    ({ node: id, state }) => id === request.node && state === 'draining',
+  );
+  const configured = config && storageNodes(config).find(({ id }) => id === request.node);
+  if (request.action !== 'add' || configured === undefined || isDraining === true) return request;
+  const { weight, domain } = configured.storage;
+  return {
+    ...(weight !== 1 && request.auto_weight !== true && { weight }),
+    ...(domain !== undefined && request.default_domain !== true && { domain }),
+    ...request,
+  };
+}
+
+async function isSoonCounted(calls: NodeCalls, nodes: readonly NodeId[]): Promise<boolean> {
+  for (const id of nodes) {
+    const answer = await calls.ask<ReplyOf<'AdminStatus'>>(id, 'AdminStatus', {});
+    if (answer.kind === 'answer') return (answer.result.objects ?? 0) <= COUNTED_OBJECTS_MAX;
+  }
+  return true;
+}
+
+function requestOf({
+  subcommand,
+  flags,
+  args: [id = ''],
+}: Input<'node'> & {
+  readonly subcommand: Exclude<Input<'node'>['subcommand'], 'start-alone'>;
+}): RequestOf<'AdminMembership'> {
+  if (subcommand === 'list') return {};
+  if (!/^[1-9]\d{0,4}$/.test(id) || Number(id) > NODE_ID_MAX)
+    throw misuse(`invalid node ID. Usage: predastore node ${subcommand} ID [CLUSTER]`);
+  if (subcommand === 'set' && flags.weight === undefined && flags.domain === undefined)
+    throw misuse('there is nothing to change. Give --weight, --domain or both.');
+  const placement = { ...weightOf(flags.weight), ...domainOf(flags.domain) };
+  return { action: subcommand, node: Number(id), ...placement, ...(flags.force === true && { force: true }) };
+}
+
+function weightOf(text: string | undefined): RequestOf<'AdminMembership'> {
+  if (text === undefined) return {};
+  if (text === 'auto') return { auto_weight: true };
+  const weight = /^\d*\.?\d+$/.test(text) ? Number(text) : 0;
+  if (weight >= WEIGHT_MIN && weight <= RING_WEIGHT_MAX) return { weight };
+  throw misuse(
+    `--weight must be "auto" or a number from ${WEIGHT_MIN} to ${RING_WEIGHT_MAX}, got "${text}".`,
+  );
+}
+
+function domainOf(domain: string | undefined): RequestOf<'AdminMembership'> {
+  if (domain === undefined) return {};
+  if (domain === 'auto') return { default_domain: true };
+  if (DOMAIN_PATTERN.test(domain)) return { domain };
+  throw misuse('--domain must be "auto" or a name of 1 to 255 printable characters.');
+}
+
+/** The answer of the first node that gives one; a refusal is an answer too, and thrown. */
+async function first(
+  calls: NodeCalls,
+  nodes: readonly NodeId[],
+  request: RequestOf<'AdminMembership'>,
+  membership?: Membership,
+): Promise<ReplyOf<'AdminMembership'>> {
+  const reasons: string[] = [];
+  for (const id of nodes) {
+    const answer = await calls.ask<ReplyOf<'AdminMembership'>>(id, 'AdminMembership', request);
+    if (answer.kind === 'answer') return answer.result;
+    if (answer.reason.startsWith('InvalidRequest')) {
+      const isKnown = membership === undefined || idsIn(membership).includes(request.node);
+      const message = `${answer.reason.replace('InvalidRequest: ', '')}.`;
+      throw isKnown ? misuse(message) : notFound(message);
+    }
+    reasons.push(`node ${id}: ${answer.reason}`);
+  }
+  throw new PredastoreError('peer-unreachable', `no node answers. ${reasons.join('; ')}`);
+}
+
+function idsIn({ nodes, gateways = [] }: Membership): readonly (number | undefined)[] {
+  return [...nodes, ...gateways].map(({ node }) => node);
+}
+
+type Releases = ReadonlyMap<number, ReplyOf<'AdminStatus'> | undefined>;
+
+async function releasesOf(calls: NodeCalls, ids: readonly NodeId[]): Promise<Releases> {
+  return new Map(
+    await Promise.all(ids.map(async (id) => [id, await calls.report(id, 'AdminStatus')] as const)),
+  );
+}
+
+/** The reply of the cluster. A node that answers also has its `repair` report, which covers moved shards. */
+function documentOf(
+  ring: ReplyOf<'AdminMembership'>,
+  states: readonly NodeAnswer<ReplyOf<'AdminMaintenance'>>[],
+  releases: Releases,
+): object {
+  const nodes = ring.nodes.map((member) => {
+    const state = states.find((answer) => Number(answer.node) === member.node);
+    const repair = state?.kind === 'answer' ? state.result.repair : undefined;
+    const { version, commit } = releases.get(member.node) ?? {};
+    return { ...member, answers: repair !== undefined, version, commit, repair };
+  });
+  return { ...ring, nodes };
+}
+
+/** The ring, a line per node, with the pass that is under way there. */
+function describeRing(
+  { epoch, source, changed, nodes, gateways = [] }: ReplyOf<'AdminMembership'>,
+  states: readonly NodeAnswer<ReplyOf<'AdminMaintenance'>>[],
+  releases: Releases,
+): readonly string[] {
+  const since = changed === '' ? '' : `, changed ${changed}`;
+  return [
+    `ring epoch ${epoch}, from the ${source}${since}`,
+    ...nodes.map((member) => {
+      const state = states.find((answer) => Number(answer.node) === member.node);
+      const release = releases.get(member.node);
+      return [
+        `node ${member.node}  ${member.state}`,
+        `weight ${member.weight}${member.auto_weight === true ? ' (by capacity)' : ''}`,
+        ...(member.domain === '' ? [] : [`domain ${member.domain}`]),
+        ...(member.shards === undefined ? [] : [`${member.shards} shards`]),
+        member.address === '' ? 'has not introduced itself' : member.address,
+        state?.kind === 'answer' ? describeMoving(state.result) : 'silent',
+        ...(release === undefined ? [] : [`version ${releaseText(release)}`]),
+      ].join('  |  ');
+    }),
+    ...gateways.map((gateway) =>
+      [
+        `node ${gateway.node}  gateway without storage`,
+        gateway.host,
+        ...(gateway.connected ? ['connected', `version ${releaseText(gateway)}`] : ['silent']),
+      ].join('  |  '),
+    ),
+  ];
+}
+
+function describeMoving({ repair }: ReplyOf<'AdminMaintenance'>): string {
+  const took = `took over ${repair.moved_shards ?? 0} shards (${((repair.moved_bytes ?? 0) / MIB).toFixed(1)} MiB)`;
+  if (!repair.running) return took;
+  const part = `${repair.sweep_blobs} of ${repair.sweep_total ?? repair.sweep_blobs} blobs`;
+  return `${took}, sweeping: ${part}, ${repair.sweep_moving ?? 0} to move, ${timeText(repair.eta_seconds ?? 0)} left`;
+}
+
+function timeText(seconds: number): string {
+  return seconds < MINUTE_S ? `${seconds} s` : `${Math.ceil(seconds / MINUTE_S)} min`;
+}

@@ -1,0 +1,130 @@
+// `predastore oidc` registers and tests the OpenID Connect providers of accounts.
+
+import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
+import { PROVIDER_CA_BYTES_MAX, STATIC_KEYS_BYTES_MAX } from '../../../contracts/web-identity.ts';
+import { openTextFile, textIn } from '../../../base/platform/text-file.ts';
+import type { Input } from '../command-table.ts';
+import { EXIT, misuse, report } from '../command.ts';
+import { withCalls, type NodeCalls } from './node-calls.ts';
+import { secretIn } from './secret-input.ts';
+
+type Flags = Input<'oidc'>['flags'];
+type Request = RequestOf<'AdminSetOidcProvider'>;
+type Description = ReplyOf<'AdminAddOidcProvider'>;
+type Action = (calls: NodeCalls, request: Request) => Promise<Outcome>;
+
+interface Outcome {
+  readonly json: unknown;
+  readonly lines: readonly string[];
+  readonly failed?: boolean;
+}
+
+const NONE = 'none';
+const UNSET_BY = [
+  ['provider-ca', 'ca'],
+  ['jwks-url', 'jwks_url'],
+  ['jwks-file', 'keys'],
+  ['display-name', 'console'],
+  ['client-secret-file', 'client_secret'],
+] as const;
+
+export async function oidc(input: Input<'oidc'>): Promise<number> {
+  const { flags, subcommand, args } = input;
+  const { account = '' } = flags;
+  const listsAll = subcommand === 'list' && flags.account === undefined;
+  if (!listsAll && !/^\d{12}$/.test(account))
+    throw misuse(`oidc ${subcommand} needs --account with twelve digits`);
+  const console = await consoleIn(flags);
+  const request = { account, issuer: args[0] ?? '', ...settingsIn(flags), ...(console && { console }) };
+  return withCalls(input, async (calls) => {
+    const { json, lines, failed = false } = await ACTIONS[subcommand](calls, request);
+    report(flags, json, lines);
+    return failed ? EXIT.failed : EXIT.ok;
+  });
+}
+
+const ACTIONS: Readonly<Record<Input<'oidc'>['subcommand'], Action>> = {
+  list: async (calls, { account }) => {
+    const json = await calls.askAny('AdminListOidcProviders', account === '' ? {} : { account });
+    return { json, lines: json.providers.length === 0 ? ['no providers'] : json.providers.flatMap(linesOf) };
+  },
+  add: async (calls, { unset: _defaults, ...request }) =>
+    changed(await calls.askAny('AdminAddOidcProvider', request)),
+  set: async (calls, request) => changed(await calls.askAny('AdminSetOidcProvider', request)),
+  test: async (calls, { account, issuer }) => {
+    const json = await calls.askAny('AdminTestOidcProvider', { account, issuer });
+    const lines = json.checks.map(
+      ({ name, ok, detail }) => `${ok ? 'ok    ' : 'FAILED'}  ${name.padEnd(9)}  ${printable(detail)}`,
+    );
+    return { json, lines, failed: !json.ok };
+  },
+  remove: async (calls, { account, issuer }) => {
+    await calls.askAny('AdminRemoveOidcProvider', { account, issuer });
+    return { json: { removed: issuer, account }, lines: [`Removed ${issuer}. Its sessions have ended.`] };
+  },
+};
+
+/** A provider chooses parts of the text, and must not control the terminal. */
+function printable(text: string): string {
+  return text.replace(/\p{C}/gu, '?');
+}
+
+function changed(json: Description): Outcome {
+  const hint = `The provider was not contacted. Check it with: predastore oidc test ${json.issuer} --account ${json.account}`;
+  return { json, lines: [...linesOf(json), hint] };
+}
+
+function linesOf(provider: Description): string[] {
+  const { arn, issuer, audiences, console } = provider;
+  const rows = {
+    issuer,
+    audiences: audiences.join(', ') || NONE,
+    keys: provider.has_static_keys ? 'static' : (provider.jwks_url ?? 'by discovery'),
+    ...(provider.has_ca && { CA: 'its own' }),
+    ...(console && {
+      'sign-in': console.name,
+      client: `${console.client_id}, ${console.has_client_secret ? 'with' : 'without'} a secret`,
+      'redirect URI': `https://CONSOLE_HOST${console.redirect_path}`,
+      scopes: console.scopes.join(' '),
+      'groups claim': console.groups_claim,
+      'group roles': console.roles.map(({ group, role }) => `${group}=${role}`).join(', '),
+    }),
+  };
+  return [arn, ...Object.entries(rows).map(([name, value]) => `  ${name.padEnd(12)}  ${value}`)];
+}
+
+function settingsIn(flags: Flags): Partial<Request> {
+  const { audience, 'provider-ca': ca = NONE, 'jwks-url': url = NONE, 'jwks-file': keys = NONE } = flags;
+  return {
+    ...(audience && { audiences: audience.filter((one) => one !== NONE) }),
+    ...(ca !== NONE && { ca: fileText(ca, 'CA certificate', PROVIDER_CA_BYTES_MAX) }),
+    ...(url !== NONE && { jwks_url: url }),
+    ...(keys !== NONE && { keys: fileText(keys, 'key set', STATIC_KEYS_BYTES_MAX) }),
+    unset: UNSET_BY.filter(([flag]) => flags[flag] === NONE).map(([, name]) => name),
+  };
+}
+
+function fileText(path: string, what: string, limitBytes: number): string {
+  return textIn(path, openTextFile(path, { what, limitBytes }).decoded);
+}
+
+async function consoleIn(flags: Flags): Promise<Request['console']> {
+  const { 'display-name': name = NONE, 'client-secret-file': secret = NONE, scope: scopes } = flags;
+  const { 'client-id': clientId, 'groups-claim': claim, 'group-role': roles } = flags;
+  const settings = {
+    ...(name !== NONE && { name }),
+    ...(clientId !== undefined && { client_id: clientId }),
+    ...(secret !== NONE && { client_secret: await secretIn(secret) }),
+    ...(scopes && { scopes }),
+    ...(claim !== undefined && { groups_claim: claim }),
+    ...(roles && { roles: roles.map(groupRoleOf) }),
+  };
+  return Object.keys(settings).length === 0 ? undefined : settings;
+}
+
+/** It splits at the last `=`, because the name of an LDAP group contains that character. */
+function groupRoleOf(text: string): { group: string; role: string } {
+  const [, group, role] = /^(.+)=([^=]+)$/.exec(text) ?? [];
+  if (group === undefined || role === undefined) throw misuse(`--group-role takes GROUP=ROLE, not "${text}"`);
+  return { group, role };
+}

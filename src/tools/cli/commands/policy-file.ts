@@ -1,0 +1,85 @@
+// Reads the policy files of keys and roles, and explains mistakes that the cluster's reply would not.
+//
+// The cluster answers with the messages of AWS, which name no position. It also accepts a statement that it
+// cannot evaluate, and then lets an Allow grant nothing and a Deny apply.
+
+import { ruleOfKey } from '../../../auth/policy/condition-keys.ts';
+import { parseOperator, type Condition } from '../../../auth/policy/condition.ts';
+import { PolicyProblem, parseIdentityPolicy } from '../../../auth/policy/document.ts';
+import { parseTrustPolicy } from '../../../auth/policy/trust-policy.ts';
+import { messageOf } from '../../../base/core/errors.ts';
+import { BUCKET_POLICY_BYTES_MAX } from '../../../base/core/limits.ts';
+import { openTextFile, textIn } from '../../../base/platform/text-file.ts';
+import { misuse } from '../command.ts';
+
+export interface PolicyFile {
+  readonly text: string;
+  /** One sentence for each statement that will not do what it says. */
+  readonly warnings: readonly string[];
+}
+
+/** A string, or a comma before a closing bracket. Matching the strings skips the commas in them. */
+const STRING_OR_TRAILING_COMMA = /"(?:[^"\\]|\\.)*"|,(?=\s*[\]}])/g;
+
+export function readPolicyFile(file: string): PolicyFile {
+  return readChecked(file, (text) => warningsOf(text).map((warning) => `${file}: ${warning}`));
+}
+
+/** A trust policy with a statement that cannot be evaluated is refused. */
+export function readTrustPolicyFile(file: string): string {
+  return readChecked(file, (text) => {
+    parseTrustPolicy(text);
+    return [];
+  }).text;
+}
+
+/** `check` returns the warnings, or throws PolicyProblem. */
+function readChecked(file: string, check: (text: string) => readonly string[]): PolicyFile {
+  const { decoded } = openTextFile(file, { what: 'policy', limitBytes: BUCKET_POLICY_BYTES_MAX });
+  const text = textIn(file, decoded);
+  requireJson(file, text);
+  try {
+    return { text, warnings: check(text) };
+  } catch (error) {
+    throw error instanceof PolicyProblem ? misuse(`${file}: ${error.message}`, error) : error;
+  }
+}
+
+function requireJson(file: string, text: string): void {
+  try {
+    JSON.parse(text);
+  } catch (error) {
+    const comma = [...text.matchAll(STRING_OR_TRAILING_COMMA)].find(([match]) => match === ',');
+    if (comma !== undefined)
+      throw misuse(`${placeOf(file, text, comma.index)}: JSON allows no trailing comma. Remove it.`, error);
+    // V8 gives either a position or an excerpt, which may span lines.
+    const [, problem = '', position] =
+      /^(.*?)(?: in JSON at position (\d+).*)?$/s.exec(messageOf(error)) ?? [];
+    const place = position === undefined ? file : placeOf(file, text, Number(position));
+    throw misuse(`${place}: the policy is not valid JSON: ${problem.replaceAll(/\s+/g, ' ')}.`, error);
+  }
+}
+
+/** `policy.json:3:17` */
+function placeOf(file: string, text: string, index: number): string {
+  const lines = text.slice(0, index).split('\n');
+  return `${file}:${lines.length}:${(lines.at(-1)?.length ?? 0) + 1}`;
+}
+
+function warningsOf(text: string): readonly string[] {
+  return parseIdentityPolicy(text).statements.flatMap(({ unsupported, conditions, effect }, index) => {
+    if (!unsupported) return [];
+    const condition = conditions.find((one) => one.unsupported);
+    const cause = condition ? problemOf(condition) : 'has an unknown or malformed element';
+    const result = effect === 'Allow' ? 'allows nothing' : 'denies as if that part always matched';
+    return `statement ${index + 1} ${cause}, so it ${result}.`;
+  });
+}
+
+function problemOf({ key, operator }: Condition): string {
+  if (parseOperator(operator) === undefined) return `has the unknown condition operator "${operator}"`;
+  const rule = ruleOfKey(key);
+  if (rule === undefined) return `has the unknown condition key "${key}"`;
+  if (!rule.supported) return `has the condition key "${key}", which Predastore does not support`;
+  return `compares "${key}" with a value that ${operator} cannot use`;
+}

@@ -1,0 +1,68 @@
+// predastore rate-limit: lists, sets and lifts the rate limits of accounts and buckets.
+
+import { bytesText } from '../../../base/core/amounts.ts';
+import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
+import { RATE_LIMIT_BYTES_MIN } from '../../../base/core/limits.ts';
+import type { Input } from '../command-table.ts';
+import { misuse, report } from '../command.ts';
+import { NodeCalls, allPages, withCalls } from './node-calls.ts';
+import { numberIn } from './usage.ts';
+
+type Entry = ReplyOf<'AdminRateLimits'>['limits'][number];
+type Flags = Input<'rate-limit'>['flags'];
+
+export function rateLimit(input: Input<'rate-limit'>): Promise<number> {
+  const change = changeOf(input.flags);
+  return withCalls(input, async (calls) => {
+    if (change !== undefined) await calls.askAny('AdminSetRateLimit', change);
+    const limits = change === undefined ? await listed(calls, input.flags) : [change];
+    report(input.flags, { limits }, limits.length === 0 ? ['no rate limits'] : limits.map(lineOf));
+    return 0;
+  });
+}
+
+/** Undefined if the flags only ask for a list. */
+function changeOf(flags: Flags): RequestOf<'AdminSetRateLimit'> | undefined {
+  const { requests, bytes, lift = false } = flags;
+  const hasNumbers = (requests ?? bytes) !== undefined;
+  if (!hasNumbers && !lift) return undefined;
+  if (hasNumbers && lift) throw misuse('--lift removes the whole limit: leave out --requests and --bytes');
+  return {
+    ...targetOf(flags),
+    ...(requests !== undefined && { requests_per_second: atLeast('--requests', requests, 1) }),
+    ...(bytes !== undefined && { bytes_per_second: atLeast('--bytes', bytes, RATE_LIMIT_BYTES_MIN) }),
+  };
+}
+
+function targetOf({ bucket, account }: Flags): Entry {
+  if (bucket !== undefined && account === undefined) return { bucket };
+  if (account === undefined || bucket !== undefined)
+    throw misuse('name one of --bucket NAME and --account DIGITS');
+  if (!/^\d{12}$/.test(account)) throw misuse(`--account takes twelve digits, not "${account}"`);
+  return { account };
+}
+
+function atLeast(flag: string, text: string, min: number): number {
+  const value = numberIn(flag, text);
+  if (value < min) throw misuse(`${flag} must be at least ${min}; --lift removes a limit`);
+  return value;
+}
+
+async function listed(calls: NodeCalls, { bucket, account }: Flags): Promise<readonly Entry[]> {
+  const pages = await allPages(({ after = '' }) => calls.askAny('AdminRateLimits', { after }));
+  const limits = pages.flatMap((page) => page.limits);
+  if ((bucket ?? account) === undefined) return limits;
+  return limits.filter((entry) =>
+    entry.bucket === undefined ? entry.account === account : entry.bucket === bucket,
+  );
+}
+
+function lineOf(entry: Entry): string {
+  const { account, bucket = '', requests_per_second: requests, bytes_per_second: bytes } = entry;
+  const rates = [
+    ...(requests === undefined ? [] : [`${requests} requests/s`]),
+    ...(bytes === undefined ? [] : [`${bytesText(bytes)}/s`]),
+  ];
+  const name = account === undefined ? `bucket ${bucket}` : `account ${account}`;
+  return `${name}: ${rates.length === 0 ? 'no limit' : rates.join(', ')}`;
+}

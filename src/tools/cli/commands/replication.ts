@@ -1,0 +1,216 @@
+// predastore replication [status|list|retry|pause|resume|verify]: monitors and controls replication.
+
+import { bytesText } from '../../../base/core/amounts.ts';
+import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
+import { PredastoreError } from '../../../base/core/errors.ts';
+import type { NodeId } from '../../../base/core/ids.ts';
+import type { Input } from '../command-table.ts';
+import { misuse, notFound, report, say } from '../command.ts';
+import { NodeCalls, allPages, withCalls } from './node-calls.ts';
+
+const STATES = ['pending', 'failed', 'excluded'] as const;
+const LIST_LIMIT = 1000;
+
+type Flags = Input<'replication'>['flags'];
+
+export function replication(input: Input<'replication'>): Promise<number> {
+  const { flags, subcommand: action } = input;
+  if (action === 'status' && flags.site !== undefined && flags['caught-up'] !== true)
+    throw usageError('replication status takes --site only with --caught-up');
+  return withCalls(input, async (calls) => {
+    if (action === 'list') return list(calls, flags);
+    if (action === 'retry') return retry(calls, flags);
+    if (action === 'pause' || action === 'resume') await calls.askAny('AdminReplication', { action });
+    if (action === 'verify') await verify(calls, flags);
+    const { status } = await findStatus(calls);
+    report(flags, status, statusLines(status));
+    return flags['caught-up'] === true ? caughtUpCode(status, flags.site) : 0;
+  });
+}
+
+/** Refuses an unknown site, because a script would wait for it forever. Only the leader lists every site. */
+function caughtUpCode(status: Status, site: string | undefined): number {
+  if (
+    site !== undefined &&
+    status.exact === true &&
+    status.by_site?.some((one) => one.site === site) !== true
+  )
+    throw notFound(`there is no site named ${site}, and predastore site list shows the names`);
+  return isCaughtUp(status, site) ? 0 : 1;
+}
+
+/** `leader` is absent during a failover, and if the leader runs a release that cannot list or retry. */
+async function findStatus(calls: NodeCalls): Promise<{ readonly status: Status; readonly leader?: NodeId }> {
+  const nodes = await calls.storageNodes();
+  const answers = await Promise.all(nodes.map((node) => calls.ask<Status>(node, 'AdminReplication', {})));
+  const replies = answers.filter((answer) => answer.kind === 'answer');
+  const leading = replies.find(({ result }) => result.state !== 'elsewhere');
+  if (leading !== undefined)
+    return { status: leading.result, ...(leading.result.exact !== undefined && { leader: leading.node }) };
+  const reply = replies.find(({ result }) => result.last_report !== undefined) ?? replies[0];
+  if (reply === undefined) {
+    const reason = answers.find((answer) => answer.kind === 'silent')?.reason ?? 'there is none';
+    throw new PredastoreError('peer-unreachable', `no node answers: ${reason}`);
+  }
+  const { last_report: last, ...status } = reply.result;
+  return { status: last === undefined ? status : { ...status, ...last, exact: false } };
+}
+
+async function ask<Name extends 'AdminReplicationList' | 'AdminReplicationRetry'>(
+  calls: NodeCalls,
+  node: NodeId | undefined,
+  operation: Name,
+  request: RequestOf<Name>,
+): Promise<ReplyOf<Name>> {
+  const answer = node === undefined ? undefined : await calls.ask<ReplyOf<Name>>(node, operation, request);
+  return answer?.kind === 'answer' ? answer.result : calls.askAny(operation, request);
+}
+
+async function list(calls: NodeCalls, flags: Flags): Promise<number> {
+  const limit = Number(flags.limit ?? LIST_LIMIT);
+  if (!Number.isSafeInteger(limit) || limit < 1) throw usageError('--limit must be a positive whole number');
+  const state = STATES.find((name) => name === flags.state);
+  if (state !== flags.state) throw usageError('--state must be pending, failed or excluded');
+  const query = { ...selectionOf(flags), ...(state !== undefined && { state }) };
+  const { leader } = await findStatus(calls);
+  const versions: ReplyOf<'AdminReplicationList'>['versions'] = [];
+  let next = flags.after ?? '';
+  do {
+    const request = { ...query, after: next, limit: Math.min(LIST_LIMIT, limit - versions.length) };
+    const page = await ask(calls, leader, 'AdminReplicationList', request);
+    versions.push(...page.versions);
+    next = page.next;
+  } while (next !== '' && versions.length < limit);
+  report(flags, { versions, next }, listLines({ versions, next }));
+  return 0;
+}
+
+async function retry(calls: NodeCalls, flags: Flags): Promise<number> {
+  const { leader } = await findStatus(calls);
+  const pages = await allPages(({ after = '' }) =>
+    ask(calls, leader, 'AdminReplicationRetry', { ...selectionOf(flags), after }),
+  );
+  const retried = pages.reduce((sum, page) => sum + page.retried, 0);
+  say(flags.json === true ? JSON.stringify({ retried }) : `${retried} failed versions are pending again`);
+  return 0;
+}
+
+async function verify(calls: NodeCalls, { refill = false, site, bucket }: Flags): Promise<void> {
+  if (refill ? site === undefined : (site ?? bucket) !== undefined)
+    throw usageError('--refill needs --site, and verify takes --site and --bucket only with --refill');
+  const scope = site === undefined ? {} : { refill: { site, ...(bucket !== undefined && { bucket }) } };
+  await calls.askAny('AdminReplication', { action: 'verify', ...scope });
+}
+
+function selectionOf({ bucket, site }: Flags): RequestOf<'AdminReplicationRetry'> {
+  return { ...(bucket !== undefined && { bucket }), ...(site !== undefined && { site }) };
+}
+
+function usageError(message: string): PredastoreError {
+  return misuse(`${message}; see --help.`);
+}
+
+/**
+ * Without a leader, the counts are those of the last report and `exact` is false. Earlier releases omit
+ * `exact`.
+ */
+type Status = ReplyOf<'AdminReplication'>;
+type Counts = Pick<
+  Status,
+  'waiting_keys' | 'waiting_bytes' | 'oldest' | 'pending_versions' | 'failed_versions' | 'excluded'
+>;
+
+/** Whether every version that matches a rule is known to be at its destination, at one site or at all. */
+export function isCaughtUp(status: Status, site?: string): boolean {
+  const counts = site === undefined ? status : status.by_site?.find((one) => one.site === site);
+  if (counts === undefined || status.exact !== true || status.verifying === true) return false;
+  return counts.waiting_keys === 0 && counts.failed_versions === 0 && counts.excluded_versions === 0;
+}
+
+export function statusLines(status: Status): readonly string[] {
+  const { state, exact, by_site: bySite = [] } = status;
+  if (state === 'elsewhere' && exact === undefined) return ['nothing is copied to other sites'];
+  const lacking = bySite.filter(
+    (site) => site.pending_versions + site.failed_versions + site.excluded_versions > 0,
+  );
+  const details = bySite.length < 2 ? [] : lacking;
+  return [
+    [...headOf(status), ...(state === 'elsewhere' ? [] : activityOf(status))].join('  '),
+    ...details.map((site) =>
+      ['', `${site.site || 'unknown site'}:`, ...countsOf(site), site.problem].join('  ').trimEnd(),
+    ),
+    ...(lacking.length === 0
+      ? []
+      : ['predastore replication list names the versions and gives the reasons.']),
+  ];
+}
+
+function headOf(status: Status): readonly string[] {
+  const { state, exact, verifying, waiting_keys: waiting } = status;
+  if (state === 'elsewhere')
+    return [
+      'no node replicates (a failover takes up to 30 s)',
+      'newer writes are not counted',
+      ...countsOf(status),
+    ];
+  const isIdle = waiting === 0 && !needsOperator(status) && (exact ?? state !== 'paused');
+  return [
+    state,
+    ...(isIdle ? ['nothing waits'] : []),
+    ...(verifying === true ? ['verifying'] : []),
+    ...(exact === false ? ['still counting'] : []),
+    ...countsOf(status),
+  ];
+}
+
+/**
+ * Scripts take "nothing waits" to mean complete. The exclusions that count here are those that the alert
+ * PredastoreReplicationExcludes reports; the others are usually intended.
+ */
+function needsOperator({ failed_versions: failed = 0, excluded = {} }: Status): boolean {
+  return failed > 0 || ['no-access', 'sse-kms', 'sse-c'].some((cause) => cause in excluded);
+}
+
+function countsOf(counts: Counts): readonly string[] {
+  const {
+    waiting_keys: keys,
+    waiting_bytes: bytes,
+    oldest,
+    failed_versions: failed = 0,
+    excluded = {},
+  } = counts;
+  const size = bytes === undefined ? '' : ` (${bytesText(bytes)})`;
+  return [
+    ...((counts.pending_versions ?? keys) === 0
+      ? []
+      : [`${keys} keys wait${size}, the first since ${oldest}`]),
+    ...(failed === 0 ? [] : [`${failed} versions failed`]),
+    ...Object.entries(excluded).map(([cause, count]) => `${count} versions excluded (${cause})`),
+  ];
+}
+
+function activityOf({
+  copied,
+  copied_bytes: bytes,
+  refused,
+  sites = [],
+  problem,
+}: Status): readonly string[] {
+  return [
+    `${copied} versions copied (${bytesText(bytes)}) since the node started`,
+    ...(refused === 0 ? [] : [`${refused} refused`]),
+    ...sites.map(({ name, way }) => `${name} over ${way.toUpperCase()}`),
+    ...(problem === '' ? [] : [`last problem: ${problem}`]),
+  ];
+}
+
+function listLines({ versions, next }: ReplyOf<'AdminReplicationList'>): readonly string[] {
+  if (next !== '') return [...versions.map(versionLine), `For the next page add --after ${next}`];
+  return versions.length === 0 ? ['no versions found'] : versions.map(versionLine);
+}
+
+/** The key is quoted as in JSON, because tenants choose it and it may contain control characters. */
+function versionLine(version: ReplyOf<'AdminReplicationList'>['versions'][number]): string {
+  const { state, bucket, key, version_id: id, site, reason } = version;
+  return [state.padEnd(8), JSON.stringify(`${bucket}/${key}`), id, `to ${site}`, reason].join('  ').trimEnd();
+}

@@ -1,0 +1,208 @@
+// `predastore role` manages roles, and `predastore session` revokes one session.
+
+import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
+import {
+  parseRoleArn,
+  ROLE_KEY_SECONDS,
+  ROLE_NAME,
+  ROLE_SESSION_SECONDS,
+  type NameInAccount,
+} from '../../../contracts/roles.ts';
+import { definedFields } from '../../../s3/service/handler.ts';
+import type { Input } from '../command-table.ts';
+import { EXIT, misuse, notFound, report } from '../command.ts';
+import { allPages, withCalls, type NodeCalls } from './node-calls.ts';
+import { readPolicyFile, readTrustPolicyFile } from './policy-file.ts';
+
+type Flags = Input<'role'>['flags'];
+type Role = ReplyOf<'AdminListRoles'>['roles'][number];
+type Settings = Omit<RequestOf<'AdminSetRole'>, keyof NameInAccount>;
+type Trust = NonNullable<Settings['trust']>;
+type Action = (calls: NodeCalls, role: NameInAccount, settings: Settings) => Promise<[Role, string[]]>;
+
+const UNIT_SECONDS: Readonly<Record<string, number>> = { d: 86_400, h: 3_600, m: 60 };
+
+export function role(input: Input<'role'>): Promise<number> {
+  const { flags, subcommand, args } = input;
+  if (subcommand === 'list') return withCalls(input, (calls) => list(calls, flags));
+  const settings = settingsIn(flags);
+  requireSettings(subcommand, settings);
+  return withCalls(input, async (calls, { config }) => {
+    const target = targetOf(args[0] ?? '', flags.account, config?.credentials[0]?.accountId);
+    const [result, lines] = await ACTIONS[subcommand](calls, target, settings);
+    report(flags, result, lines);
+    if (subcommand !== 'delete') for (const warning of result.warnings) warn(warning);
+    return EXIT.ok;
+  });
+}
+
+export function session(input: Input<'session'>): Promise<number> {
+  if (input.subcommand === 'revoke-subject') return revokeSubject(input);
+  const [id = ''] = input.args;
+  return withCalls(input, async (calls) => {
+    const reply = await calls.askAny('AdminRevokeSession', { access_key_id: id });
+    report(input.flags, reply, [`${id}  ${reply.already_revoked ? 'was already revoked' : 'is revoked'}`]);
+    return EXIT.ok;
+  });
+}
+
+function revokeSubject(input: Input<'session'>): Promise<number> {
+  const { flags, args } = input;
+  const { provider, account } = flags;
+  const [subject = ''] = args;
+  if (provider === undefined) throw misuse('the provider of the subject is missing: pass --provider ISSUER');
+  const identity = { provider, subject, ...(account !== undefined && { account: checkedAccount(account) }) };
+  return withCalls(input, async (calls) => {
+    const reply = await calls.askAny('AdminRevokeSession', { web_identity: identity });
+    report(flags, reply, [
+      `${subject}  all sessions are revoked; revoked keys: ${reply.revoked_keys ?? 0}`,
+      'The subject can sign in again while the provider issues its tokens and a role trusts it.',
+    ]);
+    return EXIT.ok;
+  });
+}
+
+const ACTIONS: Readonly<Record<Exclude<Input<'role'>['subcommand'], 'list'>, Action>> = {
+  create: async (calls, target, settings) => {
+    const created = await calls.askAny('AdminCreateRole', { ...target, ...settings });
+    return [created, [describe(created)]];
+  },
+  set: async (calls, target, settings) => {
+    const changed = await calls.askAny('AdminSetRole', { ...target, ...settings });
+    return [changed, [describe(changed)]];
+  },
+  show: async (calls, target) => {
+    const [found] = (await calls.askAny('AdminListRoles', target)).roles;
+    if (found === undefined) throw notFound(`There is no role ${target.name} in account ${target.account}.`);
+    const policies = ['trust policy:', indented(found.trust_policy), 'policy:', indented(found.policy)];
+    return [found, [`${describe(found)}, created ${found.created}`, ...policies]];
+  },
+  'revoke-sessions': async (calls, target) => {
+    const changed = await calls.askAny('AdminRevokeRoleSessions', target);
+    return [changed, [`${changed.arn}  all sessions are revoked; trusted callers can assume it again`]];
+  },
+  delete: async (calls, target) => {
+    const deleted = await calls.askAny('AdminDeleteRole', target);
+    return [deleted, [`${deleted.arn}  is deleted, and its sessions have ended`]];
+  },
+};
+
+async function list(calls: NodeCalls, flags: Flags): Promise<number> {
+  const filter = flags.account === undefined ? {} : { account: checkedAccount(flags.account) };
+  const pages = await allPages((cursor) => calls.askAny('AdminListRoles', { ...filter, ...cursor }));
+  const roles = pages.flatMap((page) => page.roles);
+  const lines = roles.flatMap((one) => [describe(one), ...one.warnings.map((text) => `  warning: ${text}`)]);
+  report(flags, roles, roles.length === 0 ? ['no roles'] : lines);
+  return EXIT.ok;
+}
+
+function targetOf(name: string, account: string | undefined, byDefault: string | undefined): NameInAccount {
+  const named = parseRoleArn(name);
+  if (named !== undefined) {
+    if (named.account !== (account ?? named.account)) throw misuse(`${name} is not in account ${account}`);
+    return named;
+  }
+  if (!new RegExp(`^${ROLE_NAME}$`).test(name))
+    throw misuse('the name of a role has up to 64 letters, digits and _+=,.@-');
+  return { account: checkedAccount(account ?? byDefault), name };
+}
+
+function checkedAccount(account: string | undefined): string {
+  if (account === undefined) throw misuse('the account is missing: pass --account DIGITS');
+  if (!/^\d{12}$/.test(account)) throw misuse(`--account ${account}: an account has twelve digits`);
+  return account;
+}
+
+function requireSettings(subcommand: string, settings: Settings): void {
+  if (subcommand === 'set' && Object.keys(settings).length === 0)
+    throw misuse('role set needs a setting to change. See predastore role --help.');
+  if (subcommand !== 'create') return;
+  if ((settings.policy ?? settings.buckets ?? settings.read_only) === undefined)
+    throw misuse("say what the role may do: --bucket NAME ('*' for all), --read-only or --policy FILE");
+  if ((settings.trust ?? settings.trust_policy) === undefined) {
+    throw misuse(
+      'say who may assume the role: --trust-key, --trust-role, --trust-account, --provider with --subject or --group, or --trust-policy FILE',
+    );
+  }
+}
+
+function settingsIn(flags: Flags): Settings {
+  const { description, 'max-session': maxSession, 'max-key-age': maxKeyAge } = flags;
+  return {
+    ...permissionsIn(flags),
+    ...trustIn(flags),
+    ...(description !== undefined && { description }),
+    ...(maxSession !== undefined && { max_session_seconds: sessionSecondsIn(maxSession) }),
+    ...(maxKeyAge !== undefined && { max_key_seconds: keySecondsIn(maxKeyAge) }),
+  };
+}
+
+function permissionsIn(flags: Flags): Settings {
+  const { policy: file, bucket: buckets, 'read-only': readOnly, 'read-write': readWrite } = flags;
+  if (readOnly === true && readWrite === true) throw misuse('give either --read-only or --read-write');
+  const scope = definedFields<Settings>({ buckets, read_only: readWrite === true ? false : readOnly });
+  if (file === undefined) return scope;
+  if (Object.keys(scope).length > 0)
+    throw misuse('--policy cannot be combined with --bucket, --read-only or --read-write');
+  const { text, warnings } = readPolicyFile(file);
+  for (const warning of warnings) warn(warning);
+  return { policy: text };
+}
+
+function trustIn(flags: Flags): Settings {
+  const file = flags['trust-policy'];
+  const trust = definedFields<Trust>({
+    keys: flags['trust-key'],
+    roles: flags['trust-role'],
+    accounts: flags['trust-account'],
+    external_id: flags['external-id'],
+    provider: flags.provider,
+    subjects: flags.subject,
+    groups: flags.group,
+  });
+  const hasFlags = Object.keys(trust).length > 0;
+  if (file === undefined) return hasFlags ? { trust } : {};
+  if (hasFlags) throw misuse('--trust-policy cannot be combined with the other flags about trust');
+  return { trust_policy: readTrustPolicyFile(file) };
+}
+
+/** NaN unless the text is like `90m`, `8h` or `30d`. */
+function secondsIn(text: string): number {
+  const [, count, unit = ''] = /^(\d{1,4})([dhm])$/.exec(text) ?? [];
+  return Number(count) * (UNIT_SECONDS[unit] ?? Number.NaN);
+}
+
+function timeText(seconds: number): string {
+  const [unit, size] = Object.entries(UNIT_SECONDS).find(([, one]) => seconds % one === 0) ?? ['m', 60];
+  return `${Math.floor(seconds / size)}${unit}`;
+}
+
+function keySecondsIn(text: string): number {
+  const seconds = secondsIn(text);
+  if (seconds >= ROLE_KEY_SECONDS.min && seconds <= ROLE_KEY_SECONDS.max) return seconds;
+  throw misuse(`--max-key-age ${text}: give a time from 1h to 365d, such as 12h or 7d`);
+}
+
+function sessionSecondsIn(text: string): number {
+  const seconds = secondsIn(text);
+  if (seconds >= ROLE_SESSION_SECONDS.min && seconds <= ROLE_SESSION_SECONDS.max) return seconds;
+  throw misuse(`--max-session ${text}: give a time from 1h to 12h, such as 8h or 90m`);
+}
+
+function describe({ arn, description, scope, ...limits }: Role): string {
+  const access = scope?.read_only === true ? 'read-only' : 'read-write';
+  return `${arn}  ${[
+    ...(description === '' ? [] : [JSON.stringify(description)]),
+    ...(scope === undefined ? [] : [`${access} in ${scope.buckets.join(' ') || 'all buckets'}`]),
+    `sessions of up to ${timeText(limits.max_session_seconds)}`,
+    ...(limits.max_key_seconds === undefined ? [] : [`keys of up to ${timeText(limits.max_key_seconds)}`]),
+  ].join(', ')}`;
+}
+
+function indented(json = '{}'): string {
+  return JSON.stringify(JSON.parse(json), undefined, 2);
+}
+
+function warn(warning: string): void {
+  process.stderr.write(`predastore: warning: ${warning}\n`);
+}

@@ -1,0 +1,214 @@
+// `predastore rs` shows and changes the erasure code, and controls the re-encoding of stored objects.
+
+import { bytesText } from '../../../base/core/amounts.ts';
+import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
+import { PredastoreError } from '../../../base/core/errors.ts';
+import type { NodeId } from '../../../base/core/ids.ts';
+import { SHARDS_MAX } from '../../../base/core/limits.ts';
+import { counted } from '../../../cluster/health/phrases.ts';
+import { systemClock } from '../../../base/platform/clock.ts';
+import type { Input } from '../command-table.ts';
+import { CommandError, EXIT, misuse, report } from '../command.ts';
+import { withCalls, type NodeAnswer, type NodeCalls } from './node-calls.ts';
+
+const POLL_MS = 500;
+const PROGRESS_INTERVAL_MS = 10_000;
+/** How long `--wait` goes on while no node answers. */
+const SILENCE_MAX_MS = 60_000;
+const LIMIT_MIB_MAX = 100_000;
+const REFUSED = 'InvalidRequest: ';
+/** The cluster has the first of these states that any node has. */
+const STATES = ['paused', 'waiting', 'running', 'counting', 'done'] as const;
+
+type Request = RequestOf<'AdminErasure'>;
+type Reply = ReplyOf<'AdminErasure'>;
+type NodeReport = { readonly node: NodeId } & (
+  Pick<Reply, 'reencoded_blobs' | 'reencoded_bytes' | 'failures' | 'reencoding'> | { readonly error: string }
+);
+
+/** What `--json` prints. */
+interface Status extends Omit<Reply, 'node_id' | 'reencoded_blobs' | 'reencoded_bytes' | 'failures'> {
+  readonly nodes: readonly NodeReport[];
+}
+
+export async function rs(input: Input<'rs'>): Promise<number> {
+  const request = requestOf(input);
+  const { flags } = input;
+  return withCalls(input, async (calls) => {
+    if (request.action !== undefined) await change(calls, request);
+    const status = flags.wait === true ? await untilSettled(calls) : await statusOf(calls);
+    report(flags, status, describe(status));
+    if (flags.wait === true && status.reencoding?.state === 'paused')
+      throw new CommandError(EXIT.failed, 'Re-encoding is paused. Continue it with predastore rs resume.');
+    return EXIT.ok;
+  });
+}
+
+function requestOf({ subcommand, flags, args: [argument = ''] }: Input<'rs'>): Request {
+  if (subcommand === 'pause' && flags.wait === true)
+    throw misuse('rs pause has nothing to wait for. Omit --wait.');
+  if (subcommand === 'status') return {};
+  if (subcommand === 'limit') return { action: subcommand, limit_mib_per_second: limitOf(argument) };
+  if (subcommand !== 'set') return { action: subcommand };
+  const floor = flags['write-floor'];
+  return {
+    action: subcommand,
+    ...codeOf(argument),
+    ...(floor !== undefined && { write_floor: floorOf(floor) }),
+    ...(flags.limit !== undefined && { limit_mib_per_second: limitOf(flags.limit) }),
+    ...(flags.force === true && { force: true }),
+  };
+}
+
+function codeOf(text: string): Pick<Request, 'data_shards' | 'parity_shards'> {
+  const [, data, parity] = /^([1-9]\d*)\+(\d+)$/.exec(text) ?? [];
+  if (Number(data) + Number(parity) <= SHARDS_MAX)
+    return { data_shards: Number(data), parity_shards: Number(parity) };
+  throw misuse(
+    `${JSON.stringify(text)} is not an erasure code. Write K+M with at most ${SHARDS_MAX} shards, as in: predastore rs set 4+2`,
+  );
+}
+
+function floorOf(text: string): number {
+  if (/^[1-9]\d*$/.test(text) && Number(text) <= SHARDS_MAX) return Number(text);
+  throw misuse(`${JSON.stringify(text)} is not a write floor. Give a number of shards from K to K + M.`);
+}
+
+function limitOf(text: string): number {
+  if (/^\d+(\.\d+)?$/.test(text) && Number(text) >= 1 && Number(text) <= LIMIT_MIB_MAX) return Number(text);
+  throw misuse(
+    `${JSON.stringify(text)} is not a rate limit. Give MiB per second from 1 to ${LIMIT_MIB_MAX}.`,
+  );
+}
+
+/** Every action can be repeated, so a node that does not answer is followed by the next one. */
+async function change(calls: NodeCalls, request: Request): Promise<void> {
+  const answers: NodeAnswer<Reply>[] = [];
+  for (const id of await calls.storageNodes()) {
+    const answer = await calls.ask<Reply>(id, 'AdminErasure', request);
+    if (answer.kind === 'answer') return;
+    if (answer.reason.startsWith(REFUSED)) throw misuse(answer.reason.slice(REFUSED.length));
+    answers.push(answer);
+  }
+  throw unanswered(answers);
+}
+
+function unanswered(answers: readonly NodeAnswer<Reply>[]): PredastoreError {
+  const reasons = answers.flatMap((answer) =>
+    answer.kind === 'answer' ? [] : `node ${answer.node}: ${answer.reason}`,
+  );
+  return new PredastoreError(
+    'peer-unreachable',
+    `No node answers (${reasons.join('; ')}). Check that the nodes run a release with predastore rs.`,
+  );
+}
+
+async function statusOf(calls: NodeCalls): Promise<Status> {
+  const ids = await calls.storageNodes();
+  const answers = await Promise.all(ids.map((id) => calls.ask<Reply>(id, 'AdminErasure', {})));
+  const rank = ({ reencoding }: Reply): number => (reencoding ? STATES.indexOf(reencoding.state) : 0);
+  const replies = answers.flatMap((answer) => (answer.kind === 'answer' ? [answer.result] : []));
+  const [slowest] = replies.sort((a, b) => rank(a) - rank(b) || Number(!a.codes) - Number(!b.codes));
+  if (slowest === undefined) throw unanswered(answers);
+  const {
+    node_id: _id,
+    reencoded_blobs: _blobs,
+    reencoded_bytes: _bytes,
+    failures: _failures,
+    ...cluster
+  } = slowest;
+  return { ...cluster, nodes: answers.map(nodeReportOf) };
+}
+
+function nodeReportOf(answer: NodeAnswer<Reply>): NodeReport {
+  if (answer.kind !== 'answer') return { node: answer.node, error: answer.reason };
+  const { reencoded_blobs, reencoded_bytes, failures, reencoding } = answer.result;
+  return { node: answer.node, reencoded_blobs, reencoded_bytes, failures, ...(reencoding && { reencoding }) };
+}
+
+/** Waits until re-encoding is done or paused, and prints its progress to standard error meanwhile. */
+async function untilSettled(calls: NodeCalls): Promise<Status> {
+  let answeredMs = systemClock.monotonicMs();
+  let printedMs = answeredMs;
+  for (let waitMs = 0; ; waitMs = POLL_MS) {
+    await systemClock.sleep(waitMs);
+    const status = await statusOf(calls).catch((error: unknown) => {
+      if (systemClock.monotonicMs() - answeredMs > SILENCE_MAX_MS) throw error;
+      return undefined;
+    });
+    if (status === undefined) continue;
+    answeredMs = systemClock.monotonicMs();
+    const state = status.reencoding?.state;
+    if (state === undefined || state === 'done' || state === 'paused') return status;
+    if (answeredMs - printedMs < PROGRESS_INTERVAL_MS) continue;
+    printedMs = answeredMs;
+    process.stderr.write(`${progressLine(status)}\n`);
+  }
+}
+
+function describe(status: Status): readonly string[] {
+  const { codes, limit_mib_per_second: limit, reencoding } = status;
+  const survives = counted(status.node_failures_tolerated, 'node failure');
+  const isActive = reencoding !== undefined && reencoding.state !== 'done';
+  return [
+    `New objects use RS ${nameOf(status)} with a write floor of ${status.write_floor}. Their shards survive ${survives}.`,
+    progressLine(status),
+    ...(isActive && limit !== undefined ? [`Each node re-encodes at most ${limit} MiB/s.`] : []),
+    ...(codes ?? []).map(
+      (code) =>
+        `${code.full_copy === true ? 'Full copies' : 'RS'} ${nameOf(code)}  ${counted(code.objects, 'object')}  ${bytesText(code.bytes)}`,
+    ),
+    ...status.nodes.flatMap((node) =>
+      isActive || 'error' in node ? [nodeLine(node, reencoding?.problem)] : [],
+    ),
+  ];
+}
+
+function progressLine(status: Status): string {
+  const { reencoding, codes } = status;
+  if (reencoding?.state === 'done') return `Re-encoding is done: every object has RS ${nameOf(status)}.`;
+  if (codes === undefined)
+    return `${reencoding?.state === 'paused' ? 'Re-encoding is paused. ' : ''}The stored objects are being counted.`;
+  if (reencoding !== undefined)
+    return jobLine(
+      reencoding,
+      codes.reduce((sum, { bytes }) => sum + bytes, 0),
+    );
+  const isCurrent = (code: (typeof codes)[number]): boolean =>
+    code.full_copy === true ? code.parity_shards === status.parity_shards : nameOf(code) === nameOf(status);
+  if (codes.every(isCurrent)) return 'No stored object has another code.';
+  return `Some objects have another code. To re-encode them, run: predastore rs set ${nameOf(status)}`;
+}
+
+function jobLine(job: NonNullable<Reply['reencoding']>, totalBytes: number): string {
+  const {
+    state,
+    remaining_objects: objects = 0,
+    remaining_bytes: bytes = 0,
+    eta_seconds: eta,
+    problem,
+  } = job;
+  if (state === 'running' && objects === 0) return 'Re-encoding is checking that no object is left.';
+  const percent = Math.floor(100 * (1 - bytes / Math.max(1, totalBytes)));
+  const left = `${counted(objects, 'object')} (${bytesText(bytes)}) left`;
+  const estimate = eta === undefined ? '' : `, about ${durationText(eta)}`;
+  return `Re-encoding is ${state}: ${percent} % done, ${left}${estimate}.${problem === undefined ? '' : ` ${problem}`}`;
+}
+
+/** `printed` is the problem that the progress line has named already. */
+function nodeLine(report: NodeReport, printed: string | undefined): string {
+  if ('error' in report) return `node ${report.node}  does not answer: ${report.error}`;
+  const { node, reencoded_blobs: blobs, reencoded_bytes: bytes, failures, reencoding } = report;
+  const problem = reencoding?.problem ?? printed;
+  const totals = `re-encoded ${counted(blobs, 'blob')} (${bytesText(bytes)}), ${counted(failures, 'failure')}`;
+  return `node ${node}  ${totals}${problem === printed ? '' : `. ${problem ?? ''}`}`;
+}
+
+function nameOf({ data_shards: k, parity_shards: m }: Pick<Reply, 'data_shards' | 'parity_shards'>): string {
+  return `${k}+${m}`;
+}
+
+function durationText(seconds: number): string {
+  if (seconds < 120) return `${seconds} s`;
+  return seconds < 7_200 ? `${Math.round(seconds / 60)} min` : `${Math.round(seconds / 3_600)} h`;
+}

@@ -1,0 +1,126 @@
+// predastore site add|set|list|remove: the other stores that buckets replicate to.
+
+import { text as streamText } from 'node:stream/consumers';
+import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
+import { SITE_CA_BYTES_MAX } from '../../../contracts/sites.ts';
+import { openTextFile, readPrivateText, textIn } from '../../../base/platform/text-file.ts';
+import type { Input } from '../command-table.ts';
+import { misuse, report } from '../command.ts';
+import { NodeCalls, withCalls } from './node-calls.ts';
+
+type Flags = Input<'site'>['flags'];
+type Entry = ReplyOf<'AdminAddSite'>;
+type Settings = Omit<RequestOf<'AdminSetSite'>, 'name'>;
+type Action = (calls: NodeCalls, name: string, settings: Settings) => Promise<Outcome>;
+
+interface Outcome {
+  readonly json: unknown;
+  readonly text: string;
+}
+
+const NONE = 'none';
+
+export async function site(input: Input<'site'>): Promise<number> {
+  const { flags, subcommand, args } = input;
+  const settings = { ...connectionIn(flags), ...optionsIn(flags), ...(await secretIn(flags)) };
+  return withCalls(input, async (calls) => {
+    const { json, text } = await ACTIONS[subcommand](calls, args[0] ?? '', settings);
+    report(flags, json, [text]);
+    return 0;
+  });
+}
+
+const ACTIONS: Readonly<Record<Input<'site'>['subcommand'], Action>> = {
+  list: async (calls) => {
+    const json = await calls.askAny('AdminListSites', {});
+    return { json, text: json.sites.length === 0 ? 'no sites' : json.sites.map(describe).join('\n') };
+  },
+  add: async (
+    calls,
+    name,
+    { unset: _defaults, endpoint, access_key_id, secret_access_key, accounts, ...rest },
+  ) => {
+    if (!endpoint || !access_key_id || !secret_access_key || !accounts)
+      throw misuse('site add needs --endpoint, --access-key-id, --secret-file and --account');
+    const request = { name, endpoint, access_key_id, secret_access_key, accounts, ...rest };
+    const json = await calls.askAny('AdminAddSite', request);
+    return { json, text: describe(json) };
+  },
+  set: async (calls, name, settings) => {
+    if (Object.keys(settings).length === 0) throw misuse('name a setting to change; see --help');
+    const json = await calls.askAny('AdminSetSite', { name, ...settings });
+    return { json, text: describe(json) };
+  },
+  remove: async (calls, name) => {
+    await calls.askAny('AdminRemoveSite', { name });
+    return { json: { removed: name }, text: `Removed site ${name}. The replicas there are kept.` };
+  },
+};
+
+function connectionIn({ endpoint, 'access-key-id': id, account, bucket }: Flags): Settings {
+  const accounts = account?.filter((one) => one !== NONE);
+  const wrong = accounts?.find((one) => !/^(\d{12}|\*)$/.test(one));
+  if (wrong !== undefined) throw misuse(`--account takes twelve digits, '*' or "none", not "${wrong}"`);
+  return {
+    ...(endpoint !== undefined && { endpoint }),
+    ...(id !== undefined && { access_key_id: id }),
+    ...(accounts && { accounts }),
+    ...(bucket && { buckets: bucket }),
+  };
+}
+
+/** The settings that "none" clears. */
+function optionsIn(flags: Flags): Settings {
+  const unset: NonNullable<Settings['unset']> = [];
+  const given = (name: (typeof unset)[number], value: string | undefined): value is string => {
+    if (value === NONE) unset.push(name);
+    return value !== undefined && value !== NONE;
+  };
+  const { region, 'site-ca': ca, 'quic-port': port, 'rate-mib': rate, 'full-speed': hours } = flags;
+  const settings = {
+    ...(given('region', region) && { region }),
+    ...(given('ca', ca) && { ca: certificateIn(ca) }),
+    ...(given('quic_port', port) && { quic_port: wholeNumber('--quic-port', port) }),
+    ...(given('rate_mib', rate) && { rate_mib: wholeNumber('--rate-mib', rate) }),
+    ...(given('full_speed', hours) && { full_speed: hours }),
+  };
+  return unset.length === 0 ? settings : { ...settings, unset };
+}
+
+async function secretIn({ 'secret-file': file }: Flags): Promise<Settings> {
+  if (file === undefined) return {};
+  const secret = file === '-' ? (await streamText(process.stdin)).trim() : readPrivateText(file);
+  if (secret === '') throw misuse('the secret is empty');
+  return { secret_access_key: secret };
+}
+
+function certificateIn(file: string): string {
+  return textIn(file, openTextFile(file, { what: 'CA certificate', limitBytes: SITE_CA_BYTES_MAX }).decoded);
+}
+
+function wholeNumber(flag: string, text: string): number {
+  if (!/^\d{1,9}$/.test(text)) throw misuse(`${flag} takes a whole number or "none", not "${text}"`);
+  return Number(text);
+}
+
+const ACCOUNT_NOTES: Readonly<Record<Entry['accounts_from'], string>> = {
+  operator: '',
+  'first-use': ' (recorded on first use; confirm or change it with site set --account)',
+  contested: ' (several accounts have rules, so replication is stopped; name them with site set --account)',
+  unassigned: ' (name them with site set --account; a sole tenant gets the site on first use)',
+};
+
+function describe(entry: Entry): string {
+  const { name, endpoint, source, accounts, buckets, rate_mib: rate, full_speed: hours, warning } = entry;
+  const listed = (names: readonly string[]): string => (names.length === 0 ? NONE : names.join(', '));
+  return [
+    `${name}  ${endpoint}${source === 'file' ? '  (configuration file)' : ''}`,
+    `  key       ${entry.access_key_id}`,
+    `  accounts  ${listed(accounts)}${ACCOUNT_NOTES[entry.accounts_from]}`,
+    `  buckets   ${listed(buckets)}`,
+    ...(rate === undefined
+      ? []
+      : [`  rate      ${rate} MiB/s${hours === undefined ? '' : `, unlimited ${hours}`}`]),
+    ...(warning === undefined ? [] : [`  warning   ${warning}`]),
+  ].join('\n');
+}

@@ -1,0 +1,51 @@
+// Parses the scopes, names and periods that the snapshot commands take, and formats periods.
+
+import type { RequestOf } from '../../../contracts/operations.ts';
+import {
+  LOCK_DAYS_MAX,
+  NAMED_BUCKETS_MAX,
+  PERIOD_SECONDS_MAX,
+  SNAPSHOT_NAME,
+} from '../../../contracts/snapshot-schedules.ts';
+import type { Input } from '../command-table.ts';
+import { misuse } from '../command.ts';
+import { parseBucket } from '../store/location.ts';
+
+const UNIT_SECONDS = new Map([
+  ['d', 86_400],
+  ['h', 3600],
+  ['m', 60],
+  ['s', 1],
+]);
+
+export function scopeIn({
+  bucket: names,
+  all = false,
+}: Input<'snapshot'>['flags']): Pick<RequestOf<'CreateSnapshot'>, 'Buckets' | 'AllBuckets'> {
+  if (all === (names !== undefined))
+    throw misuse('give either --bucket NAME, once for each bucket, or --all');
+  if (names === undefined) return { AllBuckets: true };
+  if (names.length > NAMED_BUCKETS_MAX)
+    throw misuse(`name at most ${NAMED_BUCKETS_MAX} buckets, or use --all`);
+  return { Buckets: names.map(parseBucket) };
+}
+
+export function nameIn(text: string): string {
+  if (new RegExp(`^${SNAPSHOT_NAME}$`).test(text)) return text;
+  throw misuse(
+    `a name starts with a letter and has at most 63 letters, digits, ".", "_" and "-", not "${text}"`,
+  );
+}
+
+export function secondsIn(what: string, text: string): number {
+  const [, digits = '', unit = ''] = /^(\d+)([a-z])$/.exec(text) ?? [];
+  const seconds = Number(digits) * (UNIT_SECONDS.get(unit) ?? 0);
+  if (seconds > 0 && seconds <= PERIOD_SECONDS_MAX) return seconds;
+  throw misuse(`${what} takes a period such as 15m, 12h or 30d, at most ${LOCK_DAYS_MAX}d, not "${text}"`);
+}
+
+/** In the largest unit that divides it. */
+export function periodText(seconds: number): string {
+  const [unit, length] = [...UNIT_SECONDS].find(([, each]) => seconds % each === 0) ?? ['s', 1];
+  return `${seconds / length}${unit}`;
+}

@@ -1,0 +1,36 @@
+// Connects the snapshot commands to a cluster: as an operator if a cluster key is at hand, else as a tenant.
+
+import type { SnapshotOperation } from '../../../contracts/operations/snapshots.ts';
+import type { ReplyOf } from '../../../contracts/operations.ts';
+import type { Context } from '../command-table.ts';
+import { misuse } from '../command.ts';
+import { hasClusterLogin, type AccessInput } from './cluster-access.ts';
+import { withCalls } from './node-calls.ts';
+import { withTenantCalls, type Ask } from './tenant-calls.ts';
+
+type AskSnapshots = Ask<SnapshotOperation>;
+
+interface SnapshotInput extends AccessInput, Pick<Context, 'environment'> {
+  readonly flags: AccessInput['flags'] & { readonly account?: string; readonly own?: boolean };
+}
+
+export function withSnapshotCalls(
+  input: SnapshotInput,
+  use: (ask: AskSnapshots) => Promise<number>,
+): Promise<number> {
+  const { account, own = false } = input.flags;
+  if (own && input.cluster !== undefined) throw misuse('--own uses your access key and takes no CLUSTER');
+  if (own || (input.cluster === undefined && !hasClusterLogin(input))) {
+    if (account !== undefined) throw misuse('--account is for operators; an access key has its own account');
+    return withTenantCalls(input.environment, use);
+  }
+  if (account !== undefined && !/^\d{12}$/.test(account)) throw misuse('--account takes 12 digits');
+  const acting = account === undefined ? {} : { Account: account };
+  return withCalls(input, (calls) =>
+    use(async (name, request) => {
+      const replies = await calls.askAny('AdminSnapshots', { ...acting, [name]: request });
+      // The reply has the member that the request had.
+      return replies[name] as ReplyOf<typeof name>;
+    }),
+  );
+}

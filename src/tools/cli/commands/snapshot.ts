@@ -1,0 +1,123 @@
+// `predastore snapshot` creates, lists, deletes, locks and compares snapshots. snapshot-schedules.ts has the
+// subcommands for schedules.
+
+import type { ReplyOf } from '../../../contracts/operations.ts';
+import { systemClock } from '../../../base/platform/clock.ts';
+import type { Input } from '../command-table.ts';
+import { EXIT, misuse, report, reportEvent } from '../command.ts';
+import { parseLocation, printable } from '../store/location.ts';
+import { nameIn, scopeIn, secondsIn } from './snapshot-arguments.ts';
+import { withSnapshotCalls } from './snapshot-calls.ts';
+import { restore } from './snapshot-restore.ts';
+import { schedule, schedules, unschedule } from './snapshot-schedules.ts';
+import { pagesOf } from './tenant-calls.ts';
+
+type SnapshotInput = Input<'snapshot'>;
+type Snapshot = ReplyOf<'CreateSnapshot'>;
+
+const SUBCOMMANDS = { list, create, delete: remove, lock, diff, restore, schedule, schedules, unschedule };
+const MARKS = { Added: '+', Modified: 'M', Deleted: '-' } as const;
+
+export function snapshot(input: SnapshotInput): Promise<number> {
+  return SUBCOMMANDS[input.subcommand](input);
+}
+
+function create(input: SnapshotInput): Promise<number> {
+  const { flags } = input;
+  const request = {
+    ...scopeIn(flags),
+    ...(flags.name !== undefined && { Name: nameIn(flags.name) }),
+    ...(flags.lock !== undefined && { LockedUntil: timeAfter('--lock', flags.lock) }),
+  };
+  return withSnapshotCalls(input, async (ask) => {
+    const created = await ask('CreateSnapshot', request);
+    report(flags, created, linesOf(created));
+    return EXIT.ok;
+  });
+}
+
+function list(input: SnapshotInput): Promise<number> {
+  const [bucket, ...others] = input.flags.bucket ?? [];
+  if (others.length > 0) throw misuse('snapshot list takes one --bucket');
+  const only = bucket === undefined ? {} : { BucketName: bucket };
+  return withSnapshotCalls(input, async (ask) => {
+    const all: Snapshot[] = [];
+    for await (const page of pagesOf((cursor) => ask('ListSnapshots', { ...only, ...cursor }))) {
+      for (const one of page.Snapshots) {
+        const last = all.at(-1);
+        if (last?.Number === one.Number) last.Buckets.push(...one.Buckets);
+        else all.push(one);
+      }
+    }
+    report(input.flags, { Snapshots: all }, all.length === 0 ? ['no snapshots'] : all.flatMap(linesOf));
+    return EXIT.ok;
+  });
+}
+
+function remove(input: SnapshotInput): Promise<number> {
+  const request = { Snapshot: input.args[0] ?? '' };
+  return withSnapshotCalls(input, async (ask) => {
+    await ask('DeleteSnapshot', request);
+    report(input.flags, { ...request, Deleted: true }, [`snapshot ${request.Snapshot} is deleted`]);
+    return EXIT.ok;
+  });
+}
+
+function lock(input: SnapshotInput): Promise<number> {
+  const [reference = '', until = ''] = input.args;
+  const request = { Snapshot: reference, LockedUntil: lockEndIn(until) };
+  return withSnapshotCalls(input, async (ask) => {
+    const locked = await ask('LockSnapshot', request);
+    report(input.flags, locked, [`snapshot ${locked.Number} is locked until ${locked.LockedUntil}`]);
+    return EXIT.ok;
+  });
+}
+
+/** A date means its start in UTC. The node checks a complete time. */
+function lockEndIn(text: string): string {
+  if (/^\d{4}-\d\d-\d\d$/.test(text)) return `${text}T00:00:00Z`;
+  return /^\d{4}-/.test(text) ? text : timeAfter('UNTIL', text);
+}
+
+function timeAfter(what: string, period: string): string {
+  return new Date(systemClock.nowMs() + secondsIn(what, period) * 1000).toISOString();
+}
+
+function diff(input: SnapshotInput): Promise<number> {
+  const { flags, args } = input;
+  const { bucket, key } = parseLocation(args[1], 'bucket');
+  const request = {
+    BucketName: bucket,
+    From: args[0] ?? '',
+    ...(flags.to !== undefined && { To: flags.to }),
+    ...(key !== '' && { Prefix: key }),
+    EncodingType: 'url' as const,
+  };
+  return withSnapshotCalls(input, async (ask) => {
+    for await (const page of pagesOf((cursor) => ask('DiffSnapshots', { ...request, ...cursor }))) {
+      for (const change of page.Changes) {
+        const name = page.EncodingType === 'url' ? decodeURIComponent(change.Key) : change.Key;
+        reportEvent(flags, { ...change, Key: name }, [`${MARKS[change.Type]} ${printable(name)}`]);
+      }
+    }
+    return EXIT.ok;
+  });
+}
+
+function linesOf(one: Snapshot): string[] {
+  const facts = [
+    `snapshot ${one.Number}${one.Name === undefined ? '' : ` (${one.Name})`}`,
+    one.Created,
+    `owner ${one.Owner}`,
+    ...(one.Schedule === undefined ? [] : [`schedule ${one.Schedule}`]),
+    ...(one.LockedUntil === undefined ? [] : [`locked until ${one.LockedUntil}`]),
+  ];
+  const unlisted = one.BucketCount - one.Buckets.length;
+  return [
+    facts.join('  '),
+    ...one.Buckets.map(
+      ({ Name, Alias, Deleted }) => `  ${Name}${Deleted ? ' (deleted)' : ''}: s3://${Alias}`,
+    ),
+    ...(unlisted > 0 ? [`  and ${unlisted} more buckets; snapshot list shows them`] : []),
+  ];
+}

@@ -1,0 +1,232 @@
+// Formats the output of `predastore status`: the verdict first, then capacity and work in progress, then
+// each node, and last what could not be checked.
+//
+// Scripts parse the lines that begin with "node N". Details therefore go on indented lines below them.
+
+import { bytesText } from '../../../base/core/amounts.ts';
+import { counted, nodeList } from '../../../cluster/health/phrases.ts';
+import type { Health, Membership } from '../../../cluster/health/verdict.ts';
+import { accountRemovalLines, type AccountRemovals } from './account-removal-text.ts';
+import { describeNode, type ClusterState, type NodeState } from './cluster-state.ts';
+import { webhookStatusLines, type WebhookReport } from './webhook-text.ts';
+
+export interface StatusFindings extends ClusterState {
+  readonly natsProblem: string | undefined;
+  readonly hasConfig: boolean;
+  /** A string says why they could not be listed. */
+  readonly webhooks?: readonly WebhookReport[] | string | undefined;
+  readonly removals?: AccountRemovals | string | undefined;
+}
+
+type Status = NonNullable<NodeState['status']>;
+type Disk = NonNullable<Status['disks']>[number];
+
+const UNPROTECTED =
+  '  Replace no disk while objects have no parity. For a restart, wait with --caught-up --allow-unprotected.';
+
+export function statusLines(findings: StatusFindings): readonly string[] {
+  const { nodes, health } = findings;
+  return [
+    summaryOf(findings),
+    ...health.reasons.map((reason) => `  ${reason}`),
+    ...(health.unprotected_objects === true ? [UNPROTECTED] : []),
+    ...conflictsOf(nodes),
+    ...capacityOf(findings),
+    ...upgradeOf(nodes),
+    ...rebalancingOf(findings),
+    ...reencodingOf(nodes),
+    ...webhookStatusLines(findings.webhooks),
+    ...accountRemovalLines(findings.removals),
+    '',
+    ...nodes.flatMap((node) => [describeNode(node), ...detailsOf(node, findings).map((line) => `  ${line}`)]),
+    '',
+    ...uncheckedOf(findings),
+    ...nativeCoresOf(nodes),
+    ...statusPortsOf(nodes),
+    ...vaultOf(nodes),
+    ...sharedNatsOf(nodes),
+    ...layoutOf(health),
+  ];
+}
+
+/** The verdict covers only storage and metadata. A node can also fail to serve S3 while those are whole. */
+export function summaryOf({ nodes, health }: ClusterState): string {
+  const ids = nodes.filter(({ ready }) => !ready).map(({ id }) => id);
+  if (health.state !== 'healthy' || ids.length === 0) return health.summary;
+  return `Degraded: ${nodeList(ids)} cannot serve requests. No shard or metadata replica is missing.`;
+}
+
+function conflictsOf(nodes: readonly NodeState[]): readonly string[] {
+  const ids = nodes.filter(({ status }) => status?.config_conflicts?.length).map(({ id }) => id);
+  return ids.length === 0
+    ? []
+    : [`  The configuration of ${nodeList(ids)} disagrees with the cluster; see below.`];
+}
+
+function capacityOf({ health: { capacity }, nodes }: ClusterState): readonly string[] {
+  if (capacity === undefined) return [];
+  const { data_shards: data, parity_shards: parity } = nodes.find(({ status }) => status)?.status ?? {};
+  const code = data === undefined ? '' : ` with RS(${data},${parity})`;
+  const isPartial = nodes.some(
+    ({ status, ready, role }) => status === undefined && !ready && role !== 'gateway-only',
+  );
+  const { usable_full_copy_bytes: copyBytes } = capacity;
+  const asCopies = copyBytes === undefined ? '' : ` or ${bytesText(copyBytes)} as full copies`;
+  const parts = [
+    `${bytesText(capacity.raw_bytes)} raw`,
+    `${bytesText(capacity.usable_bytes)} usable${code}${asCopies}`,
+    `${bytesText(capacity.used_bytes)} used`,
+    `${bytesText(capacity.free_bytes)} free`,
+  ];
+  const scope = isPartial ? ` of the ${counted(capacity.nodes_reporting, 'node')} that answered` : '';
+  return [`Capacity${scope}: ${parts.join(', ')}.`];
+}
+
+function upgradeOf(nodes: readonly NodeState[]): readonly string[] {
+  const reports = nodes.flatMap(({ status }) => (status?.state === 'Fenced' ? [] : (status ?? [])));
+  const isOpen = reports.length > 0 && reports.every((status) => status.cluster_version === undefined);
+  return isOpen ? ['Upgrade: not finalized. "predastore upgrade status" shows the next step.'] : [];
+}
+
+function rebalancingOf({ health, membership }: ClusterState): readonly string[] {
+  const draining = (membership?.nodes ?? [])
+    .filter(({ state }) => state === 'draining')
+    .map(({ node }) => node);
+  const toMove = health.shards_to_move;
+  return [
+    ...(toMove === undefined ? [] : [`Rebalancing: ${counted(toMove, 'shard')} to move.`]),
+    ...(draining.length === 0
+      ? []
+      : [`Draining: ${nodeList(draining)}. "predastore node" shows the progress.`]),
+  ];
+}
+
+/** Every node reports on the whole cluster, and one that has not finished is the most accurate. */
+function reencodingOf(nodes: readonly NodeState[]): readonly string[] {
+  const reports = nodes
+    .flatMap(({ status }) => status?.reencoding ?? [])
+    .filter(({ state }) => state !== 'done');
+  const report = reports.find(({ state }) => state === 'waiting' || state === 'paused') ?? reports[0];
+  if (report === undefined) return [];
+  const { state, remaining_objects: objects, remaining_bytes: bytes = 0, problem } = report;
+  const left = objects === undefined ? '' : `, ${counted(objects, 'object')} (${bytesText(bytes)}) left`;
+  return [
+    `Re-encoding: ${state}${left}. "predastore rs" shows the progress.`,
+    ...(problem === undefined ? [] : [`  ${problem}`]),
+  ];
+}
+
+/** Where a node is and what it does. What is not known is undefined. */
+export function placeOf(
+  { id, status, host, role: onlyRole, gateway }: NodeState,
+  { health, membership }: ClusterState,
+): Readonly<
+  Record<'address' | 'role' | 'version' | 'commit' | 'domain' | 'metadata_role', string | undefined>
+> {
+  const member = membership?.nodes.find(({ node }) => node === id);
+  const isReplica = health.metadata_nodes?.includes(id);
+  const role = isReplica === undefined ? undefined : isReplica ? 'replica' : 'none';
+  const { version, commit } = status ?? gateway ?? {};
+  return {
+    address: host,
+    role: onlyRole,
+    version,
+    commit,
+    domain: domainOf(member),
+    metadata_role: status?.is_leader === true ? 'leader' : role,
+  };
+}
+
+function domainOf(member: Membership['nodes'][number] | undefined): string | undefined {
+  return member?.domain === '' ? undefined : member?.domain;
+}
+
+function detailsOf(node: NodeState, cluster: ClusterState): readonly string[] {
+  const { disks = [], config_conflicts: conflicts = [] } = node.status ?? {};
+  const commit = node.status === undefined ? node.gateway?.commit : (node.status.commit ?? 'unknown');
+  const place = Object.entries({ ...placeOf(node, cluster), commit }).flatMap(([name, value]) =>
+    value === undefined ? [] : `${name.replace('_', ' ')} ${value}`,
+  );
+  return [
+    ...(place.length === 0 ? [] : [place.join('  ')]),
+    ...disks.map(diskLine),
+    ...conflicts.map((conflict) => `configuration conflict: ${conflict}`),
+  ];
+}
+
+function diskLine(disk: Disk): string {
+  const { state, capacity_bytes: capacity, used_bytes: used, free_bytes: free, problem } = disk;
+  return [
+    `disk ${disk.disk}`,
+    disk.path,
+    state === 'failed' || state === 'read-only' ? state.toUpperCase() : state,
+    ...(disk.held === undefined ? [] : ['HELD']),
+    ...(capacity === 0 ? [] : [`${bytesText(used)} used, ${bytesText(free)} free of ${bytesText(capacity)}`]),
+    ...(problem === undefined ? [] : [problem]),
+  ].join('  ');
+}
+
+function uncheckedOf({ nodes, natsProblem, hasConfig }: StatusFindings): readonly string[] {
+  const unseen = nodes.filter((node) => node.unseen !== undefined);
+  const isUnproven = unseen.some((node) => node.ready);
+  return [
+    ...unseen.map(({ endpoint, unseen: reason }) => `${endpoint ?? ''}: ${reason ?? ''}`),
+    ...(isUnproven ? ['--ca FILE names the authority of S3 certificates that are not its own'] : []),
+    ...(natsProblem === undefined ? [] : [`not asked: ${natsProblem}`]),
+    ...(hasConfig ? [] : ['not looked at: S3 endpoints, which the configuration names']),
+  ];
+}
+
+function layoutOf(health: Health): readonly string[] {
+  const { metadata_nodes: ids = [], metadata_servers: servers = [], failures_tolerated_max: best } = health;
+  const holders = ids.length === servers.length ? nodeList(ids) : `NATS servers ${servers.join(', ')}`;
+  return [
+    ...(servers.length === 0 ? [] : [`The metadata replicas are on ${holders}.`]),
+    ...(best === undefined || health.caught_up
+      ? []
+      : [`With nothing missing, this layout tolerates ${counted(best, 'node failure')}.`]),
+  ];
+}
+
+/** Nodes that are down, or of an earlier version, do not report it and are left out. */
+function nativeCoresOf(nodes: readonly NodeState[]): readonly string[] {
+  const loaded = nodes.filter((node) => node.status?.native_core === 'loaded').map(({ id }) => id);
+  return [
+    ...(loaded.length === 0 ? [] : [`The native core is loaded on ${nodeList(loaded)}.`]),
+    ...nodes.flatMap(({ id, status: reply }) =>
+      reply?.native_core_problem === undefined
+        ? []
+        : [`Node ${id} runs without the native core: ${reply.native_core_problem}.`],
+    ),
+  ];
+}
+
+function statusPortsOf(nodes: readonly NodeState[]): readonly string[] {
+  return nodes.flatMap(({ id, status: reply }) =>
+    reply?.node_status_problem === undefined
+      ? []
+      : [`Spinifex cannot probe node ${id}: ${reply.node_status_problem}.`],
+  );
+}
+
+function vaultOf(nodes: readonly NodeState[]): readonly string[] {
+  const up = nodes.filter((node) => node.status?.vault_up === true).map(({ id }) => id);
+  return [
+    ...(up.length === 0 ? [] : [`Vault answers ${nodeList(up)}.`]),
+    ...nodes.flatMap(({ id, status: reply }) =>
+      reply?.vault_problem === undefined ? [] : [`Node ${id} cannot use Vault: ${reply.vault_problem}.`],
+    ),
+  ];
+}
+
+function sharedNatsOf(nodes: readonly NodeState[]): readonly string[] {
+  const up = nodes.filter((node) => node.status?.shared_nats_up === true).map(({ id }) => id);
+  return [
+    ...(up.length === 0 ? [] : [`The shared NATS system is served by ${nodeList(up)}.`]),
+    ...nodes.flatMap(({ id, status: reply }) =>
+      reply?.shared_nats_problem === undefined
+        ? []
+        : [`Node ${id} does not serve the shared NATS system: ${reply.shared_nats_problem}.`],
+    ),
+  ];
+}

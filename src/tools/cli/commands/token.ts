@@ -1,0 +1,105 @@
+// `predastore token` creates, lists and revokes join tokens. The secret of a token is generated here and
+// never sent to a node until a machine joins with it.
+
+import { isLoopback } from '../../../contracts/config/address.ts';
+import { JOIN_TOKEN_TTL_MS_MAX } from '../../../contracts/join-tokens.ts';
+import type { ReplyOf } from '../../../contracts/operations.ts';
+import { isPredastoreError } from '../../../base/core/errors.ts';
+import { draftToken } from '../../../cluster/enrollment/tokens/draft-token.ts';
+import { decodeToken, encodeToken } from '../../../cluster/enrollment/tokens/join-token.ts';
+import { timeText } from '../../../cluster/enrollment/tokens/token-rules.ts';
+import { DAY_MS, systemClock } from '../../../base/platform/clock.ts';
+import { systemRandom } from '../../../base/platform/random.ts';
+import type { Input } from '../command-table.ts';
+import { EXIT, misuse, notFound, report } from '../command.ts';
+import { clusterAccess } from './cluster-access.ts';
+import { withCalls } from './node-calls.ts';
+
+const UNAVAILABLE_MS_MAX = 20_000;
+const RETRY_PAUSE_MS = 1_000;
+const UNIT_MS: Readonly<Record<string, number>> = { s: 1_000, m: 60_000, h: 3_600_000, d: DAY_MS };
+
+type TokenReport = ReplyOf<'AdminJoinTokens'>['tokens'][number];
+
+export function token(input: Input<'token'>): Promise<number> {
+  if (input.subcommand === 'create') return create(input);
+  if (input.subcommand === 'revoke') return revoke(input);
+  return withCalls(input, async (calls) => {
+    const { tokens } = await calls.askAny('AdminJoinTokens', {});
+    report(input.flags, { tokens }, tokens.length === 0 ? ['no tokens'] : tokens.map(lineOf));
+    return EXIT.ok;
+  });
+}
+
+async function create(input: Input<'token'>): Promise<number> {
+  const ttlMs = ttlOf(input.flags.ttl ?? '1h');
+  const access = clusterAccess(input);
+  if (access.nkeyFile !== undefined && access.config === undefined)
+    throw misuse(
+      'a token gives access to the keys, so an operator key cannot create one. Run this on a node.',
+    );
+  const { token: draft, request } = await access.withClusterKey((key) =>
+    draftToken(key, systemClock.nowMs() + ttlMs, systemRandom),
+  );
+  const { id, expiresMs } = draft;
+  // A repeated request has the same digest, so it creates no second token.
+  const register = (): Promise<number> =>
+    withCalls(input, async (calls) => {
+      const reply = await calls.askAny('AdminCreateJoinToken', request);
+      const text = encodeToken({ ...draft, endpoints: reply.endpoints });
+      // `echo` is built into the shell, so the token does not appear in the list of processes.
+      const command = `echo ${text} | predastore join -`;
+      const expires = timeText(expiresMs);
+      report(input.flags, { id, token: text, command, expires }, [command]);
+      if (input.flags.json === true) return EXIT.ok;
+      const where = reply.endpoints.every(({ host }) => isLoopback(host))
+        ? 'The cluster has loopback addresses, so only a node on this machine can use this line.'
+        : 'Run this line as root on the new machine.';
+      process.stderr.write(`${where} Token ${id} works once, until ${expires}. Keep it secret.\n`);
+      return EXIT.ok;
+    });
+  return retryWhileUnavailable(register);
+}
+
+/** The cluster is unavailable for some seconds while its metadata members change. */
+async function retryWhileUnavailable(attempt: () => Promise<number>): Promise<number> {
+  const endMs = systemClock.monotonicMs() + UNAVAILABLE_MS_MAX;
+  for (let tries = 0; ; tries += 1) {
+    try {
+      return await attempt();
+    } catch (error) {
+      if (!isPredastoreError(error) || !error.retryable || systemClock.monotonicMs() >= endMs) throw error;
+      if (tries === 0) process.stderr.write('predastore: waiting for the cluster to answer\n');
+      await systemClock.sleep(RETRY_PAUSE_MS);
+    }
+  }
+}
+
+function revoke(input: Input<'token'>): Promise<number> {
+  const [named = ''] = input.args;
+  const id = named.startsWith('pdjoin') ? decodeToken(named).id : named;
+  if (!/^[0-9a-f]{16}$/.test(id))
+    throw misuse('a token ID has 16 hex digits. `predastore token list` shows them.');
+  return withCalls(input, async (calls) => {
+    const { token: revoked } = await calls.askAny('AdminRevokeJoinToken', { id });
+    if (revoked === undefined)
+      throw notFound(`there is no token ${id}. \`predastore token list\` shows them.`);
+    const { node } = revoked;
+    const kept =
+      node === undefined ? [] : [`Node ${node} has already received the keys, and is not removed.`];
+    report(input.flags, revoked, [lineOf(revoked), ...kept]);
+    return EXIT.ok;
+  });
+}
+
+function ttlOf(text: string): number {
+  const [, count, unit = ''] = /^(\d+)([smhd])$/.exec(text) ?? [];
+  const ttlMs = Number(count) * (UNIT_MS[unit] ?? NaN);
+  if (ttlMs > 0 && ttlMs <= JOIN_TOKEN_TTL_MS_MAX) return ttlMs;
+  throw misuse(`--ttl must be from 1s to 7d, such as 30m or 12h, got "${text}".`);
+}
+
+function lineOf({ id, state, created, expires, node, address }: TokenReport): string {
+  const user = node === undefined ? [] : [`node ${node} at ${address ?? ''}`];
+  return [id, state.padEnd('expired'.length), `created ${created}`, `expires ${expires}`, ...user].join('  ');
+}

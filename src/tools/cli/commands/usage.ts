@@ -1,0 +1,133 @@
+// `predastore du` shows the storage usage of buckets, and `predastore quota` sets bucket and account quotas.
+
+import { bytesText } from '../../../base/core/amounts.ts';
+import type { ReplyOf } from '../../../contracts/operations.ts';
+import type { Environment } from '../../../net/client/index.ts';
+import type { Input } from '../command-table.ts';
+import { misuse, notFound, report } from '../command.ts';
+import { hasClusterLogin } from './cluster-access.ts';
+import { allPages, withCalls } from './node-calls.ts';
+import { pagesOf, withTenantCalls } from './tenant-calls.ts';
+
+type Page = ReplyOf<'AdminUsage'>;
+type BucketUsage = Page['buckets'][number];
+type Row = Omit<BucketUsage, 'account'>;
+type Quota = Pick<BucketUsage, 'quota_bytes' | 'quota_objects'>;
+
+const SIZE = /^([0-9]+)([KMGTP]?)$/i;
+const POWERS = ['', 'K', 'M', 'G', 'T', 'P'];
+
+export async function du(input: Input<'du'>): Promise<number> {
+  const { flags, cluster } = input;
+  const show = (buckets: readonly Row[], accounts: Page['accounts'] = []): number => {
+    if (flags.bucket !== undefined && buckets.length === 0)
+      throw notFound(`there is no bucket ${flags.bucket}${flags.account ? ' in that account' : ''}`);
+    report(flags, { buckets, accounts }, [...tableOf(buckets, accounts)]);
+    return 0;
+  };
+  if (flags.own === true || (cluster === undefined && !hasClusterLogin(input)))
+    return show((await ownUsage(flags.bucket, process.env)).map(rowOf));
+  return withCalls(input, async (calls) => {
+    const pages = await allPages((cursor) => calls.askAny('AdminUsage', { ...targetOf(flags), ...cursor }));
+    const buckets = pages.flatMap((page) => page.buckets);
+    return show(buckets, pages.at(-1)?.accounts);
+  });
+}
+
+export function quota(input: Input<'quota'>): Promise<number> {
+  const { bucket, account, size, objects } = input.flags;
+  if ((bucket === undefined) === (account === undefined))
+    throw misuse('a quota needs either --bucket NAME or --account DIGITS');
+  const request = {
+    ...targetOf(input.flags),
+    ...(size !== undefined && { quota_bytes: numberIn('--size', size) }),
+    ...(objects !== undefined && { quota_objects: numberIn('--objects', objects) }),
+  };
+  return withCalls(input, async (calls) => {
+    await calls.askAny('AdminSetQuota', request);
+    const isRemoved = size === undefined && objects === undefined;
+    report(input.flags, request, [isRemoved ? 'no quota any more' : 'the quota counts on every node']);
+    return 0;
+  });
+}
+
+function targetOf({ bucket, account }: Input<'du'>['flags']): { bucket?: string; account?: string } {
+  return { ...(bucket !== undefined && { bucket }), ...(account !== undefined && { account }) };
+}
+
+export function numberIn(flag: string, text: string): number {
+  const [, digits, unit = ''] = SIZE.exec(text) ?? [];
+  if (digits === undefined) throw misuse(`${flag} takes a number, such as 500M or 10G, not "${text}"`);
+  return Number(digits) * 1024 ** POWERS.indexOf(unit.toUpperCase());
+}
+
+/** What users are told in the words of S3, as operators have it. */
+function rowOf(usage: ReplyOf<'ListBucketUsage'>['Buckets'][number]): Row {
+  return {
+    bucket: usage.Name,
+    objects: usage.Objects,
+    bytes: usage.Bytes,
+    versions: usage.Versions,
+    version_bytes: usage.VersionBytes,
+    uploads: usage.Uploads,
+    part_bytes: usage.PartBytes,
+    ...(usage.SnapshotObjects !== undefined && { snapshot_objects: usage.SnapshotObjects }),
+    ...(usage.SnapshotBytes !== undefined && { snapshot_bytes: usage.SnapshotBytes }),
+    ...(usage.DeletedBucket !== undefined && { deleted_bucket: usage.DeletedBucket }),
+    ...(usage.QuotaBytes !== undefined && { quota_bytes: usage.QuotaBytes }),
+    ...(usage.QuotaObjects !== undefined && { quota_objects: usage.QuotaObjects }),
+  };
+}
+
+function* tableOf(buckets: readonly Row[], accounts: Page['accounts']): Generator<string> {
+  const width = Math.max(6, ...buckets.map(({ bucket }) => bucket.length));
+  yield `${'BUCKET'.padEnd(width)}  ${'SIZE'.padStart(10)}  ${'OBJECTS'.padStart(10)}  OTHER`;
+  for (const usage of buckets) {
+    const { bucket, bytes, objects } = usage;
+    yield `${bucket.padEnd(width)}  ${bytesText(bytes).padStart(10)}  ${String(objects).padStart(10)}  ${otherUsageOf(usage)}`.trimEnd();
+  }
+  const total = buckets.reduce((sum, usage) => sum + usage.bytes + usage.version_bytes + usage.part_bytes, 0);
+  const retained = buckets.reduce((sum, usage) => sum + (usage.snapshot_bytes ?? 0), 0);
+  const kinds = retained === 0 ? 'versions and uploads' : 'versions, uploads and snapshots';
+  yield `${buckets.length} ${buckets.length === 1 ? 'bucket' : 'buckets'}, ${bytesText(total + retained)} with ${kinds}`;
+  for (const account of accounts) yield `account ${account.account}: ${limitsOf(account)}`;
+}
+
+function otherUsageOf(usage: Row): string {
+  const { versions, version_bytes: versionBytes, uploads, part_bytes: partBytes } = usage;
+  const {
+    snapshot_objects: retained = 0,
+    snapshot_bytes: retainedBytes = 0,
+    deleted_bucket: deleted,
+  } = usage;
+  return [
+    ...(deleted === undefined ? [] : [`deleted bucket ${deleted}`]),
+    ...(versions === 0 ? [] : [`${versions} versions of ${bytesText(versionBytes)}`]),
+    ...(uploads === 0 ? [] : [`${uploads} uploads of ${bytesText(partBytes)}`]),
+    ...(retained === 0
+      ? []
+      : [`${retained} ${retained === 1 ? 'object' : 'objects'} of ${bytesText(retainedBytes)} in snapshots`]),
+    ...(limitsOf(usage) === '' ? [] : [limitsOf(usage)]),
+  ].join(', ');
+}
+
+function limitsOf({ quota_bytes: bytes, quota_objects: objects }: Quota): string {
+  const limits = [
+    ...(bytes === undefined ? [] : [bytesText(bytes)]),
+    ...(objects === undefined ? [] : [`${objects} objects`]),
+  ];
+  return limits.length === 0 ? '' : `at most ${limits.join(' and ')}`;
+}
+
+type OwnPage = ReplyOf<'ListBucketUsage'>;
+
+/** Fetches the usage of the caller's own buckets, without any cluster key. */
+function ownUsage(bucket: string | undefined, environment: Environment): Promise<OwnPage['Buckets']> {
+  const only = bucket === undefined ? {} : { BucketName: bucket };
+  return withTenantCalls(environment, async (ask) => {
+    const buckets: OwnPage['Buckets'] = [];
+    for await (const page of pagesOf((cursor) => ask('ListBucketUsage', { ...only, ...cursor })))
+      buckets.push(...page.Buckets);
+    return buckets;
+  });
+}

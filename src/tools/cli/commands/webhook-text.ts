@@ -1,0 +1,64 @@
+// Formats webhooks for `predastore webhook` and `predastore status`.
+
+import type { ReplyOf } from '../../../contracts/operations.ts';
+import { counted } from '../../../cluster/health/phrases.ts';
+
+export type WebhookReport = ReplyOf<'AdminListWebhooks'>['webhooks'][number];
+
+/** `--json` has all accounts. */
+const ACCOUNTS_SHOWN_MAX = 10;
+
+export function settingLines(webhook: Omit<ReplyOf<'AdminAddWebhook'>, 'secret'>): readonly string[] {
+  const { name, url, arn, accounts, secrets } = webhook;
+  const options = [
+    ...(webhook.has_bearer_token ? ['bearer token'] : []),
+    ...(webhook.has_ca ? ['own CA'] : []),
+  ];
+  const rotation = `${secrets} secrets sign; once the receiver has the newest, set --drop-old-secrets`;
+  return [
+    `${name}  ${url}${options.length === 0 ? '' : `  (${options.join(', ')})`}`,
+    `  arn       ${arn}`,
+    `  accounts  ${accounts.length === 0 ? 'none' : accounts.join(', ')}`,
+    ...(secrets > 1 ? [`  rotation  ${rotation}`] : []),
+  ];
+}
+
+export function reportLines(webhook: WebhookReport): readonly string[] {
+  const { backlog, dropped, failure, last_delivery: delivered = 'never' } = webhook;
+  return [
+    ...settingLines(webhook),
+    `  delivered ${delivered}`,
+    `  backlog   ${backlogOf(webhook)}${backlog === 0 ? '' : sharesOf(webhook, 'backlog')}`,
+    ...(failure === undefined ? [] : [`  failing   ${failure}`]),
+    ...(dropped === 0 ? [] : [`  dropped   ${dropsOf(webhook)}${sharesOf(webhook, 'dropped')}`]),
+  ];
+}
+
+/** One line for each webhook. A string says why they could not be listed. */
+export function webhookStatusLines(webhooks: readonly WebhookReport[] | string = []): readonly string[] {
+  if (typeof webhooks === 'string') return [`The state of the webhooks is unknown: ${webhooks}`];
+  return webhooks.map((webhook) => {
+    const { name, dropped, failure } = webhook;
+    const parts = [
+      ...(failure === undefined ? [] : [`FAILING (${failure})`]),
+      `backlog of ${backlogOf(webhook)}`,
+      ...(dropped === 0 ? [] : [`DROPPED ${dropsOf(webhook)}`]),
+    ];
+    return `Webhook ${name}: ${parts.join('; ')}.`;
+  });
+}
+
+function backlogOf({ backlog, oldest_event: oldest }: WebhookReport): string {
+  return `${counted(backlog, 'event')}${oldest === undefined ? '' : `, the oldest from ${oldest}`}`;
+}
+
+function dropsOf({ dropped, last_drop: at = '', last_drop_reason: reason = '' }: WebhookReport): string {
+  return `${counted(dropped, 'event')}, last at ${at} (${reason})`;
+}
+
+/** The accounts with the highest counts. */
+function sharesOf({ by_account: accounts }: WebhookReport, count: 'backlog' | 'dropped'): string {
+  const ranked = accounts.filter((one) => one[count] > 0).sort((a, b) => b[count] - a[count]);
+  const shown = ranked.slice(0, ACCOUNTS_SHOWN_MAX).map((one) => `${one[count]} of ${one.account}`);
+  return `: ${[...shown, ...(ranked.length > shown.length ? ['...'] : [])].join(', ')}`;
+}

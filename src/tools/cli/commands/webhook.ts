@@ -1,0 +1,102 @@
+// `predastore webhook` registers and monitors the HTTP endpoints that receive bucket events.
+
+import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
+import { WEBHOOK_CA_BYTES_MAX } from '../../../contracts/webhooks.ts';
+import { counted } from '../../../cluster/health/phrases.ts';
+import { openTextFile, textIn } from '../../../base/platform/text-file.ts';
+import type { Input } from '../command-table.ts';
+import { EXIT, misuse, report } from '../command.ts';
+import { withCalls, type NodeCalls } from './node-calls.ts';
+import { secretIn } from './secret-input.ts';
+import { reportLines, settingLines } from './webhook-text.ts';
+
+type Flags = Input<'webhook'>['flags'];
+type Settings = Omit<RequestOf<'AdminSetWebhook'>, 'name'>;
+type Action = (calls: NodeCalls, name: string, settings: Settings) => Promise<Outcome>;
+
+interface Outcome {
+  readonly json: unknown;
+  readonly lines: readonly string[];
+  readonly failed?: boolean;
+}
+
+const NONE = 'none';
+
+export async function webhook(input: Input<'webhook'>): Promise<number> {
+  const { flags, subcommand, args } = input;
+  const [name = ''] = args;
+  if (subcommand !== 'list' && !/^[A-Za-z0-9][\w-]{0,62}$/.test(name))
+    throw misuse('a name has up to 63 letters, digits, - and _, and begins with a letter or digit');
+  const settings = { ...plainSettingsIn(flags), ...(await fileSettingsIn(flags)) };
+  return withCalls(input, async (calls) => {
+    const { json, lines, failed = false } = await ACTIONS[subcommand](calls, name, settings);
+    report(flags, json, lines);
+    return failed ? EXIT.failed : EXIT.ok;
+  });
+}
+
+const ACTIONS: Readonly<Record<Input<'webhook'>['subcommand'], Action>> = {
+  list: async (calls) => {
+    const json = await calls.askAny('AdminListWebhooks', {});
+    return { json, lines: json.webhooks.length === 0 ? ['no webhooks'] : json.webhooks.flatMap(reportLines) };
+  },
+  add: async (calls, name, { unset: _defaults, url, accounts, ...rest }) => {
+    if (url === undefined || accounts === undefined) throw misuse('webhook add needs --url and --account');
+    return changed(await calls.askAny('AdminAddWebhook', { name, url, accounts, ...rest }));
+  },
+  set: async (calls, name, settings) => changed(await calls.askAny('AdminSetWebhook', { name, ...settings })),
+  test: async (calls, name) => {
+    const json = await calls.askAny('AdminTestWebhook', { name });
+    const line = json.delivered
+      ? 'The endpoint accepted the test event.'
+      : `The test failed: ${json.failure}.`;
+    return { json, lines: [line], failed: !json.delivered };
+  },
+  discard: async (calls, name, { accounts = ['*'] }) => {
+    let discarded = 0;
+    for (const account of accounts) {
+      const request = account === '*' ? { name } : { name, account };
+      discarded += (await calls.askAny('AdminDiscardWebhookEvents', request)).discarded;
+    }
+    return { json: { discarded }, lines: [`Discarded ${counted(discarded, 'event')}.`] };
+  },
+  remove: async (calls, name) => {
+    const { discarded } = await calls.askAny('AdminRemoveWebhook', { name });
+    const line = `Removed webhook ${name} and ${counted(discarded, 'waiting event')}. Buckets that name it get no events.`;
+    return { json: { removed: name, discarded }, lines: [line] };
+  },
+};
+
+function changed(json: ReplyOf<'AdminAddWebhook'>): Outcome {
+  const secret = json.secret === undefined ? [] : [`  secret    ${json.secret}  (shown only once)`];
+  return { json, lines: [...settingLines(json), ...secret] };
+}
+
+function plainSettingsIn(flags: Flags): Settings {
+  const accounts = flags.account?.filter((one) => one !== NONE);
+  const wrong = accounts?.find((one) => !/^(\d{12}|\*)$/.test(one));
+  if (wrong !== undefined) throw misuse(`--account takes twelve digits, '*' or "none", not "${wrong}"`);
+  const unset: NonNullable<Settings['unset']> = [];
+  if (flags['token-file'] === NONE) unset.push('bearer_token');
+  if (flags['webhook-ca'] === NONE) unset.push('ca');
+  if (flags['drop-old-secrets'] === true) unset.push('old_secrets');
+  return {
+    ...(flags.url !== undefined && { url: flags.url }),
+    ...(accounts && { accounts }),
+    ...(flags['rotate-secret'] === true && { rotate_secret: true }),
+    unset,
+  };
+}
+
+async function fileSettingsIn(flags: Flags): Promise<Settings> {
+  const { 'secret-file': secret, 'token-file': token = NONE, 'webhook-ca': ca = NONE } = flags;
+  if (secret === '-' && token === '-')
+    throw misuse('only one of the secret and the token can be read from -');
+  return {
+    ...(secret !== undefined && { secret: await secretIn(secret) }),
+    ...(token !== NONE && { bearer_token: await secretIn(token) }),
+    ...(ca !== NONE && {
+      ca: textIn(ca, openTextFile(ca, { what: 'CA certificate', limitBytes: WEBHOOK_CA_BYTES_MAX }).decoded),
+    }),
+  };
+}

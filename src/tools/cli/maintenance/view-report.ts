@@ -1,0 +1,86 @@
+// Reports what the view of a stopped node can restore of a lost metadata stream.
+
+import type { NodeId } from '../../../base/core/ids.ts';
+import { whileClaimed, type DataDirectory } from '../../../storage/data-directory/data-directory.ts';
+import { markIn } from '../../../metadata/snapshots/retained-rows.ts';
+import {
+  parseSubject,
+  quotaAccount,
+  SNAPSHOT_COUNTER_SUBJECT,
+  snapshotNumberOf,
+} from '../../../metadata/subjects.ts';
+import type { ViewRecord } from '../../../metadata/view/stored-row.ts';
+import { View } from '../../../metadata/view/view.ts';
+import { systemClock } from '../../../base/platform/clock.ts';
+import { createLogger } from '../../../base/platform/json-logger.ts';
+
+export interface ViewReport {
+  /** When the stream was made that the view pictures. */
+  readonly stream: string;
+  /** Last change of that stream in the view: restore from the node that has the highest. */
+  readonly applied: number;
+  /** Why the node does not trust the stream that is there; empty: it does. */
+  readonly fence: string;
+  /** Empty for a damaged view. */
+  readonly records: Readonly<Record<string, number>>;
+  /** What is wrong with the view; absent if it is intact. */
+  readonly damage?: string;
+  /** Why nothing can be restored from the view; absent if it can be used. */
+  readonly unusable?: string;
+}
+
+/** Reads and verifies the whole view. Refuses a node that runs. */
+export function reportView(directory: DataDirectory, node: NodeId): Promise<ViewReport> {
+  return whileClaimed(directory, () => inspectView(directory.view, node));
+}
+
+export async function inspectView(directory: string, node: NodeId): Promise<ViewReport> {
+  const view = await View.open({ directory, clock: systemClock, logger: createLogger('warn', { node }) });
+  try {
+    await view.check(new AbortController().signal);
+    const { stream, fence, damage, position } = view;
+    const isEmpty = stream === '' || position.applied === 0;
+    const unusable = isEmpty ? `${directory} contains no metadata` : view.unusable;
+    return {
+      stream,
+      applied: position.applied,
+      fence,
+      records: damage === undefined ? countRecords(view) : {},
+      ...(damage !== undefined && { damage }),
+      ...(unusable !== undefined && { unusable }),
+    };
+  } finally {
+    await view.close();
+  }
+}
+
+function countRecords(view: View): Record<string, number> {
+  const records: Record<string, number> = {};
+  for (const record of view.records()) {
+    const kind = kindOf(view, record);
+    if (kind !== undefined) records[kind] = (records[kind] ?? 0) + 1;
+  }
+  return records;
+}
+
+/** Undefined for a record that stands for nothing that a user would count. */
+function kindOf(view: View, { subject, payload }: ViewRecord): string | undefined {
+  if (subject === SNAPSHOT_COUNTER_SUBJECT) return undefined;
+  if (quotaAccount(subject) !== undefined) return 'quota';
+  const snapshot = snapshotNumberOf(subject);
+  if (snapshot !== undefined) return view.decoded.snapshots.get(snapshot) && 'snapshot';
+  const { kind } = parseSubject(subject);
+  if (kind !== 'retained') return kind;
+  return markIn(payload) === undefined ? 'snapshotObject' : undefined;
+}
+
+export function describeView({ stream, applied, fence, records, damage, unusable }: ViewReport): string {
+  if (unusable !== undefined) return `nothing can be restored from this view: ${unusable}`;
+  const counts = Object.entries(records).map(([kind, count]) => `${count} ${kind}${count === 1 ? '' : 's'}`);
+  const why = fence === '' ? '' : ` The node is fenced: ${fence}.`;
+  const content =
+    damage === undefined
+      ? counts.join(', ')
+      : `DAMAGED (${damage}); use it only if no node has an intact view`;
+  return `change ${applied} of the stream made at ${stream}: ${content}.${why}`;
+}

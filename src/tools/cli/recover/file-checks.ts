@@ -1,0 +1,64 @@
+// Checks a view or an index in a child process. LMDB trusts its files, so a corrupt one can end the process
+// that reads it with a signal.
+
+import { execFile } from 'node:child_process';
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import { messageOf, PredastoreError } from '../../../base/core/errors.ts';
+import { isResourceError } from '../../../storage/disks/disk-probe.ts';
+import type { FileChecks, FoundView } from '../../../cluster/node-recovery/survey.ts';
+import { openLmdbTablesReadOnly } from '../../../storage/segments/index/lmdb-tables.ts';
+import { ShardIndex } from '../../../storage/segments/index/shard-index.ts';
+import { INDEX_DIRECTORY } from '../../../storage/segments/store-directory.ts';
+
+const CRASHES: readonly string[] = ['SIGSEGV', 'SIGBUS', 'SIGABRT', 'SIGFPE', 'SIGILL', 'SIGTRAP'];
+const CRASHED = 'reading it crashes LMDB';
+
+export const childChecks: FileChecks = {
+  view: (directory) =>
+    inChild<FoundView>('--check-view', directory, {
+      stream: '',
+      applied: 0,
+      fence: '',
+      damage: CRASHED,
+      unusable: CRASHED,
+    }),
+  index: async (diskPath) =>
+    (await inChild<IndexCheck>('--check-index', diskPath, { problem: CRASHED })).problem,
+};
+
+interface IndexCheck {
+  readonly problem?: string;
+}
+
+/** Reads every row. */
+export async function checkIndex(diskPath: string): Promise<IndexCheck> {
+  const directory = join(diskPath, INDEX_DIRECTORY);
+  if (!existsSync(join(directory, 'data.mdb'))) return { problem: 'it is missing' };
+  let index: ShardIndex | undefined;
+  try {
+    index = ShardIndex.open(directory, openLmdbTablesReadOnly);
+    const { damagedRows } = index.recount();
+    return damagedRows === 0 ? {} : { problem: `${damagedRows} rows are damaged` };
+  } catch (error) {
+    if (isResourceError(error)) throw error;
+    return { problem: messageOf(error) };
+  } finally {
+    await index?.close();
+  }
+}
+
+/** The child prints its result as the last line. Any other failure is no evidence against the file. */
+function inChild<T>(option: string, path: string, crashed: T): Promise<T> {
+  const args = [...process.execArgv, process.argv[1] ?? '', 'recover', option, path];
+  return new Promise<string | undefined>((resolve, reject) => {
+    execFile(process.execPath, args, (error, stdout, stderr) => {
+      if (error === null) resolve(stdout.trim().split('\n').at(-1));
+      else if (CRASHES.includes(error.signal ?? '')) resolve(undefined);
+      else
+        reject(
+          new PredastoreError('store-failed', `${path} cannot be checked: ${stderr.trim() || error.message}`),
+        );
+    });
+  }).then((line) => (line === undefined ? crashed : (JSON.parse(line) as T)));
+}

@@ -1,0 +1,174 @@
+// `predastore recover` prints what survives of the stopped nodes on this machine, what it would do and what
+// would be lost. With --apply it does that (node-recovery/recovery-plan.ts).
+
+import { mkdtemp } from 'node:fs/promises';
+import { statSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join, resolve } from 'node:path';
+import { dialHost, PORT } from '../../../contracts/config/address.ts';
+import type { NodeSettings } from '../../../contracts/config/node-settings.ts';
+import { errorCodeOf, messageOf } from '../../../base/core/errors.ts';
+import { NODE_ID_MAX, nodeId } from '../../../base/core/ids.ts';
+import { dataDirectoryOf } from '../../../storage/data-directory/data-directory.ts';
+import { loadNodeKeys, zeroizeKeys } from '../../../storage/data-directory/node-keys.ts';
+import { describeShardMetadata } from '../../../cluster/node-recovery/rebuild-text.ts';
+import { applyRecovery, planRecovery, type RecoveryPlan } from '../../../cluster/node-recovery/recovery-plan.ts';
+import { rebuildView, type ShardMetadataReport } from '../../../cluster/node-recovery/shard-metadata.ts';
+import { NATS_PORT_DEFAULT } from '../../../cluster/node-recovery/survey-directory.ts';
+import { refusal, type PeerAddress, type RecoverOptions, type Survey } from '../../../cluster/node-recovery/survey.ts';
+import { systemClock } from '../../../base/platform/clock.ts';
+import { silentLogger } from '../../../base/platform/log.ts';
+import { systemRandom } from '../../../base/platform/random.ts';
+import type { Input } from '../command-table.ts';
+import { EXIT, misuse, report, say } from '../command.ts';
+import { inspectView } from '../maintenance/view-report.ts';
+import { checkIndex, childChecks } from './file-checks.ts';
+import { becomeNodeUser, localNodes } from './local-nodes.ts';
+
+type Flags = Input<'recover'>['flags'];
+
+const SOURCES = {
+  peers: 'from the other nodes, which serve',
+  view: 'from the view of this node, and from the stream if that is intact',
+  mirror: 'from the mirror, and from the stream if that is intact',
+  rebuild:
+    'from the stream if that has every record, and otherwise rebuilt at the start, with the changes that the stream still has',
+  undecided:
+    'chosen when the nodes start: the stream if it is intact, or else the newest view, or else the newest backup and the shards',
+} as const;
+
+export async function recover(input: Input<'recover'>): Promise<number> {
+  const { flags } = input;
+  const { 'check-view': view, 'check-index': disk } = flags;
+  if (view !== undefined) say(JSON.stringify(await inspectView(view, nodeId(1))));
+  else if (disk !== undefined) say(JSON.stringify(await checkIndex(disk)));
+  else await recoverNodes(await localNodes(input), flags);
+  return EXIT.ok;
+}
+
+async function recoverNodes(nodes: readonly NodeSettings[], flags: Flags): Promise<void> {
+  const options = optionsOf(flags);
+  const applied = flags.apply === true;
+  if (nodes.length > 1 && (options.disks.length > 0 || options.replacesView))
+    throw misuse('--disk and --replace-view apply to one node. Name it with --node.');
+  const runtime = { clock: systemClock, random: systemRandom, log: silentLogger };
+  const loaded: Pick<Survey, 'settings' | 'directory' | 'keys'>[] = [];
+  try {
+    for (const settings of nodes) {
+      const directory = dataDirectoryOf(settings.basePath, settings.node.id);
+      loaded.push({ settings, directory, keys: await loadNodeKeys(settings, directory).catch(refuseKey) });
+    }
+    await becomeNodeUser(nodes, options.disks, applied);
+    const plans: RecoveryPlan[] = [];
+    for (const node of loaded) {
+      const survey = { ...node, options, runtime, checks: childChecks };
+      plans.push(await planRecovery({ ...survey, found: [], steps: [], losses: [] }));
+    }
+    const rebuilt = await previewRebuild(plans);
+    if (applied) for (const plan of plans) await applyRecovery(plan);
+    report(flags, { applied, nodes: plans.map(documentOf), ...(rebuilt && { rebuilt }) }, [
+      ...plans.flatMap((plan) => linesOf(plan, applied)),
+      ...(rebuilt ? ['A rebuild gives:', describeShardMetadata(rebuilt), ''] : []),
+      conclusionOf(plans, applied),
+    ]);
+  } finally {
+    for (const { keys } of loaded) zeroizeKeys(keys);
+  }
+}
+
+/** Unlike `s3d`, does not suggest generating a key: a new key opens no disk. */
+function refuseKey(error: unknown): never {
+  if (errorCodeOf(error) !== 'invalid-key-file') throw error;
+  const [cause = ''] = messageOf(error).split('. ');
+  throw refusal(
+    cause,
+    'Restore the key file of the node from another node or from your backup, with mode 0600',
+  );
+}
+
+function optionsOf(flags: Flags): RecoverOptions {
+  const { disk = [], backup = [], peer = [], without = [] } = flags;
+  const wrong = without.find((id) => !/^[1-9]\d*$/.test(id) || Number(id) > NODE_ID_MAX);
+  if (wrong !== undefined) throw misuse(`--without takes the id of a node, not "${wrong}".`);
+  return {
+    disks: disk.map((path) => resolve(path)),
+    backups: backup.map((path) => resolve(path)),
+    peers: peer.map(addressOf),
+    without: without.map(Number),
+    rebuilds: flags.rebuild === true,
+    replacesView: flags['replace-view'] === true,
+    completesUploads: flags['complete-uploads'] === true,
+  };
+}
+
+function addressOf(text: string): PeerAddress {
+  const [, bracketed, plain, port] = /^(?:\[(.+)\]|([^:]+))(?::(\d+))?$/.exec(text) ?? [];
+  const address = { host: bracketed ?? plain ?? text, port: Number(port ?? NATS_PORT_DEFAULT) };
+  if (dialHost(address.host) === undefined && address.port >= PORT.min && address.port <= PORT.max)
+    return address;
+  throw misuse(`--peer takes an address such as 10.0.0.2 or 10.0.0.2:${NATS_PORT_DEFAULT}, not "${text}".`);
+}
+
+/** What a rebuild would restore and lose. Only the start can tell if some shards are on other machines. */
+async function previewRebuild(plans: readonly RecoveryPlan[]): Promise<ShardMetadataReport | undefined> {
+  const stored = plans.filter(({ request }) => request !== undefined);
+  const sources = stored.flatMap(({ forRebuild }) => forRebuild ?? []);
+  const [first] = stored;
+  if (first?.forRebuild === undefined || sources.length < stored.length) return undefined;
+  const { keys, options, directory } = first.survey;
+  const nodes = sources.map(({ node }) => node);
+  const isHere = (id: number): boolean =>
+    options.without.includes(id) || nodes.some((node) => node.id === id);
+  if (first.source !== 'rebuild' && (first.peers.length === 0 || !first.peers.every(isHere)))
+    return undefined;
+  const [copy] = sources
+    .flatMap(({ backup }) => backup ?? [])
+    .sort((a, b) => b.summary.takenMs - a.summary.takenMs);
+  // The temporary directory may be too small, but a dry run does not create the data directory.
+  const isOurs = statSync(directory.metadata, { throwIfNoEntry: false })?.uid === process.getuid?.();
+  const working = await mkdtemp(join(isOurs ? directory.metadata : tmpdir(), 'predastore-rebuild-'));
+  const { completesUploads } = options;
+  const target = first.forRebuild.node;
+  return rebuildView({
+    nodes,
+    target,
+    keys,
+    copy,
+    recordFiles: [],
+    working,
+    completesUploads,
+    applies: false,
+  });
+}
+
+function stepsOf({ survey, firstStep }: RecoveryPlan): readonly string[] {
+  return [...(firstStep ? [firstStep] : []), ...survey.steps].map(({ text }) => text);
+}
+
+function documentOf(plan: RecoveryPlan): object {
+  const { survey, source, silent } = plan;
+  const { settings, found, losses } = survey;
+  return { node: settings.node.id, source, found, steps: stepsOf(plan), losses, silent };
+}
+
+function linesOf(plan: RecoveryPlan, applied: boolean): readonly string[] {
+  const { survey, source, silent } = plan;
+  const section = (title: string, lines: readonly string[]): readonly string[] =>
+    lines.map((line, at) => `  ${(at === 0 ? title : '').padEnd(10)}${line}`);
+  const waits = source === 'peers' ? '' : ': the start waits for it, unless you add --without ID';
+  return [
+    `Node ${survey.settings.node.id} in ${survey.directory.path}`,
+    ...section('found', survey.found),
+    ...section('silent', silent.length === 0 ? [] : [`node ${silent.join(', ')} did not answer${waits}`]),
+    ...section('metadata', [SOURCES[source]]),
+    ...section(applied ? 'done' : 'to do', stepsOf(plan)),
+    ...section('lost', survey.losses),
+    '',
+  ];
+}
+
+function conclusionOf(plans: readonly RecoveryPlan[], applied: boolean): string {
+  if (!applied) return 'Nothing was changed. Repeat the command with --apply.';
+  if (!plans.some(({ source }) => source === 'undecided')) return 'Start the node.';
+  return 'Recover every other node that does not serve, and start them all. Their logs say what they restore.';
+}

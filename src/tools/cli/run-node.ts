@@ -1,0 +1,105 @@
+// Runs one node in the foreground. SIGTERM and SIGINT start a graceful shutdown, and SIGHUP reloads the
+// encryption key and the certificate.
+
+import { availableParallelism } from 'node:os';
+import { setFlagsFromString } from 'node:v8';
+import { natsEnvironment } from '../../cluster/nats-server/nats-environment.ts';
+import { NatsSupervisor } from '../../cluster/nats-server/nats-supervisor.ts';
+import { startNodes } from '../../node/node-process.ts';
+import type { RunningNode } from '../../node/node.ts';
+import { v8FlagsFor, warningsAboutNode } from '../../base/platform/node-release.ts';
+import type { Runtime } from '../../contracts/config/node-settings.ts';
+import { startTracing } from '../../base/platform/tracing/start-tracing.ts';
+import { RUNNING_RELEASE } from '../../base/platform/version.ts';
+import { systemClock } from '../../base/platform/clock.ts';
+import { createLogger } from '../../base/platform/json-logger.ts';
+import type { Logger } from '../../base/platform/log.ts';
+import { memoryLimitBytes } from '../../base/platform/process-usage.ts';
+import { createMetrics } from '../../base/platform/prometheus.ts';
+import { systemRandom } from '../../base/platform/random.ts';
+import { supervise } from '../../base/platform/supervise.ts';
+import type { ResolvedSettings } from './s3d-settings.ts';
+import { EXIT } from './command.ts';
+
+/** A collector that does not answer must not keep the process. */
+const LAST_TRACES_MS = 2_000;
+
+export async function runNode(command: ResolvedSettings): Promise<void> {
+  for (const flag of v8FlagsFor(process.versions.node)) setFlagsFromString(flag);
+  const { logLevel } = command;
+  const natsServerEnvironment = natsEnvironment(process.env, {
+    cores: availableParallelism(),
+    memoryBytes: memoryLimitBytes(),
+  });
+  const settings = { ...command.settings, natsServerEnvironment };
+  const log = createLogger(logLevel, { node: settings.node.id });
+  exitOnBugs(log);
+  const tracing = await startTracing(process.env, settings.node.id, log);
+  const runtime: Runtime = {
+    clock: systemClock,
+    random: systemRandom,
+    log,
+    logLevel,
+    metrics: createMetrics(),
+    tracer: tracing?.tracer,
+  };
+  const asked = signalled();
+  const readAgain = (node: RunningNode): void => {
+    supervise(node.rotateMasterKey(), log, 'reading the encryption key again');
+    supervise(node.renewCertificate(), log, 'reading the certificate again');
+  };
+  let ready: RunningNode | undefined = undefined as RunningNode | undefined;
+  let hasOldFiles = false as boolean;
+  process.on('SIGHUP', () => {
+    // A start may take long, and has read its files at the beginning.
+    if (ready === undefined) hasOldFiles = true;
+    else readAgain(ready);
+  });
+  log.info('starting', { ...RUNNING_RELEASE, pid: process.pid, config: settings.config.file });
+  for (const warning of warningsAboutNode(process.versions.node, systemClock.nowMs())) log.warn(warning);
+  for (const notice of command.notices) log.warn(notice);
+  const node = await Promise.race([startNodes(settings, runtime), asked]);
+  if (typeof node === 'string') {
+    // Nothing was served yet, so there is nothing to drain. Only a nats-server may have to write before it
+    // ends.
+    log.info('told to end while starting', { signal: node });
+    await NatsSupervisor.stopAll();
+    return;
+  }
+  // Operators wait for the word "ready", so the other message must not contain it.
+  if (node.isFenced) log.warn('started fenced: this node answers only status requests and health checks');
+  else log.info('ready');
+  ready = node;
+  if (hasOldFiles) readAgain(node);
+  const signal = await asked;
+  log.info('draining', { signal });
+  await node.stop();
+  await Promise.race([tracing?.stop(), systemClock.sleep(LAST_TRACES_MS)]);
+  log.info('stopped');
+}
+
+/** Resolves with the first signal to end; the second one ends the process at once. */
+function signalled(): Promise<NodeJS.Signals> {
+  return new Promise((resolve) => {
+    let asked = false;
+    const listen = (signal: NodeJS.Signals): void => {
+      if (asked) process.exit(EXIT.failed);
+      asked = true;
+      resolve(signal);
+    };
+    process.on('SIGTERM', listen);
+    process.on('SIGINT', listen);
+  });
+}
+
+/**
+ * After a bug nothing that this process believes can be trusted: it ends, and its supervisor starts it again.
+ */
+function exitOnBugs(log: Logger): void {
+  const end = (what: string) => (error: unknown) => {
+    log.error(what, { error });
+    process.exit(EXIT.failed);
+  };
+  process.on('uncaughtException', end('uncaught exception'));
+  process.on('unhandledRejection', end('unhandled rejection'));
+}

@@ -1,0 +1,35 @@
+// `predastore mb` creates a bucket and `rb` deletes one. With --force, `rb` first deletes all its versions.
+
+import { isS3Error } from '../../../contracts/s3-errors.ts';
+import type { Input } from '../command-table.ts';
+import { parseBucket } from './location.ts';
+import { result } from './output.ts';
+import { removeVersionsBelow } from './rm.ts';
+import { withStore } from './store-command.ts';
+
+export function mb(input: Input<'mb'>): Promise<number> {
+  const bucket = parseBucket(input.args[0]);
+  return withStore(input, async ({ store, output }) => {
+    await store.createBucket({ Bucket: bucket }, { idempotencyKey: 'auto' });
+    await result(output, { Bucket: bucket, Created: true }, `${bucket}: made`);
+  });
+}
+
+/** An unfinished fork cannot be listed. DeleteBucket removes its objects, one page in each call. */
+function unlessUnfinishedFork(error: unknown): undefined {
+  if (isS3Error(error) && error.code === 'ForkIncomplete') return undefined;
+  throw error;
+}
+
+export function rb(input: Input<'rb'>): Promise<number> {
+  const bucket = parseBucket(input.args[0]);
+  return withStore(input, async ({ store, output, flags }) => {
+    const emptying =
+      flags.force === true ? removeVersionsBelow(store, { bucket, key: '' }) : Promise.resolve(0);
+    const removed = (await emptying.catch(unlessUnfinishedFork)) ?? 0;
+    const remove = (): Promise<object> => store.deleteBucket({ Bucket: bucket }, { idempotencyKey: 'auto' });
+    while ((await remove().catch(unlessUnfinishedFork)) === undefined);
+    const words = removed === 0 ? '' : `, with ${removed} objects`;
+    await result(output, { Bucket: bucket, Removed: true, Objects: removed }, `${bucket}: removed${words}`);
+  });
+}

@@ -1,0 +1,121 @@
+// Parses the options of `predastore import`: the source endpoint, its credentials, and what to copy.
+
+import { createHash } from 'node:crypto';
+import { readFile } from 'node:fs/promises';
+import { homedir } from 'node:os';
+import { join } from 'node:path';
+import { matchesUnits, patternUnits } from '../../../../base/core/wildcard.ts';
+import type { ConnectOptions } from '../../../../net/client/connect-client.ts';
+import type { Config } from '../../../../contracts/config/config.ts';
+import { loadConfig } from '../../../../contracts/config/load-config.ts';
+import { accountsOfIam } from '../../../../node/start/start-identities.ts';
+import { systemClock } from '../../../../base/platform/clock.ts';
+import { silentLogger } from '../../../../base/platform/log.ts';
+import { systemRandom } from '../../../../base/platform/random.ts';
+import { trustedAuthorities } from '../../../../base/platform/trusted-authorities.ts';
+import type { Environment } from '../../../../net/client/environment.ts';
+import type { Input } from '../../command-table.ts';
+import { misuse } from '../../command.ts';
+import { S3Source } from './s3-source.ts';
+
+const AT_ONCE = 16;
+const AT_ONCE_MAX = 256;
+
+type Options = Input<'import'>['flags'];
+
+export interface ImportOptions extends Options {
+  readonly endpoint: URL;
+  readonly atOnce: number;
+  /** The configuration of the source. */
+  readonly source: Config | undefined;
+  readonly isImmutable: (key: string) => boolean;
+}
+
+/** Throws for a mistake on the command line. */
+export function parseImport(options: Options): ImportOptions {
+  return {
+    ...options,
+    endpoint: endpointOf(options.from),
+    atOnce: atOnceOf(options.parallel),
+    source: options.config === undefined ? undefined : loadConfig(options.config),
+    isImmutable: immutableKeys(options.immutable ?? []),
+  };
+}
+
+function endpointOf(from: string | undefined): URL {
+  if (from === undefined) throw misuse('--from is missing: the S3 endpoint to copy from');
+  const url = URL.canParse(from) ? new URL(from) : undefined;
+  const isPlain = url !== undefined && ['/', ''].includes(url.pathname) && url.search === '';
+  if (!isPlain || !['http:', 'https:'].includes(url.protocol) || url.username !== '')
+    throw misuse(
+      `--from ${from}: write it like https://10.0.0.1:8443; keys go into AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY`,
+    );
+  return url;
+}
+
+function atOnceOf(text: string | undefined): number {
+  if (text === undefined) return AT_ONCE;
+  const count = Number(text);
+  if (/^\d+$/.test(text) && count >= 1 && count <= AT_ONCE_MAX) return count;
+  throw misuse(`--parallel must be a number from 1 to ${AT_ONCE_MAX}, got "${text}"`);
+}
+
+export async function openSource(options: ImportOptions, environment: Environment): Promise<S3Source> {
+  const { endpoint, source, atOnce } = options;
+  const own = options['from-ca'] === undefined ? '' : await readFile(options['from-ca'], 'utf8');
+  return new S3Source({
+    endpoint,
+    region: options.region ?? source?.region ?? environment['AWS_REGION'] ?? 'us-east-1',
+    ...sourceKeyOf(options, environment),
+    authorities: `${await trustedAuthorities()}\n${own}`,
+    connectionsMax: atOnce + 1,
+  });
+}
+
+interface SourceKey {
+  readonly accessKeyId: string;
+  readonly secretAccessKey: string;
+  readonly sessionToken?: string;
+}
+
+function sourceKeyOf({ source }: ImportOptions, environment: Environment): SourceKey {
+  // Before the environment, where keys of other stores may lie around.
+  const configured = systemKeyOf(source);
+  if (configured !== undefined) return configured;
+  const { AWS_ACCESS_KEY_ID: accessKeyId, AWS_SECRET_ACCESS_KEY: secretAccessKey } = environment;
+  const { AWS_SESSION_TOKEN: sessionToken } = environment;
+  if (accessKeyId && secretAccessKey)
+    return { accessKeyId, secretAccessKey, ...(sessionToken && { sessionToken }) };
+  throw misuse(
+    'the key of the source is missing: AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or --config FILE',
+  );
+}
+
+/** The key of the source's own configuration that may do most. */
+export function systemKeyOf(config: Config | undefined): Config['credentials'][number] | undefined {
+  return config?.credentials.find(({ everyAccount }) => everyAccount === true) ?? config?.credentials[0];
+}
+
+/** Whose buckets are to be copied in addition to those that the source lists by itself. */
+export async function tenantsOf({ accounts, bucket, source }: ImportOptions): Promise<readonly string[]> {
+  if (accounts !== undefined) return accounts.split(',').map((account) => account.trim());
+  if (bucket !== undefined || source?.iam === undefined) return [];
+  return accountsOfIam(source.iam, { clock: systemClock, random: systemRandom, log: silentLogger });
+}
+
+function immutableKeys(globs: readonly string[]): (key: string) => boolean {
+  const patterns = globs.map((glob) => patternUnits(glob, true));
+  return (key) => patterns.some((pattern) => matchesUnits(pattern, key));
+}
+
+/** The same for the same two stores, wherever the command is started. */
+export function stateDirectory(
+  { state, endpoint }: ImportOptions,
+  target: ConnectOptions,
+  environment: Environment,
+): string {
+  if (state !== undefined) return state;
+  const root = environment['XDG_STATE_HOME'] ?? join(homedir(), '.local', 'state');
+  const pair = createHash('sha256').update(`${endpoint.origin} ${target.servers.join()}`).digest('hex');
+  return join(root, 'predastore', `import-${endpoint.hostname}-${pair.slice(0, 8)}`);
+}

@@ -1,0 +1,84 @@
+// Parses a bucket listing as it streams in, because some stores return all keys in a single response.
+
+import { PredastoreError } from '../../../../base/core/errors.ts';
+import { parseXml } from '../../../../s3/gateway/xml-parser.ts';
+import type { XmlElement } from '../../../../s3/gateway/xml.ts';
+
+export interface ListedEntry {
+  readonly key: string;
+  readonly sizeBytes: number;
+  readonly etag: string;
+  /**
+   * When it was written, if that can be believed: some stores answer with the time of the question, or with
+   * none.
+   */
+  readonly modifiedMs: number | undefined;
+}
+
+const ENTRY_START = '<Contents>';
+const ENTRY_END = '</Contents>';
+/** A key, an owner and some figures. What surrounds the entries is not longer either. */
+const ENTRY_CHARS_MAX = 64 * 1024;
+/**
+ * Written so shortly before the question, an object may have been written again within the same second, or
+ * the time is made up.
+ */
+const DOUBTFUL_MS = 60_000;
+const YEAR_1990_MS = Date.UTC(1990);
+
+export class ListedEntries {
+  readonly #decoder = new TextDecoder();
+  readonly #askedMs: number;
+  #text = '';
+  /** Everything but the entries. */
+  #frame = '';
+
+  /** `date`: when the source answered, by its own clock. */
+  constructor(date: string | undefined) {
+    this.#askedMs = Date.parse(date ?? '');
+  }
+
+  *take(piece: Uint8Array): Generator<ListedEntry> {
+    this.#text += this.#decoder.decode(piece, { stream: true });
+    let from = 0;
+    for (;;) {
+      const start = this.#text.indexOf(ENTRY_START, from);
+      const end = start < 0 ? -1 : this.#text.indexOf(ENTRY_END, start);
+      if (end < 0) break;
+      this.#frame += this.#text.slice(from, start);
+      from = end + ENTRY_END.length;
+      yield this.#entryOf(parseXml(this.#text.slice(start, from), 'Contents'));
+    }
+    this.#text = this.#text.slice(from);
+    if (this.#text.length > ENTRY_CHARS_MAX || this.#frame.length > ENTRY_CHARS_MAX) throw notAListing();
+  }
+
+  /** After the last piece: the token of the next page, if there is one. */
+  next(): string | undefined {
+    const root = parseXml(this.#frame + this.#text + this.#decoder.decode(), 'ListBucketResult');
+    if (root.child('IsTruncated')?.text.trim() !== 'true') return undefined;
+    const token = root.child('NextContinuationToken')?.text;
+    if (token === undefined || token === '') throw notAListing();
+    return token;
+  }
+
+  #entryOf(entry: XmlElement): ListedEntry {
+    const key = entry.child('Key')?.text;
+    const size = Number(entry.child('Size')?.text ?? Number.NaN);
+    if (key === undefined || !Number.isSafeInteger(size) || size < 0) throw notAListing();
+    return {
+      key,
+      sizeBytes: size,
+      etag: (entry.child('ETag')?.text ?? '').replaceAll('"', ''),
+      modifiedMs: this.#believed(Date.parse(entry.child('LastModified')?.text ?? '')),
+    };
+  }
+
+  #believed(timeMs: number): number | undefined {
+    return timeMs > YEAR_1990_MS && timeMs < this.#askedMs - DOUBTFUL_MS ? timeMs : undefined;
+  }
+}
+
+function notAListing(): PredastoreError {
+  return new PredastoreError('peer-protocol', 'the source answers a listing with something else');
+}

@@ -1,0 +1,130 @@
+// Runs `predastore import`: determines the buckets and their owners, and imports one after another.
+
+import { join } from 'node:path';
+import { connectClient, type ConnectedClient, type ConnectOptions } from '../../../../net/client/connect-client.ts';
+import { storeOver, type Store, type StoreOptions } from '../../../../net/client/store.ts';
+import { isS3Error } from '../../../../contracts/s3-errors.ts';
+import type { BucketConfig } from '../../../../contracts/config/config.ts';
+import type { Input } from '../../command-table.ts';
+import { EXIT, misuse } from '../../command.ts';
+import { storeOptionsOf } from '../store-command.ts';
+import type { Output } from '../output.ts';
+import { Copier } from './copier.ts';
+import { importBucket } from './import-bucket.ts';
+import {
+  openSource,
+  parseImport,
+  stateDirectory,
+  systemKeyOf,
+  tenantsOf,
+  type ImportOptions,
+} from './import-options.ts';
+import { ImportReport } from './import-report.ts';
+import { Journal } from './journal.ts';
+import type { S3Source } from './s3-source.ts';
+
+type Target = ConnectOptions & StoreOptions;
+
+/** Resolves with the exit code: zero when everything that the source has is here. */
+export async function runImport({ flags, environment, output: outputFor }: Input<'import'>): Promise<number> {
+  const options = parseImport(flags);
+  const output = outputFor(options.json === true, options.quiet === true);
+  const target = storeOptionsOf(options, environment);
+  const source = await openSource(options, environment);
+  const connected = await connectClient(target);
+  const journal = await Journal.open(stateDirectory(options, target, environment));
+  try {
+    const buckets = await planBuckets(source, options, target);
+    const { origin } = options.endpoint;
+    output.log(`${buckets.length} buckets from ${origin}; what is copied is noted in ${journal.directory}`);
+    const stores = storesOf(connected, target);
+    return await copyAll(buckets, stores, { source, options, output, journal });
+  } catch (error) {
+    if (!isS3Error(error)) throw error;
+    throw misuse(`${error.message} (${error.code})`);
+  } finally {
+    source.close();
+    await connected.close();
+    await journal.close();
+  }
+}
+
+interface Around {
+  readonly source: S3Source;
+  readonly options: ImportOptions;
+  readonly output: Output;
+  readonly journal: Journal;
+}
+
+async function copyAll(
+  buckets: readonly PlannedBucket[],
+  storeOf: (bucket: PlannedBucket) => Store,
+  { source, options, output, journal }: Around,
+): Promise<number> {
+  const { isImmutable, atOnce } = options;
+  const report = await ImportReport.open(output, join(journal.directory, 'not-copied.jsonl'));
+  const copier = new Copier({ source, journal, isImmutable, overwrites: options.overwrite === true });
+  const parts = { source, journal, copier, report, atOnce, deletes: options.delete === true };
+  for (const bucket of buckets) await importBucket(bucket.name, storeOf(bucket), parts);
+  await report.end();
+  if (!report.isUnfinished) await journal.complete();
+  return report.failed > 0 ? EXIT.failed : EXIT.ok;
+}
+
+/** One connection; each bucket is asked for as the account that owns it. */
+function storesOf({ client }: ConnectedClient, options: Target): (bucket: PlannedBucket) => Store {
+  const stores = new Map<string | undefined, Store>();
+  return ({ account }) => {
+    const accountId = account ?? options.accountId;
+    const store = stores.get(accountId) ?? storeOver(client, { ...options, ...(accountId && { accountId }) });
+    stores.set(accountId, store);
+    return store;
+  };
+}
+
+interface PlannedBucket {
+  readonly name: string;
+  /** Twelve digits. Absent: the caller's own. */
+  readonly account?: string;
+}
+
+const ACCOUNT = /^\d{12}$/;
+
+/**
+ * The buckets named with --bucket. Without any: those in the source's configuration, which its listings omit,
+ * those that it lists for the key, and those of the tenants.
+ */
+async function planBuckets(
+  source: S3Source,
+  options: ImportOptions,
+  target: Target,
+): Promise<readonly PlannedBucket[]> {
+  const { bucket: named = [] } = options;
+  const configured = options.source?.buckets ?? [];
+  const accounts = await tenantsOf(options);
+  const own = target.accountId ?? systemKeyOf(options.source)?.accountId;
+  if (named.length > 0) return named.map((text) => parseNamed(text, configured, own));
+  const planned = new Map<string, PlannedBucket>();
+  const add = (name: string, account: string | undefined): void => {
+    if (!planned.has(name)) planned.set(name, { name, ...(account === undefined ? {} : { account }) });
+  };
+  for (const { name, accountId } of configured) add(name, accountId);
+  for (const name of await source.buckets()) add(name, own);
+  for (const account of accounts.filter((tenant) => tenant !== own)) {
+    for (const name of await source.buckets(account)) add(name, account);
+  }
+  if (planned.size > 0) return [...planned.values()];
+  throw misuse('the source lists no bucket: name them with --bucket, or its configuration with --config');
+}
+
+function parseNamed(
+  text: string,
+  configured: readonly BucketConfig[],
+  own: string | undefined,
+): PlannedBucket {
+  const [name = '', said] = text.split(':');
+  if (said !== undefined && !ACCOUNT.test(said))
+    throw misuse(`--bucket ${text}: an account has 12 digits, as in ${name}:123456789012`);
+  const account = said ?? configured.find((bucket) => bucket.name === name)?.accountId ?? own;
+  return { name, ...(account === undefined ? {} : { account }) };
+}

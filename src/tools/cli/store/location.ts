@@ -1,0 +1,50 @@
+// Parses a command-line location, `photos/2026/cat.jpg` or `s3://photos/2026/cat.jpg`, into bucket and key.
+
+import { basename } from 'node:path';
+import { isReadableBucketName } from '../../../contracts/snapshot-buckets.ts';
+import { misuse } from '../command.ts';
+
+export interface Location {
+  readonly bucket: string;
+  /** Empty for the bucket itself. */
+  readonly key: string;
+}
+
+export function parseLocation(text: string | undefined, what: string): Location {
+  if (text === undefined || text === '') throw misuse(`name the ${what}: BUCKET/KEY`);
+  const path = text.replace(/^s3:\/\//, '').replace(/^\//, '');
+  const slash = path.indexOf('/');
+  const bucket = slash < 0 ? path : path.slice(0, slash);
+  if (!isReadableBucketName(bucket)) throw misuse(`"${bucket}" in "${text}" is not the name of a bucket`);
+  return { bucket, key: slash < 0 ? '' : path.slice(slash + 1) };
+}
+
+/** A location that must have a key. */
+export function parseObject(text: string | undefined, what: string): Location {
+  const location = parseLocation(text, what);
+  if (location.key === '')
+    throw misuse(`name the ${what}: "${location.bucket}" is a bucket, the key is missing`);
+  return location;
+}
+
+/** A location that must have none. */
+export function parseBucket(text: string | undefined): string {
+  const { bucket, key } = parseLocation(text, 'bucket');
+  if (key !== '') throw misuse(`name a bucket: "${bucket}/${key}" is an object`);
+  return bucket;
+}
+
+export function show({ bucket, key }: Location): string {
+  return key === '' ? bucket : `${bucket}/${key}`;
+}
+
+/** `photos/` and `photos` take the name of the file. */
+export function targetOf(file: string, location: Location): Location {
+  const isFolder = location.key === '' || location.key.endsWith('/');
+  return isFolder ? { ...location, key: `${location.key}${basename(file)}` } : location;
+}
+
+/** A key with control characters is quoted, so that it cannot pass for several lines. */
+export function printable(key: string): string {
+  return /\p{Cc}/u.test(key) ? JSON.stringify(key) : key;
+}

@@ -1,0 +1,71 @@
+// `predastore put` uploads a file, a directory or standard input.
+
+import { createReadStream } from 'node:fs';
+import { mkdtemp, open, opendir, rm, stat } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { basename, join, relative, sep } from 'node:path';
+import { pipeline } from 'node:stream/promises';
+import type { Input } from '../command-table.ts';
+import { misuse } from '../command.ts';
+import { folderOf } from './objects.ts';
+import { inParallel } from '../../../base/platform/parallel.ts';
+import { parseLocation, show, targetOf, type Location } from './location.ts';
+import { result } from './output.ts';
+import { Progress } from './progress.ts';
+import { withStore, type Session } from './store-command.ts';
+
+export function put(input: Input<'put'>): Promise<number> {
+  const [file = '', target] = input.args;
+  const location = parseLocation(target, 'target');
+  return withStore(input, (session) => {
+    if (file === '-') return putStandardInput(session, location);
+    if (input.flags.recursive === true) return putFolder(session, file, location);
+    return putFile(session, file, targetOf(file, location));
+  });
+}
+
+async function putFile({ store, output }: Session, file: string, { bucket, key }: Location): Promise<void> {
+  const found = await stat(file);
+  const { size } = found;
+  if (found.isDirectory()) throw misuse(`${file} is a folder: use put -r to upload its contents`);
+  const progress = new Progress(output, basename(file), size);
+  const Body = progress.count(createReadStream(file));
+  const { ETag } = await store.putObject(
+    { Bucket: bucket, Key: key, Body, ContentLength: size },
+    { idempotencyKey: 'auto' },
+  );
+  const document = { Bucket: bucket, Key: key, Size: size, ETag };
+  await result(output, document, `${file} -> ${show({ bucket, key })}`);
+}
+
+async function putFolder(session: Session, folder: string, location: Location): Promise<void> {
+  const { bucket, key: prefix } = folderOf(location);
+  const count = await inParallel(filesBelow(folder), (file) => {
+    const key = `${prefix}${relative(folder, file).split(sep).join('/')}`;
+    return putFile(session, file, { bucket, key });
+  });
+  session.output.log(`${count} files stored below ${show({ bucket, key: prefix })}`);
+}
+
+async function* filesBelow(folder: string): AsyncGenerator<string> {
+  for await (const entry of await opendir(folder)) {
+    const path = join(folder, entry.name);
+    if (entry.isDirectory()) yield* filesBelow(path);
+    else if (entry.isFile()) yield path;
+  }
+}
+
+/** The length of a pipe is known at its end: it is kept in a file until then. */
+async function putStandardInput(session: Session, location: Location): Promise<void> {
+  if (location.key === '' || location.key.endsWith('/'))
+    throw misuse('standard input needs a key: put - BUCKET/KEY');
+  const folder = await mkdtemp(join(tmpdir(), 'predastore-put-'));
+  try {
+    const file = join(folder, basename(location.key));
+    const kept = await open(file, 'wx', 0o600);
+    await pipeline(process.stdin, kept.createWriteStream());
+    await putFile(session, file, location);
+  } finally {
+    await rm(folder, { recursive: true, force: true });
+  }
+}

@@ -1,0 +1,127 @@
+// Runs an object command: connects to the cluster, and maps errors to messages and exit codes.
+
+import {
+  connectStore,
+  optionsFrom,
+  type Store,
+  type Environment,
+  type FoundOptions,
+} from '../../../net/client/index.ts';
+import { S3Error, isS3Error } from '../../../contracts/s3-errors.ts';
+import type { Context, Input } from '../command-table.ts';
+import { EXIT, misuse } from '../command.ts';
+import type { Output } from './output.ts';
+
+type Flags = Input<'ls'>['flags'] & Input<'rm'>['flags'] & Input<'rb'>['flags'];
+
+export interface Session {
+  readonly store: Store;
+  readonly output: Output;
+  readonly flags: Flags;
+  /** The value of `--version-id`, as a member of a request. */
+  readonly version: { readonly VersionId?: string };
+}
+
+/** Handlers check their arguments first, so that a usage error is reported even if no server answers. */
+export async function withStore(
+  input: Context & { readonly flags: Flags },
+  run: (session: Session) => Promise<void>,
+): Promise<number> {
+  const { flags, environment } = input;
+  const { 'version-id': versionId } = flags;
+  if (versionId !== undefined && flags.recursive === true)
+    throw misuse('--version-id names a version of one object, and -r means many');
+  const output = input.output(flags.json === true, flags.quiet === true);
+  const store = await openStore(flags, environment);
+  try {
+    await run({ store, output, flags, version: versionId === undefined ? {} : { VersionId: versionId } });
+    return EXIT.ok;
+  } catch (error) {
+    if (!isS3Error(error)) throw withFileName(error);
+    printError(input.output(output.json, false), error);
+    return exitCodeOf(error);
+  } finally {
+    await store.close();
+  }
+}
+
+function printError(output: Output, error: S3Error): void {
+  const hint = HINTS[error.code];
+  if (output.json) output.log(JSON.stringify({ Code: error.code, Message: error.message, ...error.fields }));
+  else output.log(`predastore: ${error.message} (${error.code})${hint === undefined ? '' : `\n${hint}`}`);
+}
+
+const HINTS: Readonly<Record<string, string | undefined>> = {
+  AccessDenied:
+    'Is the account right? Set PREDASTORE_ACCOUNT or --account (12 digits); if the cluster requires signed requests, add --sign.',
+  BucketNotEmpty: '`rb --force` removes the objects first.',
+  ServiceUnavailable: '`nats micro ls` and `predastore status` show which nodes are up.',
+};
+
+/** Errors of the file system, in words and with the name of the file. */
+function withFileName(error: unknown): unknown {
+  if (!(error instanceof Error) || !('path' in error) || !('code' in error)) return error;
+  const words = FILE_PROBLEMS[String(error.code)];
+  return words === undefined ? error : misuse(`${String(error.path)}: ${words}`);
+}
+
+const FILE_PROBLEMS: Readonly<Record<string, string | undefined>> = {
+  ENOENT: 'there is no such file or folder',
+  EACCES: 'permission denied',
+  ENOTDIR: 'that is not a folder',
+  EISDIR: 'that is a folder',
+  EEXIST: 'that exists already',
+  EROFS: 'the file system is read-only',
+};
+
+function exitCodeOf({ code, status }: S3Error): number {
+  if (status === 404) return EXIT.missing;
+  if (status === 403) return EXIT.denied;
+  return status >= 500 || code === 'RequestTimeout' ? EXIT.unavailable : EXIT.failed;
+}
+
+const CONNECT_TIMEOUT_MS = 5_000;
+
+type ConnectionOptions = Omit<Input<'mb'>['flags'], 'json' | 'quiet'>;
+
+type VariableOption = Exclude<keyof ConnectionOptions, 'config-dir'>;
+
+const VARIABLES: Readonly<Record<VariableOption, string>> = {
+  nats: 'NATS_URL',
+  nkey: 'NATS_NKEY',
+  creds: 'NATS_CREDS',
+  account: 'PREDASTORE_ACCOUNT',
+  ca: 'NATS_CA',
+  'inbox-prefix': 'NATS_INBOX_PREFIX',
+  sign: 'PREDASTORE_SIGN',
+  quic: 'PREDASTORE_QUIC',
+};
+
+/** Without a NATS address, the node on this machine supplies the defaults. */
+export async function openStore(options: ConnectionOptions, environment: Environment): Promise<Store> {
+  const { 'config-dir': configDir, nats } = options;
+  const hasAddress = (nats ?? environment['NATS_URL'] ?? '') !== '' && configDir === undefined;
+  const ofNode = hasAddress
+    ? undefined
+    : await (await import('./node-store-options.ts')).nodeStoreOptions(configDir, environment);
+  const servers = ofNode && { NATS_URL: ofNode.servers.join(',') };
+  const given = storeOptionsOf(options, { ...environment, ...servers });
+  // By default the client waits a minute for a node. A command reports an unreachable store within seconds.
+  return connectStore({ attempts: 4, ...ofNode, ...given });
+}
+
+/**
+ * A flag overrides its environment variable. Secrets come from files or the environment, never from the
+ * command line, where other users could see them.
+ */
+export function storeOptionsOf(options: ConnectionOptions, environment: Environment): FoundOptions {
+  const said: Record<string, string | undefined> = { ...environment };
+  // Of two logins the one on the command line is meant.
+  if (options.creds !== undefined) delete said['NATS_NKEY'];
+  for (const name of Object.keys(VARIABLES) as VariableOption[]) {
+    const value = options[name];
+    if (value !== undefined) said[VARIABLES[name]] = value === true ? '1' : String(value);
+  }
+  const found = optionsFrom(said);
+  return { ...found, name: 'predastore command', connectTimeoutMs: CONNECT_TIMEOUT_MS };
+}

@@ -1,0 +1,162 @@
+// The Keys tab of an operator, which manages the access keys that are created at run time.
+
+import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
+import type { App } from '../app.ts';
+import { ask, attempt, note, openDialog } from '../dialog.ts';
+import { button, fill, h, type Child } from '../dom.ts';
+import { dayText, indentedJson } from '../format.ts';
+import { listKeys } from '../s3.ts';
+import type { Session } from '../session.ts';
+import { stackedTable } from '../table.ts';
+import { accountField, OPERATOR_ACCOUNT } from './account-field.ts';
+import { listPage, newSecret } from './list-page.ts';
+
+type Key = ReplyOf<'AdminListKeys'>['keys'][number];
+type Rights = Pick<RequestOf<'AdminLimitKey'>, 'policy' | 'buckets' | 'read_only'>;
+
+const STATUS_TEXTS = {
+  inactive: 'deactivated by its user',
+  deleted: "deleted; holds the limits of its user's keys",
+  ended: 'ended with its user or role',
+};
+
+export function keysView({ session }: App): HTMLElement {
+  return listPage({
+    title: 'Access keys',
+    about: 'Keys in the configuration of the nodes are not shown here.',
+    action: 'New key',
+    create: (reload) => openForm(session, undefined, reload),
+    list: (reload) => keyTable(session, reload),
+  });
+}
+
+async function keyTable(session: Session, reload: () => void): Promise<Child> {
+  const keys = await listKeys(session);
+  if (keys.length === 0) return h('p', { class: 'empty' }, 'No access keys have been created yet.');
+  const names = ['Name', 'Key', 'Account', 'Permissions', 'Expires', ''];
+  const rows = keys.map((key): readonly Child[] => [
+    key.name === '' ? '–' : key.name,
+    h(
+      'div',
+      {},
+      h('code', {}, key.access_key_id),
+      key.status && h('small', {}, STATUS_TEXTS[key.status]),
+      key.is_user === true ? h('small', {}, 'a user from IAM') : undefined,
+    ),
+    key.account,
+    permissionsOf(key),
+    key.expires === '' ? 'never' : dayText(key.expires),
+    [
+      key.user === undefined
+        ? button('Change', () => attempt(() => openForm(session, key, reload)), { class: 'link' })
+        : undefined,
+      button('Revoke', () => revoke(session, key, reload), { class: 'link' }),
+    ],
+  ]);
+  return h('div', { class: 'card' }, stackedTable(names, rows));
+}
+
+/** A key that a tenant created has no limits of its own. */
+function permissionsOf({ user, limited }: Key): string {
+  if (user !== undefined) return `those of ${user}`;
+  return limited ? 'as defined by its policy' : 'all permissions of its account';
+}
+
+function revoke(session: Session, { access_key_id: id, name }: Key, reload: () => void): void {
+  attempt(async () => {
+    const text = `Every node refuses ${name === '' ? id : name}, and the keys that it created, from now on. This cannot be undone.`;
+    if (!(await ask({ title: 'Revoke the key?', text, action: 'Revoke', isHarmful: true }))) return;
+    await session.admin('AdminRevokeKey', { access_key_id: id });
+    note('The key was revoked.');
+    reload();
+  });
+}
+
+/** Makes a key, or changes the one given, beginning with the limits that it has. */
+async function openForm(session: Session, key: Key | undefined, reload: () => void): Promise<void> {
+  const limits = new LimitFields(key === undefined ? undefined : await currentOf(session, key));
+  const name = h('input', { maxlength: '128', autocomplete: 'off', autofocus: true });
+  const account = key === undefined ? await accountField(session) : undefined;
+  const warning = h(
+    'p',
+    { class: 'problem', hidden: true },
+    'An unrestricted key of this account can administer the whole cluster.',
+  );
+  const warn = (): void => {
+    warning.hidden = (key?.account ?? account?.value()) !== OPERATOR_ACCOUNT || limits.rights.policy !== '';
+  };
+  const submit = (event: Event): void => {
+    event.preventDefault();
+    const { rights, expires } = limits;
+    attempt(async () => {
+      if (key !== undefined) {
+        await session.admin('AdminLimitKey', { access_key_id: key.access_key_id, ...rights, expires });
+        dialog.close();
+        note('The key was updated on every node.');
+      } else {
+        const request = { account: account?.value() ?? '', name: name.value, ...rights, expires };
+        const made = await session.admin('AdminCreateKey', request);
+        fill(form, newSecret(made.access_key_id, made.secret_access_key, dialog.close));
+      }
+      reload();
+    });
+  };
+  const whose = [h('label', {}, 'Description', name), account?.content];
+  const action = h('button', { class: 'primary' }, key === undefined ? 'Create key' : 'Save changes');
+  const fields = [key === undefined ? whose : undefined, limits.content, warning, h('footer', {}, action)];
+  const form = h('form', { submit, input: warn }, ...fields);
+  warn();
+  const title =
+    key === undefined ? 'New access key' : `Change ${key.name === '' ? key.access_key_id : key.name}`;
+  const dialog = openDialog(title, [form], 'small');
+}
+
+async function currentOf(session: Session, { access_key_id }: Key): Promise<Key | undefined> {
+  return (await session.admin('AdminListKeys', { access_key_id })).keys[0];
+}
+
+/** What a key may do and until when; a policy that says more than buckets and reading is shown as it is. */
+class LimitFields {
+  readonly content: Child;
+  readonly #rights: () => Rights;
+  readonly #end: HTMLInputElement;
+  readonly #endBefore: string;
+
+  constructor({ policy = '', expires = '', scope }: Partial<Key> = {}) {
+    const known = policy === '' ? { buckets: [], read_only: false } : scope;
+    const names = { autocomplete: 'off', autofocus: true, spellcheck: 'false', placeholder: 'all' };
+    const buckets = h('input', { ...names, value: known?.buckets.join(' ') });
+    const readOnly = h('input', { type: 'checkbox', checked: known?.read_only });
+    const text = h('textarea', { rows: '12', spellcheck: 'false' }, indentedJson(policy));
+    this.#endBefore = expires;
+    this.#end = h('input', { type: 'date', value: expires.slice(0, 10) });
+    this.#rights = () =>
+      known === undefined ? { policy: text.value.trim() } : rightsOf(buckets.value, readOnly.checked, policy);
+    const simple = [
+      h('label', {}, 'Only these buckets', buckets, h('small', {}, 'bucket names, separated by spaces')),
+      h('label', { class: 'check' }, readOnly, 'Read-only'),
+    ];
+    const end = h('label', {}, 'Expires on', this.#end, h('small', {}, 'Leave empty for no expiry.'));
+    this.content = [known === undefined ? h('label', {}, 'Policy', text) : simple, end];
+  }
+
+  get rights(): Rights {
+    return this.#rights();
+  }
+
+  get expires(): string {
+    const { value } = this.#end;
+    if (value === this.#endBefore.slice(0, 10)) return this.#endBefore;
+    return value === '' ? '' : new Date(value).toISOString();
+  }
+}
+
+/**
+ * The server builds the policy from this choice. A key that has a policy keeps one even if nothing is chosen,
+ * because the policy also withholds the admin operations. `predastore key limit --policy none` removes it.
+ */
+function rightsOf(names: string, readOnly: boolean, policyBefore: string): Rights {
+  const buckets = names.split(/[\s,]+/).filter(Boolean);
+  const staysUnlimited = policyBefore === '' && buckets.length === 0 && !readOnly;
+  return staysUnlimited ? { policy: '' } : { buckets, read_only: readOnly };
+}

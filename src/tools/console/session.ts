@@ -1,0 +1,275 @@
+// Holds the credentials of the signed-in user, and signs and sends every request.
+//
+// Invariant: the secret key is kept only in the memory of the session, never in browser storage. Objects are
+// served from the same origin as the console, so only their sandbox would protect that storage.
+
+import { bytesToHex } from '@noble/hashes/utils.js';
+import type { OperationName, ReplyOf, RequestOf } from '../../contracts/operations.ts';
+import {
+  base64,
+  digestOf,
+  pathOf,
+  presigned,
+  queryText,
+  signedHeaders,
+  type Keys,
+  type Signer,
+} from './sign.ts';
+import { elements, parseXml, textIn, type Xml } from './xml.ts';
+
+/** A file or a part of one, with its SHA-256. The browser streams it from the disk. */
+export interface FileBody {
+  readonly blob: Blob;
+  readonly digest: Uint8Array;
+}
+
+export async function fileBodyOf(blob: Blob): Promise<FileBody> {
+  return { blob, digest: await digestOf(new Uint8Array(await blob.arrayBuffer())) };
+}
+
+export interface Call {
+  readonly method: string;
+  readonly bucket?: string;
+  readonly key?: string;
+  readonly query?: Readonly<Record<string, string>>;
+  /** Lower-case names. */
+  readonly headers?: Readonly<Record<string, string>>;
+  readonly body?: FileBody | string;
+  readonly signal?: AbortSignal;
+  /** Bytes of the body that are on their way. */
+  readonly onSent?: (bytes: number) => void;
+  readonly as?: 'text' | 'blob';
+  /** A checksum in its headers would be that of the object, and not of the document sent. */
+  readonly sumsObject?: true;
+}
+
+export interface Answer {
+  readonly text: string;
+  readonly blob: Blob;
+  /** What its sender noted on an object: names and values. */
+  readonly metadata: readonly (readonly [string, string])[];
+  readonly header: (name: string) => string;
+}
+
+/** A refusal in S3's words, or silence. */
+export class Refusal extends Error {
+  override readonly name = 'Refusal';
+  readonly code: string;
+  readonly status: number;
+
+  constructor(code: string, status: number, message: string) {
+    super(message);
+    this.code = code;
+    this.status = status;
+  }
+}
+
+export type S3Caller = Pick<Session, 's3'>;
+
+export interface Login {
+  readonly keys: Keys;
+  /** Present after a single sign-on. */
+  readonly role?: { readonly user: string; readonly name: string; readonly expiresMs: number };
+}
+
+/** A revoked session gets `AccessDenied`, as at AWS. Only the message differs from a missing permission. */
+function isEndOfSession(error: unknown): boolean {
+  if (!(error instanceof Refusal)) return false;
+  return (
+    ['ExpiredToken', 'InvalidToken'].includes(error.code) ||
+    error.message.startsWith('The session is not valid')
+  );
+}
+
+export class Session {
+  readonly keys: Keys;
+  readonly role: Login['role'];
+  readonly region: string;
+  /** Called when the server no longer accepts the session of a role. */
+  onEnded: () => void = () => undefined;
+  /** How far the clock of this computer is behind that of the store. */
+  readonly #behindMs: number;
+
+  constructor({ keys, role }: Login, region: string, behindMs: number) {
+    this.keys = keys;
+    this.role = role;
+    this.region = region;
+    this.#behindMs = behindMs;
+  }
+
+  /** The time of the store. */
+  get nowMs(): number {
+    return Date.now() + this.#behindMs;
+  }
+
+  /** When the credentials and the links that they signed stop working; Infinity for an access key. */
+  get expiresMs(): number {
+    return this.role?.expiresMs ?? Infinity;
+  }
+
+  async s3(call: Call): Promise<Answer> {
+    return this.#send(pathOf(call.bucket, call.key), call);
+  }
+
+  /** Asks what operators ask; of one node, where it is named. */
+  async admin<Name extends OperationName>(
+    operation: Name,
+    request: RequestOf<Name>,
+    options: { readonly node?: number; readonly signal?: AbortSignal } = {},
+  ): Promise<ReplyOf<Name>> {
+    const { node, ...more } = options;
+    const query = node === undefined ? {} : { node: String(node) };
+    const call = { method: 'POST', query, body: JSON.stringify(request), ...more };
+    const { text } = await this.#send(`/-/admin/${operation}`, call);
+    // The store has checked its reply against the declaration of this type.
+    return JSON.parse(text) as ReplyOf<Name>;
+  }
+
+  /** Calls an action of AWS's IAM API, and returns its reply. */
+  async iam(action: string, parameters: Readonly<Record<string, string>> = {}): Promise<Xml> {
+    const body = queryText({ Action: action, Version: '2010-05-08', ...parameters });
+    const headers = { 'content-type': 'application/x-www-form-urlencoded' };
+    return parseXml((await this.#send('/', { method: 'POST', headers, body }, 'iam')).text);
+  }
+
+  /** A link to an object that needs no key. */
+  linkTo(bucket: string, key: string, lifeS: number, query: Readonly<Record<string, string>> = {}): string {
+    const request = { method: 'GET', path: pathOf(bucket, key), query };
+    return location.origin + presigned(request, this.#signer, lifeS);
+  }
+
+  get #signer(): Signer {
+    const { keys, region, nowMs } = this;
+    return { keys, region, host: location.host, nowMs };
+  }
+
+  async #send(path: string, call: Call, service?: 'iam'): Promise<Answer> {
+    const { body, digest } = await payloadOf(call.body);
+    const checksum =
+      body === undefined || call.sumsObject === true ? {} : { 'x-amz-checksum-sha256': base64(digest) };
+    const query = call.query ?? {};
+    const target = Object.keys(query).length === 0 ? path : `${path}?${queryText(query)}`;
+    const headers = { ...call.headers, ...checksum };
+    const unsigned = { method: call.method, path, query, headers, payload: bytesToHex(digest) };
+    try {
+      return await exchange(target, signedHeaders(unsigned, { ...this.#signer, service }), { ...call, body });
+    } catch (error) {
+      if (this.role !== undefined && isEndOfSession(error)) this.onEnded();
+      throw error;
+    }
+  }
+}
+
+/** Calls an operation of the single sign-on. These requests are not signed. */
+export async function callSignIn<Name extends 'ListSignInProviders' | 'StartSignIn' | 'FinishSignIn'>(
+  operation: Name,
+  request: RequestOf<Name>,
+): Promise<ReplyOf<Name>> {
+  const call = { method: 'POST', body: new TextEncoder().encode(JSON.stringify(request)) };
+  const { text } = await exchange(`/-/sign-in/${operation}`, { 'content-type': 'application/json' }, call);
+  // The store has checked its reply against the declaration of this type.
+  return JSON.parse(text) as ReplyOf<Name>;
+}
+
+type Sending = Omit<Call, 'body'> & { readonly body: Blob | Uint8Array<ArrayBuffer> | undefined };
+
+async function payloadOf(body: Call['body']): Promise<Pick<Sending, 'body'> & Pick<FileBody, 'digest'>> {
+  if (typeof body === 'object') return { body: body.blob, digest: body.digest };
+  const bytes = new TextEncoder().encode(body);
+  return { body: body === undefined ? undefined : bytes, digest: await digestOf(bytes) };
+}
+
+/** XMLHttpRequest, because `fetch` does not report upload progress. */
+function exchange(
+  target: string,
+  headers: Readonly<Record<string, string>>,
+  { method, body, signal, onSent, as = 'text' }: Sending,
+): Promise<Answer> {
+  return new Promise((resolve, reject) => {
+    const request = new XMLHttpRequest();
+    const abort = (): void => request.abort();
+    const end = (settle: () => void) => (): void => {
+      signal?.removeEventListener('abort', abort);
+      settle();
+    };
+    request.open(method, target);
+    request.responseType = 'blob';
+    for (const [name, value] of Object.entries(headers)) request.setRequestHeader(name, value);
+    // The browser would otherwise answer from its cache, with an object that has since been replaced.
+    if (method === 'GET' || method === 'HEAD') request.setRequestHeader('cache-control', 'no-cache');
+    if (onSent !== undefined) request.upload.onprogress = ({ loaded }) => onSent(loaded);
+    request.onload = end(() => {
+      answerOf(request, as).then(resolve, reject);
+    });
+    request.onerror = end(() => reject(new Refusal('Silence', 0, 'The server is not responding.')));
+    request.onabort = end(() => reject(new Refusal('Stopped', 0, 'Stopped.')));
+    if (signal?.aborted === true) {
+      reject(new Refusal('Stopped', 0, 'Stopped.'));
+      return;
+    }
+    signal?.addEventListener('abort', abort);
+    request.send(body ?? null);
+  });
+}
+
+const ERROR_DOCUMENT = /^\s*(<\?xml[^>]*>\s*)?<Error>/;
+
+async function answerOf(request: XMLHttpRequest, as: 'text' | 'blob'): Promise<Answer> {
+  const blob = request.response as Blob;
+  if (request.status >= 300) throw refusalIn(request.status, await blob.text());
+  const text = as === 'text' ? await blob.text() : '';
+  // Completions of uploads are answered 200 before it is known how they end.
+  if (ERROR_DOCUMENT.test(text)) throw refusalIn(500, text);
+  const header = (name: string): string => request.getResponseHeader(name) ?? '';
+  return { text, blob, header, metadata: metadataIn(request.getAllResponseHeaders()) };
+}
+
+function metadataIn(headers: string): readonly (readonly [string, string])[] {
+  const found = headers.matchAll(/^x-amz-meta-([^:]+): (.*?)\r?$/gim);
+  return [...found].map(([, name = '', value = '']) => [name, withWords(value)]);
+}
+
+/** RFC 2047, in which S3 puts what headers cannot carry. */
+function withWords(value: string): string {
+  const joined = value.replace(/\?= +=\?/g, '?==?');
+  return joined.replace(/=\?utf-8\?([qb])\?([^?]*)\?=/gi, (_, kind: string, word: string) => {
+    if (kind.toLowerCase() === 'q')
+      return decodeURIComponent(word.replaceAll('%', '%25').replaceAll('_', ' ').replaceAll('=', '%'));
+    return new TextDecoder().decode(Uint8Array.from(atob(word), (character) => character.charCodeAt(0)));
+  });
+}
+
+const CODES: Readonly<Record<number, string>> = { 403: 'AccessDenied', 404: 'NoSuchKey' };
+
+function refusalIn(status: number, text: string): Refusal {
+  const root = text.includes('<Error') ? parseXml(text) : undefined;
+  // IAM wraps the element in `ErrorResponse`.
+  const error = root?.name === 'ErrorResponse' ? elements(root, 'Error')[0] : root;
+  // Replies to HEAD have a status and no words.
+  const code = error === undefined ? (CODES[status] ?? '') : textIn(error, 'Code');
+  const message = error === undefined ? '' : textIn(error, 'Message');
+  return new Refusal(code, status, message === '' ? `The server returned status ${status}.` : message);
+}
+
+const PLAIN_WORDS: Readonly<Record<string, string>> = {
+  AccessDenied: 'Access denied: your access key or role does not have the permission.',
+  InvalidAccessKeyId: 'There is no such access key.',
+  SignatureDoesNotMatch: 'The secret key does not match this access key.',
+  RequestTimeTooSkewed: 'The clock of this computer was changed. Reload the page.',
+  SlowDown: 'The server is busy. Try again in a moment.',
+  ServiceUnavailable: 'The service is temporarily unavailable. Try again in a moment.',
+  BucketNotEmpty: 'The bucket is not empty. Old versions and incomplete uploads count too.',
+  BucketAlreadyExists: 'Another account owns a bucket with this name.',
+  BucketAlreadyOwnedByYou: 'You already own a bucket with this name.',
+  InvalidBucketName: 'A bucket name has 3 to 63 lowercase letters, digits, dots and hyphens.',
+};
+
+/** The message that the user sees for a failure. */
+export function describeFailure(error: unknown): string {
+  if (error instanceof Refusal) return PLAIN_WORDS[error.code] ?? error.message;
+  return error instanceof Error ? error.message : String(error);
+}
+
+export function isRefusal(error: unknown, ...codes: readonly string[]): boolean {
+  return error instanceof Refusal && codes.includes(error.code);
+}

@@ -1,0 +1,221 @@
+import { createSocket } from 'node:dgram';
+import { once } from 'node:events';
+import { chmod, chown, copyFile, mkdir, mkdtemp, readdir, rm, stat, writeFile } from 'node:fs/promises';
+import { createServer } from 'node:net';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
+import { writePointer } from '../../../../src/storage/data-directory/metadata-location.ts';
+import { checkCertificate } from '../../../../src/cluster/doctor/certificates.ts';
+import { accountOf, checkDirectory, checkFile } from '../../../../src/cluster/doctor/file-access.ts';
+import { checkFsync } from '../../../../src/cluster/doctor/fsync-latency.ts';
+import { checkDescriptors, checkUdpBuffers } from '../../../../src/cluster/doctor/kernel-limits.ts';
+import { MachineChecks } from '../../../../src/cluster/doctor/machine-checks.ts';
+import { checkPorts } from '../../../../src/cluster/doctor/ports.ts';
+import { ensureCertificates } from '../../../../src/net/pki/certificates.ts';
+import { openS3Authority } from '../../../../src/net/pki/s3-authority.ts';
+import { DAY_MS, systemClock } from '../../../../src/base/platform/clock.ts';
+import { systemFiles } from '../../../../src/base/platform/files.ts';
+import { systemRandom } from '../../../../src/base/platform/random.ts';
+
+const HOST = '127.36.1.1';
+const runtime = { clock: systemClock, random: systemRandom, files: systemFiles };
+const self = await accountOf(process.getuid());
+const other = { uid: 54_321, name: 'service', gids: [] };
+
+let folder, sockets;
+beforeEach(async () => {
+  folder = await mkdtemp(join(tmpdir(), 'doctor-'));
+  await chmod(folder, 0o755);
+  sockets = [];
+});
+afterEach(async () => {
+  for (const socket of sockets) socket.close();
+  await rm(folder, { recursive: true });
+});
+
+async function put(name, content, mode = 0o600) {
+  const path = join(folder, name);
+  await mkdir(dirname(path), { recursive: true });
+  await writeFile(path, content);
+  await chmod(path, mode);
+  return path;
+}
+
+/** Files whose fdatasync is replaced. */
+const syncingWith = (datasync) => ({
+  ...systemFiles,
+  open: async (...args) => Object.assign(await systemFiles.open(...args), { datasync }),
+});
+
+describe('ports', () => {
+  async function listen(socket, start) {
+    sockets.push(socket);
+    await once(start(socket), 'listening');
+    return socket.address().port;
+  }
+  const tcpPort = (onConnection) => listen(createServer(onConnection), (server) => server.listen(0, HOST));
+  const configOf = (nodes, urls = []) => ({ nodes, nats: { urls }, transport: 'quic' });
+
+  test('a port that drops packets is told from one that answers', async () => {
+    const port = await listen(createSocket('udp4'), (socket) => socket.bind(0, HOST));
+    const node = {
+      id: 1,
+      host: HOST,
+      storage: { host: HOST, port },
+      gateway: { host: '0.0.0.0', port: await tcpPort() },
+    };
+    expect(await checkPorts(configOf([node]), 1, runtime)).toEqual([
+      {
+        check: 'ports',
+        result: 'failed',
+        detail: `Node 1 does not answer at ${HOST}:${port}/udp (shards).`,
+        remedy: expect.stringMatching(/^Other ports of the machine respond.*firewall/),
+      },
+    ]);
+  }, 30_000);
+
+  test('an external NATS server and the private S3 listener of another node are not probed', async () => {
+    let connections = 0;
+    const port = await tcpPort(() => (connections += 1));
+    const nodes = [
+      { id: 1, host: HOST, gateway: { host: HOST, port: await tcpPort() } },
+      { id: 2, host: '127.36.1.2', gateway: { host: HOST, port }, natsServer: { host: HOST, port } },
+    ];
+    const checks = await checkPorts(configOf(nodes, [`nats://${HOST}:${port}`]), 1, runtime);
+    expect(checks).toMatchObject([{ result: 'ok', detail: expect.stringMatching(/\(1\).*node 1\.$/) }]);
+    expect(connections).toBe(0);
+  });
+});
+
+describe('kernel limits', () => {
+  test('small UDP buffers get the command that raises them, and hidden ones are unknown', async () => {
+    expect(await checkUdpBuffers(true, folder)).toMatchObject([{ result: 'unknown' }]);
+    const sizes = { rmem_max: 16_777_216, wmem_max: 16_777_216, rmem_default: 212_992 };
+    for (const [name, bytes] of Object.entries(sizes)) await put(`sys/net/core/${name}`, `${bytes}\n`);
+    expect(await checkUdpBuffers(true, folder)).toMatchObject([{ result: 'ok' }]);
+    expect(await checkUdpBuffers(false, folder)).toMatchObject([
+      { result: 'warning', remedy: expect.stringContaining('`sysctl -w net.core.rmem_default=4194304`') },
+    ]);
+  });
+
+  test.each([
+    [65_536, 'ok'],
+    [1_024, 'warning'],
+    [1, 'failed'],
+  ])('a limit of %d descriptors is %s', async (limit, result) => {
+    await put('7/limits', `Max open files            ${limit}                 524288               files\n`);
+    await put('7/fd/0', '');
+    expect(await checkDescriptors(7, folder)).toMatchObject([{ result }]);
+  });
+
+  test('the limit of a stopped node is unknown', async () => {
+    expect(await checkDescriptors(undefined)).toMatchObject([{ result: 'unknown' }]);
+  });
+});
+
+describe('files', () => {
+  const key = (path) => ({ path, exposingBits: 0o077, isKey: true });
+
+  test('a key must exist, be private, and be readable by the user of the node', async () => {
+    const path = await put("a key's file", 'secret');
+    const quoted = `'${folder}/a key'\\''s file'`;
+    expect(await checkFile(key(path), self)).toMatchObject({ result: 'ok' });
+    expect(await checkFile(key(path), other)).toMatchObject({
+      result: 'failed',
+      remedy: expect.stringContaining(`chown service ${quoted}`),
+    });
+    await chmod(path, 0o644);
+    expect(await checkFile(key(path), self)).toMatchObject({
+      result: 'failed',
+      remedy: expect.stringContaining(`chmod 600 ${quoted}`),
+    });
+    expect(await checkFile(key(join(folder, 'none')), self)).toMatchObject({ result: 'failed' });
+  });
+
+  test('a closed parent directory is named', async () => {
+    const path = await put('closed/cluster.toml', '', 0o644);
+    await chmod(dirname(path), 0o700);
+    const { detail } = await checkFile({ path, exposingBits: 0, isKey: false }, other);
+    expect(detail).toContain(`cannot enter ${dirname(path)}`);
+  });
+
+  (self.uid === 0 ? test : test.skip)(
+    'one file of another user deep in the data directory is found',
+    async () => {
+      const path = await put('view/deep/data.lmdb', '');
+      expect(await checkDirectory(folder, self)).toMatchObject({ result: 'ok' });
+      await chown(path, other.uid, other.uid);
+      expect(await checkDirectory(folder, self)).toMatchObject({
+        result: 'failed',
+        detail: expect.stringContaining(path),
+      });
+    },
+  );
+});
+
+describe('fsync', () => {
+  test.each([
+    [2, 'ok'],
+    [200, 'warning'],
+    [5_000, 'failed'],
+  ])('%d ms is %s, and no file stays', async (takesMs, result) => {
+    let nowMs = 0;
+    const files = syncingWith(async () => (nowMs += takesMs));
+    const check = await checkFsync(folder, { ...runtime, files, clock: { monotonicMs: () => nowMs } });
+    expect(check).toMatchObject({ result, detail: expect.stringContaining(`takes ${takesMs}.0 ms`) });
+    expect(await readdir(folder)).toEqual([]);
+  });
+
+  test('an I/O error fails, and no file stays', async () => {
+    const files = syncingWith(() => Promise.reject(Object.assign(new Error('EIO'), { code: 'EIO' })));
+    expect(await checkFsync(folder, { ...runtime, files })).toMatchObject({ result: 'failed' });
+    expect(await readdir(folder)).toEqual([]);
+  });
+
+  test('a disk that hangs fails and is not written again, and an unmounted disk is not written at all', async () => {
+    const node = { id: 1, host: HOST };
+    const config = { file: await put('c.toml', ''), nodes: [node], nats: { urls: [] }, s3: {}, notices: [] };
+    await Promise.all(['node-1', 'unmounted'].map((name) => mkdir(join(folder, name))));
+    const unmounted = join(folder, 'unmounted');
+    await writePointer(join(folder, 'node-1'), { path: unmounted, id: 'a'.repeat(32) });
+    const before = (await stat(unmounted)).mtimeMs;
+    let opens = 0;
+    const files = { ...systemFiles, open: () => new Promise(() => (opens += 1)) };
+    const clock = { monotonicMs: () => 0, after: (_, action) => systemClock.after(20, action) };
+    const machine = new MachineChecks({ ...runtime, files, clock });
+    const settings = { config, node, basePath: folder, encryptionKeyFile: config.file };
+    const subject = { settings, disks: [{ path: unmounted, problem: 'not mounted' }], user: self };
+    for (let run = 0; run < 2; run += 1) {
+      expect(
+        (await machine.run(subject)).filter(({ check }) => check === 'fsync' || check === 'disks'),
+      ).toMatchObject([
+        { result: 'failed', detail: expect.stringContaining('does not complete a write') },
+        { result: 'failed', remedy: expect.stringContaining('does not hold the metadata') },
+        { result: 'failed', detail: expect.stringContaining('not mounted') },
+      ]);
+    }
+    expect(opens).toBe(1);
+    expect((await stat(unmounted)).mtimeMs).toBe(before);
+  });
+});
+
+test('a certificate is checked for its dates, its names and its key', async () => {
+  const authority = await openS3Authority(Buffer.alloc(32, 1));
+  const issue = (name) =>
+    ensureCertificates({ directory: join(folder, name), hosts: [HOST], authority, ...runtime });
+  const plan = { ...(await issue('a')), names: [HOST] };
+  const resultIn = async (days, changes = {}) =>
+    (await checkCertificate({ ...plan, ...changes }, Date.now() + days * DAY_MS)).result;
+  expect(await Promise.all([-2, 0, 390, 400].map((days) => resultIn(days)))).toEqual([
+    'failed',
+    'ok',
+    'warning',
+    'failed',
+  ]);
+  expect(await resultIn(0, { names: ['s3.example.org'] })).toBe('warning');
+  expect(await resultIn(0, { certFile: join(folder, 'none') })).toBe('unknown');
+  expect(await resultIn(0, { certFile: await put('text', 'no PEM') })).toBe('failed');
+  await copyFile((await issue('b')).keyFile, plan.keyFile);
+  expect(await resultIn(0)).toBe('failed');
+});

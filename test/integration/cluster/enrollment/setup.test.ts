@@ -1,0 +1,336 @@
+import { randomInt } from 'node:crypto';
+import { existsSync } from 'node:fs';
+import { chown, mkdir, mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
+import { clusterOfNode, defaultNode } from '../../../../src/tools/cli/commands/default-node.ts';
+import { resolveSettings } from '../../../../src/tools/cli/s3d-settings.ts';
+import { nodeStoreOptions } from '../../../../src/tools/cli/store/node-store-options.ts';
+import { natsEncrypted, natsUrls } from '../../../../src/contracts/config/config.ts';
+import { FILE_KEY } from '../../../../src/contracts/config/node-config-file.ts';
+import { Section, type Settings } from '../../../../src/contracts/config/schema.ts';
+import { SETTINGS } from '../../../../src/contracts/config/settings/config-file.ts';
+import { nodeId } from '../../../../src/base/core/ids.ts';
+import { dataDirectoryOf, ensurePrivateDirectory } from '../../../../src/storage/data-directory/data-directory.ts';
+import { recordOf } from '../../../../src/storage/data-directory/process-record.ts';
+import { activate, isActivationPending, writeActivationMarker } from '../../../../src/cluster/enrollment/activation.ts';
+import {
+  defaultDirectories,
+  environmentLine,
+  parseEnvironment,
+  readInstalledNode,
+} from '../../../../src/cluster/enrollment/installed-node.ts';
+import { setUpFirstNode } from '../../../../src/cluster/enrollment/setup/first-node.ts';
+import { chooseAddress } from '../../../../src/cluster/enrollment/setup/machine-address.ts';
+import { NodeSetup, type SetupPlan } from '../../../../src/cluster/enrollment/setup/node-setup.ts';
+import { findSystemService, type System } from '../../../../src/cluster/enrollment/setup/system-service.ts';
+import { systemClock } from '../../../../src/base/platform/clock.ts';
+import { silentLogger } from '../../../../src/base/platform/log.ts';
+import { systemRandom } from '../../../../src/base/platform/random.ts';
+
+const host = `127.${randomInt(20, 250)}.${randomInt(1, 250)}.1`;
+const NODE = { host, region: 'us-east-1', s3Port: 8443, shardPort: 9991, natsPort: 4222, clusterPort: 6222 };
+const runtime = { clock: systemClock, random: systemRandom, log: silentLogger };
+const isRoot = process.getuid?.() === 0;
+let directory: string;
+let plan: SetupPlan;
+
+beforeEach(async () => {
+  directory = await mkdtemp(join(tmpdir(), 'predastore-setup-'));
+  const directories = {
+    configDirectory: join(directory, 'etc'),
+    dataDirectory: join(directory, 'my "data"'),
+  };
+  plan = { command: 'init', options: { address: host }, owner: undefined, ...directories };
+});
+afterEach(() => rm(directory, { recursive: true }));
+
+async function written(changes: Partial<SetupPlan> = {}) {
+  const setup = await NodeSetup.open({ ...plan, ...changes });
+  await setUpFirstNode(setup, NODE, runtime);
+  return setup;
+}
+
+async function put(file: string, content = '') {
+  await mkdir(dirname(file), { recursive: true });
+  await writeFile(file, content);
+}
+
+describe('the directories of a new node', () => {
+  test('are refused once the setup has finished', async () => {
+    await (await written()).finish();
+    for (const command of ['init', 'join'] as const)
+      await expect(NodeSetup.open({ ...plan, command })).rejects.toThrow(/already has a node/);
+  });
+
+  test.each(['etc/encryption.key', 'my "data"/node-1/view/data.mdb', 'my "data"/holiday.jpg'])(
+    'are refused if they hold %s',
+    async (name) => {
+      await put(join(directory, name));
+      await expect(NodeSetup.open(plan)).rejects.toThrow(/is not empty: it holds .*choose another directory/);
+    },
+  );
+
+  test('may be a new file system, one inside the other, with a prepared environment file', async () => {
+    const nested = { configDirectory: join(plan.dataDirectory, 'etc') };
+    await mkdir(join(plan.dataDirectory, 'lost+found'), { recursive: true });
+    await put(
+      join(nested.configDirectory, 'environment'),
+      '# ours\nPREDASTORE_LOG_LEVEL=debug\nPREDASTORE_NODE=9\n',
+    );
+    await written(nested);
+    expect(readInstalledNode(nested.configDirectory)).toMatchObject({
+      id: 1,
+      basePath: plan.dataDirectory,
+      variables: { PREDASTORE_LOG_LEVEL: 'debug' },
+    });
+  });
+
+  test.each([
+    'PREDASTORE_CONFIG',
+    'PREDASTORE_BASE_PATH',
+    'PREDASTORE_ENCRYPTION_KEY_FILE',
+    'CLUSTER_KEY_FILE',
+  ])('are refused if the environment file points elsewhere with %s', async (name) => {
+    await put(join(plan.configDirectory, 'environment'), `${name}=/srv/other\n`);
+    await expect(NodeSetup.open(plan)).rejects.toThrow(`sets ${name}, so it may belong to another node`);
+  });
+
+  test('keep the key of a setup that has finished while another one was waiting', async () => {
+    const waiting = await NodeSetup.open(plan);
+    await (await written()).finish();
+    const key = await readFile(waiting.path('encryption.key'));
+    await expect(setUpFirstNode(waiting, NODE, runtime)).rejects.toThrow(/already has a node/);
+    expect(await readFile(waiting.path('encryption.key'))).toEqual(key);
+    expect(existsSync(waiting.path('setup.json'))).toBe(false);
+  });
+
+  test('are written again after an interruption before the configuration existed', async () => {
+    const interrupted = await NodeSetup.open(plan);
+    await interrupted.begin();
+    await put(interrupted.path('encryption.key'), 'half');
+    await put(interrupted.path('cluster.key'), 'of another attempt');
+    await put(join(plan.dataDirectory, 'node-5', 'cluster.json'));
+    await written();
+    expect(await readFile(interrupted.path('encryption.key'))).toHaveLength(32);
+    expect(existsSync(interrupted.path('cluster.key'))).toBe(false);
+    expect(await readdir(plan.dataDirectory)).toEqual(['node-1']);
+  });
+
+  test('keep their key after a later interruption, even if the configuration is deleted', async () => {
+    const setup = await written();
+    expect((await NodeSetup.open({ ...plan, options: {} })).isWritten).toBe(true);
+    expect(JSON.parse(await readFile(setup.path('setup.json'), 'utf8'))).toEqual({
+      v: 1,
+      command: 'init',
+      options: { address: host },
+      isWritten: true,
+      ...(await recordOf(process.pid)),
+    });
+    const repeat = `interrupted \`predastore init --address ${host}\``;
+    await expect(NodeSetup.open({ ...plan, options: { port: '443' } })).rejects.toThrow(repeat);
+    await expect(NodeSetup.open({ ...plan, command: 'join' })).rejects.toThrow(repeat);
+    await rm(setup.path('cluster.toml'));
+    await expect(NodeSetup.open({ ...plan, dataDirectory: join(directory, 'other') })).rejects.toThrow(
+      /not empty/,
+    );
+  });
+
+  test('are refused while another process sets them up', async () => {
+    const state = { command: 'init', options: {}, isWritten: false, ...(await recordOf(process.ppid)) };
+    await put(join(plan.configDirectory, 'setup.json'), `${JSON.stringify(state)}\n`);
+    await expect(NodeSetup.open(plan)).rejects.toThrow(`process ${process.ppid} is setting up`);
+  });
+
+  (isRoot ? test : test.skip)(
+    'belong to the service user, and root is told how to act as that user',
+    async () => {
+      const setup = await written({ owner: { name: 'nobody', uid: 65_534, gid: 65_534 } });
+      const node = join(plan.dataDirectory, 'node-1');
+      const secrets = ['encryption.key', 'admin.secret', 'cluster.toml'].map((name) => setup.path(name));
+      for (const path of [plan.dataDirectory, node, join(node, 'cluster.json'), ...secrets])
+        expect([path, (await stat(path)).uid]).toEqual([path, 65_534]);
+      await expect(ensurePrivateDirectory(node)).rejects.toThrow(
+        /belongs to user nobody.*runuser -u nobody --/,
+      );
+      await chown(node, 54_321, 54_321);
+      await expect(ensurePrivateDirectory(node)).rejects.toThrow(/belongs to user 54321/);
+    },
+  );
+
+  test('are those of the user for anybody but root', () => {
+    expect(
+      defaultDirectories({ HOME: '/home/u', XDG_DATA_HOME: '/big', XDG_CONFIG_HOME: 'relative' }, false),
+    ).toEqual({
+      config: '/home/u/.config/predastore',
+      data: '/big/predastore',
+    });
+    expect(defaultDirectories({ HOME: '/root' }, true)).toEqual({
+      config: '/etc/predastore',
+      data: '/var/lib/predastore',
+    });
+  });
+});
+
+describe('an installed node', () => {
+  let environment: Record<string, string>;
+  beforeEach(async () => {
+    await written();
+    environment = { PREDASTORE_CONFIG_DIR: plan.configDirectory };
+  });
+
+  test('gives s3d its settings, below flags and variables', () => {
+    const { settings, notices } = resolveSettings({}, environment);
+    expect(settings).toMatchObject({
+      node: { id: 1 },
+      basePath: plan.dataDirectory,
+      encryptionKeyFile: join(plan.configDirectory, 'encryption.key'),
+    });
+    expect(notices).toEqual([]);
+    const overridden = resolveSettings({ 'base-path': '/b' }, { ...environment, ENCRYPTION_KEY_FILE: '/k' });
+    expect(overridden.settings).toMatchObject({ basePath: '/b', encryptionKeyFile: '/k' });
+    expect(() => resolveSettings({ config: settings.config.file }, environment)).toThrow(/is missing/);
+    expect(() => resolveSettings({ 'config-dir': directory }, environment)).toThrow(/has no cluster.toml/);
+  });
+
+  test('is the last default of commands, which find NATS in its copy of the layout', () => {
+    const choice = { configDir: undefined, cluster: undefined, environment };
+    const { config } = clusterOfNode(defaultNode(choice)!);
+    expect(natsUrls(config)).toEqual([`nats://${host}:4222`]);
+    expect(natsEncrypted(config)).toBe(true);
+    expect(defaultNode({ ...choice, cluster: config.file, environment: {} })).toMatchObject({ id: 1 });
+    expect(defaultNode({ ...choice, cluster: '3node' })).toBeUndefined();
+    const withUp = { ...choice, environment: { ...environment, PREDA_DIR: directory } };
+    expect(defaultNode(withUp)).toBeUndefined();
+    expect(defaultNode({ ...withUp, configDir: plan.configDirectory })).toMatchObject({ id: 1 });
+  });
+
+  test('is not used by object commands when the environment names another cluster', async () => {
+    const optionsWith = (more: Record<string, string>) =>
+      nodeStoreOptions(undefined, { ...environment, ...more });
+    const own = { servers: [`nats://${host}:4222`] };
+    expect(await optionsWith({})).toMatchObject(own);
+    expect(
+      await optionsWith({ PREDASTORE_CONFIG: join(plan.configDirectory, 'cluster.toml') }),
+    ).toMatchObject(own);
+    expect(await optionsWith({ PREDASTORE_CONFIG: join(directory, 'other.toml') })).toBeUndefined();
+    expect(await optionsWith({ PREDASTORE_NATS: `tls://${host}:4223` })).toBeUndefined();
+  });
+
+  test('enters the ring once, and tries again after a conflict', async () => {
+    const data = dataDirectoryOf(plan.dataDirectory, nodeId(1));
+    const requests: unknown[] = [];
+    const changeRing = (request: unknown) =>
+      requests.push(request) === 1 ? Promise.reject(new Error('conflict')) : Promise.resolve();
+    const run = (isInRing: boolean) =>
+      activate(
+        { self: nodeId(1), directory: data, isInRing: () => isInRing, changeRing },
+        runtime,
+        new AbortController().signal,
+      );
+    await writeActivationMarker(data, { domain: 'rack-b' });
+    expect(await readFile(join(data.path, 'joining.json'), 'utf8')).toBe('{"v":1,"domain":"rack-b"}\n');
+    await run(false);
+    await run(false);
+    await writeActivationMarker(data, {});
+    await run(true);
+    expect(requests).toEqual([1, 2].map(() => ({ action: 'add', node: 1, domain: 'rack-b' })));
+    expect(isActivationPending(data)).toBe(false);
+  });
+});
+
+describe('systemd', () => {
+  const calls: string[] = [];
+  const system = (answers: Record<string, string | undefined> = {}): System => ({
+    root: directory,
+    run: (...words) => {
+      const line = words.join(' ');
+      calls.push(line);
+      const output = { 'id -u predastore': '901', 'id -g predastore': '902', ...answers }[line];
+      return Promise.resolve({ ok: !(line in answers) || output !== undefined, output: output ?? '' });
+    },
+  });
+
+  test('is used only if it runs and has the unit', async () => {
+    expect(await findSystemService(system(), '/srv/s3')).toEqual({
+      owner: { name: 'predastore', uid: 901, gid: 902 },
+      unit: undefined,
+    });
+    await mkdir(join(directory, 'run/systemd/system'), { recursive: true });
+    expect(
+      (await findSystemService(system({ 'systemctl cat predastore.service': undefined }), '/srv/s3')).unit,
+    ).toBeUndefined();
+    await expect(findSystemService(system({ 'id -u predastore': undefined }), '/srv/s3')).rejects.toThrow(
+      /useradd/,
+    );
+    await expect(findSystemService(system(), '/home/u/data')).rejects.toThrow(/has no access/);
+  });
+
+  test('may write to another data directory, and a node that it restarts counts as ended', async () => {
+    await mkdir(join(directory, 'run/systemd/system'), { recursive: true });
+    const show = 'systemctl show --property=SubState --value predastore.service';
+    const unit = (await findSystemService(system({ [show]: 'auto-restart' }), '/srv/s3')).unit!;
+    calls.length = 0;
+    await unit.allowDataDirectory('/srv/100% s3');
+    await unit.start();
+    expect(calls).toEqual(['systemctl daemon-reload', 'systemctl enable --now predastore.service']);
+    const dropIn = join(directory, 'etc/systemd/system/predastore.service.d/data-dir.conf');
+    expect(await readFile(dropIn, 'utf8')).toContain('ReadWritePaths="/srv/100%% s3"');
+    expect(await unit.isRunning()).toBe(false);
+  });
+});
+
+test('the environment file is read as systemd reads it', () => {
+  const value = '/a "b" $c `d` \\e';
+  const text = `# A=1\n; B=2\n C = 'x y' \r\n${environmentLine('D', value)}\nE=\n`;
+  expect(parseEnvironment(text)).toEqual({ C: 'x y', D: value, E: '' });
+});
+
+test('the first node takes the IPv4 address of the default route', () => {
+  const v4 = (address: string, internal = false) => ({ address, family: 'IPv4' as const, internal });
+  const v6 = (address: string) => ({ address, family: 'IPv6' as const, internal: false });
+  const lo = [v4('127.0.0.1', true)];
+  const routes =
+    'Iface\tDestination\nwlan0\t00000000\t0\t3\t0\t0\t600\t00000000\neth0\t00000000\t0\t3\t0\t0\t100\t00000000\n';
+  const interfaces = {
+    lo,
+    docker0: [v4('172.17.0.1')],
+    wlan0: [v4('10.1.0.1')],
+    eth0: [v6('fd00::1'), v4('10.0.0.1')],
+  };
+  expect(chooseAddress(interfaces, routes)).toBe('10.0.0.1');
+  expect(chooseAddress({ lo, eth0: [v6('fe80::1'), v4('169.254.0.9'), v6('fd00::1')] }, '')).toBe('fd00::1');
+  expect(chooseAddress({ lo }, '')).toBe('127.0.0.1');
+});
+
+test('every setting that is a path is copied to a joining machine', () => {
+  const section = new Section({ file: '', directory: '/base', overrides: {}, readSecret: () => '' }, {});
+  const isPath = (parse: () => unknown) => {
+    try {
+      return parse() === '/base/x';
+    } catch {
+      return false;
+    }
+  };
+  const pathKeys = (settings: Settings): string[] =>
+    Object.entries(settings).flatMap(([key, setting]) => {
+      if (setting.settings !== undefined) return pathKeys(setting.settings);
+      return isPath(() => setting.parse('x', section, key)) ? [key] : [];
+    });
+  const keys = pathKeys(SETTINGS);
+  expect(keys).toContain('nats_tls_ca');
+  expect(keys.filter((key) => !FILE_KEY.test(key))).toEqual([]);
+});
+
+test('a machine whose address has changed is told so', async () => {
+  const nodes = [1, 2].map((id) => `[[storage]]\nid = ${id}\nhost = "10.0.0.${id}"\nport = 9991\n`).join('');
+  const config = join(directory, 'cluster.toml');
+  await put(
+    config,
+    `version = 1\nregion = "r"\n[rs]\ndata = 1\nparity = 1\n${nodes}[[db]]\nid = 1\nhost = "10.0.0.1"\nport = 4222\n`,
+  );
+  expect(() => resolveSettings({ config }, {}, ['box', '10.0.0.9'])).toThrow(
+    /no node in .* has an address of this machine \(box, 10\.0\.0\.9\)\. If the address has changed/,
+  );
+});

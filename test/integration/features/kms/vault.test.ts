@@ -1,0 +1,118 @@
+// Keys that a real Vault wraps, with the rights that docs/encryption.md gives to the store.
+
+import { readFileSync } from 'node:fs';
+import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
+import { VaultTransit } from '../../../../src/features/kms/vault-transit.ts';
+import { silentLogger } from '../../../../src/base/platform/log.ts';
+import { noMetrics } from '../../../../src/base/platform/metrics.ts';
+import { eventually } from '../../../support/bus-fixture.ts';
+import { kmsNodes } from '../../../support/kms-nodes.ts';
+import { ManualClock } from '../../../support/manual-clock.ts';
+import { hasVault, TestVault } from '../../../support/vault.ts';
+
+const account = '111122223333';
+const MANUAL = new URL('../../../../docs/encryption.md', import.meta.url);
+const [, policy] = /```hcl\n(path [^`]*)```/.exec(readFileSync(MANUAL, 'utf8')) ?? [];
+let vault;
+
+(hasVault ? describe : describe.skip)('with a real Vault', () => {
+  beforeAll(async () => {
+    vault = await TestVault.start();
+    await vault.ask('sys/mounts/transit', { type: 'transit' });
+    await vault.ask('transit/keys/predastore');
+    await vault.ask('sys/policies/acl/predastore', { policy });
+    await vault.ask('sys/auth/approle', { type: 'approle' });
+    await vault.ask('auth/approle/role/predastore', { token_policies: 'predastore', token_period: '1h' });
+  }, 30_000);
+  afterAll(() => vault?.close());
+
+  const transitOf = (login, clock) => {
+    const config = {
+      address: vault.address,
+      redirectAddresses: [],
+      login,
+      mount: 'transit',
+      caFile: vault.caFile,
+      timeoutMs: 1_000,
+    };
+    return new VaultTransit(config, { clock, log: silentLogger, metrics: noMetrics });
+  };
+  async function byToken(options) {
+    const { auth } = await vault.ask('auth/token/create', { policies: ['predastore'], ...options });
+    const file = await vault.file('token', auth.client_token);
+    return { token: auth.client_token, login: { kind: 'token', file } };
+  }
+  async function nodes(login) {
+    const clock = new ManualClock();
+    const { start, rows } = kmsNodes(transitOf(login, clock), clock);
+    const [key] = (await start().answer({ action: 'create', account, alias: 'a', guard: 'predastore' })).keys;
+    return { start, clock, key, rows };
+  }
+
+  test('an AppRole opens keys, again after its token is gone; old data outlives old versions of the key there', async () => {
+    const { role_id: roleId } = (await vault.ask('auth/approle/role/predastore/role-id', null)).data;
+    const { secret_id: secretId } = (await vault.ask('auth/approle/role/predastore/secret-id')).data;
+    const secretIdFile = await vault.file('secret-id', secretId);
+    const { start, key, rows } = await nodes({ kind: 'approle', mount: 'approle', roleId, secretIdFile });
+    const { arn, secret } = await start().choose(account, 'alias/a');
+    await vault.ask('transit/keys/predastore/rotate');
+    await start().answer({ action: 'rotate', account, key: 'alias/a' });
+    await vault.ask('transit/keys/predastore/config', { min_decryption_version: 2 });
+    expect(rows.get(key.key_id).secrets).toEqual([1, 2].map(() => expect.stringMatching(/^vault:v2:/)));
+    const first = { algorithm: 'aws:kms', key: arn, generation: 1 };
+    expect((await start().secretOf(first)).bytes).toEqual(secret.bytes);
+
+    await vault.ask('sys/leases/revoke-prefix/auth/approle/login');
+    expect((await start().secretOf(first)).bytes).toEqual(secret.bytes);
+  });
+
+  test('a token with a period is renewed; one that is over is no refusal of the key, one without the right is', async () => {
+    const { token, login } = await byToken({ period: '1h' });
+    const clock = new ManualClock();
+    const transit = transitOf(login, clock);
+    const renewed = async () =>
+      (await vault.ask('auth/token/lookup', { token })).data.last_renewal_time !== undefined;
+    expect(await renewed()).toBe(false);
+    transit.start();
+    await clock.advance(1);
+    let isRenewed = false;
+    await eventually(() => {
+      void renewed().then((is) => (isRenewed = is));
+      return isRenewed;
+    });
+    transit.stop();
+
+    const { start, clock: later } = await nodes(login);
+    const node = start();
+    await vault.ask('auth/token/revoke', { token });
+    await expect(node.choose(account, 'alias/a')).rejects.toMatchObject({ code: 'ServiceUnavailable' });
+    await byToken({ policies: ['default'] });
+    await later.advance(3_000);
+    await expect(node.choose(account, 'alias/a')).rejects.toMatchObject({ code: 'KMS.DisabledException' });
+    await byToken({});
+    await later.advance(3_000);
+    await expect(node.choose(account, 'alias/a')).resolves.toMatchObject({ generation: 1 });
+    const elsewhere = { action: 'create', account, alias: 'b', guard: 'other' };
+    await expect(node.answer(elsewhere)).rejects.toThrow(/^Vault key other: permission denied$/);
+  });
+
+  test('sealed or frozen it costs a bounded time, and answers again when it is back', async () => {
+    const { login } = await byToken({});
+    const { start, clock } = await nodes(login);
+    const node = start();
+    await vault.ask('sys/seal');
+    const watcher = transitOf(login, new ManualClock());
+    watcher.start();
+    await eventually(() => watcher.problem === 'Vault is sealed');
+    watcher.stop();
+    await expect(node.choose(account, 'alias/a')).rejects.toMatchObject({ code: 'ServiceUnavailable' });
+    await vault.unseal();
+    vault.signal('SIGSTOP');
+    await clock.advance(3_000);
+    await expect(node.choose(account, 'alias/a')).rejects.toMatchObject({ code: 'ServiceUnavailable' });
+    await expect(node.choose(account, undefined)).resolves.toMatchObject({ generation: 1 });
+    vault.signal('SIGCONT');
+    await clock.advance(3_000);
+    await expect(node.choose(account, 'alias/a')).resolves.toMatchObject({ generation: 1 });
+  });
+});

@@ -1,0 +1,51 @@
+import { afterAll, beforeAll, expect, test } from '@jest/globals';
+import { connectBus, type Bus } from '../../../../src/net/bus/connection.ts';
+import { reconcileReplicas } from '../../../../src/net/bus/jetstream/replica-reconciler.ts';
+import { StreamAdmin } from '../../../../src/net/bus/jetstream/stream-admin.ts';
+import { leaseSettings } from '../../../../src/features/events/leader-lease.ts';
+import { silentLogger } from '../../../../src/base/platform/log.ts';
+import { busOptions } from '../../../support/bus-fixture.ts';
+import { fastClock } from '../../../support/fast-clock.ts';
+import { startNats, type TestNats } from '../../../support/nats-server.ts';
+import { until } from '../../../support/until.ts';
+import { streamSettingsOf } from '../../../../src/net/bus/jetstream/kv-bucket.ts';
+
+let nats: TestNats;
+let bus: Bus;
+let admin: StreamAdmin;
+const settings = (name: string, replicas: number) => ({
+  ...streamSettingsOf(leaseSettings(replicas)),
+  name,
+  subjects: [`${name}.>`],
+});
+
+beforeAll(async () => {
+  nats = await startNats({ servers: 3 });
+  bus = await connectBus(busOptions(nats.urls, 'replica test'));
+  admin = await StreamAdmin.open(bus.control);
+}, 60_000);
+afterAll(async () => {
+  await bus.close();
+  await nats.stop();
+});
+
+test('a stream with too few replicas is used, gains one, and keeps its identity and messages', async () => {
+  const { created } = await admin.ensure(settings('growing', 2));
+  await bus.control.ask('growing.key', 'value', 5_000);
+  await admin.ensure(settings('growing', 3));
+  const stopping = new AbortController();
+  const options = { admin, streams: ['growing', 'absent'], plan: { replicas: 3 }, ownsPlacement: true };
+  const running = reconcileReplicas(
+    { ...options, clock: fastClock(10), logger: silentLogger },
+    stopping.signal,
+  );
+  await until(async () => (await admin.state('growing'))?.replicas.following === 3);
+  stopping.abort();
+  await running;
+  await admin.resize('growing', 2, { dropsPlacement: true });
+  expect(await admin.state('growing')).toMatchObject({ created, messages: 1, replicas: { configured: 3 } });
+}, 90_000);
+
+test('a stream that should have five replicas begins with three where only three servers run', async () => {
+  expect((await admin.ensure(settings('wide', 5))).replicas.configured).toBe(3);
+}, 30_000);

@@ -1,0 +1,108 @@
+// Scrubbing goes on where it was interrupted, and looks at every shard once per pass.
+
+import { rm } from 'node:fs/promises';
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, test } from '@jest/globals';
+import { nodeId } from '../../../../src/base/core/ids.ts';
+import type { MaintenanceContext } from '../../../../src/objects/maintenance/maintenance-context.ts';
+import { MaintenanceState } from '../../../../src/objects/maintenance/maintenance-state.ts';
+import { Scrub } from '../../../../src/objects/maintenance/scrub.ts';
+import { ShardRepairer } from '../../../../src/objects/maintenance/shard-repairer.ts';
+import type { MetadataPlane } from '../../../../src/metadata/metadata-store.ts';
+import { silentLogger } from '../../../../src/base/platform/log.ts';
+import type { ShardStore } from '../../../../src/storage/segments/shard-store.ts';
+import { maintenanceContext, oldWrite, SELF, storeShard } from '../../../support/maintenance-bench.ts';
+import { someBlob } from '../../../support/metadata-planes.ts';
+import { openStore, temporaryDirectory } from '../../../support/segment-stores.ts';
+
+const LIMITS = { periodMs: 30 * 24 * 3_600_000, bytesPerSecondMax: 1e12 };
+const SHARDS = 150;
+let store: ShardStore;
+let directory: string;
+let context: MaintenanceContext;
+const looked: string[] = [];
+let viewScrubs = 0;
+
+beforeEach(async () => {
+  directory = await temporaryDirectory();
+  const engine = await openStore(directory);
+  for (let n = 0; n < SHARDS; n += 1) await storeShard(engine, oldWrite());
+  store = new Proxy(engine, {
+    get: (target, name: keyof ShardStore) => {
+      if (name !== 'verify') return target[name].bind(target);
+      return async (key: Parameters<ShardStore['verify']>[0]) => {
+        looked.push(key.writeId);
+        return target.verify(key);
+      };
+    },
+  });
+  looked.length = 0;
+  viewScrubs = 0;
+  const plane = { blobs: { stream: 's' }, scrubView: async () => void (viewScrubs += 1) } as MetadataPlane;
+  context = await maintenanceContext({ directory, plane, store });
+});
+afterEach(async () => {
+  await store.close();
+  await rm(directory, { recursive: true });
+});
+
+function scrubUntil(stopping: AbortSignal, state = context.state): Scrub {
+  const own = { ...context, state };
+  const scrub = new Scrub(own, new ShardRepairer(own, stopping), { limits: LIMITS, stopping });
+  scrub.hurry();
+  return scrub;
+}
+
+test('a pass that is interrupted goes on after a restart where it was', async () => {
+  const stop = new AbortController();
+  const first = scrubUntil(stop.signal);
+  const pass = first.pass();
+  while (looked.length < 70) await new Promise((resolve) => setTimeout(resolve, 1));
+  stop.abort();
+  await pass;
+  const seen = looked.length;
+  expect(seen).toBeLessThan(SHARDS);
+  const state = await MaintenanceState.open(join(directory, 'maintenance.json'), silentLogger);
+  const second = scrubUntil(new AbortController().signal, state);
+  expect(second.report.shards).toBe(seen);
+  await second.pass();
+  expect(looked).toHaveLength(SHARDS);
+  expect(new Set(looked).size).toBe(SHARDS);
+  expect(second.report).toMatchObject({ shards: SHARDS, damaged: 0, after: '', running: false });
+});
+
+test('a pass that is not due does nothing, unless somebody asks', async () => {
+  const scrub = scrubUntil(new AbortController().signal);
+  await scrub.pass();
+  await scrub.pass();
+  expect(looked).toHaveLength(SHARDS);
+  scrub.hurry();
+  await scrub.pass();
+  expect(looked).toHaveLength(2 * SHARDS);
+  expect(viewScrubs).toBe(2);
+});
+
+test('a rotten shard that cannot be repaired yet is owed as rotten: its row looks sound', async () => {
+  const [key] = await store.keys(undefined, 1);
+  const blob = someBlob({ write: key!.writeId, nodes: [SELF, nodeId(2), nodeId(3)] });
+  const owed: unknown[] = [];
+  const plane = {
+    blobs: {
+      find: async (write: string) => (write === blob.write ? blob : undefined),
+      catchUp: async () => undefined,
+    },
+    scrubView: async () => undefined,
+    enqueueRepair: async (entry: unknown) => owed.push(entry),
+  };
+  const verify = store.verify.bind(store);
+  const rotten = new Proxy(store, {
+    get: (target, name: keyof ShardStore) =>
+      name === 'verify'
+        ? (asked: typeof key) =>
+            asked!.writeId === blob.write ? { kind: 'damaged', reason: 'a flipped bit' } : verify(asked!)
+        : target[name],
+  });
+  context = await maintenanceContext({ directory, plane: plane as never, store: rotten });
+  await scrubUntil(new AbortController().signal).pass();
+  expect(owed).toEqual([{ v: 1, blob, damaged: [0] }]);
+});

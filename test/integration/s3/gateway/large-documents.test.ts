@@ -1,0 +1,110 @@
+// Documents at and beyond their limits, in front of the real service.
+
+import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
+import { createHash } from 'node:crypto';
+import { ConfiguredCredentials } from '../../../../src/auth/credentials.ts';
+import { admitAnonymousDocument } from '../../../../src/s3/service/access/anonymous-documents.ts';
+import { BenchClient } from '../../../support/bench-client.ts';
+import { ObjectBench } from '../../../support/object-bench.ts';
+import { benchOn } from '../../../support/service-bench.ts';
+import {
+  RawConnection,
+  REGION,
+  signedHead,
+  startGateway,
+  type RawReply,
+  type TestGateway,
+} from '../../../support/test-gateway.ts';
+
+let gateway: TestGateway;
+
+beforeAll(async () => {
+  const bench = await benchOn(new ObjectBench(), { region: REGION });
+  const parts = { buckets: bench.buckets, accounts: new ConfiguredCredentials([]) };
+  gateway = await startGateway({
+    client: new BenchClient(bench),
+    admitAnonymous: (name, bucket) => admitAnonymousDocument(parts, name, bucket),
+  });
+});
+afterAll(() => gateway.close());
+
+async function send(
+  method: string,
+  target: string,
+  { body, headers = {}, anonymous = false, length = body.length },
+): Promise<RawReply> {
+  const [path, query] = target.split('?');
+  const head = anonymous
+    ? `${method} ${target} HTTP/1.1\r\nhost: h\r\n`
+    : signedHead({ method, path, query, headers }).head;
+  const connection = await RawConnection.open(gateway.port);
+  connection.send(`${head}content-length: ${length}\r\n\r\n${body}`);
+  return connection.reply().finally(() => connection.close());
+}
+
+/** Announces far more than it sends: a reply shows that the rest was not waited for. */
+function begun(line: string, body: string, anonymous = false): Promise<RawReply> {
+  const [method, target] = line.split(' ');
+  return send(method, target, { body, anonymous, length: 2_000_000 });
+}
+
+const codeOf = ({ body }: RawReply) => /<Code>(\w+)</.exec(body)?.[1];
+
+describe('documents', () => {
+  const deletion = (keys: readonly string[]) =>
+    `<Delete>${keys.map((key) => `<Object><Key>${key}</Key></Object>`).join('')}</Delete>`;
+
+  test.each([
+    ['POST /photos?delete=', deletion(Array(9000).fill('k')), /too many elements/],
+    ['POST /photos?delete=', deletion(Array(1500).fill('k'.repeat(500))), /too many elements/],
+    ['POST /photos?delete=', '<a>'.repeat(50_000), /nested too deeply/],
+    ['POST /photos?delete=', `<Delete>${'<!---->'.repeat(30_000)}`, /too many elements/],
+    ['POST /photos?delete=', `<Delete>${'x'.repeat(300_000)}`, /text that is too long/],
+    [
+      'POST /photos/k?uploadId=1',
+      `<CompleteMultipartUpload>${'<Part/>'.repeat(40_000)}`,
+      /too many elements/,
+    ],
+    ['PUT /photos?cors=', `<CORSConfiguration>${'<CORSRule/>'.repeat(20_000)}`, /too many elements/],
+    ['PUT /photos/k?tagging=', '', /MaxMessageLengthExceeded/],
+    ['PUT /photos?versioning=', '', /MaxMessageLengthExceeded/],
+    ['PUT /photos?policy=', '', /MalformedPolicy.*maximum allowed/],
+  ])('that are too large for %s are refused before their end (%#)', async (line, start, words) => {
+    expect((await begun(line, start)).body).toMatch(words);
+  });
+
+  test('that are policies are not stored with deep nesting in a member that nothing reads', async () => {
+    const Statement = {
+      Sid: 0,
+      Effect: 'Deny',
+      Principal: '*',
+      Action: 's3:*',
+      Resource: 'arn:aws:s3:::photos',
+    };
+    const body = JSON.stringify({ Statement }).replace('0', '['.repeat(5000) + ']'.repeat(5000));
+    expect(codeOf(await send('PUT', '/photos?policy=', { body }))).toBe('MalformedPolicy');
+  });
+
+  test('may name 1000 keys of 1024 ampersands', async () => {
+    const key = '&amp;'.repeat(1024);
+    const body = deletion(Array(1000).fill(key));
+    const headers = { 'content-md5': createHash('md5').update(body).digest('base64') };
+    const reply = await send('POST', '/photos?delete=', { body, headers });
+    expect(reply.body.split(`<Deleted><Key>${key}</Key>`)).toHaveLength(1001);
+    const damaged = await send('POST', '/photos?delete=', { body: body.replace('&amp;', '&#38;'), headers });
+    expect(codeOf(damaged)).toBe('BadDigest');
+  });
+
+  test('of anonymous callers are read only where the bucket may allow the operation', async () => {
+    const allow = (Action: string) => {
+      const Statement = { Effect: 'Allow', Principal: '*', Action, Resource: 'arn:aws:s3:::photos/open/*' };
+      return send('PUT', '/photos?policy=', { body: JSON.stringify({ Statement }) });
+    };
+    expect(codeOf(await begun('POST /nowhere?delete', '', true))).toBe('NoSuchBucket');
+    expect((await allow('s3:GetObject')).status).toBe(204);
+    expect(codeOf(await begun('POST /photos?delete', '', true))).toBe('AccessDenied');
+    await allow('s3:DeleteObject');
+    const reply = await send('POST', '/photos?delete', { body: deletion(['open/k']), anonymous: true });
+    expect(reply.body).toContain('<Deleted><Key>open/k</Key>');
+  });
+});

@@ -1,0 +1,200 @@
+// `predastore import` from a store with the habits of the Go version, over a real nats-server.
+
+import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from '@jest/globals';
+import { runCommand } from '../../../../src/tools/cli/run-command.ts';
+import { createBucketStore } from '../../../../src/objects/buckets/stored-buckets.ts';
+import { systemClock } from '../../../../src/base/platform/clock.ts';
+import { systemRandom } from '../../../../src/base/platform/random.ts';
+import type { Output } from '../../../../src/tools/cli/store/output.ts';
+import { connectStore, type Store } from '../../../../src/net/client/index.ts';
+import { operationNames } from '../../../../src/contracts/operations.ts';
+import { BusFixture, serve } from '../../../support/bus-fixture.ts';
+import { GoLikeStore } from '../../../support/go-like-store.ts';
+import { startNats, type TestNats } from '../../../support/nats-server.ts';
+import { ObjectBench } from '../../../support/object-bench.ts';
+import { ACCOUNT, ServiceBench } from '../../../support/service-bench.ts';
+
+const TENANT = '222222222222';
+const KEY = { AWS_ACCESS_KEY_ID: 'AKIASOURCE', AWS_SECRET_ACCESS_KEY: 'secret' };
+let nats: TestNats;
+let fixture: BusFixture;
+let folder: string;
+let source: GoLikeStore;
+let store: Store;
+
+beforeAll(async () => {
+  nats = await startNats();
+});
+afterAll(async () => nats.stop());
+beforeEach(async () => {
+  fixture = new BusFixture(nats.urls);
+  const { objects, multipart, metadata } = new ObjectBench();
+  const buckets = createBucketStore({ metadata, clock: systemClock, random: systemRandom });
+  const bench = new ServiceBench({ objects, multipart, buckets });
+  await fixture.node(1, { operations: operationNames.map((name) => serve(name, bench.table[name])) });
+  folder = await mkdtemp(join(tmpdir(), 'import-'));
+  source = await GoLikeStore.start();
+  store = await connectStore({ servers: nats.urls, accountId: ACCOUNT });
+});
+afterEach(async () => {
+  await store.close();
+  await source.stop();
+  await fixture.close();
+  await rm(folder, { recursive: true });
+});
+
+interface Ran {
+  readonly code: number;
+  readonly [count: string]: number;
+}
+
+async function run(...args: readonly string[]): Promise<Ran> {
+  const out: string[] = [];
+  const output = (): Output => ({
+    json: true,
+    isTerminal: false,
+    write: async (text) => void out.push(String(text)),
+    log: () => undefined,
+    draw: () => undefined,
+  });
+  const environment = { NATS_URL: nats.urls.join(','), PREDASTORE_ACCOUNT: ACCOUNT, ...KEY };
+  const all = ['--from', source.url, '--state', join(folder, 'state'), ...args];
+  const code = await runCommand(['import', ...all], { environment, output });
+  return { ...(JSON.parse(out.join('')) as Record<string, number>), code };
+}
+
+const textOf = async (of: Store, Bucket: string, Key: string): Promise<string> => {
+  const reply = await of.getObject({ Bucket, Key });
+  const pieces: Uint8Array[] = [];
+  for await (const piece of reply.Body) pieces.push(piece);
+  return Buffer.concat(pieces).toString();
+};
+
+describe('import', () => {
+  test('brings objects with type, metadata and tags; again: reads, and sends only what changed', async () => {
+    source.put('films', 'a/../b &<c>.txt', 'one', {
+      headers: { 'Content-Type': 'text/x-a', 'x-amz-meta-who': 'me' },
+      tags: { colour: 'red' },
+    });
+    source.put('films', 'vol-1/config.json', 'old!');
+    const large = Buffer.alloc(9 * 1024 * 1024, 'x');
+    source.put('films', 'large', large);
+    source.put('films', 'empty', '');
+    expect(await run('--bucket', 'films')).toMatchObject({ code: 0, Copied: 4, NotCopied: 0 });
+    const { ContentType, Metadata, TagCount } = await store.headObject({
+      Bucket: 'films',
+      Key: 'a/../b &<c>.txt',
+    });
+    expect({ ContentType, Metadata, TagCount }).toEqual({
+      ContentType: 'text/x-a',
+      Metadata: { who: 'me' }, // and no time, because the source has none
+      TagCount: 1,
+    });
+    expect((await textOf(store, 'films', 'large')).length).toBe(large.length);
+
+    // The same size, the same tag, no time: only reading shows it.
+    source.put('films', 'vol-1/config.json', 'new!');
+    expect(await run('--bucket', 'films')).toMatchObject({ code: 0, Copied: 1, Unchanged: 3 });
+    expect(await textOf(store, 'films', 'vol-1/config.json')).toBe('new!');
+  });
+
+  test('recognizes an equal object whose ETag here is no MD5, which the client verifies all the same', async () => {
+    source.put('films', 'chunk', 'same');
+    await store.createBucket({ Bucket: 'films' });
+    const chunk = { Bucket: 'films', Key: 'chunk', Body: Buffer.from('same') };
+    const { ETag } = await store.putObject({ ...chunk, ChecksumAlgorithm: 'CRC64NVME', SkipMD5: true });
+    expect(ETag).toMatch(/0{15}4"$/);
+    expect(await textOf(store, 'films', 'chunk')).toBe('same');
+    expect(await run('--bucket', 'films')).toMatchObject({ code: 0, Copied: 0, NotCopied: 0, Unchanged: 1 });
+  });
+
+  test('reads nothing twice where the source can be believed, or keys are never overwritten', async () => {
+    source.put('films', 'vol/chunks/1', 'chunk');
+    source.put('films', 'vol/config', 'config');
+    await run('--bucket', 'films');
+    source.reads = [];
+    await run('--bucket', 'films', '--immutable', '*/chunks/*');
+    expect(source.reads).toEqual(['films/vol/config']);
+    source.isPlain = true;
+    await run('--bucket', 'films');
+    source.reads = [];
+    expect(await run('--bucket', 'films')).toMatchObject({ Copied: 0, Unchanged: 2 });
+    expect(source.reads).toEqual([]);
+    const { Metadata } = await store.headObject({ Bucket: 'films', Key: 'vol/config' });
+    expect(Number(Metadata['mtime'])).toBeGreaterThan(1e9);
+  });
+
+  test('finds the buckets of the configuration, and those of tenants, which stay theirs', async () => {
+    const config = join(folder, 'predastore.toml');
+    await writeFile(
+      config,
+      `version = 1\nregion = "ap-southeast-2"\n[rs]\ndata = 1\nparity = 0\n[[host]]\nid = 1\naddr = "127.0.0.1"
+[[host.node]]\nid = 1\nrole = "meta"\nport = 7660\n[[host.node]]\nid = 2\nrole = "blob"\nport = 6660
+[[bucket]]\nname = "predastore"\naccount_id = "000000000000"\n`,
+    );
+    source.put('predastore', 'ami', 'image');
+    source.put('theirs', 'k', 'v');
+    source.owners.set('theirs', TENANT);
+    expect(await run('--config', config, '--accounts', TENANT)).toMatchObject({ code: 0, Copied: 2 });
+    const tenant = await connectStore({ servers: nats.urls, accountId: TENANT });
+    expect(await textOf(tenant, 'theirs', 'k')).toBe('v');
+    await tenant.close();
+    await expect(store.headObject({ Bucket: 'theirs', Key: 'k' })).rejects.toMatchObject({ status: 403 });
+  });
+
+  test('tries again what broke off, and lists what cannot be copied', async () => {
+    source.put('films', 'breaks', 'x'.repeat(1000));
+    source.breaks.set('breaks', 1);
+    source.put('films', 'k'.repeat(1025), 'no place for such a key here');
+    source.put('films', 'z', 'last');
+    const ran = await run('--bucket', 'films', '--bucket', 'absent');
+    expect(ran).toMatchObject({ code: 1, Copied: 2, NotCopied: 2 });
+    const listed = await readFile(join(folder, 'state', 'not-copied.jsonl'), 'utf8');
+    const reasons = listed
+      .trim()
+      .split('\n')
+      .map((line) => JSON.parse(line) as { Bucket: string; Reason: string });
+    expect(reasons.map(({ Bucket }) => Bucket)).toEqual(['films', 'absent']);
+    expect(reasons[1]?.Reason).toContain('NoSuchBucket');
+  });
+
+  test('goes on where it was interrupted; what is not here any more is copied again', async () => {
+    source.put('films', 'first', 'a');
+    source.put('films', 'breaks', 'x'.repeat(1000));
+    source.breaks.set('breaks', 4);
+    expect(await run('--bucket', 'films')).toMatchObject({ code: 1, Copied: 1, NotCopied: 1 });
+    source.reads = [];
+    expect(await run('--bucket', 'films')).toMatchObject({ code: 0, Copied: 1, Unchanged: 1 });
+    expect(source.reads).toEqual(['films/breaks']);
+    await store.deleteObject({ Bucket: 'films', Key: 'first' });
+    const again = await run('--bucket', 'films', '--immutable', '*');
+    expect(again).toMatchObject({ Copied: 1, Unchanged: 1 });
+    expect(await textOf(store, 'films', 'first')).toBe('a');
+  });
+
+  test('leaves alone what was written here since, and removes what is gone there when told to', async () => {
+    source.put('films', 'both', 'theirs');
+    source.put('films', 'going', 'old');
+    await run('--bucket', 'films');
+    await store.putObject({ Bucket: 'films', Key: 'both', Body: 'ours' });
+    source.put('films', 'both', 'newer');
+    source.buckets.get('films')?.delete('going');
+    expect(await run('--bucket', 'films')).toMatchObject({ code: 1, NotCopied: 1, LeftHere: 1 });
+    expect(await textOf(store, 'films', 'both')).toBe('ours');
+    expect(await run('--bucket', 'films', '--overwrite', '--delete')).toMatchObject({ code: 0, Removed: 1 });
+    expect(await textOf(store, 'films', 'both')).toBe('newer');
+    await expect(store.headObject({ Bucket: 'films', Key: 'going' })).rejects.toMatchObject({ status: 404 });
+  });
+
+  test.each([
+    [['--from', 'ftp://x'], 'write it like'],
+    [['--from', 'https://key:secret@127.0.0.1'], 'keys go into AWS_ACCESS_KEY_ID'],
+    [['--parallel', '0'], '--parallel must be'],
+    [['--bucket', 'films:12'], '12 digits'],
+  ])('refuses %j with a word on what is right', async (args, words) => {
+    await expect(run(...args)).rejects.toThrow(words);
+  });
+});

@@ -1,0 +1,42 @@
+import { expect, test } from '@jest/globals';
+import { BufferPool } from '../../../../src/base/core/buffer-pool.ts';
+
+const MIB = 1024 * 1024;
+const isSame = (one, other) => one.buffer === other.buffer;
+
+test('a buffer is used again only when all who hold a part of it are done', () => {
+  const pool = new BufferPool();
+  const first = pool.take(60_000);
+  const part = first.subarray(5, 100);
+  pool.share(part);
+  pool.give(first);
+  expect(isSame(pool.take(60_000), first)).toBe(false);
+  pool.give(part);
+  const again = pool.take(59_000);
+  expect([isSame(again, first), again.length]).toEqual([true, 59_000]);
+  expect(isSame(pool.take(60_000), first)).toBe(false);
+});
+
+test('memory of others is never handed out, and giving twice is a bug', () => {
+  const pool = new BufferPool();
+  const foreign = Buffer.alloc(65_536);
+  pool.give(foreign);
+  const own = pool.take(65_536);
+  expect(isSame(own, foreign)).toBe(false);
+  pool.give(own);
+  expect(() => pool.give(own)).toThrow('given back once');
+});
+
+test('a burst does not stay in memory, nor in the way of another size', () => {
+  const pool = new BufferPool();
+  const reused = (count, bytes) => {
+    const burst = Array.from({ length: count }, () => pool.take(bytes));
+    for (const buffer of burst) pool.give(buffer);
+    const next = burst.map(() => pool.take(bytes));
+    for (const buffer of next) pool.give(buffer);
+    return next.filter((buffer) => burst.some((old) => isSame(old, buffer))).length;
+  };
+  expect(reused(200, MIB)).toBe(90);
+  reused(8, MIB / 16);
+  expect(reused(8, MIB / 16)).toBe(8);
+});

@@ -1,0 +1,23 @@
+import { expect, test } from '@jest/globals';
+import { BatchDelay } from '../../../../src/base/platform/batch-delay.ts';
+import { ManualClock } from '../../../support/manual-clock.ts';
+
+async function waitAfter(batches, cpuUtilization, sinceMs = 0) {
+  const clock = new ManualClock();
+  const company = new BatchDelay(clock, () => cpuUtilization);
+  for (const count of batches) company.begin(count);
+  await clock.advance(sinceMs);
+  return company.waitMs();
+}
+
+test('many on a busy machine wait for each other, 15 ms at most since the last batch began', async () => {
+  expect(await waitAfter([500, 500], 1)).toBe(15);
+  expect(await waitAfter([5, 5], 1, 10)).toBe(5);
+  expect(await waitAfter([5, 5], 1, 20)).toBe(0);
+});
+
+test('nobody waits on a machine with time to spare, or who is alone', async () => {
+  expect(await waitAfter([5, 5], 0.5)).toBe(0);
+  expect(await waitAfter([], 1)).toBe(0);
+  expect(await waitAfter([5, 5, 1, 1, 1, 1, 1], 1)).toBe(0);
+});

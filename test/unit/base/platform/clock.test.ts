@@ -1,0 +1,31 @@
+import { readFile } from 'node:fs/promises';
+import { expect, test } from '@jest/globals';
+import { LagFreeClock, systemClock, within } from '../../../../src/base/platform/clock.ts';
+import { ManualClock } from '../../../support/manual-clock.ts';
+
+test('work that ends while the event loop is blocked does not time out', async () => {
+  const work = within(systemClock, 1000, readFile(import.meta.filename), () => new Error('too late'));
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1100);
+  await expect(work).resolves.toBeInstanceOf(Buffer);
+});
+
+test('without lag, a timer of the lag-free clock fires on time, and a cancelled one never', async () => {
+  const base = new ManualClock();
+  const clock = new LagFreeClock(base);
+  const fired: number[] = [];
+  clock.after(3000, () => fired.push(base.monotonicMs()));
+  clock.after(10, () => fired.push(-1)).cancel();
+  await base.advance(5000);
+  expect(fired).toEqual([3000]);
+  expect(base.pending).toBe(0);
+});
+
+test('a stall counts for 50 ms, whether the clock is read before or after its next tick', async () => {
+  const base = new ManualClock();
+  const clock = new LagFreeClock(base);
+  const startMs = clock.monotonicMs();
+  base.stall(60_000);
+  expect(clock.monotonicMs() - startMs).toBe(50);
+  await base.advance(1000);
+  expect(clock.monotonicMs() - startMs).toBe(1050);
+});

@@ -1,0 +1,31 @@
+import { execFileSync } from 'node:child_process';
+import { expect, test } from '@jest/globals';
+import { v8FlagsFor, warningsAboutNode } from '../../../../src/base/platform/node-release.ts';
+
+const NOW_MS = Date.parse('2026-12-21');
+
+test.each(['24.18.0', '24.21.3', '26.1.0', '26.8.2'])('%s is named as slow', (version) => {
+  expect(warningsAboutNode(version, NOW_MS)).toEqual([
+    expect.stringContaining(`Node.js ${version} encrypts shards at a third`),
+  ]);
+});
+
+test.each(['22.24.0', '24.17.0', '24.22.0', '26.0.0', '26.9.0', '28.1.0'])(
+  '%s runs without a word',
+  (version) => {
+    expect(warningsAboutNode(version, NOW_MS)).toEqual([]);
+  },
+);
+
+test('a release is past its end on the day after the last one', () => {
+  expect(warningsAboutNode('20.20.2', Date.parse('2026-04-30T23:59:59Z'))).toEqual([]);
+  expect(warningsAboutNode('20.20.2', Date.parse('2026-05-01'))).toEqual([
+    'Node.js 20 has had no security fixes since 2026-04-30: run 24, newest patch',
+  ]);
+});
+
+test('a Node.js that does not count buffers with its heap by itself is told to, if it knows how', () => {
+  const options = execFileSync(process.execPath, ['--v8-options'], { encoding: 'utf8' });
+  const flag = /default: --no(-external-memory-accounted-in-global-limit)/.exec(options)?.[1];
+  expect(v8FlagsFor(process.versions.node)).toEqual(flag === undefined ? [] : [`-${flag}`]);
+});

@@ -1,0 +1,43 @@
+// The thread that hashes bodies gives the MD5 that everybody gives, however many bodies it has and however they come.
+
+import { createHash } from 'node:crypto';
+import { describe, expect, test } from '@jest/globals';
+import fc from 'fast-check';
+import { nativeCore } from '../../../../src/base/native/addon.ts';
+import { OffThreadMd5 } from '../../../../src/base/platform/off-thread-md5.ts';
+
+const bytesOf = (seed, length) => Buffer.alloc(length, createHash('sha512').update(`${seed}`).digest());
+
+async function hashOf(parts) {
+  const hash = OffThreadMd5.begin();
+  // The next part does not wait for the one before it.
+  for (const part of parts) void hash.update(part);
+  return (await hash.finish()).toString('hex');
+}
+
+const expected = (parts) => createHash('md5').update(Buffer.concat(parts)).digest('hex');
+
+(nativeCore === null ? describe.skip : describe)('MD5 beside the thread of JavaScript', () => {
+  test('is that of node:crypto for bodies of any length, in any parts, side by side', async () => {
+    const length = fc.oneof(fc.integer({ min: 0, max: 200 }), fc.integer({ min: 0, max: 300_000 }));
+    const bodies = fc.array(fc.array(length, { maxLength: 6 }), { minLength: 1, maxLength: 20 });
+    await fc.assert(
+      fc.asyncProperty(bodies, async (lengths) => {
+        const all = lengths.map((parts, body) => parts.map((part, at) => bytesOf(`${body}.${at}`, part)));
+        expect(await Promise.all(all.map(hashOf))).toEqual(all.map(expected));
+      }),
+      { seed: 1321, numRuns: 60 },
+    );
+  });
+
+  test('lets go of bytes once they are in their hash', async () => {
+    const hash = OffThreadMd5.begin();
+    const part = bytesOf('first', 100_000);
+    const before = expected([part]);
+    await hash.update(part);
+    part.fill(0);
+    expect((await hash.finish()).toString('hex')).toBe(before);
+  });
+});
+
+test('there is none without the native core', () => expect(OffThreadMd5.begin(null)).toBeUndefined());

@@ -1,0 +1,59 @@
+import { expect, test } from '@jest/globals';
+import { errorCodeOf, PredastoreError, type ErrorCode } from '../../../../src/base/core/errors.ts';
+import { withStartupRetry } from '../../../../src/base/platform/startup-retry.ts';
+import { silentLogger, type LogFields } from '../../../../src/base/platform/log.ts';
+import { systemRandom } from '../../../../src/base/platform/random.ts';
+import { ManualClock } from '../../../support/manual-clock.ts';
+
+const MINUTE_MS = 60_000;
+
+/** Fails with `code` until `healthy` is set; `ending` is what has become of the wait. */
+function waitFor(code: ErrorCode) {
+  const clock = new ManualClock();
+  const lines: LogFields[] = [];
+  const log = {
+    ...silentLogger,
+    warn: (line: string, fields?: LogFields) => void lines.push({ line, ...fields }),
+  };
+  const state = { clock, lines, healthy: false, ending: 'waits' };
+  withStartupRetry({ clock, random: systemRandom, log }, 'joining', async () => {
+    if (!state.healthy) throw new PredastoreError(code, 'no');
+  }).then(
+    () => (state.ending = 'done'),
+    (error: unknown) => (state.ending = errorCodeOf(error)),
+  );
+  return state;
+}
+
+test('a cluster that does not answer is waited for as long as it takes, with a line now and then', async () => {
+  const state = waitFor('metadata-unavailable');
+  await state.clock.advance(20 * MINUTE_MS);
+  expect(state.ending).toBe('waits');
+  expect(state.lines.at(-1)).toMatchObject({ line: 'joining has to wait for the cluster', reason: 'no' });
+  expect(state.lines.length).toBeLessThanOrEqual(20 * 6 + 1);
+  state.healthy = true;
+  await state.clock.advance(2_000);
+  expect(state.ending).toBe('done');
+});
+
+test('the short wait of a healthy start is no warning', async () => {
+  const state = waitFor('metadata-unavailable');
+  await state.clock.advance(9_000);
+  expect(state.lines).toEqual([]);
+  await state.clock.advance(2_000);
+  expect(state.lines).toMatchObject([{ waitedS: 10 }]);
+});
+
+test('what the cluster says for a minute is believed', async () => {
+  const state = waitFor('metadata-fenced');
+  await state.clock.advance(MINUTE_MS / 2);
+  expect(state.ending).toBe('waits');
+  await state.clock.advance(MINUTE_MS);
+  expect(state.ending).toBe('metadata-fenced');
+});
+
+test('what will not pass is not waited for', async () => {
+  const state = waitFor('invalid-config');
+  await state.clock.advance(0);
+  expect(state.ending).toBe('invalid-config');
+});

@@ -1,0 +1,114 @@
+// Files as people save them: read as they were meant, or refused by the name of what is wrong.
+
+import { chmodSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, describe, expect, test } from '@jest/globals';
+import { loadConfig } from '../../../../src/contracts/config/load-config.ts';
+import { loginOf } from '../../../../src/cluster/nats-server/start-bus.ts';
+import { readSecretFile } from '../../../../src/base/platform/text-file.ts';
+import { silentLogger } from '../../../../src/base/platform/log.ts';
+
+let directory: string;
+let file: string;
+let notices: string[];
+
+beforeEach(() => {
+  directory = mkdtempSync(join(tmpdir(), 'text-'));
+  file = join(directory, 'secret');
+  notices = [];
+});
+afterEach(() => rmSync(directory, { recursive: true }));
+
+const read = () => readSecretFile(file, (notice) => notices.push(notice));
+const utf16 = (text: string) => Buffer.from(`\ufeff${text}`, 'utf16le');
+
+describe('a secret', () => {
+  test.each([
+    ['as it is', Buffer.from('s€cret')],
+    ['with a line end of Windows', Buffer.from('s€cret\r\n')],
+    ['with a byte-order mark', Buffer.from('\ufeffs€cret\n')],
+  ])('%s is taken', (_what, bytes) => {
+    writeFileSync(file, bytes, { mode: 0o600 });
+    expect(read()).toBe('s€cret');
+    expect(notices).toEqual([]);
+  });
+
+  test.each([
+    ['UTF-16, as Notepad had it', utf16('secret'), /secret: this file is UTF-16\. Save it as UTF-8/],
+    ['UTF-16, the other way round', utf16('secret').swap16(), /this file is UTF-16\./],
+    ['UTF-16 without a mark', Buffer.from('secret', 'utf16le'), /this file is UTF-16, or no text/],
+    ['UTF-32', Buffer.from([0xff, 0xfe, 0, 0, 0x73, 0, 0, 0]), /this file is UTF-32/],
+    ['a code page', Buffer.from('one\ntwo\nclé', 'latin1'), /this file is not UTF-8 \(line 3\)\. Save it/],
+  ])('in %s is refused by name', (_what, bytes, message) => {
+    writeFileSync(file, bytes, { mode: 0o600 });
+    expect(read).toThrow(message);
+    expect(read).toThrow(expect.objectContaining({ code: 'invalid-config' }));
+  });
+
+  test('that everybody can read is taken with a notice; a group may share one', () => {
+    writeFileSync(file, 'secret');
+    chmodSync(file, 0o640);
+    expect(read()).toBe('secret');
+    expect(notices).toEqual([]);
+    chmodSync(file, 0o644);
+    expect(read()).toBe('secret');
+    expect(notices).toEqual([expect.stringMatching(/everybody on this machine can read.*chmod 600/)]);
+  });
+
+  test('of NATS is read in the same way', () => {
+    writeFileSync(file, utf16('token'), { mode: 0o600 });
+    expect(() => loginOf({ kind: 'token', file }, silentLogger)).toThrow(/this file is UTF-16/);
+    expect(() => loginOf({ kind: 'nkey', seedFile: `${file}.nk` }, silentLogger)).toThrow(/cannot be read/);
+  });
+});
+
+describe('a configuration', () => {
+  const text = (name: string) => `# Zürich
+version = 1
+region = "r"
+[rs]
+data = 1
+parity = 0
+[[db]]
+id = 1
+host = "127.0.0.1"
+port = 4222
+[[storage]]
+id = 1
+host = "127.0.0.1"
+port = 9991
+[[auth]]
+access_key_id = "AKIAX"
+secret_access_key = "s"
+account_id = "000000000000"
+display_name = "${name}"
+`;
+
+  test('may have a byte-order mark', () => {
+    writeFileSync(file, `\ufeff${text('Jürg')}`);
+    expect(loadConfig(file).credentials[0]?.displayName).toBe('Jürg');
+  });
+
+  test('in another encoding is refused where a setting depends on it', () => {
+    writeFileSync(file, text('Jürg'), 'latin1');
+    expect(() => loadConfig(file)).toThrow(/this file is not UTF-8 \(line 1\)\. Save it as UTF-8/);
+    writeFileSync(file, utf16(text('Jürg')));
+    expect(() => loadConfig(file)).toThrow(/this file is UTF-16\. Save it as UTF-8/);
+  });
+
+  test('goes on working where only a comment does', () => {
+    writeFileSync(file, text('Juerg'), 'latin1');
+    const { credentials, notices: said } = loadConfig(file);
+    expect(credentials[0]?.displayName).toBe('Juerg');
+    expect(said).toEqual([expect.stringMatching(/a comment in this file is not UTF-8 \(line 1\)/)]);
+  });
+
+  test('tells of secrets that everybody can read', () => {
+    const auth = text('x').replace('secret_access_key = "s"', 'secret_access_key_file = "key"');
+    writeFileSync(file, auth);
+    writeFileSync(join(directory, 'key'), 'hidden');
+    chmodSync(join(directory, 'key'), 0o644);
+    expect(loadConfig(file).notices).toEqual([expect.stringMatching(/key: everybody on this machine/)]);
+  });
+});

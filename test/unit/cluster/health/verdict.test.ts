@@ -1,0 +1,318 @@
+// The health verdict never promises more than the nodes have observed.
+
+import { describe, expect, test } from '@jest/globals';
+import { validateReply } from '../../../../src/contracts/validators.ts';
+import { healthOf } from '../../../../src/cluster/health/verdict.ts';
+
+const CHANGED = '2026-12-22T20:00:00.000Z';
+const [BEFORE, AFTER] = ['2026-12-22T19:00:00.000Z', '2026-12-22T21:00:00.000Z'];
+const EARLIER_STATUS = {
+  state: 'Follower',
+  ready: true,
+  parity_shards: 1,
+  metadata_replicas: 3,
+  metadata_replicas_following: 3,
+  repairs_owed: 0,
+  caught_up: true,
+};
+const ADDED_FIELDS = {
+  shards_missing: 0,
+  lowest_parity: 1,
+  ring_epoch: 2,
+  metadata_nodes: [1, 2, 3],
+  unreachable_ports: [],
+};
+const WIDE = { parity_shards: 2, lowest_parity: 2, metadata_replicas: 5, metadata_replicas_following: 5 };
+const FIVE = [1, 2, 3, 4, 5];
+
+const up = (id, changes = {}) => ({ id, status: { ...EARLIER_STATUS, ...ADDED_FIELDS, ...changes } });
+const down = (id) => ({ id, status: undefined });
+const earlier = (id, repair = {}) => ({
+  id,
+  status: EARLIER_STATUS,
+  repair: {
+    running: false,
+    failures: 0,
+    sweep_lost: 0,
+    sweep_owed: 0,
+    sweep_failed: 0,
+    sweep_completed: AFTER,
+    ...repair,
+  },
+});
+
+function verdict(nodes, { outside = [], source = 'metadata', domains = {}, host = '' } = {}) {
+  const members = nodes.map(({ id }) => ({
+    node: id,
+    state: outside.includes(id) ? 'outside' : 'active',
+    domain: domains[id] ?? '',
+    address: `${host || `192.0.2.${id}`}:${9990 + id}`,
+  }));
+  const health = healthOf({ nodes, membership: { epoch: 2, source, changed: CHANGED, nodes: members } });
+  expect(validateReply('AdminHealth', health)).toBeUndefined();
+  return health;
+}
+
+const brief = ({ state, failures_tolerated: tolerated, caught_up: caughtUp }) => [state, tolerated, caughtUp];
+
+describe('with RS(2,1) on three nodes', () => {
+  test('one failure is tolerated while nothing is missing', () => {
+    expect(verdict([up(1), up(2), up(3)])).toMatchObject({
+      caught_up: true,
+      failures_tolerated: 1,
+      summary: 'Healthy: the cluster tolerates 1 node failure.',
+      reasons: [],
+    });
+  });
+
+  test.each([
+    ['is down', down(3), 'Node 3 does not answer.'],
+    [
+      'cannot read its view',
+      up(3, { ready: false, not_ready: 'It differs.' }),
+      'Node 3 is not ready: It differs.',
+    ],
+    [
+      'refills a disk',
+      up(3, { shards_missing: 26, shards_unchecked: 'x' }),
+      'Node 3 has at least 26 shards to rebuild.',
+    ],
+    ['owes a degraded write', up(3, { repairs_owed: 1 }), 'Node 3 has at least 1 shard to rebuild.'],
+    [
+      'sees a replica lag',
+      up(3, { metadata_replicas_following: 2 }),
+      'Only 2 of 3 metadata replicas are up to date.',
+    ],
+    [
+      'sees unplaced shards',
+      up(3, { shards_unplaced: 2, lowest_parity: 0 }),
+      expect.stringMatching(/Add a node/),
+    ],
+  ])('none is tolerated while a node %s', (_name, third, reason) => {
+    const health = verdict([up(1), up(2), third]);
+    expect(brief(health)).toEqual(['degraded', 0, false]);
+    expect(health.reasons).toContainEqual(reason);
+  });
+
+  test.each([
+    ['has not finished a sweep', { shards_unchecked: 'no repair sweep has finished since it started' }],
+    ['has not seen the last ring', { ring_epoch: 1 }],
+    ['knows a newer ring', { ring_epoch: 3 }],
+    ['cannot read its journal', { repairs_owed: undefined }],
+  ])('the number is not known while a node %s', (_name, changes) => {
+    const health = verdict([up(1), up(2), up(3, changes)]);
+    expect(brief(health)).toEqual(['unknown', undefined, false]);
+    expect(health.reasons).toEqual([expect.stringMatching(/^Node 3 may lack shards: /)]);
+  });
+
+  test('the number is not known without the list of members', () => {
+    const health = healthOf({ nodes: [up(1), up(2), up(3)], membership: undefined });
+    expect(brief(health)).toEqual(['unknown', undefined, false]);
+  });
+
+  test.each([
+    [[down(1), down(2), down(3)], /no node reports/],
+    [[up(1), down(2), down(3)], /unreadable with 2 nodes down/],
+    [[up(1, { state: 'Unavailable', ready: false }), down(2), down(3)], /no leader/],
+    [[1, 2, 3].map((id) => up(id, { state: 'Fenced', ready: false })), /fenced/],
+  ])('an outage is named (%#)', (nodes, summary) => {
+    const health = verdict(nodes);
+    expect(brief(health)).toEqual(['unavailable', 0, false]);
+    expect(health.summary).toMatch(summary);
+  });
+
+  test('objects of an earlier RS setting decide', () => {
+    const health = verdict([up(1), up(2, { lowest_parity: 0 }), up(3)]);
+    expect(brief(health)).toEqual(['healthy', 0, true]);
+    expect(health.summary).toMatch(/tolerates no node failure/);
+    expect(health.unprotected_objects).toBe(true);
+    expect(verdict([up(1, { lowest_parity: 0, parity_shards: 0 })]).unprotected_objects).toBeUndefined();
+    expect(health.reasons).toEqual([expect.stringMatching(/have 0 parity shards, although new ones get 1/)]);
+  });
+
+  test('a member outside the ring counts only while each node takes the ring from its file', () => {
+    const nodes = [...[1, 2, 3].map((id) => up(id)), down(4)];
+    expect(brief(verdict(nodes, { outside: [4] }))).toEqual(['healthy', 1, true]);
+    expect(brief(verdict(nodes, { outside: [4], source: 'configuration' }))).toEqual(['degraded', 0, false]);
+  });
+});
+
+describe('with RS(3,2) on five nodes', () => {
+  test('each node that is down or lacks shards costs one failure', () => {
+    const four = [1, 2, 3, 4].map((id) => up(id, WIDE));
+    expect(brief(verdict([...four, up(5, WIDE)]))).toEqual(['healthy', 2, true]);
+    expect(brief(verdict([...four, down(5)]))).toEqual(['degraded', 1, false]);
+    const lacking = up(4, { ...WIDE, shards_missing: 1 });
+    expect(brief(verdict([...four.slice(0, 3), lacking, down(5)]))).toEqual(['degraded', 0, false]);
+  });
+
+  test('three metadata replicas tolerate one failure, and none once one of their nodes is down', () => {
+    const narrow = { parity_shards: 2, lowest_parity: 2 };
+    const nodes = FIVE.map((id) => up(id, narrow));
+    expect(verdict(nodes)).toMatchObject({
+      failures_tolerated: 1,
+      metadata_nodes: [1, 2, 3],
+      reasons: ['The metadata has 3 replicas and tolerates 1 failure, although new objects tolerate 2.'],
+    });
+    expect(verdict(nodes.with(4, down(5))).failures_tolerated).toBe(1);
+    // The others still report three following replicas.
+    expect(verdict(nodes.with(0, down(1))).failures_tolerated).toBe(0);
+  });
+
+  test('failure domains that the cluster cannot lose are named', () => {
+    const nodes = FIVE.map((id) => up(id, { ...WIDE, metadata_nodes: FIVE, critical_domains: ['a'] }));
+    expect(verdict(nodes, { domains: { 1: 'a', 2: 'a', 3: 'a', 4: 'b', 5: 'b' } }).reasons).toEqual([
+      'Some objects become unreadable if all of failure domain a fails.',
+      'The metadata loses its quorum if all of failure domain a fails (nodes 1, 2, 3).',
+    ]);
+  });
+});
+
+describe('during a rolling upgrade', () => {
+  test('nodes of the previous version are caught up once their sweep has found everything', () => {
+    expect(brief(verdict([up(1), earlier(2), earlier(3, { running: true })]))).toEqual(['healthy', 1, true]);
+    expect(brief(verdict([earlier(1), earlier(2), earlier(3)]))).toEqual(['unknown', undefined, true]);
+  });
+
+  test('nodes that report only their state do not block it', () => {
+    const oldest = { ...earlier(3), status: { state: 'Follower' } };
+    expect(verdict([up(1), earlier(2), oldest]).caught_up).toBe(true);
+  });
+
+  test.each([
+    { sweep_completed: '' },
+    { sweep_completed: BEFORE },
+    { sweep_failed: 1 },
+    { running: true, sweep_lost: 1 },
+    { running: true, failures: 1 },
+  ])('their own caught_up is not believed with %j', (repair) => {
+    expect(verdict([up(1), earlier(2), earlier(3, repair)]).caught_up).toBe(false);
+  });
+});
+
+test('the verdict says when writes tolerate fewer failures than reads', () => {
+  const nodes = FIVE.map((id) => up(id, { ...WIDE, metadata_nodes: FIVE, write_failures_tolerated: 1 }));
+  expect(verdict(nodes)).toMatchObject({
+    failures_tolerated: 2,
+    reasons: ['With 2 nodes down, reads continue but writes fail (write_floor).'],
+  });
+});
+
+describe('with several disks', () => {
+  const alone = { metadata_replicas: 1, metadata_replicas_following: 1, metadata_nodes: [1] };
+
+  test('shards that share a node protect against the failure of a disk, not of the node', () => {
+    const shared = {
+      ...WIDE,
+      metadata_replicas: 3,
+      metadata_replicas_following: 3,
+      node_failures_tolerated: 0,
+    };
+    const health = verdict([up(1, shared), up(2, shared), up(3, shared)]);
+    expect(brief(health)).toEqual(['healthy', 0, true]);
+    expect(health.summary).toMatch(/^Healthy: /);
+    expect(health.reasons).toContainEqual(expect.stringContaining('2 failed disks but 0 failed nodes'));
+  });
+
+  test.each([
+    [undefined, 'the metadata is on one disk only'],
+    // The nodes may all mirror to the same disk.
+    [{ state: 'current', separate: 1 }, 'the metadata survives only 1 failed disk'],
+    [{ state: 'current', separate: 2 }, 'objects survive 2 failed disks'],
+  ])('the nodes of one machine are one copy of the metadata, with the mirrors %j', (mirrors, sentence) => {
+    const status = { ...WIDE, ...alone, node_failures_tolerated: 0, metadata_mirrors: mirrors };
+    const nodes = [1, 2, 3].map((id) => up(id, status));
+    expect(verdict(nodes, { host: '2001:db8::1' }).reasons.join(' ')).toContain(sentence);
+  });
+
+  test.each([
+    [undefined, 'the metadata is on one disk only', 'healthy', true],
+    [{ state: 'awaits-finalize', separate: 0 }, 'upgrade finalize', 'healthy', true],
+    [{ state: 'current', separate: 0 }, 'the metadata is on one disk only', 'healthy', true],
+    [{ state: 'writing', separate: 0 }, 'not up to date yet', 'degraded', false],
+    [
+      { state: 'failed', separate: 0, problem: 'full' },
+      'cannot mirror its metadata (full)',
+      'degraded',
+      true,
+    ],
+    [{ state: 'current', separate: 1 }, 'objects survive 1 failed disk', 'healthy', true],
+  ])('a single machine with the mirrors %j: %s', (mirrors, sentence, state, isCaughtUp) => {
+    const health = verdict([up(1, { ...alone, node_failures_tolerated: 0, metadata_mirrors: mirrors })]);
+    const reasons = health.reasons.join(' ');
+    expect(reasons).toContain(sentence);
+    expect(reasons.includes('objects survive')).toBe(mirrors?.separate === 1);
+    expect(brief(health)).toEqual([state, 0, isCaughtUp]);
+  });
+
+  test.each([{ disks: [{ disk: 2, state: 'active', held: 'it is ahead' }] }, { foreign_shards: true }])(
+    'shards of another history are not healthy: %j',
+    (status) => {
+      const health = verdict([up(1, { ...alone, ...status })]);
+      expect([health.state, health.caught_up]).toEqual(['degraded', true]);
+      expect(health.reasons[0]).toContain('predastore recover');
+    },
+  );
+
+  test('directories on one file system are not said to survive the failure of a disk', () => {
+    const disks = [{ capacity_bytes: 100 }, { capacity_bytes: 100 }];
+    const status = { ...alone, node_failures_tolerated: 0, capacity_bytes: 100, disks };
+    const reasons = verdict([up(1, status)]).reasons.join(' ');
+    expect(reasons).toContain('Disks of node 1 share a file system');
+    expect(reasons).not.toContain('survive');
+  });
+
+  test('a failed disk is reported after its shards were rebuilt, and delays no restart', () => {
+    const health = verdict([up(1), up(2), up(3, { disks: [{ disk: 2, state: 'failed' }] })]);
+    expect(brief(health)).toEqual(['degraded', 1, true]);
+    expect(health.reasons).toEqual([expect.stringContaining('Disk 2 of node 3 has failed.')]);
+  });
+
+  test.each([
+    ['equal nodes', [300, 300, 300], 600],
+    ['one node that is too large to fill', [3000, 300, 300], 600],
+    ['a large node among many', [600, 300, 300, 300, 300], 1200],
+    ['one machine', [900], 600],
+  ])('the usable capacity of %s at RS(2,1)', (_name, sizes, usable) => {
+    const space = (bytes) => ({
+      ...alone,
+      data_shards: 2,
+      capacity_bytes: bytes,
+      used_bytes: 1,
+      free_bytes: 2,
+    });
+    const { capacity } = verdict(sizes.map((bytes, at) => up(at + 1, space(bytes))));
+    expect(capacity).toMatchObject({ usable_bytes: usable, used_bytes: sizes.length });
+  });
+
+  test.each([
+    [0, undefined],
+    [1, 450],
+  ])('with %i buckets of full copies, their usable capacity is %s', (buckets, usable) => {
+    const space = { ...alone, data_shards: 2, capacity_bytes: 300, full_copy_buckets: buckets };
+    const { capacity } = verdict([1, 2, 3].map((id) => up(id, space)));
+    expect([capacity.usable_bytes, capacity.usable_full_copy_bytes]).toEqual([600, usable]);
+  });
+});
+
+describe('while the metadata members change', () => {
+  const moving = { metadata_members: [1, 2, 3, 4], metadata_changing: true };
+
+  test('the cluster has not caught up', () => {
+    const health = verdict([1, 2, 3, 4].map((id) => up(id, moving)));
+    expect(brief(health)).toEqual(['degraded', 1, false]);
+    expect(health.reasons).toContain('The metadata members are changing.');
+  });
+
+  test('a stopped server counts for the quorum even if it has neither a replica nor shards', () => {
+    const nodes = [up(1, moving), up(2, moving), up(3, moving), down(4)];
+    expect(verdict(nodes, { outside: [4] }).failures_tolerated).toBe(0);
+  });
+});
+
+test('a silent node comes with the command that it may need', () => {
+  const advice = (members, nodes) => verdict([up(1, { metadata_members: members }), ...nodes]).reasons.join();
+  expect(advice([1, 2, 3], [up(2), down(3)])).toContain('"predastore metadata remove 3 --force"');
+  expect(advice([1], [down(2)])).toMatch(/wait for node 2, or for "predastore node start-alone"/);
+  expect(advice([1, 2, 3], [up(2), up(3), down(4)])).not.toContain('predastore');
+});

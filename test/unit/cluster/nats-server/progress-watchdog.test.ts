@@ -1,0 +1,123 @@
+// A nats-server with much metadata: nobody takes its long start or its long end for a failure, and a dead one is found out.
+
+import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { afterEach, beforeEach, expect, test } from '@jest/globals';
+import { messageOf } from '../../../../src/base/core/errors.ts';
+import { NatsSupervisor } from '../../../../src/cluster/nats-server/nats-supervisor.ts';
+import { recordOf } from '../../../../src/storage/data-directory/process-record.ts';
+import { systemRandom } from '../../../../src/base/platform/random.ts';
+import { HandClock } from '../../../support/hand-clock.ts';
+import { freePort } from '../../../support/nats-server.ts';
+
+const BINARY = fileURLToPath(new URL('../../../support/slow-nats-server.js', import.meta.url));
+const HOUR_MS = 3_600_000;
+let directory: string;
+let clock: HandClock;
+let lines: string[];
+
+beforeEach(() => {
+  directory = mkdtempSync(join(tmpdir(), 'slow-nats-'));
+  clock = new HandClock();
+  lines = [];
+});
+afterEach(async () => {
+  say('end');
+  await NatsSupervisor.stopAll();
+  rmSync(directory, { recursive: true });
+});
+
+const say = (word: string): void => writeFileSync(join(directory, word), '');
+
+async function start(): Promise<NatsSupervisor> {
+  const port = await freePort();
+  const name = 'slow';
+  const listen = (line: string): void => void lines.push(line);
+  const log = { debug: listen, info: listen, warn: listen, error: listen, child: () => log };
+  return NatsSupervisor.start({
+    binary: BINARY,
+    directory,
+    conf: JSON.stringify({ name, port }),
+    serverName: name,
+    host: '127.0.0.1',
+    port,
+    clock,
+    random: systemRandom,
+    log,
+  });
+}
+
+async function until(file: string): Promise<void> {
+  while (!existsSync(join(directory, file))) await clock.sleep(5);
+}
+
+/** Lets time pass for the supervisor, much faster than for the server: until `isOver`, or for `ms`. */
+async function pass(ms: number, isOver = (): boolean => false): Promise<void> {
+  const steps = 60;
+  for (let step = 0; step < steps && !isOver(); step += 1) {
+    clock.advance(ms / steps);
+    await clock.sleep(10);
+  }
+}
+
+/** What has become of some work, without waiting for it. */
+function watched(work: Promise<unknown>): { ending: string } {
+  const seen = { ending: '' };
+  work.then(
+    () => (seen.ending = 'done'),
+    (error: unknown) => (seen.ending = messageOf(error)),
+  );
+  return seen;
+}
+
+test('a server that reads for an hour before it answers is waited for, and the operator hears of it', async () => {
+  const starting = start();
+  const seen = watched(starting);
+  await until('reading');
+  await pass(HOUR_MS);
+  expect(seen.ending).toBe('');
+  expect(lines.join()).toMatch(/load its streams/);
+  say('listen');
+  expect((await starting).exits).toBe(0);
+});
+
+test('a server that writes for an hour before it ends is left to it', async () => {
+  say('listen');
+  const server = await start();
+  const pid = server.pid!;
+  const stopping = server.stop();
+  const seen = watched(stopping);
+  await until('writing');
+  await pass(HOUR_MS);
+  expect(seen.ending).toBe('');
+  expect(lines.join()).toMatch(/is writing its state/);
+  say('end');
+  await stopping;
+  expect(existsSync(join(directory, 'written'))).toBe(true);
+  expect(await recordOf(pid)).toBeUndefined();
+});
+
+test('a server that does nothing is given up after a minute, at its start and at its end', async () => {
+  say('silent');
+  const seen = watched(start());
+  await until('reading');
+  const isOver = (): boolean => seen.ending !== '';
+  await pass(HOUR_MS, isOver);
+  while (!isOver()) await pass(HOUR_MS, isOver);
+  expect(seen.ending).toMatch(/has made no progress for 60 s/);
+  expect(existsSync(join(directory, 'written'))).toBe(false);
+});
+
+test('a process that is told to end takes along a server that is still reading', async () => {
+  const seen = watched(start());
+  await until('reading');
+  const stopping = NatsSupervisor.stopAll();
+  await until('writing');
+  say('end');
+  await stopping;
+  await pass(1_000);
+  expect(seen.ending).toMatch(/shutdown was requested/);
+  expect(existsSync(join(directory, 'written'))).toBe(true);
+});

@@ -1,0 +1,97 @@
+// What `rs set` refuses, and when re-encoding waits, given the reports of the nodes.
+
+import { expect, test } from '@jest/globals';
+import { obstacleOf, refusalOf, workersOf } from '../../../../src/cluster/reencoding/cluster-checks.ts';
+
+const GIB = 2 ** 30;
+const WIDE = { k: 4, m: 2 };
+
+function node(id: number, status = {}, member = {}) {
+  const space = { capacity_bytes: 100 * GIB, used_bytes: 30 * GIB, free_bytes: 70 * GIB, free_fraction: 0.7 };
+  return {
+    id,
+    member: member && { id, weight: 1, state: 'active', since: 1, ...member },
+    status: status && { ready: true, ...space, ...status },
+  };
+}
+
+/** `last` and enough healthy nodes to make `count`. */
+function cluster(last, count = 6) {
+  const others = Array.from({ length: count - 1 }, (_, at) => node(at + 1));
+  const { member, status } = last;
+  const nodes = [...others, { ...last, member: member ?? undefined, status: status ?? undefined }];
+  return { nodes, watermark: { fullFraction: 0.05, nearFullFraction: 0.15 } };
+}
+
+const disks = (...states: string[]) => ({ disks: states.map((state) => ({ state })) });
+
+test.each([
+  ['six machines', cluster(node(6))],
+  ['five machines, one with two disks', cluster(node(5, disks('active', 'active'), { disks: 2 }), 5)],
+  ['a silent node that is not in the ring', cluster(node(7, null, null), 7)],
+])('%s can take 4+2', (_name, observation) => {
+  expect([refusalOf(observation, WIDE, 1), obstacleOf(observation, WIDE)]).toEqual([undefined, undefined]);
+});
+
+test.each([
+  ['five machines', cluster(node(5), 5), /needs 6 machines or disks, but the cluster has 5 active/],
+  ['a draining node', cluster(node(6, {}, { state: 'draining' })), /has 5 active/],
+  ['a failed disk', cluster(node(5, disks('active', 'failed'), { disks: 2 }), 5), /has 5 active/],
+  ['a silent node', cluster(node(7, null), 7), /node 7.*remove --force/],
+  ['a node that is not ready', cluster(node(6, { ready: false })), /node 6/],
+  ['an earlier release', { ...cluster(node(6)), missingSupport: 'Upgrade node 6.' }, /Upgrade node 6/],
+  ['unknown space', cluster(node(6, { capacity_bytes: undefined })), /Node 6 does not report/],
+])('4+2 is refused with %s', (_name, observation, reason) => {
+  expect(refusalOf(observation, WIDE, 1)).toMatch(reason);
+});
+
+test('a code as wide as the cluster needs the same room on a small node, whatever its weight', () => {
+  const small = node(
+    6,
+    { capacity_bytes: 20 * GIB, used_bytes: 6 * GIB, free_bytes: 14 * GIB },
+    { weight: 0.2 },
+  );
+  expect(refusalOf(cluster(small), WIDE, 1)).toMatch(/20.00 GiB more on node 6, which has 12.00 GiB/);
+  expect(refusalOf(cluster(small), { k: 2, m: 1 }, 1)).toBeUndefined();
+});
+
+test('growth that fits only into the reserve is refused', () => {
+  expect(refusalOf(cluster(node(6)), WIDE, 2.9)).toBeUndefined();
+  expect(refusalOf(cluster(node(6)), WIDE, 3.1)).toMatch(/reserve of 10 %/);
+});
+
+test('re-encoding waits for a node that neither further disks nor the nodes of another domain can replace', () => {
+  const withMembers = (count, memberOf) => {
+    const { nodes, watermark } = cluster(node(count, null), count);
+    return {
+      nodes: nodes.map((one) => ({ ...one, member: { ...one.member, ...memberOf(one.id) } })),
+      watermark,
+    };
+  };
+  expect(
+    obstacleOf(
+      withMembers(3, () => ({ disks: 4 })),
+      WIDE,
+    ),
+  ).toMatch(/without node 3/);
+  expect(
+    obstacleOf(
+      withMembers(9, (id) => ({ domain: `rack-${id % 3}` })),
+      WIDE,
+    ),
+  ).toMatch(/without node 9/);
+  expect(
+    obstacleOf(
+      withMembers(9, (id) => ({ domain: `host-${id}` })),
+      WIDE,
+    ),
+  ).toBeUndefined();
+});
+
+test('re-encoding goes on without a spare node, and waits for a needed node, for space and for an upgrade', () => {
+  const withoutSpare = cluster(node(7, null), 7);
+  expect([obstacleOf(withoutSpare, WIDE), workersOf(withoutSpare)]).toEqual([undefined, [1, 2, 3, 4, 5, 6]]);
+  expect(obstacleOf(cluster(node(6, null)), WIDE)).toMatch(/only 5 can take shards/);
+  expect(obstacleOf(cluster(node(6, { free_fraction: 0.09 })), WIDE)).toMatch(/10 % is free on node 6/);
+  expect(obstacleOf({ ...cluster(node(6)), missingSupport: 'Upgrade node 6.' }, WIDE)).toMatch(/Upgrade/);
+});

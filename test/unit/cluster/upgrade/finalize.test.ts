@@ -1,0 +1,78 @@
+// Where an upgrade stands, and when it may be finalized.
+
+import { expect, test } from '@jest/globals';
+import { finalizeUpgrade } from '../../../../src/cluster/upgrade/finalize-upgrade.ts';
+import { upgradeStateOf } from '../../../../src/cluster/upgrade/upgrade-state.ts';
+import { silentLogger } from '../../../../src/base/platform/log.ts';
+
+const OLDEST = { version: '0.1.0' };
+const PREVIOUS = { version: '0.1.0', supports_reencoding: true };
+const OURS = { version: '0.4.0', supports_reencoding: true, cluster_version_max: 4 };
+const FINALIZED = { ...OURS, cluster_version: 4 };
+
+test.each([
+  [[OURS, OURS], 'ready-to-finalize', 3, /upgrade finalize/],
+  [[OURS, PREVIOUS], 'in-progress', 3, /Install release .* on node 2,/],
+  [[PREVIOUS, OLDEST], 'in-progress', 2, /on nodes 1.*2,/],
+  [[OURS, { ...OURS, earlier_nodes: [1] }], 'ready-to-finalize', 3, /upgrade finalize/],
+  [[OURS, { ...OURS, earlier_nodes: [7] }], 'in-progress', 3, /Install release .* on node 7,/],
+  [[OURS, undefined], 'unknown', undefined, /Start node 2/],
+  [[FINALIZED, OURS, undefined], 'finalized', 4, /^$/],
+  [[FINALIZED, PREVIOUS], 'finalized', 4, /Install release .* on node 2,/],
+  [[FINALIZED, { ...FINALIZED, cluster_version_max: 5 }], 'later-release', 4, /of that release/],
+])('the reports %j mean %s', (reports, state, clusterVersion, step) => {
+  const found = upgradeStateOf(reports.map((status, at) => ({ id: at + 1, status })));
+  expect(found).toMatchObject({ state, clusterVersion });
+  expect(found.nextStep ?? '').toMatch(step);
+});
+
+/** Node 1 is in the file, node 2 only in the ring, and node 3 has only a member record. */
+function cluster(answer, untilAllAreHeard = async () => undefined) {
+  const records = [1, 3].map((id) => ({ id, startedAt: 'first' }));
+  const members = {
+    isFinalized: false,
+    list: () => records,
+    readRing: async () => ({ record: { nodes: [{ id: 2 }] } }),
+  };
+  const parts = {
+    config: { nodes: [{ id: 1, storage: {} }] },
+    metadata: { members, version: { finalize: async () => void (members.isFinalized = true) } },
+    ask: async (id) => answer(id, records),
+    traffic: { untilAllAreHeard },
+    logger: silentLogger,
+  };
+  return { members, finalize: () => finalizeUpgrade(parts) };
+}
+
+test.each([1, 2, 3])('node %i prevents it while it is silent or rolled back', async (node) => {
+  for (const status of [undefined, PREVIOUS]) {
+    const { members, finalize } = cluster((id) => (id === node ? status : OURS));
+    await expect(finalize()).rejects.toThrow(`node ${node}`);
+    expect(members.isFinalized).toBe(false);
+  }
+});
+
+test.each([
+  ['starts again', (records) => (records[0].startedAt = 'second')],
+  ['joins', (records) => records.push({ id: 4, startedAt: 'first' })],
+])('a node that %s after the answers prevents it', async (_, change) => {
+  const { members, finalize } = cluster((_id, records) => change(records) && OURS);
+  await expect(finalize()).rejects.toThrow('started during the check');
+  expect(members.isFinalized).toBe(false);
+});
+
+test('it can be repeated, also while nodes are down', async () => {
+  let status = OURS;
+  const { finalize } = cluster(() => status);
+  expect(await finalize()).toEqual({ cluster_version: 4, changed: true });
+  status = undefined;
+  expect(await finalize()).toEqual({ cluster_version: 4, changed: false });
+});
+
+test('an earlier gateway without storage prevents it, also right after a restart', async () => {
+  let status = OURS;
+  const hear = async () => void (status = { ...OURS, earlier_nodes: [7] });
+  const { members, finalize } = cluster(() => status, hear);
+  await expect(finalize()).rejects.toThrow('an earlier release runs on node 7');
+  expect(members.isFinalized).toBe(false);
+});

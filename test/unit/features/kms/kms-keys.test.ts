@@ -1,0 +1,186 @@
+import { expect, test } from '@jest/globals';
+import { kmsNodes } from '../../../support/kms-nodes.ts';
+
+const account = '111122223333';
+const DAY_MS = 86_400_000;
+
+function service() {
+  const { start, ...rest } = kmsNodes();
+  return { kms: start(), again: start(), ...rest };
+}
+
+test('a deleted key can be restored until its day, and leaves no secret behind afterwards', async () => {
+  const { kms, clock, rows, forgotten } = service();
+  kms.start();
+  const { keys } = await kms.answer({ action: 'create', account, alias: 'a' });
+  const [{ key_id: key }] = keys;
+  await kms.answer({ action: 'delete', key, days: 7 });
+  await clock.advance(6.9 * DAY_MS);
+  expect(rows.get(key)).toMatchObject({ state: 'deleting', secrets: [expect.any(String)] });
+  await clock.advance(0.2 * DAY_MS);
+  expect(rows.get(key)).toMatchObject({ state: 'deleted', secrets: [] });
+  expect([...forgotten]).toEqual([key]);
+  await expect(kms.answer({ action: 'restore', key })).rejects.toThrow(/has been deleted/);
+  await expect(kms.choose(account, key)).rejects.toMatchObject({ code: 'KMS.NotFoundException' });
+  await kms.stop();
+});
+
+/** A running node, and a key whose deletion it has just scheduled. */
+async function pending(days) {
+  const nodes = service();
+  nodes.kms.start();
+  const [{ key_id: key }] = (await nodes.kms.answer({ action: 'create', account })).keys;
+  await nodes.kms.answer({ action: 'delete', key, days });
+  const listed = async (node = nodes.kms) => (await node.answer({ key })).keys[0];
+  return { ...nodes, key, listed };
+}
+
+test('a node whose clock is far from that of the stream neither deletes nor schedules', async () => {
+  const { kms, key, skew, clock, listed } = await pending(7);
+  const before = await listed();
+  skew.nodeMs = 30 * DAY_MS;
+  await clock.advance(DAY_MS / 8);
+  expect(await listed()).toEqual(before);
+  await kms.answer({ action: 'restore', key });
+  skew.nodeMs = -30 * DAY_MS;
+  await expect(kms.answer({ action: 'delete', key })).rejects.toThrow('differ by 43200 minutes');
+  expect((await listed()).state).toBe('disabled');
+});
+
+test.each([
+  ['disagree', [0, 0]],
+  ['do not answer', []],
+])('the leader of the stream restarts 20 days ahead and deletes nothing if others %s', async (_, peersMs) => {
+  const { kms, again, clock, skew, listed } = await pending(20);
+  await kms.stop();
+  Object.assign(skew, { nodeMs: 20 * DAY_MS, streamMs: 20 * DAY_MS, peersMs });
+  again.start();
+  await clock.advance(1.2 * DAY_MS);
+  expect((await listed(again)).state).toBe('deleting');
+  skew.peersMs = [0, 20 * DAY_MS];
+  await clock.advance(0.1 * DAY_MS);
+  expect((await listed(again)).state).toBe('deleted');
+});
+
+test('a deletion is scheduled if no other node answers, but not if all that answer disagree', async () => {
+  const { kms, skew, key, listed } = await pending(7);
+  await kms.answer({ action: 'restore', key });
+  skew.peersMs = [DAY_MS];
+  await expect(kms.answer({ action: 'delete', key })).rejects.toThrow('differ by 1440 minutes');
+  skew.peersMs = [];
+  await kms.answer({ action: 'delete', key });
+  expect((await listed()).state).toBe('deleting');
+});
+
+test.each([6, 7.5, 30])('a jump of all clocks by %d days does not shorten the wait', async (days) => {
+  const { skew, clock, listed } = await pending(7);
+  skew.nodeMs = skew.streamMs = days * DAY_MS;
+  await clock.advance(6.9 * DAY_MS);
+  expect((await listed()).state).toBe('deleting');
+  await clock.advance(3.2 * DAY_MS);
+  expect((await listed()).state).toBe('deleted');
+});
+
+test('a key that is long overdue at a start gets a new waiting period', async () => {
+  const { kms, again, clock, listed } = await pending(10);
+  await kms.stop();
+  await clock.advance(40 * DAY_MS);
+  again.start();
+  const deletes = new Date(50 * DAY_MS).toISOString();
+  expect(await listed(again)).toMatchObject({ state: 'deleting', deletes });
+  await clock.advance(9.9 * DAY_MS);
+  expect((await listed(again)).state).toBe('deleting');
+  await clock.advance(0.2 * DAY_MS);
+  expect((await listed(again)).state).toBe('deleted');
+});
+
+test('a node that starts on the date of a key deletes it a day later', async () => {
+  const { kms, again, clock, listed } = await pending(7);
+  await kms.stop();
+  await clock.advance(7 * DAY_MS);
+  again.start();
+  await clock.advance(0.9 * DAY_MS);
+  expect((await listed(again)).state).toBe('deleting');
+  await clock.advance(0.2 * DAY_MS);
+  expect((await listed(again)).state).toBe('deleted');
+});
+
+test('a cancelled deletion is counted in the record', async () => {
+  const { kms, key, rows } = await pending(7);
+  await kms.answer({ action: 'restore', key });
+  expect(rows.get(key)).toMatchObject({ state: 'disabled', cancellations: 1 });
+});
+
+test('two nodes that need the key of an account at the same time have the same one', async () => {
+  const { kms, again, rows } = service();
+  const [one, other] = await Promise.all([kms.choose(account, undefined), again.choose(account, undefined)]);
+  expect(other.arn).toBe(one.arn);
+  expect(Buffer.from(other.secret.bytes).equals(one.secret.bytes)).toBe(true);
+  expect(rows.size).toBe(1);
+});
+
+test('a key that is gone leaves its name to the next one, also the key that the account has without asking', async () => {
+  const { kms, again, clock } = service();
+  kms.start();
+  const { arn } = await kms.choose(account, undefined);
+  await kms.answer({ action: 'create', account, alias: 'a' });
+  for (const key of ['alias/aws/s3', 'alias/a'])
+    await kms.answer({ action: 'delete', account, key, days: 7 });
+  await expect(kms.choose(account, undefined)).rejects.toMatchObject({
+    code: 'KMS.KMSInvalidStateException',
+  });
+  await expect(kms.answer({ action: 'create', account, alias: 'a' })).rejects.toThrow(/already/);
+  await clock.advance(7.1 * DAY_MS);
+  await kms.answer({ action: 'create', account, alias: 'a' });
+  const [one, other] = await Promise.all([kms.choose(account, undefined), again.choose(account, undefined)]);
+  expect(one.arn).not.toBe(arn);
+  expect(other.arn).toBe(one.arn);
+  await kms.stop();
+});
+
+test('what was encrypted before a rotation keeps its secret', async () => {
+  const { kms } = service();
+  const before = await kms.choose(account, undefined);
+  await kms.answer({ action: 'rotate', key: 'alias/aws/s3', account });
+  const after = await kms.choose(account, undefined);
+  expect(after).toMatchObject({ arn: before.arn, generation: 2 });
+  const secretOf = (generation) => kms.secretOf({ algorithm: 'aws:kms', key: before.arn, generation }).bytes;
+  expect(secretOf(1)).toEqual(before.secret.bytes);
+  expect(secretOf(2)).toEqual(after.secret.bytes);
+  expect(secretOf(1)).not.toEqual(secretOf(2));
+});
+
+test('keys of an account answer to id, ARN and alias, and not to the alias of another account', async () => {
+  const { kms } = service();
+  const [{ key_id: id, arn }] = (await kms.answer({ action: 'create', account, alias: 'x/y' })).keys;
+  for (const name of [id, arn, 'alias/x/y', 'x/y', `arn:aws:kms:here:${account}:alias/x/y`])
+    expect((await kms.choose(account, name)).arn).toBe(arn);
+  const refusal = async (owner, name) => (await kms.choose(owner, name).catch((error) => error)).code;
+  const other = '444455556666';
+  expect(await refusal(other, 'alias/x/y')).toBe('KMS.NotFoundException');
+  expect(await refusal(account, arn.replace('here', 'there'))).toBe('KMS.NotFoundException');
+  // Whether another account has a key is not told.
+  expect(await refusal(account, arn.replace(account, other))).toBe('AccessDenied');
+  expect(await refusal(other, arn.replace(id, 'none'))).toBe('AccessDenied');
+});
+
+test('an alias of another account is not acted on, and the refusal names that account', async () => {
+  const { kms } = service();
+  await kms.answer({ action: 'create', account, alias: 'a' });
+  await expect(kms.answer({ action: 'delete', account: '444455556666', key: 'alias/a' })).rejects.toThrow(
+    `there is no key alias/a in this account. Add --account ${account}.`,
+  );
+});
+
+test('whoever may not use a key learns nothing of its state', async () => {
+  const { kms } = service();
+  const [{ arn }] = (await kms.answer({ action: 'create', account, alias: 'a' })).keys;
+  await kms.answer({ action: 'disable', key: arn });
+  const asked = [];
+  const refuse = async (key) => {
+    asked.push(key);
+    throw new Error('no');
+  };
+  await expect(kms.choose(account, 'alias/a', refuse)).rejects.toThrow('no');
+  expect(asked).toEqual([arn]);
+});

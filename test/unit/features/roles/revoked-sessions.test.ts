@@ -1,0 +1,73 @@
+// A revocation is kept until its session must have expired, whatever the wall clocks say.
+
+import { beforeEach, expect, test } from '@jest/globals';
+import { REVOKED_SESSIONS_MAX, SESSION_SECONDS_MAX } from '../../../../src/contracts/roles.ts';
+import { revokedSessionSubject } from '../../../../src/metadata/subjects.ts';
+import { RevokedSessions } from '../../../../src/metadata/tables/revoked-sessions.ts';
+import { SessionNotes } from '../../../../src/metadata/view/session-notes.ts';
+import { rowOf } from '../../../../src/metadata/view/view-batch.ts';
+import { silentLogger } from '../../../../src/base/platform/log.ts';
+import { ManualClock } from '../../../support/manual-clock.ts';
+
+const HOUR_MS = 3_600_000;
+let clock;
+let parts;
+let sequence;
+
+beforeEach(() => {
+  clock = new ManualClock();
+  clock.nowMs = () => 4e12 + clock.monotonicMs() * 1_000;
+  sequence = 0;
+  const records = new Map();
+  const sessions = new SessionNotes(() => undefined);
+  const commit = async ({ subject, record, expected }) => {
+    if (expected !== 'any' && expected.revision !== records.get(subject)?.revision)
+      return { kind: 'conflict' };
+    sequence += 1;
+    records.set(subject, record && { record, revision: sequence });
+    sessions.take(subject, rowOf({ subject, payload: record ?? Buffer.alloc(0), sequence }));
+    return { kind: 'committed', revision: sequence };
+  };
+  const read = async (subject) => records.get(subject);
+  const delivered = { reached: async () => true };
+  parts = { log: { commit }, view: { decoded: { sessions } }, read, delivered, clock, logger: silentLogger };
+});
+
+/** Runs three nodes for some hours and stops them. */
+async function runFor(hours) {
+  const stop = new AbortController();
+  const running = [1, 2, 3].map(() => new RevokedSessions(parts).run(stop.signal));
+  await clock.advance(hours * HOUR_MS);
+  stop.abort();
+  await Promise.all(running);
+}
+
+test('nodes with wrong clocks that restart often remove a revocation after its time, and then write nothing', async () => {
+  const table = new RevokedSessions(parts);
+  await table.add('first');
+  await runFor(SESSION_SECONDS_MAX / 3_600 + 6);
+  await table.add('second');
+  expect(table.has('first')).toBe(true);
+  for (let restarts = 0; restarts < 4; restarts += 1) await runFor(5);
+  expect([table.has('first'), table.has('second')]).toEqual([false, true]);
+  await runFor(48);
+  expect(table.has('second')).toBe(false);
+  const last = sequence;
+  await runFor(3);
+  expect(sequence).toBe(last);
+});
+
+test('a revocation that cannot be read still revokes', async () => {
+  await parts.log.commit({ subject: revokedSessionSubject('id'), record: Buffer.from('{'), expected: 'any' });
+  expect(new RevokedSessions(parts).has('id')).toBe(true);
+});
+
+test('revocations beyond the limit are refused', async () => {
+  const table = new RevokedSessions(parts);
+  for (let n = 0; n < REVOKED_SESSIONS_MAX; n += 1) await table.add(`id${n}`);
+  expect([await table.add('more'), await table.add('id1'), table.has('more')]).toEqual([
+    'full',
+    'present',
+    false,
+  ]);
+});

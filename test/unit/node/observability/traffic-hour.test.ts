@@ -1,0 +1,69 @@
+// What a node remembers of the last hour.
+
+import { expect, test } from '@jest/globals';
+import { nodeId } from '../../../../src/base/core/ids.ts';
+import { SAMPLE_MS, TrafficHistory } from '../../../../src/node/observability/traffic/traffic-history.ts';
+
+const [ONE, TWO] = [nodeId(1), nodeId(2)];
+/** Sample 1000 has just begun. */
+const NOW_MS = 1000 * SAMPLE_MS;
+const did = (slot, requests) => ({
+  slot,
+  requests,
+  errors: 0,
+  receivedBytes: 0,
+  sentBytes: 0,
+  busyMs: 0,
+  repairedBytes: 0,
+  failedRepairs: 0,
+});
+const requestsIn = (hour, nowMs) => hour.samples(nowMs).map(({ slot, requests }) => [slot, requests]);
+
+test('samples of all nodes are summed, and one that is told again counts once', () => {
+  const hour = new TrafficHistory(NOW_MS);
+  const laterMs = NOW_MS + 3 * SAMPLE_MS;
+  hour.add(ONE, [did(1000, 1)], laterMs);
+  hour.add(TWO, [did(1000, 10), did(1002, 30)], laterMs);
+  hour.add(ONE, [did(1000, 1), did(1001, 2)], laterMs);
+  expect(requestsIn(hour, laterMs)).toEqual([
+    [1000, 11],
+    [1001, 2],
+    [1002, 30],
+  ]);
+});
+
+test('what was before a node started comes from another one, and nothing is counted twice', () => {
+  const hour = new TrafficHistory(NOW_MS);
+  hour.add(TWO, [did(998, 5), did(999, 5), did(1000, 5)], NOW_MS + SAMPLE_MS);
+  hour.inherit([did(998, 7), did(999, 8), did(1000, 9)], NOW_MS + SAMPLE_MS);
+  expect(requestsIn(hour, NOW_MS + SAMPLE_MS)).toEqual([
+    [998, 7],
+    [999, 8],
+    [1000, 5],
+  ]);
+});
+
+test('an hour is remembered, and no more', () => {
+  const hour = new TrafficHistory(NOW_MS);
+  for (let slot = 1000; slot < 1500; slot += 1) hour.add(ONE, [did(slot, slot)], (slot + 1) * SAMPLE_MS);
+  const samples = requestsIn(hour, 1500 * SAMPLE_MS);
+  expect([samples.length, samples[0], samples.at(-1)]).toEqual([240, [1260, 1260], [1499, 1499]]);
+});
+
+test('a clock that was ahead by a year and is set right does not silence its node', () => {
+  const year = (365 * 86_400_000) / SAMPLE_MS;
+  const hour = new TrafficHistory(NOW_MS + year * SAMPLE_MS);
+  hour.add(ONE, [did(1000 + year, 1)], NOW_MS + (year + 1) * SAMPLE_MS);
+  for (const slot of [1000, 1001, 1002])
+    hour.add(ONE, [did(1000 + year, 1), did(slot, 2)], (slot + 1) * SAMPLE_MS);
+  expect(requestsIn(hour, NOW_MS + 3 * SAMPLE_MS)).toEqual([
+    [1001, 2],
+    [1002, 2],
+  ]);
+});
+
+test('what is no number counts as nothing', () => {
+  const hour = new TrafficHistory(NOW_MS);
+  hour.add(ONE, [{ slot: 1000, requests: '5', errors: -1, sentBytes: 1 } as never], NOW_MS + SAMPLE_MS);
+  expect(hour.samples(NOW_MS + SAMPLE_MS)).toEqual([{ ...did(1000, 0), sentBytes: 1 }]);
+});

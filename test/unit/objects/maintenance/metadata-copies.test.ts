@@ -1,0 +1,352 @@
+// Copies of the metadata: one moment of the view, whole or refused, bounded in number, never at the cost of the last room on the disk.
+
+import { copyFile, mkdir, mkdtemp, open, readdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
+import { composeWriteId, nodeId } from '../../../../src/base/core/ids.ts';
+import { MetadataBackups, type BackupLimits } from '../../../../src/objects/maintenance/metadata-backups.ts';
+import { FileErasure } from '../../../../src/features/kms/erasure/file-erasure.ts';
+import { BackupDirectory } from '../../../../src/objects/recovery/backup-directory.ts';
+import { rewriteBackupFile } from '../../../../src/objects/recovery/backup-rewrite.ts';
+import { readBackup, type BackupItem, type BackupSummary } from '../../../../src/objects/recovery/backup-format.ts';
+import { encodeObject, encodeRecord } from '../../../../src/metadata/records/record-codec.ts';
+import { KeyErasureSteps, withoutSecrets } from '../../../../src/metadata/space/key-erasure.ts';
+import { bucketSubject, kmsKeySubject, objectSubject } from '../../../../src/metadata/subjects.ts';
+import { View } from '../../../../src/metadata/view/view.ts';
+import { systemClock } from '../../../../src/base/platform/clock.ts';
+import { systemFiles, type Files } from '../../../../src/base/platform/files.ts';
+import { silentLogger } from '../../../../src/base/platform/log.ts';
+import { noMetrics } from '../../../../src/base/platform/metrics.ts';
+import { someBlob, someBucket, someObject } from '../../../support/metadata-planes.ts';
+
+const SELF = nodeId(2);
+const BUCKET = someBucket('copied');
+const LIMITS: BackupLimits = {
+  intervalMs: 3_600_000,
+  keep: 2,
+  bytesPerSecondMax: 1e9,
+  freeMin: 0.1,
+  share: 0.5,
+};
+let directory: string;
+let copies: string;
+let view: View;
+let sequence: number;
+
+beforeEach(async () => {
+  directory = await mkdtemp(join(tmpdir(), 'copies-'));
+  copies = join(directory, 'copies');
+  view = await View.open({ directory: join(directory, 'view'), clock: systemClock, logger: silentLogger });
+  sequence = 0;
+  await view.adopt('2026-01-01T00:00:00Z');
+  await apply([bucketSubject(BUCKET.name), encodeRecord(BUCKET)]);
+});
+afterEach(async () => {
+  await view.close();
+  await rm(directory, { recursive: true });
+});
+
+async function apply(...records: readonly (readonly [string, Buffer])[]): Promise<void> {
+  const messages = records.map(([subject, payload]) => ({ subject, payload, sequence: ++sequence }));
+  const batch = { messages, applied: sequence, safe: sequence };
+  view.decoded.anticipate(batch);
+  await view.apply(batch);
+}
+
+function objects(from: number, count: number): (readonly [string, Buffer])[] {
+  return Array.from({ length: count }, (_, at) => {
+    const write = composeWriteId(1_700_000_000_000 + from + at, SELF, Buffer.alloc(8, at % 256));
+    return [
+      objectSubject(BUCKET.id, `key/${from + at}`),
+      encodeObject(someObject({ blobs: [someBlob({ write })] })),
+    ] as const;
+  });
+}
+
+async function itemsIn(path: string): Promise<{ items: BackupItem[]; summary: BackupSummary }> {
+  const items: BackupItem[] = [];
+  const reading = readBackup(path);
+  for (;;) {
+    const next = await reading.next();
+    if (next.done === true) return { items, summary: next.value };
+    items.push(next.value);
+  }
+}
+
+function duty(more: Partial<BackupLimits> = {}, files: Files = systemFiles): Promise<MetadataBackups> {
+  const metadata = { snapshot: () => Promise.resolve(view.snapshot()) };
+  const sources = {
+    self: SELF,
+    metadata,
+    directory: copies,
+    files,
+    logger: silentLogger,
+    metrics: noMetrics,
+  };
+  return MetadataBackups.open({ ...sources, clock: systemClock }, { ...LIMITS, ...more });
+}
+
+const going = new AbortController().signal;
+
+test('a copy is the view at one moment, whatever is applied while it is made; what was replaced is told', async () => {
+  await apply(...objects(0, 600));
+  await apply([objectSubject(BUCKET.id, 'key/7'), Buffer.alloc(0)]);
+  const snapshot = view.snapshot();
+  let meanwhile = 0;
+  const pace = async (): Promise<void> => {
+    meanwhile += 1;
+    await apply(...objects(1_000 * meanwhile, 50), [
+      objectSubject(BUCKET.id, `key/${meanwhile}`),
+      Buffer.alloc(0),
+    ]);
+  };
+  const made = await new BackupDirectory(copies, systemFiles).add({ snapshot, node: SELF, takenMs: 5, pace });
+  snapshot.close();
+  expect(meanwhile).toBeGreaterThan(0);
+  const { items, summary } = await itemsIn(made.path);
+  expect(summary).toEqual({
+    v: 1,
+    node: SELF,
+    stream: '2026-01-01T00:00:00Z',
+    applied: 602,
+    takenMs: 5,
+    records: 600,
+    replaced: 1,
+  });
+  expect(made).toMatchObject({ applied: 602, records: 600, takenMs: 5 });
+  const subjects = items.flatMap((item) => (item.kind === 'record' ? [item.subject] : []));
+  const expected = Array.from({ length: 600 }, (_, at) => objectSubject(BUCKET.id, `key/${at}`));
+  expected.splice(7, 1);
+  expect(subjects).toEqual([bucketSubject(BUCKET.name), ...expected.sort()]);
+});
+
+test('a copy that was cut off, or of which one bit flipped, is refused wherever that is', async () => {
+  await apply(...objects(0, 40));
+  await (await duty()).pass(going);
+  const [path] = (await readdir(copies)).map((name) => join(copies, name)) as [string];
+  const whole = await readFile(path);
+  for (let at = 0; at < whole.length; at += 97) {
+    await writeFile(path, whole.subarray(0, at));
+    await expect(itemsIn(path)).rejects.toMatchObject({ code: 'metadata-corrupt' });
+    // Byte 4 to 9 of a gzip header carry no meaning, nor do the bits that fill up the byte before the last eight.
+    if (at < 10 || at === whole.length - 9) continue;
+    const bent = Buffer.from(whole);
+    bent[at]! ^= 0x10;
+    await writeFile(path, bent);
+    await expect(itemsIn(path)).rejects.toMatchObject({ code: 'metadata-corrupt' });
+  }
+  await writeFile(path, whole);
+  await expect(itemsIn(path)).resolves.toMatchObject({ summary: { records: 41 } });
+});
+
+test('so many copies stay; the last large one also when the metadata was emptied; what was not finished goes', async () => {
+  await apply(...objects(0, 30));
+  const shelf = new BackupDirectory(copies, systemFiles);
+  await systemFiles.mkdir(copies);
+  await (await open(join(copies, 'metadata-1.making'), 'w')).close();
+  const add = async (takenMs: number): Promise<void> => {
+    const snapshot = view.snapshot();
+    await shelf.add({ snapshot, node: SELF, takenMs, pace: () => Promise.resolve() });
+    snapshot.close();
+    await shelf.prune(2);
+  };
+  for (const takenMs of [10, 20, 30]) await add(takenMs);
+  expect((await shelf.copies()).map(({ takenMs }) => takenMs)).toEqual([30, 20]);
+  await apply(...objects(0, 30).map(([subject]) => [subject, Buffer.alloc(0)] as const));
+  for (const takenMs of [40, 50, 60, 70]) await add(takenMs);
+  expect((await shelf.copies()).map(({ takenMs, records }) => [takenMs, records])).toEqual([
+    [70, 1],
+    [60, 1],
+    [30, 31],
+  ]);
+  expect(await readdir(copies)).toHaveLength(3);
+});
+
+test('a disk that is nearly full, or breaks, costs a copy and says so; the older ones stay', async () => {
+  await apply(...objects(0, 20));
+  await (await duty()).pass(going);
+  let left = 0.09;
+  const files: Files = {
+    ...filesOf(systemFiles),
+    statfs: () => Promise.resolve({ totalBytes: 1e12, availableBytes: 1e12 * left }),
+    open: async (path, mode) => {
+      const file = await systemFiles.open(path, mode);
+      return {
+        pwrite: () => Promise.reject(Object.assign(new Error('i/o error'), { code: 'EIO' })),
+        pread: file.pread.bind(file),
+        preadSync: file.preadSync.bind(file),
+        datasync: file.datasync.bind(file),
+        sizeBytes: file.sizeBytes.bind(file),
+        close: file.close.bind(file),
+      };
+    },
+  };
+  const copying = await duty({}, files);
+  expect(copying.report).toMatchObject({ kept: 1, held: '' });
+  expect(copying.firstAfterMs).toBeGreaterThan(3_000_000);
+  await copying.pass(going);
+  expect(copying.report).toMatchObject({ kept: 1, failures: 1, held: 'less than 10 % of the disk are free' });
+  left = 0.5;
+  await copying.pass(going);
+  expect(copying.report).toMatchObject({ kept: 1, failures: 2, held: 'i/o error', running: false });
+  expect(copying.restMs()).toBe(600_000);
+  expect(await readdir(copies)).toHaveLength(1);
+});
+
+/** Methods of a class instance, as properties. */
+function filesOf(files: Files): Files {
+  return {
+    open: files.open.bind(files),
+    rename: files.rename.bind(files),
+    unlink: files.unlink.bind(files),
+    readdir: files.readdir.bind(files),
+    mkdir: files.mkdir.bind(files),
+    syncDirectory: files.syncDirectory.bind(files),
+    statfs: files.statfs.bind(files),
+    identityOf: files.identityOf.bind(files),
+  };
+}
+
+const kmsKey = (id, change = {}) => {
+  const about = { account: '111122223333', alias: '', description: '', created: '2026-01-01' };
+  return { v: 1, id, ...about, state: 'enabled', secrets: [`secret of ${id}`], ...change };
+};
+const keyMessage = (key) => [kmsKeySubject(key.id), encodeRecord(key)];
+const DELETED = kmsKey('old', { state: 'deleted', secrets: [] });
+const { signal } = new AbortController();
+
+test('a rewritten backup differs only in the deleted key; a damaged one is left as it is', async () => {
+  await apply(...objects(0, 500), keyMessage(kmsKey('old')), keyMessage(kmsKey('live')));
+  const snapshot = view.snapshot();
+  const work = { snapshot, node: SELF, takenMs: 1, pace: () => Promise.resolve() };
+  const { path } = await new BackupDirectory(copies, systemFiles).add(work).finally(() => snapshot.close());
+  const rewrite = (key) =>
+    rewriteBackupFile(
+      path,
+      (subject, payload) => (subject === kmsKeySubject('old') ? withoutSecrets(payload, key) : payload),
+      signal,
+    );
+  const [bytes, { items, summary }] = [await readFile(path), await itemsIn(path)];
+
+  await rewrite({ ...DELETED, created: 'another key with the same id' });
+  expect((await readFile(path)).equals(bytes)).toBe(true);
+  await writeFile(path, bytes.subarray(0, -20));
+  await expect(rewrite(DELETED)).rejects.toMatchObject({ code: 'metadata-corrupt' });
+  expect((await readFile(path)).equals(bytes.subarray(0, -20))).toBe(true);
+
+  await writeFile(path, bytes);
+  await writeFile(join(copies, 'metadata.rewriting'), 'left by a crash');
+  await rewrite(DELETED);
+  const expected = items.map((item) =>
+    item.subject === kmsKeySubject('old') ? { ...item, payload: encodeRecord(DELETED) } : item,
+  );
+  expect(await itemsIn(path)).toEqual({ items: expected, summary });
+  expect(await readdir(copies)).toHaveLength(1);
+});
+
+test('a view that is compacted while it is written loses earlier records and nothing else', async () => {
+  await apply(...objects(0, 2_000), keyMessage(kmsKey('old')), keyMessage(kmsKey('live')));
+  const snapshot = view.snapshot();
+  await apply(keyMessage(DELETED));
+  expect((await readFile(view.path)).includes('secret of old')).toBe(true);
+  const state = { isDone: false, count: 2_000 };
+  const compacting = view.compact('keys', signal).finally(() => (state.isDone = true));
+  for (; !state.isDone; state.count += 20) {
+    const removed = objects(state.count - 2_000, 10).map(([subject]) => [subject, Buffer.alloc(0)]);
+    await apply(...objects(state.count, 20), ...removed);
+  }
+  await compacting;
+  expect([...snapshot.records()]).toHaveLength(2_003);
+  snapshot.close();
+  await apply(...objects(1_000_000, 1));
+  const { digest, objectCount } = view;
+  expect(objectCount).toBe(2_001 + (state.count - 2_000) / 2);
+
+  await view.close();
+  view = await View.open({ directory: join(directory, 'view'), clock: systemClock, logger: silentLogger });
+  await view.check(signal);
+  expect([view.damage, view.digest, view.position.applied, view.erasedKeys]).toEqual([
+    undefined,
+    digest,
+    sequence,
+    'keys',
+  ]);
+  expect(view.decoded.kmsKeys.get('live').record).toEqual(kmsKey('live'));
+  expect((await readFile(view.path)).includes('secret of old')).toBe(false);
+});
+
+test('a view that was set aside still opens with its live keys after a deleted one is erased from it', async () => {
+  await apply(...objects(0, 100), keyMessage(kmsKey('old')), keyMessage(kmsKey('live')));
+  const aside = join(directory, 'aside');
+  const path = join(aside, 'view-10.lmdb');
+  await mkdir(aside);
+  const erase = () =>
+    new KeyErasureSteps({ view }).compactKeptView(path, { records: [DELETED], fingerprint: 'keys' }, signal);
+  const damaged = Buffer.from((await readFile(view.path, 'latin1')).replaceAll('blue', 'blur'), 'latin1');
+  await writeFile(path, damaged);
+  await expect(erase()).rejects.toMatchObject({ code: 'metadata-corrupt' });
+  expect((await readFile(path)).equals(damaged)).toBe(true);
+
+  await copyFile(view.path, path);
+  await erase();
+  expect((await readFile(path)).includes('secret of old')).toBe(false);
+  const kept = await View.open({ directory: aside, clock: systemClock, logger: silentLogger });
+  await kept.check(signal);
+  const found = [kept.damage, kept.objectCount, kept.decoded.kmsKeys.list().map(({ record }) => record)];
+  await kept.close();
+  expect(found).toEqual([undefined, 100, [kmsKey('live'), DELETED]]);
+});
+
+test('files from before a restore keep a key whose deletion was cancelled in them', async () => {
+  await apply(keyMessage(kmsKey('old', { cancellations: 1 })));
+  const snapshot = view.snapshot();
+  const work = { snapshot, node: SELF, takenMs: 1, pace: () => Promise.resolve() };
+  const backup = await new BackupDirectory(copies, systemFiles).add(work).finally(() => snapshot.close());
+  const aside = join(directory, 'view', 'replaced.lmdb');
+  await copyFile(view.path, aside);
+  const steps = new KeyErasureSteps({ view });
+  const directories = { path: directory, natsStore: join(directory, 'store'), metadataCopies: copies };
+  const erase = (key) =>
+    new FileErasure({ steps, directories, signal }).erase({
+      records: [key],
+      fingerprint: 'keys',
+      revision: 9,
+    });
+  const holders = async () => [
+    (await itemsIn(backup.path)).items.some(({ payload }) => payload.includes('secret of old')),
+    (await readFile(aside)).includes('secret of old'),
+  ];
+
+  const remainder = { text: expect.stringContaining('the deletion was cancelled') };
+  expect(await erase(DELETED)).toEqual([remainder, remainder]);
+  expect(await holders()).toEqual([true, true]);
+  expect(await erase({ ...DELETED, cancellations: 1 })).toEqual([]);
+  expect(await holders()).toEqual([false, false]);
+});
+
+const compactView = () =>
+  new KeyErasureSteps({ view, feed: { reachWritten: async () => {} } }).compactView(
+    { fingerprint: 'keys', revision: 1 },
+    signal,
+  );
+
+test('a directory sync that fails after a compaction is repeated', async () => {
+  await apply(keyMessage(DELETED));
+  const sync = jest.spyOn(systemFiles, 'syncDirectory').mockRejectedValueOnce(new Error('EIO'));
+  await expect(compactView().finally(() => sync.mockRestore())).rejects.toThrow('EIO');
+  expect(view.isDurable).toBe(false);
+  await compactView();
+  expect(view.isDurable).toBe(true);
+});
+
+test('corruption that a compaction finds is reported as damage of the view', async () => {
+  await apply(...objects(0, 100));
+  const { path } = view;
+  await view.close();
+  await writeFile(path, (await readFile(path, 'latin1')).replaceAll('blue', 'blur'), 'latin1');
+  view = await View.open({ directory: join(directory, 'view'), clock: systemClock, logger: silentLogger });
+  expect(view.damage).toBeUndefined();
+  await expect(compactView()).rejects.toMatchObject({ code: 'metadata-corrupt' });
+  expect(view.damage).toBeDefined();
+});

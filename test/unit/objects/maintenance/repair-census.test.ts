@@ -1,0 +1,39 @@
+// The sweep reports the protection of what is stored, whatever the configuration says.
+
+import { expect, test } from '@jest/globals';
+import { ProtectionCensus } from '../../../../src/objects/maintenance/repair-census.ts';
+
+const blob = (k, m, nodes, size = 1_000_000) => ({ k, m, nodes, size, cell: 65_536 });
+const ringOf = (...domains) => ({ members: new Map(domains.map((domain, at) => [at + 1, { domain }])) });
+const PLAIN = ringOf(undefined, undefined, undefined);
+
+function census(blobs, ring = PLAIN, moves = []) {
+  const counted = new ProtectionCensus();
+  for (const one of blobs) counted.add(one, ring, moves);
+  return counted.result;
+}
+
+test('the weakest blob gives the lowest parity, and empty ones do not count', () => {
+  expect(census([]).lowestParity).toBeUndefined();
+  expect(census([blob(2, 1, [1, 2, 3]), blob(1, 0, [1], 0)]).lowestParity).toBe(1);
+  expect(census([blob(1, 0, [1]), blob(2, 1, [1, 2, 3])]).lowestParity).toBe(0);
+});
+
+test('a shard of a removed node costs parity unless another node takes it', () => {
+  const blobs = [blob(2, 2, [1, 2, 3, 9])];
+  expect(census(blobs)).toMatchObject({ lowestParity: 1, unplaced: 1 });
+  expect(census(blobs, PLAIN, [{ index: 3 }])).toMatchObject({ lowestParity: 2, unplaced: 0 });
+});
+
+test('a failure domain is critical if it holds more non-empty shards of a blob than the parity', () => {
+  const ring = ringOf('a', 'a', 'b');
+  expect(census([blob(2, 1, [1, 2, 3])], ring).criticalDomains).toEqual(['a']);
+  expect(census([blob(2, 1, [1, 2, 3], 100)], ring).criticalDomains).toEqual([]);
+});
+
+test('a planned move that puts two shards on one node lowers the node failures tolerated', () => {
+  const blobs = [blob(2, 1, [1, 2, 3])];
+  expect(census(blobs).nodeFailures).toBe(1);
+  expect(census(blobs, PLAIN, [{ index: 2, from: 3, to: 1 }]).nodeFailures).toBe(0);
+  expect(census([blob(2, 1, [1, 2, 1])], PLAIN, [{ index: 2, from: 1, to: 3 }]).nodeFailures).toBe(0);
+});

@@ -1,0 +1,61 @@
+// What the repair journal says a node owes stays there until it is paid.
+
+import { expect, test } from '@jest/globals';
+import { RepairQueue } from '../../../../src/objects/maintenance/repair-queue.ts';
+import { silentLogger } from '../../../../src/base/platform/log.ts';
+import { ManualClock } from '../../../support/manual-clock.ts';
+import { someBlob } from '../../../support/metadata-planes.ts';
+import { until } from '../../../support/until.ts';
+
+/** What becomes of one entry when repairing its shard ends like this. */
+async function fateOf(repair: () => Promise<unknown>, redeliveries = 0): Promise<readonly unknown[]> {
+  const blob = someBlob({ missing: [0] });
+  const stopping = new AbortController();
+  const fate = await new Promise<readonly unknown[]>((resolve) => {
+    const debt = {
+      entry: { v: 1, blob },
+      redeliveries,
+      done: () => resolve(['done']),
+      later: (delayMs: number) => resolve(['later', delayMs]),
+      alive: () => undefined,
+    };
+    const debts = [debt];
+    const nextRepair = () => (debts.length > 0 ? Promise.resolve(debts.pop()) : new Promise(() => undefined));
+    const context = {
+      self: blob.nodes[0],
+      clock: new ManualClock(),
+      logger: silentLogger,
+      metadata: { nextRepair, blobs: { fateOf: () => 'unknown' } },
+    };
+    const drain = new RepairQueue(context as never, { repair } as never, stopping.signal);
+    void drain.run(1);
+  });
+  stopping.abort();
+  return fate;
+}
+
+test('an entry goes when its shard is whole, and comes again ever later while it cannot be', async () => {
+  const fails = () => Promise.reject(new Error('too few nodes are up'));
+  expect(await fateOf(() => Promise.resolve('rebuilt'))).toEqual(['done']);
+  expect(await fateOf(fails)).toEqual(['later', 2_000]);
+  expect(await fateOf(fails, 3)).toEqual(['later', 16_000]);
+  expect(await fateOf(fails, 1_000)).toEqual(['later', 300_000]);
+});
+
+test.each(['stops', 'hurries'])('a postponed entry loses its long delay when the node %s', async (event) => {
+  const blob = someBlob({ missing: [0] });
+  const stopping = new AbortController();
+  const delays: number[] = [];
+  const entries = [{ entry: { v: 1, blob }, redeliveries: 1_000, later: (ms: number) => delays.push(ms) }];
+  const nextRepair = async () => entries.pop() ?? new Promise(() => undefined);
+  const metadata = { nextRepair, blobs: { fateOf: () => 'unknown' } };
+  const context = { self: blob.nodes[0], clock: new ManualClock(), logger: silentLogger, metadata };
+  const repair = () => Promise.reject(new Error('too few nodes are up'));
+  const queue = new RepairQueue(context as never, { repair } as never, stopping.signal);
+  const running = queue.run(1);
+  await until(async () => delays.length > 0);
+  if (event === 'hurries') queue.hurry();
+  stopping.abort();
+  await running;
+  expect(delays).toEqual([300_000, 2_000]);
+});

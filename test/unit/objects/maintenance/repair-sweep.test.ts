@@ -1,0 +1,136 @@
+// What the sweep takes of the thread, on a clock where reading a page takes 2 ms.
+
+import { expect, test } from '@jest/globals';
+import { PredastoreError } from '../../../../src/base/core/errors.ts';
+import { RepairSweep } from '../../../../src/objects/maintenance/repair-sweep.ts';
+import { silentLogger } from '../../../../src/base/platform/log.ts';
+import { noMetrics } from '../../../../src/base/platform/metrics.ts';
+import { someBlob } from '../../../support/metadata-planes.ts';
+
+const PAGE_MS = 2;
+
+function sweepOver(pages, { isLost = () => false, repair = async () => undefined } = {}) {
+  let nowMs = 0;
+  const clock = { nowMs: () => nowMs, monotonicMs: () => nowMs, sleep: async (ms) => void (nowMs += ms) };
+  const owed = someBlob({ nodes: [1, 2, 3], missing: [0] });
+  const blobs = {
+    count: pages,
+    catchUp: async () => undefined,
+    *pages() {
+      for (let page = 0; page < pages; page += 1) {
+        nowMs += PAGE_MS;
+        yield [{ write: owed.write, blobs: isLost(page) ? [owed] : [] }];
+      }
+    },
+  };
+  const ring = { epoch: 0, members: new Map(owed.nodes.map((id) => [id, { state: 'active' }])) };
+  const context = {
+    self: 1,
+    metadata: { blobs },
+    ring,
+    clock,
+    metrics: noMetrics,
+    logger: silentLogger,
+  };
+  const limits = { stopping: new AbortController().signal, workers: 1 };
+  const sweep = new RepairSweep(context, { repair }, limits);
+  const share = async () => {
+    nowMs = 0;
+    await sweep.pass();
+    return (pages * PAGE_MS) / nowMs;
+  };
+  return { sweep, share };
+}
+
+test('a small store is swept at once, and a large one so that requests do not feel it', async () => {
+  expect(await sweepOver(200).share()).toBe(0.5);
+  expect(await sweepOver(20_000).share()).toBeLessThan(0.03);
+});
+
+test('it hurries while it finds losses', async () => {
+  expect(await sweepOver(20_000, { isLost: (page) => page % 100 === 0 }).share()).toBeGreaterThanOrEqual(0.5);
+});
+
+test('it hurries through the pass that somebody asked for, and that one only', async () => {
+  const { sweep, share } = sweepOver(20_000);
+  sweep.hurry();
+  expect(await share()).toBe(0.5);
+  expect(await share()).toBeLessThan(0.03);
+});
+
+test('a shard counts as missing from the sweep that finds it until one rebuilds it', async () => {
+  const seen = [];
+  let canRebuild = false;
+  const repair = async () => {
+    seen.push(sweep.report.missing);
+    if (!canRebuild) throw new Error('too few shards');
+  };
+  const { sweep } = sweepOver(3, { isLost: (page) => page === 2, repair });
+  await sweep.pass();
+  expect(sweep.report).toMatchObject({ missing: 1, completedPass: 1 });
+  canRebuild = true;
+  const second = sweep.pass();
+  expect(sweep.report).toMatchObject({ missing: 1, startedPass: 2, completedPass: 1 });
+  await second;
+  expect([seen, sweep.report.missing]).toEqual([[1, 1], 0]);
+});
+
+test('a move that reached only one of two records of a blob is finished', async () => {
+  const left = someBlob({ nodes: [1, 2, 3] });
+  const page = [{ write: left.write, blobs: [{ ...left, nodes: [4, 2, 3] }, left] }];
+  const members = new Map([2, 3, 4].map((id) => [id, { state: 'active' }]));
+  const context = {
+    self: 4,
+    metadata: { blobs: { count: 1, catchUp: async () => undefined, pages: () => [page] } },
+    ring: { epoch: 0, members, order: () => [2, 3, 4] },
+    store: { stat: async () => ({}) },
+    clock: { nowMs: () => 0, monotonicMs: () => 0, sleep: async () => undefined },
+    metrics: noMetrics,
+  };
+  const adopted = [];
+  const repairer = { adopt: async (_write, move) => adopted.push(move) };
+  await new RepairSweep(context, repairer, { stopping: new AbortController().signal, workers: 1 }).pass();
+  expect(adopted).toEqual([{ index: 0, from: 1, to: 4 }]);
+});
+
+test('a request that arrives while a pass starts makes the next pass hurry', async () => {
+  const { sweep, share } = sweepOver(20_000);
+  const first = share();
+  sweep.hurry();
+  await first;
+  expect(await share()).toBe(0.5);
+});
+
+test('a blob of an earlier erasure code counts even if it is committed after the sweep', async () => {
+  const { sweep } = sweepOver(1);
+  await sweep.pass();
+  sweep.noteNewBlob(someBlob({ nodes: [1, 2, 3] }));
+  expect(sweep.report.protection.lowestParity).toBe(1);
+  sweep.noteNewBlob(someBlob({ k: 1, m: 0, nodes: [1] }));
+  expect(sweep.report.protection).toMatchObject({ lowestParity: 0, nodeFailures: 0 });
+});
+
+test('a crowded shard counts as without room for as long as a full disk refuses it', async () => {
+  const blob = someBlob({ nodes: [1, 2, 3], epoch: 1 });
+  const members = new Map(
+    [...'aabc'].map((domain, at) => [at + 1, { id: at + 1, state: 'active', domain, since: 0 }]),
+  );
+  const page = [{ write: blob.write, blobs: [blob] }];
+  const context = {
+    self: 4,
+    metadata: { blobs: { count: 1, catchUp: async () => undefined, pages: () => [page] } },
+    ring: { epoch: 1, members, order: () => [1, 2, 3, 4] },
+    clock: { nowMs: () => 0, monotonicMs: () => 0, sleep: async () => undefined },
+    metrics: noMetrics,
+    logger: silentLogger,
+  };
+  let code;
+  const adopt = () => Promise.reject(new PredastoreError(code, 'refused'));
+  const sweep = new RepairSweep(context, { adopt }, { stopping: new AbortController().signal, workers: 1 });
+  const counts = [];
+  for (code of ['store-full', 'store-full', 'shards-unavailable']) {
+    await sweep.pass();
+    counts.push(sweep.report.withoutRoom);
+  }
+  expect([sweep.report.crowded, counts]).toEqual([1, [1, 1, 0]]);
+});

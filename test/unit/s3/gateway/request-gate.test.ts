@@ -1,0 +1,59 @@
+// Held requests are served after the release, or refused, and never lost.
+
+import { expect, test } from '@jest/globals';
+import { RequestGate } from '../../../../src/s3/gateway/request-gate.ts';
+import { ManualClock } from '../../../support/manual-clock.ts';
+
+function bench() {
+  const clock = new ManualClock();
+  const gate = new RequestGate(clock);
+  const outcomes = [];
+  const send = (url, { socket = { destroyed: false }, work = Promise.resolve() } = {}) => {
+    const response = { writeHead: (status) => ({ end: () => outcomes.push(`${url} ${status}`) }) };
+    return gate.pass({ url, socket }, response, () => work.then(() => void outcomes.push(url)));
+  };
+  return { clock, gate, outcomes, send };
+}
+
+test('requests wait for the last release, probes do not, and one whose client has gone is dropped', async () => {
+  const { gate, outcomes, send } = bench();
+  const [first, second] = [gate.hold(), gate.hold()];
+  const held = [send('/bucket/a'), send('/bucket/gone', { socket: { destroyed: true } })];
+  first();
+  first();
+  await send('/-/healthz');
+  expect(outcomes).toEqual(['/-/healthz']);
+  second();
+  await Promise.all(held);
+  expect(outcomes).toEqual(['/-/healthz', '/bucket/a']);
+});
+
+test('a drain ends with the running requests, or says that they outlast it', async () => {
+  const { clock, gate, send } = bench();
+  let finish;
+  void send('/bucket/slow', { work: new Promise((resolve) => (finish = resolve)) });
+  const early = gate.drain(1_000);
+  await clock.advance(1_000);
+  expect(await early).toBe(false);
+  const late = gate.drain(1_000);
+  finish();
+  expect(await late).toBe(true);
+});
+
+test('a hold that lasts a minute answers 503 until it is released', async () => {
+  const { clock, gate, outcomes, send } = bench();
+  const release = gate.hold();
+  const held = send('/bucket/a');
+  await clock.advance(60_000);
+  await Promise.all([held, send('/bucket/b')]);
+  release();
+  await send('/bucket/c');
+  expect(outcomes).toEqual(['/bucket/a 503', '/bucket/b 503', '/bucket/c']);
+});
+
+test('a hold ends the long polls that are running, and not those after its release', () => {
+  const gate = new RequestGate(new ManualClock());
+  const running = gate.draining;
+  gate.hold()();
+  expect([running.aborted, gate.draining.aborted]).toEqual([true, false]);
+});

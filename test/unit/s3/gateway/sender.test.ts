@@ -1,0 +1,74 @@
+// Who is believed about where a request comes from. The gateway is asked over a real socket, and what it tells the store is looked at.
+
+import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
+import { startGateway, type TestGateway } from '../../../support/test-gateway.ts';
+
+const PROXIES = ['127.0.0.0/8', '10.0.0.0/8', '2001:db8::/32'];
+const CLIENT = '203.0.113.9';
+
+let behind: TestGateway;
+let open: TestGateway;
+beforeAll(async () => {
+  behind = await startGateway({ trustedProxies: PROXIES });
+  open = await startGateway();
+  for (const { store } of [behind, open]) store.addBucket('photos', undefined, true);
+});
+afterAll(async () => {
+  await Promise.all([behind.close(), open.close()]);
+});
+
+/** Address and TLS of the client, as conditions of policies see them. */
+async function senderOf(gateway: TestGateway, headers: Record<string, string>): Promise<string> {
+  gateway.store.calls.length = 0;
+  await (await fetch(`${gateway.endpoint}/photos`, { headers })).text();
+  const { sourceIp = 'nobody', secure } = gateway.store.calls[0]!.options.context.origin!;
+  return `${sourceIp} ${secure === true ? 'TLS' : 'plain'}`;
+}
+
+const xff = (addresses: string, protocol?: string): Record<string, string> => ({
+  'x-forwarded-for': addresses,
+  ...(protocol !== undefined && { 'x-forwarded-proto': protocol }),
+});
+
+test('nobody is believed unless the operator says so', async () => {
+  expect(await senderOf(open, xff(CLIENT, 'https'))).toBe('127.0.0.1 plain');
+  expect(await senderOf(open, { forwarded: `for=${CLIENT};proto=https` })).toBe('127.0.0.1 plain');
+  const distant = await startGateway({ trustedProxies: ['10.0.0.0/8'] });
+  distant.store.addBucket('photos', undefined, true);
+  expect(await senderOf(distant, xff(CLIENT, 'https'))).toBe('127.0.0.1 plain');
+  await distant.close();
+});
+
+describe('behind a trusted proxy', () => {
+  test.each<[string, Record<string, string>, string]>([
+    ['says nothing', {}, '127.0.0.1 plain'],
+    ['names the client', xff(CLIENT, 'https'), `${CLIENT} TLS`],
+    ['had a plain connection', xff(CLIENT, 'http'), `${CLIENT} plain`],
+    ['says nothing of TLS', xff(CLIENT), `${CLIENT} plain`],
+    ['says nothing but TLS', { 'x-forwarded-proto': 'HTTPS' }, '127.0.0.1 TLS'],
+    ['adds to what the client made up', xff(`198.51.100.1, 10.1.1.1, ${CLIENT}`, 'https'), `${CLIENT} TLS`],
+    ['adds to a protocol that the client made up', xff(CLIENT, 'https, http'), `${CLIENT} plain`],
+    ['stands behind another one', xff(`198.51.100.1, ${CLIENT}, 10.0.0.2`, 'https'), `${CLIENT} TLS`],
+    ['stands behind one with TLS', xff(`${CLIENT}, 10.0.0.2`, 'https, http'), `${CLIENT} TLS`],
+    ['serves a client of its own network', xff('10.0.0.3, 10.0.0.2', 'https'), '10.0.0.3 TLS'],
+    ['writes ports', xff(`${CLIENT}:4711`, 'https'), `${CLIENT} TLS`],
+    ['writes version 6', xff('2a00::9, [2001:db8::1]:443', 'https'), '2a00::9 TLS'],
+    ['maps version 4 into 6', xff(`::ffff:${CLIENT}`, 'https'), `${CLIENT} TLS`],
+    ['does not know the client', xff(`198.51.100.1, unknown`, 'https'), 'nobody TLS'],
+    ['writes RFC 7239', { forwarded: `for=1.1.1.1, For=${CLIENT};by=10.0.0.2;proto=https` }, `${CLIENT} TLS`],
+    ['writes it in quotes', { forwarded: 'for="[2a00::9]:4711"; proto="https"' }, '2a00::9 TLS'],
+    ['hides the client', { forwarded: 'for=_hidden;proto=http' }, 'nobody plain'],
+    [
+      'writes both kinds',
+      { ...xff(CLIENT, 'https'), forwarded: `for=${CLIENT};proto=https` },
+      `${CLIENT} TLS`,
+    ],
+    [
+      'lets the other kind through',
+      { ...xff(CLIENT, 'http'), forwarded: 'for=10.0.0.3;proto=https' },
+      'nobody plain',
+    ],
+  ])('that %s', async (_what, headers, expected) => {
+    expect(await senderOf(behind, headers)).toBe(expected);
+  });
+});

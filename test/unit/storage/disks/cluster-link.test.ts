@@ -1,0 +1,49 @@
+// What the disks of a node conclude from the ring and the metadata.
+
+import { expect, test } from '@jest/globals';
+import { clusterLink } from '../../../../src/cluster/disks/cluster-link.ts';
+import { RecordChanges } from '../../../../src/metadata/blobs/record-changes.ts';
+import { systemClock } from '../../../../src/base/platform/clock.ts';
+import { keyOf } from '../../../support/segment-stores.ts';
+
+/** Node 1 of a cluster with the code 2+1, whose nodes have these numbers of disks. It holds no shards. */
+function linkOf(disks: number[], use = 'unused') {
+  const events: string[] = [];
+  const changes = new RecordChanges();
+  const members = new Map(disks.map((count, at) => [at + 1, { id: at + 1, state: 'active', disks: count }]));
+  const parts = {
+    config: { erasure: { dataShards: 2, parityShards: 1 } },
+    self: 1,
+    metadata: { blobs: { changes, usesOf: () => Promise.resolve([use]) } },
+    ring: { members },
+    coverage: { invalidate: (event: string) => events.push(event) },
+  };
+  const commit = (blob: object) => {
+    const added = [{ write: keyOf(1).writeId, size: 500_000, k: 2, m: 1, cell: 65_536, ...blob }];
+    changes.announce('o.key', { before: [], after: added, added, released: [] });
+    changes.settle();
+  };
+  return { link: clusterLink(parts, { all: [] }, systemClock), events, commit };
+}
+
+test('a node keeps the disks that the erasure code needs', () => {
+  expect(linkOf([4]).link.whyTooFew(3)).toBeUndefined();
+  expect(linkOf([3]).link.whyTooFew(2)).toBe('the cluster has 2 disks, and the erasure code 2+1 needs 3');
+  expect(linkOf([2, 1, 1]).link.whyTooFew(1)).toBeUndefined();
+});
+
+test('a shard is a leftover only if no record places it here and every node takes one shard', async () => {
+  expect(await linkOf([2, 1, 1]).link.isLeftover(keyOf(1))).toBe(true);
+  expect(await linkOf([2, 1, 1], 'used').link.isLeftover(keyOf(1))).toBe(false);
+  expect(await linkOf([2, 1]).link.isLeftover(keyOf(1))).toBe(false);
+});
+
+test('a record that is committed after the loss of its shard starts another sweep', () => {
+  const { link, events, commit } = linkOf([2, 1, 1]);
+  link.onShardsChanged('disk 2 failed');
+  commit({ nodes: [2, 3, 4] });
+  commit({ nodes: [1, 2, 3], missing: [0] });
+  expect(events).toEqual(['disk 2 failed']);
+  commit({ nodes: [1, 2, 3] });
+  expect(events).toHaveLength(2);
+});

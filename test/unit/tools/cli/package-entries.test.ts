@@ -1,0 +1,77 @@
+// What package.json names is there, and an s3d is the same process whoever starts it.
+
+import { afterAll, beforeAll, expect, test } from '@jest/globals';
+import { execFileSync, spawnSync } from 'node:child_process';
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { basename, join } from 'node:path';
+import { NODE_POOL_THREADS, NODE_PROCESS_FLAGS } from '../../../../src/tools/cli/local/local-cluster.ts';
+
+interface Package {
+  readonly files: readonly string[];
+  readonly bin: Readonly<Record<string, string>>;
+  readonly exports: Readonly<Record<string, string | Readonly<Record<string, string>>>>;
+}
+
+const root = new URL('../../../../', import.meta.url);
+const entries = JSON.parse(readFileSync(new URL('package.json', root), 'utf8')) as Package;
+let launchers: string;
+
+beforeAll(() => {
+  launchers = join(mkdtempSync(join(tmpdir(), 'predastore-launchers-')), 'bin');
+  execFileSync(new URL('scripts/make-launchers.sh', root).pathname, [launchers]);
+});
+afterAll(() => rmSync(join(launchers, '..'), { recursive: true }));
+
+/** The source of what the build puts under `dist`. */
+function hasSource(built: string): boolean {
+  const source = built.replace(/^(\.\/)?dist\//, '').replace(/(\.d\.ts|\.c?js)$/, '.ts');
+  return existsSync(new URL(source, root));
+}
+
+test.each(Object.entries(entries.bin))('the command %s runs what the build makes', (name, path) => {
+  expect(path).toBe(`bin/${name}`);
+  const built = /dist\/\S+\.c?js/.exec(readFileSync(join(launchers, basename(path)), 'utf8'));
+  expect(hasSource(String(built?.[0]))).toBe(true);
+});
+
+test.each(Object.entries(entries.exports))('what others import as %s is built', (_name, targets) => {
+  const built = typeof targets === 'string' ? [targets] : Object.values(targets);
+  expect(built.filter((file) => !hasSource(file))).toEqual([]);
+});
+
+test('the package carries the native core, where it was built', () => {
+  expect(entries.files).toContain('dist/native');
+  expect(readFileSync(new URL('scripts/prepare-package.sh', root), 'utf8')).toContain(
+    'build-native.js --cached',
+  );
+});
+
+test('an s3d started by hand is the same process as one that `predastore up` starts', () => {
+  const launcher = readFileSync(join(launchers, 's3d'), 'utf8');
+  expect(launcher).toContain(`exec node ${NODE_PROCESS_FLAGS.join(' ')} `);
+  expect(launcher).toContain(`export UV_THREADPOOL_SIZE="\${UV_THREADPOOL_SIZE:-${NODE_POOL_THREADS}}"`);
+});
+
+test('too old a Node.js is told which one is needed, by a file that it can read', () => {
+  const file = join(launchers, 'require-node.cjs');
+  // What came after 2009 would be a syntax error there, and the message never seen.
+  expect(readFileSync(file, 'utf8').replaceAll(/^\/\/.*/gm, '')).not.toMatch(
+    /=>|`|\b(const|let|class|async)\b|,\s*\)/,
+  );
+  writeFileSync(join(launchers, '../package.json'), readFileSync(new URL('package.json', root)));
+  const run = (version: string) => {
+    const pretend = `Object.defineProperty(process.versions, 'node', { value: '${version}' })`;
+    return spawnSync(process.execPath, ['-e', `${pretend}; require('${file}')`], { encoding: 'utf8' });
+  };
+  expect(run('18.20.8')).toMatchObject({
+    status: 2,
+    stderr: expect.stringMatching(/needs Node\.js 20\.19 or newer/),
+  });
+  expect(run('20.18.3').status).toBe(2);
+  for (const version of ['20.19.0', '22.1.0', '100.0.0'])
+    expect(run(version)).toMatchObject({ status: 0, stderr: '' });
+  expect(readFileSync(join(launchers, 's3d'), 'utf8')).toContain(
+    '--require "$here/require-node.cjs" "$here/../dist',
+  );
+});

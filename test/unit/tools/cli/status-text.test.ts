@@ -1,0 +1,108 @@
+// The text of `predastore status` for states that are slow to bring about in a real cluster.
+
+import { expect, test } from '@jest/globals';
+import { statusLines } from '../../../../src/tools/cli/commands/status-text.ts';
+
+const GIB = 1024 ** 3;
+const HEALTHY = {
+  state: 'healthy',
+  caught_up: true,
+  summary: 'Healthy: the cluster tolerates 1 node failure.',
+  reasons: [],
+  metadata_nodes: [1],
+  metadata_servers: ['one'],
+};
+
+function node(id, reply, more = {}) {
+  const status = reply && { cluster_version: 4, ...reply };
+  return { id, ready: true, condition: 'ready', host: `10.0.0.${id}`, status, ...more };
+}
+
+function linesOf(nodes, health = {}, members = []) {
+  const membership = { nodes: members };
+  return statusLines({ nodes, health: { ...HEALTHY, ...health }, membership, hasConfig: true });
+}
+
+test('a node that serves no S3 is named first, although no data is missing', () => {
+  const lines = linesOf([node(1, {}), node(2, {}, { ready: false, condition: 'without S3' })]);
+  expect(lines[0]).toMatch(/^Degraded: node 2 cannot serve requests/);
+  expect(lines.join('\n')).not.toContain('Healthy');
+});
+
+test('each node has its place, disks and conflicts below its line', () => {
+  const disk = { state: 'active', capacity_bytes: 100 * GIB, used_bytes: GIB, free_bytes: 90 * GIB };
+  const disks = [
+    { ...disk, disk: 1, path: '/a' },
+    { ...disk, disk: 2, path: '/b', state: 'failed', capacity_bytes: 0, problem: 'EIO' },
+  ];
+  const status = { version: '1.2.3', commit: 'abc1234', disks, config_conflicts: ['[rs] differs.'] };
+  const lines = linesOf([node(2, status)], {}, [{ node: 2, state: 'active', domain: 'rack-b' }]);
+  expect(lines[1]).toContain('The configuration of node 2 disagrees');
+  expect(lines.slice(lines.indexOf('node 2  ready') + 1).slice(0, 4)).toEqual([
+    '  address 10.0.0.2  version 1.2.3  commit abc1234  domain rack-b  metadata role none',
+    '  disk 1  /a  active  1.0 GiB used, 90.0 GiB free of 100 GiB',
+    '  disk 2  /b  FAILED  EIO',
+    '  configuration conflict: [rs] differs.',
+  ]);
+});
+
+test('an upgrade that is not finalized is named, and an earlier release has no commit', () => {
+  const lines = linesOf([node(1, { version: '0.1.0', cluster_version: undefined })]);
+  expect(lines[1]).toMatch(/^Upgrade: not finalized/);
+  expect(lines).toContain('  address 10.0.0.1  version 0.1.0  commit unknown  metadata role replica');
+});
+
+test('capacity says when it leaves out a node, and a node that is down keeps its address', () => {
+  const capacity = {
+    raw_bytes: 3 * GIB,
+    usable_bytes: 2 * GIB,
+    used_bytes: 0,
+    free_bytes: GIB,
+    nodes_reporting: 1,
+  };
+  const nodes = [
+    node(1, undefined, { ready: false, condition: 'down' }),
+    node(2, { data_shards: 2, parity_shards: 1 }),
+  ];
+  expect(linesOf(nodes, { state: 'degraded', capacity })).toEqual(
+    expect.arrayContaining([
+      'Capacity of the 1 node that answered: 3.0 GiB raw, 2.0 GiB usable with RS(2,1), 0 B used, 1.0 GiB free.',
+      '  address 10.0.0.1  metadata role replica',
+    ]),
+  );
+});
+
+test('rebalancing and drains are shown only while they last', () => {
+  const members = [{ node: 1, state: 'draining', domain: '' }];
+  expect(linesOf([node(1, {})], { shards_to_move: 12 }, members).slice(1, 3)).toEqual([
+    'Rebalancing: 12 shards to move.',
+    expect.stringMatching(/^Draining: node 1\./),
+  ]);
+  expect(linesOf([node(1, {})])[1]).toBe('');
+});
+
+test('re-encoding is shown until every node has finished, with the reason if one waits', () => {
+  const done = node(1, { reencoding: { state: 'done' } });
+  const reencoding = {
+    state: 'waiting',
+    remaining_objects: 5,
+    remaining_bytes: GIB,
+    problem: 'Node 3 is down.',
+  };
+  const running = node(2, { reencoding: { state: 'running' } });
+  expect(linesOf([done, running, node(4, { reencoding })]).slice(1, 3)).toEqual([
+    expect.stringMatching(/^Re-encoding: waiting, 5 objects \(1\.0 GiB\) left\./),
+    '  Node 3 is down.',
+  ]);
+  expect(linesOf([done]).join()).not.toContain('Re-encoding');
+});
+
+test('the shared NATS system is reported only for nodes that have one, and leaves the verdict alone', () => {
+  const lost = { shared_nats_up: false, shared_nats_problem: 'the connection was lost' };
+  const lines = linesOf([node(1, { shared_nats_up: true }), node(2, lost), node(3, {})]);
+  expect(lines[0]).toBe(HEALTHY.summary);
+  expect(lines.filter((line) => line.includes('shared NATS'))).toEqual([
+    'The shared NATS system is served by node 1.',
+    'Node 2 does not serve the shared NATS system: the connection was lost.',
+  ]);
+});
