@@ -9,7 +9,7 @@ try {
   const path = await ensureNatsServer({
     cacheDirectory: '.cache',
     environmentPath: process.env['NATS_SERVER_BIN'],
-    log: silentLogger,
+    logger: silentLogger,
   });
   console.log(path);
 } catch (error) {

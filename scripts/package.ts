@@ -37,7 +37,7 @@ async function buildPackages(work: string): Promise<void> {
   const natsServer = await ensureNatsServer({
     cacheDirectory: '.cache',
     environmentPath: process.env['NATS_SERVER_BIN'],
-    log: silentLogger,
+    logger: silentLogger,
   });
   const version = predastoreVersion();
   const tree = join(work, `predastore-${version}-linux-${process.arch}`);

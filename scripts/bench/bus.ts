@@ -45,7 +45,7 @@ const CONTEXT = {
 };
 
 async function openBus(url: string, name: string): Promise<Bus> {
-  return connectBus({ servers: [url], name, clock: systemClock, random: systemRandom, log: silentLogger });
+  return connectBus({ servers: [url], name, clock: systemClock, random: systemRandom, logger: silentLogger });
 }
 
 async function* pieces(totalBytes: number): AsyncGenerator<Uint8Array> {
@@ -98,7 +98,7 @@ async function serveNode(bus: Bus, { tickets }: { tickets?: TicketRegistry } = {
 
 async function openDoor(): Promise<{ tickets?: TicketRegistry }> {
   if (!IS_QUIC) return {};
-  const runtime = { clock: systemClock, random: systemRandom, log: silentLogger, metrics: noMetrics };
+  const runtime = { clock: systemClock, random: systemRandom, logger: silentLogger, metrics: noMetrics };
   const { desk } = await startTickets({ host: '127.0.0.1', port: await freePort() }, runtime);
   return { tickets: desk };
 }
@@ -269,7 +269,7 @@ async function main(): Promise<void> {
   const binary = await ensureNatsServer({
     cacheDirectory: '.cache',
     environmentPath: process.env['NATS_SERVER_BIN'],
-    log: silentLogger,
+    logger: silentLogger,
   });
   const directory = await mkdtemp(join(tmpdir(), 'predastore-bench-bus-'));
   const port = await freePort();

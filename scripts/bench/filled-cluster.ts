@@ -156,7 +156,7 @@ export async function stream(
   const masterKey = await loadMasterKey(cluster.encryptionKeyFile);
   const bus = await startBus(
     { config: cluster.config, masterKey, role: 'node', name: 'bench' },
-    { clock, random, log: logger },
+    { clock, random, logger },
   );
   const client = new StreamClient(bus.control, METADATA_STREAM);
   const revisionAt = async (id: NodeId): Promise<number> =>

@@ -89,7 +89,7 @@ class Bench {
     const { natsServer } = this.#node;
     const { directory } = this;
     return NatsSupervisor.start({
-      binary: await ensureNatsServer({ cacheDirectory, environmentPath, log: silentLogger }),
+      binary: await ensureNatsServer({ cacheDirectory, environmentPath, logger: silentLogger }),
       environment: natsEnvironment(process.env, resources),
       directory,
       conf: renderNatsConf({ config: this.#config, node: this.#node, directory, masterKey: MASTER_KEY }),
@@ -98,13 +98,13 @@ class Bench {
       port: natsServer.port,
       clock: systemClock,
       random: systemRandom,
-      log: silentLogger,
+      logger: silentLogger,
     });
   }
 
   connect(): Promise<Bus> {
     const plan = { config: this.#config, masterKey: MASTER_KEY, role: 'node' as const, name: 'bench' };
-    return startBus(plan, { clock: systemClock, random: systemRandom, log: silentLogger });
+    return startBus(plan, { clock: systemClock, random: systemRandom, logger: silentLogger });
   }
 
   viewOf(id: number): string {

@@ -90,7 +90,7 @@ async function main(): Promise<void> {
   const servers = await startServers(1, directory, '2m');
   try {
     const common = { clock: systemClock, random: systemRandom };
-    const bus = await connectBus({ ...common, servers: servers.urls, name: 'bench', log: silentLogger });
+    const bus = await connectBus({ ...common, servers: servers.urls, name: 'bench', logger: silentLogger });
     const plane = await openMetadata({
       ...common,
       connection: bus.control,

@@ -30,7 +30,7 @@ export interface Servers {
 export async function startServers(count: number, directory: string, sync = 'always'): Promise<Servers> {
   const cacheDirectory = join(process.cwd(), '.cache');
   const environmentPath = process.env['NATS_SERVER_BIN'];
-  const binary = await ensureNatsServer({ cacheDirectory, environmentPath, log: silentLogger });
+  const binary = await ensureNatsServer({ cacheDirectory, environmentPath, logger: silentLogger });
   const ports = await Promise.all(
     Array.from({ length: count }, async () => ({ client: await freePort(), route: await freePort() })),
   );

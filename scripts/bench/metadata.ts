@@ -85,7 +85,7 @@ async function main(): Promise<void> {
   const servers = await startServers(count, directory);
   try {
     const common = { clock: systemClock, random: systemRandom };
-    const bus = await connectBus({ ...common, servers: servers.urls, name: 'bench', log: silentLogger });
+    const bus = await connectBus({ ...common, servers: servers.urls, name: 'bench', logger: silentLogger });
     const options = {
       ...common,
       connection: bus.control,

@@ -83,7 +83,7 @@ async function clusterIn(directory: string, profileFile: string): Promise<LocalC
   const file = join(directory, 'cluster.toml');
   await writeFile(file, configText(Number(values.nodes)));
   const cacheDirectory = join(PROJECT_DIRECTORY, '.cache');
-  const natsServer = await ensureNatsServer({ cacheDirectory, log: silentLogger });
+  const natsServer = await ensureNatsServer({ cacheDirectory, logger: silentLogger });
   return new LocalCluster({
     config: loadConfig(file),
     directory,

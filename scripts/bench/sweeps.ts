@@ -283,7 +283,7 @@ async function run(shape: Shape): Promise<Results> {
   const servers = await startServers(1, directory, '2m');
   try {
     const common = { clock: systemClock, random };
-    const bus = await connectBus({ ...common, servers: servers.urls, name: 'bench', log: logger });
+    const bus = await connectBus({ ...common, servers: servers.urls, name: 'bench', logger });
     const place = { self: nodeId(1), servers: 1, directory: join(directory, 'view') };
     const metadata = await openMetadata({
       ...common,

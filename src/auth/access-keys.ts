@@ -46,7 +46,7 @@ export interface AccessKeysOptions {
   readonly roleIdentity: (key: AccessKeyRecord, role: AssumedRole) => MaybePromise<Identity | undefined>;
   readonly cipher: SecretCipher;
   readonly nowMs: () => number;
-  readonly log: Logger;
+  readonly logger: Logger;
 }
 
 const PRINCIPAL = /^arn:aws:iam::(\d{12}):user\/([^/]+)$/;
@@ -146,10 +146,10 @@ export class AccessKeys implements CredentialSource, IdentitySource {
   }
 
   #readCredential({ id, account, secret }: AccessKeyRecord): Credential | 'unreadable' {
-    const { cipher, log } = this.#options;
+    const { cipher, logger } = this.#options;
     const secretAccessKey = cipher.decrypt(id, secret);
     if (secretAccessKey === undefined) {
-      log.error('access key rejected: its secret is corrupt or was encrypted for another cluster', { id });
+      logger.error('access key rejected: its secret is corrupt or was encrypted for another cluster', { id });
       return 'unreadable';
     }
     const principalArn = principalArnOf(account, id);
@@ -160,7 +160,7 @@ export class AccessKeys implements CredentialSource, IdentitySource {
     try {
       return [parseIdentityPolicy(text)];
     } catch (error) {
-      this.#options.log.error('the policy of an access key cannot be read: all its requests are denied', {
+      this.#options.logger.error('the policy of an access key cannot be read: all its requests are denied', {
         id,
         error,
       });

@@ -36,7 +36,7 @@ export interface AccessKeyChangesParts {
   readonly endRoleSessions: (id: string, revoked: readonly AccessKeyRecord[]) => Promise<void>;
   readonly clock: Clock;
   readonly random: Random;
-  readonly log: Logger;
+  readonly logger: Logger;
 }
 
 type Description = ReplyOf<'AdminLimitKey'>;
@@ -50,7 +50,7 @@ export class AccessKeyChanges implements AdminKeys {
   }
 
   readonly create = async (request: RequestOf<'AdminCreateKey'>): Promise<ReplyOf<'AdminCreateKey'>> => {
-    const { keys, cipher, isConfigured, clock, random, log } = this.#parts;
+    const { keys, cipher, isConfigured, clock, random, logger } = this.#parts;
     if (keys.count() >= ACCESS_KEYS_MAX) throw refusal(`there are ${ACCESS_KEYS_MAX} keys already`);
     const { access_key_id: id = newKeyId(random), name = '', account } = request;
     if ((request.access_key_id === undefined) !== (request.secret_access_key === undefined))
@@ -67,7 +67,7 @@ export class AccessKeyChanges implements AdminKeys {
       ...this.#limits(request, {}),
     };
     if (!(await keys.add(record))) throw refusal(`there is a key ${id} already`);
-    log.warn('an access key was created', { id, account, name });
+    logger.warn('an access key was created', { id, account, name });
     return { ...describe(record), secret_access_key: secret };
   };
 
@@ -105,15 +105,15 @@ export class AccessKeyChanges implements AdminKeys {
       return { ...rest, ...this.#limits(request, before) };
     });
     if (changed === undefined) throw noSuchKey(id);
-    this.#parts.log.warn('an access key was limited', { id, expires: changed.expires });
+    this.#parts.logger.warn('an access key was limited', { id, expires: changed.expires });
     return describe(changed);
   };
 
   readonly revoke = async (request: RequestOf<'AdminRevokeKey'>): Promise<ReplyOf<'AdminRevokeKey'>> => {
-    const { keys, isConfigured, log } = this.#parts;
+    const { keys, isConfigured, logger } = this.#parts;
     const { access_key_id: id, keep_created: keepsCreated = false } = request;
     const removed = await (keepsCreated ? deleteKey(keys, id) : keys.change(id, () => undefined));
-    if (removed !== undefined) log.warn('an access key was revoked', { id, account: removed.account });
+    if (removed !== undefined) logger.warn('an access key was revoked', { id, account: removed.account });
     // A thief may have deleted the key after creating others with it.
     const created = keepsCreated ? [] : await this.#revokeDescendants(id, removed);
     const also_revoked = created.slice(0, ACCESS_KEYS_PER_PAGE_MAX).map((record) => record.id);
@@ -141,10 +141,10 @@ export class AccessKeyChanges implements AdminKeys {
     id: string,
     own: AccessKeyRecord | undefined,
   ): Promise<readonly AccessKeyRecord[]> {
-    const { keys, log } = this.#parts;
+    const { keys, logger } = this.#parts;
     const revoked = await revokeDescendants(keys, () => descendantsOf(keys.list(), id, own));
     for (const { id: key, account } of revoked)
-      log.warn('an access key was revoked with its creator', { id: key, account, creator: id });
+      logger.warn('an access key was revoked with its creator', { id: key, account, creator: id });
     return revoked;
   }
 

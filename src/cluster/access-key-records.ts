@@ -40,7 +40,7 @@ const lookupFields = fields({ id: text, isUser: flag }, {});
 const lookupReplyFields = fields({}, { record: text, problem: text });
 
 /** Answers the gateways without a view, until the returned function is called. */
-export function serveAccessKeys(connection: BusConnection, keys: AccessKeyTable, log: Logger): () => void {
+export function serveAccessKeys(connection: BusConnection, keys: AccessKeyTable, logger: Logger): () => void {
   const records = recordsOfView(keys);
   const lookUp = async (request: string): Promise<object> => {
     const { id, isUser } = checked(lookupFields, JSON.parse(request), 'lookup of an access key');
@@ -53,7 +53,7 @@ export function serveAccessKeys(connection: BusConnection, keys: AccessKeyTable,
       const answered = lookUp(message.string())
         .catch((error: unknown) => ({ problem: messageOf(error) }))
         .then((reply) => connection.connected && message.respond(JSON.stringify(reply)));
-      supervise(answered, log, 'looking up an access key for a gateway');
+      supervise(answered, logger, 'looking up an access key for a gateway');
     },
   });
   return () => subscription.unsubscribe();

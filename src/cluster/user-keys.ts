@@ -46,7 +46,7 @@ export interface UserKeysParts {
   readonly isFinalized: () => boolean;
   readonly clock: Pick<Clock, 'nowMs'>;
   readonly random: Random;
-  readonly log: Logger;
+  readonly logger: Logger;
 }
 
 interface User {
@@ -195,7 +195,7 @@ export class UserKeys implements UserKeyStore {
   }
 
   async #create(user: User, confirm: () => Promise<unknown>): ReturnType<KeysOfUser['create']> {
-    const { keys, cipher, clock, random, log } = this.#parts;
+    const { keys, cipher, clock, random, logger } = this.#parts;
     const { account, derived } = user;
     this.#requireSupport();
     await this.#purgeEnded(account);
@@ -219,7 +219,7 @@ export class UserKeys implements UserKeyStore {
       await deleteKey(keys, id);
       throw error;
     }
-    log.info('a tenant created an access key', { id, account, creator: derived.creators.at(-1) });
+    logger.info('a tenant created an access key', { id, account, creator: derived.creators.at(-1) });
     return { id, isActive: true, created, expires, secret };
   }
 
@@ -247,7 +247,7 @@ export class UserKeys implements UserKeyStore {
   }
 
   async #setActive(user: User, id: string, isActive: boolean): Promise<void> {
-    const { keys, log } = this.#parts;
+    const { keys, logger } = this.#parts;
     if ((this.#changeable(user, id).status === undefined) === isActive) return;
     const changed = await keys.change(id, (before) => {
       if (!this.#isOf(user, before)) throw noSuchKey(id);
@@ -256,14 +256,14 @@ export class UserKeys implements UserKeyStore {
     });
     if (changed === undefined) throw noSuchKey(id);
     const fields = { id, account: user.account, isActive, by: user.derived.creators.at(-1) };
-    log.info('a tenant changed the status of an access key', fields);
+    logger.info('a tenant changed the status of an access key', fields);
   }
 
   async #delete(user: User, id: string): Promise<void> {
-    const { keys, log } = this.#parts;
+    const { keys, logger } = this.#parts;
     refuseOperatorKey(this.#changeable(user, id));
     if ((await deleteKey(keys, id)) === undefined) throw noSuchKey(id);
-    log.info('a tenant deleted an access key', {
+    logger.info('a tenant deleted an access key', {
       id,
       account: user.account,
       by: user.derived.creators.at(-1),

@@ -381,10 +381,10 @@ function missingStream(): PredastoreError {
 }
 
 async function withRetries<T>(options: StreamsOptions, work: () => Promise<T>): Promise<T> {
-  const { clock, random, logger: log, startTimeoutMs: retryTimeoutMs } = options;
+  const { clock, random, logger, startTimeoutMs: retryTimeoutMs } = options;
   try {
     return await withStartupRetry(
-      { clock, random, log, retryTimeoutMs },
+      { clock, random, logger, retryTimeoutMs },
       'opening the metadata',
       work,
       (error) => {

@@ -21,15 +21,15 @@ interface Part {
 
 export class Lifecycle {
   readonly #clock: Clock;
-  readonly #log: Logger;
+  readonly #logger: Logger;
   readonly #parts: Part[] = [];
   /** The stops that were begun, including those that have missed the deadline. */
   readonly #stops: Promise<void>[] = [];
   #stopping: Promise<void> | undefined;
 
-  constructor(clock: Clock, log: Logger) {
+  constructor(clock: Clock, logger: Logger) {
     this.#clock = clock;
-    this.#log = log;
+    this.#logger = logger;
   }
 
   /** Starts a part and remembers how to stop it. */
@@ -42,7 +42,7 @@ export class Lifecycle {
     if (this.#stopping !== undefined) throw new PredastoreError('store-closed', 'the process is stopping');
     const startedMs = this.#clock.monotonicMs();
     const part = await start();
-    this.#log.debug(`started ${name}`, { tookMs: Math.round(this.#clock.monotonicMs() - startedMs) });
+    this.#logger.debug(`started ${name}`, { tookMs: Math.round(this.#clock.monotonicMs() - startedMs) });
     if (stop !== undefined) this.#parts.push({ name, stop: () => stop(part), hasWatchdog });
     return part;
   }
@@ -77,9 +77,9 @@ export class Lifecycle {
         const stopped = stop();
         this.#stops.push(stopped);
         await (hasWatchdog ? stopped : within(realTime, leftMs, stopped, tooSlow));
-        this.#log.debug(`stopped ${name}`);
+        this.#logger.debug(`stopped ${name}`);
       } catch (error) {
-        this.#log.error(`stopping ${name} failed`, { error });
+        this.#logger.error(`stopping ${name} failed`, { error });
       }
       if (hasWatchdog) deadlineMs += this.#clock.monotonicMs() - begunMs;
     }

@@ -44,7 +44,7 @@ export class NodeComponents implements Components {
     this.#keys = undefined;
     try {
       if (this.#isStopped) throw new PredastoreError('store-closed', 'the process is stopping');
-      this.#parts = new Lifecycle(this.#runtime.clock, this.#runtime.log);
+      this.#parts = new Lifecycle(this.#runtime.clock, this.#runtime.logger);
       const settings = { ...this.#settings, node: layout.node };
       const parts = new NodeParts(this.#parts, settings, this.#runtime, this.#ground);
       this.store = await parts.start(keys);

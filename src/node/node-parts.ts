@@ -345,7 +345,7 @@ export class NodeParts {
     server: ShardServer,
     { bus, membership }: Pick<Planes, 'bus' | 'membership'>,
   ): Promise<ShardClient> {
-    const { clock, random, log, metrics, tracer } = this.#runtime;
+    const { clock, random, logger, metrics, tracer } = this.#runtime;
     const options = {
       transport,
       self: this.#settings.node.id,
@@ -355,7 +355,7 @@ export class NodeParts {
       onShutdownNotice: onShutdownNotice.bind(undefined, bus.control),
       clock,
       random,
-      logger: log.child({ part: 'shards' }),
+      logger: logger.child({ part: 'shards' }),
       metrics,
     };
     return this.#parts.start(
@@ -369,10 +369,10 @@ export class NodeParts {
   }
 
   #startShardServer(store: ShardStore): Promise<ShardServer> {
-    const { clock, log, metrics } = this.#runtime;
+    const { clock, logger, metrics } = this.#runtime;
     return this.#parts.start(
       'shard server',
-      () => createShardServer({ store, clock, logger: log.child({ part: 'storage' }), metrics }),
+      () => createShardServer({ store, clock, logger: logger.child({ part: 'storage' }), metrics }),
       (server) => server.close(),
     );
   }

@@ -31,12 +31,12 @@ export async function startNodes(settings: NodeSettings, runtime: Runtime): Prom
   const starting = [
     startNode(settings, runtime),
     ...further.map(async (own) => {
-      const log = runtime.log.child({ blobNode: own.id });
+      const logger = runtime.logger.child({ blobNode: own.id });
       try {
-        return await startNode({ ...shared, node: own }, { ...runtime, log, metrics: createMetrics() });
+        return await startNode({ ...shared, node: own }, { ...runtime, logger, metrics: createMetrics() });
       } catch (error) {
         if (!(error instanceof RemovedNodeError)) throw error;
-        log.warn('this blob node was removed from the cluster and is not started');
+        logger.warn('this blob node was removed from the cluster and is not started');
         return undefined;
       }
     }),

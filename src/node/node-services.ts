@@ -163,8 +163,8 @@ export class NodeServices {
   async startFenced(bus: Bus, metadata: MetadataPlane, identities: Identities): Promise<void> {
     const { config, node } = this.#settings;
     const self = node.id;
-    const { log } = this.#runtime;
-    log.error('metadata is fenced: this node serves nothing until the stream is restored (docs/recovery.md)');
+    const { logger } = this.#runtime;
+    logger.error('metadata is fenced: this node serves nothing until the stream is restored (docs/recovery.md)');
     const membership = new ClusterMembership(config, metadata.members);
     const { layout, certificate, statusPort } = this.#ground;
     const sources = { config, layout, self, metadata, membership, certificate, statusPort };
@@ -275,7 +275,7 @@ export class NodeServices {
   ): Promise<{ admin: AdminHandlers; readiness: () => Promise<Readiness> }> {
     const { config, node } = this.#settings;
     const { layout, certificate, statusPort } = this.#ground;
-    const { clock, log } = this.#runtime;
+    const { clock } = this.#runtime;
     const { ring } = data;
     const self = node.id;
     const upkeep = { ...data, metadata, store: disks.store, heldDisks: disks.held };
@@ -290,7 +290,7 @@ export class NodeServices {
     const reencoding = await this.#startReencoding({ bus, maintenance, ...upkeep });
     const reports = await this.#startReports(bus, ring, { ...sources, vault, reencoding: reencoding.status });
     const reach = await this.#startPeerWatch({ layout, ring, membership, shards });
-    const logger = log.child({ part: 'ring' });
+    const logger = this.#runtime.logger.child({ part: 'ring' });
     const changes = new RingChanges({ members, metadata, ring, layout, ask: askOverBus(bus), clock, logger });
     this.maintenance = maintenance;
     this.#traffic.repairs = () => maintenance.report.repair;
@@ -309,7 +309,7 @@ export class NodeServices {
         AdminDisks: disks.answer,
         AdminMetadata: members.answer,
         AdminFinalizeUpgrade: () =>
-          finalizeUpgrade({ config, metadata, ask: askOverBus(bus), traffic: this.#traffic, logger: log }),
+          finalizeUpgrade({ config, metadata, ask: askOverBus(bus), traffic: this.#traffic, logger }),
         AdminErasure: reencoding.answer,
         AdminFastReads: (request) => answerFastReads(fastReads, request),
         AdminConvertBucket: reencoding.convert,
@@ -356,9 +356,9 @@ export class NodeServices {
 
   async #startReclaimer({ metadata, shards, disks }: Planes): Promise<void> {
     const { config, node } = this.#settings;
-    const { clock, log, metrics } = this.#runtime;
+    const { clock, metrics } = this.#runtime;
     const self = node.id;
-    const logger = log.child({ part: 'reclaimer' });
+    const logger = this.#runtime.logger.child({ part: 'reclaimer' });
     const { graceMs } = config.reclaim;
     const timing = { graceMs, intervalMs: RECLAIM_INTERVAL_MS, isPaused: disks.pausesReclaim };
     await this.#parts.start(

@@ -61,7 +61,7 @@ export async function startNode(settings: NodeSettings, runtime: Runtime): Promi
     return await startOnce(settings, runtime);
   } catch (error) {
     if (!(error instanceof StreamDiscarded)) throw error;
-    runtime.log.warn('the metadata stream is outdated: starting again without it', { reason: error.message });
+    runtime.logger.warn('the metadata stream is outdated: starting again without it', { reason: error.message });
     const directory = dataDirectoryOf(settings.basePath, settings.node.id);
     await whileClaimed(directory, () => discardStream(directory, runtime));
     await runtime.clock.sleep(MEMBERS_STOP_MS);
@@ -70,7 +70,7 @@ export async function startNode(settings: NodeSettings, runtime: Runtime): Promi
 }
 
 async function startOnce(settings: NodeSettings, runtime: Runtime): Promise<RunningNode> {
-  const parts = new Lifecycle(runtime.clock, runtime.log);
+  const parts = new Lifecycle(runtime.clock, runtime.logger);
   const builder = new NodeBuilder(parts, settings, runtime);
   const node = {
     stop: () => parts.stop(DRAIN_LIMIT_MS),
@@ -105,7 +105,7 @@ class NodeBuilder {
   }
 
   async start(): Promise<void> {
-    for (const notice of this.#settings.config.notices) this.#runtime.log.warn(notice);
+    for (const notice of this.#settings.config.notices) this.#runtime.logger.warn(notice);
     const keys = await loadNodeKeys(this.#settings, this.#directory);
     try {
       await this.#startWith(keys);
@@ -119,7 +119,7 @@ class NodeBuilder {
     const masterKey = await loadMasterKey(this.#settings.encryptionKeyFile);
     try {
       const outcome = await this.#components?.store?.rotateMasterKey(masterKey);
-      this.#runtime.log.info('the encryption key was read again', { outcome: outcome ?? 'no store' });
+      this.#runtime.logger.info('the encryption key was read again', { outcome: outcome ?? 'no store' });
     } finally {
       masterKey.fill(0);
     }
@@ -185,16 +185,16 @@ class NodeBuilder {
   async #reportNativeCore(): Promise<void> {
     await this.#parts.start(
       'native core',
-      () => Promise.resolve(reportNativeCore(this.#runtime.log, this.#runtime.metrics)),
+      () => Promise.resolve(reportNativeCore(this.#runtime.logger, this.#runtime.metrics)),
       (stopReporting) => Promise.resolve().then(stopReporting),
     );
   }
 
   async #claimDirectory(): Promise<void> {
     const { path, nats, view } = this.#directory;
-    const { clock, log } = this.#runtime;
+    const { clock, logger } = this.#runtime;
     const directories = [path, nats, view];
-    const reserve = new SpaceReserve({ files: systemFiles, clock, log, directories });
+    const reserve = new SpaceReserve({ files: systemFiles, clock, logger, directories });
     await reserve.makeRoom();
     await requireStartupSpace(systemFiles, directories);
     await this.#parts.start(

@@ -32,7 +32,7 @@ export interface AccessBenchOptions {
   readonly credentials?: readonly CredentialConfig[];
   readonly iam?: IamConfig;
   readonly trust?: BusTrust;
-  readonly log?: Logger;
+  readonly logger?: Logger;
   /** What principals may do, in place of what the configuration and Spinifex say. */
   readonly identities?: IdentitySource;
   readonly sessionTables?: SessionTables;
@@ -79,7 +79,7 @@ export class AccessBench {
   static async start({ urls, credentials = [], iam, ...options }: AccessBenchOptions): Promise<AccessBench> {
     const fixture = new BusFixture(urls);
     const bus = await fixture.bus('node');
-    const runtime = { clock: systemClock, random: systemRandom, log: options.log ?? silentLogger };
+    const runtime = { clock: systemClock, random: systemRandom, logger: options.logger ?? silentLogger };
     const config = { credentials, ...(iam === undefined ? {} : { iam }) };
     const plan = {
       config,

@@ -32,7 +32,7 @@ import { underLoad } from './load.ts';
 export const CONTEXT: CallContext = { requestId: 'TEST-1', accountId: '123456789012' };
 
 export function busOptions(servers: readonly string[], name: string): BusOptions {
-  return { servers, name, clock: systemClock, random: systemRandom, log: silentLogger };
+  return { servers, name, clock: systemClock, random: systemRandom, logger: silentLogger };
 }
 
 /** Waits until something that takes a moment is so; throws when it never is. */

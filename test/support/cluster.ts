@@ -86,7 +86,7 @@ export class TestCluster {
   static async start(options: TestClusterOptions): Promise<TestCluster> {
     if (!existsSync(ENTRY)) throw new Error(BUILD_HINT);
     const cacheDirectory = join(ROOT, '.cache');
-    const natsServer = await ensureNatsServer({ cacheDirectory, log: silentLogger });
+    const natsServer = await ensureNatsServer({ cacheDirectory, logger: silentLogger });
     const directory = await mkdtemp(join(tmpdir(), 'predastore-cluster-'));
     const [file, laterFile] = [join(directory, 'cluster.toml'), join(directory, 'later.toml')];
     const { nodes, later = 0 } = options;
@@ -388,5 +388,5 @@ ${config}
 export async function nodeBusOf({ config, encryptionKeyFile }: LocalCluster): Promise<Bus> {
   const masterKey = await loadMasterKey(encryptionKeyFile);
   const plan = { config, masterKey, role: 'node' as const, name: 'test' };
-  return startBus(plan, { clock: systemClock, random: systemRandom, log: silentLogger });
+  return startBus(plan, { clock: systemClock, random: systemRandom, logger: silentLogger });
 }

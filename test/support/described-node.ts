@@ -16,7 +16,7 @@ import { until } from './until.ts';
 
 export const CLUSTER_KEY = Buffer.alloc(32, 9);
 export const NODE_KEY = 'the key of the node';
-const RUNTIME = { clock: systemClock, random: systemRandom, log: silentLogger, metrics: noMetrics };
+const RUNTIME = { clock: systemClock, random: systemRandom, logger: silentLogger, metrics: noMetrics };
 
 export class DescribedNode {
   readonly node: DiskNode;

@@ -17,7 +17,7 @@ import { systemRandom } from '../../src/base/platform/random.ts';
 import { bytesOf, FAST_DISK, hashOf, MASTER_KEY, recordOf, temporaryDirectory } from './segment-stores.ts';
 import { until } from './until.ts';
 
-const RUNTIME = { clock: systemClock, random: systemRandom, log: silentLogger, metrics: noMetrics };
+const RUNTIME = { clock: systemClock, random: systemRandom, logger: silentLogger, metrics: noMetrics };
 export const WRITES = ['create', 'pwrite', 'datasync', 'rename', 'unlink'];
 
 /** Runs before a file operation. It may throw or wait. */

@@ -67,7 +67,7 @@ export class EnrollmentBench {
     const node = config.nodes[0]!;
     const directory = dataDirectoryOf(basePath, node.id);
     await mkdir(directory.path, { recursive: true });
-    const runtime = { clock: this.#clock(), random: systemRandom, log: this.#logger(), metrics: noMetrics };
+    const runtime = { clock: this.#clock(), random: systemRandom, logger: this.#logger(), metrics: noMetrics };
     this.layout = new ClusterLayout({ config, node, basePath }, runtime);
     await this.layout.follow(this.plane.members);
     const current = await this.certificateOf(
@@ -175,7 +175,7 @@ export class EnrollmentBench {
   #logger(): Logger {
     const note = (message: string, fields?: object): void =>
       void this.logged.push(JSON.stringify([message, fields]));
-    const log: Logger = { debug: note, info: note, warn: note, error: note, child: () => log };
-    return log;
+    const logger: Logger = { debug: note, info: note, warn: note, error: note, child: () => logger };
+    return logger;
   }
 }

@@ -51,7 +51,7 @@ export function kmsNodes(vault = undefined, clock = new ManualClock()) {
       sleep: (delayMs, signal) => clock.sleep(delayMs, signal),
     },
     random: systemRandom,
-    log: silentLogger,
+    logger: silentLogger,
   };
   return { start: () => new KmsKeys(parts), clock, rows, forgotten, skew };
 }

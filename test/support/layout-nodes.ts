@@ -17,7 +17,7 @@ import { systemRandom } from '../../src/base/platform/random.ts';
 import { MetadataPlanes } from './metadata-planes.ts';
 import { startNats } from './nats-server.ts';
 
-export const RUNTIME = { clock: systemClock, random: systemRandom, log: silentLogger };
+export const RUNTIME = { clock: systemClock, random: systemRandom, logger: silentLogger };
 
 /** A file with storage nodes `ids`, of which node 1 has the NATS server. Nothing listens at its addresses. */
 export function fileOf(ids, { rs = [2, 1], head = '', tail = '', lines = {}, hosts = {} } = {}) {

@@ -54,7 +54,7 @@ export class Machines {
 
   /** `network` is the first three bytes of the addresses. */
   static async create(network = `127.${randomInt(20, 250)}.${randomInt(1, 250)}`): Promise<Machines> {
-    const natsServer = await ensureNatsServer({ cacheDirectory: join(ROOT, '.cache'), log: silentLogger });
+    const natsServer = await ensureNatsServer({ cacheDirectory: join(ROOT, '.cache'), logger: silentLogger });
     return new Machines(await mkdtemp(join(tmpdir(), 'predastore-machines-')), network, natsServer);
   }
 

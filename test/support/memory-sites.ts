@@ -17,7 +17,7 @@ export const SITE_CONNECTION = {
 };
 
 /** `configured`: the settings of `[[site]]` entries, beyond the connection. `stored`: the bytes of records by name. */
-export function memorySites(configured, { buckets = () => [], stored = new Map(), log = silentLogger } = {}) {
+export function memorySites(configured, { buckets = () => [], stored = new Map(), logger = silentLogger } = {}) {
   const get = (name) => (stored.has(name) ? decodeSite(stored.get(name)) : undefined);
   const table = {
     get,
@@ -37,5 +37,5 @@ export function memorySites(configured, { buckets = () => [], stored = new Map()
     cipher: new SecretCipher(Buffer.alloc(32, 7)),
     region: REGION,
   };
-  return openSites(parts, { clock: systemClock, random: systemRandom, log: { ...log, child: () => log } });
+  return openSites(parts, { clock: systemClock, random: systemRandom, logger: { ...logger, child: () => logger } });
 }

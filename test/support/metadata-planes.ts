@@ -69,7 +69,7 @@ export class MetadataPlanes {
       name: `metadata test ${id}`,
       clock: systemClock,
       random: systemRandom,
-      log: silentLogger,
+      logger: silentLogger,
     });
     const system =
       urls.length === 1
@@ -80,7 +80,7 @@ export class MetadataPlanes {
             auth: { kind: 'password', user: SYSTEM_USER, password: SYSTEM_USER },
             clock: systemClock,
             random: systemRandom,
-            log: silentLogger,
+            logger: silentLogger,
           });
     const view = directory ?? (await this.directory());
     const plane = await openMetadata({

@@ -243,7 +243,7 @@ async function startOnNewPorts(options: TestNatsOptions): Promise<TestNats> {
   const binary = await ensureNatsServer({
     cacheDirectory: CACHE_DIRECTORY,
     environmentPath: process.env['NATS_SERVER_BIN'],
-    log: silentLogger,
+    logger: silentLogger,
   });
   const directory = await mkdtemp(join(tmpdir(), 'predastore-test-nats-'));
   const names = options.servers === 3 ? ['n1', 'n2', 'n3'] : ['n1'];

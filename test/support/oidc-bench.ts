@@ -33,7 +33,7 @@ export class OidcBench {
   newNode(): Oidc {
     const write = (message: string, fields?: object): void =>
       void this.logged.push(JSON.stringify([message, fields]));
-    const log: Logger = { debug: write, info: write, warn: write, error: write, child: () => log };
+    const logger: Logger = { debug: write, info: write, warn: write, error: write, child: () => logger };
     const metadata = {
       providers: this.#table(),
       roles: { list: () => this.roles },
@@ -41,7 +41,7 @@ export class OidcBench {
     } as unknown as OidcPlan['metadata'];
     const config = { nodes: [], s3: { internalOidcHosts: [] } } as unknown as Config;
     const plan = { config, metadata, clusterKey: this.#clusterKey };
-    return createOidc(plan, { clock: this.#clock(), random: systemRandom, log } as Runtime);
+    return createOidc(plan, { clock: this.#clock(), random: systemRandom, logger } as Runtime);
   }
 
   #clock(): Clock {

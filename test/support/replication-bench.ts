@@ -109,7 +109,7 @@ export class ReplicationBench {
       ...{
         clock,
         random,
-        log: silentLogger,
+        logger: silentLogger,
         buckets: {
           list: async () =>
             [...metadata.heldBuckets.keys()].sort().map((name) => metadata.heldBuckets.get(name)),

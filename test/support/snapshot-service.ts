@@ -52,7 +52,7 @@ export class SnapshotService {
     };
     const clock = { nowMs: () => this.nowMs };
     const tokens = new SessionTokens(Buffer.alloc(32), clock);
-    node.sessions = new Sessions({ tokens, tables: plane, clock, random: systemRandom, log: silentLogger });
+    node.sessions = new Sessions({ tokens, tables: plane, clock, random: systemRandom, logger: silentLogger });
     const parts = {
       sessions: node.sessions,
       userKeys: {
@@ -79,7 +79,7 @@ export class SnapshotService {
       counter: () => ({ add: (_amount, { code }) => this.failures.push(code) }),
     };
     node.bench = new ServiceBench(parts);
-    node.scheduler = new SnapshotScheduler(parts, { clock: { sleep }, log: silentLogger, metrics });
+    node.scheduler = new SnapshotScheduler(parts, { clock: { sleep }, logger: silentLogger, metrics });
     return node;
   }
 

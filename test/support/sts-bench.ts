@@ -104,7 +104,7 @@ export async function startStsBench(limitedKeys = []) {
   const roles = memoryRoles();
   const [lines, accesses, gateways] = [[], [], []];
   const add = (message, fields) => lines.push({ message, ...fields });
-  const log = { debug: add, info: add, warn: add, error: add, child: () => log };
+  const logger = { debug: add, info: add, warn: add, error: add, child: () => logger };
   const metrics = createMetrics();
   const keys = [
     { ...OWNER, accountId: ACCOUNT },
@@ -115,14 +115,14 @@ export async function startStsBench(limitedKeys = []) {
   const tables = { sessionTables, accessKeys: memoryKeys(limitedKeys) };
   const identities = await startIdentities(
     { config: { credentials: keys }, bus, clusterKey: CLUSTER_KEY, name: 'test', ...tables },
-    { clock: systemClock, random: systemRandom, log: silentLogger },
+    { clock: systemClock, random: systemRandom, logger: silentLogger },
   );
   const guests = new ConfiguredCredentials([{ ...GUEST, accountId: ACCOUNT }]);
   const credentials = {
     find: (id, token) => guests.find(id, token) ?? identities.credentials.find(id, token),
   };
   const hooks = { onBarrier: () => {}, missingSupport: undefined, isFinalized: true, claims: {} };
-  const audit = new SessionAudit({ clock: systemClock, log, metrics });
+  const audit = new SessionAudit({ clock: systemClock, logger, metrics });
   const service = await benchWithBucket(serviceParts({ identities, guests, roles, hooks, audit }));
   await service.ask('PutBucketTagging', {
     Bucket: 'photos',
@@ -139,7 +139,7 @@ export async function startStsBench(limitedKeys = []) {
   });
   const client = await fixture.client({ node: nodeId(1), originSigner });
   const addGateway = async (options) => {
-    const common = { client, credentials, region: REGION, logger: log, plainCustomerKeys: true };
+    const common = { client, credentials, region: REGION, logger, plainCustomerKeys: true };
     gateways.push(await startGateway({ ...common, onAccess: (record) => accesses.push(record), ...options }));
     return gateways.at(-1);
   };

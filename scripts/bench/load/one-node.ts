@@ -30,7 +30,7 @@ export async function clusterIn(directory: string, host: string): Promise<LocalC
 account_id = "${ACCOUNT}"\n[[db]]\n${place}\nport = 4222\ncluster_port = 6222\n[[storage]]\n${place}\nport = 9991\n`,
   );
   const cacheDirectory = join(PROJECT_DIRECTORY, '.cache');
-  const natsServer = await ensureNatsServer({ cacheDirectory, log: silentLogger });
+  const natsServer = await ensureNatsServer({ cacheDirectory, logger: silentLogger });
   return new LocalCluster({
     config: loadConfig(file),
     directory,

@@ -75,7 +75,7 @@ export class BenchCluster {
     const { config, directory, nodes, certificates } = this.#local;
     const natsServer = await ensureNatsServer({
       cacheDirectory: join(PROJECT_DIRECTORY, '.cache'),
-      log: silentLogger,
+      logger: silentLogger,
     });
     const env = { ...process.env, NODE_OPTIONS, PREDA_DIR: directory, NATS_SERVER_BIN: natsServer };
     const program = join(this.#checkout, 'dist/src/bin/predastore.js');

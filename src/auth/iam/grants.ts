@@ -18,11 +18,11 @@ export interface PolicyRecord {
 
 export class GrantReader {
   readonly #policies: RecordCache<PolicyRecord>;
-  readonly #log: Logger;
+  readonly #logger: Logger;
 
-  constructor(policies: RecordCache<PolicyRecord>, log: Logger) {
+  constructor(policies: RecordCache<PolicyRecord>, logger: Logger) {
     this.#policies = policies;
-    this.#log = log;
+    this.#logger = logger;
   }
 
   async policiesOf(accountId: string, sources: readonly GrantSource[]): Promise<readonly Policy[]> {
@@ -38,7 +38,7 @@ export class GrantReader {
     const record =
       named?.accountId === accountId ? await this.#policies.get(recordKey(accountId, named.name)) : undefined;
     if (record?.arn !== arn) {
-      this.#log.warn('an attached policy is missing: its principal is denied all access', { accountId, arn });
+      this.#logger.warn('an attached policy is missing: its principal is denied all access', { accountId, arn });
       return DENIES_EVERYTHING;
     }
     return record.policy;

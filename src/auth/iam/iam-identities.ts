@@ -63,7 +63,7 @@ export class IamIdentities implements CredentialSource, IdentitySource {
     this.#roles = new RecordCache(this.#sources.roles);
     this.#policies = new RecordCache(this.#sources.policies);
     this.#accounts = new RecordCache(this.#sources.accounts);
-    this.#grants = new GrantReader(this.#policies, options.log);
+    this.#grants = new GrantReader(this.#policies, options.logger);
   }
 
   /** Starts caching the records whose changes can be watched. */
@@ -77,7 +77,7 @@ export class IamIdentities implements CredentialSource, IdentitySource {
       const version = await source.unknownVersion();
       if (version === undefined) continue;
       const fields = { bucket: source.bucket.name, version, known: KNOWN_VERSION };
-      this.#options.log.warn('an IAM bucket has an unknown format version', fields);
+      this.#options.logger.warn('an IAM bucket has an unknown format version', fields);
     }
   }
 

@@ -30,7 +30,7 @@ export interface SourceOptions {
   readonly buckets: Readonly<Record<IamBucket, RecordBucket>>;
   readonly secrets: SecretBox;
   readonly clock: Clock;
-  readonly log: Logger;
+  readonly logger: Logger;
 }
 
 export interface BucketInspection {
@@ -99,7 +99,7 @@ export class RecordSource<Kind extends IamBucket> {
     this.#refused.set(key, true);
     this.#throttle.run(problem.field, (suppressed) => {
       const fields = { bucket: this.bucket.name, key, ...problem, suppressed };
-      this.#options.log.error('an IAM record cannot be read: requests that depend on it are denied', fields);
+      this.#options.logger.error('an IAM record cannot be read: requests that depend on it are denied', fields);
     });
   }
 }

@@ -50,10 +50,10 @@ export function roleKeyExpiryMs(
 }
 
 /** It does not check that `assumedRole` has the id and the generation of `record`. */
-export function roleIdentity(record: RoleRecord, assumedRole: AssumedRole, log: Logger): Identity {
+export function roleIdentity(record: RoleRecord, assumedRole: AssumedRole, logger: Logger): Identity {
   const { account } = record;
   const arn = roleArn(record);
-  const policy = rolePolicies.get(record) ?? boundaryOf('identity', record.policy, arn, log);
+  const policy = rolePolicies.get(record) ?? boundaryOf('identity', record.policy, arn, logger);
   rolePolicies.set(record, policy);
   const identity = {
     caller: { accountId: account, arns: [assumedRoleArn(account, assumedRole), arn], actsAsAccount: false },
@@ -61,7 +61,7 @@ export function roleIdentity(record: RoleRecord, assumedRole: AssumedRole, log: 
     userId: assumedRoleId(assumedRole),
     assumedRole,
   };
-  return withSessionPolicy(identity, assumedRole.policy, log);
+  return withSessionPolicy(identity, assumedRole.policy, logger);
 }
 
 /** Whether the role's own policy allows the action by a pattern that is narrower than `*`. */
@@ -73,23 +73,23 @@ export function isNamedByRole(policies: readonly Policy[], question: PolicyReque
 }
 
 /** The identity's own policies become boundaries too, so that the session policy adds nothing to them. */
-export function withSessionPolicy(identity: Identity, text: string | undefined, log: Logger): Identity {
+export function withSessionPolicy(identity: Identity, text: string | undefined, logger: Logger): Identity {
   if (text === undefined) return identity;
   const { caller, policies } = identity;
   const own = (policies?.length === 0 ? [NOTHING] : (policies ?? [])).map((policy): Policy =>
     policy.boundary === undefined ? { ...policy, boundary: 'identity' } : policy,
   );
-  return { ...identity, policies: [...own, boundaryOf('session', text, caller.arns[0], log)] };
+  return { ...identity, policies: [...own, boundaryOf('session', text, caller.arns[0], logger)] };
 }
 
 const NOTHING: Policy = { statements: [], needsStoredObject: false };
 
-function boundaryOf(boundary: Boundary, text: string, principal: string | undefined, log: Logger): Policy {
+function boundaryOf(boundary: Boundary, text: string, principal: string | undefined, logger: Logger): Policy {
   try {
     return { ...parseIdentityPolicy(text), boundary };
   } catch (error) {
     const fields = { principal, policy: boundary, error };
-    log.error('a policy of a session cannot be read: all its requests are denied', fields);
+    logger.error('a policy of a session cannot be read: all its requests are denied', fields);
     return { ...NOTHING, boundary };
   }
 }

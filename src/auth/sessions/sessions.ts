@@ -49,7 +49,7 @@ export interface SessionsOptions {
   readonly spinifex?: IdentitySource | undefined;
   readonly clock: Pick<Clock, 'nowMs'>;
   readonly random: Random;
-  readonly log: Logger;
+  readonly logger: Logger;
 }
 
 interface KeySessionRequest {
@@ -140,7 +140,7 @@ export class Sessions {
 
   #deriveRoleKey(key: AccessKeyRecord, role: AssumedRole, record: RoleRecord): Identity {
     const identity = {
-      ...roleIdentity(record, role, this.#options.log),
+      ...roleIdentity(record, role, this.#options.logger),
       keyExpiresMs: roleKeyExpiryMs(key, record),
       keyIssuedMs: key.derived?.issuedMs ?? Date.parse(key.created),
     };
@@ -198,9 +198,9 @@ export class Sessions {
   }
 
   #ofRole(session: OpenedSession, role: AssumedRole, record: RoleRecord): MaybePromise<Identity> {
-    const { spinifex, log } = this.#options;
+    const { spinifex, logger } = this.#options;
     const identity =
-      this.#cached(session, record) ?? this.#remember(session, record, roleIdentity(record, role, log));
+      this.#cached(session, record) ?? this.#remember(session, record, roleIdentity(record, role, logger));
     if (spinifex === undefined) return identity;
     // A policy that names the ARN may mean Spinifex's role.
     return whenResolved(spinifex.identityOf(record.account, session.credential.principalArn), (theirs) => {
@@ -220,14 +220,14 @@ export class Sessions {
   }
 
   async #deriveFromKey(session: OpenedSession, ofKey: Identity): Promise<Identity> {
-    const { keys, log } = this.#options;
+    const { keys, logger } = this.#options;
     const { account, key } = session.claims;
     const credential = key && (await keys.find(key.id));
     if (credential === undefined || secretDigestOf(credential) !== key?.secretDigest)
       throw sessionEnded(KEY_ENDED);
     const federated = key.federatedUser && { federatedArn: federatedUserArn(account, key.federatedUser) };
     const identity = { ...ofKey, caller: { ...ofKey.caller, ...federated } };
-    return this.#remember(session, ofKey, withSessionPolicy(identity, key.policy, log));
+    return this.#remember(session, ofKey, withSessionPolicy(identity, key.policy, logger));
   }
 
   #cached(credential: OpenedSession | AccessKeyRecord, source: Derived['source']): Identity | undefined {

@@ -15,7 +15,7 @@ export const nativeCoreProblem = nativeCoreAbsence?.detail;
 let listeners: Set<PanicListener> | undefined;
 
 /** Reports the state now, and every panic until the returned function is called. */
-export function reportNativeCore(log: Logger, metrics: Metrics): () => void {
+export function reportNativeCore(logger: Logger, metrics: Metrics): () => void {
   metrics
     .gauge(
       'predastore_native_core_loaded',
@@ -31,16 +31,16 @@ export function reportNativeCore(log: Logger, metrics: Metrics): () => void {
   if (nativeCore === null) {
     const message =
       'the native core is not loaded: this node is slower, and reaches other sites without QUIC';
-    log[nativeCoreState === 'disabled' ? 'info' : 'warn'](message, {
+    logger[nativeCoreState === 'disabled' ? 'info' : 'warn'](message, {
       state: nativeCoreState,
       problem: nativeCoreProblem,
     });
     return () => undefined;
   }
-  log.info('the native core is loaded');
+  logger.info('the native core is loaded');
   const listener: PanicListener = (site, message) => {
     panics.add(1, { place: site });
-    log.error('the native core recovered from a panic; please report this bug', { site, panic: message });
+    logger.error('the native core recovered from a panic; please report this bug', { site, panic: message });
   };
   const all = (listeners ??= watchPanics(nativeCore)).add(listener);
   return () => void all.delete(listener);

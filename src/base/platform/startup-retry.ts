@@ -24,7 +24,7 @@ export type FailureKind = 'unanswered' | 'temporary' | 'permanent';
 export interface RetryOptions {
   readonly clock: Clock;
   readonly random: Random;
-  readonly log: Logger;
+  readonly logger: Logger;
   readonly retryTimeoutMs?: number | undefined;
 }
 
@@ -35,7 +35,7 @@ export function classifyStartupFailure(error: unknown): FailureKind {
 
 /** Retries `work` while its failure may be temporary. `what` names the step in periodic log messages. */
 export async function withStartupRetry<T>(
-  { clock, random, log, retryTimeoutMs = RETRY_TIMEOUT_MS }: RetryOptions,
+  { clock, random, logger, retryTimeoutMs = RETRY_TIMEOUT_MS }: RetryOptions,
   what: string,
   work: () => Promise<T>,
   classify: (error: unknown) => FailureKind = classifyStartupFailure,
@@ -56,7 +56,7 @@ export async function withStartupRetry<T>(
         const waitedS = Math.round((nowMs - sinceMs) / 1000);
         // Every healthy start waits a moment for the other nodes and for the election of leaders.
         const level = nowMs - sinceMs < NOTICE_INTERVAL_MS ? 'info' : 'warn';
-        log[level](`${what} has to wait for the cluster`, { waitedS, reason: messageOf(error) });
+        logger[level](`${what} has to wait for the cluster`, { waitedS, reason: messageOf(error) });
       }
       await clock.sleep(backoffMs(random, attempt, RETRY_BASE_MS, RETRY_MAX_MS));
     }

@@ -49,7 +49,7 @@ export interface DiskMetadata {
 
 export async function startDiskMetadata(plan: DiskMetadataPlan, runtime: Runtime): Promise<DiskMetadata> {
   const { node, metadata, cluster, tickMs = TICK_MS, changesBytesMax = CHANGES_BYTES_MAX } = plan;
-  const { clock, random, log: logger } = runtime;
+  const { clock, random, logger } = runtime;
   const { directory } = node;
   const stopping = new AbortController();
   const cipher = new DiskCipher(plan.clusterKey);
@@ -101,7 +101,7 @@ export async function startDiskMetadata(plan: DiskMetadataPlan, runtime: Runtime
 async function completeMirrors(
   mirrors: MetadataMirrors,
   { blobs }: DiskMetadataPlan['metadata'],
-  { clock, log }: Runtime,
+  { clock, logger }: Runtime,
 ): Promise<void> {
   if ((mirrors.status?.state ?? 'awaits-finalize') === 'awaits-finalize') return;
   // The stream may have acknowledged changes that it has not delivered to this node yet.
@@ -112,7 +112,7 @@ async function completeMirrors(
     await clock.sleep(COMPLETION_LOOK_MS);
   }
   if (mirrors.status?.state !== 'current')
-    log.warn('the node stops although a metadata mirror is not current, so it may lack the latest changes');
+    logger.warn('the node stops although a metadata mirror is not current, so it may lack the latest changes');
 }
 
 function factsOf({ node, cluster }: DiskMetadataPlan): Omit<NodeFacts, 'nodeKey' | 'usesIamKey'> {

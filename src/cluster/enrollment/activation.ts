@@ -46,7 +46,7 @@ export function isActivationPending(directory: DataDirectory): boolean {
 /** Resolves when the node is in the ring, or `signal` is aborted. Concurrent joins make attempts fail. */
 export async function activate(
   { self, directory, isInRing, changeRing }: ActivationPlan,
-  { clock, random, log }: Pick<Runtime, 'clock' | 'random' | 'log'>,
+  { clock, random, logger }: Pick<Runtime, 'clock' | 'random' | 'logger'>,
   signal: AbortSignal,
 ): Promise<void> {
   const file = markerFile(directory);
@@ -56,7 +56,7 @@ export async function activate(
       if (!isInRing()) await changeRing({ action: 'add', node: self, ...placement });
       await rm(file);
     } catch (error) {
-      log.warn('this node has not entered the ring yet, and tries again', { reason: messageOf(error) });
+      logger.warn('this node has not entered the ring yet, and tries again', { reason: messageOf(error) });
       await clock.sleep(backoffMs(random, attempt, RETRY_BASE_MS, RETRY_MAX_MS), signal);
     }
   }

@@ -20,7 +20,7 @@ import {
 
 const REPLY_TIMEOUT_MS = 2_000;
 
-interface LinkParts extends Pick<Runtime, 'clock' | 'log'> {
+interface LinkParts extends Pick<Runtime, 'clock' | 'logger'> {
   readonly layout: ClusterLayout;
   readonly connection: Pick<BusConnection, 'ask'>;
   readonly peerId: string;
@@ -35,10 +35,10 @@ export class GatewayLink {
   #hasAnnounced = false;
 
   constructor(parts: LinkParts) {
-    const { layout, clock, log } = parts;
+    const { layout, clock, logger } = parts;
     this.#parts = parts;
     const onFailure = (error: unknown): void =>
-      log.debug('no storage node answered the report of this gateway', { reason: messageOf(error) });
+      logger.debug('no storage node answered the report of this gateway', { reason: messageOf(error) });
     this.#running = repeat({ layout, clock, signal: this.#stopping.signal, onFailure }, () => this.#report());
   }
 
@@ -62,7 +62,7 @@ export class GatewayLink {
   }
 
   async #report(): Promise<number> {
-    const { layout, connection, peerId, log } = this.#parts;
+    const { layout, connection, peerId, logger } = this.#parts;
     const { record: own } = layout;
     const report: GatewayReport = {
       ...RUNNING_RELEASE,
@@ -74,7 +74,7 @@ export class GatewayLink {
     const answer = await connection.ask(REPORT_SUBJECT, JSON.stringify(report), REPLY_TIMEOUT_MS);
     const { record, problem } = checked(reportReplyFields, JSON.parse(answer.toString('utf8')), 'reply');
     if (problem !== undefined && problem !== this.#refusal)
-      log.error('the cluster does not accept this gateway', { reason: problem });
+      logger.error('the cluster does not accept this gateway', { reason: problem });
     this.#refusal = problem;
     this.#hasAnnounced = problem === undefined;
     if (record !== undefined) layout.adopt({ v: 1, ...record });

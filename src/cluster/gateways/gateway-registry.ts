@@ -34,7 +34,7 @@ const SILENCE_MS = 10 * REPORT_INTERVAL_MS;
 
 type Entry = NonNullable<ReplyOf<'AdminMembership'>['gateways']>[number];
 
-interface RegistryParts extends Pick<Runtime, 'clock' | 'log'> {
+interface RegistryParts extends Pick<Runtime, 'clock' | 'logger'> {
   readonly layout: ClusterLayout;
   readonly members: Pick<MemberTable, 'list' | 'ring' | 'isFinalized'>;
   /** Rejects with `invalid-config` if a join token has given the id to another machine. */
@@ -100,7 +100,7 @@ export class GatewayRegistry {
     const answered = this.answer(report)
       .then((reply) => void message.respond(JSON.stringify(reply)))
       .catch((error: unknown) =>
-        this.#parts.log.warn('cannot register a gateway', { member: id, reason: messageOf(error) }),
+        this.#parts.logger.warn('cannot register a gateway', { member: id, reason: messageOf(error) }),
       )
       .finally(() => this.#answers.delete(id));
     this.#answers.set(id, answered);
@@ -120,7 +120,7 @@ export class GatewayRegistry {
 
   /** Resolves with the reason if it refuses. Without a record, the files describe the cluster. */
   async #enter({ machine: { id, host, s3Port }, peerId }: GatewayReport): Promise<string | undefined> {
-    const { layout, members, requireUnreservedId, log } = this.#parts;
+    const { layout, members, requireUnreservedId, logger } = this.#parts;
     const machine = withoutUndefined({ id, host, s3Port });
     if (layout.record === undefined || withGateway(layout.record, machine) === layout.record)
       return undefined;
@@ -132,7 +132,7 @@ export class GatewayRegistry {
       throw error;
     }
     await layout.change((record) => withGateway(record, machine), { keepsTime: true });
-    log.info('a gateway without storage has registered', { member: id, host });
+    logger.info('a gateway without storage has registered', { member: id, host });
     return undefined;
   }
 }

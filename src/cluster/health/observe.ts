@@ -30,7 +30,7 @@ export function askOverBus(bus: Bus): AskNode {
     try {
       return (await client.call<ReplyOf<Name>>(operation, {}, { context })).result;
     } catch (error) {
-      bus.log.debug('a node did not report', { member: node, operation, reason: messageOf(error) });
+      bus.logger.debug('a node did not report', { member: node, operation, reason: messageOf(error) });
       return undefined;
     } finally {
       client.close();

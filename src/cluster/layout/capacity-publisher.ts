@@ -22,13 +22,13 @@ export interface Capacity {
 
 export class CapacityPublisher {
   readonly #layout: ClusterLayout;
-  readonly #runtime: Pick<Runtime, 'clock' | 'log'>;
+  readonly #runtime: Pick<Runtime, 'clock' | 'logger'>;
   #members: MemberTable | undefined;
   #capacity: Capacity | undefined;
   #publishing: Promise<void> = Promise.resolve();
   #retry: Timer | undefined;
 
-  constructor(layout: ClusterLayout, runtime: Pick<Runtime, 'clock' | 'log'>) {
+  constructor(layout: ClusterLayout, runtime: Pick<Runtime, 'clock' | 'logger'>) {
     this.#layout = layout;
     this.#runtime = runtime;
   }
@@ -52,13 +52,13 @@ export class CapacityPublisher {
   }
 
   #enqueue(): Promise<void> {
-    const { clock, log } = this.#runtime;
+    const { clock, logger } = this.#runtime;
     this.#retry?.cancel();
     this.#publishing = this.#publishing
       .then(() => this.#publish())
       .catch((error: unknown) => {
         if (this.#members === undefined) return;
-        log.warn('cannot publish the capacity of this node yet', { reason: messageOf(error) });
+        logger.warn('cannot publish the capacity of this node yet', { reason: messageOf(error) });
         this.#retry?.cancel();
         this.#retry = clock.after(RETRY_MS, () => void this.#enqueue());
       });

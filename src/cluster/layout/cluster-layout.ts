@@ -50,7 +50,7 @@ export class ClusterLayout {
   readonly config: Config;
   readonly self: NodeId;
   readonly #directory: DataDirectory;
-  readonly #runtime: Pick<Runtime, 'clock' | 'random' | 'log'>;
+  readonly #runtime: Pick<Runtime, 'clock' | 'random' | 'logger'>;
   readonly #listeners = new Set<() => void>();
   #record: ClusterRecord | undefined;
   #inForce: Config;
@@ -65,7 +65,7 @@ export class ClusterLayout {
   /** Applies the local copy. Throws `invalid-config` if it is unusable or the node was removed. */
   constructor(
     { config, node, basePath }: Pick<NodeSettings, 'config' | 'node' | 'basePath'>,
-    runtime: Pick<Runtime, 'clock' | 'random' | 'log'>,
+    runtime: Pick<Runtime, 'clock' | 'random' | 'logger'>,
   ) {
     this.file = config;
     this.self = node.id;
@@ -150,7 +150,7 @@ export class ClusterLayout {
     if (record === undefined || (this.#announcedIn ?? record.changed) === record.changed) return;
     this.#announcedIn = record.changed;
     if (!isDeepStrictEqual(this.#withOwnAddress(record), record))
-      supervise(this.announce(), this.#runtime.log, 'announcing the address again');
+      supervise(this.announce(), this.#runtime.logger, 'announcing the address again');
   }
 
   /**
@@ -240,19 +240,19 @@ export class ClusterLayout {
 
   #take(record: ClusterRecord | undefined): void {
     if (record === undefined || !replaces(record, this.#record)) return;
-    const { log } = this.#runtime;
+    const { logger } = this.#runtime;
     this.#record = record;
     this.#inForce = overlay(this.file, record, this.self);
-    log.info('the cluster layout changed', { epoch: record.epoch, machines: record.machines.length });
-    if (this.isRemoved) log.error('this node was removed from the cluster: stop it');
+    logger.info('the cluster layout changed', { epoch: record.epoch, machines: record.machines.length });
+    if (this.isRemoved) logger.error('this node was removed from the cluster: stop it');
     this.#saveInBackground();
     for (const listener of this.#listeners) listener();
   }
 
   #saveInBackground(): void {
-    const { clock, log } = this.#runtime;
+    const { clock, logger } = this.#runtime;
     this.saved().catch((error: unknown) => {
-      log.error('cannot write the local copy of the cluster record', { reason: messageOf(error) });
+      logger.error('cannot write the local copy of the cluster record', { reason: messageOf(error) });
       this.#saveRetry?.cancel();
       if (this.#unfollow !== undefined)
         this.#saveRetry = clock.after(SAVE_RETRY_MS, () => this.#saveInBackground());

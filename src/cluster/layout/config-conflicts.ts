@@ -65,12 +65,12 @@ export function configConflicts(layout: Layout, members: Members): string[] {
 }
 
 /** Logs each conflict when it appears. The returned function ends that. */
-export function logConfigConflicts(layout: Layout, members: MemberTable, log: Logger): () => void {
+export function logConfigConflicts(layout: Layout, members: MemberTable, logger: Logger): () => void {
   let logged: readonly string[] = [];
   const look = (): void => {
     const conflicts = configConflicts(layout, members);
     for (const conflict of conflicts.filter((sentence) => !logged.includes(sentence)))
-      log.warn('the configuration file disagrees with the cluster', { file: layout.file.file, conflict });
+      logger.warn('the configuration file disagrees with the cluster', { file: layout.file.file, conflict });
     logged = conflicts;
   };
   look();

@@ -36,7 +36,7 @@ export interface StepParts {
   readonly streams: StreamAdmin;
   readonly servers: ServerAdmin;
   readonly clock: Clock;
-  readonly log: Logger;
+  readonly logger: Logger;
 }
 
 /** What the change waits for; undefined if the step is done. */
@@ -130,7 +130,7 @@ async function advanceStream(
   stream: string,
   leaving: NatsNode | undefined,
 ): Promise<Waiting> {
-  const { layout, streams, log } = parts;
+  const { layout, streams, logger } = parts;
   const state = await streams.state(stream);
   if (state === undefined) return undefined;
   const { configured, following } = state.replicas;
@@ -139,7 +139,7 @@ async function advanceStream(
   const isCalm = following === state.servers.length && following <= configured;
   if (isCalm && configured > staying) {
     await streams.shrink(stream, configured - 1);
-    log.info('removed a replica of a stream', { stream, replicas: configured - 1 });
+    logger.info('removed a replica of a stream', { stream, replicas: configured - 1 });
     return copying;
   }
   if (!isCalm || following < configured) return copying;
@@ -147,29 +147,29 @@ async function advanceStream(
     await moveOff(parts, { stream, state }, leaving);
     return copying;
   }
-  const options = { admin: streams, plan: replicaPlanOf(layout), ownsPlacement: true, logger: log };
+  const options = { admin: streams, plan: replicaPlanOf(layout), ownsPlacement: true, logger };
   return (await adjustReplicas(options, stream)) ? undefined : copying;
 }
 
 async function moveOff(
-  { streams, servers, log }: StepParts,
+  { streams, servers, logger }: StepParts,
   { stream, state }: { readonly stream: string; readonly state: StreamState },
   leaving: NatsNode,
 ): Promise<void> {
   // The tag of a placement names the old members. The replicas are spread again after the change.
   if (state.isPlaced) return streams.dropPlacement(stream);
   await servers.moveStreamOff(natsServerName(leaving), ACCOUNT, stream);
-  log.info('moving a replica off a leaving metadata member', { stream, member: leaving.id });
+  logger.info('moving a replica off a leaving metadata member', { stream, member: leaving.id });
 }
 
 async function evict(
-  { layout, servers, log }: StepParts,
+  { layout, servers, logger }: StepParts,
   node: NatsNode,
   standing: ServerStanding,
 ): Promise<Waiting> {
   if (standing === 'absent') {
     await layout.change((record) => withoutMember(record, node.id));
-    log.info('a node is no longer a metadata member', { member: node.id });
+    logger.info('a node is no longer a metadata member', { member: node.id });
     return undefined;
   }
   await (standing === 'leader' ? servers.stepDown() : servers.remove(natsServerName(node)));

@@ -80,7 +80,7 @@ export class LayoutExchange {
       );
       return true;
     } catch (error) {
-      this.#login.log.debug('a node did not exchange the cluster record', {
+      this.#login.logger.debug('a node did not exchange the cluster record', {
         peer: id,
         reason: messageOf(error),
       });

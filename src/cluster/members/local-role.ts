@@ -123,7 +123,7 @@ export class LocalRole {
     this.#followRecord();
     this.#repeat('asking for the cluster record', () => this.#askIfInDoubt());
     this.#repeat('calling on the first node', () => this.#callFirstNode());
-    supervise(this.#reportBlockedRoutes(), this.#parts.runtime.log, 'checking the NATS routes');
+    supervise(this.#reportBlockedRoutes(), this.#parts.runtime.logger, 'checking the NATS routes');
   }
 
   /** Ends the background work, so that nothing starts while the node shuts down. */
@@ -159,7 +159,7 @@ export class LocalRole {
   }
 
   async #startComponents(components: Components, { mayFail }: { readonly mayFail: boolean }): Promise<void> {
-    const { clock, log } = this.#parts.runtime;
+    const { clock, logger } = this.#parts.runtime;
     while (!this.#isStopping()) {
       this.participant.phase = 'starting';
       this.#startedSingle = this.#isSingle;
@@ -171,7 +171,7 @@ export class LocalRole {
       } catch (error) {
         if (mayFail && this.#startedSingle === this.#isSingle) throw error;
         if (this.#isStopping()) return;
-        log.error('the components failed to start after a change of the metadata: retrying', {
+        logger.error('the components failed to start after a change of the metadata: retrying', {
           error,
         });
         await components.stopForRestart();
@@ -189,19 +189,19 @@ export class LocalRole {
   }
 
   async #restart(components: Components): Promise<void> {
-    const { clock, log } = this.#parts.runtime;
+    const { clock, logger } = this.#parts.runtime;
     const beganMs = clock.monotonicMs();
-    log.warn('the metadata moves from one NATS server to three: S3 requests wait while this node restarts');
+    logger.warn('the metadata moves from one NATS server to three: S3 requests wait while this node restarts');
     await this.participant.whileHolding(async () => {
       await components.stopForRestart();
       await this.#startComponents(components, { mayFail: false });
     });
-    log.info('serving again', { tookMs: Math.round(clock.monotonicMs() - beganMs) });
+    logger.info('serving again', { tookMs: Math.round(clock.monotonicMs() - beganMs) });
   }
 
   async #reopen(components: Components): Promise<void> {
     const { gate, runtime } = this.#parts;
-    runtime.log.warn('the metadata stream is restored, or is to be restored from this node: restarting');
+    runtime.logger.warn('the metadata stream is restored, or is to be restored from this node: restarting');
     this.participant.phase = 'starting';
     const release = gate.hold();
     try {
@@ -210,7 +210,7 @@ export class LocalRole {
     } finally {
       release();
     }
-    runtime.log.info('serving again');
+    runtime.logger.info('serving again');
   }
 
   #followRecord(): void {
@@ -255,9 +255,9 @@ export class LocalRole {
       const blocked = await describeBlockedRoutes(
         natsNodes(layout.config).filter(({ id }) => id !== layout.self),
       );
-      if (blocked !== undefined) runtime.log.warn(blocked);
+      if (blocked !== undefined) runtime.logger.warn(blocked);
       if (layout.record !== undefined && canCancelForming(layout.record, layout.self, directory))
-        runtime.log.warn(
+        runtime.logger.warn(
           'the step to three metadata members has not finished. Start one of the new members. If both are lost and the upgrade is finalized, stop this node and run "predastore node start-alone"',
         );
     }
@@ -266,10 +266,10 @@ export class LocalRole {
   #repeat(what: string, step: () => Promise<number>): void {
     const { layout, runtime } = this.#parts;
     const onFailure = (error: unknown): void =>
-      runtime.log.error(`${what} failed`, { reason: messageOf(error) });
+      runtime.logger.error(`${what} failed`, { reason: messageOf(error) });
     supervise(
       repeat({ layout, clock: runtime.clock, signal: this.#stopping.signal, onFailure }, step),
-      runtime.log,
+      runtime.logger,
       what,
     );
   }

@@ -73,7 +73,7 @@ export class MemberPeers {
     return this.#connection.nats.isClosed();
   }
 
-  serve(self: NodeId, handler: PeerHandler, log: Logger): void {
+  serve(self: NodeId, handler: PeerHandler, logger: Logger): void {
     this.#connection.subscribe(subjectOf(self), {
       onMessage: (message) => {
         const request = checked(requestFields, JSON.parse(message.string()), 'request of a peer');
@@ -84,7 +84,7 @@ export class MemberPeers {
             if (this.#connection.connected)
               message.respond(JSON.stringify({ ...reply, phase: handler.phase }));
           });
-        supervise(answered, log, 'answering a request about the metadata members');
+        supervise(answered, logger, 'answering a request about the metadata members');
       },
     });
   }

@@ -88,14 +88,14 @@ export class MetadataMembers {
     if (layout.config.nats.urls.length === 0)
       supervise(
         repeat(options, () => members.#coordinate()),
-        runtime.log,
+        runtime.logger,
         'coordinating the metadata members',
       );
     const { system } = parts;
     if (layout.config.nats.urls.length === 0 && system !== undefined)
       supervise(
         repeat(options, () => members.#removeReturnedServer(new ServerAdmin(system))),
-        runtime.log,
+        runtime.logger,
         'removing the servers of former metadata members',
       );
     return members;
@@ -175,7 +175,7 @@ export class MetadataMembers {
       if (error instanceof BusyError) this.#pauses += 1;
       throw error;
     }
-    runtime.log.info('the metadata members change', { adding: plan.add, removing: plan.remove });
+    runtime.logger.info('the metadata members change', { adding: plan.add, removing: plan.remove });
   }
 
   /** Takes at most one step, and returns the time until the next. */
@@ -201,9 +201,9 @@ export class MetadataMembers {
     const { record } = layout;
     if (record === undefined || memberStateOf(record).departures === 0) return RETURNED_SERVERS_MS;
     try {
-      if (await this.#isCoordinator()) await removeReturnedServer(record, servers, runtime.log);
+      if (await this.#isCoordinator()) await removeReturnedServer(record, servers, runtime.logger);
     } catch (error) {
-      runtime.log.debug('cannot check the servers of JetStream', { reason: messageOf(error) });
+      runtime.logger.debug('cannot check the servers of JetStream', { reason: messageOf(error) });
     }
     return RETURNED_SERVERS_MS;
   }
@@ -252,7 +252,7 @@ export class MetadataMembers {
   #waitFor(waiting: string | undefined): void {
     const { participant, runtime } = this.#parts;
     if (waiting !== undefined && waiting !== participant.waiting)
-      runtime.log.info('a change of the metadata members has to wait', { reason: waiting });
+      runtime.logger.info('a change of the metadata members has to wait', { reason: waiting });
     participant.waiting = waiting;
   }
 

@@ -72,7 +72,7 @@ export class Participant implements PeerHandler {
   serveOn(connection: BusConnection): void {
     const { layout, runtime } = this.#parts;
     this.#link = { connection, peers: new MemberPeers(connection, runtime.clock) };
-    this.#link.peers.serve(layout.self, this, runtime.log);
+    this.#link.peers.serve(layout.self, this, runtime.logger);
   }
 
   async reaches(node: NodeId): Promise<boolean> {
@@ -126,7 +126,7 @@ export class Participant implements PeerHandler {
     try {
       (await metadata.snapshot()).close();
     } catch (error) {
-      runtime.log.warn('the view could not be completed, and may be fetched from another node', {
+      runtime.logger.warn('the view could not be completed, and may be fetched from another node', {
         reason: messageOf(error),
       });
     }
@@ -140,7 +140,7 @@ export class Participant implements PeerHandler {
     const carried = layout.record?.metadata?.carriedFrom?.stream;
     if (carried === undefined) return;
     const { MaintenanceState, NEXT_STREAM } = await import('../../objects/maintenance/maintenance-state.ts');
-    const state = await MaintenanceState.open(directory.maintenanceFile, runtime.log);
+    const state = await MaintenanceState.open(directory.maintenanceFile, runtime.logger);
     if (state.notes.stream === carried) await state.update({ stream: NEXT_STREAM });
   }
 

@@ -18,14 +18,14 @@ import { memberStateOf } from './member-plan.ts';
 export async function removeReturnedServer(
   record: ClusterRecord,
   servers: Pick<ServerAdmin, 'standings' | 'stepDown' | 'remove'>,
-  log: Logger,
+  logger: Logger,
 ): Promise<void> {
   const names = formerServerNames(record);
   if (names.length === 0) return;
   const standingOf = await servers.standings();
   const server = names.find((name) => standingOf(name) !== 'absent');
   if (server === undefined) return;
-  log.warn('the NATS server of a former metadata member has joined JetStream again: removing it', { server });
+  logger.warn('the NATS server of a former metadata member has joined JetStream again: removing it', { server });
   await (standingOf(server) === 'leader' ? servers.stepDown() : servers.remove(server));
 }
 

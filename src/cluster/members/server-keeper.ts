@@ -98,7 +98,7 @@ export class ServerKeeper {
       const { settings, layout, runtime } = this.#parts;
       if (layout.node.natsServer !== undefined)
         throw new PredastoreError('invalid-config', 'it has a NATS server already');
-      await this.withClusterKey(() => natsBinaryFor(settings, runtime.log));
+      await this.withClusterKey(() => natsBinaryFor(settings, runtime.logger));
       await this.#retire();
       const listeners: Server[] = [];
       try {
@@ -172,7 +172,7 @@ export class ServerKeeper {
     await this.#server.retire();
     if (existsSync(directory.view)) await moveAside(directory.view, runtime.clock);
     const aside = await moveAside(natsStoreOf(directory.nats), runtime.clock);
-    runtime.log.warn('the data directory is from before the cluster grew: its metadata was set aside', {
+    runtime.logger.warn('the data directory is from before the cluster grew: its metadata was set aside', {
       aside,
     });
   }

@@ -58,7 +58,7 @@ export async function saveCarriedStreams(
 /** Call it after the new metadata stream was created, and before any node follows that. */
 export async function restoreCarriedStreams(
   { connection, directory }: Place,
-  { log }: Pick<Runtime, 'log'>,
+  { logger }: Pick<Runtime, 'logger'>,
 ): Promise<void> {
   const admin = await StreamAdmin.open(connection);
   const restoreWith = async (stream: string, replicas: number): Promise<void> => {
@@ -80,7 +80,7 @@ export async function restoreCarriedStreams(
       const replicas = (await admin.state(METADATA_STREAM))?.replicas.configured ?? REPLICAS_MIN;
       await restoreWith(stream, replicas).catch((error: unknown) => {
         if (replicas <= REPLICAS_MIN) throw error;
-        log.warn('a stream was not carried over: trying fewer replicas', {
+        logger.warn('a stream was not carried over: trying fewer replicas', {
           stream,
           reason: messageOf(error),
         });

@@ -82,7 +82,7 @@ export class LocalServer {
     // The streams go first: without the Raft state they would pass for those of a single server.
     await rm(join(store, 'jetstream', '$G'), { recursive: true, force: true });
     await rm(store, { recursive: true, force: true });
-    this.#runtime.log.info('deleted the store of a NATS server that has left the cluster', { store });
+    this.#runtime.logger.info('deleted the store of a NATS server that has left the cluster', { store });
   }
 
   async stop(): Promise<void> {

@@ -24,7 +24,7 @@ export interface NatsBinaryOptions {
   readonly environmentPath?: string | undefined;
   /** The server that was installed with Predastore. Default: `libexec/nats-server` of the package. */
   readonly includedPath?: string;
-  readonly log: Logger;
+  readonly logger: Logger;
 }
 
 interface Server {
@@ -39,7 +39,7 @@ export async function ensureNatsServer(options: NatsBinaryOptions): Promise<stri
   const cacheDirectory = resolve(options.cacheDirectory);
   const included = await suitableAt(options.includedPath ?? INCLUDED_SERVER);
   const found = (await findOnPath()) ?? (await findInCache(cacheDirectory));
-  if (found === undefined) return included?.path ?? downloadNatsServer({ cacheDirectory, log: options.log });
+  if (found === undefined) return included?.path ?? downloadNatsServer({ cacheDirectory, logger: options.logger });
   return included !== undefined && compareVersions(included.version, found.version) >= 0
     ? included.path
     : found.path;

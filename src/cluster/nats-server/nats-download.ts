@@ -38,7 +38,7 @@ const APT_TIMEOUT_MS = 300_000;
 
 export interface DownloadOptions {
   readonly cacheDirectory: string;
-  readonly log: Logger;
+  readonly logger: Logger;
 }
 
 /** Where a distribution has a recent server. */
@@ -55,22 +55,22 @@ interface Archive {
 }
 
 /** Resolves with the path of the binary. Throws `server-unsuitable` with the reason of every suite. */
-export async function downloadNatsServer({ cacheDirectory, log }: DownloadOptions): Promise<string> {
+export async function downloadNatsServer({ cacheDirectory, logger }: DownloadOptions): Promise<string> {
   await requireTools();
   const archive = await systemArchive();
-  log.info(`downloading nats-server from ${archive.name}, which may take minutes`, { to: cacheDirectory });
+  logger.info(`downloading nats-server from ${archive.name}, which may take minutes`, { to: cacheDirectory });
   const reasons = new Set<string>();
   // Each suite is tried twice, because a network may fail for a moment.
   for (const suite of [...archive.suites, ...archive.suites]) {
     const home = await mkdtemp(join(tmpdir(), 'predastore-nats-'));
     try {
-      const file = await downloadFromSuite(await privateApt(archive, suite, home), home, archive.pinned, log);
+      const file = await downloadFromSuite(await privateApt(archive, suite, home), home, archive.pinned, logger);
       const binary = await unpackIntoCache(file, home, cacheDirectory);
-      log.info('downloaded nats-server', { from: suite, to: binary });
+      logger.info('downloaded nats-server', { from: suite, to: binary });
       return binary;
     } catch (error) {
       reasons.add(`${suite}: ${messageOf(error)}`);
-      log.warn('this suite gave no nats-server', { suite, reason: messageOf(error) });
+      logger.warn('this suite gave no nats-server', { suite, reason: messageOf(error) });
     } finally {
       await rm(home, { recursive: true, force: true });
     }
@@ -120,7 +120,7 @@ async function downloadFromSuite(
   apt: Apt,
   home: string,
   pinned: string | undefined,
-  log: Logger,
+  logger: Logger,
 ): Promise<string> {
   await apt(['update', '-qq']);
   const exact = pinned === undefined ? undefined : await downloadVersion(apt, home, PACKAGE_VERSION);
@@ -131,7 +131,7 @@ async function downloadFromSuite(
   const offered = await downloadVersion(apt, home, undefined);
   if (offered === undefined) throw failure('it offers no nats-server');
   if (pinned === undefined) return offered;
-  log.warn('the pinned nats-server package is not offered; apt verified another against the signed index', {
+  logger.warn('the pinned nats-server package is not offered; apt verified another against the signed index', {
     pinned: PACKAGE_VERSION,
     package: offered,
   });

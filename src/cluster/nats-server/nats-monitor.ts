@@ -27,7 +27,7 @@ interface ServerVariables {
  * rejects with `server-unsuitable` when one says otherwise. Where none answers, the configuration is
  * believed.
  */
-export async function syncsEveryWrite({ monitorUrls, tls }: NatsConfig, log: Logger): Promise<boolean> {
+export async function syncsEveryWrite({ monitorUrls, tls }: NatsConfig, logger: Logger): Promise<boolean> {
   const ca = tls?.caFile === undefined ? undefined : await readFile(tls.caFile);
   const answers = await Promise.all(
     monitorUrls.map(async (url) => {
@@ -35,7 +35,7 @@ export async function syncsEveryWrite({ monitorUrls, tls }: NatsConfig, log: Log
         return { url, ...(await variablesAt(url, ca)) };
       } catch (error) {
         const message = 'cannot query the NATS monitoring port: trusting sync_interval_always as configured';
-        log.warn(message, { url, reason: messageOf(error) });
+        logger.warn(message, { url, reason: messageOf(error) });
         return undefined;
       }
     }),

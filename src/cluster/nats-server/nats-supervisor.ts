@@ -50,7 +50,7 @@ export interface NatsSupervisorOptions {
   readonly port: number;
   readonly clock: Clock;
   readonly random: Random;
-  readonly log: Logger;
+  readonly logger: Logger;
 }
 
 /** Where the record of the server's process lies in its directory. */
@@ -71,18 +71,18 @@ export function natsConfFile(directory: string): string {
   return join(directory, 'nats.conf');
 }
 
-type Reporting = Pick<NatsSupervisorOptions, 'clock' | 'log'>;
+type Reporting = Pick<NatsSupervisorOptions, 'clock' | 'logger'>;
 
 /** Stops the server that a killed process has left running in `directory`, if there is one. */
 export async function stopLeftoverServer(directory: string, reporting: Reporting): Promise<void> {
   const options = loggedStop('the nats-server of an earlier run', reporting);
   if (await stopRecorded(natsRecordFile(directory), options))
-    reporting.log.warn('ended the nats-server of an earlier run', { directory });
+    reporting.logger.warn('ended the nats-server of an earlier run', { directory });
 }
 
-function loggedStop(name: string, { clock, log }: Reporting): StopOptions {
+function loggedStop(name: string, { clock, logger }: Reporting): StopOptions {
   return natsStopOptions(clock, (waitedMs) =>
-    log.info(`${name} is writing its state: waiting for it to exit`, { waitedS: inSeconds(waitedMs) }),
+    logger.info(`${name} is writing its state: waiting for it to exit`, { waitedS: inSeconds(waitedMs) }),
   );
 }
 
@@ -114,7 +114,7 @@ export class NatsSupervisor {
     living.add(supervisor);
     process.once('exit', supervisor.#endWithUs);
     supervisor.#guarding = supervisor.#guard();
-    supervise(supervisor.#guarding, options.log, 'watching nats-server');
+    supervise(supervisor.#guarding, options.logger, 'watching nats-server');
     try {
       await supervisor.#untilReady();
     } catch (error) {
@@ -161,7 +161,7 @@ export class NatsSupervisor {
   }
 
   async #guard(): Promise<void> {
-    const { clock, random, log } = this.#options;
+    const { clock, random, logger } = this.#options;
     let attempt = 0;
     while (!this.#stopping.signal.aborted) {
       const startedMs = clock.monotonicMs();
@@ -172,7 +172,7 @@ export class NatsSupervisor {
       attempt = clock.monotonicMs() - startedMs > HEALTHY_UPTIME_MS ? 0 : attempt + 1;
       const { least, base, max } = RESTART_DELAY_MS;
       const delayMs = least + backoffMs(random, attempt, base, max);
-      log.error('nats-server exited; restarting it', { ending, delayMs, output: await this.#logTail() });
+      logger.error('nats-server exited; restarting it', { ending, delayMs, output: await this.#logTail() });
       await clock.sleep(delayMs, this.#stopping.signal);
     }
   }
@@ -205,21 +205,21 @@ export class NatsSupervisor {
     try {
       await writeRecord(natsRecordFile(this.#options.directory), pid);
     } catch (error) {
-      this.#options.log.error('failed to write the process record of nats-server', { pid, error });
+      this.#options.logger.error('failed to write the process record of nats-server', { pid, error });
     }
   }
 
   async #untilReady(): Promise<void> {
-    const { clock, host, port, serverName, log } = this.#options;
+    const { clock, host, port, serverName, logger } = this.#options;
     const watch = new ProgressWatchdog(clock, (waitedMs) => {
       const waiting = async (): Promise<void> => {
         const says = currentActivityIn(await tailOf(this.#logFile));
-        log.info('waiting for nats-server to load its streams', {
+        logger.info('waiting for nats-server to load its streams', {
           waitedS: inSeconds(waitedMs),
           says,
         });
       };
-      supervise(waiting(), log, 'looking at the log of nats-server');
+      supervise(waiting(), logger, 'looking at the log of nats-server');
     });
     while (this.#exits < EARLY_EXITS_MAX) {
       if ((await greetingAt(host, port))?.serverName === serverName) return;

@@ -59,15 +59,15 @@ export async function carryOverSingleServer(plan: CarryOverPlan, runtime: Runtim
   const store = natsStoreOf(plan.directory);
   if (natsNodes(settings.config).length === 1 || !isSingleServerStore(store)) return;
   if (node.storage === undefined) throw refusal('this node has no [[storage]] entry, and so no view');
-  runtime.log.warn('the cluster grows from one NATS server to several: carrying the metadata over');
+  runtime.logger.warn('the cluster grows from one NATS server to several: carrying the metadata over');
   const { view, restoreMarker, maintenanceFile } = dataDirectoryOf(settings.basePath, node.id);
   await completeView(plan, view, runtime);
   await replaceFile(restoreMarker, '', PRIVATE_MODE);
   // No record is lost, so the collection of orphans need not wait for an operator to accept the new stream.
   const { MaintenanceState, NEXT_STREAM } = await import('../../objects/maintenance/maintenance-state.ts');
-  await (await MaintenanceState.open(maintenanceFile, runtime.log)).update({ stream: NEXT_STREAM });
+  await (await MaintenanceState.open(maintenanceFile, runtime.logger)).update({ stream: NEXT_STREAM });
   const aside = await moveAside(store, runtime.clock);
-  runtime.log.warn('the store of the single NATS server was moved aside', { aside });
+  runtime.logger.warn('the store of the single NATS server was moved aside', { aside });
 }
 
 /** After a crash the view lacks the last acknowledged commits. */
@@ -96,7 +96,7 @@ async function completeView(plan: CarryOverPlan, directory: string, runtime: Run
       streamMessages: Number.MAX_SAFE_INTEGER,
       clock: runtime.clock,
       random: runtime.random,
-      logger: runtime.log.child({ part: 'metadata' }),
+      logger: runtime.logger.child({ part: 'metadata' }),
       metrics: noMetrics,
     });
     cleanups.push(() => plane.close());

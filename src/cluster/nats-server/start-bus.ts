@@ -31,7 +31,7 @@ export async function busOptionsOf(plan: BusPlan, runtime: Omit<Runtime, 'metric
   const embedded = config.nats.urls.length === 0;
   const auth: BusAuth | undefined = embedded
     ? { kind: 'nkey', seed: deriveNkey(plan.masterKey, role).seed }
-    : loginOf((role === 'system' ? config.nats.system : undefined) ?? config.nats.login, runtime.log);
+    : loginOf((role === 'system' ? config.nats.system : undefined) ?? config.nats.login, runtime.logger);
   const tls = natsEncrypted(config) ? await embeddedTls(plan.masterKey) : config.nats.tls;
   const ownPrefix = role === 'system' ? undefined : INBOX_PREFIX[role];
   const inboxPrefix = embedded ? ownPrefix : config.nats.inboxPrefix;
@@ -48,7 +48,7 @@ export async function busOptionsOf(plan: BusPlan, runtime: Omit<Runtime, 'metric
     ...(plan.connectTimeoutMs === undefined ? {} : { connectTimeoutMs: plan.connectTimeoutMs }),
     clock: runtime.clock,
     random: runtime.random,
-    log: runtime.log.child({ part: 'bus' }),
+    logger: runtime.logger.child({ part: 'bus' }),
   };
 }
 
@@ -59,8 +59,8 @@ async function embeddedTls(masterKey: Uint8Array): Promise<BusTls> {
 }
 
 /** Reads what the login needs from its files; world-readable secrets cause a warning. */
-export function loginOf(login: NatsLogin, log: Logger): BusAuth | undefined {
-  const read = (file: string): string => readSecretFile(file, (notice) => log.warn(notice));
+export function loginOf(login: NatsLogin, logger: Logger): BusAuth | undefined {
+  const read = (file: string): string => readSecretFile(file, (notice) => logger.warn(notice));
   switch (login.kind) {
     case 'none':
       return undefined;

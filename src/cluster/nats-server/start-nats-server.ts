@@ -27,10 +27,10 @@ export async function startNatsServer(
   plan: NatsServerPlan,
   runtime: Runtime,
 ): Promise<NatsSupervisor> {
-  const log = runtime.log.child({ part: 'nats-server' });
+  const logger = runtime.logger.child({ part: 'nats-server' });
   const { directory } = plan;
   if (natsEncrypted(settings.config)) await writeCertificate(plan, runtime);
-  const binary = await natsBinaryFor(settings, log);
+  const binary = await natsBinaryFor(settings, logger);
   const startServer = (config: Config, node: NatsNode): Promise<NatsSupervisor> =>
     NatsSupervisor.start({
       binary,
@@ -42,18 +42,18 @@ export async function startNatsServer(
       port: node.natsServer.port,
       clock: runtime.clock,
       random: runtime.random,
-      log,
+      logger,
     });
   await carryOverSingleServer({ ...plan, settings, startServer }, runtime);
   return startServer(settings.config, plan.node);
 }
 
 /** Finds the program, or fetches it. */
-export async function natsBinaryFor(settings: NodeSettings, log: Logger): Promise<string> {
+export async function natsBinaryFor(settings: NodeSettings, logger: Logger): Promise<string> {
   return ensureNatsServer({
     cacheDirectory: await cacheDirectoryFor(settings.basePath, settings.natsServerEnvironment ?? {}),
     environmentPath: settings.natsServerBinary,
-    log,
+    logger,
   });
 }
 

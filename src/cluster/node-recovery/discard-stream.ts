@@ -23,9 +23,9 @@ export function holdsStream({ nats }: DataDirectory): boolean {
 
 export async function discardStream(
   { nats }: DataDirectory,
-  runtime: Pick<Runtime, 'clock' | 'log'>,
+  runtime: Pick<Runtime, 'clock' | 'logger'>,
 ): Promise<void> {
   if (!existsSync(nats)) return;
   await stopLeftoverServer(nats, runtime);
-  runtime.log.info('moved the NATS store aside', { aside: await moveAside(nats, runtime.clock) });
+  runtime.logger.info('moved the NATS store aside', { aside: await moveAside(nats, runtime.clock) });
 }

@@ -59,7 +59,7 @@ const DISCARD_AFTER_MS = 4_000;
 const DISCARDS_MAX = 3;
 const REPORT_FILE = 'rebuild-report.json';
 
-export interface FinishPlan extends Omit<OfferParts, 'log'> {
+export interface FinishPlan extends Omit<OfferParts, 'logger'> {
   /** Its nodes change when a peer passes on a newer layout. */
   readonly config: Config;
   readonly keys: StoreKeys;
@@ -104,10 +104,10 @@ class Recovery {
   }
 
   async run(): Promise<void> {
-    const { clock, log } = this.#runtime;
+    const { clock, logger } = this.#runtime;
     const { connection, directory } = this.#plan;
     let offer = await this.#readOffer();
-    const stop = serveOffer({ ...this.#plan, log }, () => offer);
+    const stop = serveOffer({ ...this.#plan, logger }, () => offer);
     try {
       while (!connection.nats.isClosed()) {
         const step = this.#whenStable(await this.#nextStep(offer));
@@ -122,7 +122,7 @@ class Recovery {
           continue;
         }
         if (step.kind === 'rebuild') await this.#rebuild(step.stream);
-        else log.warn('moved the damaged view aside', { aside: await moveAside(directory.view, clock) });
+        else logger.warn('moved the damaged view aside', { aside: await moveAside(directory.view, clock) });
         offer = await this.#readOffer();
       }
       throw new PredastoreError('store-closed', 'the node is closing');
@@ -145,7 +145,7 @@ class Recovery {
   async #readOffer(): Promise<Offer> {
     const { directory } = this.#plan;
     const { isDamaged, isRebuild, completesUploads, backup } = this.#request;
-    const view = await View.open({ ...this.#runtime, logger: this.#runtime.log, directory: directory.view });
+    const view = await View.open({ ...this.#runtime, logger: this.#runtime.logger, directory: directory.view });
     try {
       return {
         ...originOf(view),
@@ -220,8 +220,8 @@ class Recovery {
   }
 
   async #tell(reason: string): Promise<void> {
-    const { clock, log } = this.#runtime;
-    if (this.#notice.isDue(reason, clock.monotonicMs())) log.warn(`the recovery waits: ${reason}`);
+    const { clock, logger } = this.#runtime;
+    if (this.#notice.isDue(reason, clock.monotonicMs())) logger.warn(`the recovery waits: ${reason}`);
     await this.#plan.onWaiting(`recovering: ${reason}`);
   }
 
@@ -233,7 +233,7 @@ class Recovery {
 
   async #restore({ stream, applied }: Offer): Promise<void> {
     const views = this.#reports.map(({ id, applied: change }) => ({ node: id, applied: change }));
-    this.#runtime.log.warn('this node has the newest view, and restores the stream', {
+    this.#runtime.logger.warn('this node has the newest view, and restores the stream', {
       stream,
       applied,
       views,
@@ -248,7 +248,7 @@ class Recovery {
     const { directory, self } = this.#plan;
     const mirror = this.#request.outdatedMirror;
     if (mirror === undefined) return undefined;
-    const view = await View.open({ ...this.#runtime, logger: this.#runtime.log, directory: directory.view });
+    const view = await View.open({ ...this.#runtime, logger: this.#runtime.logger, directory: directory.view });
     const snapshot = view.snapshot();
     try {
       if (view.stream !== mirror.stream || view.position.applied !== mirror.applied) return undefined;
@@ -273,7 +273,7 @@ class Recovery {
 
   async #rebuild(facts: StreamFacts | undefined): Promise<void> {
     const { connection, self } = this.#plan;
-    const { clock, log } = this.#runtime;
+    const { clock, logger } = this.#runtime;
     await this.#tell('no node has a view, so this node rebuilds the metadata');
     const rank = ({ backup }: PeerReport): number => Number(backup?.isChosen === true);
     const [holder] = this.#reports
@@ -288,7 +288,7 @@ class Recovery {
       await this.#rebuildFrom({ copy, recordFiles, stream });
     } catch (error) {
       if (!['peer-unreachable', 'metadata-unavailable'].includes(errorCodeOf(error))) throw error;
-      log.warn('a node or the stream stopped sending: the rebuild starts again', {
+      logger.warn('a node or the stream stopped sending: the rebuild starts again', {
         reason: messageOf(error),
       });
       await clock.sleep(LOOK_MS);
@@ -304,7 +304,7 @@ class Recovery {
     this.#hasRebuilt = true;
     const file = join(directory.path, REPORT_FILE);
     await replaceFile(file, `${JSON.stringify(report, undefined, 2)}\n`, PRIVATE_MODE);
-    this.#runtime.log.warn('the metadata was rebuilt', { report: describeShardMetadata(report), file });
+    this.#runtime.logger.warn('the metadata was rebuilt', { report: describeShardMetadata(report), file });
   }
 
   async #obtain(from: NodeId, file: 'backup' | 'records'): Promise<string> {

@@ -57,13 +57,13 @@ export interface OfferParts {
   readonly connection: BusConnection;
   readonly self: NodeId;
   readonly directory: DataDirectory;
-  readonly log: Logger;
+  readonly logger: Logger;
 }
 
 const subjectOf = (node: NodeId): string => `s3.recover.${node}`;
 
 /** Answers until the returned function is called. An empty request asks for the offer. */
-export function serveOffer({ connection, self, directory, log }: OfferParts, offer: () => Offer): () => void {
+export function serveOffer({ connection, self, directory, logger }: OfferParts, offer: () => Offer): () => void {
   const answer = async (request: string): Promise<Uint8Array | string> => {
     if (request === '') return JSON.stringify(offer());
     const { file, offset } = checked(chunkFields, JSON.parse(request), 'request');
@@ -80,7 +80,7 @@ export function serveOffer({ connection, self, directory, log }: OfferParts, off
     connection.subscribe(subjectOf(self), {
       onMessage: (message) => {
         const answered = answer(message.string()).then((reply) => void message.respond(reply));
-        supervise(answered, log, 'answering a recovered node');
+        supervise(answered, logger, 'answering a recovered node');
       },
     }),
   ];

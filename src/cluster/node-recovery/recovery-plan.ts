@@ -200,7 +200,7 @@ function planRebuild(
   const node = { id: settings.node.id, directory, disks: disks.all };
   const exportTo = async (path: string): Promise<unknown> => {
     const shards = shardsOf(node, keys, (bytes) =>
-      survey.runtime.log.warn('a sidecar is damaged', { bytes }),
+      survey.runtime.logger.warn('a sidecar is damaged', { bytes }),
     );
     return writeRecordFile(
       node.id,

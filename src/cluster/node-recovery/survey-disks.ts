@@ -80,7 +80,7 @@ export async function surveyIndexes(survey: Survey, { all }: SurveyedDisks): Pro
     const problem = disk.problem === undefined ? await survey.checks.index(disk.path) : undefined;
     readable.push(problem === undefined ? disk : { ...disk, problem });
     if (problem === undefined) continue;
-    const options = { files: systemFiles, openIndexTables: openLmdbTables, logger: survey.runtime.log };
+    const options = { files: systemFiles, openIndexTables: openLmdbTables, logger: survey.runtime.logger };
     survey.steps.push({
       text: `rebuild the index of disk ${disk.id} from its sidecars, and keep the old one (${problem})`,
       run: () => rebuildIndex({ ...survey.keys, ...options, directory: disk.path }),

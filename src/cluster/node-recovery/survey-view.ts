@@ -160,7 +160,7 @@ function planMirror(survey: Survey, mirror: FoundMirror): void {
   const run = async (): Promise<void> => {
     const made = join(directory.metadata, 'view.from-mirror');
     await rm(made, { recursive: true, force: true });
-    const place = { directory: made, clock: runtime.clock, logger: runtime.log };
+    const place = { directory: made, clock: runtime.clock, logger: runtime.logger };
     await restoreMirror({ ...place, diskPath: mirror.path, clusterKey: keys.clusterKey });
     if (existsSync(directory.view)) await moveAside(directory.view, runtime.clock);
     await rename(made, directory.view);

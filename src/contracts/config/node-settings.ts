@@ -40,7 +40,7 @@ export interface NodeSettings {
 export interface Runtime {
   readonly clock: Clock;
   readonly random: Random;
-  readonly log: Logger;
+  readonly logger: Logger;
   /** The level of `log`, for threads that need a logger of their own. Absent: they log nothing. */
   readonly logLevel?: LogLevel;
   readonly metrics: Metrics;

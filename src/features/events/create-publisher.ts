@@ -21,7 +21,7 @@ export interface PublisherPlan {
 
 export function createPublisher(
   { connection, self, replicas, loginBus, metadata, webhooks }: PublisherPlan,
-  { clock, random, log, metrics }: Pick<EventPublisherParts, 'clock' | 'random' | 'log' | 'metrics'>,
+  { clock, random, logger, metrics }: Pick<EventPublisherParts, 'clock' | 'random' | 'logger' | 'metrics'>,
 ): EventPublisher {
   const values = new KvBucket({ connection, settings: leaseSettings(replicas), clock, random });
   const holder = `${self}.${random.bytes(6).toString('hex')}`;
@@ -36,7 +36,7 @@ export function createPublisher(
     webhooks,
     clock,
     random,
-    log: log.child({ part: 'events' }),
+    logger: logger.child({ part: 'events' }),
     metrics,
   });
 }

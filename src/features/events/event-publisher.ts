@@ -84,7 +84,7 @@ export interface EventPublisherParts {
   readonly webhooks: WebhookSink;
   readonly clock: Clock;
   readonly random: Random;
-  readonly log: Logger;
+  readonly logger: Logger;
   readonly metrics: Metrics;
 }
 
@@ -119,7 +119,7 @@ export class EventPublisher {
 
   start(): void {
     this.#running = this.#run();
-    supervise(this.#running, this.#parts.log, 'publishing events');
+    supervise(this.#running, this.#parts.logger, 'publishing events');
   }
 
   /**
@@ -137,14 +137,14 @@ export class EventPublisher {
   }
 
   async #run(): Promise<void> {
-    const { clock, log, lease } = this.#parts;
+    const { clock, logger, lease } = this.#parts;
     const { signal } = this.#stopping;
     while (!this.#isStopping()) {
       try {
         const position = await lease.take(signal, (known) => this.#isIdle(known));
         if (position !== undefined) await this.#serve(position);
       } catch (error) {
-        if (!this.#isStopping()) log.warn('publishing events was interrupted', { reason: messageOf(error) });
+        if (!this.#isStopping()) logger.warn('publishing events was interrupted', { reason: messageOf(error) });
         await clock.sleep(AFTER_FAILURE_MS, signal);
       }
     }
@@ -234,14 +234,14 @@ class Following {
   }
 
   async run(signal: AbortSignal): Promise<number | 'lease lost'> {
-    const { admin, connection, clock, random, log, lease } = this.#parts;
+    const { admin, connection, clock, random, logger, lease } = this.#parts;
     const start = { applied: this.#position, safe: this.#position };
     this.#tail = new StreamTail({
       connection,
       admin: await admin(),
       clock,
       random,
-      logger: log,
+      logger,
       stream: METADATA_STREAM,
       filter: METADATA_SUBJECTS,
       name: 'events',
@@ -276,17 +276,17 @@ class Following {
     if (gone <= 0 || this.#notified.size === 0) return;
     this.#missedTo = truncatedTo;
     this.#stretch.countMissed(gone);
-    this.#parts.log.error('commits left the metadata stream before their events were published', { gone });
+    this.#parts.logger.error('commits left the metadata stream before their events were published', { gone });
   }
 
   #stop(): void {
-    const { log } = this.#parts;
-    if (this.#tail !== undefined) supervise(this.#tail.stop(), log, 'stopping the event publisher');
+    const { logger } = this.#parts;
+    if (this.#tail !== undefined) supervise(this.#tail.stop(), logger, 'stopping the event publisher');
   }
 
   /** Keeps the lease while nothing is committed. */
   async #renew(signal: AbortSignal): Promise<void> {
-    const { clock, log, lease } = this.#parts;
+    const { clock, logger, lease } = this.#parts;
     for (;;) {
       await clock.sleep(LEASE_RENEW_MS, signal);
       if (signal.aborted) return;
@@ -296,7 +296,7 @@ class Following {
         this.#stop();
         return;
       } catch (error) {
-        log.warn('the lease of the event publisher was not renewed', { reason: messageOf(error) });
+        logger.warn('the lease of the event publisher was not renewed', { reason: messageOf(error) });
       }
     }
   }
@@ -354,7 +354,7 @@ class Following {
     } catch (error) {
       // Written by hand or by a later version: everything behind it must not wait for ever.
       const fields = { subject: message.subject, revision: message.sequence, reason: messageOf(error) };
-      this.#parts.log.error('skipped the event of a metadata record that cannot be decoded', fields);
+      this.#parts.logger.error('skipped the event of a metadata record that cannot be decoded', fields);
       return [];
     }
   }

@@ -29,7 +29,7 @@ interface KeyDeletionParts {
   readonly keys: KmsKeyTable;
   readonly peerClocks: Pick<PeerClocks, 'differencesMs'>;
   readonly clock: Clock;
-  readonly log: Logger;
+  readonly logger: Logger;
 }
 
 interface Wait {
@@ -85,20 +85,20 @@ export class KeyDeletion {
   }
 
   async deleteDue(): Promise<void> {
-    const { keys, log } = this.#parts;
+    const { keys, logger } = this.#parts;
     this.observe();
     const due = keys.list().filter((key) => this.#next(key) !== key);
     if (due.length > 0) await this.requireAgreeingClock({ needsPeer: true });
     for (const { id, deletes } of due) {
       const after = await keys.change(id, (before) => this.#next(before));
       if (after?.state === 'deleting' && after.deletes !== deletes)
-        log.warn('An overdue KMS key has a new waiting period; `predastore kms restore` keeps the key', {
+        logger.warn('An overdue KMS key has a new waiting period; `predastore kms restore` keeps the key', {
           id,
           was: deletes,
           deletes: after.deletes,
         });
       if (after?.state !== 'deleted') continue;
-      log.warn('A KMS key was deleted', { id });
+      logger.warn('A KMS key was deleted', { id });
       await keys.purgeHistory(id);
     }
     this.observe();

@@ -132,7 +132,7 @@ export class KmsKeys implements KmsSecrets, KeyService {
     const changed = await this.#parts.keys.change(found.id, (before) => this.#changed(before, request, next));
     if (changed === undefined) throw refusal(`there is no key ${found.id}`);
     this.#deletion.observe();
-    this.#parts.log.warn('A KMS key was changed', { id: found.id, action, state: changed.state });
+    this.#parts.logger.warn('A KMS key was changed', { id: found.id, action, state: changed.state });
     return changed;
   }
 
@@ -161,9 +161,9 @@ export class KmsKeys implements KmsSecrets, KeyService {
 
   /** Makes a listing show the present state. A listing still works while the stream does not answer. */
   async #refreshDeletions(): Promise<void> {
-    const { clock, log, erasure } = this.#parts;
+    const { clock, logger, erasure } = this.#parts;
     const deleting = this.#deleteDue();
-    supervise(deleting, log, 'deleting KMS keys that are due');
+    supervise(deleting, logger, 'deleting KMS keys that are due');
     await settledWithin(clock, DELETION_WAIT_MS, deleting);
     await erasure.refresh();
   }
@@ -200,7 +200,7 @@ export class KmsKeys implements KmsSecrets, KeyService {
     const id = uuidOf(this.#parts.random.bytes(UUID_BYTES));
     const record = await this.#newRecord({ id, account, alias, description, ...(guard && { guard }) });
     if (!(await this.#parts.keys.add(record))) throw refusal(`there is a key ${id} already`);
-    this.#parts.log.warn('A KMS key was created', { id, account, alias });
+    this.#parts.logger.warn('A KMS key was created', { id, account, alias });
     return record;
   }
 
@@ -344,7 +344,7 @@ export class KmsKeys implements KmsSecrets, KeyService {
   #scheduleDeletions(): void {
     this.#parts.clock.after(LOOK_EVERY_MS, () => {
       if (this.#isStopped) return;
-      supervise(this.#deleteDue(), this.#parts.log, 'deleting KMS keys that are due');
+      supervise(this.#deleteDue(), this.#parts.logger, 'deleting KMS keys that are due');
       this.#scheduleDeletions();
     });
   }

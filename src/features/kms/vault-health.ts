@@ -14,7 +14,7 @@ const FAILURE_EXPIRY_MS = 5 * 60_000;
 export interface VaultHealthParts {
   readonly server: Pick<VaultServer, 'checkHealth'>;
   readonly clock: Clock;
-  readonly log: Logger;
+  readonly logger: Logger;
   readonly metrics: Metrics;
 }
 
@@ -43,7 +43,7 @@ export class VaultHealth {
   }
 
   start(): void {
-    supervise(this.#run(), this.#parts.log, 'checking Vault');
+    supervise(this.#run(), this.#parts.logger, 'checking Vault');
   }
 
   stop(): void {
@@ -82,7 +82,7 @@ export class VaultHealth {
     this.#gauge.set(Number(problem === undefined));
     if (problem === this.#logged) return;
     this.#logged = problem;
-    if (problem === undefined) this.#parts.log.info('Vault is available again');
-    else this.#parts.log.warn('Vault is unavailable', { reason: problem });
+    if (problem === undefined) this.#parts.logger.info('Vault is available again');
+    else this.#parts.logger.warn('Vault is unavailable', { reason: problem });
   }
 }

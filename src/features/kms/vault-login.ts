@@ -24,7 +24,7 @@ export interface VaultLoginParts {
   readonly config: Pick<VaultConfig, 'login'>;
   readonly server: VaultServer;
   readonly clock: Clock;
-  readonly log: Logger;
+  readonly logger: Logger;
 }
 
 /** One AppRole login, which concurrent requests share. */
@@ -125,7 +125,7 @@ export class VaultLogin {
 
   #warnOnce(reason: string): void {
     if (reason !== this.#warning && reason !== '')
-      this.#parts.log.warn('The Vault token was not renewed', { reason });
+      this.#parts.logger.warn('The Vault token was not renewed', { reason });
     this.#warning = reason;
   }
 }

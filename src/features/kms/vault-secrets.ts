@@ -22,7 +22,7 @@ export interface VaultSecretsParts {
   /** Absent if the configuration has no `[vault]`. */
   readonly vault?: KeyWrapper | undefined;
   readonly clock: Clock;
-  readonly log: Logger;
+  readonly logger: Logger;
 }
 
 export class VaultSecrets {
@@ -59,7 +59,7 @@ export class VaultSecrets {
       try {
         return { bytes: await vault.unwrap(vaultKey, wrapped) };
       } catch (error) {
-        this.#parts.log.warn('Vault did not unwrap a KMS key', { arn, vaultKey, reason: messageOf(error) });
+        this.#parts.logger.warn('Vault did not unwrap a KMS key', { arn, vaultKey, reason: messageOf(error) });
         throw error;
       }
     };

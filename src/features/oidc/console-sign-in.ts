@@ -40,7 +40,7 @@ interface Parts {
   readonly cipher: SecretCipher;
   readonly clock: Clock;
   readonly random: Random;
-  readonly log: Logger;
+  readonly logger: Logger;
 }
 
 export class ConsoleSignIn {
@@ -113,7 +113,7 @@ export class ConsoleSignIn {
   }
 
   async #withClient<T>(provider: SignInProvider, use: (client: OAuthClient) => T | Promise<T>): Promise<T> {
-    const { connections, cipher, clock, log } = this.#parts;
+    const { connections, cipher, clock, logger } = this.#parts;
     const { http, discovery } = connections.of(provider);
     const client = await createOAuthClient(provider, { http, discovery: await discovery.get(), cipher });
     try {
@@ -124,7 +124,7 @@ export class ConsoleSignIn {
       if (clock.monotonicMs() - (this.#warnedMs.get(provider) ?? -Infinity) >= WARNING_INTERVAL_MS) {
         this.#warnedMs.set(provider, clock.monotonicMs());
         const fields = { provider: providerArn(provider), reason: failureOf(client, error) };
-        log.warn('a sign-in to the console failed at the OIDC provider', fields);
+        logger.warn('a sign-in to the console failed at the OIDC provider', fields);
       }
       throw providerUnavailable();
     }

@@ -20,7 +20,7 @@ interface Parts extends CheckParts {
   readonly providers: ProviderTable;
   /** Says which nodes must be upgraded before the cluster can have providers. */
   readonly missingSupport: () => string | undefined;
-  readonly log: Logger;
+  readonly logger: Logger;
 }
 
 export class ProviderAdmin {
@@ -31,7 +31,7 @@ export class ProviderAdmin {
   }
 
   async add({ account, issuer, ...settings }: RequestOf<'AdminAddOidcProvider'>): Promise<Description> {
-    const { providers, missingSupport, clock, random, log } = this.#parts;
+    const { providers, missingSupport, clock, random, logger } = this.#parts;
     checkIssuer(issuer);
     await providers.catchUp();
     const outdated = missingSupport();
@@ -46,18 +46,18 @@ export class ProviderAdmin {
         `${providerArn(before)} exists. Change it with \`predastore oidc set\`. An account registers an issuer once, so give a second Kubernetes cluster its own --service-account-issuer.`,
       );
     });
-    log.info('an OIDC provider was added', { provider: providerArn(record) });
+    logger.info('an OIDC provider was added', { provider: providerArn(record) });
     return describe(record);
   }
 
   async set({ account, issuer, ...settings }: RequestOf<'AdminSetOidcProvider'>): Promise<Description> {
-    const { providers, log } = this.#parts;
+    const { providers, logger } = this.#parts;
     const name = { account, issuer };
     await this.#find(name);
     await providers.change(account, providerName(issuer), (before) =>
       this.#withUniqueName(withSettings(existing(name, before), settings, this.#parts)),
     );
-    log.info('an OIDC provider was changed', { provider: providerArn(name), changed: Object.keys(settings) });
+    logger.info('an OIDC provider was changed', { provider: providerArn(name), changed: Object.keys(settings) });
     return describe(await this.#find(name));
   }
 
@@ -70,12 +70,12 @@ export class ProviderAdmin {
 
   /** Sessions name the id of their provider, so they end with the record. */
   async remove(name: Name): Promise<void> {
-    const { providers, log } = this.#parts;
+    const { providers, logger } = this.#parts;
     const { id, account, issuer } = await this.#find(name);
     await providers.change(account, providerName(issuer), (before) =>
       before?.id === id ? undefined : before,
     );
-    log.info('an OIDC provider was removed', { provider: providerArn(name) });
+    logger.info('an OIDC provider was removed', { provider: providerArn(name) });
   }
 
   async test(name: Name): Promise<ReplyOf<'AdminTestOidcProvider'>> {

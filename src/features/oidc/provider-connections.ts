@@ -34,7 +34,7 @@ export interface ProviderConnection {
 
 interface Parts extends HttpParts {
   readonly providers: Pick<ProviderTable, 'list'>;
-  readonly log: Logger;
+  readonly logger: Logger;
 }
 
 export class ProviderConnections {
@@ -57,7 +57,7 @@ export class ProviderConnections {
   }
 
   #connect(record: ProviderRecord): ProviderConnection {
-    const { clock, log } = this.#parts;
+    const { clock, logger } = this.#parts;
     const http = new ProviderHttp(record, this.#parts);
     const cached = <T>(document: string, fetch: () => Promise<T>): CachedDocument<T> => {
       const fields = { provider: providerArn(record), document };
@@ -65,8 +65,8 @@ export class ProviderConnections {
         fetch,
         clock,
         onFailure: (error) =>
-          log.warn('cannot fetch a document of an OIDC provider', { ...fields, reason: reasonOf(error) }),
-        onRecovery: () => log.info('an OIDC provider answers again', fields),
+          logger.warn('cannot fetch a document of an OIDC provider', { ...fields, reason: reasonOf(error) }),
+        onRecovery: () => logger.info('an OIDC provider answers again', fields),
       });
     };
     const discovery = cached('discovery', () => fetchDiscovery(http, record));

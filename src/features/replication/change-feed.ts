@@ -34,12 +34,12 @@ export interface ChangeFeedParts {
   readonly connection: BusConnection;
   readonly clock: Clock;
   readonly random: Random;
-  readonly log: Logger;
+  readonly logger: Logger;
 }
 
 /** The feed runs until `signal` fires. */
 export async function openChangeFeed(
-  { connection, clock, random, log }: ChangeFeedParts,
+  { connection, clock, random, logger }: ChangeFeedParts,
   listener: ChangeListener,
   signal: AbortSignal,
 ): Promise<ChangeFeed> {
@@ -70,11 +70,11 @@ export async function openChangeFeed(
     ...source,
     clock,
     random,
-    logger: log,
+    logger,
     start: { applied, safe: applied },
     follower,
   });
-  signal.addEventListener('abort', () => supervise(tail.stop(), log, 'stopping the change feed'), {
+  signal.addEventListener('abort', () => supervise(tail.stop(), logger, 'stopping the change feed'), {
     once: true,
   });
   return {

@@ -42,7 +42,7 @@ export interface LeaderTermParts {
   readonly openFeed: (listener: ChangeListener, signal: AbortSignal) => Promise<ChangeFeed>;
   readonly newSiteReplicator: (access: TermAccess, signal: AbortSignal) => SiteReplicator;
   readonly clock: Clock;
-  readonly log: Logger;
+  readonly logger: Logger;
 }
 
 interface RunningSite {
@@ -307,7 +307,7 @@ export class LeaderTerm {
   #track(work: Promise<void>): void {
     const task = work
       .catch((error: unknown) =>
-        this.#parts.log.warn('a replication task failed', { reason: messageOf(error) }),
+        this.#parts.logger.warn('a replication task failed', { reason: messageOf(error) }),
       )
       .finally(() => this.#tasks.delete(task));
     this.#tasks.add(task);

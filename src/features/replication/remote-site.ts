@@ -59,10 +59,10 @@ export class RemoteSite {
   readonly #client: S3Client;
   readonly #transports: SiteTransports;
 
-  constructor(site: SiteConfig, clock: Clock, log: Logger) {
+  constructor(site: SiteConfig, clock: Clock, logger: Logger) {
     this.config = site;
     this.#client = new S3Client(new URL(site.endpoint), site, clock);
-    this.#transports = new SiteTransports(site, clock, log);
+    this.#transports = new SiteTransports(site, clock, logger);
   }
 
   /** `common`: headers of every request. */

@@ -39,9 +39,9 @@ export class Replicator {
   }
 
   start(): void {
-    supervise(this.#findRules(), this.#parts.log, 'reading the replication rules');
+    supervise(this.#findRules(), this.#parts.logger, 'reading the replication rules');
     this.#running = this.#run();
-    supervise(this.#running, this.#parts.log, 'replication');
+    supervise(this.#running, this.#parts.logger, 'replication');
   }
 
   async stop(): Promise<void> {
@@ -52,7 +52,7 @@ export class Replicator {
 
   /** Rules whose sites were all removed still need a leader, who counts their versions as excluded. */
   async #findRules(): Promise<void> {
-    const { buckets, clock, log } = this.#parts;
+    const { buckets, clock, logger } = this.#parts;
     const { signal } = this.#stopping;
     while (!signal.aborted) {
       try {
@@ -61,14 +61,14 @@ export class Replicator {
         );
         return;
       } catch (error) {
-        log.debug('the replication rules cannot be read yet', { reason: messageOf(error) });
+        logger.debug('the replication rules cannot be read yet', { reason: messageOf(error) });
         await clock.sleep(LEASE_RENEW_MS, signal);
       }
     }
   }
 
   async #run(): Promise<void> {
-    const { clock, log, lease, sites, report } = this.#parts;
+    const { clock, logger, lease, sites, report } = this.#parts;
     const { signal } = this.#stopping;
     while (!signal.aborted) {
       try {
@@ -82,7 +82,7 @@ export class Replicator {
         const position = await lease.take(signal);
         if (position !== undefined) await this.#lead(position.sequence);
       } catch (error) {
-        log.warn('replication was interrupted', { reason: messageOf(error) });
+        logger.warn('replication was interrupted', { reason: messageOf(error) });
         await clock.sleep(AFTER_FAILURE_MS, signal);
       }
     }

@@ -17,7 +17,7 @@ export interface ScanScope {
 export interface ScanSchedulerParts {
   readonly scan: (bucketId: string, scope: ScanScope) => Promise<void>;
   readonly clock: Clock;
-  readonly log: Logger;
+  readonly logger: Logger;
 }
 
 interface Request extends ScanScope {
@@ -85,7 +85,7 @@ export class ScanScheduler {
     try {
       await this.#parts.scan(bucketId, request);
     } catch (error) {
-      this.#parts.log.warn('a replication scan failed and will be repeated', { reason: messageOf(error) });
+      this.#parts.logger.warn('a replication scan failed and will be repeated', { reason: messageOf(error) });
       scans.next = merged(scans.next, { ...request, delayMs: AFTER_FAILURE_MS });
     }
     scans.isVerifying = false;

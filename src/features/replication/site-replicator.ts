@@ -40,7 +40,7 @@ export interface SiteReplicatorParts extends CopyParts {
   readonly isRefill: (bucket: BucketRecord) => boolean;
   readonly onResult: (ending: CopyEnding) => void;
   readonly random: Random;
-  readonly log: Logger;
+  readonly logger: Logger;
 }
 
 type Version = Pick<ListedVersion, 'key' | 'record'>;
@@ -61,10 +61,10 @@ export class SiteReplicator {
 
   /** The replicator works until `signal` fires, and cannot be started again. */
   constructor(parts: SiteReplicatorParts, signal: AbortSignal) {
-    const { clock, random, log } = parts;
+    const { clock, random, logger } = parts;
     this.#parts = parts;
     this.#signal = signal;
-    this.#scans = new ScanScheduler({ scan: (bucketId, scope) => this.#scan(bucketId, scope), clock, log });
+    this.#scans = new ScanScheduler({ scan: (bucketId, scope) => this.#scan(bucketId, scope), clock, logger });
     this.#retries = new RetrySchedule({
       requeue: (entry) => this.#enqueue(entry, 'small'),
       rescan: (bucketId, scope, when) => this.#scans.request(bucketId, scope, when),
@@ -296,8 +296,8 @@ export class SiteReplicator {
   }
 
   #beginOutage({ reason }: CopyFailure): void {
-    const { log, site } = this.#parts;
-    if (this.#outage === undefined) log.warn('a site is unreachable', { site: site.config.name, reason });
+    const { logger, site } = this.#parts;
+    if (this.#outage === undefined) logger.warn('a site is unreachable', { site: site.config.name, reason });
     this.#outage ??= { reason, ended: new AbortController() };
     this.#outage.reason = reason;
   }
@@ -308,7 +308,7 @@ export class SiteReplicator {
   }
 
   #warn(message: string, { bucket, key }: VersionToCopy, reason: string): void {
-    const { log, site } = this.#parts;
-    log.warn(message, { site: site.config.name, bucket: bucket.name, object: key, reason });
+    const { logger, site } = this.#parts;
+    logger.warn(message, { site: site.config.name, bucket: bucket.name, object: key, reason });
   }
 }

@@ -34,7 +34,7 @@ export class SiteTransports {
   readonly #site: SiteConfig;
   readonly #endpoint: URL;
   readonly #clock: Clock;
-  readonly #log: Logger;
+  readonly #logger: Logger;
   readonly #tcp: Transport;
   /** Whether the CA certificates must be read before the next HTTPS request. */
   #isCaStale = true;
@@ -43,11 +43,11 @@ export class SiteTransports {
   #probe: Promise<void> | undefined;
   #nextProbeMs = -Infinity;
 
-  constructor(site: SiteConfig, clock: Clock, log: Logger) {
+  constructor(site: SiteConfig, clock: Clock, logger: Logger) {
     this.#site = site;
     this.#endpoint = new URL(site.endpoint);
     this.#clock = clock;
-    this.#log = log;
+    this.#logger = logger;
     this.#tcp =
       this.#endpoint.protocol === 'http:'
         ? { name: 'http', agent: new HttpAgent(SOCKETS) }
@@ -99,11 +99,11 @@ export class SiteTransports {
         this.#quic = undefined;
         return quicClient.close();
       });
-      supervise(end, this.#log, 'the end of a connection to a site');
+      supervise(end, this.#logger, 'the end of a connection to a site');
     } catch (error) {
       this.#nextProbeMs = this.#clock.monotonicMs() + PROBE_INTERVAL_MS;
       const { name: site } = this.#site;
-      this.#log.debug('a site does not answer over QUIC', { site, reason: messageOf(error) });
+      this.#logger.debug('a site does not answer over QUIC', { site, reason: messageOf(error) });
       await this.#quicClient?.close();
     }
   }

@@ -39,11 +39,11 @@ interface Tables {
 
 export class Revocations {
   readonly #tables: Tables;
-  readonly #log: Logger;
+  readonly #logger: Logger;
 
-  constructor(tables: Tables, log: Logger) {
+  constructor(tables: Tables, logger: Logger) {
     this.#tables = tables;
-    this.#log = log;
+    this.#logger = logger;
   }
 
   readonly revoke = async ({ access_key_id: id, web_identity: identity }: Request): Promise<Reply> => {
@@ -75,7 +75,7 @@ export class Revocations {
     }
     const outcome = await this.#tables.revokedSessions.add(id);
     if (outcome === 'full') throw tableFull();
-    this.#log.warn('a session was revoked', { id });
+    this.#logger.warn('a session was revoked', { id });
     await this.#revokeKeys({ creator: id }, (keys) => descendantsOf(keys, id, undefined));
     return { already_revoked: outcome === 'present' };
   }
@@ -102,7 +102,7 @@ export class Revocations {
     const count = await this.#revokeKeys({ subject }, (keys) => keys.filter(isOfSubject));
     // One of its keys may have assumed a role in the meantime.
     await endSessions();
-    this.#log.warn('the sessions of a subject were revoked', { provider, subject });
+    this.#logger.warn('the sessions of a subject were revoked', { provider, subject });
     return { already_revoked: false, revoked_keys: count };
   }
 
@@ -124,7 +124,7 @@ export class Revocations {
     const { accessKeys } = this.#tables;
     const revoked = await revokeDescendants(accessKeys, () => select(accessKeys.list()));
     for (const { id, account } of revoked)
-      this.#log.warn('an access key was revoked with its creator', { id, account, ...fields });
+      this.#logger.warn('an access key was revoked with its creator', { id, account, ...fields });
     return revoked.length;
   }
 }

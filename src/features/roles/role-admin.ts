@@ -42,7 +42,7 @@ export interface RoleAdminParts extends ShorthandSources {
   readonly isFinalized: () => boolean;
   readonly clock: Pick<Clock, 'nowMs'>;
   readonly random: Random;
-  readonly log: Logger;
+  readonly logger: Logger;
 }
 
 type Settings = RequestOf<'AdminSetRole'>;
@@ -57,7 +57,7 @@ export class RoleAdmin {
   }
 
   readonly create = async (request: Settings): Promise<Description> => {
-    const { roles, isSpinifexRole, log } = this.#parts;
+    const { roles, isSpinifexRole, logger } = this.#parts;
     const { account, name } = request;
     if ((request.trust ?? request.trust_policy) === undefined)
       throw invalidRequest('A role needs a trust policy, or the keys, roles, accounts or subjects to trust.');
@@ -76,7 +76,7 @@ export class RoleAdmin {
         throw invalidRequest(`The cluster has ${ROLES_MAX} roles, which is the limit. Delete one first.`);
       return role;
     });
-    log.warn('a role was created', { arn: roleArn(role) });
+    logger.warn('a role was created', { arn: roleArn(role) });
     return this.#describe(role);
   };
 
@@ -139,7 +139,7 @@ export class RoleAdmin {
       return after;
     });
     if (result === undefined) throw invalidRequest(`There is no role ${name} in account ${account}.`);
-    this.#parts.log.warn(event, { arn: roleArn(result) });
+    this.#parts.logger.warn(event, { arn: roleArn(result) });
     return this.#describe(result);
   }
 

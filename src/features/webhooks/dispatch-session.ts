@@ -50,14 +50,14 @@ export class DispatchSession {
 
   /** Runs until `signal` fires or the queues have to be rebuilt. */
   async run(signal: AbortSignal): Promise<void> {
-    const { backlog, connection, clock, random, log, metrics } = this.#parts;
+    const { backlog, connection, clock, random, logger, metrics } = this.#parts;
     await backlog.ensure();
     const tail = new StreamTail({
       connection,
       admin: await StreamAdmin.open(connection),
       clock,
       random,
-      logger: log,
+      logger,
       stream: BACKLOG_STREAM,
       filter: BACKLOG_SUBJECTS,
       name: 'webhooks',
@@ -193,7 +193,7 @@ export class DispatchSession {
   #report(error: unknown): void {
     const reason = messageOf(error);
     if (reason !== this.#lastProblem && !this.#ending.signal.aborted)
-      this.#parts.log.warn('the status or the backlog of a webhook cannot be updated yet', { reason });
+      this.#parts.logger.warn('the status or the backlog of a webhook cannot be updated yet', { reason });
     this.#lastProblem = reason;
   }
 }

@@ -31,7 +31,7 @@ export class WebhookDispatcher {
 
   start(): void {
     this.#running = this.#run(this.#stopping.signal);
-    supervise(this.#running, this.#parts.log, 'delivering to webhooks');
+    supervise(this.#running, this.#parts.logger, 'delivering to webhooks');
   }
 
   async stop(): Promise<void> {
@@ -57,22 +57,22 @@ export class WebhookDispatcher {
 
   /** Resolves when the lease is lost or no longer needed. */
   async #renew(signal: AbortSignal): Promise<void> {
-    const { clock, lease, log } = this.#parts;
+    const { clock, lease, logger } = this.#parts;
     for (;;) {
       await clock.sleep(LEASE_RENEW_MS, signal);
       if (signal.aborted || this.#isIdle()) return;
       try {
         if (!(await lease.hold(NO_POSITION))) return;
       } catch (error) {
-        log.warn('the lease of the webhook dispatcher was not renewed', { reason: messageOf(error) });
+        logger.warn('the lease of the webhook dispatcher was not renewed', { reason: messageOf(error) });
       }
     }
   }
 
   async #repeat(signal: AbortSignal, work: () => Promise<void>): Promise<void> {
-    const { clock, log } = this.#parts;
+    const { clock, logger } = this.#parts;
     const interrupted = (error: unknown): void => {
-      if (!signal.aborted) log.warn('delivering to webhooks was interrupted', { reason: messageOf(error) });
+      if (!signal.aborted) logger.warn('delivering to webhooks was interrupted', { reason: messageOf(error) });
     };
     while (!signal.aborted) {
       await work().catch(interrupted);

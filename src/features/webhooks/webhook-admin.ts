@@ -45,7 +45,7 @@ export interface WebhookAdminParts {
   readonly missingSupport: () => string | undefined;
   readonly clock: Clock;
   readonly random: Random;
-  readonly log: Logger;
+  readonly logger: Logger;
 }
 
 export class WebhookAdmin {
@@ -56,7 +56,7 @@ export class WebhookAdmin {
   }
 
   async add({ name, ...settings }: RequestOf<'AdminAddWebhook'>): Promise<Changed> {
-    const { table, missingSupport, random, log } = this.#parts;
+    const { table, missingSupport, random, logger } = this.#parts;
     await table.catchUp();
     const outdated = missingSupport();
     if (outdated !== undefined) throw invalid(outdated);
@@ -77,7 +77,7 @@ export class WebhookAdmin {
       if (before === undefined || before.id === record.id) return record;
       throw invalid(`Webhook ${name} exists. Change it with \`predastore webhook set\`.`);
     });
-    log.info('a webhook was added', {
+    logger.info('a webhook was added', {
       webhook: name,
       host: new URL(record.url).host,
       accounts: record.accounts,
@@ -86,14 +86,14 @@ export class WebhookAdmin {
   }
 
   async set({ name, rotate_secret: rotates, ...settings }: RequestOf<'AdminSetWebhook'>): Promise<Changed> {
-    const { random, log } = this.#parts;
+    const { random, logger } = this.#parts;
     if (rotates === true && settings.secret !== undefined)
       throw invalid('The request both gives a secret and asks for a generated one. Choose one.');
     const generated = rotates === true && { secret: generateSecret(random) };
     const given = { ...settings, ...generated };
     const record = await this.#change(name, (before) => withSettings(before, given, this.#parts));
     const { url, accounts } = record;
-    log.info('a webhook was changed', {
+    logger.info('a webhook was changed', {
       webhook: name,
       changed: Object.keys(given),
       host: new URL(url).host,
@@ -103,11 +103,11 @@ export class WebhookAdmin {
   }
 
   async remove({ name }: RequestOf<'AdminRemoveWebhook'>): Promise<ReplyOf<'AdminRemoveWebhook'>> {
-    const { table, backlog, statuses, log } = this.#parts;
+    const { table, backlog, statuses, logger } = this.#parts;
     const { id: webhookId } = await this.#find(name);
     const { events } = await this.#waiting({ webhookId });
     await table.change(name, (before) => (before?.id === webhookId ? undefined : before));
-    log.info('a webhook was removed', { webhook: name, discarded: events });
+    logger.info('a webhook was removed', { webhook: name, discarded: events });
     // The dispatcher does this too, but it stops with the last webhook.
     const { last } = await this.#waiting({ webhookId });
     if (last !== undefined) await backlog.removeThrough({ webhookId }, last.sequence);

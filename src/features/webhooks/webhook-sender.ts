@@ -51,7 +51,7 @@ export interface SenderParts {
   readonly cipher: SecretCipher;
   readonly clock: Clock;
   readonly random: Random;
-  readonly log: Logger;
+  readonly logger: Logger;
   readonly metrics: WebhookMetrics;
   /** Called when the stream lacks a queued event, which means that the queues are out of date. */
   readonly onMissingEvent: () => void;
@@ -188,7 +188,7 @@ export class WebhookSender {
         this.#fillSlots();
       });
       this.#inFlight.set(running, request);
-      supervise(running, this.#parts.log, 'delivering an event to a webhook');
+      supervise(running, this.#parts.logger, 'delivering an event to a webhook');
       return true;
     }
     return false;
@@ -292,7 +292,7 @@ export class WebhookSender {
       return;
     }
     this.#logged.set(message, { atMs, suppressed: 0 });
-    this.#parts.log.warn(message, {
+    this.#parts.logger.warn(message, {
       webhook: this.#record.name,
       ...fields,
       suppressed: last?.suppressed ?? 0,

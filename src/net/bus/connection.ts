@@ -88,7 +88,7 @@ export interface BusOptions {
   };
   readonly clock: Clock;
   readonly random: Random;
-  readonly log: Logger;
+  readonly logger: Logger;
 }
 
 export interface SubscribeOptions {
@@ -134,7 +134,7 @@ export class BusConnection {
   lastError: string | undefined;
   /** The first subject to which a server has refused a subscription. The library does not repeat it. */
   refusedSubscription: string | undefined;
-  readonly #log: Logger;
+  readonly #logger: Logger;
   readonly #clock: Clock;
   readonly #replyPrefixes: readonly string[] | undefined;
   readonly #pacing: Pacing;
@@ -151,11 +151,11 @@ export class BusConnection {
     this.login = isEmbeddedServer(nats.info) ? accessKeyOf(options) : undefined;
     const ownPrefix = this.login && inboxPrefixOf(loginOf(this.login.accessKeyId));
     this.inboxPrefix = options.inboxPrefix ?? ownPrefix ?? '_INBOX';
-    this.#log = options.log;
+    this.#logger = options.logger;
     this.#clock = options.clock;
     this.#maxPayloadBytes = nats.info?.max_payload ?? DEFAULT_MAX_PAYLOAD_BYTES;
     this.closed = this.#watchClosed();
-    supervise(this.#watchStatus(), options.log, 'watching a NATS connection');
+    supervise(this.#watchStatus(), options.logger, 'watching a NATS connection');
   }
 
   /** False while the client is looking for a server; what is published then is lost. */
@@ -227,7 +227,7 @@ export class BusConnection {
             onMessage(msg);
           }
         } catch (error) {
-          this.#log.warn('dropped a NATS message because its handler failed', { subject, error });
+          this.#logger.warn('dropped a NATS message because its handler failed', { subject, error });
         }
       },
     });
@@ -267,7 +267,7 @@ export class BusConnection {
     try {
       if (this.#connected) await within(this.#clock, CLOSE_TIMEOUT_MS, this.nats.drain(), drainTooSlow);
     } catch (error) {
-      this.#log.warn('a NATS connection was closed before it was drained', { reason: messageOf(error) });
+      this.#logger.warn('a NATS connection was closed before it was drained', { reason: messageOf(error) });
     }
     await this.nats.close();
   }
@@ -291,19 +291,19 @@ export class BusConnection {
       case 'reconnecting':
       case 'update':
       case 'close':
-        this.#log.debug(`NATS ${status.type}`);
+        this.#logger.debug(`NATS ${status.type}`);
         return;
       case 'error':
         this.lastError = status.error.message;
-        this.#log.warn('NATS reports an error', { reason: status.error.message });
+        this.#logger.warn('NATS reports an error', { reason: status.error.message });
         return;
       case 'disconnect':
       case 'reconnect':
       case 'ldm':
-        this.#log.warn(`NATS ${status.type}`, { server: status.server });
+        this.#logger.warn(`NATS ${status.type}`, { server: status.server });
         return;
       default:
-        this.#log.warn(`NATS ${status.type}`);
+        this.#logger.warn(`NATS ${status.type}`);
         return;
     }
   }
@@ -320,7 +320,7 @@ export class BusConnection {
     if (this.#closing) return undefined;
     const error =
       reason instanceof Error ? reason : new PredastoreError('internal', 'closed without a reason');
-    this.#log.error('a NATS connection closed permanently', { error });
+    this.#logger.error('a NATS connection closed permanently', { error });
     return error;
   }
 }
@@ -334,7 +334,7 @@ export class Bus {
   readonly control: BusConnection;
   readonly clock: Clock;
   readonly random: Random;
-  readonly log: Logger;
+  readonly logger: Logger;
   readonly #options: BusOptions;
   readonly #bulk = new Set<BusConnection>();
   readonly #paced: Bus[] = [];
@@ -344,7 +344,7 @@ export class Bus {
     this.control = control;
     this.clock = options.clock;
     this.random = options.random;
-    this.log = options.log;
+    this.logger = options.logger;
     this.#options = options;
   }
 
@@ -410,7 +410,7 @@ export async function connectBus(options: BusOptions): Promise<Bus> {
 }
 
 async function openConnection(options: BusOptions, wire?: ChunkWire): Promise<BusConnection> {
-  const { clock, log, random } = options;
+  const { clock, logger, random } = options;
   const deadlineMs = clock.monotonicMs() + (options.connectTimeoutMs ?? CONNECT_TIMEOUT_MS);
   for (let attempt = 0; ; attempt += 1) {
     try {
@@ -431,7 +431,7 @@ async function openConnection(options: BusOptions, wire?: ChunkWire): Promise<Bu
         const servers = options.servers.join(', ');
         throw new PredastoreError('peer-unreachable', `no NATS server at ${servers}: ${reason}`, error);
       }
-      log.warn('cannot connect to NATS yet; retrying', { servers: options.servers, attempt, reason });
+      logger.warn('cannot connect to NATS yet; retrying', { servers: options.servers, attempt, reason });
       await clock.sleep(waitMs);
     }
   }
@@ -532,7 +532,7 @@ export async function probeLogin(options: BusOptions): Promise<LoginProbeResult>
     await connection.close();
     return 'accepted';
   } catch (error) {
-    options.log.debug('the NATS login probe failed', { servers: options.servers, reason: messageOf(error) });
+    options.logger.debug('the NATS login probe failed', { servers: options.servers, reason: messageOf(error) });
     return isRefusal(error) || isUntrustedCa(error) ? 'refused' : 'silent';
   }
 }

@@ -18,7 +18,7 @@ export async function keepConnecting(
   signal: AbortSignal,
   onFailure?: (reason: string) => void,
 ): Promise<Bus | undefined> {
-  const { clock, random, log } = options;
+  const { clock, random, logger } = options;
   const notice = new RepeatedNotice(NOTICE_INTERVAL_MS);
   const isWanted = (): boolean => !signal.aborted;
   for (let attempt = 0; isWanted(); attempt += 1) {
@@ -30,7 +30,7 @@ export async function keepConnecting(
       const reason = messageOf(error);
       onFailure?.(reason);
       if (notice.isDue(reason, clock.monotonicMs()))
-        log.warn('cannot connect to NATS; the node runs without it and keeps trying', { reason });
+        logger.warn('cannot connect to NATS; the node runs without it and keeps trying', { reason });
       await clock.sleep(RETRY_BASE_MS + backoffMs(random, attempt, RETRY_BASE_MS, RETRY_MAX_MS), signal);
     }
   }

@@ -20,14 +20,14 @@ export interface ConnectedClient {
  * again.
  */
 export async function connectClient(options: ConnectOptions): Promise<ConnectedClient> {
-  const log = options.log ?? silentLogger;
-  const quic = options.quic === true ? await QuicBodyClient.open(systemClock, log) : undefined;
+  const logger = options.logger ?? options.log ?? silentLogger;
+  const quic = options.quic === true ? await QuicBodyClient.open(systemClock, logger) : undefined;
   const bus = await connectBus({
     clock: systemClock,
     random: systemRandom,
     ...(options.connectPatienceMs !== undefined && { connectTimeoutMs: options.connectPatienceMs }),
     ...options,
-    log,
+    logger,
     name: options.name ?? 'predastore-client',
   });
   const client = createClient({
@@ -79,5 +79,7 @@ export interface ConnectOptions {
    * node must be upgraded. Default: false.
    */
   readonly sendsAddress?: boolean;
-  readonly log?: Logger;
+  readonly logger?: Logger;
+  /** An earlier name of `logger`. */
+  readonly log?: NonNullable<ConnectOptions['logger']>;
 }

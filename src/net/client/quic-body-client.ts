@@ -40,29 +40,29 @@ const NODES_MAX = 256;
 export class QuicBodyClient {
   readonly #transport: Transport;
   readonly #clock: Clock;
-  readonly #log: Logger;
+  readonly #logger: Logger;
   readonly #connections = new Map<string, Promise<TransportConnection>>();
   readonly #avoidUntilMs = new LRUCache<string, number>({ max: NODES_MAX });
   /** A node aborts further streams that present a ticket. The nodes' limit on tickets bounds the queue. */
   readonly #presenting = new Limiter(TICKETS_PRESENTED_PER_CLIENT_MAX, Infinity);
 
-  private constructor(transport: Transport, clock: Clock, log: Logger) {
+  private constructor(transport: Transport, clock: Clock, logger: Logger) {
     this.#transport = transport;
     this.#clock = clock;
-    this.#log = log;
+    this.#logger = logger;
   }
 
   /**
    * Throws `invalid-config` where QUIC does not run on this platform. Loads it only now: few programs need
    * it.
    */
-  static async open(clock: Clock, log: Logger): Promise<QuicBodyClient> {
+  static async open(clock: Clock, logger: Logger): Promise<QuicBodyClient> {
     const { createTransport } = await import('../transport/create-transport.ts');
     const { generateNodeKey } = await import('../transport/node-key.ts');
     // The ticket names the node to dial; clients are not dialled.
     const membership = (): boolean => true;
-    const options = { kind: 'quic', nodeKey: generateNodeKey(), membership, clock, logger: log } as const;
-    return new QuicBodyClient(createTransport(options), clock, log);
+    const options = { kind: 'quic', nodeKey: generateNodeKey(), membership, clock, logger } as const;
+    return new QuicBodyClient(createTransport(options), clock, logger);
   }
 
   /** Our identity, which goes into `S3-Accept`. */
@@ -85,7 +85,7 @@ export class QuicBodyClient {
     try {
       return await this.#present(ticket, node, to);
     } catch (error) {
-      this.#log.debug('cannot reach the node over QUIC; the body falls back to NATS', { peer: node, error });
+      this.#logger.debug('cannot reach the node over QUIC; the body falls back to NATS', { peer: node, error });
       this.#avoid(node);
       return undefined;
     }

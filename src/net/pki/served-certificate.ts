@@ -114,7 +114,7 @@ export class ServedCertificate {
       const problem = messageOf(error);
       if (problem === this.#problem) return;
       this.#problem = problem;
-      this.#runtime.log.warn('failed to reload the TLS certificate; the S3 endpoint keeps the current one', {
+      this.#runtime.logger.warn('failed to reload the TLS certificate; the S3 endpoint keeps the current one', {
         problem,
       });
     }
@@ -123,7 +123,7 @@ export class ServedCertificate {
   #logLoaded(what: string): void {
     const { expiresMs } = this;
     this.#expires.set(expiresMs / 1000);
-    this.#runtime.log.info(what, { expires: new Date(expiresMs).toISOString() });
+    this.#runtime.logger.info(what, { expires: new Date(expiresMs).toISOString() });
   }
 }
 

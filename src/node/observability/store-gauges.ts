@@ -11,7 +11,7 @@ export interface StoreGauges {
   stop(): Promise<void>;
 }
 
-export function startStoreGauges(store: ShardStore, { clock, log, metrics }: Runtime): StoreGauges {
+export function startStoreGauges(store: ShardStore, { clock, logger, metrics }: Runtime): StoreGauges {
   const gauges = {
     freeFraction: metrics.gauge(
       'predastore_segments_free_fraction',
@@ -32,7 +32,7 @@ export function startStoreGauges(store: ShardStore, { clock, log, metrics }: Run
           gauges[name].set(status[name]);
         }
       } catch (error) {
-        log.warn('failed to read the status of the shard store', { reason: messageOf(error) });
+        logger.warn('failed to read the status of the shard store', { reason: messageOf(error) });
       }
       await clock.sleep(INTERVAL_MS, stopping.signal);
     }

@@ -36,7 +36,7 @@ export interface AccessLog extends AccessSink {
 
 export function startAccessLog({ file, metadata, peers }: AccessLogPlan, runtime: Runtime): AccessLog {
   const { clock, random, metrics } = runtime;
-  const logger = runtime.log.child({ part: 'access log' });
+  const logger = runtime.logger.child({ part: 'access log' });
   const json = file === undefined ? undefined : new JsonLines({ path: file, clock, logger, metrics });
   let deliver: LogDelivery = () =>
     Promise.reject(new PredastoreError('metadata-unavailable', 'the service has not started'));

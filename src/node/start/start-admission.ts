@@ -27,16 +27,16 @@ export interface RunningAdmission {
 /** Of the streams to one peer. The rest is for reads, repair and probes. */
 const UPLOAD_STREAM_SHARE = 0.6;
 
-export function startAdmission(config: Config, { clock, log, metrics }: Runtime): RunningAdmission {
+export function startAdmission(config: Config, { clock, logger, metrics }: Runtime): RunningAdmission {
   const capacityBytes = readCacheBytesOf(config);
-  const readCache = new FragmentCache({ capacityBytes, metrics, logger: log.child({ part: 'read cache' }) });
+  const readCache = new FragmentCache({ capacityBytes, metrics, logger: logger.child({ part: 'read cache' }) });
   const release = new MemoryRelease({
     reservedBytes: (): number => admission.reservedBytes,
     utilization: loopUtilizationMeter(),
     collect: (isNearLimit) => {
       if (isNearLimit) readCache.clear();
       bodyBuffers.clear();
-      supervise(collectGarbage(), log, 'collecting garbage');
+      supervise(collectGarbage(), logger, 'collecting garbage');
     },
     trim: () => nativeCore?.trimMemory(),
   });
@@ -44,7 +44,7 @@ export function startAdmission(config: Config, { clock, log, metrics }: Runtime)
     read: readProcess,
     onReading: (reading) => release.observe(reading),
     clock,
-    logger: log.child({ part: 'pressure' }),
+    logger: logger.child({ part: 'pressure' }),
     metrics,
   });
   const socketsMax = config.transport === 'tls' ? TRANSPORT_SOCKETS_MAX : Infinity;

@@ -57,7 +57,7 @@ export function earlierDataSearch(
 
 export async function startDisks(plan: DisksPlan, runtime: Runtime): Promise<RunningDisks> {
   const { config, node, directory, keys } = plan;
-  const own = { ...runtime, log: runtime.log.child({ part: 'segments' }) };
+  const own = { ...runtime, logger: runtime.logger.child({ part: 'segments' }) };
   const storeOptions = {
     metrics: runtime.metrics,
     cpuUtilization,

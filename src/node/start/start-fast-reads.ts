@@ -20,25 +20,25 @@ export interface FastReadsPlan {
   readonly buckets: BucketStore;
 }
 
-export function fastReadsParts(plan: FastReadsPlan, { log }: Runtime): FastReadsParts {
+export function fastReadsParts(plan: FastReadsPlan, { logger }: Runtime): FastReadsParts {
   const { config, metadata, ring } = plan;
   return {
     buckets: plan.buckets,
     missingSupport: () => missingSupport(metadata.members, [...ring.record.nodes, ...storageNodes(config)]),
-    logger: log.child({ part: 'fast-reads' }),
+    logger: logger.child({ part: 'fast-reads' }),
   };
 }
 
 export function createFreeSpaceSurvey(
   { config, bus, ring }: Pick<FastReadsPlan, 'config' | 'ring'> & { readonly bus: Bus },
-  { clock, log }: Runtime,
+  { clock, logger }: Runtime,
 ): FreeSpaceSurvey {
   return new FreeSpaceSurvey({
     nodes: () => ring.record.nodes.flatMap(({ id, state }) => (state === 'active' ? id : [])),
     fullFraction: config.watermark.fullFraction,
     ask: askOverBus(bus),
     clock,
-    logger: log.child({ part: 'fast-reads' }),
+    logger: logger.child({ part: 'fast-reads' }),
   });
 }
 

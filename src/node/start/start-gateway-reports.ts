@@ -21,15 +21,15 @@ export function startGatewayRegistry(
   { bus, layout, metadata }: Plan & { readonly metadata: MetadataPlane },
   runtime: Runtime,
 ): Pick<GatewayRegistry, 'describe' | 'stop'> {
-  const log = runtime.log.child({ part: 'gateways' });
+  const logger = runtime.logger.child({ part: 'gateways' });
   const registry = new GatewayRegistry({
     layout,
     members: metadata.members,
     requireUnreservedId: (id, peerId) => requireUnreservedId(metadata, id, peerId),
     clock: runtime.clock,
-    log,
+    logger,
   }).serveOn(bus.control);
-  const stopLookups = serveAccessKeys(bus.control, metadata.accessKeys, log);
+  const stopLookups = serveAccessKeys(bus.control, metadata.accessKeys, logger);
   return {
     describe: () => registry.describe(),
     stop: () => {
@@ -42,10 +42,10 @@ export function startGatewayRegistry(
 /** On a gateway without storage. The gates of `[[host]]` entries follow their files and send no reports. */
 export async function startGatewayLink(
   { bus, layout, directory }: Plan & { readonly directory: DataDirectory },
-  { clock, log }: Runtime,
+  { clock, logger }: Runtime,
 ): Promise<GatewayLink | undefined> {
   if (layout.file.hostEntries) return undefined;
   const { peerId } = await loadOrCreateNodeKey(directory.nodeKeyFile);
   const connection = bus.control;
-  return new GatewayLink({ layout, connection, peerId, clock, log: log.child({ part: 'gateways' }) });
+  return new GatewayLink({ layout, connection, peerId, clock, logger: logger.child({ part: 'gateways' }) });
 }

@@ -19,12 +19,12 @@ interface WorkersPlan {
 export function createGatewayWorkers(
   { config, node, certificate, sessionKey }: WorkersPlan,
   { gate, consoleDirectory }: { readonly gate: RequestGate; readonly consoleDirectory: string },
-  { clock, log, metrics, logLevel = 'silent' }: Runtime,
+  { clock, logger: root, metrics, logLevel = 'silent' }: Runtime,
 ): WorkerPool | undefined {
   const count = config.s3.workers;
   // Without TLS the configuration has already warned that the setting has no effect.
   if (count === 0 || certificate === undefined) return undefined;
-  const logger = log.child({ part: 'gateway' });
+  const logger = root.child({ part: 'gateway' });
   if (nativeCore === null) {
     logger.warn('[s3] workers has no effect without the native core: the main thread serves all requests');
     return undefined;

@@ -140,7 +140,7 @@ export class S3Endpoint {
 function gatewayOptionsOf(plan: GatewayPlan, runtime: Runtime): GatewayOptions {
   const { config, accounts, buckets } = plan;
   const { clock } = runtime;
-  const log = runtime.log.child({ part: 'gateway' });
+  const logger = runtime.logger.child({ part: 'gateway' });
   return {
     client: plan.client,
     credentials: plan.credentials,
@@ -148,7 +148,7 @@ function gatewayOptionsOf(plan: GatewayPlan, runtime: Runtime): GatewayOptions {
     ...hostNamesOf(plan),
     clock,
     random: runtime.random,
-    logger: log,
+    logger,
     metrics: runtime.metrics,
     exposeMetrics: config.s3.metrics,
     metricsToken: config.s3.metricsToken,
@@ -157,7 +157,7 @@ function gatewayOptionsOf(plan: GatewayPlan, runtime: Runtime): GatewayOptions {
     plainCustomerKeys: config.s3.plainCustomerKeys,
     signatureV2: config.s3.signatureV2,
     trustedProxies: config.s3.trustedProxies,
-    ...(config.s3.console ? forOperators(plan, runtime, log) : {}),
+    ...(config.s3.console ? forOperators(plan, runtime, logger) : {}),
     admitAnonymous:
       buckets && ((name, bucket) => admitAnonymousDocument({ accounts, buckets }, name, bucket)),
     onAccess: plan.onAccess,
@@ -175,7 +175,7 @@ async function openListeners(
 ): Promise<RunningGateway> {
   const { config, at, certificate } = plan;
   const { clock } = runtime;
-  const log = runtime.log.child({ part: 'gateway' });
+  const logger = runtime.logger.child({ part: 'gateway' });
   const { minTlsVersion: minVersion } = config.s3;
   const secured = certificate === undefined ? {} : { tls: { ...certificate.current, minVersion } };
   const listeners: Pick<Listener, 'close'>[] = [];
@@ -198,18 +198,18 @@ async function openListeners(
       listeners.push(workers);
       await startGatewayWorkers(workers, plan, { host: at.host, port: listener.port, connectionsMax });
     }
-    if (certificate !== undefined) quic = await openQuicHost(plan, listener, certificate, { clock, log });
+    if (certificate !== undefined) quic = await openQuicHost(plan, listener, certificate, { clock, logger });
     certificate?.follow((next) => {
       listener.secure({ ...next, minVersion });
       quic?.secure(next);
     });
-    log.info('serving S3', { host: at.host, port: at.port, tls: certificate !== undefined });
+    logger.info('serving S3', { host: at.host, port: at.port, tls: certificate !== undefined });
     if (plain !== undefined) {
       listeners.push(await listen(gateway, '[s3] http_port', { ...plain, connectionsMax }));
-      log.info('serving S3 without encryption', plain);
+      logger.info('serving S3 without encryption', plain);
     }
-    listeners.push(...(await listenForWebsites(gateway, plan, { connectionsMax, log })));
-    listeners.push(...(await listenForVpcEndpoints(gateway, plan, connectionsMax, { ...runtime, log })));
+    listeners.push(...(await listenForWebsites(gateway, plan, { connectionsMax, logger })));
+    listeners.push(...(await listenForVpcEndpoints(gateway, plan, connectionsMax, { ...runtime, logger })));
   } catch (error) {
     // One that listens would keep clients waiting in front of a node that does not start.
     await stop();
@@ -237,7 +237,7 @@ function hostNamesOf({
 async function listenForWebsites(
   gateway: Gateway,
   { config: { website, s3 }, at, certificate }: GatewayPlan,
-  { connectionsMax, log }: { readonly connectionsMax: number; readonly log: Logger },
+  { connectionsMax, logger }: { readonly connectionsMax: number; readonly logger: Logger },
 ): Promise<readonly Listener[]> {
   if (website === undefined) return [];
   const { host = at.host, port, tls, domains } = website;
@@ -246,7 +246,7 @@ async function listenForWebsites(
   const options = { host, port, connectionsMax, ...(served && { tls: { ...served.current, minVersion } }) };
   const listener = await listen(gateway, '[website] port', options, createWebsite(domains));
   served?.follow((next) => listener.secure({ ...next, minVersion }));
-  log.info('serving websites', { host, port, tls, domains });
+  logger.info('serving websites', { host, port, tls, domains });
   return [listener];
 }
 
@@ -274,7 +274,7 @@ async function listenForVpcEndpoints(
     openFront: (options) => EndpointFront.open(parts, options),
   });
   certificate.follow((next) => listener.secure({ ...next, minVersion }));
-  runtime.log.info('serving VPC endpoints', { host, port });
+  runtime.logger.info('serving VPC endpoints', { host, port });
   return [listener];
 }
 
@@ -283,16 +283,16 @@ async function openQuicHost(
   { config, at }: GatewayPlan,
   listener: Listener,
   certificate: ServedCertificate,
-  { clock, log }: Pick<Runtime, 'clock' | 'log'>,
+  { clock, logger }: Pick<Runtime, 'clock' | 'logger'>,
 ): Promise<HttpQuicServer | undefined> {
   const { quicPort: port = listener.port } = config.s3;
   if (nativeCore === null || port === 0) return undefined;
   const onSocket = (socket: Duplex): void => listener.take(socket);
   try {
-    const options = { host: at.host, port, ...certificate.current, clock, logger: log, onSocket };
+    const options = { host: at.host, port, ...certificate.current, clock, logger, onSocket };
     return await HttpQuicServer.open(nativeCore, options);
   } catch (error) {
-    log.warn('cannot open the QUIC listener: replication from other sites uses HTTPS only', {
+    logger.warn('cannot open the QUIC listener: replication from other sites uses HTTPS only', {
       udpPort: port,
       reason: messageOf(error),
     });
@@ -304,7 +304,7 @@ async function openQuicHost(
 function forOperators(
   { config, identities }: GatewayPlan,
   { clock, random }: Runtime,
-  log: Logger,
+  logger: Logger,
 ): Required<Pick<GatewayOptions, 'console' | 'mayOperate'>> {
   const everyAccountPrincipals = principalsWith(config, 'everyAccount');
   const parts = { identities, everyAccountPrincipals, region: config.region, nowMs: () => clock.nowMs() };
@@ -315,7 +315,7 @@ function forOperators(
       if (may && CHANGES.has(operation)) {
         const { principalArn, origin } = context;
         const caller = { operation, principal: principalArn, from: origin?.sourceIp };
-        log.warn('an operator requested an administrative change over HTTP', caller);
+        logger.warn('an operator requested an administrative change over HTTP', caller);
       }
       return may;
     },

@@ -39,14 +39,14 @@ export interface PeerWatchPlan {
   readonly shards: ShardClient;
 }
 
-export function startPeerWatch(plan: PeerWatchPlan, { clock, random, log }: Runtime): PeerWatch {
+export function startPeerWatch(plan: PeerWatchPlan, { clock, random, logger }: Runtime): PeerWatch {
   return new PeerWatch({
     ports: () => neededPorts(plan),
     probe: (port) => probePort(port, { clock, random }),
     isDown: (node) => plan.shards.condition(node) === 'down',
     onReturn: plan.membership.onReturn,
     clock,
-    logger: log.child({ part: 'health' }),
+    logger: logger.child({ part: 'health' }),
   });
 }
 
@@ -64,20 +64,20 @@ function neededPorts({ layout, ring, membership }: PeerWatchPlan): readonly Node
   return [...shardPorts, ...natsPorts].filter(({ node }) => node !== self);
 }
 
-export function startHealthMonitor(plan: HealthPlan, { clock, log, metrics }: Runtime): HealthMonitor {
+export function startHealthMonitor(plan: HealthPlan, { clock, logger, metrics }: Runtime): HealthMonitor {
   return new HealthMonitor({
     configured: storageNodes(plan.config).map(({ id }) => id),
     membership: () => describeMembers(plan),
     ask: askOverBus(plan.bus),
     clock,
-    logger: log.child({ part: 'health' }),
+    logger: logger.child({ part: 'health' }),
     metrics,
   });
 }
 
 export function startSweepCoverage(
   { objects, config, bus, metadata, ring, maintenance, membership }: CoveragePlan,
-  { clock, log }: Runtime,
+  { clock, logger }: Runtime,
 ): SweepCoverage {
   const coverage = new SweepCoverage({
     isRepairEnabled: config.maintenance.repair.enabled,
@@ -95,7 +95,7 @@ export function startSweepCoverage(
       return isReadable ? undefined : 'it cannot read every metadata record (see its log)';
     },
     clock,
-    logger: log.child({ part: 'maintenance' }),
+    logger: logger.child({ part: 'maintenance' }),
   });
   // The sweep also moves the shards that belong elsewhere under the new ring.
   ring.onEpoch(() => coverage.invalidate('the last membership change'));

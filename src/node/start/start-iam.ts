@@ -27,7 +27,7 @@ interface IamPlan {
 export function startIam(plan: IamPlan, runtime: Runtime): Iam {
   const { config, self, bus, metadata, identities } = plan;
   const { roles, providers, accessKeys: keys, members, room } = metadata;
-  const log = runtime.log.child({ part: 'iam api' });
+  const logger = runtime.logger.child({ part: 'iam api' });
   const isFinalized = (): boolean => members.isFinalized;
   const keyUses = new KeyUses({
     table: metadata.keyUses,
@@ -40,7 +40,7 @@ export function startIam(plan: IamPlan, runtime: Runtime): Iam {
     self,
     nodes: () => storageNodes(config).map(({ id }) => id),
     clock: runtime.clock,
-    log,
+    logger,
   });
   return {
     roles,
@@ -53,7 +53,7 @@ export function startIam(plan: IamPlan, runtime: Runtime): Iam {
     isFinalized,
     requireCapacity: () => room.require('change'),
     random: runtime.random,
-    log,
+    logger,
   };
 }
 

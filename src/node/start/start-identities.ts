@@ -71,8 +71,8 @@ export async function startIdentities(
   const { clock } = runtime;
   const originSigner = new OriginSigner(deriveSecret(clusterKey, 'request origin v1'), clock);
   const configured = new ConfiguredCredentials(config.credentials);
-  const log = runtime.log.child({ part: 'identities' });
-  const reader = new KvReader({ ...runtime, connection: bus.control, log });
+  const logger = runtime.logger.child({ part: 'identities' });
+  const reader = new KvReader({ ...runtime, connection: bus.control, logger });
   const made: AccessKeys = new AccessKeys({
     records:
       accessKeys === undefined ? new RemoteAccessKeys(bus.control, reader, clock) : recordsOfView(accessKeys),
@@ -80,7 +80,7 @@ export async function startIdentities(
     roleIdentity: (key, role) => sessions?.identityOfRoleKey(key, role),
     cipher: accessKeyCipher(clusterKey),
     nowMs: () => clock.nowMs(),
-    log,
+    logger,
   });
   const spinifex = config.iam && (await startSpinifex(config.iam, { bus, name }, runtime));
   const chain = new IdentityChain([
@@ -100,7 +100,7 @@ export async function startIdentities(
       tables: sessionTables,
       keys: ownKeys,
       spinifex: spinifex?.identities,
-      log,
+      logger,
     });
   return {
     credentials: { find: (id, token) => tokens.find(id, token) ?? chain.find(id, token) },
@@ -157,7 +157,7 @@ async function startSpinifex(
   const masterKey = await loadSharedKey(iam.masterKeyFile);
   const secrets = new SecretBox(masterKey);
   masterKey.fill(0);
-  const log = runtime.log.child({ part: 'iam' });
+  const logger = runtime.logger.child({ part: 'iam' });
   const stopping = new AbortController();
   let reader: KvReader | undefined;
   let own: Bus | undefined;
@@ -167,16 +167,16 @@ async function startSpinifex(
     throw new PredastoreError('metadata-unavailable', `Spinifex's identities are unavailable: ${problem}`);
   };
   const buckets = bucketsOf(iam, connectedReader);
-  const identities = new IamIdentities({ buckets, secrets, clock: runtime.clock, log });
+  const identities = new IamIdentities({ buckets, secrets, clock: runtime.clock, logger });
   const readFrom = ({ control: connection }: Bus): void => {
-    reader = new KvReader({ ...runtime, connection, log });
+    reader = new KvReader({ ...runtime, connection, logger });
     identities.start();
-    supervise(identities.warnOfVersions(), log, 'looking at the versions of the IAM buckets');
+    supervise(identities.warnOfVersions(), logger, 'looking at the versions of the IAM buckets');
   };
   const connectLater = async (options: BusOptions): Promise<void> => {
     own = await keepConnecting(options, stopping.signal, (reason) => (problem = reason));
     if (own === undefined) return;
-    log.info("connected to Spinifex's NATS server");
+    logger.info("connected to Spinifex's NATS server");
     readFrom(own);
   };
   const options = ownServerOf(iam, name, runtime);
@@ -187,7 +187,7 @@ async function startSpinifex(
     // A refused token is a mistake in the configuration, and stops the start.
     if (options === undefined || !isPredastoreError(error) || error.code !== 'peer-unreachable') throw error;
     problem = messageOf(error);
-    supervise(connectLater(options), log, "connecting to Spinifex's NATS server");
+    supervise(connectLater(options), logger, "connecting to Spinifex's NATS server");
   }
   return {
     identities,
@@ -221,7 +221,7 @@ function ownServerOf(
   runtime: Omit<Runtime, 'metrics'>,
 ): BusOptions | undefined {
   if (nats === undefined) return undefined;
-  const auth = loginOf(nats.login, runtime.log);
+  const auth = loginOf(nats.login, runtime.logger);
   return {
     servers: [nats.url],
     name: `${name} iam`,
@@ -229,7 +229,7 @@ function ownServerOf(
     ...(nats.tls === undefined ? {} : { tls: nats.tls }),
     clock: runtime.clock,
     random: runtime.random,
-    log: runtime.log.child({ part: 'iam bus' }),
+    logger: runtime.logger.child({ part: 'iam bus' }),
   };
 }
 

@@ -41,7 +41,7 @@ interface KeysPlan {
 export function startKeys(
   metadata: MetadataPlane,
   { config, node, bus, clusterKey, directory, outdatedMirrors }: KeysPlan,
-  { clock, random, log, metrics }: Runtime,
+  { clock, random, logger, metrics }: Runtime,
 ): ClusterKeys {
   const nodes = (): readonly NodeId[] => storageNodes(config).map(({ id }) => id);
   const configured = new ConfiguredCredentials(config.credentials);
@@ -51,7 +51,7 @@ export function startKeys(
     cipher,
     clock,
     random,
-    log: log.child({ part: 'access keys' }),
+    logger: logger.child({ part: 'access keys' }),
   };
   const userKeys = new UserKeys({
     ...common,
@@ -65,9 +65,9 @@ export function startKeys(
     isConfigured: (id) => configured.find(id) !== undefined,
     hasEnded: userKeys.hasEnded,
     roleKeyExpiry: userKeys.roleKeyExpiry,
-    endRoleSessions: new Revocations(metadata, common.log).endRoleSessions,
+    endRoleSessions: new Revocations(metadata, common.logger).endRoleSessions,
   });
-  const runtime = { clock, random, metrics, log: log.child({ part: 'key service' }) };
+  const runtime = { clock, random, metrics, logger: logger.child({ part: 'key service' }) };
   const vault = config.vault && new VaultTransit(config.vault, runtime);
   const erasure = new KeyErasure({
     ...runtime,

@@ -36,7 +36,7 @@ export async function startMember(
     throw new RemovedNodeError(layout.self);
   }
   await weights.start(members);
-  const stopLogging = logConfigConflicts(layout, members, runtime.log);
+  const stopLogging = logConfigConflicts(layout, members, runtime.logger);
   return {
     stop: () => {
       stopLogging();

@@ -28,7 +28,7 @@ export interface LostObjects {
   readonly count: LossCount;
 }
 
-export function startLostObjects(plan: LostObjectsPlan, { clock, random, log }: Runtime): LostObjects {
+export function startLostObjects(plan: LostObjectsPlan, { clock, random, logger }: Runtime): LostObjects {
   const { bus, layout, metadata, ring, objects, maintenance } = plan;
   const ask = askOverBus(bus);
   const membersNow = (): ReadonlySet<NodeId> => {
@@ -47,7 +47,7 @@ export function startLostObjects(plan: LostObjectsPlan, { clock, random, log }: 
       },
     };
   };
-  const parts = { metadata, survey, clock, random, logger: log.child({ part: 'lost objects' }) };
+  const parts = { metadata, survey, clock, random, logger: logger.child({ part: 'lost objects' }) };
   const count = new LossCount(parts, () => maintenance.ask('repair'));
   maintenance.losses = count;
   return {

@@ -36,7 +36,7 @@ export interface MaintenanceParts {
 export async function startMaintenance(parts: MaintenanceParts, runtime: Runtime): Promise<Maintenance> {
   const { config, metadata, store, objects, ring, stores } = parts;
   const { clock, metrics, random } = runtime;
-  const logger = runtime.log.child({ part: 'maintenance' });
+  const logger = runtime.logger.child({ part: 'maintenance' });
   const context = {
     self: objects.self,
     metadata,

@@ -56,7 +56,7 @@ export interface MetadataPlan {
 
 export async function startMetadata(plan: MetadataPlan, runtime: Runtime): Promise<MetadataPlane> {
   const { config, self, bus, system, directory, holdsShards, natsServer, restoreMarker } = plan;
-  for (const notice of replicaNotices(config)) runtime.log.warn(notice);
+  for (const notice of replicaNotices(config)) runtime.logger.warn(notice);
   let restores = false as boolean;
   const leases = leaseBucket(plan, runtime);
   const plane = await openMetadata({
@@ -86,13 +86,13 @@ export async function startMetadata(plan: MetadataPlan, runtime: Runtime): Promi
     keepForStragglers: FOR_STRAGGLERS * config.nats.streamMessages,
     publishedSequence: () =>
       publishedSequence(leases).catch((error: unknown) => {
-        runtime.log.warn(
+        runtime.logger.warn(
           'cannot read the position of the event publisher: truncation of the metadata stream waits',
           { error },
         );
         return 0;
       }),
-    durability: await durabilityOf(config, runtime.log),
+    durability: await durabilityOf(config, runtime.logger),
     ...(config.nats.urls.length === 0
       ? { fileStoreBytes: config.nats.maxFileStoreBytes }
       : { serverStorage: () => storageOfServers(config.nats) }),
@@ -103,7 +103,7 @@ export async function startMetadata(plan: MetadataPlan, runtime: Runtime): Promi
     }),
     clock: runtime.clock,
     random: runtime.random,
-    logger: runtime.log.child({ part: 'metadata' }),
+    logger: runtime.logger.child({ part: 'metadata' }),
     metrics: runtime.metrics,
   });
   if (restores) {
@@ -111,7 +111,7 @@ export async function startMetadata(plan: MetadataPlan, runtime: Runtime): Promi
     await rm(restoreMarker, { force: true });
   }
   if (streamReplicas(config) > 1)
-    supervise(runReplicaKeeper(plan, plane, runtime), runtime.log, 'keeping stream replicas');
+    supervise(runReplicaKeeper(plan, plane, runtime), runtime.logger, 'keeping stream replicas');
   return plane;
 }
 
@@ -119,7 +119,7 @@ export async function startMetadata(plan: MetadataPlan, runtime: Runtime): Promi
 async function runReplicaKeeper(
   { config, layout, bus }: MetadataPlan,
   { webhooks }: MetadataPlane,
-  { clock, log }: Runtime,
+  { clock, logger }: Runtime,
 ): Promise<void> {
   const closed = new AbortController();
   const options = {
@@ -133,7 +133,7 @@ async function runReplicaKeeper(
     },
     ownsPlacement: config.nats.urls.length === 0,
     clock,
-    logger: log.child({ part: 'replicas' }),
+    logger: logger.child({ part: 'replicas' }),
   };
   await Promise.all([
     reconcileReplicas(options, closed.signal),
@@ -151,8 +151,8 @@ function peersOf(config: Config, self: NodeId): readonly Peer[] {
   return others.map(({ id }) => ({ id, isRequired: servers.has(id) || config.clusterId !== undefined }));
 }
 
-async function durabilityOf({ nats }: Config, log: Logger): Promise<Durability> {
+async function durabilityOf({ nats }: Config, logger: Logger): Promise<Durability> {
   if (nats.allowUnsafeSync) return 'unsafe';
   if (nats.urls.length === 0) return 'supervised';
-  return (await syncsEveryWrite(nats, log)) ? 'seen' : 'asserted';
+  return (await syncsEveryWrite(nats, logger)) ? 'seen' : 'asserted';
 }

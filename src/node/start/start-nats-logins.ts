@@ -34,7 +34,7 @@ export function natsLoginsOf(
 /** Answers the checks of logins until the service stops. */
 export function withLoginChecks(service: Service, bus: Bus, logins: NatsLogins | undefined): Service {
   if (logins === undefined) return service;
-  const stopAnswering = answerLoginChecks(bus.control, (checks) => logins.judge(checks), bus.log);
+  const stopAnswering = answerLoginChecks(bus.control, (checks) => logins.judge(checks), bus.logger);
   return {
     direct: (name, parameters, options) => service.direct(name, parameters, options),
     stop: (graceMs) => {

@@ -66,7 +66,7 @@ function createObjectContext(
   runtime: Runtime,
 ): ObjectContext {
   const { clock, random } = runtime;
-  const logger = runtime.log.child({ part: 'objects' });
+  const logger = runtime.logger.child({ part: 'objects' });
   return {
     self,
     get coding() {

@@ -36,7 +36,7 @@ export function createOidc({ config, metadata, clusterKey }: OidcPlan, runtime: 
     cipher,
     clock,
     random,
-    log: runtime.log.child({ part: 'oidc' }),
+    logger: runtime.logger.child({ part: 'oidc' }),
   };
   const connections = new ProviderConnections(common);
   const verifier = new TokenVerifier({ ...common, connections });

@@ -33,9 +33,9 @@ export interface Reencoding {
   stop(): Promise<void>;
 }
 
-export function startReencoding(plan: ReencodingPlan, { clock, log, metrics }: Runtime): Reencoding {
+export function startReencoding(plan: ReencodingPlan, { clock, logger: root, metrics }: Runtime): Reencoding {
   const { layout, metadata, ring, maintenance } = plan;
-  const logger = log.child({ part: 'reencoding' });
+  const logger = root.child({ part: 'reencoding' });
   const ask = askOverBus(plan.bus);
   const observe = async (): Promise<Observation> => {
     const { members } = ring;

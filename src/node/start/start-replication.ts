@@ -61,12 +61,12 @@ export function startSites(
 export function startReplication(plan: ReplicationPlan, runtime: Runtime): Replication {
   const { config, self, bus, metadata, objects, sites } = plan;
   const { clock, random, metrics } = runtime;
-  const log = runtime.log.child({ part: 'replication' });
+  const logger = runtime.logger.child({ part: 'replication' });
   const values = leaseBucket({ config, bus }, runtime);
   const holder = `${self}.${random.bytes(6).toString('hex')}`;
   const newRequestId = (): string => random.bytes(8).toString('hex').toUpperCase();
   const reader = new VersionReader(metadata.versions);
-  const common = { buckets: metadata.buckets, reader, objects, sites, newRequestId, clock, random, log };
+  const common = { buckets: metadata.buckets, reader, objects, sites, newRequestId, clock, random, logger };
   const lease = new LeaderLease({ values, clock, holder, key: LEASE_KEY });
   const controls = new Controls(values, clock, lease);
   const report = new StatusReport({ ...common, saved: new SavedCounts(values), metrics });

@@ -22,7 +22,7 @@ type RoleOperation = Extract<keyof ClusterAdmin, `${string}Role${string}`> | 'Ad
 
 export function createRoleAdmin(
   { config, metadata, identities }: RolesPlan,
-  { clock, random, log }: Runtime,
+  { clock, random, logger }: Runtime,
 ): RoleAdmin {
   const { roles, providers, members } = metadata;
   return new RoleAdmin({
@@ -38,7 +38,7 @@ export function createRoleAdmin(
     isFinalized: () => members.isFinalized,
     clock,
     random,
-    log: log.child({ part: 'roles' }),
+    logger: logger.child({ part: 'roles' }),
   });
 }
 
@@ -50,6 +50,6 @@ export function roleHandlers(plan: RolesPlan, runtime: Runtime): Pick<ClusterAdm
     AdminListRoles: admin.list,
     AdminDeleteRole: admin.delete,
     AdminRevokeRoleSessions: admin.revokeSessions,
-    AdminRevokeSession: new Revocations(plan.metadata, runtime.log.child({ part: 'roles' })).revoke,
+    AdminRevokeSession: new Revocations(plan.metadata, runtime.logger.child({ part: 'roles' })).revoke,
   };
 }

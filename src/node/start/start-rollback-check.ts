@@ -114,10 +114,10 @@ function withLaterPeers(
 /** Call it once the node serves. It keeps the evidence current until the returned function is called. */
 export async function keepRollbackEvidence(
   { layout, directory }: Pick<RollbackSources, 'layout' | 'directory'>,
-  { clock, log }: Runtime,
+  { clock, logger }: Runtime,
 ): Promise<() => Promise<void>> {
   const warn = (error: unknown): void =>
-    log.warn('cannot write the files by which this node would notice a restore', {
+    logger.warn('cannot write the files by which this node would notice a restore', {
       reason: messageOf(error),
     });
   // Without a record the configuration file names the peers, and a restore does not replace that.

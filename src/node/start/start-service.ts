@@ -143,7 +143,7 @@ export async function startService(
     runsLifecycle: config.maintenance.lifecycle.enabled,
     servesWebsites: config.website !== undefined,
     clock: runtime.clock,
-    log: runtime.log,
+    logger: runtime.logger,
   });
   const checked = withCapacityCheck(iam.keyUses.tracking(table), plan.metadata.room);
   plan.accessLog.deliverWith(logDelivery(checked.PutObject));
@@ -157,7 +157,7 @@ export async function startService(
 /** With `[iam]`, a node takes part in the removal of accounts, and its status says so. */
 function accountRemovalParts(
   { config, identities: { iam }, adminStatus }: ServerPlan,
-  { log }: Runtime,
+  { logger }: Runtime,
 ): Pick<ServiceParts, 'accountRemoval' | 'adminStatus'> {
   if (iam === undefined) return { adminStatus };
   const credentials = config.credentials.filter(
@@ -167,7 +167,7 @@ function accountRemovalParts(
     accountRemoval: {
       principals: principalsWith({ credentials }, 'everyAccount'),
       isTerminating: (account) => iam.isTerminating(account),
-      log: log.child({ part: 'account removal' }),
+      logger: logger.child({ part: 'account removal' }),
     },
     adminStatus: async () => ({ ...(await adminStatus()), removes_accounts: true }),
   };
@@ -268,8 +268,8 @@ function verifierOf({ config, identities }: ServerPlan, { clock }: Runtime): Sig
 
 function startAnswerBook({ config, self, bus }: ServicePlan, runtime: Runtime): IdempotencyStore {
   const { clock, random } = runtime;
-  const log = runtime.log.child({ part: 'idempotency' });
+  const logger = runtime.logger.child({ part: 'idempotency' });
   const replicas = streamReplicas(config);
   const stream = openIdempotencyBucket({ connection: bus.control, replicas, clock, random });
-  return new IdempotencyStore({ stream, clock, random, log, node: self });
+  return new IdempotencyStore({ stream, clock, random, logger, node: self });
 }

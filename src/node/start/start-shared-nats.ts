@@ -26,8 +26,8 @@ export function startSharedNats(
   { clock, random, metrics, ...runtime }: Runtime,
 ): Pick<SharedSystem, 'status' | 'stop'> {
   const { urls: servers, login, tls, queueGroup, replyPrefixes, events: relaysEvents } = settings;
-  const log = runtime.log.child({ part: 'shared nats' });
-  const auth = loginOf(login, log);
+  const logger = runtime.logger.child({ part: 'shared nats' });
+  const auth = loginOf(login, logger);
   const name = `predastore-${service.node} s3`;
   const stopping = new AbortController();
   let failedChecks = 0;
@@ -36,16 +36,16 @@ export function startSharedNats(
     while (!stopping.signal.aborted) {
       const status = await metadata
         .status()
-        .catch((error: unknown) => log.debug('no metadata status', { error }));
+        .catch((error: unknown) => logger.debug('no metadata status', { error }));
       failedChecks = status?.reachable === true ? 0 : failedChecks + 1;
       await clock.sleep(METADATA_CHECK_MS, stopping.signal);
     }
   };
-  supervise(checkMetadata(), log, 'checking the metadata');
+  supervise(checkMetadata(), logger, 'checking the metadata');
   const cannotServe = (): string | undefined =>
     failedChecks >= FAILED_CHECKS_MAX ? 'it cannot reach the metadata' : service.cannotServe?.();
   const system = new SharedSystem({
-    connect: { servers, name, ...(auth && { auth }), ...(tls && { tls }), clock, random, log },
+    connect: { servers, name, ...(auth && { auth }), ...(tls && { tls }), clock, random, logger },
     service: { ...service, queueGroup, cannotServe },
     ...{ own: bus, replyPrefixes, admission, relaysEvents, metrics },
   });

@@ -22,9 +22,9 @@ export function snapshotParts(metadata: MetadataPlane): SnapshotParts {
 export function withScheduler(
   server: Pick<OperationServer, 'direct' | 'stop'>,
   parts: ServiceParts,
-  { clock, log, metrics }: Runtime,
+  { clock, logger, metrics }: Runtime,
 ): Pick<OperationServer, 'direct' | 'stop'> {
-  const scheduler = new SnapshotScheduler(parts, { clock, metrics, log: log.child({ part: 'schedules' }) });
+  const scheduler = new SnapshotScheduler(parts, { clock, metrics, logger: logger.child({ part: 'schedules' }) });
   return {
     direct: server.direct.bind(server),
     stop: async (drainMs) => {

@@ -16,7 +16,7 @@ export function startStorageConfig(config: Config, bus: Bus, runtime: Runtime): 
     queueGroup: config.nats.queueGroup,
     document: () => storageConfigOf(config),
     clock: runtime.clock,
-    log: runtime.log.child({ part: 'storage config' }),
+    logger: runtime.logger.child({ part: 'storage config' }),
   });
   answer.start();
   return Promise.resolve(answer);

@@ -18,6 +18,6 @@ export function startTransport(plan: TransportPlan, runtime: Runtime): Transport
     nodeKey: plan.nodeKey,
     membership: plan.membership,
     clock: runtime.clock,
-    logger: runtime.log.child({ part: 'transport' }),
+    logger: runtime.logger.child({ part: 'transport' }),
   });
 }

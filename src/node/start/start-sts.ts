@@ -22,6 +22,6 @@ export function stsParts({ config, metadata, identities }: StsPlan, runtime: Run
     ownKeys: identities.ownKeys,
     missingSupport: () => missingSupport(metadata.members, storageNodes(config)),
     isFinalized: () => metadata.members.isFinalized,
-    audit: new SessionAudit({ ...runtime, log: runtime.log.child({ part: 'sts' }) }),
+    audit: new SessionAudit({ ...runtime, logger: runtime.logger.child({ part: 'sts' }) }),
   };
 }

@@ -18,12 +18,12 @@ export interface TicketListener {
 /** Throws `invalid-config` when QUIC does not run here or the port is taken. */
 export async function startTickets(
   { host, port }: { host: string; port: number },
-  { clock, random, log, metrics }: Runtime,
+  { clock, random, logger: root, metrics }: Runtime,
 ): Promise<TicketListener> {
-  const logger = log.child({ part: 'tickets' });
+  const logger = root.child({ part: 'tickets' });
   const nodeKey = generateNodeKey();
   const address = host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`;
-  const desk = new TicketRegistry({ clock, random, log: logger, metrics, address, peer: nodeKey.peerId });
+  const desk = new TicketRegistry({ clock, random, logger, metrics, address, peer: nodeKey.peerId });
   const transport = createTransport({
     kind: 'quic',
     nodeKey,

@@ -43,8 +43,8 @@ export function startWebhooks(plan: WebhooksPlan, runtime: Runtime): Webhooks {
   const values = leaseBucket(plan, runtime);
   const backlog = new BacklogStream({ connection, table, replicas: streamReplicas(config) });
   const cipher = new SecretCipher(deriveSecret(clusterKey, 'webhook secrets v1'));
-  const log = runtime.log.child({ part: 'webhooks' });
-  const common = { table, backlog, cipher, statuses: new StatusStore(values), clock, random, log };
+  const logger = runtime.logger.child({ part: 'webhooks' });
+  const common = { table, backlog, cipher, statuses: new StatusStore(values), clock, random, logger };
   const holder = `${self}.${random.bytes(6).toString('hex')}`;
   const dispatcher = new WebhookDispatcher({
     ...common,

@@ -19,14 +19,14 @@ export interface ExceededLimit {
 
 export class Refusals {
   readonly #clock: Clock;
-  readonly #log: Logger;
+  readonly #logger: Logger;
   readonly #refused: CounterMetric;
   readonly #logged = new Set<string>();
   #loggedSinceMs = -Infinity;
 
-  constructor({ clock, log, metrics }: { clock: Clock; log: Logger; metrics: Metrics }) {
+  constructor({ clock, logger, metrics }: { clock: Clock; logger: Logger; metrics: Metrics }) {
     this.#clock = clock;
-    this.#log = log;
+    this.#logger = logger;
     this.#refused = metrics.counter(
       'predastore_rate_limited_total',
       'Requests that a rate limit refused, by scope (account, bucket, gateway) and unit (requests, bytes)',
@@ -38,7 +38,7 @@ export class Refusals {
   refuse({ scope, unit, name }: ExceededLimit, waitMs: number): S3Error {
     this.#refused.add(1, { scope, unit });
     if (this.#isNew(`${scope} ${unit} ${name}`))
-      this.#log.info('a rate limit is refusing requests', { scope, unit, limited: name });
+      this.#logger.info('a rate limit is refusing requests', { scope, unit, limited: name });
     const message = `Please reduce your request rate. The ${scope}'s limit on ${unit} per second is exceeded.`;
     const headers = { 'Retry-After': String(Math.floor(waitMs / 1000) + 1) };
     return new S3Error('SlowDown', message, { headers });

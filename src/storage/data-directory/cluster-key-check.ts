@@ -64,7 +64,7 @@ async function loginOf(
 ): Promise<Login> {
   return {
     ...runtime,
-    log: runtime.log.child({ part: 'cluster key' }),
+    logger: runtime.logger.child({ part: 'cluster key' }),
     name: `predastore-${self} asks`,
     auth: { kind: 'nkey', seed: deriveNkey(clusterKey, 'node').seed },
     ...(natsEncrypted(config) ? { tls: { ca: await natsAuthorityPem(clusterKey) } } : {}),
@@ -98,7 +98,7 @@ async function findKeyMismatch(
       if (answer !== 'refused') continue;
       const times = (refusals.get(id) ?? 0) + 1;
       refusals.set(id, times);
-      if (times === REFUSALS_MIN) login.log.error(`node ${id} has another cluster key`, { clusterKeyFile });
+      if (times === REFUSALS_MIN) login.logger.error(`node ${id} has another cluster key`, { clusterKeyFile });
     }
     const mismatched = [...refusals].filter(([, times]) => times >= REFUSALS_MIN).map(([id]) => id);
     if (others.length + 1 - mismatched.length < quorum) throw differentKeys(mismatched, clusterKeyFile);

@@ -34,7 +34,7 @@ const RESERVE_FILE = 'space-reserve';
 export interface SpaceReserveParts {
   readonly files: Files;
   readonly clock: Clock;
-  readonly log: Logger;
+  readonly logger: Logger;
   /** The node's directory first; then those below it that an operator may have mounted from elsewhere. */
   readonly directories: readonly string[];
 }
@@ -51,15 +51,15 @@ export class SpaceReserve {
 
   /** Before anything of a start is written: gives the reserve up where the disk is full. */
   async makeRoom(): Promise<void> {
-    const { files, log } = this.#parts;
+    const { files, logger } = this.#parts;
     for (const directory of await this.#places()) {
       try {
         const { availableBytes } = await files.statfs(directory);
         if (availableBytes >= START_ROOM_BYTES || !(await isThere(join(directory, RESERVE_FILE)))) continue;
         await files.unlink(join(directory, RESERVE_FILE));
-        log.warn('the disk is full: the space reserve was released for this start', { directory });
+        logger.warn('the disk is full: the space reserve was released for this start', { directory });
       } catch (error) {
-        log.warn('failed to release the space reserve', { directory, reason: messageOf(error) });
+        logger.warn('failed to release the space reserve', { directory, reason: messageOf(error) });
       }
     }
   }
@@ -68,7 +68,7 @@ export class SpaceReserve {
   start(): void {
     if (this.#stopped) return;
     this.#making = this.#makeMissing();
-    supervise(this.#making, this.#parts.log, 'making the space reserve');
+    supervise(this.#making, this.#parts.logger, 'making the space reserve');
     this.#timer = this.#parts.clock.after(LOOK_INTERVAL_MS, () => this.start());
   }
 
@@ -79,14 +79,14 @@ export class SpaceReserve {
   }
 
   async #makeMissing(): Promise<void> {
-    const { files, log } = this.#parts;
+    const { files, logger } = this.#parts;
     for (const directory of await this.#places()) {
       try {
         if (await isThere(join(directory, RESERVE_FILE))) continue;
         const { availableBytes } = await files.statfs(directory);
         if (availableBytes >= PLENTY_BYTES) await this.#make(directory);
       } catch (error) {
-        log.warn('failed to create the space reserve', { directory, reason: messageOf(error) });
+        logger.warn('failed to create the space reserve', { directory, reason: messageOf(error) });
       }
     }
   }

@@ -33,13 +33,13 @@ const CHECK_MS_MAX = 20_000;
 export class DiskAdmin {
   readonly #node: NodeDisks;
   readonly #clock: Clock;
-  readonly #log: Logger;
+  readonly #logger: Logger;
   readonly #changes = new Limiter(1, CHANGES_WAITING_MAX);
 
-  constructor(node: NodeDisks, { clock, log }: { readonly clock: Clock; readonly log: Logger }) {
+  constructor(node: NodeDisks, { clock, logger }: { readonly clock: Clock; readonly logger: Logger }) {
     this.#node = node;
     this.#clock = clock;
-    this.#log = log;
+    this.#logger = logger;
   }
 
   async answer(request: Request): Promise<ReplyOf<'AdminDisks'>> {
@@ -50,7 +50,7 @@ export class DiskAdmin {
       throw refusal(`this is node ${self}, not node ${node}`, `Send the request to s3.admin.${node}.disks`);
     const outcome =
       action === undefined ? { warnings: [] } : await this.#changes.run(() => this.#change(request));
-    if (action !== undefined) this.#log.info('the disks were changed', { ...request, ...outcome });
+    if (action !== undefined) this.#logger.info('the disks were changed', { ...request, ...outcome });
     return {
       node_id: String(self),
       ...outcome,

@@ -85,7 +85,7 @@ export class NodeDisks {
     list: DiskList,
     homeDevice: string,
   ) {
-    const { clock, log: logger, metrics, random } = runtime;
+    const { clock, logger, metrics, random } = runtime;
     const {
       storeOptions,
       owner,
@@ -266,7 +266,7 @@ export class NodeDisks {
     try {
       await this.#save();
     } catch (error) {
-      this.#runtime.log.error('the list of disks cannot be written', { reason: messageOf(error) });
+      this.#runtime.logger.error('the list of disks cannot be written', { reason: messageOf(error) });
     }
   }
 
@@ -284,7 +284,7 @@ export class NodeDisks {
     const rotations = this.#all.map(async (disk) => {
       const outcome = await disk.rotateMasterKey(masterKey);
       if (outcome === 'postponed')
-        this.#runtime.log.warn('a disk keeps the previous encryption key until it returns', {
+        this.#runtime.logger.warn('a disk keeps the previous encryption key until it returns', {
           disk: disk.id,
         });
       return outcome;

@@ -32,21 +32,21 @@ export async function runNode(command: ResolvedSettings): Promise<void> {
     memoryBytes: memoryLimitBytes(),
   });
   const settings = { ...command.settings, natsServerEnvironment };
-  const log = createLogger(logLevel, { node: settings.node.id });
-  exitOnBugs(log);
-  const tracing = await startTracing(process.env, settings.node.id, log);
+  const logger = createLogger(logLevel, { node: settings.node.id });
+  exitOnBugs(logger);
+  const tracing = await startTracing(process.env, settings.node.id, logger);
   const runtime: Runtime = {
     clock: systemClock,
     random: systemRandom,
-    log,
+    logger,
     logLevel,
     metrics: createMetrics(),
     tracer: tracing?.tracer,
   };
   const asked = signalled();
   const readAgain = (node: RunningNode): void => {
-    supervise(node.rotateMasterKey(), log, 'reading the encryption key again');
-    supervise(node.renewCertificate(), log, 'reading the certificate again');
+    supervise(node.rotateMasterKey(), logger, 'reading the encryption key again');
+    supervise(node.renewCertificate(), logger, 'reading the certificate again');
   };
   let ready: RunningNode | undefined = undefined as RunningNode | undefined;
   let hasOldFiles = false as boolean;
@@ -55,27 +55,27 @@ export async function runNode(command: ResolvedSettings): Promise<void> {
     if (ready === undefined) hasOldFiles = true;
     else readAgain(ready);
   });
-  log.info('starting', { ...RUNNING_RELEASE, pid: process.pid, config: settings.config.file });
-  for (const warning of warningsAboutNode(process.versions.node, systemClock.nowMs())) log.warn(warning);
-  for (const notice of command.notices) log.warn(notice);
+  logger.info('starting', { ...RUNNING_RELEASE, pid: process.pid, config: settings.config.file });
+  for (const warning of warningsAboutNode(process.versions.node, systemClock.nowMs())) logger.warn(warning);
+  for (const notice of command.notices) logger.warn(notice);
   const node = await Promise.race([startNodes(settings, runtime), asked]);
   if (typeof node === 'string') {
     // Nothing was served yet, so there is nothing to drain. Only a nats-server may have to write before it
     // ends.
-    log.info('told to end while starting', { signal: node });
+    logger.info('told to end while starting', { signal: node });
     await NatsSupervisor.stopAll();
     return;
   }
   // Operators wait for the word "ready", so the other message must not contain it.
-  if (node.isFenced) log.warn('started fenced: this node answers only status requests and health checks');
-  else log.info('ready');
+  if (node.isFenced) logger.warn('started fenced: this node answers only status requests and health checks');
+  else logger.info('ready');
   ready = node;
   if (hasOldFiles) readAgain(node);
   const signal = await asked;
-  log.info('draining', { signal });
+  logger.info('draining', { signal });
   await node.stop();
   await Promise.race([tracing?.stop(), systemClock.sleep(LAST_TRACES_MS)]);
-  log.info('stopped');
+  logger.info('stopped');
 }
 
 /** Resolves with the first signal to end; the second one ends the process at once. */
@@ -95,9 +95,9 @@ function signalled(): Promise<NodeJS.Signals> {
 /**
  * After a bug nothing that this process believes can be trusted: it ends, and its supervisor starts it again.
  */
-function exitOnBugs(log: Logger): void {
+function exitOnBugs(logger: Logger): void {
   const end = (what: string) => (error: unknown) => {
-    log.error(what, { error });
+    logger.error(what, { error });
     process.exit(EXIT.failed);
   };
   process.on('uncaughtException', end('uncaught exception'));

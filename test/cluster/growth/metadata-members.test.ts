@@ -63,7 +63,7 @@ async function withStreams<T>(use: (admin: StreamAdmin) => Promise<T>): Promise<
   const file = loadConfig(join(first.configDir, 'cluster.toml'));
   const config = overlay(file, readLayoutCopy({ path: first.nodeDir }, file)!);
   const masterKey = await readFile(join(first.configDir, 'encryption.key'));
-  const runtime = { clock: systemClock, random: systemRandom, log: silentLogger };
+  const runtime = { clock: systemClock, random: systemRandom, logger: silentLogger };
   const bus = await startBus({ config, masterKey, role: 'node', name: 'test' }, runtime);
   try {
     return await use(await StreamAdmin.open(bus.control));

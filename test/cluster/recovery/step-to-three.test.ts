@@ -27,7 +27,7 @@ import { until } from '../../support/until.ts';
 jest.setTimeout(400_000);
 
 const Bucket = 'notified';
-const runtime = { clock: systemClock, random: systemRandom, log: silentLogger };
+const runtime = { clock: systemClock, random: systemRandom, logger: silentLogger };
 let machines: Machines;
 let first: Machine, second: Machine, third: Machine;
 
@@ -52,7 +52,7 @@ async function countEvents() {
 
 beforeAll(async () => {
   machines = await Machines.create();
-  const server = await ensureNatsServer({ cacheDirectory: resolve('.cache'), log: silentLogger });
+  const server = await ensureNatsServer({ cacheDirectory: resolve('.cache'), logger: silentLogger });
   const NATS_SERVER_BIN = join(machines.directory, 'nats-server');
   const wait = `case "$*" in *nats.conf*) while [ -e ${hold()} ]; do sleep 0.1; done;; esac`;
   await writeFile(NATS_SERVER_BIN, `#!/bin/sh\n${wait}\nexec ${server} "$@"\n`, { mode: 0o700 });

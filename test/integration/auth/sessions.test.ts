@@ -348,7 +348,7 @@ describe('a session ends', () => {
 
   test('when its key is removed or gets another secret', async () => {
     const tokens = new SessionTokens(Buffer.alloc(32), systemClock);
-    const runtime = { tokens, tables: here, clock: systemClock, random: systemRandom, log: silentLogger };
+    const runtime = { tokens, tables: here, clock: systemClock, random: systemRandom, logger: silentLogger };
     const nodeWith = (...keys) => new Sessions({ ...runtime, keys: new ConfiguredCredentials(keys) });
     const { sessionToken } = await keySession(OWNER, undefined, nodeWith(OWNER));
     const resolve = async (sessions) => sessions.identityOf(sessionToken);

@@ -22,7 +22,7 @@ const { credentials } = CAPTURED;
 const idOf = (name) => credentials[name].accessKeyId;
 
 const errors = [];
-const log = { ...silentLogger, error: (_message, fields) => errors.push(fields), child: () => log };
+const logger = { ...silentLogger, error: (_message, fields) => errors.push(fields), child: () => logger };
 let nats, connection, iam, bench, directory;
 
 beforeAll(async () => {
@@ -36,7 +36,7 @@ beforeAll(async () => {
   directory = await mkdtemp(join(tmpdir(), 'predastore-iam-'));
   const masterKeyFile = join(directory, 'master.key');
   await writeFile(masterKeyFile, iam.masterKey, { mode: 0o600 });
-  bench = await AccessBench.start({ urls: nats.urls, iam: { masterKeyFile }, log });
+  bench = await AccessBench.start({ urls: nats.urls, iam: { masterKeyFile }, logger });
 });
 
 afterAll(async () => {

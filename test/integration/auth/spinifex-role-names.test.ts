@@ -13,7 +13,7 @@ import { startNats } from '../../support/nats-server.ts';
 import { SpinifexIam } from '../../support/spinifex-iam.ts';
 
 const account = '111122223333';
-const runtime = { clock: systemClock, random: systemRandom, log: silentLogger };
+const runtime = { clock: systemClock, random: systemRandom, logger: silentLogger };
 const planes = new MetadataPlanes();
 let nats;
 let identities;

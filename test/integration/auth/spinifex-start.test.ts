@@ -14,7 +14,7 @@ import { until } from '../../support/until.ts';
 
 const LIMIT_MS = 90_000;
 const KEY = 'AKIAUNKNOWNUNKNOWN00';
-const runtime = { clock: systemClock, random: systemRandom, log: silentLogger };
+const runtime = { clock: systemClock, random: systemRandom, logger: silentLogger };
 let nats, directory;
 
 beforeAll(async () => {

@@ -16,7 +16,7 @@ test('a failed restore of the events is reported, and the next attempt brings th
   try {
     const connection = (await planes.open(nats.urls, 1)).bus.control;
     const place = { connection, directory: await planes.directory() };
-    const runtime = { clock: systemClock, log: silentLogger };
+    const runtime = { clock: systemClock, logger: silentLogger };
     const event = { subject: 's3.events.b', accountSubject: '', messageId: 'one', document: {} };
     await new EventLog(connection, 1).publish(event);
     await saveCarriedStreams(place, runtime);

@@ -15,7 +15,7 @@ import {
 } from '../../../src/metadata/records/record-codec.ts';
 import { isOperatorNote, keyUsesSubject } from '../../../src/metadata/subjects.ts';
 import { systemClock as clock } from '../../../src/base/platform/clock.ts';
-import { silentLogger as log } from '../../../src/base/platform/log.ts';
+import { silentLogger as logger } from '../../../src/base/platform/log.ts';
 import { systemRandom as random } from '../../../src/base/platform/random.ts';
 import { MetadataPlanes } from '../../support/metadata-planes.ts';
 import { startNats } from '../../support/nats-server.ts';
@@ -61,7 +61,7 @@ test('the key of a user succeeds a key of that user, but not the key that create
     cipher: new SecretCipher(Buffer.alloc(32, 1)),
     missingSupport: () => undefined,
     isFinalized: () => true,
-    ...{ clock, random, log },
+    ...{ clock, random, logger },
   });
   const keysOf = (keyId, other) => userKeys.keysOf({ account, keyId }, other);
   await one.accessKeys.add(user);

@@ -95,7 +95,7 @@ export class SimBus {
         options?: { timeout: number; headers?: MsgHdrs },
       ) => this.#request(client, envelopeOf(subject, payload, options), options?.timeout ?? 1_000),
     };
-    const options = { servers: [], name: 'sim', clock: process.clock, random, log: silentLogger };
+    const options = { servers: [], name: 'sim', clock: process.clock, random, logger: silentLogger };
     return new BusConnection(nats as never, options);
   }
 

@@ -163,7 +163,7 @@ export class Site {
         newRequestId: () => this.#bench.requestId(),
         clock,
         random: this.#random,
-        log: silentLogger,
+        logger: silentLogger,
       },
       this.#running.signal,
     );

@@ -8,7 +8,7 @@ const { ConfiguredCredentials } = await import('../../../src/auth/credentials.ts
 const { AccessKeyChanges } = await import('../../../src/cluster/access-key-changes.ts');
 const { UserKeys } = await import('../../../src/cluster/user-keys.ts');
 const { accessKeyCipher, startIdentities } = await import('../../../src/node/start/start-identities.ts');
-const { silentLogger: log } = await import('../../../src/base/platform/log.ts');
+const { silentLogger: logger } = await import('../../../src/base/platform/log.ts');
 const { systemRandom: random } = await import('../../../src/base/platform/random.ts');
 const { Revocations } = await import('../../../src/features/roles/revocations.ts');
 const { ServiceBench } = await import('../../support/service-bench.ts');
@@ -33,9 +33,9 @@ export async function nodeOf(
   const { clock } = process;
   const keys = metadata.accessKeys;
   const plan = { config: { credentials }, bus: {}, clusterKey, accessKeys: keys, sessionTables: metadata };
-  const found = await startIdentities(plan, { clock, random, log });
+  const found = await startIdentities(plan, { clock, random, logger });
   const configured = new ConfiguredCredentials(credentials);
-  const common = { keys, cipher: accessKeyCipher(clusterKey), clock, random, log };
+  const common = { keys, cipher: accessKeyCipher(clusterKey), clock, random, logger };
   const userKeys = new UserKeys({
     ...common,
     configured,
@@ -44,7 +44,7 @@ export async function nodeOf(
     isFinalized: () => finalized,
   });
   const isConfigured = (id) => configured.find(id) !== undefined;
-  const revocations = new Revocations({ ...metadata, members: { isFinalized: finalized } }, log);
+  const revocations = new Revocations({ ...metadata, members: { isFinalized: finalized } }, logger);
   const admin = new AccessKeyChanges({
     ...common,
     endRoleSessions: revocations.endRoleSessions,

@@ -97,7 +97,7 @@ export class FaultCluster {
 
   static async start(options: FaultClusterOptions): Promise<FaultCluster> {
     if (!existsSync(ENTRY)) throw new Error(`${ENTRY} is missing: run \`npm run build\` first`);
-    const natsServer = await ensureNatsServer({ cacheDirectory: join(ROOT, '.cache'), log: silentLogger });
+    const natsServer = await ensureNatsServer({ cacheDirectory: join(ROOT, '.cache'), logger: silentLogger });
     const directory = await mkdtemp(join(tmpdir(), 'predastore-faults-'));
     const nodes = Array.from({ length: options.nodes }, (_, index) => index + 1);
     const network = process.env['FAULTS_NETWORK'] ?? `127.35.${systemRandom.bytes(1)[0]!}`;

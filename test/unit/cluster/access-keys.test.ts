@@ -53,13 +53,13 @@ beforeEach(() => {
     hasEnded: () => false,
     clock,
     random: systemRandom,
-    log: silentLogger,
+    logger: silentLogger,
   });
   keys = new AccessKeys({
     records: recordsOfView(table),
     cipher,
     nowMs: () => clock.nowMs(),
-    log: silentLogger,
+    logger: silentLogger,
   });
 });
 
@@ -170,7 +170,7 @@ test('a record of another cluster, or under the name of another key, is refused'
     records: recordsOfView(table),
     cipher,
     nowMs: () => 0,
-    log: silentLogger,
+    logger: silentLogger,
   });
   expect(elsewhere.find(id)).toBeUndefined();
 });

@@ -47,7 +47,7 @@ async function stepWith(differences: Partial<typeof REPLACED>) {
       standings: async () => (name: string) => (down.map(nameOf).includes(name) ? 'silent' : 'following'),
     },
     clock: { nowMs: () => Date.parse(since) },
-    log: silentLogger,
+    logger: silentLogger,
   };
   const waiting = await advanceChange(parts as unknown as StepParts, change);
   return { waiting, change: layout.record.metadata.change, unplaced };

@@ -37,7 +37,7 @@ describe('the registry', () => {
     const requireUnreservedId = async (id) => {
       if (id === 4) throw new PredastoreError('invalid-config', 'id 4 is reserved');
     };
-    registry = new GatewayRegistry({ layout, members, clock, log: silentLogger, requireUnreservedId });
+    registry = new GatewayRegistry({ layout, members, clock, logger: silentLogger, requireUnreservedId });
   });
 
   test('enters a gateway, and shows it as connected only while it reports', async () => {

@@ -21,13 +21,13 @@ export interface Tracing {
 export async function startTracing(
   environment: NodeJS.ProcessEnv,
   node: number,
-  log: Logger,
+  logger: Logger,
 ): Promise<Tracing | undefined> {
   const isTracing = isWanted(environment);
-  for (const notice of unusedTracingVariables(environment, isTracing)) log.warn(notice);
+  for (const notice of unusedTracingVariables(environment, isTracing)) logger.warn(notice);
   if (!isTracing) return undefined;
   const otel = await import('./opentelemetry.ts');
-  const say = (message: string): void => log.warn('traces', { problem: message });
+  const say = (message: string): void => logger.warn('traces', { problem: message });
   const quiet = (): void => undefined;
   otel.diag.setLogger(
     { error: say, warn: say, info: quiet, debug: quiet, verbose: quiet },

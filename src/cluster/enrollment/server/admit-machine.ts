@@ -47,7 +47,7 @@ export async function admitMachine(
   request: JoinRequest,
   sender: string | undefined,
 ): Promise<CheckReply | ProbeReply | JoinReply> {
-  const { layout, tokens, log } = parts;
+  const { layout, tokens, logger } = parts;
   requireSecret(parts, tokenId, request.secret);
   requireRelease(parts, request);
   const cluster = await layout.change((record) => record);
@@ -73,7 +73,7 @@ export async function admitMachine(
   }
   const node = nodeId(idIn(await tokens.change(claim)));
   const current = await layout.change(withAutomaticMembers);
-  log.warn('a machine has used a join token and receives the keys', { tokenId, member: node, host });
+  logger.warn('a machine has used a join token and receives the keys', { tokenId, member: node, host });
   // Weight and domain go into the ring. In the file they would become outdated by `predastore node set`.
   const own = { ...draft, id: node, weight: undefined, domain: undefined };
   const configFile = encodedFile(NODE_FILES.config, nodeConfigText(shared.settings, own));

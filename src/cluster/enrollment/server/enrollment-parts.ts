@@ -6,7 +6,7 @@ import type { NodeSettings, Runtime } from '../../../contracts/config/node-setti
 import type { MemberTable } from '../../../metadata/metadata-store.ts';
 import type { JoinTokenTable } from '../../../metadata/tables/join-token-table.ts';
 
-export interface EnrollmentParts extends Pick<Runtime, 'clock' | 'random' | 'log'> {
+export interface EnrollmentParts extends Pick<Runtime, 'clock' | 'random' | 'logger'> {
   readonly settings: Pick<NodeSettings, 'encryptionKeyFile' | 'clusterKeyFile' | 'tls'>;
   readonly layout: Pick<ClusterLayout, 'self' | 'file' | 'config' | 'node' | 'record' | 'change'>;
   readonly members: Pick<MemberTable, 'list' | 'ring' | 'isFinalized'>;

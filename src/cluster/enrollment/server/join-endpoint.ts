@@ -70,13 +70,13 @@ export class JoinEndpoint {
   }
 
   #sendError(response: JoinHttpResponse, error: unknown, from: string | undefined): void {
-    const { log } = this.#parts;
+    const { logger } = this.#parts;
     if (isS3Error(error)) {
-      log.warn('refused a request to join', { from, reason: error.message });
+      logger.warn('refused a request to join', { from, reason: error.message });
       send(response, 403, { message: error.message });
       return;
     }
-    if (!isPredastoreError(error)) log.error('failed to answer a request to join', { from, error });
+    if (!isPredastoreError(error)) logger.error('failed to answer a request to join', { from, error });
     // The caller may not have authenticated yet, so it learns only the code.
     send(response, 503, { message: errorCodeOf(error) });
   }

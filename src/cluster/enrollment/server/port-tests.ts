@@ -54,7 +54,7 @@ export async function probeMachine(
 ): Promise<ProbeReply> {
   const ports = ownPortsOf(parts, machine);
   const addresses = await lookup(machine.host, { all: true }).catch((error: unknown) => {
-    parts.log.warn('cannot resolve the name of a joining machine', { reason: messageOf(error) });
+    parts.logger.warn('cannot resolve the name of a joining machine', { reason: messageOf(error) });
     return undefined;
   });
   if (addresses === undefined) return { results: ports.map((port) => ({ ...port, result: 'unresolved' })) };

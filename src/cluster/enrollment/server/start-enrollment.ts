@@ -38,13 +38,13 @@ export async function startEnrollment(plan: EnrollmentPlan, runtime: Runtime): P
   const { settings, layout, directory, certificate, clusterKey } = plan;
   const { members, joinTokens: tokens } = plan.metadata;
   const { clock, random } = runtime;
-  const log = runtime.log.child({ part: 'enrollment' });
+  const logger = runtime.logger.child({ part: 'enrollment' });
   const ca = await openS3Authority(clusterKey);
   const secrets = {
     tokenKey: tokenKeyOf(clusterKey),
     authority: { pem: pemOf(ca.certificate), key: ca.key },
   };
-  const parts: EnrollmentParts = { settings, layout, members, tokens, clock, random, log, ...secrets };
+  const parts: EnrollmentParts = { settings, layout, members, tokens, clock, random, logger, ...secrets };
   const stopping = new AbortController();
   const tasks = [removeOldTokens(parts, stopping.signal)];
   const { self } = layout;
@@ -58,7 +58,7 @@ export async function startEnrollment(plan: EnrollmentPlan, runtime: Runtime): P
     endpoint: certificate && new JoinEndpoint(parts, certificate).answer,
     enterRing: (changeRing) => {
       tasks.push(
-        activate({ self, directory, isInRing, changeRing }, { clock, random, log }, stopping.signal),
+        activate({ self, directory, isInRing, changeRing }, { clock, random, logger }, stopping.signal),
       );
     },
     stop: async () => {
@@ -68,7 +68,7 @@ export async function startEnrollment(plan: EnrollmentPlan, runtime: Runtime): P
   };
 }
 
-async function removeOldTokens({ tokens, clock, log }: EnrollmentParts, signal: AbortSignal): Promise<void> {
+async function removeOldTokens({ tokens, clock, logger }: EnrollmentParts, signal: AbortSignal): Promise<void> {
   for (;;) {
     await clock.sleep(CLEANUP_INTERVAL_MS, signal);
     if (signal.aborted) return;
@@ -77,7 +77,7 @@ async function removeOldTokens({ tokens, clock, log }: EnrollmentParts, signal: 
       if (withoutOldTokens(seen, clock.nowMs()) !== seen)
         await tokens.change((record) => withoutOldTokens(record, clock.nowMs()));
     } catch (error) {
-      log.warn('cannot remove old join tokens; the next attempt is in an hour', { reason: messageOf(error) });
+      logger.warn('cannot remove old join tokens; the next attempt is in an hour', { reason: messageOf(error) });
     }
   }
 }

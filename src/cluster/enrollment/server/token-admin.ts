@@ -25,7 +25,7 @@ export async function createToken(
   parts: EnrollmentParts,
   { id, digest, expires_ms: expiresMs, ca_sha256: caSha256 }: RequestOf<'AdminCreateJoinToken'>,
 ): Promise<ReplyOf<'AdminCreateJoinToken'>> {
-  const { layout, tokens, clock, log } = parts;
+  const { layout, tokens, clock, logger } = parts;
   const endpoints = joinEndpointsOf(layout.config, layout.self);
   await collectNodeFiles(parts);
   if (caSha256 !== fingerprintOf(parts.authority.pem))
@@ -35,7 +35,7 @@ export async function createToken(
   // A joining node needs the cluster record, and a ring and a code that do not depend on a file.
   await layout.change(withFixedErasure);
   await tokens.change((record) => withToken(record, { id, digest, expiresMs, createdMs: clock.nowMs() }));
-  log.warn('a join token was created', { tokenId: id, expires: timeText(expiresMs) });
+  logger.warn('a join token was created', { tokenId: id, expires: timeText(expiresMs) });
   return { endpoints };
 }
 
@@ -45,13 +45,13 @@ export async function listTokens({ tokens, clock }: EnrollmentParts): Promise<Re
 }
 
 export async function revokeToken(
-  { tokens, clock, log }: EnrollmentParts,
+  { tokens, clock, logger }: EnrollmentParts,
   { id }: RequestOf<'AdminRevokeJoinToken'>,
 ): Promise<ReplyOf<'AdminRevokeJoinToken'>> {
   const record = await tokens.change((before) => withRevoked(before, id, clock.nowMs()));
   const token = record.tokens.find((one) => one.id === id);
   if (token === undefined) return {};
-  log.warn('a join token was revoked', { tokenId: id });
+  logger.warn('a join token was revoked', { tokenId: id });
   return { token: reportOf(token, clock.nowMs()) };
 }
 

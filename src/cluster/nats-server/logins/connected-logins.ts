@@ -36,7 +36,7 @@ export interface ConnectedLoginsParts {
   readonly report: (flood: Flood) => void;
   readonly check: (logins: readonly LoginCheck[]) => Promise<readonly LoginVerdict[]>;
   readonly clock: Clock;
-  readonly log: Logger;
+  readonly logger: Logger;
 }
 
 interface Login extends Sender {
@@ -100,13 +100,13 @@ export class ConnectedLogins {
 
   #repeat(name: string, intervalMs: number, check: () => Promise<void>): void {
     if (this.#isStopped || this.#logins.size === 0 || this.#timers.has(name)) return;
-    const { clock, log } = this.#parts;
+    const { clock, logger } = this.#parts;
     const timer = clock.after(intervalMs, () => {
       const round = check().finally(() => {
         this.#timers.delete(name);
         this.#repeat(name, intervalMs, check);
       });
-      supervise(round, log, name);
+      supervise(round, logger, name);
     });
     this.#timers.set(name, timer);
   }
@@ -122,7 +122,7 @@ export class ConnectedLogins {
       }
     } catch (error) {
       // `#checkAll` warns if the server does not answer.
-      this.#parts.log.debug('could not check the NATS routes', { reason: messageOf(error) });
+      this.#parts.logger.debug('could not check the NATS routes', { reason: messageOf(error) });
     }
   }
 
@@ -131,10 +131,10 @@ export class ConnectedLogins {
   }
 
   async #checkAll(): Promise<void> {
-    const { clock, log } = this.#parts;
+    const { clock, logger } = this.#parts;
     const warn = (error: unknown): void => {
       if (!this.#isStopped)
-        log.warn('could not check the connected NATS logins', { reason: messageOf(error) });
+        logger.warn('could not check the connected NATS logins', { reason: messageOf(error) });
     };
     await this.#readConnections().catch(warn);
     try {
@@ -189,7 +189,7 @@ export class ConnectedLogins {
     if (this.#isStopped) return;
     const { connection, account, user } = login;
     login.isDisconnected = true;
-    this.#parts.log.info('disconnected a NATS login', { accessKeyId: user, account, reason });
+    this.#parts.logger.info('disconnected a NATS login', { accessKeyId: user, account, reason });
     this.#parts.server.disconnect(connection);
   }
 }

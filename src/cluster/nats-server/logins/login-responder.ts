@@ -47,9 +47,9 @@ interface LoginResponderParts {
 /** Resolves when the responder listens. With a slow server it resolves earlier, and keeps trying. */
 export async function startLoginResponder(
   { config, node, masterKey }: LoginResponderPlan,
-  { clock, random, log }: Pick<Runtime, 'clock' | 'random' | 'log'>,
+  { clock, random, logger }: Pick<Runtime, 'clock' | 'random' | 'logger'>,
 ): Promise<LoginResponder> {
-  const runtime = { clock, random, log: log.child({ part: 'nats logins' }) };
+  const runtime = { clock, random, logger: logger.child({ part: 'nats logins' }) };
   const name = `predastore-${node.id} logins`;
   const plan = { config, masterKey, name, servers: () => [natsUrlOf(node)], connectTimeoutMs: 0 };
   const responder = new LoginResponder({
@@ -76,7 +76,7 @@ export class LoginResponder {
     this.#parts = parts;
     this.#system = this.#connect(parts.system);
     this.listening = this.#listen();
-    supervise(this.listening, parts.system.log, 'listening for NATS logins');
+    supervise(this.listening, parts.system.logger, 'listening for NATS logins');
   }
 
   async stop(): Promise<void> {
@@ -92,7 +92,7 @@ export class LoginResponder {
       try {
         return await connectBus(options);
       } catch (error) {
-        options.log.debug('cannot connect to the local NATS server yet', { reason: messageOf(error) });
+        options.logger.debug('cannot connect to the local NATS server yet', { reason: messageOf(error) });
         await options.clock.sleep(CONNECT_RETRY_MS, signal);
       }
     }
@@ -102,22 +102,22 @@ export class LoginResponder {
   async #listen(): Promise<void> {
     const system = await this.#system;
     if (system === undefined || this.#stopping.signal.aborted) return;
-    const { clock, log } = system;
+    const { clock, logger } = system;
     const server = new AuthCallout(system.control, this.#parts.keys);
     const logins = new ConnectedLogins({
       server,
       check: (checks) => this.#check(checks),
       report: (flood) => {
         const reporting = this.#openNodeBus().then((bus) => bus && reportFlood(bus.control, flood));
-        supervise(reporting, log, 'reporting a NATS login');
+        supervise(reporting, logger, 'reporting a NATS login');
       },
       clock,
-      log,
+      logger,
     });
     this.#logins = logins;
     await server.listen((open) => {
       this.#answer(open, logins).catch((error: unknown) => {
-        log.debug('a NATS login got no answer', { reason: messageOf(error) });
+        logger.debug('a NATS login got no answer', { reason: messageOf(error) });
       });
     });
   }

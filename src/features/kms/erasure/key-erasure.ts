@@ -36,7 +36,7 @@ export interface KeyErasureParts {
   /** True if some NATS server does not belong to a storage node, so that no node can search its files. */
   readonly hasOtherNatsServers: () => boolean;
   readonly clock: Clock;
-  readonly log: Logger;
+  readonly logger: Logger;
   readonly metrics: Metrics;
 }
 
@@ -76,7 +76,7 @@ export class KeyErasure {
   }
 
   start(): void {
-    supervise(this.#run(), this.#parts.log, 'erasing deleted KMS keys');
+    supervise(this.#run(), this.#parts.logger, 'erasing deleted KMS keys');
   }
 
   async stop(): Promise<void> {
@@ -115,7 +115,7 @@ export class KeyErasure {
       .catch((error: unknown) => {
         if (this.#stopping.signal.aborted) return;
         this.#last = undefined;
-        this.#parts.log.warn('Cannot check for secrets of deleted KMS keys', { reason: messageOf(error) });
+        this.#parts.logger.warn('Cannot check for secrets of deleted KMS keys', { reason: messageOf(error) });
       })
       .finally(() => {
         this.#passing = undefined;
@@ -160,13 +160,13 @@ export class KeyErasure {
   }
 
   #record(observation: Observation): void {
-    const { clock, log } = this.#parts;
+    const { clock, logger } = this.#parts;
     const [before, pending] = [this.#last, observation].map((one) => one?.remainders.map(({ text }) => text));
     const isComplete = observation.remainders.length === 0;
     if (JSON.stringify(before) !== JSON.stringify(pending)) {
       this.#retryMs = TICK_MS;
-      if (isComplete) log.info('No file of this node holds secrets of deleted KMS keys');
-      else log.info('Erasure of deleted KMS keys is not complete', { pending });
+      if (isComplete) logger.info('No file of this node holds secrets of deleted KMS keys');
+      else logger.info('Erasure of deleted KMS keys is not complete', { pending });
     }
     this.#last = observation;
     this.#gauge.set(Number(!isComplete));

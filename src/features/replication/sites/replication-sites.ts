@@ -34,24 +34,24 @@ export interface Sites {
 
 export function openSites(
   parts: SiteCatalogParts,
-  runtime: { readonly clock: Clock; readonly random: Random; readonly log: Logger },
+  runtime: { readonly clock: Clock; readonly random: Random; readonly logger: Logger },
 ): Sites {
   const { table, cipher } = parts;
   const { clock, random } = runtime;
-  const log = runtime.log.child({ part: 'replication' });
+  const logger = runtime.logger.child({ part: 'replication' });
   const catalog = new SiteCatalog(parts);
-  const access = new SiteAccess(catalog, table, log);
+  const access = new SiteAccess(catalog, table, logger);
   return {
     access,
-    admin: new SiteAdmin({ catalog, access, table, cipher, random, log }),
-    connections: siteConnections(catalog, access, { clock, log }),
+    admin: new SiteAdmin({ catalog, access, table, cipher, random, logger }),
+    connections: siteConnections(catalog, access, { clock, logger }),
   };
 }
 
 function siteConnections(
   catalog: SiteCatalog,
   access: SiteAccess,
-  { clock, log }: { readonly clock: Clock; readonly log: Logger },
+  { clock, logger }: { readonly clock: Clock; readonly logger: Logger },
 ): ReplicationSites {
   let open: readonly RemoteSite[] = [];
   let isClosed = false;
@@ -62,7 +62,7 @@ function siteConnections(
       const wanted = catalog.list().flatMap(({ config }) => {
         if (typeof config === 'string') return [];
         return (
-          open.find((site) => isDeepStrictEqual(site.config, config)) ?? new RemoteSite(config, clock, log)
+          open.find((site) => isDeepStrictEqual(site.config, config)) ?? new RemoteSite(config, clock, logger)
         );
       });
       const outdated = open.filter((site) => !wanted.includes(site));

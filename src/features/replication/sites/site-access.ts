@@ -32,12 +32,12 @@ const OPERATOR_ACCOUNT = '000000000000';
 export class SiteAccess {
   readonly #catalog: SiteCatalog;
   readonly #table: SiteTable;
-  readonly #log: Logger;
+  readonly #logger: Logger;
 
-  constructor(catalog: SiteCatalog, table: SiteTable, log: Logger) {
+  constructor(catalog: SiteCatalog, table: SiteTable, logger: Logger) {
     this.#catalog = catalog;
     this.#table = table;
-    this.#log = log;
+    this.#logger = logger;
   }
 
   route(bucket: BucketRecord, { Destination }: ReplicationRule, version?: RoutedVersion): Route {
@@ -125,13 +125,13 @@ export class SiteAccess {
     const { accounts, assigned } = this.#table.get(name) ?? {};
     const remedy = `predastore site set ${name} --account DIGITS`;
     if (assigned === 'first-use')
-      this.#log.warn('a site names no accounts, so it now serves only its first user', {
+      this.#logger.warn('a site names no accounts, so it now serves only its first user', {
         site: name,
         accounts,
         remedy,
       });
     if (assigned === 'contested')
-      this.#log.error(
+      this.#logger.error(
         'a site names no accounts and several have rules for it, so replication to it is stopped',
         {
           site: name,

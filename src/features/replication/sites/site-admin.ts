@@ -24,7 +24,7 @@ export interface SiteAdminParts {
   readonly table: SiteTable;
   readonly cipher: SecretCipher;
   readonly random: Random;
-  readonly log: Logger;
+  readonly logger: Logger;
 }
 
 export class SiteAdmin {
@@ -35,7 +35,7 @@ export class SiteAdmin {
   }
 
   async add({ name, accounts, buckets, ...settings }: RequestOf<'AdminAddSite'>): Promise<SiteEntry> {
-    const { catalog, table, random, log } = this.#parts;
+    const { catalog, table, random, logger } = this.#parts;
     await table.catchUp();
     if (catalog.get(name)?.file !== undefined)
       throw invalid(`The configuration file has a [[site]] named ${name}. Choose another name.`);
@@ -50,12 +50,12 @@ export class SiteAdmin {
         throw invalid(`Site ${name} exists. Change it with \`predastore site set\`.`);
       return { v: 1, name, connection, accounts, ...(buckets && { buckets }) };
     });
-    log.info('a site was added', { site: name, endpoint: connection.endpoint, accounts, buckets });
+    logger.info('a site was added', { site: name, endpoint: connection.endpoint, accounts, buckets });
     return this.#entry(name);
   }
 
   async set({ name, accounts, buckets, ...settings }: RequestOf<'AdminSetSite'>): Promise<SiteEntry> {
-    const { table, log } = this.#parts;
+    const { table, logger } = this.#parts;
     await table.catchUp();
     const { file } = this.#site(name);
     const lists = { ...(accounts && { accounts }), ...(buckets && { buckets }) };
@@ -76,7 +76,7 @@ export class SiteAdmin {
         ...lists,
       };
     });
-    log.info('a site was changed', { site: name, changed: Object.keys(settings), ...lists });
+    logger.info('a site was changed', { site: name, changed: Object.keys(settings), ...lists });
     return this.#entry(name);
   }
 
@@ -88,7 +88,7 @@ export class SiteAdmin {
   }
 
   async remove({ name }: RequestOf<'AdminRemoveSite'>): Promise<void> {
-    const { catalog, table, log } = this.#parts;
+    const { catalog, table, logger } = this.#parts;
     await table.change(name, (before) => {
       if (catalog.get(name)?.file === undefined) {
         if (before === undefined) throw noSuchSite(name);
@@ -100,7 +100,7 @@ export class SiteAdmin {
       const { connection: _hidden, ...users } = before;
       return users;
     });
-    log.info('a site was removed', { site: name });
+    logger.info('a site was removed', { site: name });
   }
 
   #connection(name: string, before: SiteConnection | undefined, change: ConnectionChange): SiteConnection {

@@ -29,7 +29,7 @@ export interface InventoryParts {
   readonly reader: VersionReader;
   readonly sites: Pick<ReplicationSites, 'route'>;
   readonly clock: Clock;
-  readonly log: Logger;
+  readonly logger: Logger;
 }
 
 interface Bucket {
@@ -199,7 +199,7 @@ export class Inventory {
       if (isCurrent()) this.#replace(range, pieces, restAfter);
       return true;
     } catch (error) {
-      this.#parts.log.warn('replication status cannot read some records', { reason: messageOf(error) });
+      this.#parts.logger.warn('replication status cannot read some records', { reason: messageOf(error) });
       // The range goes to the end of its queue, so that the others are still counted.
       if (this.#uncounted.delete(range)) this.#uncounted.add(range);
       else if (isCurrent()) this.#invalidate(range, sequence);

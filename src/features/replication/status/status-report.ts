@@ -31,7 +31,7 @@ export interface StatusReportParts {
   readonly saved: SavedCounts;
   readonly metrics: Metrics;
   readonly clock: Clock;
-  readonly log: Logger;
+  readonly logger: Logger;
 }
 
 export class StatusReport {
@@ -117,7 +117,7 @@ export class StatusReport {
 
   /** Replication goes on without the saved counts. */
   #warn(error: unknown): void {
-    this.#parts.log.warn('the saved replication counts cannot be read or written', {
+    this.#parts.logger.warn('the saved replication counts cannot be read or written', {
       reason: messageOf(error),
     });
   }

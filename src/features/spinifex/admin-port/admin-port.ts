@@ -24,7 +24,7 @@ const HEADER_BYTES_MAX = 8192;
 const PATHS = ['/healthz', '/readyz', '/repair'];
 
 type Address = NonNullable<NodeConfig['adminListener']>;
-type Parts = Pick<Runtime, 'clock' | 'log'> & {
+type Parts = Pick<Runtime, 'clock' | 'logger'> & {
   /** Absent: `/metrics` is not served. */
   readonly exposed?: Runtime['metrics'] | undefined;
 };
@@ -43,11 +43,11 @@ export class AdminPort {
     this.#address = address;
     this.#parts = parts;
     this.#server = createServer({ maxHeaderSize: HEADER_BYTES_MAX }, (request, response) =>
-      supervise(this.#answer(request, response), parts.log, 'answering on the admin port'),
+      supervise(this.#answer(request, response), parts.logger, 'answering on the admin port'),
     );
     this.#server.on('connection', (socket) => this.#admit(socket));
     this.#server.on('error', (error) => this.#report(error));
-    this.#server.on('listening', () => parts.log.info('serving the admin port', { ...address }));
+    this.#server.on('listening', () => parts.logger.info('serving the admin port', { ...address }));
   }
 
   /** Undefined unless the node has an `admin_port`. */
@@ -87,7 +87,7 @@ export class AdminPort {
     if (isRetry) return;
     const remedy =
       'Check bind_addr and admin_port, and stop any other program on that port. The node keeps trying';
-    this.#parts.log.warn('the admin port is not served', {
+    this.#parts.logger.warn('the admin port is not served', {
       ...this.#address,
       reason: messageOf(error),
       remedy,

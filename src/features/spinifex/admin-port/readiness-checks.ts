@@ -45,12 +45,12 @@ export const UNREADY: ReadinessReply = { status: 'unready', checks: {} };
 
 export class ReadinessChecks {
   readonly #checks: () => HostChecks;
-  readonly #parts: Pick<Runtime, 'clock' | 'log'>;
+  readonly #parts: Pick<Runtime, 'clock' | 'logger'>;
   readonly #running = new Map<string, Promise<boolean>>();
   #round: Promise<ReadinessReply> | undefined;
   #expiresMs = Infinity;
 
-  constructor(checks: () => HostChecks, parts: Pick<Runtime, 'clock' | 'log'>) {
+  constructor(checks: () => HostChecks, parts: Pick<Runtime, 'clock' | 'logger'>) {
     this.#checks = checks;
     this.#parts = parts;
   }
@@ -86,7 +86,7 @@ export class ReadinessChecks {
       Promise.resolve()
         .then(passes)
         .catch((error: unknown) => {
-          this.#parts.log.debug('a readiness check failed', { check: name, reason: messageOf(error) });
+          this.#parts.logger.debug('a readiness check failed', { check: name, reason: messageOf(error) });
           return false;
         })
         .finally(() => this.#running.delete(name));

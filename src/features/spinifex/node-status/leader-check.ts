@@ -25,15 +25,15 @@ export type LeaderObserver = () => Promise<ObservedLeader | undefined>;
 export class LeaderCheck {
   readonly #observe: LeaderObserver;
   readonly #clock: Clock;
-  readonly #log: Logger;
+  readonly #logger: Logger;
   readonly #waiters = new Set<(leader?: ObservedLeader) => void>();
   #isObserving = false;
   #last: { readonly leader: ObservedLeader | undefined; readonly atMs: number } | undefined;
 
-  constructor(observe: LeaderObserver, clock: Clock, log: Logger) {
+  constructor(observe: LeaderObserver, clock: Clock, logger: Logger) {
     this.#observe = observe;
     this.#clock = clock;
-    this.#log = log;
+    this.#logger = logger;
   }
 
   leader(): Promise<ObservedLeader | undefined> {
@@ -56,7 +56,7 @@ export class LeaderCheck {
   async #refresh(): Promise<void> {
     this.#isObserving = true;
     const leader = await this.#observe().catch((error: unknown) => {
-      this.#log.debug('no metadata leader could be confirmed', { reason: messageOf(error) });
+      this.#logger.debug('no metadata leader could be confirmed', { reason: messageOf(error) });
       return undefined;
     });
     this.#isObserving = false;

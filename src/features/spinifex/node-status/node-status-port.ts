@@ -66,14 +66,14 @@ export class NodeStatusPort {
     const port = new NodeStatusPort(plan, metaRole, runtime);
     if ((await port.#open()) === 'retry') {
       port.#reopening = port.#reopen();
-      supervise(port.#reopening, runtime.log, 'opening the NodeStatus port');
+      supervise(port.#reopening, runtime.logger, 'opening the NodeStatus port');
     }
     return port;
   }
 
   /** Answers from `observer` until the returned function is called. */
   observe(observer: LeaderObserver): () => void {
-    this.#check = new LeaderCheck(observer, this.#runtime.clock, this.#runtime.log);
+    this.#check = new LeaderCheck(observer, this.#runtime.clock, this.#runtime.logger);
     return () => (this.#check = undefined);
   }
 
@@ -131,7 +131,7 @@ export class NodeStatusPort {
       try {
         server.secure(next);
         this.problem = undefined;
-        this.#runtime.log.info('serving NodeStatus', { host: this.#role.bindHost, udpPort: server.port });
+        this.#runtime.logger.info('serving NodeStatus', { host: this.#role.bindHost, udpPort: server.port });
       } catch (error) {
         const remedy = 'Use a key of type RSA (2048 to 4096 bits), ECDSA P-256 or P-384, or Ed25519';
         this.#report(`QUIC cannot use tls_cert (${messageOf(error)}). ${remedy}`);
@@ -141,7 +141,7 @@ export class NodeStatusPort {
 
   #report(problem: string): void {
     if (problem !== this.problem)
-      this.#runtime.log.warn('Spinifex cannot probe this node and will not move VMs to this host', {
+      this.#runtime.logger.warn('Spinifex cannot probe this node and will not move VMs to this host', {
         problem,
       });
     this.problem = problem;

@@ -41,7 +41,7 @@ export interface StatusServerOptions {
   readonly port: number;
   readonly certificate: TlsMaterial;
   readonly clock: Clock;
-  readonly log: Logger;
+  readonly logger: Logger;
   readonly answer: () => Promise<object>;
 }
 
@@ -51,14 +51,14 @@ export class StatusServer {
 
   /** Throws if the address cannot be bound. Handshakes fail until `secure` is called. */
   constructor(core: NativeCore, options: StatusServerOptions) {
-    const { ip, port, certificate, log } = options;
+    const { ip, port, certificate, logger } = options;
     // The endpoint derives its stateless reset tokens from this. If the S3 endpoint's QUIC port had the same
     // secret, this port would reveal the tokens of that one's connections (RFC 9000 section 21.11).
     const secret = { certificate: Buffer.alloc(0), key: Buffer.concat([certificate.key, Buffer.from(ALPN)]) };
     const place = { ip, port, role: QuicRole.HOST, alpn: ALPN };
     this.#endpoint = new CoreEndpoint(core, secret, numbersOf(LIMITS), place);
     this.#options = options;
-    supervise(this.#accept(), log, 'accepting NodeStatus connections');
+    supervise(this.#accept(), logger, 'accepting NodeStatus connections');
   }
 
   get port(): number {
@@ -79,19 +79,19 @@ export class StatusServer {
       // It rejects only when the endpoint has closed.
       const connection = await this.#endpoint.inboundConnection().catch(() => undefined);
       if (connection === undefined) return;
-      supervise(this.#serve(connection), this.#options.log, 'a NodeStatus connection');
+      supervise(this.#serve(connection), this.#options.logger, 'a NodeStatus connection');
     }
   }
 
   async #serve(connection: CoreConnection): Promise<void> {
-    const { clock, log } = this.#options;
+    const { clock, logger } = this.#options;
     const lifetime = clock.after(CONNECTION_LIFETIME_MS, () => connection.abort());
     for (let requests = 1; ; requests += 1) {
       // It rejects only when the connection has closed.
       const pipe = await connection.inboundPipe().catch(() => undefined);
       if (pipe === undefined) break;
       if (requests > REQUESTS_PER_CONNECTION_MAX) connection.abort();
-      else supervise(this.#reply(pipe), log, 'a NodeStatus request');
+      else supervise(this.#reply(pipe), logger, 'a NodeStatus request');
     }
     lifetime.cancel();
   }

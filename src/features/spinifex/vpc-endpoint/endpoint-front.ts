@@ -95,7 +95,7 @@ export class EndpointFront implements ListenerFront {
     const server = front.#relays;
     await once(server.listen(options.port, options.host), 'listening');
     limitSendQueue(server);
-    server.on('error', (error) => parts.log.error('the VPC endpoint listener failed', { error }));
+    server.on('error', (error) => parts.logger.error('the VPC endpoint listener failed', { error }));
     return front;
   }
 
@@ -150,7 +150,7 @@ export class EndpointFront implements ListenerFront {
 
   #checkRelay(relay: TLSSocket): void {
     relay.on('error', (error) => {
-      this.#parts.log.debug('a connection from a VPC endpoint failed', { error });
+      this.#parts.logger.debug('a connection from a VPC endpoint failed', { error });
       relay.destroy();
     });
     const connection = this.#connections.get(keyOf(relay));

@@ -19,7 +19,7 @@ export type RejectionReason = keyof typeof ADVICE;
 
 export interface RejectionParts {
   readonly clock: Clock;
-  readonly log: Logger;
+  readonly logger: Logger;
   readonly metrics: Metrics;
 }
 
@@ -42,7 +42,7 @@ export class Rejections {
     this.#counter.add(1, { reason });
     this.#throttle.run(reason, (suppressed) => {
       const message = `The VPC endpoint listener rejected a connection. ${ADVICE[reason]}`;
-      this.#parts.log.warn(message, { reason, ...fields, suppressed });
+      this.#parts.logger.warn(message, { reason, ...fields, suppressed });
     });
   }
 }

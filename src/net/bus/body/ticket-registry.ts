@@ -45,7 +45,7 @@ export interface GrantedTicket {
 export interface TicketRegistryOptions {
   readonly clock: Clock;
   readonly random: Random;
-  readonly log: Logger;
+  readonly logger: Logger;
   readonly metrics?: Metrics;
   /** `host:port` where clients find us, and who we prove to be there. */
   readonly address: string;
@@ -128,7 +128,7 @@ export class TicketRegistry {
       this.#presented -= 1;
       tally(this.#presenting, client, -1);
     });
-    supervise(served, this.#options.log, 'a ticket');
+    supervise(served, this.#options.logger, 'a ticket');
   }
 
   async #serve(pipe: BytePipe, client: string): Promise<void> {
@@ -141,7 +141,7 @@ export class TicketRegistry {
       this.#used.add(1, { outcome: 'admitted' });
     } catch (error) {
       this.#used.add(1, { outcome: 'refused' });
-      this.#options.log.debug('a ticket was refused', { client, error });
+      this.#options.logger.debug('a ticket was refused', { client, error });
       pipe.abort(errorOf(error));
     }
   }

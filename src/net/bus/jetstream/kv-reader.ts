@@ -39,7 +39,7 @@ const ABSENT_POLL_MS = 1_000;
 const WATCH_BATCH_MESSAGES = 256;
 
 export interface KvReaderOptions extends KvContext {
-  readonly log: Logger;
+  readonly logger: Logger;
 }
 
 export interface KvListener {
@@ -106,7 +106,7 @@ export class KvReader {
   watch(bucket: string, listener: KvListener): void {
     const watch = new KvWatch(this.#options, bucket, listener);
     this.#watches.push(watch);
-    supervise(watch.run(), this.#options.log, `watching bucket ${bucket}`);
+    supervise(watch.run(), this.#options.logger, `watching bucket ${bucket}`);
   }
 
   async close(): Promise<void> {
@@ -151,7 +151,7 @@ class KvWatch {
   }
 
   async run(): Promise<void> {
-    const { clock, random, log } = this.#options;
+    const { clock, random, logger } = this.#options;
     for (let attempt = 0; !this.#isStopping(); attempt += 1) {
       try {
         await this.#follow(() => {
@@ -159,7 +159,7 @@ class KvWatch {
         });
       } catch (error) {
         if (!this.#isStopping())
-          log.warn('the watch of a KV bucket was interrupted; retrying', {
+          logger.warn('the watch of a KV bucket was interrupted; retrying', {
             bucket: this.#bucket,
             reason: messageOf(error),
           });

@@ -60,7 +60,7 @@ export async function askNodes(
 export function answerLoginChecks(
   connection: BusConnection,
   judge: (logins: readonly LoginCheck[]) => Promise<readonly LoginVerdict[]>,
-  log: Logger,
+  logger: Logger,
 ): () => void {
   const subscription = connection.subscribe(SUBJECT, {
     queue: QUEUE_GROUP,
@@ -69,9 +69,9 @@ export function answerLoginChecks(
       if (!isReplySubject(reply) || v !== VERSION || !Array.isArray(logins)) return;
       const answering = judge(logins as LoginCheck[]).then(
         (verdicts) => connection.publish(reply, JSON.stringify({ verdicts })),
-        (error: unknown) => log.debug('could not check NATS logins', { error }),
+        (error: unknown) => logger.debug('could not check NATS logins', { error }),
       );
-      supervise(answering, log, 'checking NATS logins');
+      supervise(answering, logger, 'checking NATS logins');
     },
   });
   return () => subscription.unsubscribe();

@@ -17,7 +17,7 @@ export interface FallbackResponderOptions {
   readonly queueGroup: string;
   readonly document: () => object;
   readonly clock: Clock;
-  readonly log: Logger;
+  readonly logger: Logger;
 }
 
 const PROBE_HEADER = 'Predastore-Probe';
@@ -35,12 +35,12 @@ export class FallbackResponder {
   }
 
   start(): void {
-    const { connection, subject, queueGroup, log } = this.#parts;
+    const { connection, subject, queueGroup, logger } = this.#parts;
     this.#subscription = connection.subscribe(subject, {
       queue: queueGroup,
       onMessage: (msg) => {
         if (msg.headers?.has(PROBE_HEADER) === true || !isReplySubject(msg.reply)) return;
-        supervise(this.#answer(msg), log, `answering ${subject}`);
+        supervise(this.#answer(msg), logger, `answering ${subject}`);
       },
     });
   }

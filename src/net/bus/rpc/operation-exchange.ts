@@ -315,7 +315,7 @@ export class OperationExchange {
       throw error;
     }
     const sending = this.#sendBody(sender, window).finally(() => ticket?.withdraw());
-    supervise(sending, this.#parts.log, 'sending a body');
+    supervise(sending, this.#parts.logger, 'sending a body');
     this.#respond(result, headers);
   }
 
@@ -329,7 +329,7 @@ export class OperationExchange {
     try {
       await sender.run();
     } catch (error) {
-      this.#parts.log.debug('sending a reply body was interrupted', {
+      this.#parts.logger.debug('sending a reply body was interrupted', {
         requestId: this.#context.requestId,
         error,
       });
@@ -357,10 +357,10 @@ export class OperationExchange {
 
   #logError(s3: S3Error, error: unknown): void {
     const fields = { operation: this.#operation.description.name, requestId: this.#context.requestId, error };
-    if (s3.code === 'InternalError') this.#parts.log.error('an operation failed', fields);
+    if (s3.code === 'InternalError') this.#parts.logger.error('an operation failed', fields);
     else if (s3.status >= 500 && s3.code !== 'SlowDown')
-      this.#parts.log.warn('could not complete an operation', fields);
-    else this.#parts.log.debug('an operation was refused', fields);
+      this.#parts.logger.warn('could not complete an operation', fields);
+    else this.#parts.logger.debug('an operation was refused', fields);
   }
 
   #respond(payload: Uint8Array | string, headers: MsgHdrs): void {

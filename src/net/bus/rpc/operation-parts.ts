@@ -47,7 +47,7 @@ export async function permitFor(
 /** What exchanges share. */
 export interface ServerParts {
   readonly clock: Clock;
-  readonly log: Logger;
+  readonly logger: Logger;
   readonly admission: Pick<Admission, 'admit'>;
   /** Operators have slots of their own, so they are answered however many users wait. */
   readonly operators: Limiter;

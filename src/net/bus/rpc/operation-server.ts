@@ -125,7 +125,7 @@ export class OperationServer implements DirectCalls {
     const wait = { clock: bus.clock, waitMaxMs: OPERATION_WAIT_MAX_MS };
     this.#parts = {
       clock: bus.clock,
-      log: bus.log,
+      logger: bus.logger,
       admission: options.admission,
       operators: new Limiter(ADMIN_OPERATIONS_RUNNING_MAX, ADMIN_OPERATIONS_WAITING_MAX, wait),
       callerChecks: new Limiter(OPERATIONS_RUNNING_MAX, CALLS_PENDING_MAX, wait),
@@ -288,14 +288,14 @@ export class OperationServer implements DirectCalls {
   }
 
   #updateQueueGroups(): void {
-    const { log } = this.#parts;
+    const { logger } = this.#parts;
     const reason = this.#options.cannotServe?.();
     if (reason === undefined) {
       this.#shared ??= [...this.#listening.values()]
         .filter(({ operation }) => isShared(operation))
         .flatMap((listening) => this.#subscribeGeneral(listening));
     } else if (this.#shared !== undefined) {
-      log.warn('this node cannot serve requests; NATS routes them to other nodes until it recovers', {
+      logger.warn('this node cannot serve requests; NATS routes them to other nodes until it recovers', {
         reason,
       });
       // Draining still answers the requests that the server has already sent here.
@@ -328,7 +328,7 @@ export class OperationServer implements DirectCalls {
     return channel.connection.subscribe(subject, {
       ...(queue === undefined ? {} : { queue }),
       onMessage: (msg) => this.#receive(channel, listening, msg),
-      onError: (error) => this.#parts.log.error('a subscription failed', { subject, error }),
+      onError: (error) => this.#parts.logger.error('a subscription failed', { subject, error }),
     });
   }
 
@@ -338,7 +338,7 @@ export class OperationServer implements DirectCalls {
     const treatment = count?.(login ?? '', sizeOf(msg));
     if (treatment === 'drop') return;
     if (!isReplySubject(msg.reply, login)) {
-      this.#parts.log.debug('a request without a usable reply subject was dropped', { subject: msg.subject });
+      this.#parts.logger.debug('a request without a usable reply subject was dropped', { subject: msg.subject });
       return;
     }
     const exchange = new OperationExchange(parts, listening.operation, msg, msg.reply);
@@ -350,7 +350,7 @@ export class OperationServer implements DirectCalls {
     }
     this.#exchanges.add(exchange);
     this.#sweep.start();
-    supervise(this.#run(exchange, listening, release), this.#parts.log, 'answering a request');
+    supervise(this.#run(exchange, listening, release), this.#parts.logger, 'answering a request');
   }
 
   async #run(exchange: OperationExchange, listening: Listening, release?: () => void): Promise<void> {
@@ -370,7 +370,7 @@ export class OperationServer implements DirectCalls {
       try {
         on.nats.publish(subject, payload, { headers });
       } catch (error) {
-        this.#parts.log.error('a reply could not be sent', { subject, error });
+        this.#parts.logger.error('a reply could not be sent', { subject, error });
       }
     });
   }

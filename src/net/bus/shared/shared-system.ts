@@ -76,7 +76,7 @@ export class SharedSystem {
       '1 while this node is connected to the shared NATS system',
     );
     this.#up.set(0);
-    supervise(this.#run(), options.connect.log, 'serving the shared NATS system');
+    supervise(this.#run(), options.connect.logger, 'serving the shared NATS system');
   }
 
   status(): SharedSystemStatus {
@@ -110,7 +110,7 @@ export class SharedSystem {
       try {
         if (await this.#isOwnSystem(bus)) {
           this.#problem = OWN_SYSTEM;
-          connect.log.warn(`the shared NATS system is not served: ${OWN_SYSTEM}`);
+          connect.logger.warn(`the shared NATS system is not served: ${OWN_SYSTEM}`);
           return;
         }
         if (!signal.aborted) await this.#serve(bus);
@@ -144,7 +144,7 @@ export class SharedSystem {
   /** Returns when the connection is closed. After an outage, the client library reconnects it. */
   async #serve(bus: Bus): Promise<void> {
     const { own, service, admission, relaysEvents, metrics } = this.#options;
-    const { control, log } = bus;
+    const { control, logger } = bus;
     const refused = metrics.counter(
       'predastore_shared_nats_refused_total',
       'Requests on the shared NATS system that got SlowDown because the node held too many',
@@ -165,7 +165,7 @@ export class SharedSystem {
     this.#up.set(1);
     control.onLost(() => this.#up.set(0));
     control.onReconnect(() => this.#up.set(1));
-    log.info('serving S3 operations on the shared NATS system', { server: control.nats.getServer() });
+    logger.info('serving S3 operations on the shared NATS system', { server: control.nats.getServer() });
     await control.closed;
     this.#problem = 'the connection was closed';
   }

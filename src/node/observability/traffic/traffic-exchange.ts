@@ -150,14 +150,14 @@ export class TrafficExchange {
   /** Asks for what was before, and then answers others who do. */
   async #inherit(): Promise<void> {
     const { control } = this.#bus;
-    const { clock, log } = this.#runtime;
+    const { clock, logger } = this.#runtime;
     const { signal } = this.#stopping;
     await clock.sleep(SETTLED_MS, signal);
     if (signal.aborted) return;
     try {
       this.#hour.inherit(samplesIn(await control.ask(HOUR, '', ANSWER_LIMIT_MS)), clock.nowMs());
     } catch (error) {
-      log.debug('no other node sent the traffic history', { reason: messageOf(error) });
+      logger.debug('no other node sent the traffic history', { reason: messageOf(error) });
     }
     if (this.#isStopping()) return;
     const onMessage = (question: { respond(payload: string): boolean }): void => {

@@ -15,7 +15,7 @@ export interface AccountRemoval {
   readonly principals: ReadonlySet<string>;
   /** Reads the account's record, without a cache. Rejects if Spinifex's NATS system does not answer. */
   readonly isTerminating: (account: string) => Promise<boolean>;
-  readonly log: Logger;
+  readonly logger: Logger;
 }
 
 interface Parts {
@@ -41,7 +41,7 @@ export function isRemoving(
   const known = answers.get(call);
   if (known?.account === account) return known.answer;
   const answer = removal.isTerminating(account).catch((error: unknown) => {
-    removal.log.warn('the state of an account cannot be read', { account, reason: messageOf(error) });
+    removal.logger.warn('the state of an account cannot be read', { account, reason: messageOf(error) });
     return false;
   });
   answers.set(call, { account, answer });

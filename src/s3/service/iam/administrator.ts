@@ -93,5 +93,5 @@ function denied({ context, operation }: OperationCall): S3Error {
 
 function logChange({ iam, account, keyId }: Administrator, { operation, parameters }: OperationCall): void {
   const names = LOGGED_MEMBERS.flatMap((member) => parameters[member] ?? []);
-  iam.log.info('a tenant changed its identities', { operation, names, account, by: keyId });
+  iam.logger.info('a tenant changed its identities', { operation, names, account, by: keyId });
 }

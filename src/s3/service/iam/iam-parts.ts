@@ -42,7 +42,7 @@ export interface IamParts {
   /** Throws if the metadata store is full. */
   readonly requireCapacity: () => void;
   readonly random: Random;
-  readonly log: Logger;
+  readonly logger: Logger;
 }
 
 export interface IamSource {

@@ -31,7 +31,7 @@ interface KeyUsesParts {
   /** All storage nodes, including this one. */
   readonly nodes: () => readonly NodeId[];
   readonly clock: Clock;
-  readonly log: Logger;
+  readonly logger: Logger;
 }
 
 export class KeyUses {
@@ -98,12 +98,12 @@ export class KeyUses {
   }
 
   #storeLater(): Timer | undefined {
-    const { clock, log } = this.#parts;
+    const { clock, logger } = this.#parts;
     if (this.#isStopped) return undefined;
     return clock.after(STORE_DELAY_MS, () => {
       void this.#store()
         .catch((error: unknown) =>
-          log.warn('cannot store when access keys were last used; the node will try again', { error }),
+          logger.warn('cannot store when access keys were last used; the node will try again', { error }),
         )
         .finally(() => (this.#timer = this.#recent.size > 0 ? this.#storeLater() : undefined));
     });

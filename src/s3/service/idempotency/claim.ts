@@ -14,7 +14,7 @@ import type { KvLease } from '../../../base/platform/kv-lease.ts';
 
 export interface ClaimParts {
   readonly clock: Clock;
-  readonly log: Logger;
+  readonly logger: Logger;
 }
 
 export class Claim {
@@ -58,14 +58,14 @@ export class Claim {
     try {
       await this.#write(record);
     } catch (error) {
-      this.#parts.log.error('failed to store the outcome of an idempotent request', { error });
+      this.#parts.logger.error('failed to store the outcome of an idempotent request', { error });
     }
   }
 
   #renewLater(): void {
     this.#timer = this.#parts.clock.after(IDEMPOTENCY_RENEW_MS, () => {
       this.#renewing = this.#renew();
-      supervise(this.#renewing, this.#parts.log, 'renewing a claim');
+      supervise(this.#renewing, this.#parts.logger, 'renewing a claim');
     });
   }
 
@@ -73,7 +73,7 @@ export class Claim {
     try {
       await this.#write(encodeClaim(this.#record));
     } catch (error) {
-      this.#parts.log.warn('failed to renew the lease on an idempotency key', { error });
+      this.#parts.logger.warn('failed to renew the lease on an idempotency key', { error });
     }
     if (!this.#lost && !this.#ended) this.#renewLater();
   }
@@ -81,7 +81,7 @@ export class Claim {
   async #write(record: Buffer): Promise<void> {
     if (await this.#lease.write(record)) return;
     this.#lost = true;
-    this.#parts.log.warn('a request with an idempotency key was taken over after its lease expired', {
+    this.#parts.logger.warn('a request with an idempotency key was taken over after its lease expired', {
       claim: this.#record.claim,
     });
   }

@@ -24,7 +24,7 @@ type Message = Readonly<Record<string, unknown>>;
 
 interface WarningParts extends NoEffectContext {
   readonly clock: Clock;
-  readonly log: Logger;
+  readonly logger: Logger;
 }
 
 /** Adds the header to the replies of operations that have a rule. */
@@ -39,7 +39,7 @@ export function withNoEffectWarnings(table: OperationTable, parts: WarningParts)
       const codes = (Object.keys(found) as NoEffectCode[]).filter((code) => found[code]);
       if (codes.length === 0) return reply;
       for (const code of codes)
-        throttle.run(code, (suppressed) => logNoEffect(parts.log, code, call, suppressed));
+        throttle.run(code, (suppressed) => logNoEffect(parts.logger, code, call, suppressed));
       return { ...reply, headers: { ...reply.headers, [NO_EFFECT_HEADER]: codes.join(', ') } };
     };
   });
@@ -57,8 +57,8 @@ function ruleOf(name: OperationName): Rule<Message, Message> | undefined {
   });
 }
 
-function logNoEffect(log: Logger, code: NoEffectCode, call: OperationCall, suppressed: number): void {
-  log.warn('a part of a request has no effect', {
+function logNoEffect(logger: Logger, code: NoEffectCode, call: OperationCall, suppressed: number): void {
+  logger.warn('a part of a request has no effect', {
     code,
     reason: NO_EFFECT[code],
     operation: call.operation,

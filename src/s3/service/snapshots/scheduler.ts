@@ -33,7 +33,7 @@ const RUN_SESSION_SECONDS = 3_600;
 
 interface SchedulerRuntime {
   readonly clock: Pick<Clock, 'sleep'>;
-  readonly log: Logger;
+  readonly logger: Logger;
   readonly metrics: Metrics;
 }
 
@@ -202,7 +202,7 @@ export class SnapshotScheduler {
 
   #report(code: string, fields: Readonly<Record<string, unknown>>): void {
     this.#failures.add(1, { code });
-    this.#runtime.log.warn('a snapshot schedule failed', { code, ...fields });
+    this.#runtime.logger.warn('a snapshot schedule failed', { code, ...fields });
   }
 }
 

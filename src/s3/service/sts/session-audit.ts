@@ -24,13 +24,13 @@ export class DenialReason extends Error {
 }
 
 export class SessionAudit {
-  readonly #log: Logger;
+  readonly #logger: Logger;
   readonly #requests: CounterMetric;
   readonly #refusalLines: TokenBucket;
   #omitted = 0;
 
-  constructor({ clock, log, metrics }: { clock: Clock; log: Logger; metrics: Metrics }) {
-    this.#log = log;
+  constructor({ clock, logger, metrics }: { clock: Clock; logger: Logger; metrics: Metrics }) {
+    this.#logger = logger;
     this.#refusalLines = new TokenBucket(LOGGED_REFUSALS, clock);
     this.#requests = metrics.counter(
       'predastore_session_requests_total',
@@ -41,7 +41,7 @@ export class SessionAudit {
 
   issued(call: AuditedCall, { claims, credential }: OpenedSession): void {
     this.#requests.add(1, { operation: call.operation, outcome: 'issued' });
-    this.#log.info('issued a session', {
+    this.#logger.info('issued a session', {
       ...fieldsOf(call),
       session: claims.id,
       principal: credential.principalArn,
@@ -70,7 +70,7 @@ export class SessionAudit {
           : message;
     const omitted = this.#omitted > 0 ? this.#omitted : undefined;
     this.#omitted = 0;
-    this.#log.info('refused a session', { ...fieldsOf(call), code, reason, omitted });
+    this.#logger.info('refused a session', { ...fieldsOf(call), code, reason, omitted });
   }
 }
 

@@ -112,7 +112,7 @@ export async function prepare(cluster: LocalCluster, flags: { readonly json?: bo
   await ensureNatsServer({
     cacheDirectory: await cacheDirectoryFor(cluster.directory, process.env),
     environmentPath: process.env['NATS_SERVER_BIN'],
-    log: terminalLogger(flags.json === true ? process.stderr : process.stdout),
+    logger: terminalLogger(flags.json === true ? process.stderr : process.stdout),
   });
 }
 

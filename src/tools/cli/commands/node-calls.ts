@@ -154,7 +154,7 @@ async function connectOperator(access: ClusterAccess, connectTimeoutMs: number):
       ...(tls === undefined ? {} : { tls }),
       clock: systemClock,
       random: systemRandom,
-      log: silentLogger,
+      logger: silentLogger,
     });
   } catch (error) {
     // Another key gives another login, and another authority. Any other error says itself what is wrong.

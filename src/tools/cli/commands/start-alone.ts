@@ -73,7 +73,7 @@ async function cancelStep(
       `node ${id} is moving the metadata to three members. To cancel that, stop the node and repeat this command.`,
     );
   return whileClaimed(directory, async () => {
-    await stopLeftoverServer(directory.nats, { clock: systemClock, log: silentLogger });
+    await stopLeftoverServer(directory.nats, { clock: systemClock, logger: silentLogger });
     return cancelForming(record, directory, systemClock);
   });
 }

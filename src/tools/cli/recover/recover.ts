@@ -51,7 +51,7 @@ async function recoverNodes(nodes: readonly NodeSettings[], flags: Flags): Promi
   const applied = flags.apply === true;
   if (nodes.length > 1 && (options.disks.length > 0 || options.replacesView))
     throw misuse('--disk and --replace-view apply to one node. Name it with --node.');
-  const runtime = { clock: systemClock, random: systemRandom, log: silentLogger };
+  const runtime = { clock: systemClock, random: systemRandom, logger: silentLogger };
   const loaded: Pick<Survey, 'settings' | 'directory' | 'keys'>[] = [];
   try {
     for (const settings of nodes) {

@@ -31,7 +31,7 @@ import { systemRandom } from '../../../../src/base/platform/random.ts';
 
 const host = `127.${randomInt(20, 250)}.${randomInt(1, 250)}.1`;
 const NODE = { host, region: 'us-east-1', s3Port: 8443, shardPort: 9991, natsPort: 4222, clusterPort: 6222 };
-const runtime = { clock: systemClock, random: systemRandom, log: silentLogger };
+const runtime = { clock: systemClock, random: systemRandom, logger: silentLogger };
 const isRoot = process.getuid?.() === 0;
 let directory: string;
 let plan: SetupPlan;

@@ -21,7 +21,7 @@ async function answerIn(environment, options = {}) {
   const program = `
     import { ensureNatsServer } from '${MODULES}src/cluster/nats-server/nats-binary.ts';
     import { silentLogger } from '${MODULES}src/base/platform/log.ts';
-    await ensureNatsServer({ cacheDirectory: '${folder}', log: silentLogger, ...${JSON.stringify(options)} })
+    await ensureNatsServer({ cacheDirectory: '${folder}', logger: silentLogger, ...${JSON.stringify(options)} })
       .then(console.log, (error) => console.log(error.code, error.message));`;
   const args = [
     '--import',

@@ -44,7 +44,7 @@ async function download(source, keys = join(folder, 'archive.gpg')) {
   const program = `
     import { downloadNatsServer } from '${MODULES}src/cluster/nats-server/nats-download.ts';
     import { silentLogger } from '${MODULES}src/base/platform/log.ts';
-    await downloadNatsServer({ log: silentLogger, ...${JSON.stringify({ cacheDirectory })} })
+    await downloadNatsServer({ logger: silentLogger, ...${JSON.stringify({ cacheDirectory })} })
       .then(console.log, (error) => console.log(error.code, error.message));`;
   const args = [
     '--import',

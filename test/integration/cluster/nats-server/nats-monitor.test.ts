@@ -62,14 +62,14 @@ test('a server that syncs every write is believed by its own word', async () => 
 
 test('where nobody answers the configuration is believed, and that is said', async () => {
   const lines: string[] = [];
-  const log = { ...silentLogger, warn: (line: string) => void lines.push(line) };
+  const logger = { ...silentLogger, warn: (line: string) => void lines.push(line) };
   const unusableUrls = [
     await monitorOf({ hello: 'world' }),
     await monitorOf(LAZY, 403),
     'http://127.0.0.1:9',
   ];
-  expect(await syncsEveryWrite(configured(...unusableUrls), log)).toBe(false);
+  expect(await syncsEveryWrite(configured(...unusableUrls), logger)).toBe(false);
   expect(lines).toHaveLength(3);
   expect(lines[0]).toMatch(/cannot query/);
-  expect(await syncsEveryWrite(configured(), log)).toBe(false);
+  expect(await syncsEveryWrite(configured(), logger)).toBe(false);
 });

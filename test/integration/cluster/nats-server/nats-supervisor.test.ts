@@ -53,7 +53,7 @@ async function start(index: number, masterKey = master): Promise<NatsSupervisor>
     port: node.natsServer.port,
     clock: systemClock,
     random: systemRandom,
-    log: silentLogger,
+    logger: silentLogger,
   });
   running.push(supervisor);
   return supervisor;
@@ -82,7 +82,7 @@ async function eventually(check: () => Promise<boolean>): Promise<void> {
 
 beforeAll(async () => {
   const cacheDirectory = fileURLToPath(new URL('../../../../.cache', import.meta.url));
-  binary = await ensureNatsServer({ cacheDirectory, log: silentLogger });
+  binary = await ensureNatsServer({ cacheDirectory, logger: silentLogger });
 });
 beforeAll(() => {
   root = mkdtempSync(join(tmpdir(), 'supervisor-'));
@@ -163,7 +163,7 @@ describe('the process', () => {
       port: node.natsServer.port,
       clock: systemClock,
       random: systemRandom,
-      log: silentLogger,
+      logger: silentLogger,
     });
     await expect(attempt).rejects.toThrow(/address already in use/);
   });
@@ -209,7 +209,7 @@ describe('the derived credentials', () => {
     config = await configOf(1);
     await start(0);
     const node = natsNodes(config)[0]!;
-    const runtime = { clock: systemClock, random: systemRandom, log: silentLogger };
+    const runtime = { clock: systemClock, random: systemRandom, logger: silentLogger };
     const responder = await startLoginResponder({ config, node, masterKey: master }, runtime);
     await responder.listening;
     try {

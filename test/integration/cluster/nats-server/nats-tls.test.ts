@@ -38,7 +38,7 @@ const parse = (text: string): Config =>
   parseConfig(text, { file: 'x', directory: '/', overrides: {}, readSecret: () => '' });
 
 async function start(index: number, masterKey: Buffer, name: string): Promise<void> {
-  const runtime = { clock: systemClock, random: systemRandom, log: silentLogger } as unknown as Runtime;
+  const runtime = { clock: systemClock, random: systemRandom, logger: silentLogger } as unknown as Runtime;
   const node = natsNodes(config)[index]!;
   const plan = { node, directory: join(root, name), masterKey };
   const environment = process.env['NATS_SERVER_BIN'];
@@ -129,7 +129,7 @@ test('a server with another key is no member', async () => {
   const clock = fastClock(5);
   const withKey = (index, clusterKey, work) => {
     const plan = { config, self: natsNodes(config)[index].id, clusterKey, clusterKeyFile: '/a.key' };
-    return withClusterKeyCheck(plan, { clock, random: systemRandom, log: silentLogger }, work);
+    return withClusterKeyCheck(plan, { clock, random: systemRandom, logger: silentLogger }, work);
   };
   await expect(withKey(2, OTHER_CLUSTER_KEY, () => new Promise(() => undefined))).rejects.toThrow(
     /^nodes 1, 2 have another cluster key: this node uses \/a\.key\. .*--cluster-key-file/,

@@ -60,7 +60,7 @@ function publisher(holder: string, events = new EventLog(bus.control, 1), overri
     lease: new LeaderLease({ values, clock: fastClock(16), holder }),
     events,
     webhooks: { append: () => Promise.reject(new Error('these buckets have no webhooks')) },
-    log: silentLogger,
+    logger: silentLogger,
     metrics: noMetrics,
     ...overrides,
   });

@@ -94,7 +94,7 @@ function transitWith(settings = {}) {
   const config = { address, redirectAddresses: [], login, mount: 'transit', timeoutMs: 5_000, ...settings };
   const [clock, gauges] = [new ManualClock(), new Map()];
   const metrics = { gauge: (name) => ({ set: (value) => gauges.set(name, value) }) };
-  return { client: new VaultTransit(config, { clock, log: silentLogger, metrics }), clock, gauges };
+  return { client: new VaultTransit(config, { clock, logger: silentLogger, metrics }), clock, gauges };
 }
 
 beforeAll(async () => {

@@ -35,7 +35,7 @@ let vault;
       caFile: vault.caFile,
       timeoutMs: 1_000,
     };
-    return new VaultTransit(config, { clock, log: silentLogger, metrics: noMetrics });
+    return new VaultTransit(config, { clock, logger: silentLogger, metrics: noMetrics });
   };
   async function byToken(options) {
     const { auth } = await vault.ask('auth/token/create', { policies: ['predastore'], ...options });

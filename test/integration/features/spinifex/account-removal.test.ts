@@ -33,7 +33,7 @@ function iamWithStaleCache() {
   };
   const watch = (listener) => listener.onLive();
   const buckets = Object.entries(IAM_BUCKETS).map(([kind, name]) => [kind, { name, read, watch }]);
-  return new IamIdentities({ buckets: Object.fromEntries(buckets), clock: systemClock, log: silentLogger });
+  return new IamIdentities({ buckets: Object.fromEntries(buckets), clock: systemClock, logger: silentLogger });
 }
 
 beforeAll(async () => {
@@ -56,7 +56,7 @@ beforeAll(async () => {
     accountRemoval: {
       principals: new Set([SYSTEM.principalArn]),
       isTerminating: (account) => iam.isTerminating(account),
-      log: silentLogger,
+      logger: silentLogger,
     },
   });
 }, 60_000);

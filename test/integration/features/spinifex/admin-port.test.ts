@@ -13,9 +13,9 @@ const address = { host: `127.42.${randomInt(1, 250)}.${randomInt(1, 250)}`, port
 let port;
 let clock;
 
-async function start(log = silentLogger) {
+async function start(logger = silentLogger) {
   clock = new ManualClock();
-  port = await AdminPort.start(address, { clock, log });
+  port = await AdminPort.start(address, { clock, logger });
 }
 afterEach(() => port.stop());
 
@@ -44,7 +44,7 @@ test('it is alive but unready before and after the node runs, and serves only it
 
 test('it serves the metrics that it is given, without those of tenants', async () => {
   const exposed = { render: async ({ withTenants }) => `with_tenants ${Number(withTenants)}\n` };
-  port = await AdminPort.start(address, { clock: new ManualClock(), log: silentLogger, exposed });
+  port = await AdminPort.start(address, { clock: new ManualClock(), logger: silentLogger, exposed });
   const reply = await fetch(`http://${address.host}:${address.port}/metrics`);
   expect([reply.headers.get('content-type'), await reply.text()]).toEqual([
     expect.stringMatching(/^text\/plain/),

@@ -50,7 +50,7 @@ async function start({
   const parts = {
     caFile,
     clock,
-    log: { ...silentLogger, warn: (_message, fields) => warnings.push(fields) },
+    logger: { ...silentLogger, warn: (_message, fields) => warnings.push(fields) },
     metrics: { ...noMetrics, counter: () => ({ add: (_amount, { reason }) => reasons.push(reason) }) },
   };
   const gateway = await startGateway(

@@ -74,7 +74,7 @@ async function start(certificate = 'ecdsa') {
   const tls = certificate === null ? undefined : { certFile: at('server.pem'), keyFile: at('server.key') };
   const clock = new ManualClock();
   const plan = { settings: { config, node: nodeOf(config, 1), tls }, file: config, certificate: undefined };
-  const port = await NodeStatusPort.start(plan, { clock, log: silentLogger, metrics: createMetrics() });
+  const port = await NodeStatusPort.start(plan, { clock, logger: silentLogger, metrics: createMetrics() });
   open.push(() => port.stop());
   return { port, clock };
 }

@@ -292,8 +292,8 @@ describe('logs and metrics', () => {
   test('a flood of refusals is summarized', () => {
     const lines = [];
     let nowMs = 0;
-    const log = { ...silentLogger, info: (_message, fields) => lines.push(fields) };
-    const audit = new SessionAudit({ clock: { monotonicMs: () => nowMs }, log, metrics: noMetrics });
+    const logger = { ...silentLogger, info: (_message, fields) => lines.push(fields) };
+    const audit = new SessionAudit({ clock: { monotonicMs: () => nowMs }, logger, metrics: noMetrics });
     const refuse = () =>
       audit.refused({ operation: 'AssumeRole', context: {}, parameters: {} }, new S3Error('AccessDenied'));
     for (let count = 0; count < 1000; count += 1) refuse();

@@ -35,7 +35,7 @@ const metrics = createMetrics();
 const receivers = [];
 const logged = [];
 const record = (message, fields) => void logged.push(JSON.stringify({ message, ...fields }));
-const log = { ...silentLogger, info: record, warn: record, error: record };
+const logger = { ...silentLogger, info: record, warn: record, error: record };
 let nats, plane, connection, values, parts, admin, publisher, dispatcher;
 let outdatedNodes;
 let wasIdle;
@@ -108,7 +108,7 @@ beforeAll(async () => {
   const table = plane.webhooks;
   const backlog = new BacklogStream({ connection, table, replicas: 1 });
   const cipher = new SecretCipher(random.bytes(32));
-  parts = { connection, table, backlog, cipher, statuses: new StatusStore(values), clock, random, log };
+  parts = { connection, table, backlog, cipher, statuses: new StatusStore(values), clock, random, logger };
   admin = new WebhookAdmin({ ...parts, missingSupport: () => outdatedNodes });
   startDispatcher();
   outdatedNodes = 'Upgrade node 2.';

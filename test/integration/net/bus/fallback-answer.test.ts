@@ -54,7 +54,7 @@ async function node(id: number): Promise<void> {
   const { control: connection } = await fixture.bus(`node ${id}`);
   const document = (): object => storageConfigOf(config);
   const parts = { connection, subject: SUBJECT, queueGroup: 'predastore', document };
-  const answer = new FallbackResponder({ ...parts, clock: systemClock, log: silentLogger });
+  const answer = new FallbackResponder({ ...parts, clock: systemClock, logger: silentLogger });
   answer.start();
   answers.push(answer);
 }

@@ -27,7 +27,7 @@ import { call, request } from '../../../support/plain-s3.ts';
 
 const MIB = 1024 * 1024;
 const HERE = '127.0.0.1';
-const runtime = { clock: systemClock, random: systemRandom, log: silentLogger, metrics: noMetrics };
+const runtime = { clock: systemClock, random: systemRandom, logger: silentLogger, metrics: noMetrics };
 
 let nats: TestNats;
 let fixture: BusFixture;

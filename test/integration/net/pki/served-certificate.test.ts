@@ -39,9 +39,9 @@ beforeEach(() => {
   folder = mkdtempSync(join(tmpdir(), 'served-'));
   nowMs = Date.now();
   warnings = [];
-  const log = { ...silentLogger, warn: (_: string, fields = {}) => warnings.push(JSON.stringify(fields)) };
+  const logger = { ...silentLogger, warn: (_: string, fields = {}) => warnings.push(JSON.stringify(fields)) };
   const clock = { ...systemClock, nowMs: () => nowMs, sleep: systemClock.sleep.bind(systemClock) };
-  runtime = { clock, random: systemRandom, log, metrics: createMetrics() };
+  runtime = { clock, random: systemRandom, logger, metrics: createMetrics() };
 });
 afterEach(async () => {
   await gateway.close();

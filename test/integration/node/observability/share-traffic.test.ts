@@ -13,7 +13,7 @@ import { startNats, type TestNats } from '../../../support/nats-server.ts';
 let nats: TestNats;
 let fixture: BusFixture;
 const clock = new ManualClock();
-const runtime = { clock, random: systemRandom, log: silentLogger, metrics: noMetrics };
+const runtime = { clock, random: systemRandom, logger: silentLogger, metrics: noMetrics };
 const requestsOf = (share) => share.answer().samples.map(({ requests }) => requests);
 const total = (share) => requestsOf(share).reduce((sum, requests) => sum + requests, 0);
 

@@ -138,7 +138,7 @@ test('nodes that join during a search are asked for their shards', async () => {
   const metadata = { buckets, snapshots, members, blobs, viewedBucket: (name) => plane.viewedBucket(name) };
   const { admin, count } = startLostObjects(
     { metadata, ring, layout: { config: { nodes: [] } }, objects: { shards }, maintenance: {} },
-    { clock: systemClock, random: systemRandom, log: silentLogger },
+    { clock: systemClock, random: systemRandom, logger: silentLogger },
   );
   count.stop();
   expect((await admin.AdminListLost({ bucket })).objects).toEqual([]);
@@ -185,7 +185,7 @@ test('watchers see the deletion, and know the marker before it becomes current',
   const signal = new AbortController();
   const listener = { apply: async (some) => void messages.push(...some), missed: () => undefined };
   const connection = bench.base.stores.nodes[0].bus.control;
-  const parts = { connection, clock: systemClock, random: systemRandom, log: silentLogger };
+  const parts = { connection, clock: systemClock, random: systemRandom, logger: silentLogger };
   const feed = await openChangeFeed(parts, listener, signal.signal);
   await discard({ bucket: Bucket });
   await until(async () => (await feed.catchUp()) !== undefined).finally(() => signal.abort());

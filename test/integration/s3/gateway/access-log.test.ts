@@ -128,14 +128,14 @@ beforeEach(async () => {
   bench.policies.set(`arn:aws:iam::${ACCOUNT}:user/${ACCESS_KEY}`, [{ bucket: '*', actions: ['*'] }]);
   metrics = createMetrics();
   warnings = [];
-  const log = { ...silentLogger, child: () => log, warn: (message, fields) => warnings.push(fields) };
+  const logger = { ...silentLogger, child: () => logger, warn: (message, fields) => warnings.push(fields) };
   const metadata = {
     viewedBucket: (name) => stores.metadata.heldBuckets.get(name),
     usage: { buckets: () => [] },
   };
   access = startAccessLog(
     { file: path, metadata },
-    { clock: systemClock, random: systemRandom, log, metrics },
+    { clock: systemClock, random: systemRandom, logger, metrics },
   );
   access.deliverWith(logDelivery(bench.table.PutObject));
   const table = withAccessLog(bench.table, access);
@@ -370,7 +370,7 @@ describe('every read and deletion is logged', () => {
 
   test('without a log file, a NATS call makes a record only for a bucket with logging', async () => {
     const metadata = { viewedBucket: (name) => stores.metadata.heldBuckets.get(name) };
-    const runtime = { clock: systemClock, random: systemRandom, log: silentLogger, metrics: createMetrics() };
+    const runtime = { clock: systemClock, random: systemRandom, logger: silentLogger, metrics: createMetrics() };
     const sink = startAccessLog({ file: undefined, metadata }, runtime);
     const recorded = [];
     const table = withAccessLog(bench.table, { ...sink, add: ({ bucket }) => recorded.push(bucket) });

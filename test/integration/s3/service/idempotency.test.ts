@@ -61,7 +61,7 @@ async function node(id: number): Promise<{ stop(): Promise<void> }> {
     stream,
     clock,
     random: systemRandom,
-    log: silentLogger,
+    logger: silentLogger,
     node: id,
   });
   const watched = Object.fromEntries(
@@ -206,7 +206,7 @@ describe('a request with an idempotency key', () => {
       stream,
       clock: silent,
       random: systemRandom,
-      log: silentLogger,
+      logger: silentLogger,
       node: 9,
     });
     const dead = withIdempotency(

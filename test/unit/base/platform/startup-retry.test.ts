@@ -11,12 +11,12 @@ const MINUTE_MS = 60_000;
 function waitFor(code: ErrorCode) {
   const clock = new ManualClock();
   const lines: LogFields[] = [];
-  const log = {
+  const logger = {
     ...silentLogger,
     warn: (line: string, fields?: LogFields) => void lines.push({ line, ...fields }),
   };
   const state = { clock, lines, healthy: false, ending: 'waits' };
-  withStartupRetry({ clock, random: systemRandom, log }, 'joining', async () => {
+  withStartupRetry({ clock, random: systemRandom, logger }, 'joining', async () => {
     if (!state.healthy) throw new PredastoreError(code, 'no');
   }).then(
     () => (state.ending = 'done'),

@@ -25,7 +25,7 @@ function setUp(check = async (logins) => logins.map(() => ({ account: 'a' }))) {
     disconnect: ({ cid }) => void open.delete(cid),
   };
   const report = (flood) => logins.lockOut(flood);
-  const logins = new ConnectedLogins({ server, check, report, clock, log: silentLogger });
+  const logins = new ConnectedLogins({ server, check, report, clock, logger: silentLogger });
   const add = (cid, account = 'a', user = 'key') => (
     open.add(cid),
     logins.add({ server: 'N', cid }, account, { ...CHECK, user })

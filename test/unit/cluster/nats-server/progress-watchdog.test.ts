@@ -35,7 +35,7 @@ async function start(): Promise<NatsSupervisor> {
   const port = await freePort();
   const name = 'slow';
   const listen = (line: string): void => void lines.push(line);
-  const log = { debug: listen, info: listen, warn: listen, error: listen, child: () => log };
+  const logger = { debug: listen, info: listen, warn: listen, error: listen, child: () => logger };
   return NatsSupervisor.start({
     binary: BINARY,
     directory,
@@ -45,7 +45,7 @@ async function start(): Promise<NatsSupervisor> {
     port,
     clock,
     random: systemRandom,
-    log,
+    logger,
   });
 }
 

@@ -384,7 +384,7 @@ test('the counts follow random changes exactly, and a change costs one range, no
   };
   const sites = { route: () => ({ kind: 'allowed', siteName: 'far' }) };
   const reader = new VersionReader({ list });
-  const inventory = new Inventory({ reader, sites, clock: systemClock, log: silentLogger });
+  const inventory = new Inventory({ reader, sites, clock: systemClock, logger: silentLogger });
   const expectExact = async () => {
     for (let seen = -1; seen !== sequence;) if (!(await inventory.catchUp((seen = sequence)))) seen = -1;
     const count = (state) => records.filter((record) => record?.replication === state).length;

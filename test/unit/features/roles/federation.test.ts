@@ -39,7 +39,7 @@ function create(host, settings) {
     isFinalized: () => isFinalized,
     clock: systemClock,
     random: systemRandom,
-    log: silentLogger,
+    logger: silentLogger,
   }).create({ account, name: 'ci', buckets: ['*'], ...settings });
 }
 

@@ -58,7 +58,7 @@ beforeEach(() => {
     isFinalized: () => true,
     clock: systemClock,
     random: systemRandom,
-    log: silentLogger,
+    logger: silentLogger,
   };
   admin = new RoleAdmin(parts);
 });

@@ -97,7 +97,7 @@ test('the next event of a key waits for a dropped one that is still in flight', 
 });
 
 test('at the shared limit only the largest backlogs lose events', () => {
-  const parts = { cipher, clock, random, log: silentLogger, metrics: new WebhookMetrics(noMetrics) };
+  const parts = { cipher, clock, random, logger: silentLogger, metrics: new WebhookMetrics(noMetrics) };
   const senders = [500, 300, 20].map((events) => {
     const sender = new WebhookSender(parts, stored, { dropped: 0, droppedBy: [] });
     for (let at = 1; at <= events; at += 1) sender.add('account', event(at, `key${at}`));

@@ -26,7 +26,7 @@ beforeEach(() => {
   clock = new ManualClock();
   taken = [];
   const place = { address: '192.0.2.1:9992', peer: 'c0'.repeat(32) };
-  registry = new TicketRegistry({ clock, random: systemRandom, log: silentLogger, ...place });
+  registry = new TicketRegistry({ clock, random: systemRandom, logger: silentLogger, ...place });
 });
 
 const holder = (name: string, node: TicketHolder['node'] = 'sends'): TicketHolder => ({

@@ -20,7 +20,7 @@ test('a renewal that is under way when the work ends is the last one', async () 
   };
   const record = { state: 'claimed', print: 'print', claim: 'claim', node: 1 } as const;
   const lease = new KvLease(leaseStore(stream, 'key'), clock, IDEMPOTENCY_LEASE_MS);
-  const claim = new Claim({ clock, log: silentLogger }, lease, record);
+  const claim = new Claim({ clock, logger: silentLogger }, lease, record);
 
   await clock.advance(IDEMPOTENCY_RENEW_MS);
   expect(written).toHaveLength(1);

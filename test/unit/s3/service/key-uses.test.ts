@@ -33,7 +33,7 @@ function twoNodes() {
   };
   const [one, two] = [1, 2].map((self) => {
     const uses = new KeyUses({
-      ...{ table, connection, self, clock, nodes: () => [1, 2], log: silentLogger },
+      ...{ table, connection, self, clock, nodes: () => [1, 2], logger: silentLogger },
       arnOfKey: (id) => (state.keys.has(id) ? arnOf(id) : undefined),
       isFinalized: () => state.isFinalized,
     });

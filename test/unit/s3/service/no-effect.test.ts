@@ -16,7 +16,7 @@ async function start(runsLifecycle, servesWebsites = false) {
   bench = await benchOn(new ObjectBench(), { sites: memorySites([{ name: 'far' }]) });
   clock = new ManualClock();
   lines = [];
-  const log = { ...silentLogger, warn: (_message, fields) => lines.push(fields) };
+  const logger = { ...silentLogger, warn: (_message, fields) => lines.push(fields) };
   const accounts = new ConfiguredCredentials([]);
   const revise = bench.buckets.revise.bind(bench.buckets);
   let revised;
@@ -28,7 +28,7 @@ async function start(runsLifecycle, servesWebsites = false) {
     runsLifecycle,
     servesWebsites,
     clock,
-    log,
+    logger,
   });
 }
 beforeEach(() => start(true));

@@ -30,7 +30,7 @@ class Nodes {
   #buckets = new MemoryBucketStore();
   #stores = new ObjectBench();
   #metrics = { counter: () => ({ add: (_one, { scope, unit }) => this.refused.push(`${scope} ${unit}`) }) };
-  refusals = new Refusals({ clock: this.clock, log: silentLogger, metrics: this.#metrics });
+  refusals = new Refusals({ clock: this.clock, logger: silentLogger, metrics: this.#metrics });
   all = [1, 2, 3].map((id) => this.#node(id));
 
   static async start(body = 'x') {

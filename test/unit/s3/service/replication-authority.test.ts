@@ -30,9 +30,9 @@ const ruleTo = (site, more = {}) => ({
 async function start(configured, { statements = [], stored = new Map(), ...options } = {}) {
   const logged = [];
   const note = (message, fields) => logged.push({ message, ...fields });
-  const log = { ...silentLogger, info: note, warn: note, error: note };
+  const logger = { ...silentLogger, info: note, warn: note, error: note };
   const stores = new ObjectBench();
-  const sites = memorySites(configured, { buckets: () => bench.buckets.all(), stored, log });
+  const sites = memorySites(configured, { buckets: () => bench.buckets.all(), stored, logger });
   const caller = { accountId: ACCOUNT, arns: [USER.principalArn], actsAsAccount: false };
   const identityOf = (_account, arn) =>
     arn && { caller, policies: [parseIdentityPolicy(policyOf(statements))] };

@@ -30,7 +30,7 @@ function reserveIn(...directories: readonly string[]): SpaceReserve {
     return Promise.resolve({ availableBytes, totalBytes: 1024 * MIB });
   };
   const files: Files = { ...systemFiles, statfs };
-  return new SpaceReserve({ files, clock, log: silentLogger, directories });
+  return new SpaceReserve({ files, clock, logger: silentLogger, directories });
 }
 
 async function made(reserve: SpaceReserve): Promise<readonly string[]> {

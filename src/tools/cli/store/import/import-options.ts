@@ -100,7 +100,7 @@ export function systemKeyOf(config: Config | undefined): Config['credentials'][n
 export async function tenantsOf({ accounts, bucket, source }: ImportOptions): Promise<readonly string[]> {
   if (accounts !== undefined) return accounts.split(',').map((account) => account.trim());
   if (bucket !== undefined || source?.iam === undefined) return [];
-  return accountsOfIam(source.iam, { clock: systemClock, random: systemRandom, log: silentLogger });
+  return accountsOfIam(source.iam, { clock: systemClock, random: systemRandom, logger: silentLogger });
 }
 
 function immutableKeys(globs: readonly string[]): (key: string) => boolean {
