@@ -1,7 +1,9 @@
 // The import rules of src/. docs/architecture.md shows the same layers.
 
 /** Lowest first. A layer may import itself and the layers before it. */
-const LAYERS = 'base contracts auth net storage metadata objects s3 cluster features node tools bin'.split(' ');
+const LAYERS = 'base contracts auth net storage metadata objects s3 cluster features node tools bin'.split(
+  ' ',
+);
 
 /** Folders that may import less than their layer allows: only themselves and the folders listed. */
 const COMMON = ['base', 'contracts'];
@@ -45,12 +47,14 @@ const ONLY_HERE = {
 
 module.exports = {
   forbidden: [
-    ...[...LAYERS.map((layer, at) => [layer, LAYERS.slice(0, at)]), ...Object.entries(RESTRICTED)].map(([folder, below]) => ({
-      name: `${folder.replace('/', '-')}-imports-only-below`,
-      severity: 'error',
-      from: { path: `^src/${folder}/` },
-      to: { path: '^src/', pathNot: `^src/(${[folder, ...below].join('|')})/` },
-    })),
+    ...[...LAYERS.map((layer, at) => [layer, LAYERS.slice(0, at)]), ...Object.entries(RESTRICTED)].map(
+      ([folder, below]) => ({
+        name: `${folder.replace('/', '-')}-imports-only-below`,
+        severity: 'error',
+        from: { path: `^src/${folder}/` },
+        to: { path: '^src/', pathNot: `^src/(${[folder, ...below].join('|')})/` },
+      }),
+    ),
     ...Object.entries(ONLY_HERE).map(([name, folders]) => ({
       name: `${name.replace(/\W+/g, '-')}-only-in-${folders.join('-and-').replaceAll('/', '-')}`,
       severity: 'error',

@@ -46,7 +46,10 @@ import { startUsageGauges } from './observability/usage-gauges.ts';
 import { checksOfStorageNode, checksThroughPeers } from '../features/spinifex/admin-port/host-checks.ts';
 import type { HostObserver } from '../features/spinifex/admin-port/readiness-checks.ts';
 import type { LeaderObserver } from '../features/spinifex/node-status/leader-check.ts';
-import { observeThroughPeers, observeThroughView } from '../features/spinifex/node-status/leader-observers.ts';
+import {
+  observeThroughPeers,
+  observeThroughView,
+} from '../features/spinifex/node-status/leader-observers.ts';
 import { NodeServices, type Ground, type Planes } from './node-services.ts';
 
 /** What a storage node has once its metadata is open. */

@@ -164,7 +164,9 @@ export class NodeServices {
     const { config, node } = this.#settings;
     const self = node.id;
     const { logger } = this.#runtime;
-    logger.error('metadata is fenced: this node serves nothing until the stream is restored (docs/recovery.md)');
+    logger.error(
+      'metadata is fenced: this node serves nothing until the stream is restored (docs/recovery.md)',
+    );
     const membership = new ClusterMembership(config, metadata.members);
     const { layout, certificate, statusPort } = this.#ground;
     const sources = { config, layout, self, metadata, membership, certificate, statusPort };

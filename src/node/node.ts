@@ -17,7 +17,12 @@ import {
 import { ClusterLayout } from '../cluster/layout/cluster-layout.ts';
 import { requireFreeAddresses } from '../cluster/free-addresses.ts';
 import { DRAIN_LIMIT_MS, Lifecycle } from './lifecycle.ts';
-import { zeroizeKeys, persistKeyChoice, loadNodeKeys, type NodeKeys } from '../storage/data-directory/node-keys.ts';
+import {
+  zeroizeKeys,
+  persistKeyChoice,
+  loadNodeKeys,
+  type NodeKeys,
+} from '../storage/data-directory/node-keys.ts';
 import { nodeOf } from '../contracts/config/config.ts';
 import type { NodeSettings, Runtime } from '../contracts/config/node-settings.ts';
 import { startServedCertificate, type ServedCertificate } from '../net/pki/served-certificate.ts';
@@ -61,7 +66,9 @@ export async function startNode(settings: NodeSettings, runtime: Runtime): Promi
     return await startOnce(settings, runtime);
   } catch (error) {
     if (!(error instanceof StreamDiscarded)) throw error;
-    runtime.logger.warn('the metadata stream is outdated: starting again without it', { reason: error.message });
+    runtime.logger.warn('the metadata stream is outdated: starting again without it', {
+      reason: error.message,
+    });
     const directory = dataDirectoryOf(settings.basePath, settings.node.id);
     await whileClaimed(directory, () => discardStream(directory, runtime));
     await runtime.clock.sleep(MEMBERS_STOP_MS);

@@ -67,7 +67,12 @@ export class EnrollmentBench {
     const node = config.nodes[0]!;
     const directory = dataDirectoryOf(basePath, node.id);
     await mkdir(directory.path, { recursive: true });
-    const runtime = { clock: this.#clock(), random: systemRandom, logger: this.#logger(), metrics: noMetrics };
+    const runtime = {
+      clock: this.#clock(),
+      random: systemRandom,
+      logger: this.#logger(),
+      metrics: noMetrics,
+    };
     this.layout = new ClusterLayout({ config, node, basePath }, runtime);
     await this.layout.follow(this.plane.members);
     const current = await this.certificateOf(

@@ -17,7 +17,10 @@ export const SITE_CONNECTION = {
 };
 
 /** `configured`: the settings of `[[site]]` entries, beyond the connection. `stored`: the bytes of records by name. */
-export function memorySites(configured, { buckets = () => [], stored = new Map(), logger = silentLogger } = {}) {
+export function memorySites(
+  configured,
+  { buckets = () => [], stored = new Map(), logger = silentLogger } = {},
+) {
   const get = (name) => (stored.has(name) ? decodeSite(stored.get(name)) : undefined);
   const table = {
     get,
@@ -37,5 +40,9 @@ export function memorySites(configured, { buckets = () => [], stored = new Map()
     cipher: new SecretCipher(Buffer.alloc(32, 7)),
     region: REGION,
   };
-  return openSites(parts, { clock: systemClock, random: systemRandom, logger: { ...logger, child: () => logger } });
+  return openSites(parts, {
+    clock: systemClock,
+    random: systemRandom,
+    logger: { ...logger, child: () => logger },
+  });
 }

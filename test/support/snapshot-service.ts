@@ -52,7 +52,13 @@ export class SnapshotService {
     };
     const clock = { nowMs: () => this.nowMs };
     const tokens = new SessionTokens(Buffer.alloc(32), clock);
-    node.sessions = new Sessions({ tokens, tables: plane, clock, random: systemRandom, logger: silentLogger });
+    node.sessions = new Sessions({
+      tokens,
+      tables: plane,
+      clock,
+      random: systemRandom,
+      logger: silentLogger,
+    });
     const parts = {
       sessions: node.sessions,
       userKeys: {

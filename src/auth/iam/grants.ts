@@ -38,7 +38,10 @@ export class GrantReader {
     const record =
       named?.accountId === accountId ? await this.#policies.get(recordKey(accountId, named.name)) : undefined;
     if (record?.arn !== arn) {
-      this.#logger.warn('an attached policy is missing: its principal is denied all access', { accountId, arn });
+      this.#logger.warn('an attached policy is missing: its principal is denied all access', {
+        accountId,
+        arn,
+      });
       return DENIES_EVERYTHING;
     }
     return record.policy;

@@ -99,7 +99,10 @@ export class RecordSource<Kind extends IamBucket> {
     this.#refused.set(key, true);
     this.#throttle.run(problem.field, (suppressed) => {
       const fields = { bucket: this.bucket.name, key, ...problem, suppressed };
-      this.#options.logger.error('an IAM record cannot be read: requests that depend on it are denied', fields);
+      this.#options.logger.error(
+        'an IAM record cannot be read: requests that depend on it are denied',
+        fields,
+      );
     });
   }
 }

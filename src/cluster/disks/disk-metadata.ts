@@ -112,7 +112,9 @@ async function completeMirrors(
     await clock.sleep(COMPLETION_LOOK_MS);
   }
   if (mirrors.status?.state !== 'current')
-    logger.warn('the node stops although a metadata mirror is not current, so it may lack the latest changes');
+    logger.warn(
+      'the node stops although a metadata mirror is not current, so it may lack the latest changes',
+    );
 }
 
 function factsOf({ node, cluster }: DiskMetadataPlan): Omit<NodeFacts, 'nodeKey' | 'usesIamKey'> {

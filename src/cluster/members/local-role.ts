@@ -191,7 +191,9 @@ export class LocalRole {
   async #restart(components: Components): Promise<void> {
     const { clock, logger } = this.#parts.runtime;
     const beganMs = clock.monotonicMs();
-    logger.warn('the metadata moves from one NATS server to three: S3 requests wait while this node restarts');
+    logger.warn(
+      'the metadata moves from one NATS server to three: S3 requests wait while this node restarts',
+    );
     await this.participant.whileHolding(async () => {
       await components.stopForRestart();
       await this.#startComponents(components, { mayFail: false });

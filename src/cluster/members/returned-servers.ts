@@ -25,7 +25,9 @@ export async function removeReturnedServer(
   const standingOf = await servers.standings();
   const server = names.find((name) => standingOf(name) !== 'absent');
   if (server === undefined) return;
-  logger.warn('the NATS server of a former metadata member has joined JetStream again: removing it', { server });
+  logger.warn('the NATS server of a former metadata member has joined JetStream again: removing it', {
+    server,
+  });
   await (standingOf(server) === 'leader' ? servers.stepDown() : servers.remove(server));
 }
 

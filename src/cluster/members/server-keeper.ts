@@ -20,7 +20,11 @@ import { loadClusterKey, type NodeKeys } from '../../storage/data-directory/node
 import { LocalServer } from '../nats-server/local-server.ts';
 import { natsStoreOf } from '../nats-server/nats-conf.ts';
 import { greetingAt } from '../nats-server/port-probes.ts';
-import { isClusteredStore, isSingleServerStore, type LastMessagesReader } from '../nats-server/single-server-store.ts';
+import {
+  isClusteredStore,
+  isSingleServerStore,
+  type LastMessagesReader,
+} from '../nats-server/single-server-store.ts';
 import { natsBinaryFor } from '../nats-server/start-nats-server.ts';
 import type { ClusterLayout } from '../layout/cluster-layout.ts';
 import type { LayoutExchange } from './layout-exchange.ts';
@@ -47,7 +51,12 @@ export class ServerKeeper {
 
   constructor(parts: KeeperParts, { clusterKey, clusterKeyFile }: NodeKeys) {
     this.#parts = parts;
-    this.#server = new LocalServer(parts.settings, parts.directory.nats, parts.runtime, parts.readLastMessages);
+    this.#server = new LocalServer(
+      parts.settings,
+      parts.directory.nats,
+      parts.runtime,
+      parts.readLastMessages,
+    );
     this.#keyFile = clusterKeyFile;
     this.#login = deriveNkey(clusterKey, 'node').publicKey;
   }

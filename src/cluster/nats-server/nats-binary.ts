@@ -39,7 +39,8 @@ export async function ensureNatsServer(options: NatsBinaryOptions): Promise<stri
   const cacheDirectory = resolve(options.cacheDirectory);
   const included = await suitableAt(options.includedPath ?? INCLUDED_SERVER);
   const found = (await findOnPath()) ?? (await findInCache(cacheDirectory));
-  if (found === undefined) return included?.path ?? downloadNatsServer({ cacheDirectory, logger: options.logger });
+  if (found === undefined)
+    return included?.path ?? downloadNatsServer({ cacheDirectory, logger: options.logger });
   return included !== undefined && compareVersions(included.version, found.version) >= 0
     ? included.path
     : found.path;

@@ -64,7 +64,12 @@ export async function downloadNatsServer({ cacheDirectory, logger }: DownloadOpt
   for (const suite of [...archive.suites, ...archive.suites]) {
     const home = await mkdtemp(join(tmpdir(), 'predastore-nats-'));
     try {
-      const file = await downloadFromSuite(await privateApt(archive, suite, home), home, archive.pinned, logger);
+      const file = await downloadFromSuite(
+        await privateApt(archive, suite, home),
+        home,
+        archive.pinned,
+        logger,
+      );
       const binary = await unpackIntoCache(file, home, cacheDirectory);
       logger.info('downloaded nats-server', { from: suite, to: binary });
       return binary;
@@ -131,10 +136,13 @@ async function downloadFromSuite(
   const offered = await downloadVersion(apt, home, undefined);
   if (offered === undefined) throw failure('it offers no nats-server');
   if (pinned === undefined) return offered;
-  logger.warn('the pinned nats-server package is not offered; apt verified another against the signed index', {
-    pinned: PACKAGE_VERSION,
-    package: offered,
-  });
+  logger.warn(
+    'the pinned nats-server package is not offered; apt verified another against the signed index',
+    {
+      pinned: PACKAGE_VERSION,
+      package: offered,
+    },
+  );
   return offered;
 }
 

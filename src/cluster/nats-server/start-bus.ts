@@ -1,7 +1,13 @@
 // Connects to NATS: to the embedded servers with derived credentials, this node's own server first, or to
 // external servers with the configured credentials.
 
-import { connectBus, type Bus, type BusAuth, type BusOptions, type BusTls } from '../../net/bus/connection.ts';
+import {
+  connectBus,
+  type Bus,
+  type BusAuth,
+  type BusOptions,
+  type BusTls,
+} from '../../net/bus/connection.ts';
 import { deriveNkey, type KeyRole } from '../../net/bus/nkey.ts';
 import { natsEncrypted, natsUrls, type Config, type NatsLogin } from '../../contracts/config/config.ts';
 import type { Logger } from '../../base/platform/log.ts';

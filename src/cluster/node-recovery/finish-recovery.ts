@@ -145,7 +145,11 @@ class Recovery {
   async #readOffer(): Promise<Offer> {
     const { directory } = this.#plan;
     const { isDamaged, isRebuild, completesUploads, backup } = this.#request;
-    const view = await View.open({ ...this.#runtime, logger: this.#runtime.logger, directory: directory.view });
+    const view = await View.open({
+      ...this.#runtime,
+      logger: this.#runtime.logger,
+      directory: directory.view,
+    });
     try {
       return {
         ...originOf(view),
@@ -248,7 +252,11 @@ class Recovery {
     const { directory, self } = this.#plan;
     const mirror = this.#request.outdatedMirror;
     if (mirror === undefined) return undefined;
-    const view = await View.open({ ...this.#runtime, logger: this.#runtime.logger, directory: directory.view });
+    const view = await View.open({
+      ...this.#runtime,
+      logger: this.#runtime.logger,
+      directory: directory.view,
+    });
     const snapshot = view.snapshot();
     try {
       if (view.stream !== mirror.stream || view.position.applied !== mirror.applied) return undefined;

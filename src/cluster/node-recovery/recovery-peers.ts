@@ -63,7 +63,10 @@ export interface OfferParts {
 const subjectOf = (node: NodeId): string => `s3.recover.${node}`;
 
 /** Answers until the returned function is called. An empty request asks for the offer. */
-export function serveOffer({ connection, self, directory, logger }: OfferParts, offer: () => Offer): () => void {
+export function serveOffer(
+  { connection, self, directory, logger }: OfferParts,
+  offer: () => Offer,
+): () => void {
   const answer = async (request: string): Promise<Uint8Array | string> => {
     if (request === '') return JSON.stringify(offer());
     const { file, offset } = checked(chunkFields, JSON.parse(request), 'request');

@@ -10,7 +10,11 @@ import { copyFile, open, rename, rm } from 'node:fs/promises';
 import { storageNodes } from '../../contracts/config/config.ts';
 import type { ClusterRecord } from '../../contracts/cluster-record.ts';
 import type { NodeId } from '../../base/core/ids.ts';
-import { ensurePrivateDirectory, requireUnused, whileClaimed } from '../../storage/data-directory/data-directory.ts';
+import {
+  ensurePrivateDirectory,
+  requireUnused,
+  whileClaimed,
+} from '../../storage/data-directory/data-directory.ts';
 import { persistKeyChoice } from '../../storage/data-directory/node-keys.ts';
 import { notedPeers } from '../../storage/data-directory/rollback-evidence.ts';
 import { PRIVATE_MODE } from '../../base/platform/atomic-file.ts';

@@ -1,6 +1,10 @@
 // Declares the admin operations for access keys and KMS keys.
 
-import { ACCESS_KEYS_PER_PAGE_MAX, BUCKET_POLICY_BYTES_MAX, KEY_BUCKETS_MAX } from '../../base/core/limits.ts';
+import {
+  ACCESS_KEYS_PER_PAGE_MAX,
+  BUCKET_POLICY_BYTES_MAX,
+  KEY_BUCKETS_MAX,
+} from '../../base/core/limits.ts';
 import { operation } from '../declaration.ts';
 import { text, oneOf, integer, flag, list, object } from '../shape.ts';
 

@@ -22,7 +22,12 @@ import { createHash } from 'node:crypto';
 import { decodeCaller } from '../../contracts/event-caller.ts';
 import { decodeNote } from '../../metadata/log/event-note.ts';
 import { decodeBucket, decodeObject } from '../../metadata/records/record-codec.ts';
-import { METADATA_STREAM, METADATA_SUBJECTS, parseSubject, type RecordName } from '../../metadata/subjects.ts';
+import {
+  METADATA_STREAM,
+  METADATA_SUBJECTS,
+  parseSubject,
+  type RecordName,
+} from '../../metadata/subjects.ts';
 import type { BucketTable, ChangeHolds } from '../../metadata/metadata-store.ts';
 import type { BucketRecord } from '../../contracts/records.ts';
 import type { BusConnection } from '../../net/bus/connection.ts';
@@ -144,7 +149,8 @@ export class EventPublisher {
         const position = await lease.take(signal, (known) => this.#isIdle(known));
         if (position !== undefined) await this.#serve(position);
       } catch (error) {
-        if (!this.#isStopping()) logger.warn('publishing events was interrupted', { reason: messageOf(error) });
+        if (!this.#isStopping())
+          logger.warn('publishing events was interrupted', { reason: messageOf(error) });
         await clock.sleep(AFTER_FAILURE_MS, signal);
       }
     }

@@ -59,7 +59,11 @@ export class VaultSecrets {
       try {
         return { bytes: await vault.unwrap(vaultKey, wrapped) };
       } catch (error) {
-        this.#parts.logger.warn('Vault did not unwrap a KMS key', { arn, vaultKey, reason: messageOf(error) });
+        this.#parts.logger.warn('Vault did not unwrap a KMS key', {
+          arn,
+          vaultKey,
+          reason: messageOf(error),
+        });
         throw error;
       }
     };

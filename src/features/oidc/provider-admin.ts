@@ -57,7 +57,10 @@ export class ProviderAdmin {
     await providers.change(account, providerName(issuer), (before) =>
       this.#withUniqueName(withSettings(existing(name, before), settings, this.#parts)),
     );
-    logger.info('an OIDC provider was changed', { provider: providerArn(name), changed: Object.keys(settings) });
+    logger.info('an OIDC provider was changed', {
+      provider: providerArn(name),
+      changed: Object.keys(settings),
+    });
     return describe(await this.#find(name));
   }
 

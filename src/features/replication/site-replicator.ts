@@ -64,7 +64,11 @@ export class SiteReplicator {
     const { clock, random, logger } = parts;
     this.#parts = parts;
     this.#signal = signal;
-    this.#scans = new ScanScheduler({ scan: (bucketId, scope) => this.#scan(bucketId, scope), clock, logger });
+    this.#scans = new ScanScheduler({
+      scan: (bucketId, scope) => this.#scan(bucketId, scope),
+      clock,
+      logger,
+    });
     this.#retries = new RetrySchedule({
       requeue: (entry) => this.#enqueue(entry, 'small'),
       rescan: (bucketId, scope, when) => this.#scans.request(bucketId, scope, when),

@@ -72,7 +72,8 @@ export class WebhookDispatcher {
   async #repeat(signal: AbortSignal, work: () => Promise<void>): Promise<void> {
     const { clock, logger } = this.#parts;
     const interrupted = (error: unknown): void => {
-      if (!signal.aborted) logger.warn('delivering to webhooks was interrupted', { reason: messageOf(error) });
+      if (!signal.aborted)
+        logger.warn('delivering to webhooks was interrupted', { reason: messageOf(error) });
     };
     while (!signal.aborted) {
       await work().catch(interrupted);

@@ -20,7 +20,11 @@ import type { BusConnection } from '../../net/bus/connection.ts';
 import type { StreamAdmin, StreamState } from '../../net/bus/jetstream/stream-admin.ts';
 import { messageOf } from '../../base/core/errors.ts';
 import type { NodeId } from '../../base/core/ids.ts';
-import { METADATA_HISTORY, METADATA_REQUEST_TIMEOUT_MS, VIEW_ABSENCE_TIMEOUT_MS } from '../../base/core/limits.ts';
+import {
+  METADATA_HISTORY,
+  METADATA_REQUEST_TIMEOUT_MS,
+  VIEW_ABSENCE_TIMEOUT_MS,
+} from '../../base/core/limits.ts';
 import type { Clock } from '../../base/platform/clock.ts';
 import type { Logger } from '../../base/platform/log.ts';
 import type { GaugeMetric, Metrics } from '../../base/platform/metrics.ts';

@@ -4,7 +4,11 @@
 // (memory-budget.ts) before the first byte is read. A request gives its slot back as soon as it moves a long
 // body, waits for memory or waits for a slow client, so transfers never block other requests.
 
-import { SHORT_BODY_BYTES_MAX, type BodyAdmission, type Reservation } from '../../base/core/body-admission.ts';
+import {
+  SHORT_BODY_BYTES_MAX,
+  type BodyAdmission,
+  type Reservation,
+} from '../../base/core/body-admission.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
 import type { Clock } from '../../base/platform/clock.ts';
 import { Limiter } from '../../base/platform/limiter.ts';

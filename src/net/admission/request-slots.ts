@@ -11,7 +11,11 @@
 //
 // Invariant: the limit never applies to the system account, nor to a tenant that is alone on the node.
 
-import { OPERATION_WAIT_MAX_MS, OPERATIONS_RUNNING_MAX, OPERATIONS_WAITING_MAX } from '../../base/core/limits.ts';
+import {
+  OPERATION_WAIT_MAX_MS,
+  OPERATIONS_RUNNING_MAX,
+  OPERATIONS_WAITING_MAX,
+} from '../../base/core/limits.ts';
 import type { Clock } from '../../base/platform/clock.ts';
 import { FairQueue, type Claimant, type FairQueueOptions } from './fair-queue.ts';
 import { Shares, SYSTEM_ACCOUNT } from './shares.ts';

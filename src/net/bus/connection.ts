@@ -532,7 +532,10 @@ export async function probeLogin(options: BusOptions): Promise<LoginProbeResult>
     await connection.close();
     return 'accepted';
   } catch (error) {
-    options.logger.debug('the NATS login probe failed', { servers: options.servers, reason: messageOf(error) });
+    options.logger.debug('the NATS login probe failed', {
+      servers: options.servers,
+      reason: messageOf(error),
+    });
     return isRefusal(error) || isUntrustedCa(error) ? 'refused' : 'silent';
   }
 }

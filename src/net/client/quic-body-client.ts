@@ -20,7 +20,11 @@ import { isObject } from '../bus/rpc/envelope.ts';
 import type { TicketHeader } from '../../contracts/messages.ts';
 import { isClientKey } from '../bus/body/ticket-registry.ts';
 import { errorOf, PredastoreError } from '../../base/core/errors.ts';
-import { TICKET_REDIAL_DELAY_MS, TICKET_DIAL_MS, TICKETS_PRESENTED_PER_CLIENT_MAX } from '../../base/core/limits.ts';
+import {
+  TICKET_REDIAL_DELAY_MS,
+  TICKET_DIAL_MS,
+  TICKETS_PRESENTED_PER_CLIENT_MAX,
+} from '../../base/core/limits.ts';
 import { within, type Clock } from '../../base/platform/clock.ts';
 import { Limiter } from '../../base/platform/limiter.ts';
 import type { Logger } from '../../base/platform/log.ts';
@@ -85,7 +89,10 @@ export class QuicBodyClient {
     try {
       return await this.#present(ticket, node, to);
     } catch (error) {
-      this.#logger.debug('cannot reach the node over QUIC; the body falls back to NATS', { peer: node, error });
+      this.#logger.debug('cannot reach the node over QUIC; the body falls back to NATS', {
+        peer: node,
+        error,
+      });
       this.#avoid(node);
       return undefined;
     }

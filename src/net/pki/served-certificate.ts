@@ -114,9 +114,12 @@ export class ServedCertificate {
       const problem = messageOf(error);
       if (problem === this.#problem) return;
       this.#problem = problem;
-      this.#runtime.logger.warn('failed to reload the TLS certificate; the S3 endpoint keeps the current one', {
-        problem,
-      });
+      this.#runtime.logger.warn(
+        'failed to reload the TLS certificate; the S3 endpoint keeps the current one',
+        {
+          problem,
+        },
+      );
     }
   }
 

@@ -29,7 +29,11 @@ const UPLOAD_STREAM_SHARE = 0.6;
 
 export function startAdmission(config: Config, { clock, logger, metrics }: Runtime): RunningAdmission {
   const capacityBytes = readCacheBytesOf(config);
-  const readCache = new FragmentCache({ capacityBytes, metrics, logger: logger.child({ part: 'read cache' }) });
+  const readCache = new FragmentCache({
+    capacityBytes,
+    metrics,
+    logger: logger.child({ part: 'read cache' }),
+  });
   const release = new MemoryRelease({
     reservedBytes: (): number => admission.reservedBytes,
     utilization: loopUtilizationMeter(),

@@ -11,7 +11,11 @@ import { clusterLink, type ClusterLinkParts } from '../../cluster/disks/cluster-
 import { configuredDiskPath, configuredPathOf } from '../../storage/disks/configured-disk.ts';
 import { DiskAdmin } from '../../storage/disks/disk-admin.ts';
 import { startDiskGauges } from '../../storage/disks/disk-gauges.ts';
-import { startDiskMetadata, type DiskMetadata, type DiskMetadataPlan } from '../../cluster/disks/disk-metadata.ts';
+import {
+  startDiskMetadata,
+  type DiskMetadata,
+  type DiskMetadataPlan,
+} from '../../cluster/disks/disk-metadata.ts';
 import { clusterFingerprint } from '../../storage/disks/disk-records.ts';
 import { disksStatus, type DisksStatus } from '../../storage/disks/disk-report.ts';
 import { earlierDataOf } from '../../cluster/disks/history/earlier-data.ts';

@@ -13,7 +13,12 @@ import type { BlobContext } from '../../objects/object-context.ts';
 import { cpuUtilization } from '../../base/platform/process-usage.ts';
 import { BucketConverter } from '../../cluster/reencoding/bucket-conversion.ts';
 import type { Observation } from '../../cluster/reencoding/cluster-checks.ts';
-import { answerErasure, bytesPerSecondOf, jobOf, progressFields } from '../../cluster/reencoding/erasure-admin.ts';
+import {
+  answerErasure,
+  bytesPerSecondOf,
+  jobOf,
+  progressFields,
+} from '../../cluster/reencoding/erasure-admin.ts';
 import { Reencoder } from '../../cluster/reencoding/reencoder.ts';
 
 export interface ReencodingPlan {

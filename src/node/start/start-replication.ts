@@ -21,7 +21,11 @@ import { Replicator } from '../../features/replication/replicator.ts';
 import { abortUpload } from '../../features/replication/send-parts.ts';
 import { BandwidthLimit } from '../../features/replication/bandwidth-limit.ts';
 import { OPEN_UPLOADS, SiteReplicator } from '../../features/replication/site-replicator.ts';
-import { openSites, type ReplicationSites, type Sites } from '../../features/replication/sites/replication-sites.ts';
+import {
+  openSites,
+  type ReplicationSites,
+  type Sites,
+} from '../../features/replication/sites/replication-sites.ts';
 import { SavedCounts } from '../../features/replication/status/saved-counts.ts';
 import { StatusReport } from '../../features/replication/status/status-report.ts';
 import { UnreplicatedVersions } from '../../features/replication/status/unreplicated-versions.ts';

@@ -24,7 +24,11 @@ export function withScheduler(
   parts: ServiceParts,
   { clock, logger, metrics }: Runtime,
 ): Pick<OperationServer, 'direct' | 'stop'> {
-  const scheduler = new SnapshotScheduler(parts, { clock, metrics, logger: logger.child({ part: 'schedules' }) });
+  const scheduler = new SnapshotScheduler(parts, {
+    clock,
+    metrics,
+    logger: logger.child({ part: 'schedules' }),
+  });
   return {
     direct: server.direct.bind(server),
     stop: async (drainMs) => {

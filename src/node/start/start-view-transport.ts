@@ -114,9 +114,12 @@ export class ShardViewTransport implements ViewTransport {
         return await this.#receive(stream, VIEW_CHUNK_REPLY_BYTES_MAX);
       } catch (error) {
         hasFailed = true;
-        this.#runtime.logger.warn('the direct transfer of the metadata view failed; continuing through NATS', {
-          reason: messageOf(error),
-        });
+        this.#runtime.logger.warn(
+          'the direct transfer of the metadata view failed; continuing through NATS',
+          {
+            reason: messageOf(error),
+          },
+        );
         return undefined;
       }
     };

@@ -25,12 +25,7 @@ import {
   type Due,
 } from '../expiry.ts';
 import type { MultipartStore } from '../multipart/multipart-store.ts';
-import {
-  versionName,
-  type ObjectStore,
-  type RemoveRequest,
-  type VersionEntry,
-} from '../object-store.ts';
+import { versionName, type ObjectStore, type RemoveRequest, type VersionEntry } from '../object-store.ts';
 import type { Clock } from '../../base/platform/clock.ts';
 import { Limiter } from '../../base/platform/limiter.ts';
 import type { Throttle } from '../../base/platform/throttle.ts';

@@ -10,7 +10,11 @@
 //   D2. Only open shards outlive the reclaim grace. A download whose object is replaced therefore opens its
 //       shards and keeps them open, if the budget has room.
 
-import { SHORT_BODY_BYTES_MAX, type BodyAdmission, type Reservation } from '../../base/core/body-admission.ts';
+import {
+  SHORT_BODY_BYTES_MAX,
+  type BodyAdmission,
+  type Reservation,
+} from '../../base/core/body-admission.ts';
 import type { ByteRange, OutgoingBody } from '../../base/core/body.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
 import { CELL_BYTES, RECLAIM_GRACE_MIN_MS, STREAM_PROGRESS_TIMEOUT_MS } from '../../base/core/limits.ts';

@@ -2,7 +2,13 @@
 
 import type { Cipher } from 'node:crypto';
 import { PredastoreError } from '../../base/core/errors.ts';
-import { BorrowedBufferBody, once, releasing, type ByteRange, type OutgoingBody } from '../../base/core/body.ts';
+import {
+  BorrowedBufferBody,
+  once,
+  releasing,
+  type ByteRange,
+  type OutgoingBody,
+} from '../../base/core/body.ts';
 import { openBlob, type FindSuccessor, type OpenOutcome } from './read-blob.ts';
 import type { FollowedBlobs } from './followed-blobs.ts';
 import { originOf } from '../../contracts/blob-origin.ts';

@@ -1,7 +1,13 @@
 // Collects the metrics of a worker and adds them to those of the node, so that a scrape shows one gateway.
 
 import { assert } from '../../base/core/assert.ts';
-import type { CounterMetric, GaugeMetric, HistogramMetric, Labels, Metrics } from '../../base/platform/metrics.ts';
+import type {
+  CounterMetric,
+  GaugeMetric,
+  HistogramMetric,
+  Labels,
+  Metrics,
+} from '../../base/platform/metrics.ts';
 
 type Declaration = {
   readonly name: string;

@@ -4,7 +4,12 @@
 // document-codec.ts handles XML documents, and upload.ts handles bodies and their declared digests.
 
 import { sentBody } from '../../contracts/members.ts';
-import { operationNames, operations, type OperationName, type RequestOf } from '../../contracts/operations.ts';
+import {
+  operationNames,
+  operations,
+  type OperationName,
+  type RequestOf,
+} from '../../contracts/operations.ts';
 import { invalidArgument, S3Error } from '../../contracts/s3-errors.ts';
 import { INT32_MAX, type AnyShape } from '../../contracts/shape.ts';
 import { present } from '../../base/core/assert.ts';

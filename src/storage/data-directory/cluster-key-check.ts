@@ -98,7 +98,8 @@ async function findKeyMismatch(
       if (answer !== 'refused') continue;
       const times = (refusals.get(id) ?? 0) + 1;
       refusals.set(id, times);
-      if (times === REFUSALS_MIN) login.logger.error(`node ${id} has another cluster key`, { clusterKeyFile });
+      if (times === REFUSALS_MIN)
+        login.logger.error(`node ${id} has another cluster key`, { clusterKeyFile });
     }
     const mismatched = [...refusals].filter(([, times]) => times >= REFUSALS_MIN).map(([id]) => id);
     if (others.length + 1 - mismatched.length < quorum) throw differentKeys(mismatched, clusterKeyFile);

@@ -5,7 +5,10 @@ import { join } from 'node:path';
 import { expect, test } from '@jest/globals';
 import { StreamAdmin } from '../../../src/net/bus/jetstream/stream-admin.ts';
 import { EventLog } from '../../../src/features/events/event-log.ts';
-import { restoreCarriedStreams, saveCarriedStreams } from '../../../src/cluster/nats-server/carried-streams.ts';
+import {
+  restoreCarriedStreams,
+  saveCarriedStreams,
+} from '../../../src/cluster/nats-server/carried-streams.ts';
 import { systemClock } from '../../../src/base/platform/clock.ts';
 import { silentLogger } from '../../../src/base/platform/log.ts';
 import { MetadataPlanes } from '../../support/metadata-planes.ts';

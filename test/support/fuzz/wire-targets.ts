@@ -3,7 +3,13 @@
 import type { Msg } from '@nats-io/transport-node';
 import { operationNames } from '../../../src/contracts/operations.ts';
 import { validateReply, validateRequest, withoutAbsent } from '../../../src/contracts/validators.ts';
-import { NAME, readAnnounced, readClaims, readContext, readError } from '../../../src/net/bus/rpc/envelope.ts';
+import {
+  NAME,
+  readAnnounced,
+  readClaims,
+  readContext,
+  readError,
+} from '../../../src/net/bus/rpc/envelope.ts';
 import { decodeRequest, readAccept } from '../../../src/net/bus/rpc/operation-request.ts';
 import { agreeShape, shapeFor } from '../../../src/net/bus/body/body-stream.ts';
 import { PredastoreError } from '../../../src/base/core/errors.ts';

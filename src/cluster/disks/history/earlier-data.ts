@@ -10,7 +10,12 @@ import type { DataDirectory } from '../../../storage/data-directory/data-directo
 import { systemClock, within } from '../../../base/platform/clock.ts';
 import { systemFiles } from '../../../base/platform/files.ts';
 import { holdsSegments } from '../../../storage/segments/store-directory.ts';
-import { foreignOwner, readLabel, type DiskList, type DiskOwner } from '../../../storage/disks/disk-records.ts';
+import {
+  foreignOwner,
+  readLabel,
+  type DiskList,
+  type DiskOwner,
+} from '../../../storage/disks/disk-records.ts';
 import { storedDisks } from '../../../storage/disks/stored-disks.ts';
 import { readDescription } from './disk-description.ts';
 

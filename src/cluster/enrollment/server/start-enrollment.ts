@@ -68,7 +68,10 @@ export async function startEnrollment(plan: EnrollmentPlan, runtime: Runtime): P
   };
 }
 
-async function removeOldTokens({ tokens, clock, logger }: EnrollmentParts, signal: AbortSignal): Promise<void> {
+async function removeOldTokens(
+  { tokens, clock, logger }: EnrollmentParts,
+  signal: AbortSignal,
+): Promise<void> {
   for (;;) {
     await clock.sleep(CLEANUP_INTERVAL_MS, signal);
     if (signal.aborted) return;
@@ -77,7 +80,9 @@ async function removeOldTokens({ tokens, clock, logger }: EnrollmentParts, signa
       if (withoutOldTokens(seen, clock.nowMs()) !== seen)
         await tokens.change((record) => withoutOldTokens(record, clock.nowMs()));
     } catch (error) {
-      logger.warn('cannot remove old join tokens; the next attempt is in an hour', { reason: messageOf(error) });
+      logger.warn('cannot remove old join tokens; the next attempt is in an hour', {
+        reason: messageOf(error),
+      });
     }
   }
 }

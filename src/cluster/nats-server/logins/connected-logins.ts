@@ -10,7 +10,11 @@
 
 import type { AuthCallout, ConnectionId, ConnectionState } from '../../../net/bus/logins/auth-callout.ts';
 import { SenderTotals, type Flood, type Sender } from '../../../net/bus/logins/floods.ts';
-import { CHECKS_PER_REQUEST_MAX, type LoginCheck, type LoginVerdict } from '../../../net/bus/logins/login-checks.ts';
+import {
+  CHECKS_PER_REQUEST_MAX,
+  type LoginCheck,
+  type LoginVerdict,
+} from '../../../net/bus/logins/login-checks.ts';
 import { messageOf } from '../../../base/core/errors.ts';
 import type { Clock, Timer } from '../../../base/platform/clock.ts';
 import type { Logger } from '../../../base/platform/log.ts';

@@ -8,7 +8,11 @@ import { basename, dirname, join } from 'node:path';
 import { errorCodeOf, messageOf, PredastoreError } from '../../../base/core/errors.ts';
 import { BackupDirectory } from '../../../objects/recovery/backup-directory.ts';
 import { rewriteBackupFile } from '../../../objects/recovery/backup-rewrite.ts';
-import { withoutSecrets, type DeletedKeys, type KeyErasureSteps } from '../../../metadata/space/key-erasure.ts';
+import {
+  withoutSecrets,
+  type DeletedKeys,
+  type KeyErasureSteps,
+} from '../../../metadata/space/key-erasure.ts';
 import { FORMAT_9_FILE } from '../../../metadata/view/view-upgrade.ts';
 import { kmsKeySubject } from '../../../metadata/subjects.ts';
 import { systemFiles } from '../../../base/platform/files.ts';

@@ -3,7 +3,12 @@
 
 import type { Msg } from '@nats-io/transport-node';
 
-import { collect, type DigestAlgorithm, type DigestClaim, type IncomingBody } from '../../../base/core/body.ts';
+import {
+  collect,
+  type DigestAlgorithm,
+  type DigestClaim,
+  type IncomingBody,
+} from '../../../base/core/body.ts';
 import { INLINE_BODY_BYTES_MAX, PUT_BYTES_MAX, REQUEST_HEADER_BYTES_MAX } from '../../../base/core/limits.ts';
 import { decodeText } from '../../../base/core/text.ts';
 import { documentLimitsOf, jsonExcessOf } from '../../../contracts/document-limits.ts';

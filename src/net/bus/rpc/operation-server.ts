@@ -34,7 +34,12 @@ import { S3Error } from '../../../contracts/s3-errors.ts';
 import { subjectAtNode, type OperationName } from '../../../contracts/operations.ts';
 import { untilTickMs, settledWithin } from '../../../base/platform/clock.ts';
 import { Limiter } from '../../../base/platform/limiter.ts';
-import { LATENCY_BUCKETS_S, noMetrics, type HistogramMetric, type Metrics } from '../../../base/platform/metrics.ts';
+import {
+  LATENCY_BUCKETS_S,
+  noMetrics,
+  type HistogramMetric,
+  type Metrics,
+} from '../../../base/platform/metrics.ts';
 import { settled, supervise } from '../../../base/platform/supervise.ts';
 import { isReplySubject } from '../body/body-stream.ts';
 import { LazyBulkLink } from '../body/bulk-link.ts';
@@ -338,7 +343,9 @@ export class OperationServer implements DirectCalls {
     const treatment = count?.(login ?? '', sizeOf(msg));
     if (treatment === 'drop') return;
     if (!isReplySubject(msg.reply, login)) {
-      this.#parts.logger.debug('a request without a usable reply subject was dropped', { subject: msg.subject });
+      this.#parts.logger.debug('a request without a usable reply subject was dropped', {
+        subject: msg.subject,
+      });
       return;
     }
     const exchange = new OperationExchange(parts, listening.operation, msg, msg.reply);

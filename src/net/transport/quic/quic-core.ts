@@ -11,7 +11,13 @@ import { bodyBuffers } from '../../../base/core/buffer-pool.ts';
 import { PredastoreError } from '../../../base/core/errors.ts';
 import { TRANSPORT_CREDIT_BYTES, TRANSPORT_FRAME_BYTES_MAX } from '../../../base/core/limits.ts';
 import { afterTurn } from '../../../base/platform/clock.ts';
-import { QuicEvent, QuicOrder, QuicRole, type NativeCore, type QuicEndpoint } from '../../../base/native/addon.ts';
+import {
+  QuicEvent,
+  QuicOrder,
+  QuicRole,
+  type NativeCore,
+  type QuicEndpoint,
+} from '../../../base/native/addon.ts';
 import type { NodeKey } from '../node-key.ts';
 import { certifyForQuic, peerIdFromCertificate, type QuicCertificate } from './quic-identity.ts';
 import type { QuicConnection, QuicLibrary, QuicLimits, QuicServer } from './quic-library.ts';

@@ -10,7 +10,11 @@ import { hash, timingSafeEqual } from 'node:crypto';
 import { callerFieldsOf, type Credential, type CredentialSource } from '../../../auth/credentials.ts';
 import { TOKEN_SEPARATOR } from '../../../net/bus/logins/access-key-login.ts';
 import type { Sender } from '../../../net/bus/logins/floods.ts';
-import { EVENT_BUCKETS_MAX, type LoginCheck, type LoginVerdict } from '../../../net/bus/logins/login-checks.ts';
+import {
+  EVENT_BUCKETS_MAX,
+  type LoginCheck,
+  type LoginVerdict,
+} from '../../../net/bus/logins/login-checks.ts';
 import { accessKeyIdOfLogin, loginOf, type EventGrant } from '../../../net/bus/logins/login-subjects.ts';
 import { HEADER, NAME } from '../../../net/bus/rpc/envelope.ts';
 import type { LoginCallers, UncheckedCall } from '../../../net/bus/rpc/operation-parts.ts';

@@ -89,7 +89,10 @@ class BucketDeletion {
   async #deleteSnapshots(account: string, attempt: Attempt): Promise<void> {
     const count = await deleteSnapshotsOf(this.#parts, account, attempt);
     if (count > 0)
-      this.#removal.logger.warn('deleted snapshots and schedules of a terminating account', { account, count });
+      this.#removal.logger.warn('deleted snapshots and schedules of a terminating account', {
+        account,
+        count,
+      });
   }
 
   async #empty(bucket: BucketRecord, attempt: Attempt): Promise<void> {
@@ -99,7 +102,11 @@ class BucketDeletion {
       this.#removal.logger.warn('made a bucket of a terminating account private', { account, bucket: name });
     const { removed: count, hasLocked } = await this.#emptier.empty(bucket, attempt);
     if (count > 0)
-      this.#removal.logger.warn('deleted versions of a terminating account', { account, bucket: name, count });
+      this.#removal.logger.warn('deleted versions of a terminating account', {
+        account,
+        bucket: name,
+        count,
+      });
     if (attempt.isOver()) throw notEmpty(name, UNFINISHED);
     if (hasLocked) throw notEmpty(name, `Object Lock protects versions in this bucket. ${SEE_STATUS}`);
   }

@@ -4,7 +4,12 @@ import { namesProvider } from '../../../auth/policy/trust-policy.ts';
 import { trustStatementsOf } from '../../../auth/policy/trust.ts';
 import { CLIENT_IDS_MAX } from '../../../contracts/iam.ts';
 import type { RequestOf } from '../../../contracts/operations.ts';
-import { parseProviderArn, providerArn, PROVIDERS_MAX, type ProviderRecord } from '../../../contracts/roles.ts';
+import {
+  parseProviderArn,
+  providerArn,
+  PROVIDERS_MAX,
+  type ProviderRecord,
+} from '../../../contracts/roles.ts';
 import { isS3Error, S3Error } from '../../../contracts/s3-errors.ts';
 import type { Result, ServiceParts } from '../handler.ts';
 import { administratorHandlers, type Administrator } from './administrator.ts';

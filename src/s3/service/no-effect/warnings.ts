@@ -4,14 +4,24 @@
 // its published schema allows no further members.
 
 import type { OperationCall } from '../../../net/bus/rpc/operation.ts';
-import { operations, type OperationName, type ReplyOf, type RequestOf } from '../../../contracts/operations.ts';
+import {
+  operations,
+  type OperationName,
+  type ReplyOf,
+  type RequestOf,
+} from '../../../contracts/operations.ts';
 import type { Clock } from '../../../base/platform/clock.ts';
 import { LogThrottle } from '../../../base/platform/log-throttle.ts';
 import type { Logger } from '../../../base/platform/log.ts';
 import { mapHandlers, type OperationTable } from '../handler.ts';
 import type { AccountDirectory } from '../../../auth/identity.ts';
 import { parseBucketPolicy } from '../../../auth/policy/document.ts';
-import { coversEvent, EVENT_NAMES, queuesAndTopicsOf, unreachableOf } from '../../../contracts/event-types.ts';
+import {
+  coversEvent,
+  EVENT_NAMES,
+  queuesAndTopicsOf,
+  unreachableOf,
+} from '../../../contracts/event-types.ts';
 import type { BucketRecord } from '../../../contracts/records.ts';
 import { claimedChecksum } from '../objects/checksums.ts';
 import { STORAGE_CLASS_DEFAULT } from '../objects/object-headers.ts';

@@ -5,8 +5,15 @@
 
 import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
 import { invalidArgument } from '../../../contracts/s3-errors.ts';
-import { SNAPSHOT_BUCKETS_PER_PAGE_MAX, SNAPSHOTS_PER_PAGE_MAX } from '../../../contracts/snapshot-schedules.ts';
-import { snapshotBucketName, type SnapshotBucket, type SnapshotRecord } from '../../../contracts/snapshots.ts';
+import {
+  SNAPSHOT_BUCKETS_PER_PAGE_MAX,
+  SNAPSHOTS_PER_PAGE_MAX,
+} from '../../../contracts/snapshot-schedules.ts';
+import {
+  snapshotBucketName,
+  type SnapshotBucket,
+  type SnapshotRecord,
+} from '../../../contracts/snapshots.ts';
 import { definedFields, type ServiceParts } from '../handler.ts';
 import { decodeToken, encodeToken } from '../listing/listing.ts';
 import { controls, type SnapshotCaller } from './caller.ts';

@@ -7,7 +7,12 @@
 import { readFile } from 'node:fs/promises';
 import { resolve } from 'node:path';
 import { deriveNkey, type NatsRole } from '../../../net/bus/nkey.ts';
-import { INBOX_PREFIX, NATS_ROLES, nscCommand, permissionsConf } from '../../../cluster/nats-server/nats-permissions.ts';
+import {
+  INBOX_PREFIX,
+  NATS_ROLES,
+  nscCommand,
+  permissionsConf,
+} from '../../../cluster/nats-server/nats-permissions.ts';
 import { PRIVATE_MODE, PUBLIC_MODE, replaceFile } from '../../../base/platform/atomic-file.ts';
 import { createMasterKey } from '../../../base/platform/master-key.ts';
 import { systemRandom } from '../../../base/platform/random.ts';

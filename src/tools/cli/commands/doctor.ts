@@ -6,7 +6,15 @@ import type { Config } from '../../../contracts/config/config.ts';
 import type { ReplyOf } from '../../../contracts/operations.ts';
 import { messageOf } from '../../../base/core/errors.ts';
 import type { NodeId } from '../../../base/core/ids.ts';
-import { attempt, failed, ok, RESULTS, worstFirst, type Check, type Result } from '../../../cluster/doctor/check.ts';
+import {
+  attempt,
+  failed,
+  ok,
+  RESULTS,
+  worstFirst,
+  type Check,
+  type Result,
+} from '../../../cluster/doctor/check.ts';
 import { checkSynchronization } from '../../../cluster/doctor/clocks.ts';
 import { checkCluster, notChecked, type NodeReport } from '../../../cluster/doctor/cluster-checks.ts';
 import { checkPorts } from '../../../cluster/doctor/ports.ts';

@@ -7,7 +7,12 @@ import { readFile } from 'node:fs/promises';
 import { Agent as HttpAgent } from 'node:http';
 import { Agent as HttpsAgent } from 'node:https';
 import type { Environment, StoreMethods } from '../../../net/client/index.ts';
-import { operations, type OperationName, type ReplyOf, type RequestOf } from '../../../contracts/operations.ts';
+import {
+  operations,
+  type OperationName,
+  type ReplyOf,
+  type RequestOf,
+} from '../../../contracts/operations.ts';
 import { isS3Error, isS3ErrorCode, S3Error } from '../../../contracts/s3-errors.ts';
 import { present } from '../../../base/core/assert.ts';
 import { PredastoreError } from '../../../base/core/errors.ts';

@@ -19,7 +19,11 @@ import { ClusterDirectory } from './cluster-directory.ts';
 import { endpointOf, probeEndpoint, READY_PATH, type ProbeAnswer } from './endpoint-probe.ts';
 import { findListenProblem } from '../../../cluster/free-addresses.ts';
 import { tailOf } from '../../../cluster/nats-server/log-tail.ts';
-import { runningProcess, signalProcess, writeRecord } from '../../../storage/data-directory/process-record.ts';
+import {
+  runningProcess,
+  signalProcess,
+  writeRecord,
+} from '../../../storage/data-directory/process-record.ts';
 import { requireStartupSpace } from '../../../storage/data-directory/startup-space.ts';
 
 type ReadinessTest = (id: NodeId) => Promise<boolean>;

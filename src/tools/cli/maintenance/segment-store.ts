@@ -2,7 +2,11 @@
 // the live, dead and orphaned bytes in each segment of a running or stopped node.
 
 import { PredastoreError } from '../../../base/core/errors.ts';
-import { dataDirectoryOf, whileClaimed, type DataDirectory } from '../../../storage/data-directory/data-directory.ts';
+import {
+  dataDirectoryOf,
+  whileClaimed,
+  type DataDirectory,
+} from '../../../storage/data-directory/data-directory.ts';
 import { withStoreKeys } from '../../../storage/data-directory/node-keys.ts';
 import { systemFiles } from '../../../base/platform/files.ts';
 import { createLogger } from '../../../base/platform/json-logger.ts';

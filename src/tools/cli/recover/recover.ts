@@ -12,10 +12,19 @@ import { NODE_ID_MAX, nodeId } from '../../../base/core/ids.ts';
 import { dataDirectoryOf } from '../../../storage/data-directory/data-directory.ts';
 import { loadNodeKeys, zeroizeKeys } from '../../../storage/data-directory/node-keys.ts';
 import { describeShardMetadata } from '../../../cluster/node-recovery/rebuild-text.ts';
-import { applyRecovery, planRecovery, type RecoveryPlan } from '../../../cluster/node-recovery/recovery-plan.ts';
+import {
+  applyRecovery,
+  planRecovery,
+  type RecoveryPlan,
+} from '../../../cluster/node-recovery/recovery-plan.ts';
 import { rebuildView, type ShardMetadataReport } from '../../../cluster/node-recovery/shard-metadata.ts';
 import { NATS_PORT_DEFAULT } from '../../../cluster/node-recovery/survey-directory.ts';
-import { refusal, type PeerAddress, type RecoverOptions, type Survey } from '../../../cluster/node-recovery/survey.ts';
+import {
+  refusal,
+  type PeerAddress,
+  type RecoverOptions,
+  type Survey,
+} from '../../../cluster/node-recovery/survey.ts';
 import { systemClock } from '../../../base/platform/clock.ts';
 import { silentLogger } from '../../../base/platform/log.ts';
 import { systemRandom } from '../../../base/platform/random.ts';

@@ -13,7 +13,11 @@ import {
   SYSTEM_DIRECTORIES,
 } from '../../../cluster/enrollment/installed-node.ts';
 import { NodeSetup, type SetupPlan } from '../../../cluster/enrollment/setup/node-setup.ts';
-import { findSystemService, thisSystem, type SystemService } from '../../../cluster/enrollment/setup/system-service.ts';
+import {
+  findSystemService,
+  thisSystem,
+  type SystemService,
+} from '../../../cluster/enrollment/setup/system-service.ts';
 import type { Context, Input } from '../command-table.ts';
 import { misuse, report, type Flags } from '../command.ts';
 import { shellWord } from '../commands/shell-lines.ts';

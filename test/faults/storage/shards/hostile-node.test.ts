@@ -4,7 +4,14 @@ import { PredastoreError } from '../../../../src/base/core/errors.ts';
 import { SHARD_IDLE_TIMEOUT_MS } from '../../../../src/base/core/limits.ts';
 import type { ShardUpload } from '../../../../src/storage/shards/shard-client.ts';
 import { encodeErrorReply, encodePutReply } from '../../../../src/storage/shards/wire-format.ts';
-import { getReply, hang, honestPings, HOSTILE, HostileNode, type Play } from '../../../support/hostile-node.ts';
+import {
+  getReply,
+  hang,
+  honestPings,
+  HOSTILE,
+  HostileNode,
+  type Play,
+} from '../../../support/hostile-node.ts';
 import { hashOf, keyOf } from '../../../support/segment-stores.ts';
 
 let node: HostileNode | undefined;

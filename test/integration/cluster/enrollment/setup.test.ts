@@ -12,9 +12,16 @@ import { FILE_KEY } from '../../../../src/contracts/config/node-config-file.ts';
 import { Section, type Settings } from '../../../../src/contracts/config/schema.ts';
 import { SETTINGS } from '../../../../src/contracts/config/settings/config-file.ts';
 import { nodeId } from '../../../../src/base/core/ids.ts';
-import { dataDirectoryOf, ensurePrivateDirectory } from '../../../../src/storage/data-directory/data-directory.ts';
+import {
+  dataDirectoryOf,
+  ensurePrivateDirectory,
+} from '../../../../src/storage/data-directory/data-directory.ts';
 import { recordOf } from '../../../../src/storage/data-directory/process-record.ts';
-import { activate, isActivationPending, writeActivationMarker } from '../../../../src/cluster/enrollment/activation.ts';
+import {
+  activate,
+  isActivationPending,
+  writeActivationMarker,
+} from '../../../../src/cluster/enrollment/activation.ts';
 import {
   defaultDirectories,
   environmentLine,

@@ -56,7 +56,11 @@ describe('finding the binary', () => {
     const directory = mkdtempSync(join(tmpdir(), 'old-nats-'));
     const binary = join(directory, 'nats-server');
     writeFileSync(binary, '#!/bin/sh\necho "nats-server: v2.12.4"\n', { mode: 0o700 });
-    const asked = ensureNatsServer({ cacheDirectory: '.cache', environmentPath: binary, logger: silentLogger });
+    const asked = ensureNatsServer({
+      cacheDirectory: '.cache',
+      environmentPath: binary,
+      logger: silentLogger,
+    });
     await expect(asked).rejects.toThrow(/is nats-server 2\.12\.4, too old; install nats-server 2\.14/);
     rmSync(directory, { recursive: true });
   });

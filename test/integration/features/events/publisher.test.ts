@@ -10,7 +10,11 @@ import type { BucketRecord } from '../../../../src/contracts/records.ts';
 import { nodeId, NULL_VERSION } from '../../../../src/base/core/ids.ts';
 import { EVENT_STREAM, EventLog, type OutgoingEvent } from '../../../../src/features/events/event-log.ts';
 import { EventPublisher } from '../../../../src/features/events/event-publisher.ts';
-import { LeaderLease, leaseSettings, resumePublisherAt } from '../../../../src/features/events/leader-lease.ts';
+import {
+  LeaderLease,
+  leaseSettings,
+  resumePublisherAt,
+} from '../../../../src/features/events/leader-lease.ts';
 import type { MetadataPlane } from '../../../../src/metadata/metadata-store.ts';
 import { systemClock } from '../../../../src/base/platform/clock.ts';
 import { silentLogger } from '../../../../src/base/platform/log.ts';

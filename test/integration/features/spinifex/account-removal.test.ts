@@ -33,7 +33,11 @@ function iamWithStaleCache() {
   };
   const watch = (listener) => listener.onLive();
   const buckets = Object.entries(IAM_BUCKETS).map(([kind, name]) => [kind, { name, read, watch }]);
-  return new IamIdentities({ buckets: Object.fromEntries(buckets), clock: systemClock, logger: silentLogger });
+  return new IamIdentities({
+    buckets: Object.fromEntries(buckets),
+    clock: systemClock,
+    logger: silentLogger,
+  });
 }
 
 beforeAll(async () => {

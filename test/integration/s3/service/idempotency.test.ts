@@ -17,7 +17,12 @@ import { withIdempotency } from '../../../../src/s3/service/idempotency/idempote
 import { fastClock } from '../../../support/fast-clock.ts';
 import { BusFixture, eventually, patternBytes, serve } from '../../../support/bus-fixture.ts';
 import { startNats, type TestNats } from '../../../support/nats-server.ts';
-import { ACCOUNT, OTHER_ACCOUNT, benchWithBucket, type ServiceBench } from '../../../support/service-bench.ts';
+import {
+  ACCOUNT,
+  OTHER_ACCOUNT,
+  benchWithBucket,
+  type ServiceBench,
+} from '../../../support/service-bench.ts';
 
 /** Ten times as fast as life, for leases. */
 const QUICK = fastClock(10);

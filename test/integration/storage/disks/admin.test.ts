@@ -16,7 +16,15 @@ import {
 import { nodeId } from '../../../../src/base/core/ids.ts';
 import { configuredDiskPath } from '../../../../src/storage/disks/configured-disk.ts';
 import { DiskNode } from '../../../support/disk-node.ts';
-import { bytesOf, hashOf, keyOf, load, MASTER_KEY, recordOf, store } from '../../../support/segment-stores.ts';
+import {
+  bytesOf,
+  hashOf,
+  keyOf,
+  load,
+  MASTER_KEY,
+  recordOf,
+  store,
+} from '../../../support/segment-stores.ts';
 import { until } from '../../../support/until.ts';
 
 jest.setTimeout(120_000);

@@ -5,7 +5,10 @@ import { join } from 'node:path';
 import { describe, expect, test } from '@jest/globals';
 import { systemFiles } from '../../../../src/base/platform/files.ts';
 import { silentLogger } from '../../../../src/base/platform/log.ts';
-import { openLmdbTables, openLmdbTablesReadOnly } from '../../../../src/storage/segments/index/lmdb-tables.ts';
+import {
+  openLmdbTables,
+  openLmdbTablesReadOnly,
+} from '../../../../src/storage/segments/index/lmdb-tables.ts';
 import { rebuildIndex, type RebuildReport } from '../../../../src/storage/segments/index/rebuild-index.ts';
 import { scanStore, type StoreScan } from '../../../../src/storage/segments/segment-scan.ts';
 import type { ShardStore } from '../../../../src/storage/segments/shard-store.ts';

@@ -5,7 +5,10 @@ import { join } from 'node:path';
 import { expect, test } from '@jest/globals';
 import { systemFiles } from '../../../../src/base/platform/files.ts';
 import { systemRandom } from '../../../../src/base/platform/random.ts';
-import { isWrappedWith, rotateMasterKeyOffline } from '../../../../src/storage/segments/master-key-rotation.ts';
+import {
+  isWrappedWith,
+  rotateMasterKeyOffline,
+} from '../../../../src/storage/segments/master-key-rotation.ts';
 import { FaultyFiles } from '../../../support/faulty-files.ts';
 import {
   FAST_DISK,

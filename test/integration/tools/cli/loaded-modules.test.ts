@@ -80,7 +80,11 @@ test.each([
 );
 
 test('the modules of `status` include neither the native core nor a library for certificates or curves', () => {
-  const modules = ['tools/cli/commands/status.js', 'net/pki/nats-certificates.js', 'net/pki/s3-trust-anchor.js'];
+  const modules = [
+    'tools/cli/commands/status.js',
+    'net/pki/nats-certificates.js',
+    'net/pki/s3-trust-anchor.js',
+  ];
   const imports = modules.map(
     (path) => `await import('${new URL(`../${path}`, pathToFileURL(PREDASTORE))}')`,
   );

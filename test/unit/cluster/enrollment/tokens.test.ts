@@ -5,7 +5,12 @@ import {
   OPEN_JOIN_TOKENS_MAX,
   type JoinTokensRecord,
 } from '../../../../src/contracts/join-tokens.ts';
-import { decodeToken, digestOf, encodeToken, tokenKeyOf } from '../../../../src/cluster/enrollment/tokens/join-token.ts';
+import {
+  decodeToken,
+  digestOf,
+  encodeToken,
+  tokenKeyOf,
+} from '../../../../src/cluster/enrollment/tokens/join-token.ts';
 import {
   withClaim,
   withoutOldTokens,

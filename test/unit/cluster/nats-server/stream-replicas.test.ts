@@ -1,6 +1,10 @@
 import { expect, test } from '@jest/globals';
 import { parseConfig } from '../../../../src/contracts/config/load-config.ts';
-import { replicaNotices, spreadOf, streamReplicas } from '../../../../src/cluster/nats-server/stream-replicas.ts';
+import {
+  replicaNotices,
+  spreadOf,
+  streamReplicas,
+} from '../../../../src/cluster/nats-server/stream-replicas.ts';
 
 /** Seven storage nodes. The first `servers` of them have a NATS server; `domains` has one letter for each. */
 function layout(servers: number, parity: number, { domains = '', nats = '' } = {}) {

@@ -2,7 +2,13 @@ import { describe, expect, test } from '@jest/globals';
 import { chmodSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { natsNodes, natsUrls, nodeOf, plainListenerOf, storageNodes } from '../../../../src/contracts/config/config.ts';
+import {
+  natsNodes,
+  natsUrls,
+  nodeOf,
+  plainListenerOf,
+  storageNodes,
+} from '../../../../src/contracts/config/config.ts';
 import { loadConfig, parseConfig } from '../../../../src/contracts/config/load-config.ts';
 import type { Config } from '../../../../src/contracts/config/config.ts';
 

@@ -1,7 +1,12 @@
 // The files that Spinifex and the tests of its programs write mean here what they mean there, without a word added.
 
 import { describe, expect, test } from '@jest/globals';
-import { natsNodes, processNodes, storageNodes, type Config } from '../../../../src/contracts/config/config.ts';
+import {
+  natsNodes,
+  processNodes,
+  storageNodes,
+  type Config,
+} from '../../../../src/contracts/config/config.ts';
 import { parseConfig } from '../../../../src/contracts/config/load-config.ts';
 import type { ConfigOverrides } from '../../../../src/contracts/config/schema.ts';
 import { NORTHSTAR_KEY, SYSTEM_KEY, fixtureFile, spinifexFile } from '../../../support/spinifex-files.ts';

@@ -9,7 +9,11 @@ import { MetadataBackups, type BackupLimits } from '../../../../src/objects/main
 import { FileErasure } from '../../../../src/features/kms/erasure/file-erasure.ts';
 import { BackupDirectory } from '../../../../src/objects/recovery/backup-directory.ts';
 import { rewriteBackupFile } from '../../../../src/objects/recovery/backup-rewrite.ts';
-import { readBackup, type BackupItem, type BackupSummary } from '../../../../src/objects/recovery/backup-format.ts';
+import {
+  readBackup,
+  type BackupItem,
+  type BackupSummary,
+} from '../../../../src/objects/recovery/backup-format.ts';
 import { encodeObject, encodeRecord } from '../../../../src/metadata/records/record-codec.ts';
 import { KeyErasureSteps, withoutSecrets } from '../../../../src/metadata/space/key-erasure.ts';
 import { bucketSubject, kmsKeySubject, objectSubject } from '../../../../src/metadata/subjects.ts';

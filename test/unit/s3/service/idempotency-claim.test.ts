@@ -2,7 +2,11 @@ import { expect, test } from '@jest/globals';
 import { IDEMPOTENCY_LEASE_MS, IDEMPOTENCY_RENEW_MS } from '../../../../src/base/core/limits.ts';
 import { silentLogger } from '../../../../src/base/platform/log.ts';
 import { Claim } from '../../../../src/s3/service/idempotency/claim.ts';
-import { leaseStore, type ValueWrite, type WriteOutcome } from '../../../../src/net/bus/jetstream/kv-bucket.ts';
+import {
+  leaseStore,
+  type ValueWrite,
+  type WriteOutcome,
+} from '../../../../src/net/bus/jetstream/kv-bucket.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
 import { KvLease } from '../../../../src/base/platform/kv-lease.ts';
 

@@ -8,8 +8,15 @@ import { clusterAccess } from '../../../../src/tools/cli/commands/cluster-access
 import { localNodes } from '../../../../src/tools/cli/recover/local-nodes.ts';
 import { parseConfig } from '../../../../src/contracts/config/load-config.ts';
 import { nodeId } from '../../../../src/base/core/ids.ts';
-import { dataDirectoryOf, type DataDirectory } from '../../../../src/storage/data-directory/data-directory.ts';
-import { persistKeyChoice, loadNodeKeys, type KeyFiles } from '../../../../src/storage/data-directory/node-keys.ts';
+import {
+  dataDirectoryOf,
+  type DataDirectory,
+} from '../../../../src/storage/data-directory/data-directory.ts';
+import {
+  persistKeyChoice,
+  loadNodeKeys,
+  type KeyFiles,
+} from '../../../../src/storage/data-directory/node-keys.ts';
 import { readDescription, writeDescription } from '../../../../src/cluster/disks/history/disk-description.ts';
 import { systemFiles } from '../../../../src/base/platform/files.ts';
 import { spinifexFile } from '../../../support/spinifex-files.ts';

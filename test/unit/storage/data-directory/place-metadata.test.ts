@@ -5,7 +5,10 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { nodeId } from '../../../../src/base/core/ids.ts';
-import { claimDataDirectory, dataDirectoryOf } from '../../../../src/storage/data-directory/data-directory.ts';
+import {
+  claimDataDirectory,
+  dataDirectoryOf,
+} from '../../../../src/storage/data-directory/data-directory.ts';
 import {
   readMetadataLabel,
   readPointer,

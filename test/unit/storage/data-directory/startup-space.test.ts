@@ -1,7 +1,10 @@
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, test } from '@jest/globals';
-import { requireStartupSpace, STARTUP_SPACE_BYTES_MIN } from '../../../../src/storage/data-directory/startup-space.ts';
+import {
+  requireStartupSpace,
+  STARTUP_SPACE_BYTES_MIN,
+} from '../../../../src/storage/data-directory/startup-space.ts';
 import { systemFiles } from '../../../../src/base/platform/files.ts';
 
 const asked = [];

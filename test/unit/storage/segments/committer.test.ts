@@ -2,7 +2,11 @@ import { expect, test } from '@jest/globals';
 import { nodeId } from '../../../../src/base/core/ids.ts';
 import { PredastoreError } from '../../../../src/base/core/errors.ts';
 import { silentLogger } from '../../../../src/base/platform/log.ts';
-import { Committer, type CommitRequest, type CommitterParts } from '../../../../src/storage/segments/write/committer.ts';
+import {
+  Committer,
+  type CommitRequest,
+  type CommitterParts,
+} from '../../../../src/storage/segments/write/committer.ts';
 import { keyOf } from '../../../support/segment-stores.ts';
 
 test('an index that cannot be read fails the commits it is asked about, and the committer goes on', async () => {

@@ -3,7 +3,11 @@
 import { expect, test } from '@jest/globals';
 import { accountChoiceOf } from '../../../../src/tools/console/identities/account-field.ts';
 import { axisTop } from '../../../../src/tools/console/cluster/chart-axis.ts';
-import { metadataRoleOf, reencodingText, spaceOf } from '../../../../src/tools/console/cluster/cluster-overview.ts';
+import {
+  metadataRoleOf,
+  reencodingText,
+  spaceOf,
+} from '../../../../src/tools/console/cluster/cluster-overview.ts';
 import { LISTING_ORDER, nextOrder, sortedEntries } from '../../../../src/tools/console/objects/sorting.ts';
 
 test('a bar fills with used space, also for a node that reports only its free fraction', () => {

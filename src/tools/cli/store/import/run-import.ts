@@ -1,7 +1,11 @@
 // Runs `predastore import`: determines the buckets and their owners, and imports one after another.
 
 import { join } from 'node:path';
-import { connectClient, type ConnectedClient, type ConnectOptions } from '../../../../net/client/connect-client.ts';
+import {
+  connectClient,
+  type ConnectedClient,
+  type ConnectOptions,
+} from '../../../../net/client/connect-client.ts';
 import { storeOver, type Store, type StoreOptions } from '../../../../net/client/store.ts';
 import { isS3Error } from '../../../../contracts/s3-errors.ts';
 import type { BucketConfig } from '../../../../contracts/config/config.ts';
