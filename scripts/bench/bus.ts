@@ -25,7 +25,7 @@ import { nodeId } from '../../src/base/core/ids.ts';
 import { NODE_PROCESS_FLAGS } from '../../src/tools/cli/local/local-cluster.ts';
 import { ensureNatsServer } from '../../src/cluster/nats-server/nats-binary.ts';
 import { natsEnvironment } from '../../src/cluster/nats-server/nats-environment.ts';
-import { startTickets } from '../../src/node/start/start-tickets.ts';
+import { startTickets } from '../../src/net/start-tickets.ts';
 import { systemClock } from '../../src/base/platform/clock.ts';
 import { silentLogger } from '../../src/base/platform/log.ts';
 import { noMetrics } from '../../src/base/platform/metrics.ts';

@@ -18,7 +18,7 @@ import type { Maintenance } from '../objects/maintenance/maintenance.ts';
 import { startReclaimer } from '../objects/maintenance/reclaimer.ts';
 import type { MetadataPlane } from '../metadata/metadata-store.ts';
 import { Refusals } from '../s3/rate-limits/refusals.ts';
-import type { RunningAdmission } from './start/start-admission.ts';
+import type { RunningAdmission } from '../s3/start-admission.ts';
 import { withStartupRetry } from '../base/platform/startup-retry.ts';
 import type { ShardClient } from '../storage/shards/shard-client.ts';
 import type { DataDirectory } from '../storage/data-directory/data-directory.ts';
@@ -36,38 +36,42 @@ import type { NodeSettings, Runtime } from '../contracts/config/node-settings.ts
 import type { ServedCertificate } from '../net/pki/served-certificate.ts';
 import type { LocalRole } from '../cluster/members/local-role.ts';
 import type { MetadataMembers } from '../cluster/members/metadata-members.ts';
-import { startEvents } from './start/start-events.ts';
+import { startEvents } from '../features/events/start-events.ts';
 import {
   createFreeSpaceSurvey,
   fastReadsParts,
   startViperblockPreset,
   type FastReadsPlan,
-} from './start/start-fast-reads.ts';
+} from '../features/fast-reads/start-fast-reads.ts';
 import type { GatewayPlan, S3Endpoint } from './start/start-gateway.ts';
 import {
   startHealthMonitor,
   startPeerWatch,
   startSweepCoverage,
   type PeerWatchPlan,
-} from './start/start-health.ts';
-import type { Identities } from './start/start-identities.ts';
-import type { ClusterKeys } from './start/start-keys.ts';
-import { startLostObjects } from './start/start-lost-objects.ts';
+} from '../cluster/health/start-health.ts';
+import type { Identities } from '../cluster/start-identities.ts';
+import type { ClusterKeys } from '../features/keys/start-keys.ts';
+import { startLostObjects } from '../features/lost-objects/start-lost-objects.ts';
 import { maintenanceHandler, startMaintenance, type MaintenanceParts } from './start/start-maintenance.ts';
 import { RingChanges } from '../cluster/ring-changes.ts';
 import { createStores, declareBuckets, startObjects, type Stores } from './start/start-objects.ts';
-import { createOidc } from './start/start-oidc.ts';
-import { startReencoding, type Reencoding, type ReencodingPlan } from './start/start-reencoding.ts';
-import { startRateLimits, withGatewayLimit } from './start/start-rate-limits.ts';
-import { startStorageConfig } from './start/start-storage-config.ts';
+import { createOidc } from '../features/oidc/start-oidc.ts';
+import {
+  startReencoding,
+  type Reencoding,
+  type ReencodingPlan,
+} from '../cluster/reencoding/start-reencoding.ts';
+import { startRateLimits, withGatewayLimit } from '../s3/rate-limits/start-rate-limits.ts';
+import { startStorageConfig } from '../features/spinifex/start-storage-config.ts';
 import { startFencedService, startService, type ServicePlan } from './start/start-service.ts';
-import type { RunningDisks } from './start/start-disks.ts';
-import { roleHandlers } from './start/start-roles.ts';
-import { startTickets } from './start/start-tickets.ts';
-import { startWebhooks, type Webhooks } from './start/start-webhooks.ts';
-import { startAccessLog, type AccessLog } from './start/start-access-log.ts';
-import type { TrafficExchange } from './observability/traffic/traffic-exchange.ts';
-import { startReplication } from './start/start-replication.ts';
+import type { RunningDisks } from '../cluster/disks/start-disks.ts';
+import { roleHandlers } from '../features/roles/start-roles.ts';
+import { startTickets } from '../net/start-tickets.ts';
+import { startWebhooks, type Webhooks } from '../features/webhooks/start-webhooks.ts';
+import { startAccessLog, type AccessLog } from '../features/access-log/start-access-log.ts';
+import type { TrafficExchange } from '../features/traffic/traffic-exchange.ts';
+import { startReplication } from '../features/replication/start-replication.ts';
 import type { Sites } from '../features/replication/sites/replication-sites.ts';
 import { ChangeFeed } from '../s3/watch/change-feed.ts';
 import type { AdminPort } from '../features/spinifex/admin-port/admin-port.ts';

@@ -27,7 +27,7 @@ import { nodeOf } from '../contracts/config/config.ts';
 import type { NodeSettings, Runtime } from '../contracts/config/node-settings.ts';
 import { startServedCertificate, type ServedCertificate } from '../net/pki/served-certificate.ts';
 import { SpaceReserve } from '../storage/data-directory/space-reserve.ts';
-import { startAdmission } from './start/start-admission.ts';
+import { startAdmission } from '../s3/start-admission.ts';
 import { requireStartupSpace } from '../storage/data-directory/startup-space.ts';
 import type { LastMessages } from '../cluster/nats-server/single-server-store.ts';
 import { LocalRole } from '../cluster/members/local-role.ts';

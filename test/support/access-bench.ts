@@ -8,7 +8,7 @@ import type { SessionTables } from '../../src/auth/sessions/sessions.ts';
 import { SignatureVerifier } from '../../src/auth/sigv4.ts';
 import { nodeId } from '../../src/base/core/ids.ts';
 import { BusCallers, type BusTrust } from '../../src/s3/service/access/bus-callers.ts';
-import { startIdentities, type Identities } from '../../src/node/start/start-identities.ts';
+import { startIdentities, type Identities } from '../../src/cluster/start-identities.ts';
 import type { Bus } from '../../src/net/bus/connection.ts';
 import type { Client } from '../../src/net/client/client.ts';
 import type { CredentialConfig } from '../../src/contracts/config/config.ts';

@@ -10,7 +10,7 @@ import { RingChanges } from '../../src/cluster/ring-changes.ts';
 import { nodeOf } from '../../src/contracts/config/config.ts';
 import { parseConfig } from '../../src/contracts/config/load-config.ts';
 import { dataDirectoryOf } from '../../src/storage/data-directory/data-directory.ts';
-import { startMember } from '../../src/node/start/start-layout.ts';
+import { startMember } from '../../src/cluster/layout/start-layout.ts';
 import { systemClock } from '../../src/base/platform/clock.ts';
 import { silentLogger } from '../../src/base/platform/log.ts';
 import { systemRandom } from '../../src/base/platform/random.ts';

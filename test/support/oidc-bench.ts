@@ -4,7 +4,7 @@ import { randomBytes } from 'node:crypto';
 import type { Config } from '../../src/contracts/config/config.ts';
 import type { Runtime } from '../../src/contracts/config/node-settings.ts';
 import type { ProviderRecord, ProviderTable, RoleRecord } from '../../src/contracts/roles.ts';
-import { createOidc, type Oidc, type OidcPlan } from '../../src/node/start/start-oidc.ts';
+import { createOidc, type Oidc, type OidcPlan } from '../../src/features/oidc/start-oidc.ts';
 import { systemClock, type Clock } from '../../src/base/platform/clock.ts';
 import type { Logger } from '../../src/base/platform/log.ts';
 import { systemRandom } from '../../src/base/platform/random.ts';

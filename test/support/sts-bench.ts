@@ -6,7 +6,7 @@ import { SignatureVerifier } from '../../src/auth/sigv4.ts';
 import { operationNames } from '../../src/contracts/operations.ts';
 import { S3Error } from '../../src/contracts/s3-errors.ts';
 import { nodeId } from '../../src/base/core/ids.ts';
-import { accessKeyCipher, startIdentities } from '../../src/node/start/start-identities.ts';
+import { accessKeyCipher, startIdentities } from '../../src/cluster/start-identities.ts';
 import { systemClock } from '../../src/base/platform/clock.ts';
 import { silentLogger } from '../../src/base/platform/log.ts';
 import { createMetrics } from '../../src/base/platform/prometheus.ts';

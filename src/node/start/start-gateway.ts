@@ -32,7 +32,7 @@ import { createWebsite } from '../../features/website/website.ts';
 import type { Runtime } from '../../contracts/config/node-settings.ts';
 import type { ServedCertificate } from '../../net/pki/served-certificate.ts';
 import { PROJECT_DIRECTORY } from '../../base/platform/version.ts';
-import { createGatewayWorkers, startGatewayWorkers } from './start-gateway-workers.ts';
+import { createGatewayWorkers, startGatewayWorkers } from '../../s3/gateway-workers/start-gateway-workers.ts';
 import { principalsWith } from './start-service.ts';
 
 /** Requests under way may take this long to end; then their connections are cut. */

@@ -18,7 +18,7 @@ import { createMultipartStore } from '../../objects/multipart/stored-uploads.ts'
 import { CachedReads } from '../../objects/read/cache/cached-reads.ts';
 import type { ReadContext } from '../../objects/read/get-object.ts';
 import type { Lifecycle } from '../lifecycle.ts';
-import type { RunningAdmission } from './start-admission.ts';
+import type { RunningAdmission } from '../../s3/start-admission.ts';
 import type { LocalView } from '../../s3/service/handler.ts';
 import { createErasureCode } from '../../storage/shards/erasure/reed-solomon.ts';
 import type { ShardClient } from '../../storage/shards/shard-client.ts';

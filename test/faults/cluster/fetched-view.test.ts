@@ -3,7 +3,7 @@
 import { rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import { ShardViewTransport } from '../../../src/node/start/start-view-transport.ts';
+import { ShardViewTransport } from '../../../src/cluster/members/view-transport.ts';
 import { systemClock } from '../../../src/base/platform/clock.ts';
 import { encodeRequest } from '../../../src/storage/shards/wire-format.ts';
 import { PipeNetwork } from '../../support/pipe-transport.ts';

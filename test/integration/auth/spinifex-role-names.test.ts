@@ -3,8 +3,8 @@
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, expect, test } from '@jest/globals';
-import { startIdentities } from '../../../src/node/start/start-identities.ts';
-import { roleHandlers } from '../../../src/node/start/start-roles.ts';
+import { startIdentities } from '../../../src/cluster/start-identities.ts';
+import { roleHandlers } from '../../../src/features/roles/start-roles.ts';
 import { systemClock } from '../../../src/base/platform/clock.ts';
 import { silentLogger } from '../../../src/base/platform/log.ts';
 import { systemRandom } from '../../../src/base/platform/random.ts';

@@ -5,7 +5,7 @@ import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import { startIdentities } from '../../../src/node/start/start-identities.ts';
+import { startIdentities } from '../../../src/cluster/start-identities.ts';
 import { systemClock } from '../../../src/base/platform/clock.ts';
 import { silentLogger } from '../../../src/base/platform/log.ts';
 import { systemRandom } from '../../../src/base/platform/random.ts';

@@ -4,7 +4,7 @@ import { afterAll, beforeAll, beforeEach, describe, expect, test } from '@jest/g
 import '../metadata/real-io.ts';
 
 const { Cluster, SECRET } = await import('./cluster.ts');
-const { accessKeyCipher, startIdentities } = await import('../../../src/node/start/start-identities.ts');
+const { accessKeyCipher, startIdentities } = await import('../../../src/cluster/start-identities.ts');
 const { silentLogger } = await import('../../../src/base/platform/log.ts');
 const { ACCOUNT, OTHER_ACCOUNT, ServiceBench } = await import('../../support/service-bench.ts');
 

@@ -4,7 +4,7 @@ import { beforeEach, expect, test } from '@jest/globals';
 import { AccessKeys } from '../../../src/auth/access-keys.ts';
 import { AccessKeyChanges } from '../../../src/cluster/access-key-changes.ts';
 import { recordsOfView } from '../../../src/cluster/access-key-records.ts';
-import { accessKeyCipher } from '../../../src/node/start/start-identities.ts';
+import { accessKeyCipher } from '../../../src/cluster/start-identities.ts';
 import { silentLogger } from '../../../src/base/platform/log.ts';
 import { systemRandom } from '../../../src/base/platform/random.ts';
 import { HandClock } from '../../support/hand-clock.ts';

@@ -4,7 +4,7 @@ import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import type { NatsConnection } from '@nats-io/transport-node';
 import { FallbackResponder } from '../../../../src/net/bus/rpc/fallback-responder.ts';
 import { validateMessage } from '../../../support/validate-message.ts';
-import { storageConfigOf } from '../../../../src/node/start/start-storage-config.ts';
+import { storageConfigOf } from '../../../../src/features/spinifex/start-storage-config.ts';
 import { parseConfig } from '../../../../src/contracts/config/load-config.ts';
 import { systemClock } from '../../../../src/base/platform/clock.ts';
 import { silentLogger } from '../../../../src/base/platform/log.ts';

@@ -13,7 +13,7 @@ import {
 import type { Client } from '../../../../src/net/client/client.ts';
 import { QuicBodyClient } from '../../../../src/net/client/quic-body-client.ts';
 import { TICKETS_PER_CLIENT_MAX } from '../../../../src/base/core/limits.ts';
-import { startTickets, type TicketListener } from '../../../../src/node/start/start-tickets.ts';
+import { startTickets, type TicketListener } from '../../../../src/net/start-tickets.ts';
 import { systemClock } from '../../../../src/base/platform/clock.ts';
 import { silentLogger } from '../../../../src/base/platform/log.ts';
 import { noMetrics } from '../../../../src/base/platform/metrics.ts';

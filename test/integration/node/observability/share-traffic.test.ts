@@ -2,7 +2,7 @@
 
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { nodeId } from '../../../../src/base/core/ids.ts';
-import { TrafficExchange } from '../../../../src/node/observability/traffic/traffic-exchange.ts';
+import { TrafficExchange } from '../../../../src/features/traffic/traffic-exchange.ts';
 import { silentLogger } from '../../../../src/base/platform/log.ts';
 import { noMetrics } from '../../../../src/base/platform/metrics.ts';
 import { systemRandom } from '../../../../src/base/platform/random.ts';

@@ -12,7 +12,7 @@ import { loggedByNodes, withAccessLog } from '../../../../src/features/access-lo
 import { ConfiguredCredentials } from '../../../../src/auth/credentials.ts';
 import { collect } from '../../../../src/base/core/body.ts';
 import { createGateway } from '../../../../src/s3/gateway/gateway.ts';
-import { startAccessLog } from '../../../../src/node/start/start-access-log.ts';
+import { startAccessLog } from '../../../../src/features/access-log/start-access-log.ts';
 import { systemClock } from '../../../../src/base/platform/clock.ts';
 import { silentLogger } from '../../../../src/base/platform/log.ts';
 import { createMetrics } from '../../../../src/base/platform/prometheus.ts';

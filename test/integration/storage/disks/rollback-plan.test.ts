@@ -6,7 +6,7 @@ import { afterEach, beforeEach, expect, jest, test } from '@jest/globals';
 import { stampAsOriginal } from '../../../../src/storage/data-directory/rollback-evidence.ts';
 import { clusterFingerprint } from '../../../../src/storage/disks/disk-records.ts';
 import { readDescription } from '../../../../src/cluster/disks/history/disk-description.ts';
-import { rollbackPlanOf } from '../../../../src/node/start/start-rollback-check.ts';
+import { rollbackPlanOf } from '../../../../src/cluster/disks/history/start-rollback-check.ts';
 import { systemClock } from '../../../../src/base/platform/clock.ts';
 import { CLUSTER_KEY as clusterKey, DescribedNode } from '../../../support/described-node.ts';
 import type { DiskNode } from '../../../support/disk-node.ts';

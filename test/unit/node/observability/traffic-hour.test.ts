@@ -2,7 +2,7 @@
 
 import { expect, test } from '@jest/globals';
 import { nodeId } from '../../../../src/base/core/ids.ts';
-import { SAMPLE_MS, TrafficHistory } from '../../../../src/node/observability/traffic/traffic-history.ts';
+import { SAMPLE_MS, TrafficHistory } from '../../../../src/features/traffic/traffic-history.ts';
 
 const [ONE, TWO] = [nodeId(1), nodeId(2)];
 /** Sample 1000 has just begun. */

@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
 import { hourLine, ratesBetween, trafficIn } from '../../../../src/tools/cli/commands/traffic.ts';
-import { startUsageGauges } from '../../../../src/node/observability/usage-gauges.ts';
+import { startUsageGauges } from '../../../../src/metadata/quota/usage-gauges.ts';
 import { systemClock } from '../../../../src/base/platform/clock.ts';
 import { createMetrics } from '../../../../src/base/platform/prometheus.ts';
 import { until } from '../../../support/until.ts';

@@ -8,7 +8,7 @@ import { matchesUnits, patternUnits } from '../../../../base/core/wildcard.ts';
 import type { ConnectOptions } from '../../../../net/client/connect-client.ts';
 import type { Config } from '../../../../contracts/config/config.ts';
 import { loadConfig } from '../../../../contracts/config/load-config.ts';
-import { accountsOfIam } from '../../../../node/start/start-identities.ts';
+import { accountsOfIam } from '../../../../cluster/start-identities.ts';
 import { systemClock } from '../../../../base/platform/clock.ts';
 import { silentLogger } from '../../../../base/platform/log.ts';
 import { systemRandom } from '../../../../base/platform/random.ts';

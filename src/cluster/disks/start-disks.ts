@@ -1,0 +1,128 @@
+// Opens the disks of this node, and later connects them to repair, the ring and the admin API.
+
+import type { Capacity, CapacityPublisher } from '../layout/capacity-publisher.ts';
+import type { ClusterLayout } from '../layout/cluster-layout.ts';
+import type { NodeSettings, Runtime } from '../../contracts/config/node-settings.ts';
+import type { ReplyOf } from '../../contracts/operations.ts';
+import { wrapError } from '../../base/core/errors.ts';
+import type { DataDirectory } from '../../storage/data-directory/data-directory.ts';
+import type { NodeKeys } from '../../storage/data-directory/node-keys.ts';
+import { clusterLink, type ClusterLinkParts } from './cluster-link.ts';
+import { configuredDiskPath, configuredPathOf } from '../../storage/disks/configured-disk.ts';
+import { DiskAdmin } from '../../storage/disks/disk-admin.ts';
+import { startDiskGauges } from '../../storage/disks/disk-gauges.ts';
+import { startDiskMetadata, type DiskMetadata, type DiskMetadataPlan } from './disk-metadata.ts';
+import { clusterFingerprint } from '../../storage/disks/disk-records.ts';
+import { disksStatus, type DisksStatus } from '../../storage/disks/disk-report.ts';
+import { earlierDataOf } from './history/earlier-data.ts';
+import { NodeDisks } from '../../storage/disks/node-disks.ts';
+import type { Maintenance } from '../../objects/maintenance/maintenance.ts';
+import { OLDER_THAN_STREAM } from '../../objects/maintenance/orphans.ts';
+import type { MetadataPlane } from '../../metadata/metadata-store.ts';
+import { startStoreGauges } from '../../storage/disks/store-gauges.ts';
+import { cpuUtilization, memoryLimitBytes } from '../../base/platform/process-usage.ts';
+import type { ShardStore } from '../../storage/segments/shard-store.ts';
+
+/** Of the memory: an image that was just imported is read from there. */
+const CACHED_BURST_SHARE = 1 / 16;
+
+export interface DisksPlan extends Pick<NodeSettings, 'config' | 'node'> {
+  readonly directory: DataDirectory;
+  readonly keys: NodeKeys;
+  readonly weights: CapacityPublisher;
+  readonly metadata: MetadataPlane;
+  readonly layout: ClusterLayout;
+}
+
+export interface RunningDisks {
+  readonly store: ShardStore;
+  readonly status: () => DisksStatus & Pick<ReplyOf<'AdminStatus'>, 'metadata_mirrors' | 'foreign_shards'>;
+  readonly held: DiskMetadata['histories'];
+  readonly outdatedMirrors: () => readonly string[];
+  readonly pausesReclaim: () => boolean;
+  readonly answer: DiskAdmin['answer'];
+  connect(parts: ClusterLinkParts & { readonly maintenance: Maintenance }): void;
+  stop(): Promise<void>;
+}
+
+/** For a node that is about to create a new store. */
+export function earlierDataSearch(
+  { node, directory, layout }: Pick<DisksPlan, 'node' | 'directory' | 'layout'>,
+  clusterKey: Uint8Array,
+): () => Promise<string | undefined> {
+  const owner = { cluster: clusterFingerprint(clusterKey), node: node.id };
+  const configuredPath = configuredPathOf(node);
+  return () => earlierDataOf({ directory, owner, configuredPath, layoutEpoch: layout.record?.epoch });
+}
+
+export async function startDisks(plan: DisksPlan, runtime: Runtime): Promise<RunningDisks> {
+  const { config, node, directory, keys } = plan;
+  const own = { ...runtime, logger: runtime.logger.child({ part: 'segments' }) };
+  const storeOptions = {
+    metrics: runtime.metrics,
+    cpuUtilization,
+    compaction: config.compaction,
+    cachedBurstBytes: memoryLimitBytes() * CACHED_BURST_SHARE,
+    ...(!config.segments.directWrites && { directBytesMin: Infinity }),
+    watermarks: { nearFull: config.watermark.nearFullFraction, full: config.watermark.fullFraction },
+  };
+  const owner = { cluster: clusterFingerprint(keys.clusterKey), node: node.id };
+  const { bytesPerSecondMax } = config.maintenance;
+  const publish = (capacity: Capacity): void => void plan.weights.publishCapacity(capacity);
+  const configuredPath = await configuredDiskPath(node, directory);
+  const disks = await NodeDisks.open(
+    { directory, owner, keys, storeOptions, bytesPerSecondMax, publish, configuredPath, checksHistory: true },
+    own,
+  );
+  const admin = new DiskAdmin(disks, own);
+  try {
+    await admin.addConfigured();
+  } catch (error) {
+    await disks.store.close();
+    throw wrapError('invalid-config', 'the data_dir of the blob node cannot be used', error);
+  }
+  const carried = await startCarriedMetadata(plan, disks, own).catch(async (error: unknown) => {
+    await disks.store.close();
+    throw error;
+  });
+  const { histories, mirrors } = carried;
+  let maintenance: Maintenance | undefined;
+  const [storeGauges, diskGauges] = [startStoreGauges(disks.store, runtime), startDiskGauges(disks, runtime)];
+  return {
+    store: disks.store,
+    status: () => ({
+      ...disksStatus(disks),
+      ...(mirrors.status && { metadata_mirrors: mirrors.status }),
+      ...(maintenance?.report.orphans.held === OLDER_THAN_STREAM && { foreign_shards: true }),
+    }),
+    held: histories,
+    outdatedMirrors: () => mirrors.outdated(),
+    pausesReclaim: () => mirrors.pausesReclaim,
+    answer: (request) => admin.answer(request),
+    connect: (parts) => {
+      ({ maintenance } = parts);
+      disks.attach(clusterLink(parts, disks, runtime.clock));
+    },
+    stop: async () => {
+      diskGauges.stop();
+      await storeGauges.stop();
+      await carried.stop();
+      await disks.store.close();
+    },
+  };
+}
+
+function startCarriedMetadata(plan: DisksPlan, disks: NodeDisks, runtime: Runtime): Promise<DiskMetadata> {
+  const { config, node, keys, metadata, layout } = plan;
+  const cluster: DiskMetadataPlan['cluster'] = () => ({
+    layout: layout.record,
+    // A node registers only when its view is complete. The views of one machine may share a disk.
+    nodes: new Set([
+      node.storage?.host,
+      ...metadata.members.list().flatMap(({ id, host }) => (id === node.id ? [] : host)),
+    ]).size,
+    parity: config.erasure.parityShards,
+    isFinalized: metadata.members.isFinalized,
+  });
+  return startDiskMetadata({ node: disks, metadata, clusterKey: keys.clusterKey, cluster }, runtime);
+}

@@ -1,0 +1,59 @@
+// Connects the node's operations to the shared NATS system of `s3d --shared-nats`.
+
+import type { Admission } from '../../net/admission/admission.ts';
+import type { Bus } from '../../net/bus/connection.ts';
+import { SharedSystem, type SharedSystemOptions } from '../../net/bus/shared/shared-system.ts';
+import type { Runtime } from '../../contracts/config/node-settings.ts';
+import type { SharedNatsSettings } from '../../contracts/config/shared-nats-settings.ts';
+import type { MetadataPlane } from '../../metadata/metadata-store.ts';
+import { loginOf } from './start-bus.ts';
+import { supervise } from '../../base/platform/supervise.ts';
+
+interface SharedNatsPlan {
+  readonly bus: Bus;
+  readonly metadata: Pick<MetadataPlane, 'status'>;
+  readonly admission: Admission;
+  readonly service: SharedSystemOptions['service'];
+}
+
+const METADATA_CHECK_MS = 5_000;
+/** One failed check may be an election, for which requests wait. */
+const FAILED_CHECKS_MAX = 2;
+
+export function startSharedNats(
+  settings: SharedNatsSettings,
+  { bus, metadata, admission, service }: SharedNatsPlan,
+  { clock, random, metrics, ...runtime }: Runtime,
+): Pick<SharedSystem, 'status' | 'stop'> {
+  const { urls: servers, login, tls, queueGroup, replyPrefixes, events: relaysEvents } = settings;
+  const logger = runtime.logger.child({ part: 'shared nats' });
+  const auth = loginOf(login, logger);
+  const name = `predastore-${service.node} s3`;
+  const stopping = new AbortController();
+  let failedChecks = 0;
+  // On the cluster's own NATS system, a node that is cut off receives no requests. Here it still would.
+  const checkMetadata = async (): Promise<void> => {
+    while (!stopping.signal.aborted) {
+      const status = await metadata
+        .status()
+        .catch((error: unknown) => logger.debug('no metadata status', { error }));
+      failedChecks = status?.reachable === true ? 0 : failedChecks + 1;
+      await clock.sleep(METADATA_CHECK_MS, stopping.signal);
+    }
+  };
+  supervise(checkMetadata(), logger, 'checking the metadata');
+  const cannotServe = (): string | undefined =>
+    failedChecks >= FAILED_CHECKS_MAX ? 'it cannot reach the metadata' : service.cannotServe?.();
+  const system = new SharedSystem({
+    connect: { servers, name, ...(auth && { auth }), ...(tls && { tls }), clock, random, logger },
+    service: { ...service, queueGroup, cannotServe },
+    ...{ own: bus, replyPrefixes, admission, relaysEvents, metrics },
+  });
+  return {
+    status: () => system.status(),
+    stop: (graceMs) => {
+      stopping.abort();
+      return system.stop(graceMs);
+    },
+  };
+}

@@ -1,0 +1,79 @@
+// Starts the re-encoding of stored objects, and provides its answers to admin operations.
+
+import type { Bus } from '../../net/bus/connection.ts';
+import type { ClusterRing } from '../cluster-ring.ts';
+import type { ClusterLayout } from '../layout/cluster-layout.ts';
+import type { Runtime } from '../../contracts/config/node-settings.ts';
+import { missingSupport } from '../../contracts/cluster-version.ts';
+import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
+import { askOverBus } from '../health/observe.ts';
+import type { Maintenance } from '../../objects/maintenance/maintenance.ts';
+import type { MetadataPlane } from '../../metadata/metadata-store.ts';
+import type { BlobContext } from '../../objects/object-context.ts';
+import { cpuUtilization } from '../../base/platform/process-usage.ts';
+import { BucketConverter } from './bucket-conversion.ts';
+import type { Observation } from './cluster-checks.ts';
+import { answerErasure, bytesPerSecondOf, jobOf, progressFields } from './erasure-admin.ts';
+import { Reencoder } from './reencoder.ts';
+
+export interface ReencodingPlan {
+  readonly layout: ClusterLayout;
+  readonly bus: Bus;
+  readonly metadata: MetadataPlane;
+  readonly objects: BlobContext;
+  readonly ring: ClusterRing;
+  readonly maintenance: Maintenance;
+}
+
+export interface Reencoding {
+  readonly answer: (request: RequestOf<'AdminErasure'>) => Promise<ReplyOf<'AdminErasure'>>;
+  readonly convert: BucketConverter['answer'];
+  /** Its fields of `s3.admin.status`. */
+  readonly status: () => Pick<ReplyOf<'AdminStatus'>, 'reencoding'>;
+  stop(): Promise<void>;
+}
+
+export function startReencoding(plan: ReencodingPlan, { clock, logger: root, metrics }: Runtime): Reencoding {
+  const { layout, metadata, ring, maintenance } = plan;
+  const logger = root.child({ part: 'reencoding' });
+  const ask = askOverBus(plan.bus);
+  const observe = async (): Promise<Observation> => {
+    const { members } = ring;
+    const ids = new Set([...members.keys(), ...metadata.members.list().map(({ id }) => id)]);
+    const nodes = [...ids]
+      .sort((a, b) => a - b)
+      .map(async (id) => ({ id, member: members.get(id), status: await ask(id, 'AdminStatus') }));
+    return {
+      nodes: await Promise.all(nodes),
+      watermark: layout.config.watermark,
+      missingSupport: missingSupport(metadata.members, ring.record.nodes),
+    };
+  };
+  const reencoder = new Reencoder({
+    // The copy keeps the code of this moment, but every pass passes its own.
+    objects: { ...plan.objects, logger },
+    metadata,
+    job: () => jobOf(layout),
+    observe,
+    sweptParity: () => maintenance.report.repair.protection?.lowestParity,
+    requestSweep: () => {
+      if (layout.config.maintenance.repair.enabled) maintenance.ask('repair');
+    },
+    cpuUtilization,
+    clock,
+    metrics,
+  });
+  const unsubscribe = layout.onChange(() => reencoder.wake());
+  const bytesPerSecond = (): number => bytesPerSecondOf(layout);
+  const converter = new BucketConverter({ objects: plan.objects, metadata, observe, bytesPerSecond });
+  return {
+    convert: (request) => converter.answer(request),
+    answer: (request) =>
+      answerErasure({ layout, reencoder, metadata, ring, observe, clock, logger }, request),
+    status: () => progressFields(reencoder.progress),
+    stop: async () => {
+      unsubscribe();
+      await Promise.all([reencoder.stop(), converter.stop()]);
+    },
+  };
+}

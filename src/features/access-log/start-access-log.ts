@@ -1,0 +1,95 @@
+// Starts the access logs of a process: the file of `[access_log]`, and the logs of buckets
+// (PutBucketLogging).
+
+import { bucketLogWriter } from './bucket-logs.ts';
+import { JsonLines } from './json-lines.ts';
+import { LogQueues } from './log-queues.ts';
+import { answerFlushRequests, flushPeers, type Peers } from './peer-flush.ts';
+import type { AccessSink } from './service-calls.ts';
+import { createSnapshotBuckets } from '../../objects/buckets/snapshot-buckets.ts';
+import type { LogDelivery } from '../../contracts/access-log.ts';
+import type { BucketRecord } from '../../contracts/records.ts';
+import { isSnapshotBucketName } from '../../contracts/snapshot-buckets.ts';
+import { isPredastoreError, PredastoreError } from '../../base/core/errors.ts';
+import type { MetadataPlane } from '../../metadata/metadata-store.ts';
+import { settledWithin } from '../../base/platform/clock.ts';
+import type { Runtime } from '../../contracts/config/node-settings.ts';
+
+/** A target that does not answer must leave the other parts time to stop. */
+const FLUSH_LIMIT_MS = 8_000;
+
+export interface AccessLogPlan {
+  /** A path, or `-` for standard output; absent: none. */
+  readonly file: string | undefined;
+  /** Absent: this process has no view of the buckets, and logs into none. */
+  readonly metadata?: Pick<MetadataPlane, 'viewedBucket' | 'usage' | 'snapshots'>;
+  readonly peers?: Peers;
+}
+
+export interface AccessLog extends AccessSink {
+  /** The service starts after the access log, because it depends on parts that write to it. */
+  deliverWith(delivery: LogDelivery): void;
+  /** Delivers the logs of buckets now. */
+  flush(): Promise<void>;
+  stop(): Promise<void>;
+}
+
+export function startAccessLog({ file, metadata, peers }: AccessLogPlan, runtime: Runtime): AccessLog {
+  const { clock, random, metrics } = runtime;
+  const logger = runtime.logger.child({ part: 'access log' });
+  const json = file === undefined ? undefined : new JsonLines({ path: file, clock, logger, metrics });
+  let deliver: LogDelivery = () =>
+    Promise.reject(new PredastoreError('metadata-unavailable', 'the service has not started'));
+  const queues = new LogQueues({
+    deliver: (batch, id) => deliver(batch, id),
+    clock,
+    random,
+    logger,
+    metrics,
+  });
+  const bucketOf = metadata && loggedBuckets(metadata);
+  const addToBuckets = bucketOf && bucketLogWriter(bucketOf, queues, (id) => metadata.snapshots.viewedOf(id));
+  const flush = (): Promise<void> => settledWithin(clock, FLUSH_LIMIT_MS, queues.flush());
+  const stopAnswering = peers && answerFlushRequests(peers, flush, logger);
+  const flushCluster = async (): Promise<void> => {
+    // Without any bucket log, a peer that hangs need not delay the stop.
+    const isUsed = metadata?.usage.buckets().some(({ settings }) => settings?.logging !== undefined);
+    if (peers !== undefined && isUsed === true) await flushPeers(peers, FLUSH_LIMIT_MS);
+  };
+  return {
+    clock,
+    add: (record) => {
+      // A gateway without a view has written the request to its own file.
+      if (record.via !== 'gateway') json?.add(record);
+      addToBuckets?.(record);
+    },
+    isLogged: (bucket) => json !== undefined || bucketOf?.(bucket)?.settings?.logging !== undefined,
+    deliverWith: (delivery) => {
+      deliver = delivery;
+    },
+    flush,
+    stop: async () => {
+      await Promise.all([json?.stop(), flush(), settledWithin(clock, FLUSH_LIMIT_MS, flushCluster())]);
+      stopAnswering?.();
+      queues.close();
+    },
+  };
+}
+
+/** Finds the bucket whose log takes a request. For a snapshot, that is its source. */
+function loggedBuckets(
+  metadata: NonNullable<AccessLogPlan['metadata']>,
+): (name: string) => BucketRecord | undefined {
+  // The region applies only to deleted buckets, which have no log.
+  const snapshots = createSnapshotBuckets(metadata, '');
+  return (name) => {
+    try {
+      return isSnapshotBucketName(name) ? snapshots.viewed(name) : metadata.viewedBucket(name)?.record;
+    } catch (error) {
+      // The view is unusable or corrupt, which it reports itself. The node refuses the bucket's requests
+      // meanwhile.
+      if (isPredastoreError(error)) return undefined;
+      throw error;
+    }
+  };
+}

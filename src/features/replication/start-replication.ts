@@ -1,0 +1,131 @@
+// Starts replication on a node. Every node takes part in the election, and answers operators.
+
+import { SecretCipher } from '../../auth/secret-cipher.ts';
+import type { Bus } from '../../net/bus/connection.ts';
+import type { KvBucket } from '../../net/bus/jetstream/kv-bucket.ts';
+import type { Config } from '../../contracts/config/config.ts';
+import { destinationOf } from '../../contracts/replica.ts';
+import { S3Error } from '../../contracts/s3-errors.ts';
+import type { SiteTable } from '../../contracts/sites.ts';
+import type { NodeId } from '../../base/core/ids.ts';
+import { LeaderLease } from '../events/leader-lease.ts';
+import type { MetadataPlane } from '../../metadata/metadata-store.ts';
+import type { ObjectStore } from '../../objects/object-store.ts';
+import { deriveSecret } from '../../base/platform/master-key.ts';
+import { openChangeFeed } from './change-feed.ts';
+import { Controls } from './controls.ts';
+import { Destinations } from './destination.ts';
+import { OpenUploads } from './open-uploads.ts';
+import type { RemoteSite } from './remote-site.ts';
+import { Replicator } from './replicator.ts';
+import { abortUpload } from './send-parts.ts';
+import { BandwidthLimit } from './bandwidth-limit.ts';
+import { OPEN_UPLOADS, SiteReplicator } from './site-replicator.ts';
+import { openSites, type ReplicationSites, type Sites } from './sites/replication-sites.ts';
+import { SavedCounts } from './status/saved-counts.ts';
+import { StatusReport } from './status/status-report.ts';
+import { UnreplicatedVersions } from './status/unreplicated-versions.ts';
+import { TransferGate } from './transfer-gate.ts';
+import { VersionReader } from './version-reader.ts';
+import type { AdminReplication } from '../../s3/service/handler.ts';
+import type { Runtime } from '../../contracts/config/node-settings.ts';
+import { leaseBucket } from '../events/start-events.ts';
+
+const LEASE_KEY = 'replicator';
+
+export interface ReplicationPlan {
+  readonly config: Config;
+  readonly self: NodeId;
+  readonly bus: Bus;
+  readonly metadata: Pick<MetadataPlane, 'buckets' | 'versions' | 'leases'>;
+  readonly objects: Pick<ObjectStore, 'get' | 'head' | 'revise'>;
+  readonly sites: ReplicationSites;
+}
+
+export interface Replication {
+  readonly answer: AdminReplication;
+  stop(): Promise<void>;
+}
+
+/** The sites of the configuration, and those in the metadata. */
+export function startSites(
+  config: Config,
+  table: SiteTable,
+  clusterKey: Uint8Array,
+  runtime: Runtime,
+): Sites {
+  const cipher = new SecretCipher(deriveSecret(clusterKey, 'site secrets v1'));
+  return openSites({ configured: config.sites, region: config.region, table, cipher }, runtime);
+}
+
+export function startReplication(plan: ReplicationPlan, runtime: Runtime): Replication {
+  const { config, self, bus, metadata, objects, sites } = plan;
+  const { clock, random, metrics } = runtime;
+  const logger = runtime.logger.child({ part: 'replication' });
+  const values = leaseBucket({ config, bus }, runtime);
+  const holder = `${self}.${random.bytes(6).toString('hex')}`;
+  const newRequestId = (): string => random.bytes(8).toString('hex').toUpperCase();
+  const reader = new VersionReader(metadata.versions);
+  const common = { buckets: metadata.buckets, reader, objects, sites, newRequestId, clock, random, logger };
+  const lease = new LeaderLease({ values, clock, holder, key: LEASE_KEY });
+  const controls = new Controls(values, clock, lease);
+  const report = new StatusReport({ ...common, saved: new SavedCounts(values), metrics });
+  const replicator = new Replicator({
+    ...common,
+    controls,
+    report,
+    lease,
+    values,
+    openFeed: (listener, signal) => openChangeFeed({ connection: bus.control, ...common }, listener, signal),
+    newSiteReplicator: (access, signal) => {
+      const { site } = access;
+      const transfers = {
+        metadata,
+        holds: metadata.leases.holds,
+        isDefault: site.config.name === config.sites[0]?.name,
+        destinations: new Destinations(clock),
+        uploads: openUploadsAt(site, values),
+        gate: new TransferGate(clock),
+        bandwidth: new BandwidthLimit(site.config, clock),
+      };
+      const onResult = report.count.bind(report, site.config.name);
+      return new SiteReplicator({ ...common, ...access, ...transfers, onResult }, signal);
+    },
+  });
+  const versions = new UnreplicatedVersions({ ...common, term: () => replicator.term });
+  replicator.start();
+  return {
+    answer: {
+      status: async (request) => {
+        const site = request.refill?.site;
+        if (site !== undefined && !(await sites.refresh()).some((known) => known.config.name === site))
+          throw new S3Error(
+            'InvalidRequest',
+            `There is no site ${site}. \`predastore site list\` names them.`,
+          );
+        await controls.request(request);
+        return report.answer(replicator.term);
+      },
+      list: (request) => versions.list(request),
+      retry: (request) => versions.retry(request),
+    },
+    stop: async () => {
+      const stopped = replicator.stop();
+      // A slow transfer must not hold up the shutdown. The next leader sends it again.
+      await sites.close();
+      await stopped;
+    },
+  };
+}
+
+function openUploadsAt(site: RemoteSite, values: KvBucket): OpenUploads {
+  return new OpenUploads({
+    values,
+    prefix: `replication-upload.${site.config.name}`,
+    places: OPEN_UPLOADS,
+    abort: async (upload) => {
+      const to = destinationOf(upload.to);
+      if (to !== undefined) await abortUpload(site.bucket(to.bucket), upload);
+    },
+  });
+}

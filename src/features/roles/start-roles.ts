@@ -1,0 +1,55 @@
+// Connects the admin operations for roles and revocations to the metadata and to the identities of a node.
+
+import { storageNodes, type Config } from '../../contracts/config/config.ts';
+import type { Runtime } from '../../contracts/config/node-settings.ts';
+import { missingSupport } from '../../contracts/cluster-version.ts';
+import type { MetadataPlane } from '../../metadata/metadata-store.ts';
+import { Revocations } from './revocations.ts';
+import { RoleAdmin } from './role-admin.ts';
+import type { ClusterAdmin } from '../../s3/service/admin/operations.ts';
+import type { Identities } from '../../cluster/start-identities.ts';
+
+interface RolesPlan {
+  readonly config: Config;
+  readonly metadata: Pick<
+    MetadataPlane,
+    'roles' | 'providers' | 'revokedSessions' | 'accessKeys' | 'members'
+  >;
+  readonly identities: Pick<Identities, 'accounts' | 'identities'>;
+}
+
+type RoleOperation = Extract<keyof ClusterAdmin, `${string}Role${string}`> | 'AdminRevokeSession';
+
+export function createRoleAdmin(
+  { config, metadata, identities }: RolesPlan,
+  { clock, random, logger }: Runtime,
+): RoleAdmin {
+  const { roles, providers, members } = metadata;
+  return new RoleAdmin({
+    roles,
+    providers,
+    arnOfKey: (id) => identities.accounts.principalOf(id),
+    // Only Spinifex resolves the ARN of an assumed role. That also finds its roles that have a path.
+    isSpinifexRole: async ({ account, name }) => {
+      const arn = `arn:aws:sts::${account}:assumed-role/${name}/any`;
+      return (await identities.identities.identityOf(account, arn)) !== undefined;
+    },
+    missingSupport: () => missingSupport(members, storageNodes(config)),
+    isFinalized: () => members.isFinalized,
+    clock,
+    random,
+    logger: logger.child({ part: 'roles' }),
+  });
+}
+
+export function roleHandlers(plan: RolesPlan, runtime: Runtime): Pick<ClusterAdmin, RoleOperation> {
+  const admin = createRoleAdmin(plan, runtime);
+  return {
+    AdminCreateRole: admin.create,
+    AdminSetRole: admin.set,
+    AdminListRoles: admin.list,
+    AdminDeleteRole: admin.delete,
+    AdminRevokeRoleSessions: admin.revokeSessions,
+    AdminRevokeSession: new Revocations(plan.metadata, runtime.logger.child({ part: 'roles' })).revoke,
+  };
+}

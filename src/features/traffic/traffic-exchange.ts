@@ -1,0 +1,177 @@
+// Exchanges traffic samples between nodes, so that any node can report the last hour of the whole cluster,
+// including the traffic of a node that is now down.
+//
+// Each node publishes its samples on `s3.traffic.<node id>`. A node that starts requests the preceding hour
+// on `s3.traffic.hour.any`. Only nodes may publish on these subjects.
+//
+// Nodes without storage answer no requests, so a header of these messages is what shows their release.
+
+import type { Bus, SubscribeOptions } from '../../net/bus/connection.ts';
+import { singleHeader } from '../../net/bus/rpc/envelope.ts';
+import { CLUSTER_VERSION } from '../../contracts/cluster-version.ts';
+import type { ReplyOf } from '../../contracts/operations.ts';
+import { messageOf } from '../../base/core/errors.ts';
+import { nodeId, type NodeId } from '../../base/core/ids.ts';
+import { TrafficMeter } from '../../s3/gateway/traffic-meter.ts';
+import type { ShardRepairTotals } from '../../objects/maintenance/shard-repairer.ts';
+import type { Runtime } from '../../contracts/config/node-settings.ts';
+import { SAMPLE_MS, slotAt, TrafficHistory, type TimedSample } from './traffic-history.ts';
+
+const SUBJECT = 's3.traffic.';
+const HOUR = `${SUBJECT}hour.any`;
+/** The last samples go along with each new one, for those who were not connected. */
+const TOLD_AGAIN = 8;
+/** By then what all nodes did in a sample has been heard. */
+const SETTLED_MS = 2_000;
+const ANSWER_LIMIT_MS = 2_000;
+/** The highest cluster version that the sender supports. Releases before 0.4.0 do not send it. */
+const VERSION_HEADER = 'Predastore-Cluster-Version';
+/** A node that has sent nothing for this long has stopped. */
+const SILENCE_MS = 2 * SAMPLE_MS + SETTLED_MS;
+
+/** Since the node started. */
+type RepairTotals = Pick<ShardRepairTotals, 'rebuiltBytes' | 'movedBytes' | 'failures'>;
+
+const NO_REPAIRS: RepairTotals = { rebuiltBytes: 0, movedBytes: 0, failures: 0 };
+
+export class TrafficExchange {
+  /** Counts what the gateway of this node does. */
+  readonly meter = new TrafficMeter();
+  /** Of a node that has shards. */
+  repairs: () => RepairTotals = () => NO_REPAIRS;
+  readonly #bus: Bus;
+  readonly #self: NodeId;
+  readonly #runtime: Runtime;
+  readonly #hour: TrafficHistory;
+  readonly #stopping = new AbortController();
+  readonly #subscriptions: { unsubscribe(): void }[];
+  readonly #running: Promise<unknown>;
+  readonly #startedMs: number;
+  /** When each node of an earlier release last sent a message. */
+  readonly #earlier = new Map<NodeId, number>();
+  #repaired = NO_REPAIRS;
+  #recent: readonly TimedSample[] = [];
+
+  constructor(bus: Bus, self: NodeId, runtime: Runtime) {
+    const { clock } = runtime;
+    this.#bus = bus;
+    this.#self = self;
+    this.#runtime = runtime;
+    this.#hour = new TrafficHistory(clock.nowMs());
+    this.#startedMs = clock.monotonicMs();
+    const onMessage: SubscribeOptions['onMessage'] = ({ subject, data, headers: sent }) => {
+      const node = nodeId(Number(subject.slice(SUBJECT.length)));
+      if (Number(sent?.get(VERSION_HEADER)) >= CLUSTER_VERSION) this.#earlier.delete(node);
+      else this.#earlier.set(node, clock.monotonicMs());
+      if (node !== self) this.#hour.add(node, samplesIn(data), clock.nowMs());
+    };
+    this.#subscriptions = [bus.control.subscribe(`${SUBJECT}*`, { onMessage })];
+    this.#running = Promise.all([this.#tell(), this.#inherit()]);
+    // The others learn at once that this node was upgraded.
+    this.#publish();
+  }
+
+  /** The running nodes, with or without storage, whose release is earlier than this one. */
+  get earlierNodes(): readonly NodeId[] {
+    const sinceMs = this.#runtime.clock.monotonicMs() - SILENCE_MS;
+    return [...this.#earlier].flatMap(([node, heardMs]) => (heardMs > sinceMs ? node : []));
+  }
+
+  /** Resolves when this node has run long enough to have received a message from every running node. */
+  async untilAllAreHeard(): Promise<void> {
+    const { clock } = this.#runtime;
+    const leftMs = this.#startedMs + SAMPLE_MS + SETTLED_MS - clock.monotonicMs();
+    if (leftMs > 0) await clock.sleep(leftMs, this.#stopping.signal);
+    this.#stopping.signal.throwIfAborted();
+  }
+
+  /** What `s3.admin.traffic` is answered with. */
+  answer(): ReplyOf<'AdminTraffic'> {
+    const samples = this.#samples;
+    const endMs = ((samples.at(-1)?.slot ?? -1) + 1) * SAMPLE_MS;
+    return {
+      seconds: SAMPLE_MS / 1000,
+      until: endMs === 0 ? '' : new Date(endMs).toISOString(),
+      samples: samples.map((sample) => ({
+        requests: sample.requests,
+        errors: sample.errors,
+        received_bytes: sample.receivedBytes,
+        sent_bytes: sample.sentBytes,
+        busy_ms: sample.busyMs,
+        repaired_bytes: sample.repairedBytes,
+        failed_repairs: sample.failedRepairs,
+      })),
+    };
+  }
+
+  async stop(): Promise<void> {
+    this.#stopping.abort();
+    for (const subscription of this.#subscriptions) subscription.unsubscribe();
+    await this.#running;
+  }
+
+  get #samples(): readonly TimedSample[] {
+    return this.#hour.samples(this.#runtime.clock.nowMs() - SETTLED_MS);
+  }
+
+  async #tell(): Promise<void> {
+    const { clock } = this.#runtime;
+    const { signal } = this.#stopping;
+    for (;;) {
+      const nowMs = clock.nowMs();
+      await clock.sleep(SAMPLE_MS - (nowMs % SAMPLE_MS), signal);
+      if (signal.aborted) return;
+      // A timer may ring a moment early.
+      const slot = slotAt(clock.nowMs() + SAMPLE_MS / 2) - 1;
+      this.#recent = [
+        ...this.#recent.slice(1 - TOLD_AGAIN),
+        { slot, ...this.meter.take(), ...this.#repairs() },
+      ];
+      this.#hour.add(this.#self, this.#recent, clock.nowMs());
+      this.#publish();
+    }
+  }
+
+  #publish(): void {
+    const headers = singleHeader(VERSION_HEADER, String(CLUSTER_VERSION));
+    this.#bus.control.publish(SUBJECT + String(this.#self), JSON.stringify(this.#recent), { headers });
+  }
+
+  #repairs(): { readonly repairedBytes: number; readonly failedRepairs: number } {
+    const before = this.#repaired;
+    const now = this.repairs();
+    this.#repaired = now;
+    return {
+      repairedBytes: now.rebuiltBytes + now.movedBytes - before.rebuiltBytes - before.movedBytes,
+      failedRepairs: now.failures - before.failures,
+    };
+  }
+
+  /** Asks for what was before, and then answers others who do. */
+  async #inherit(): Promise<void> {
+    const { control } = this.#bus;
+    const { clock, logger } = this.#runtime;
+    const { signal } = this.#stopping;
+    await clock.sleep(SETTLED_MS, signal);
+    if (signal.aborted) return;
+    try {
+      this.#hour.inherit(samplesIn(await control.ask(HOUR, '', ANSWER_LIMIT_MS)), clock.nowMs());
+    } catch (error) {
+      logger.debug('no other node sent the traffic history', { reason: messageOf(error) });
+    }
+    if (this.#isStopping()) return;
+    const onMessage = (question: { respond(payload: string): boolean }): void => {
+      question.respond(JSON.stringify(this.#samples));
+    };
+    this.#subscriptions.push(control.subscribe(HOUR, { queue: 'predastore', onMessage }));
+  }
+
+  #isStopping(): boolean {
+    return this.#stopping.signal.aborted;
+  }
+}
+
+function samplesIn(data: Uint8Array): readonly TimedSample[] {
+  const samples: unknown = JSON.parse(Buffer.from(data).toString('utf8'));
+  return Array.isArray(samples) ? (samples as readonly TimedSample[]) : [];
+}

@@ -1,0 +1,63 @@
+// Starts the webhooks of a node: it answers operators, and delivers events while it holds the lease.
+
+import { SecretCipher } from '../../auth/secret-cipher.ts';
+import type { Bus } from '../../net/bus/connection.ts';
+import { storageNodes, type Config } from '../../contracts/config/config.ts';
+import type { Runtime } from '../../contracts/config/node-settings.ts';
+import { missingSupport } from '../../contracts/cluster-version.ts';
+import { WEBHOOK_BACKLOG_EVENTS_MAX } from '../../contracts/webhooks.ts';
+import type { NodeId } from '../../base/core/ids.ts';
+import { LeaderLease } from '../events/leader-lease.ts';
+import type { MetadataPlane } from '../../metadata/metadata-store.ts';
+import { streamReplicas } from '../../cluster/nats-server/stream-replicas.ts';
+import { deriveSecret } from '../../base/platform/master-key.ts';
+import { BacklogStream } from './backlog-stream.ts';
+import { DISPATCHER_LEASE, WebhookDispatcher } from './dispatcher.ts';
+import { WebhookAdmin } from './webhook-admin.ts';
+import { WebhookMetrics } from './webhook-metrics.ts';
+import { StatusStore } from './webhook-status.ts';
+import { leaseBucket } from '../events/start-events.ts';
+
+/** The backlog counts towards the metadata storage, and an endpoint that is down must not use that up. */
+const METADATA_STORAGE_FRACTION = 0.1;
+
+export interface WebhooksPlan {
+  readonly config: Config;
+  readonly self: NodeId;
+  readonly bus: Bus;
+  readonly metadata: Pick<MetadataPlane, 'webhooks' | 'members'>;
+  readonly clusterKey: Uint8Array;
+}
+
+export interface Webhooks {
+  readonly admin: WebhookAdmin;
+  readonly backlog: BacklogStream;
+  stop(): Promise<void>;
+}
+
+export function startWebhooks(plan: WebhooksPlan, runtime: Runtime): Webhooks {
+  const { config, self, metadata, clusterKey } = plan;
+  const { clock, random } = runtime;
+  const connection = plan.bus.control;
+  const table = metadata.webhooks;
+  const values = leaseBucket(plan, runtime);
+  const backlog = new BacklogStream({ connection, table, replicas: streamReplicas(config) });
+  const cipher = new SecretCipher(deriveSecret(clusterKey, 'webhook secrets v1'));
+  const logger = runtime.logger.child({ part: 'webhooks' });
+  const common = { table, backlog, cipher, statuses: new StatusStore(values), clock, random, logger };
+  const holder = `${self}.${random.bytes(6).toString('hex')}`;
+  const dispatcher = new WebhookDispatcher({
+    ...common,
+    connection,
+    lease: new LeaderLease({ values, clock, holder, key: DISPATCHER_LEASE }),
+    metrics: new WebhookMetrics(runtime.metrics),
+    eventsMax: WEBHOOK_BACKLOG_EVENTS_MAX,
+    bytesMax: config.nats.maxFileStoreBytes * METADATA_STORAGE_FRACTION,
+  });
+  dispatcher.start();
+  const admin = new WebhookAdmin({
+    ...common,
+    missingSupport: () => missingSupport(metadata.members, storageNodes(config)),
+  });
+  return { admin, backlog, stop: () => dispatcher.stop() };
+}

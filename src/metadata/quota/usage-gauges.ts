@@ -1,0 +1,121 @@
+// The usage of buckets and quotas, as gauges. Every node reports the same values: dashboards take the
+// largest.
+
+import type { Quota } from '../../contracts/bucket-settings.ts';
+import type { UsageTable } from '../../contracts/usage.ts';
+import { bucketCharge } from './charge.ts';
+import type { GaugeMetric, Labels, Metrics } from '../../base/platform/metrics.ts';
+import type { Runtime } from '../../contracts/config/node-settings.ts';
+
+const INTERVAL_MS = 30_000;
+/** A series costs Prometheus memory. A gauge with more keeps those with the highest values. */
+const SERIES_MAX = 1_000;
+const UNITS = ['bytes', 'objects'] as const;
+
+export interface UsageGauges {
+  stop(): Promise<void>;
+}
+
+type Used = Required<Quota>;
+type Sample = readonly [value: number, labels: Labels];
+
+export function startUsageGauges(
+  usage: UsageTable,
+  { clock, metrics }: Pick<Runtime, 'clock' | 'metrics'>,
+): UsageGauges {
+  const gauges = gaugesOf(metrics);
+  const stopping = new AbortController();
+  const loop = async (): Promise<void> => {
+    while (!stopping.signal.aborted) {
+      update(gauges, usage);
+      await clock.sleep(INTERVAL_MS, stopping.signal);
+    }
+  };
+  const running = loop();
+  return {
+    stop: () => {
+      stopping.abort();
+      return running;
+    },
+  };
+}
+
+type Gauges = Readonly<
+  Record<keyof Used | 'snapshotObjects' | 'snapshotBytes' | 'bucketQuota' | 'accountQuota', GaugeMetric>
+>;
+
+function gaugesOf(metrics: Metrics): Gauges {
+  return {
+    objects: metrics.gauge('predastore_bucket_objects', 'Objects and versions in a bucket', ['bucket']),
+    bytes: metrics.gauge(
+      'predastore_bucket_bytes',
+      'Bytes of the objects, versions and open uploads of a bucket, and those that its snapshots retain',
+      ['bucket'],
+    ),
+    snapshotObjects: metrics.gauge(
+      'predastore_bucket_snapshot_objects',
+      'Overwritten and deleted objects that the snapshots of a bucket retain',
+      ['bucket'],
+    ),
+    snapshotBytes: metrics.gauge(
+      'predastore_bucket_snapshot_bytes',
+      'Bytes of the overwritten and deleted objects that the snapshots of a bucket retain',
+      ['bucket'],
+    ),
+    bucketQuota: metrics.gauge('predastore_bucket_quota_used_fraction', "Used fraction of a bucket's quota", [
+      'bucket',
+      'unit',
+    ]),
+    accountQuota: metrics.gauge(
+      'predastore_account_quota_used_fraction',
+      "Used fraction of an account's quota",
+      ['account', 'unit'],
+    ),
+  };
+}
+
+function update(gauges: Gauges, usage: UsageTable): void {
+  const deleted = usage
+    .deletedBuckets()
+    .map(({ id, alias, account }) => ({ id, name: alias, account, settings: undefined }));
+  const buckets = [...usage.buckets(), ...deleted].map(({ id, name, account, settings }) => {
+    const counts = usage.of(id);
+    return { labels: { bucket: name }, account, counts, used: bucketCharge(counts), quota: settings?.quota };
+  });
+  const accounts = new Map<string, Used>();
+  for (const { account, used } of buckets) {
+    const { objects = 0, bytes = 0 } = accounts.get(account) ?? {};
+    accounts.set(account, { objects: objects + used.objects, bytes: bytes + used.bytes });
+  }
+  for (const unit of UNITS) {
+    const samples = buckets.map(({ used, labels }): Sample => [used[unit], labels]);
+    replace(gauges[unit], samples);
+  }
+  const retaining = buckets.filter(({ counts }) => counts.snapshotObjects > 0);
+  for (const name of ['snapshotObjects', 'snapshotBytes'] as const)
+    replace(
+      gauges[name],
+      retaining.map(({ counts, labels }): Sample => [counts[name], labels]),
+    );
+  const ofBuckets = buckets.flatMap(({ used, quota, labels }) => fractionsOf(used, quota, labels));
+  replace(gauges.bucketQuota, ofBuckets);
+  const ofAccounts = [...usage.quotas()].flatMap(([account, quota]) =>
+    fractionsOf(accounts.get(account), quota, { account }),
+  );
+  replace(gauges.accountQuota, ofAccounts);
+}
+
+/** A quota of zero is used up. */
+function fractionsOf(used: Used | undefined, quota: Quota | undefined, labels: Labels): Sample[] {
+  return UNITS.flatMap((unit): Sample[] => {
+    const limit = quota?.[unit];
+    if (limit === undefined) return [];
+    return [[limit === 0 ? 1 : (used?.[unit] ?? 0) / limit, { unit, ...labels }]];
+  });
+}
+
+function replace(gauge: GaugeMetric, samples: Sample[]): void {
+  gauge.clear();
+  samples.sort(([a], [b]) => b - a);
+  for (const [value, labels] of samples.slice(0, SERIES_MAX)) gauge.set(value, labels);
+}

@@ -1,0 +1,52 @@
+// Creates the worker threads of the gateway (`[s3] workers`), and starts them behind the HTTPS listener.
+
+import type { Config, NodeConfig } from '../../contracts/config/config.ts';
+import type { Runtime } from '../../contracts/config/node-settings.ts';
+import type { RequestGate } from '../gateway/request-gate.ts';
+import type { ListenAddress } from './protocol.ts';
+import { WorkerPool } from './worker-pool.ts';
+import { nativeCore } from '../../base/native/addon.ts';
+import type { ServedCertificate } from '../../net/pki/served-certificate.ts';
+
+interface WorkersPlan {
+  readonly config: Config;
+  readonly node: NodeConfig;
+  readonly certificate: ServedCertificate | undefined;
+  readonly sessionKey: Uint8Array;
+}
+
+/** Undefined if the main thread serves all requests. */
+export function createGatewayWorkers(
+  { config, node, certificate, sessionKey }: WorkersPlan,
+  { gate, consoleDirectory }: { readonly gate: RequestGate; readonly consoleDirectory: string },
+  { clock, logger: root, metrics, logLevel = 'silent' }: Runtime,
+): WorkerPool | undefined {
+  const count = config.s3.workers;
+  // Without TLS the configuration has already warned that the setting has no effect.
+  if (count === 0 || certificate === undefined) return undefined;
+  const logger = root.child({ part: 'gateway' });
+  if (nativeCore === null) {
+    logger.warn('[s3] workers has no effect without the native core: the main thread serves all requests');
+    return undefined;
+  }
+  const settings = {
+    node: node.id,
+    logLevel,
+    configuredKeys: config.credentials,
+    sessionKey,
+    consoleDirectory,
+  };
+  return new WorkerPool({ count, settings, gate, clock, logger, metrics });
+}
+
+export async function startGatewayWorkers(
+  workers: WorkerPool,
+  { config, certificate }: WorkersPlan,
+  address: ListenAddress,
+): Promise<void> {
+  const minVersion = config.s3.minTlsVersion;
+  certificate?.follow(({ key, cert }) =>
+    workers.secure({ key: String(key), cert: String(cert), minVersion }),
+  );
+  await workers.start(address);
+}

@@ -1,0 +1,47 @@
+// Periodically publishes the size and free space of the shard store as gauges.
+
+import { messageOf } from '../../base/core/errors.ts';
+import type { ShardStore } from '../segments/shard-store.ts';
+import type { Runtime } from '../../contracts/config/node-settings.ts';
+
+const INTERVAL_MS = 10_000;
+
+export interface StoreGauges {
+  /** Ends after the look under way. */
+  stop(): Promise<void>;
+}
+
+export function startStoreGauges(store: ShardStore, { clock, logger, metrics }: Runtime): StoreGauges {
+  const gauges = {
+    freeFraction: metrics.gauge(
+      'predastore_segments_free_fraction',
+      'Free fraction of the disk that holds the shards',
+    ),
+    segments: metrics.gauge('predastore_segments_files', 'Segment files'),
+    pinnedSegments: metrics.gauge('predastore_segments_pinned', 'Segments with an open reader or writer'),
+    shards: metrics.gauge('predastore_segments_shards', 'Committed shards'),
+    liveBytes: metrics.gauge('predastore_segments_live_bytes', 'Bytes of committed shards on disk'),
+    deadBytes: metrics.gauge('predastore_segments_dead_bytes', 'Bytes on disk that nothing references'),
+  };
+  const stopping = new AbortController();
+  const loop = async (): Promise<void> => {
+    while (!stopping.signal.aborted) {
+      try {
+        const status = await store.status();
+        for (const name of Object.keys(gauges) as (keyof typeof gauges)[]) {
+          gauges[name].set(status[name]);
+        }
+      } catch (error) {
+        logger.warn('failed to read the status of the shard store', { reason: messageOf(error) });
+      }
+      await clock.sleep(INTERVAL_MS, stopping.signal);
+    }
+  };
+  const running = loop();
+  return {
+    stop: () => {
+      stopping.abort();
+      return running;
+    },
+  };
+}

@@ -1,0 +1,23 @@
+// Creates the transport that connects this node to the others.
+
+import type { Config } from '../contracts/config/config.ts';
+import { createTransport } from '../net/transport/create-transport.ts';
+import type { NodeKey } from '../net/transport/node-key.ts';
+import type { Membership, Transport } from '../net/transport/transport.ts';
+import type { Runtime } from '../contracts/config/node-settings.ts';
+
+export interface TransportPlan {
+  readonly config: Config;
+  readonly nodeKey: NodeKey;
+  readonly membership: Membership;
+}
+
+export function startTransport(plan: TransportPlan, runtime: Runtime): Transport {
+  return createTransport({
+    kind: plan.config.transport,
+    nodeKey: plan.nodeKey,
+    membership: plan.membership,
+    clock: runtime.clock,
+    logger: runtime.logger.child({ part: 'transport' }),
+  });
+}
