@@ -15,7 +15,7 @@ import { decodeAccessKey, encodeRecord } from '../metadata/records/record-codec.
 import { encodeName } from '../metadata/subjects.ts';
 import type { Clock } from '../base/platform/clock.ts';
 import type { Logger } from '../base/platform/log.ts';
-import { supervise } from '../base/platform/supervise.ts';
+import { supervise } from '../base/platform/task.ts';
 import { ACCESS_KEY_PREFIX } from './key-lineage.ts';
 
 export function recordsOfView(keys: AccessKeyTable): AccessKeyRecords {

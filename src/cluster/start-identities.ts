@@ -25,7 +25,7 @@ import type { Config, IamConfig } from '../contracts/config/config.ts';
 import { isPredastoreError, messageOf, PredastoreError } from '../base/core/errors.ts';
 import type { AccessKeyTable } from '../metadata/metadata-store.ts';
 import { deriveSecret, loadSharedKey } from '../base/platform/master-key.ts';
-import { supervise } from '../base/platform/supervise.ts';
+import { supervise } from '../base/platform/task.ts';
 import { ACCESS_KEY_PREFIX } from './key-lineage.ts';
 import { RemoteAccessKeys, recordsOfView } from './access-key-records.ts';
 import type { Runtime } from '../contracts/config/node-settings.ts';

@@ -22,7 +22,7 @@ import type { Logger } from '../base/platform/log.ts';
 import { noMetrics } from '../base/platform/metrics.ts';
 import type { Random } from '../base/platform/random.ts';
 import { withStartupRetry, classifyStartupFailure } from '../base/platform/startup-retry.ts';
-import { supervise } from '../base/platform/supervise.ts';
+import { supervise } from '../base/platform/task.ts';
 import { repairStreamSettings } from './blobs/repair-journal.ts';
 import { MetadataLog } from './log/metadata-log.ts';
 import { answerPeers, askPeer, type StoredData } from './recovery/peer-views.ts';

@@ -22,7 +22,7 @@ import type { Clock } from '../base/platform/clock.ts';
 import type { Logger } from '../base/platform/log.ts';
 import type { Metrics } from '../base/platform/metrics.ts';
 import type { Random } from '../base/platform/random.ts';
-import { supervise } from '../base/platform/supervise.ts';
+import { supervise } from '../base/platform/task.ts';
 import { BlobLedger } from './blobs/blob-ledger.ts';
 import { ReclaimClock, releasedAt, type ReclaimEntry } from './blobs/reclaim-queue.ts';
 import type { QueuedRepair, RepairEntry, RepairJournal } from './blobs/repair-journal.ts';

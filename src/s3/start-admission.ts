@@ -13,7 +13,7 @@ import { FragmentCache } from '../objects/read/cache/fragment-cache.ts';
 import { collectGarbage } from '../base/platform/garbage-collection.ts';
 import { PressureWatch } from '../base/platform/pressure.ts';
 import { loopUtilizationMeter, memoryLimitBytes, readProcess } from '../base/platform/process-usage.ts';
-import { supervise } from '../base/platform/supervise.ts';
+import { supervise } from '../base/platform/task.ts';
 import type { Runtime } from '../contracts/config/node-settings.ts';
 
 export interface RunningAdmission {

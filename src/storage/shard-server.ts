@@ -24,7 +24,7 @@ import type { ByteRange } from '../base/core/body.ts';
 import type { ShardKey } from '../base/core/shard-key.ts';
 import { Limiter } from '../base/platform/limiter.ts';
 import { memoryLimitBytes } from '../base/platform/process-usage.ts';
-import { supervise } from '../base/platform/supervise.ts';
+import { supervise } from '../base/platform/task.ts';
 import type { Clock } from '../base/platform/clock.ts';
 import type { Logger } from '../base/platform/log.ts';
 import { type Metrics, LATENCY_BUCKETS_S, type GaugeMetric } from '../base/platform/metrics.ts';

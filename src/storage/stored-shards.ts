@@ -9,7 +9,7 @@
 
 import { PredastoreError, wrapError } from '../base/core/errors.ts';
 import { SHARD_COALESCE_BYTES } from '../base/core/limits.ts';
-import { supervise } from '../base/platform/supervise.ts';
+import { supervise } from '../base/platform/task.ts';
 import type { ByteRange } from '../base/core/body.ts';
 import type { ShardKey } from '../base/core/shard-key.ts';
 import type { Limiter } from '../base/platform/limiter.ts';

@@ -2,7 +2,7 @@
 // commit, and handling of a failed one. lmdb-js reports the cause of a failure in a second rejected promise,
 // which would terminate the process if it were left unhandled.
 
-import { settled } from './supervise.ts';
+import { settled } from './task.ts';
 
 /**
  * Options of lmdb-js that its types lack: how many free pages a writer keeps at hand. It sorts each into a

@@ -8,7 +8,7 @@ import type { ClusterRecord } from '../../contracts/cluster-record.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import { settledWithin } from '../../base/platform/clock.ts';
 import { systemFiles } from '../../base/platform/files.ts';
-import { supervise } from '../../base/platform/supervise.ts';
+import { supervise } from '../../base/platform/task.ts';
 import { DiskCipher } from '../../storage/disks/disk-cipher.ts';
 import { deviceOf } from '../../storage/disks/disk-probe.ts';
 import { encryptNodeKey } from './history/disk-description.ts';

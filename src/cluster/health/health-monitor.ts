@@ -6,7 +6,7 @@ import { Barrier } from '../../metadata/log/barrier.ts';
 import { settledWithin, type Clock } from '../../base/platform/clock.ts';
 import type { Logger } from '../../base/platform/log.ts';
 import type { GaugeMetric, Metrics } from '../../base/platform/metrics.ts';
-import { supervise } from '../../base/platform/supervise.ts';
+import { supervise } from '../../base/platform/task.ts';
 import { membersOf, observeNode, type AskNode } from './observe.ts';
 import { healthOf, type Health, type Membership } from './verdict.ts';
 

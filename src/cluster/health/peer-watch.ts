@@ -19,7 +19,7 @@ import { PEER_PROBE_MAX_MS } from '../../base/core/limits.ts';
 import { settledWithin, type Clock, type Timer } from '../../base/platform/clock.ts';
 import type { Logger } from '../../base/platform/log.ts';
 import { portText, type Port, type ProbeResult } from '../../base/platform/port-probe.ts';
-import { supervise } from '../../base/platform/supervise.ts';
+import { supervise } from '../../base/platform/task.ts';
 
 const INTERVAL_MIN_MS = 15_000;
 /** A longer interval in large clusters keeps the load per node constant. */

@@ -20,7 +20,7 @@ import type { NodeId } from '../../base/core/ids.ts';
 import { dataDirectoryOf, type DataDirectory } from '../../storage/data-directory/data-directory.ts';
 import type { MemberTable } from '../../metadata/metadata-store.ts';
 import type { Timer } from '../../base/platform/clock.ts';
-import { supervise } from '../../base/platform/supervise.ts';
+import { supervise } from '../../base/platform/task.ts';
 import { ringOfConfig } from '../cluster-ring.ts';
 import { layoutCopyFile, readLayoutCopy, writeLayoutCopy } from './layout-copy.ts';
 import {

@@ -26,7 +26,7 @@ import type { NodeKeys } from '../../storage/data-directory/node-keys.ts';
 import type { RequestGate } from '../../s3/gateway/request-gate.ts';
 import { describeBlockedRoutes } from '../nats-server/port-probes.ts';
 import { busOptionsOf, startBus, type BusPlan } from '../nats-server/start-bus.ts';
-import { supervise } from '../../base/platform/supervise.ts';
+import { supervise } from '../../base/platform/task.ts';
 import { RemovedNodeError, type ClusterLayout } from '../layout/cluster-layout.ts';
 import { canCancelForming } from './cancel-forming.ts';
 import { LayoutExchange } from './layout-exchange.ts';

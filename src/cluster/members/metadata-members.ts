@@ -17,7 +17,7 @@ import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import { METADATA_STREAM } from '../../metadata/subjects.ts';
 import { natsServerName } from '../nats-server/nats-conf.ts';
 import { settledWithin } from '../../base/platform/clock.ts';
-import { supervise } from '../../base/platform/supervise.ts';
+import { supervise } from '../../base/platform/task.ts';
 import { invalidRequest } from '../../s3/service/handler.ts';
 import { ringOfConfig } from '../cluster-ring.ts';
 import type { ClusterLayout } from '../layout/cluster-layout.ts';

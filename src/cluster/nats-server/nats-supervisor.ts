@@ -17,7 +17,7 @@ import type { Clock } from '../../base/platform/clock.ts';
 import type { Logger } from '../../base/platform/log.ts';
 import { PRIVATE_MODE, replaceFile } from '../../base/platform/atomic-file.ts';
 import { backoffMs, type Random } from '../../base/platform/random.ts';
-import { supervise } from '../../base/platform/supervise.ts';
+import { supervise } from '../../base/platform/task.ts';
 import { SILENCE_MAX_MS, ProgressWatchdog } from './progress-watchdog.ts';
 import { greetingAt } from './port-probes.ts';
 import { currentActivityIn, tailOf } from './log-tail.ts';

@@ -7,7 +7,7 @@ import type { Runtime } from '../../contracts/config/node-settings.ts';
 import type { SharedNatsSettings } from '../../contracts/config/shared-nats-settings.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import { loginOf } from './start-bus.ts';
-import { supervise } from '../../base/platform/supervise.ts';
+import { supervise } from '../../base/platform/task.ts';
 
 interface SharedNatsPlan {
   readonly bus: Bus;

@@ -24,7 +24,7 @@ import { answerPeers, askPeer } from '../../metadata/recovery/peer-views.ts';
 import { METADATA_STREAM, SUCCESSION_SUBJECT, TRUNCATION_SUBJECT } from '../../metadata/subjects.ts';
 import { PRIVATE_MODE } from '../../base/platform/atomic-file.ts';
 import type { Logger } from '../../base/platform/log.ts';
-import { supervise } from '../../base/platform/supervise.ts';
+import { supervise } from '../../base/platform/task.ts';
 import { backupFields, recoveryFile } from './recovery-request.ts';
 import { RECOVERING, type NodeReport, type StreamFacts } from './recovery-rules.ts';
 

@@ -13,7 +13,7 @@ import { messageOf } from '../../base/core/errors.ts';
 import type { NodeId, WriteId } from '../../base/core/ids.ts';
 import { settledWithin } from '../../base/platform/clock.ts';
 import type { Metrics } from '../../base/platform/metrics.ts';
-import { supervise } from '../../base/platform/supervise.ts';
+import { supervise } from '../../base/platform/task.ts';
 import { obstacleOf, workersOf, type Observation } from './cluster-checks.ts';
 import type { Amount, CodeCensus } from './code-census.ts';
 import { CodeCounter, type CounterParts } from './code-counter.ts';

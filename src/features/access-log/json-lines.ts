@@ -11,7 +11,7 @@ import { parameterOf, type AccessRecord } from '../../s3/gateway/access-record.t
 import type { Clock, Timer } from '../../base/platform/clock.ts';
 import type { Logger } from '../../base/platform/log.ts';
 import type { CounterMetric, Metrics } from '../../base/platform/metrics.ts';
-import { settled } from '../../base/platform/supervise.ts';
+import { settled } from '../../base/platform/task.ts';
 import { batchDeletionsOf, copySourceOf, type Access } from './accesses.ts';
 import { redacted, redactedName } from './redact.ts';
 import { snapshotSourceOf } from './snapshot-sources.ts';

@@ -14,7 +14,7 @@ import { Limiter } from '../../base/platform/limiter.ts';
 import type { Logger } from '../../base/platform/log.ts';
 import type { CounterMetric, Metrics } from '../../base/platform/metrics.ts';
 import type { Random } from '../../base/platform/random.ts';
-import { supervise } from '../../base/platform/supervise.ts';
+import { supervise } from '../../base/platform/task.ts';
 
 const DELIVERY_MS = 5 * 60 * 1000;
 const RETRY_FOR_MS = 60 * 60 * 1000;

@@ -5,7 +5,7 @@ import { isReplySubject } from '../../net/bus/body/body-stream.ts';
 import type { BusConnection } from '../../net/bus/connection.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import type { Logger } from '../../base/platform/log.ts';
-import { supervise } from '../../base/platform/supervise.ts';
+import { supervise } from '../../base/platform/task.ts';
 
 /** Only nodes may publish there. */
 const SUBJECT = 's3.logflush.';

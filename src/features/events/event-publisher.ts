@@ -40,7 +40,7 @@ import type { Clock } from '../../base/platform/clock.ts';
 import type { Logger } from '../../base/platform/log.ts';
 import type { CounterMetric, Metrics } from '../../base/platform/metrics.ts';
 import type { Random } from '../../base/platform/random.ts';
-import { supervise } from '../../base/platform/supervise.ts';
+import { supervise } from '../../base/platform/task.ts';
 import { notifiedAt, wasNotifiedAfter } from './bucket-history.ts';
 import {
   accountEventSubject,

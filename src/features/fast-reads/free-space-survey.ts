@@ -8,7 +8,7 @@ import type { NodeId } from '../../base/core/ids.ts';
 import type { AskNode } from '../../cluster/health/observe.ts';
 import type { Clock } from '../../base/platform/clock.ts';
 import type { Logger } from '../../base/platform/log.ts';
-import { supervise } from '../../base/platform/supervise.ts';
+import { supervise } from '../../base/platform/task.ts';
 
 const SURVEY_INTERVAL_MS = 30_000;
 /** A node is much fuller than the others if its free fraction is below this share of their average. */

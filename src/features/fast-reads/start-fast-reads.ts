@@ -11,7 +11,7 @@ import { FreeSpaceSurvey } from './free-space-survey.ts';
 import { applyViperblockPreset } from './viperblock-preset.ts';
 import { askOverBus } from '../../cluster/health/observe.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
-import { supervise } from '../../base/platform/supervise.ts';
+import { supervise } from '../../base/platform/task.ts';
 
 export interface FastReadsPlan {
   readonly config: Config;

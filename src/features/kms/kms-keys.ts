@@ -18,7 +18,7 @@ import { withDeletionCancelled } from '../../metadata/tables/key-tables.ts';
 import type { CustomerKey, KmsSecrets } from '../../objects/customer-key.ts';
 import { settledWithin } from '../../base/platform/clock.ts';
 import type { Random } from '../../base/platform/random.ts';
-import { supervise } from '../../base/platform/supervise.ts';
+import { supervise } from '../../base/platform/task.ts';
 import { requestedKmsKey } from '../../s3/service/encryption/rules.ts';
 import type { ChosenKey, KeyService } from '../../s3/service/handler.ts';
 import type { KeyErasure } from './erasure/key-erasure.ts';

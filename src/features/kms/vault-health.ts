@@ -4,7 +4,7 @@ import { messageOf } from '../../base/core/errors.ts';
 import type { Clock } from '../../base/platform/clock.ts';
 import type { Logger } from '../../base/platform/log.ts';
 import type { GaugeMetric, Metrics } from '../../base/platform/metrics.ts';
-import { supervise } from '../../base/platform/supervise.ts';
+import { supervise } from '../../base/platform/task.ts';
 import type { VaultServer } from './vault-server.ts';
 
 const CHECK_INTERVAL_MS = 15_000;

@@ -9,7 +9,7 @@ import { METADATA_STREAM, METADATA_SUBJECTS } from '../../metadata/subjects.ts';
 import type { Clock } from '../../base/platform/clock.ts';
 import type { Logger } from '../../base/platform/log.ts';
 import type { Random } from '../../base/platform/random.ts';
-import { supervise } from '../../base/platform/supervise.ts';
+import { supervise } from '../../base/platform/task.ts';
 
 const CATCH_UP_LIMIT_MS = 1_000;
 const CATCH_UP_POLL_MS = 10;

@@ -10,7 +10,7 @@
 import { messageOf } from '../../base/core/errors.ts';
 import { LEASE_RENEW_MS, type LeaderLease } from '../events/leader-lease.ts';
 import { untilTickMs } from '../../base/platform/clock.ts';
-import { supervise } from '../../base/platform/supervise.ts';
+import { supervise } from '../../base/platform/task.ts';
 import { LeaderTerm, type LeaderTermParts } from './leader-term.ts';
 import type { StatusReport } from './status/status-report.ts';
 

@@ -14,7 +14,7 @@ import { errorOf, messageOf } from '../../base/core/errors.ts';
 import { nativeCore, type NativeCore } from '../../base/native/addon.ts';
 import { settledWithin, type Clock } from '../../base/platform/clock.ts';
 import type { Logger } from '../../base/platform/log.ts';
-import { supervise } from '../../base/platform/supervise.ts';
+import { supervise } from '../../base/platform/task.ts';
 import { trustedAuthorities } from '../../base/platform/trusted-authorities.ts';
 import { HttpQuicClient } from '../../net/transport/quic/http-over-quic.ts';
 

@@ -6,7 +6,7 @@
 import { messageOf } from '../../base/core/errors.ts';
 import { LEASE_RENEW_MS, type LeaderLease } from '../events/leader-lease.ts';
 import { untilTickMs } from '../../base/platform/clock.ts';
-import { supervise } from '../../base/platform/supervise.ts';
+import { supervise } from '../../base/platform/task.ts';
 import { DispatchSession, type SessionParts } from './dispatch-session.ts';
 
 /** The key of the lease in the KV bucket `s3_events`. */

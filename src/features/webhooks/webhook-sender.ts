@@ -21,7 +21,7 @@ import { messageOf } from '../../base/core/errors.ts';
 import type { Clock, Timer } from '../../base/platform/clock.ts';
 import type { Logger } from '../../base/platform/log.ts';
 import type { Random } from '../../base/platform/random.ts';
-import { supervise } from '../../base/platform/supervise.ts';
+import { supervise } from '../../base/platform/task.ts';
 import { AccountQueue, type Attempt } from './account-queue.ts';
 import type { BacklogStream, QueuedEvent } from './backlog-stream.ts';
 import { Endpoint, type Failure } from './endpoint.ts';

@@ -10,7 +10,7 @@
 import { messageOf } from '../../base/core/errors.ts';
 import type { Clock, Timer } from '../../base/platform/clock.ts';
 import type { Logger } from '../../base/platform/log.ts';
-import { supervise } from '../../base/platform/supervise.ts';
+import { supervise } from '../../base/platform/task.ts';
 
 const RENEWAL_IDLE_MS = 5_000;
 /** A renewal begins after this fraction of the lease, so it has the rest of the lease to finish. */

@@ -13,7 +13,7 @@ import { METADATA_REQUEST_TIMEOUT_MS } from '../../base/core/limits.ts';
 import { lagFree, within, type Clock } from '../../base/platform/clock.ts';
 import type { Logger } from '../../base/platform/log.ts';
 import type { Random } from '../../base/platform/random.ts';
-import { supervise } from '../../base/platform/supervise.ts';
+import { supervise } from '../../base/platform/task.ts';
 import { METADATA_STREAM, METADATA_SUBJECTS } from '../subjects.ts';
 import type { View } from '../view/view.ts';
 import type { StreamPoint } from './commits.ts';

@@ -18,7 +18,7 @@
 import type { Quota } from '../../contracts/bucket-settings.ts';
 import type { BucketRecord } from '../../contracts/records.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
-import { settled } from '../../base/platform/supervise.ts';
+import { settled } from '../../base/platform/task.ts';
 import type { View } from '../view/view.ts';
 import { bucketCharge, minus, NO_CHARGE, partCharge, plus, positivePart, type Charge } from './charge.ts';
 import { UnwrittenUsage, type UnwrittenMessages } from './unwritten-usage.ts';

@@ -23,7 +23,7 @@ import { METADATA_REQUEST_TIMEOUT_MS, VIEW_CHUNK_BYTES } from '../../base/core/l
 import type { Clock, Timer } from '../../base/platform/clock.ts';
 import { systemFiles, type OpenFile } from '../../base/platform/files.ts';
 import type { Logger } from '../../base/platform/log.ts';
-import { settled } from '../../base/platform/supervise.ts';
+import { settled } from '../../base/platform/task.ts';
 import type { ViewFeed } from '../log/view-feed.ts';
 import type { ViewImage } from '../view/view-image.ts';
 import { VIEW_FORMAT } from '../view/view-state.ts';

@@ -17,7 +17,7 @@ import { METADATA_LOW_FRACTION as LOW } from '../../base/core/limits.ts';
 import type { Clock } from '../../base/platform/clock.ts';
 import type { Logger } from '../../base/platform/log.ts';
 import type { GaugeMetric, Metrics } from '../../base/platform/metrics.ts';
-import { supervise } from '../../base/platform/supervise.ts';
+import { supervise } from '../../base/platform/task.ts';
 import { Barrier } from '../log/barrier.ts';
 
 const MIB = 1024 * 1024;

@@ -13,7 +13,7 @@ import { PredastoreError } from '../../base/core/errors.ts';
 import { systemFiles } from '../../base/platform/files.ts';
 import { lmdbCommit } from '../../base/platform/lmdb-commit.ts';
 import { runInSlices } from '../../base/platform/steps.ts';
-import { settled } from '../../base/platform/supervise.ts';
+import { settled } from '../../base/platform/task.ts';
 import { legacyStateOf } from './legacy-view.ts';
 import { RowChanges } from './row-changes.ts';
 import { bytesOf, textOf } from './row-group.ts';

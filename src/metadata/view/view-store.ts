@@ -8,7 +8,7 @@ import { appendFile, stat } from 'node:fs/promises';
 import { Limiter } from '../../base/platform/limiter.ts';
 import { lmdbCommit } from '../../base/platform/lmdb-commit.ts';
 import { runInSlices, type Steps } from '../../base/platform/steps.ts';
-import { settled } from '../../base/platform/supervise.ts';
+import { settled } from '../../base/platform/task.ts';
 import { RowChanges } from './row-changes.ts';
 import { bytesOf, encodeGroup, FIRST_KEY, groupOf, NO_NEXT } from './row-group.ts';
 import { encodeState, readState, STATE_KEY, type ViewState } from './view-state.ts';

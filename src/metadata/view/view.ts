@@ -20,7 +20,7 @@ import type { WriteId } from '../../base/core/ids.ts';
 import { systemFiles } from '../../base/platform/files.ts';
 import { causeOfCommit } from '../../base/platform/lmdb-commit.ts';
 import { majorPageFaults } from '../../base/platform/process-usage.ts';
-import { supervise } from '../../base/platform/supervise.ts';
+import { supervise } from '../../base/platform/task.ts';
 import { ViewBlobs } from '../blobs/view-blobs.ts';
 import { AccountTotals } from '../quota/account-totals.ts';
 import { queuedBlob } from '../blobs/blob-references.ts';

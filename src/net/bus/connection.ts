@@ -29,7 +29,7 @@ import { PredastoreError, isPredastoreError, messageOf, systemCodeOf } from '../
 import { within, type Clock } from '../../base/platform/clock.ts';
 import type { Logger } from '../../base/platform/log.ts';
 import { backoffMs, type Random } from '../../base/platform/random.ts';
-import { supervise } from '../../base/platform/supervise.ts';
+import { supervise } from '../../base/platform/task.ts';
 import { connectWired, type ChunkWire, type DialedServer, type WiredOptions } from './body/chunk-wire.ts';
 import {
   isEmbeddedServer,

@@ -28,7 +28,7 @@ import {
 import { within, type Clock } from '../../base/platform/clock.ts';
 import { Limiter } from '../../base/platform/limiter.ts';
 import type { Logger } from '../../base/platform/log.ts';
-import { settled } from '../../base/platform/supervise.ts';
+import { settled } from '../../base/platform/task.ts';
 import type { Transport, TransportConnection } from '../transport/transport.ts';
 
 /** A pipe whose ticket was admitted. */

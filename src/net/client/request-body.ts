@@ -17,7 +17,7 @@ import {
 import type { SendHeader } from '../../contracts/messages.ts';
 import type { BusMessage } from '../bus/rpc/reply-inbox.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
-import { settled } from '../../base/platform/supervise.ts';
+import { settled } from '../../base/platform/task.ts';
 import type { ClientParts } from './call.ts';
 import type { PendingExchange } from './pending-exchange.ts';
 

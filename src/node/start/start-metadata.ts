@@ -18,7 +18,7 @@ import type { RollbackPlan } from '../../metadata/recovery/rollback-check.ts';
 import type { ViewTransport } from '../../metadata/recovery/view-transfer.ts';
 import { systemFiles } from '../../base/platform/files.ts';
 import type { Logger } from '../../base/platform/log.ts';
-import { supervise } from '../../base/platform/supervise.ts';
+import { supervise } from '../../base/platform/task.ts';
 import { discardCarriedStreams, restoreCarriedStreams } from '../../cluster/nats-server/carried-streams.ts';
 import { storageOfServers, syncsEveryWrite } from '../../cluster/nats-server/nats-monitor.ts';
 import { OWN_STREAMS } from '../../cluster/nats-server/nats-permissions.ts';

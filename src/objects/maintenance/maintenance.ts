@@ -3,7 +3,7 @@
 
 import type { BlobRecord } from '../../contracts/records.ts';
 import { AWS_CALENDAR } from '../expiry.ts';
-import { supervise } from '../../base/platform/supervise.ts';
+import { supervise } from '../../base/platform/task.ts';
 import { messageOf } from '../../base/core/errors.ts';
 import type { WriteId } from '../../base/core/ids.ts';
 import { DAY_MS, type Clock } from '../../base/platform/clock.ts';

@@ -10,7 +10,7 @@ import { messageOf } from '../../base/core/errors.ts';
 import type { WriteId } from '../../base/core/ids.ts';
 import { untilTickMs, type Clock } from '../../base/platform/clock.ts';
 import type { Logger } from '../../base/platform/log.ts';
-import { supervise } from '../../base/platform/supervise.ts';
+import { supervise } from '../../base/platform/task.ts';
 import type { SweepReport } from './repair-sweep.ts';
 
 const TICK_MS = 500;

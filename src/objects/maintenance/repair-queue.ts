@@ -10,7 +10,7 @@
 import { errorCodeOf, messageOf } from '../../base/core/errors.ts';
 import type { WriteId } from '../../base/core/ids.ts';
 import type { QueuedRepair } from '../../metadata/metadata-store.ts';
-import { settled, supervise } from '../../base/platform/supervise.ts';
+import { settled, supervise } from '../../base/platform/task.ts';
 import type { MaintenanceContext } from './maintenance-context.ts';
 import { LargeRecordRepair } from './large-record-repair.ts';
 import type { ShardRepairer } from './shard-repairer.ts';

@@ -19,7 +19,7 @@ import type { ByteRange, OutgoingBody } from '../../base/core/body.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
 import { CELL_BYTES, RECLAIM_GRACE_MIN_MS, STREAM_PROGRESS_TIMEOUT_MS } from '../../base/core/limits.ts';
 import { lagFree, type TimeoutClock, type Timer } from '../../base/platform/clock.ts';
-import { settled } from '../../base/platform/supervise.ts';
+import { settled } from '../../base/platform/task.ts';
 import {
   ON_DEMAND_BYTES,
   readAheadBytes,

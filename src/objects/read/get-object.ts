@@ -32,7 +32,7 @@ import type { Versioned } from '../../metadata/metadata-store.ts';
 import type { ObjectContext } from '../object-context.ts';
 import type { FoundObject, GetOutcome, GetRequest, HeadOutcome, ReadRefusal } from '../object-store.ts';
 import { EARLY_READS_MAX } from '../../base/core/limits.ts';
-import { settled } from '../../base/platform/supervise.ts';
+import { settled } from '../../base/platform/task.ts';
 
 export interface ReadContext extends ObjectContext {
   /** Absent if the read cache is turned off. */

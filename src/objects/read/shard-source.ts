@@ -3,7 +3,7 @@
 import { bodyBuffers } from '../../base/core/buffer-pool.ts';
 import { PredastoreError, wrapError } from '../../base/core/errors.ts';
 import { within, type Clock } from '../../base/platform/clock.ts';
-import { settled } from '../../base/platform/supervise.ts';
+import { settled } from '../../base/platform/task.ts';
 import type { ShardDownload } from '../../storage/shards/shard-client.ts';
 
 const NOTHING = new Uint8Array(0);

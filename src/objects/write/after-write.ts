@@ -1,7 +1,7 @@
 // Cleans up after a write: queues the repair of missing shards, and deletes shards that no record will name.
 
 import { errorCodeOf } from '../../base/core/errors.ts';
-import { settled } from '../../base/platform/supervise.ts';
+import { settled } from '../../base/platform/task.ts';
 import { addressOf } from '../read/find-record.ts';
 import type { BlobRecord } from '../../contracts/records.ts';
 import type { BlobContext, ObjectContext } from '../object-context.ts';

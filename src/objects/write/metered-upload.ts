@@ -7,7 +7,7 @@
 import type { BodyAdmission, Reservation } from '../../base/core/body-admission.ts';
 import type { IncomingBody } from '../../base/core/body.ts';
 import { lagFree, type TimeoutClock, type Timer } from '../../base/platform/clock.ts';
-import { settled } from '../../base/platform/supervise.ts';
+import { settled } from '../../base/platform/task.ts';
 import { slowUploadBytes, uploadBytes } from '../transfer-memory.ts';
 import type { BlobContext } from '../object-context.ts';
 

@@ -13,7 +13,7 @@ import { bodyBuffers } from '../../base/core/buffer-pool.ts';
 import { errorOf, isPredastoreError, PredastoreError } from '../../base/core/errors.ts';
 import { composeWriteId, type NodeId, type WriteId } from '../../base/core/ids.ts';
 import { CELL_BYTES, SHARD_WRITE_STALL_MS } from '../../base/core/limits.ts';
-import { settled } from '../../base/platform/supervise.ts';
+import { settled } from '../../base/platform/task.ts';
 import { within } from '../../base/platform/clock.ts';
 import { DigestCheck, type VerifiedDigests } from './digest-check.ts';
 import { shardBytes, type BlobShape } from '../layout.ts';

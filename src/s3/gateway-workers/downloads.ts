@@ -7,7 +7,7 @@
 
 import { BorrowedBufferBody, releasing, type OutgoingBody } from '../../base/core/body.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
-import { settled } from '../../base/platform/supervise.ts';
+import { settled } from '../../base/platform/task.ts';
 import { movableBytes, type Channel } from './channel.ts';
 import type { DownloadOffer, DownloadPortion, MainMethods } from './protocol.ts';
 

@@ -13,7 +13,7 @@ import { settledWithin, within, type Clock, type Timer } from '../../base/platfo
 import type { Logger } from '../../base/platform/log.ts';
 import type { CounterMetric, GaugeMetric, Metrics } from '../../base/platform/metrics.ts';
 import { SecuredSocket } from '../../base/platform/secured-socket.ts';
-import { supervise } from '../../base/platform/supervise.ts';
+import { supervise } from '../../base/platform/task.ts';
 import {
   LIVE_OPTIONS,
   type Certificate,

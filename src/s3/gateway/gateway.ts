@@ -23,7 +23,7 @@ import { BODY_IDLE_TIMEOUT_MS } from '../../base/core/limits.ts';
 import type { PressureGauge } from '../../base/platform/pressure.ts';
 import type { Random } from '../../base/platform/random.ts';
 import type { SpanAttributes, Tracer } from '../../base/platform/tracer.ts';
-import { supervise } from '../../base/platform/supervise.ts';
+import { supervise } from '../../base/platform/task.ts';
 import { crossOriginHeadersOf, STS_CROSS_ORIGIN, type CrossOriginHeaders } from './cross-origin.ts';
 import { messageClassesOf } from './express-messages.ts';
 import { accessRecordOf, type AccessRecord } from './access-record.ts';

@@ -13,7 +13,7 @@ import { bodyBuffers } from '../../base/core/buffer-pool.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
 import { lagFree } from '../../base/platform/clock.ts';
 import { SecuredSocket } from '../../base/platform/secured-socket.ts';
-import { settled } from '../../base/platform/supervise.ts';
+import { settled } from '../../base/platform/task.ts';
 import type { HttpExchange } from './http-exchange.ts';
 
 /** Each write to a socket wakes two threads, and costs some 50 µs beside its bytes. */

@@ -14,7 +14,7 @@ import { probeLogin, type BusOptions } from '../../net/bus/connection.ts';
 import { natsEncrypted, natsNodes, type Config, type NatsNode } from '../../contracts/config/config.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
 import type { NodeId } from '../../base/core/ids.ts';
-import { settled } from '../../base/platform/supervise.ts';
+import { settled } from '../../base/platform/task.ts';
 import { natsAuthorityPem } from '../../net/pki/nats-certificates.ts';
 import type { Runtime } from '../../contracts/config/node-settings.ts';
 

@@ -18,7 +18,7 @@ import type { Clock, Timer } from '../../base/platform/clock.ts';
 import type { Files } from '../../base/platform/files.ts';
 import { ifExists } from '../../base/platform/if-exists.ts';
 import type { Logger } from '../../base/platform/log.ts';
-import { supervise } from '../../base/platform/supervise.ts';
+import { supervise } from '../../base/platform/task.ts';
 
 const MIB = 1024 * 1024;
 /** Enough for some dozens of starts, and small compared with the 5 % of a disk that writers leave alone. */

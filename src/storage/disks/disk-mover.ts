@@ -18,7 +18,7 @@ import type { ShardKey } from '../../base/core/shard-key.ts';
 import { nextTurn, type Clock } from '../../base/platform/clock.ts';
 import type { Logger } from '../../base/platform/log.ts';
 import type { CounterMetric, Metrics } from '../../base/platform/metrics.ts';
-import { supervise } from '../../base/platform/supervise.ts';
+import { supervise } from '../../base/platform/task.ts';
 import { Throttle } from '../../base/platform/throttle.ts';
 import { compareKeys } from '../segments/index/shard-index.ts';
 import type { Disk } from './disk.ts';

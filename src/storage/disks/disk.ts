@@ -19,7 +19,7 @@ import { settledWithin, type Clock } from '../../base/platform/clock.ts';
 import type { Files, SpaceStat } from '../../base/platform/files.ts';
 import { ifExists } from '../../base/platform/if-exists.ts';
 import type { Logger } from '../../base/platform/log.ts';
-import { supervise } from '../../base/platform/supervise.ts';
+import { supervise } from '../../base/platform/task.ts';
 import type { DiskStore, StoreTotals } from '../segments/shard-store.ts';
 import type { SegmentStoreOptions } from '../segments/store-options.ts';
 import { DiskFiles } from './disk-files.ts';

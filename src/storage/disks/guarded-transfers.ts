@@ -2,7 +2,7 @@
 // instead of waiting for it.
 
 import type { Logger } from '../../base/platform/log.ts';
-import { supervise } from '../../base/platform/supervise.ts';
+import { supervise } from '../../base/platform/task.ts';
 import type { CommitReceipt, ShardReader, ShardWriter } from '../segments/shard-store.ts';
 import type { Disk } from './disk.ts';
 

@@ -17,7 +17,7 @@ import type { Logger } from '../../base/platform/log.ts';
 import { memoryLimitBytes } from '../../base/platform/process-usage.ts';
 import { createMetrics } from '../../base/platform/prometheus.ts';
 import { systemRandom } from '../../base/platform/random.ts';
-import { supervise } from '../../base/platform/supervise.ts';
+import { supervise } from '../../base/platform/task.ts';
 import type { ResolvedSettings } from './s3d-settings.ts';
 import { EXIT } from './command.ts';
 

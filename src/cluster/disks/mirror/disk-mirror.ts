@@ -8,7 +8,7 @@ import type { ViewExport } from '../../../metadata/recovery/view-export.ts';
 import { DAY_MS } from '../../../base/platform/clock.ts';
 import { ifExists } from '../../../base/platform/if-exists.ts';
 import type { Logger } from '../../../base/platform/log.ts';
-import { supervise } from '../../../base/platform/supervise.ts';
+import { supervise } from '../../../base/platform/task.ts';
 import type { Disk } from '../../../storage/disks/disk.ts';
 import { MIRROR_FILE } from './mirror-format.ts';
 import { MirrorWriter, removeUnfinishedMirrors, type MirrorWriterParts } from './mirror-writer.ts';

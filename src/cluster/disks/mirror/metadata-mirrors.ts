@@ -10,7 +10,7 @@
 
 import { sep } from 'node:path';
 import type { MirrorsStatus } from '../../../contracts/disk-status.ts';
-import { supervise } from '../../../base/platform/supervise.ts';
+import { supervise } from '../../../base/platform/task.ts';
 import type { Disk } from '../../../storage/disks/disk.ts';
 import type { DiskHistories } from '../history/disk-histories.ts';
 import { DiskMirror, type DiskMirrorParts } from './disk-mirror.ts';

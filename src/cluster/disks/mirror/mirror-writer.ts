@@ -17,7 +17,7 @@ import { settledWithin, type Clock } from '../../../base/platform/clock.ts';
 import type { OpenFile } from '../../../base/platform/files.ts';
 import { ifExists } from '../../../base/platform/if-exists.ts';
 import type { Random } from '../../../base/platform/random.ts';
-import { settled } from '../../../base/platform/supervise.ts';
+import { settled } from '../../../base/platform/task.ts';
 import type { Disk } from '../../../storage/disks/disk.ts';
 import type { DiskCipher } from '../../../storage/disks/disk-cipher.ts';
 import { CHANGES_BYTES_MAX, encodedBytes, MIRROR_FILE, MirrorAppender } from './mirror-format.ts';

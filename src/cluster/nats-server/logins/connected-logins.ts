@@ -18,7 +18,7 @@ import {
 import { messageOf } from '../../../base/core/errors.ts';
 import type { Clock, Timer } from '../../../base/platform/clock.ts';
 import type { Logger } from '../../../base/platform/log.ts';
-import { supervise } from '../../../base/platform/supervise.ts';
+import { supervise } from '../../../base/platform/task.ts';
 import { Lockouts } from './lockouts.ts';
 import { RouteBacklogs, type RoutedServer } from './route-backlogs.ts';
 

@@ -20,7 +20,7 @@ import type { Runtime } from '../../../contracts/config/node-settings.ts';
 import { messageOf } from '../../../base/core/errors.ts';
 import { settledWithin } from '../../../base/platform/clock.ts';
 import { Limiter } from '../../../base/platform/limiter.ts';
-import { supervise } from '../../../base/platform/supervise.ts';
+import { supervise } from '../../../base/platform/task.ts';
 import { busOptionsOf } from '../start-bus.ts';
 import { ConnectedLogins } from './connected-logins.ts';
 

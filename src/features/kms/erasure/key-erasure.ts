@@ -14,7 +14,7 @@ import type { DeletedKeys, KeyErasureSteps } from '../../../metadata/space/key-e
 import { settledWithin, type Clock } from '../../../base/platform/clock.ts';
 import type { Logger } from '../../../base/platform/log.ts';
 import type { GaugeMetric, Metrics } from '../../../base/platform/metrics.ts';
-import { supervise } from '../../../base/platform/supervise.ts';
+import { supervise } from '../../../base/platform/task.ts';
 import { FileErasure, type ErasedDirectories, type Remainder } from './file-erasure.ts';
 import { StreamErasure } from './stream-erasure.ts';
 

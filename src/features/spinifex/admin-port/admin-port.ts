@@ -11,7 +11,7 @@ import type { NodeConfig } from '../../../contracts/config/config.ts';
 import type { Runtime } from '../../../contracts/config/node-settings.ts';
 import { messageOf } from '../../../base/core/errors.ts';
 import type { Timer } from '../../../base/platform/clock.ts';
-import { supervise } from '../../../base/platform/supervise.ts';
+import { supervise } from '../../../base/platform/task.ts';
 import { ReadinessChecks, UNREADY, type HostObserver } from './readiness-checks.ts';
 import { repairReplyOf } from './repair-reply.ts';
 

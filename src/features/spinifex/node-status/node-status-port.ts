@@ -12,7 +12,7 @@ import { nativeCore } from '../../../base/native/addon.ts';
 import { natsServerName } from '../../../cluster/nats-server/nats-conf.ts';
 import { watchCertificateFiles, type ServedCertificate } from '../../../net/pki/served-certificate.ts';
 import { nativeCoreProblem } from '../../../base/platform/native-status.ts';
-import { supervise } from '../../../base/platform/supervise.ts';
+import { supervise } from '../../../base/platform/task.ts';
 import { addressOf } from '../../../net/transport/quic/quic-core.ts';
 import { LeaderCheck, type LeaderObserver } from './leader-check.ts';
 import { StatusServer } from './status-server.ts';

@@ -9,7 +9,7 @@ import { QuicRole, type NativeCore } from '../../../base/native/addon.ts';
 import type { TlsMaterial } from '../../../net/pki/served-certificate.ts';
 import type { Clock } from '../../../base/platform/clock.ts';
 import type { Logger } from '../../../base/platform/log.ts';
-import { supervise } from '../../../base/platform/supervise.ts';
+import { supervise } from '../../../base/platform/task.ts';
 import {
   CoreEndpoint,
   numbersOf,

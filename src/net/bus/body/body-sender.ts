@@ -18,7 +18,7 @@ import type { DigestClaim } from '../../../base/core/body.ts';
 import { errorOf, PredastoreError } from '../../../base/core/errors.ts';
 import { STREAM_PROGRESS_TIMEOUT_MS, STREAM_SILENCE_TIMEOUT_MS } from '../../../base/core/limits.ts';
 import { s3ErrorOf } from '../../../contracts/s3-error-of.ts';
-import { settled } from '../../../base/platform/supervise.ts';
+import { settled } from '../../../base/platform/task.ts';
 import type { BulkLink } from './bulk-link.ts';
 import { PIPE_ERROR_GRACE_MS, type BytePipe } from './byte-pipe.ts';
 import {

@@ -24,7 +24,7 @@ import { within, type Clock } from '../../../base/platform/clock.ts';
 import type { Logger } from '../../../base/platform/log.ts';
 import { noMetrics, type CounterMetric, type Metrics } from '../../../base/platform/metrics.ts';
 import type { Random } from '../../../base/platform/random.ts';
-import { settled, supervise } from '../../../base/platform/supervise.ts';
+import { settled, supervise } from '../../../base/platform/task.ts';
 import { PipeReader, TICKET_BYTES, admission, readTicketFrame, type BytePipe } from './byte-pipe.ts';
 import type { TicketHeader } from '../../../contracts/messages.ts';
 

@@ -21,7 +21,7 @@ import {
 import { messageOf } from '../../../base/core/errors.ts';
 import type { Logger } from '../../../base/platform/log.ts';
 import { backoffMs } from '../../../base/platform/random.ts';
-import { supervise } from '../../../base/platform/supervise.ts';
+import { supervise } from '../../../base/platform/task.ts';
 import { StreamAdmin, type StreamState } from './stream-admin.ts';
 import { StreamSession } from './stream-session.ts';
 import { getFromLeader, withKvRetry, type KvContext } from './kv-bucket.ts';

@@ -16,7 +16,7 @@ import { TAIL_BATCH_MESSAGES } from '../../../base/core/limits.ts';
 import type { Clock } from '../../../base/platform/clock.ts';
 import type { Logger } from '../../../base/platform/log.ts';
 import { backoffMs, type Random } from '../../../base/platform/random.ts';
-import { supervise } from '../../../base/platform/supervise.ts';
+import { supervise } from '../../../base/platform/task.ts';
 import type { StreamAdmin, StreamState } from './stream-admin.ts';
 import type { BusConnection } from '../connection.ts';
 import { StreamSession, type TailMessage } from './stream-session.ts';

@@ -3,7 +3,7 @@
 
 import { PredastoreError } from '../../../base/core/errors.ts';
 import type { Logger } from '../../../base/platform/log.ts';
-import { supervise } from '../../../base/platform/supervise.ts';
+import { supervise } from '../../../base/platform/task.ts';
 import { isReplySubject } from '../body/body-stream.ts';
 import type { BusConnection } from '../connection.ts';
 import { parseObject, textOf } from '../rpc/envelope.ts';

@@ -7,7 +7,7 @@
 import { headers, type Msg, type Subscription } from '@nats-io/transport-node';
 import type { Clock } from '../../../base/platform/clock.ts';
 import type { Logger } from '../../../base/platform/log.ts';
-import { supervise } from '../../../base/platform/supervise.ts';
+import { supervise } from '../../../base/platform/task.ts';
 import { isReplySubject } from '../body/body-stream.ts';
 import type { BusConnection } from '../connection.ts';
 

@@ -16,7 +16,7 @@ import { operations } from '../../../contracts/operations.ts';
 import { s3ErrorOf } from '../../../contracts/s3-error-of.ts';
 import { S3Error } from '../../../contracts/s3-errors.ts';
 import { withoutAbsent } from '../../../contracts/validators.ts';
-import { supervise } from '../../../base/platform/supervise.ts';
+import { supervise } from '../../../base/platform/task.ts';
 import { BodyReceiver } from '../body/body-receiver.ts';
 import { BodySender } from '../body/body-sender.ts';
 import {

@@ -40,7 +40,7 @@ import {
   type HistogramMetric,
   type Metrics,
 } from '../../../base/platform/metrics.ts';
-import { settled, supervise } from '../../../base/platform/supervise.ts';
+import { settled, supervise } from '../../../base/platform/task.ts';
 import { isReplySubject } from '../body/body-stream.ts';
 import { LazyBulkLink } from '../body/bulk-link.ts';
 import {

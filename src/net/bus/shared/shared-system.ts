@@ -12,7 +12,7 @@ import { SHARED_NATS_CLAIMANT } from '../../admission/shares.ts';
 import type { ReplyOf } from '../../../contracts/operations.ts';
 import { messageOf, PredastoreError } from '../../../base/core/errors.ts';
 import type { GaugeMetric, Metrics } from '../../../base/platform/metrics.ts';
-import { supervise } from '../../../base/platform/supervise.ts';
+import { supervise } from '../../../base/platform/task.ts';
 import type { DialedServer } from '../body/chunk-wire.ts';
 import type { Bus, BusConnection, BusOptions } from '../connection.ts';
 import { keepConnecting } from '../keep-connecting.ts';

@@ -13,7 +13,7 @@ import {
   TRANSPORT_CHANNEL_WAITERS_MAX,
 } from '../../../base/core/limits.ts';
 import { lagFree, within, type Clock, type Timer } from '../../../base/platform/clock.ts';
-import { settled } from '../../../base/platform/supervise.ts';
+import { settled } from '../../../base/platform/task.ts';
 import { Channel, type ChannelCloseReason } from './channel.ts';
 import type { RawPipe } from './raw-pipe.ts';
 import type { PeerId, TransportConnection, TransportStream } from '../transport.ts';

@@ -3,7 +3,7 @@
 
 import { PredastoreError } from '../../../base/core/errors.ts';
 import { within, type Clock } from '../../../base/platform/clock.ts';
-import { settled } from '../../../base/platform/supervise.ts';
+import { settled } from '../../../base/platform/task.ts';
 
 /** Receives what a pipe delivers. None of these throws. */
 export interface RawSink {

@@ -8,7 +8,7 @@ import { messageOf, PredastoreError } from '../../../base/core/errors.ts';
 import { QuicRole, type NativeCore } from '../../../base/native/addon.ts';
 import { within, type Clock, type Timer } from '../../../base/platform/clock.ts';
 import type { Logger } from '../../../base/platform/log.ts';
-import { supervise } from '../../../base/platform/supervise.ts';
+import { supervise } from '../../../base/platform/task.ts';
 import { addressOf, CoreEndpoint, numbersOf, type CoreConnection } from './quic-core.ts';
 import type { QuicLimits } from './quic-library.ts';
 import { openPipeWithin } from '../framing/raw-pipe.ts';

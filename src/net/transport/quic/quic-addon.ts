@@ -14,7 +14,7 @@ import { createRequire } from 'node:module';
 import { isIPv6 } from 'node:net';
 import { messageOf, PredastoreError, systemCodeOf } from '../../../base/core/errors.ts';
 import { assert } from '../../../base/core/assert.ts';
-import { settled } from '../../../base/platform/supervise.ts';
+import { settled } from '../../../base/platform/task.ts';
 import { platformName } from '../../../base/native/addon.ts';
 import type { NodeKey } from '../node-key.ts';
 import { peerIdFromMultiaddr, privateKeyProto } from './quic-identity.ts';

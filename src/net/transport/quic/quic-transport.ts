@@ -16,7 +16,7 @@ import {
   TRANSPORT_STREAMS_MAX,
 } from '../../../base/core/limits.ts';
 import { within } from '../../../base/platform/clock.ts';
-import { settled, supervise } from '../../../base/platform/supervise.ts';
+import { settled, supervise } from '../../../base/platform/task.ts';
 import type { Logger } from '../../../base/platform/log.ts';
 import { REFUSAL } from '../framing/frame.ts';
 import { ChannelAcceptor, listenerClosed } from '../framing/channel-acceptor.ts';

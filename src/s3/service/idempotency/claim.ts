@@ -8,7 +8,7 @@
 import { IDEMPOTENCY_RENEW_MS } from '../../../base/core/limits.ts';
 import type { Clock, Timer } from '../../../base/platform/clock.ts';
 import type { Logger } from '../../../base/platform/log.ts';
-import { supervise } from '../../../base/platform/supervise.ts';
+import { supervise } from '../../../base/platform/task.ts';
 import { encodeClaim, encodeDone, type Answer, type ClaimRecord } from './idempotency-record.ts';
 import type { KvLease } from '../../../base/platform/kv-lease.ts';
 

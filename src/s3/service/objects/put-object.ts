@@ -13,7 +13,7 @@ import { S3Error } from '../../../contracts/s3-errors.ts';
 import type { IncomingBody } from '../../../base/core/body.ts';
 import { PUT_BYTES_MAX } from '../../../base/core/limits.ts';
 import type { PutOutcome } from '../../../objects/object-store.ts';
-import { settled } from '../../../base/platform/supervise.ts';
+import { settled } from '../../../base/platform/task.ts';
 import { newObjectAcl } from '../acl/access-lists.ts';
 import { authorizeBucket, noSuchBucket } from '../access/access.ts';
 import { defersBarrier, isRefusal } from '../access/current-view.ts';

@@ -10,7 +10,7 @@
 import { PredastoreError, messageOf } from '../../../base/core/errors.ts';
 import type { Clock } from '../../../base/platform/clock.ts';
 import type { Logger } from '../../../base/platform/log.ts';
-import { supervise } from '../../../base/platform/supervise.ts';
+import { supervise } from '../../../base/platform/task.ts';
 import {
   CompactionThrottle,
   type CompactionSettings,

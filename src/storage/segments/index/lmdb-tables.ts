@@ -4,7 +4,7 @@
 
 import { open, type Database, type RangeOptions, type RootDatabase } from 'lmdb';
 import { FREE_PAGE_CACHE_OPTIONS, lmdbCommit } from '../../../base/platform/lmdb-commit.ts';
-import { settled } from '../../../base/platform/supervise.ts';
+import { settled } from '../../../base/platform/task.ts';
 import { diskError } from '../disk-errors.ts';
 import type { IndexTable, IndexTableRow, IndexTables } from './index-tables.ts';
 

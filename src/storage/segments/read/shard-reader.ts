@@ -13,7 +13,7 @@ import { PredastoreError, isPredastoreError, systemCodeOf } from '../../../base/
 import { FRAGMENT_BODY_BYTES } from '../../../base/core/limits.ts';
 import { shardKeyText } from '../../../base/core/shard-key.ts';
 import type { OpenFile } from '../../../base/platform/files.ts';
-import { settled } from '../../../base/platform/supervise.ts';
+import { settled } from '../../../base/platform/task.ts';
 import { diskError } from '../disk-errors.ts';
 import { FRAGMENT_BYTES, WINDOW_FRAGMENTS, runBytes, type Extent } from '../format/extent.ts';
 import type { FileCache } from './file-cache.ts';

@@ -11,7 +11,7 @@ import { PredastoreError } from '../../../base/core/errors.ts';
 import { FRAGMENT_BODY_BYTES, SHARD_RECORD_BYTES_MAX } from '../../../base/core/limits.ts';
 import { shardKeyText } from '../../../base/core/shard-key.ts';
 import type { Clock, Timer } from '../../../base/platform/clock.ts';
-import { settled } from '../../../base/platform/supervise.ts';
+import { settled } from '../../../base/platform/task.ts';
 import type { CommitRequest } from './committer.ts';
 import { diskError } from '../disk-errors.ts';
 import type { NonceSource } from '../format/nonces.ts';

@@ -10,7 +10,7 @@
 import { PredastoreError, wrapError } from '../../../base/core/errors.ts';
 import { PEER_OPEN_TIMEOUT_MS } from '../../../base/core/limits.ts';
 import { within, type Clock } from '../../../base/platform/clock.ts';
-import { settled, supervise } from '../../../base/platform/supervise.ts';
+import { settled, supervise } from '../../../base/platform/task.ts';
 import type { NodeId } from '../../../base/core/ids.ts';
 import type { Logger } from '../../../base/platform/log.ts';
 import type { PeerAddress, PeerId, Transport } from '../../../net/transport/transport.ts';

@@ -18,7 +18,7 @@ import {
   SHARD_OPERATIONS_PER_NODE_MAX,
 } from '../../../base/core/limits.ts';
 import { backoffMs, type Random } from '../../../base/platform/random.ts';
-import { supervise } from '../../../base/platform/supervise.ts';
+import { supervise } from '../../../base/platform/task.ts';
 import { CircuitBreaker, type Admission } from './circuit-breaker.ts';
 import { Exchange } from '../exchange.ts';
 import { IdleTimeout, type Activity } from '../idle-timeout.ts';

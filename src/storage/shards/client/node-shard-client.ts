@@ -13,7 +13,7 @@ import type { Clock } from '../../../base/platform/clock.ts';
 import type { Logger } from '../../../base/platform/log.ts';
 import type { Metrics } from '../../../base/platform/metrics.ts';
 import type { Random } from '../../../base/platform/random.ts';
-import { supervise } from '../../../base/platform/supervise.ts';
+import { supervise } from '../../../base/platform/task.ts';
 import type { Transport } from '../../../net/transport/transport.ts';
 import type { NodeLocation } from './node-connection.ts';
 import type {

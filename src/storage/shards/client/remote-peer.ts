@@ -6,7 +6,7 @@ import { SHARD_KEYS_PER_REQUEST_MAX, SHARD_COALESCE_BYTES } from '../../../base/
 import type { ByteRange } from '../../../base/core/body.ts';
 import type { ShardKey } from '../../../base/core/shard-key.ts';
 import { assert } from '../../../base/core/assert.ts';
-import { settled } from '../../../base/platform/supervise.ts';
+import { settled } from '../../../base/platform/task.ts';
 import { RemoteOperation } from './remote-operation.ts';
 import {
   decodeCount,
