@@ -10,7 +10,7 @@ export function assert(condition: boolean, message: string): asserts condition {
   if (!condition) throw new AssertionFailure(message);
 }
 
-/** Narrows `T | undefined` where absence would be our bug. */
+/** Narrows `T | undefined` where `undefined` would be a programming error. */
 export function present<T>(value: T | undefined, what: string): T {
   if (value === undefined) throw new AssertionFailure(`missing: ${what}`);
   return value;

@@ -29,13 +29,13 @@ export interface DigestClaim {
   /** `true` when the claim is the signed `x-amz-content-sha256`, which has its own S3 error. */
   readonly signedPayload?: boolean;
   /**
-   * `true` when the claim is an `x-amz-checksum-…`: an MD5 can be that or `Content-MD5`, and S3 has words for
-   * each.
+   * `true` when the claim is an `x-amz-checksum-…` header. An MD5 can also come from `Content-MD5`, and S3
+   * reports a mismatch of each differently.
    */
   readonly ofChecksum?: boolean;
 }
 
-/** A body on its way in. */
+/** A body that is being received. */
 export interface IncomingBody {
   readonly lengthBytes: number;
   readonly bytes: AsyncIterable<Uint8Array>;
@@ -48,17 +48,20 @@ export interface IncomingBody {
   readonly skipsMd5?: boolean;
   /** The claims; complete only after `bytes` has ended, because trailers come last. */
   claims(): readonly DigestClaim[];
-  /** Present if the body comes from a client. Whoever stores it reserves memory before the first read. */
+  /**
+   * Present if the body comes from a client. The code that stores it reserves memory before the first read.
+   */
   readonly admission?: BodyAdmission | undefined;
 }
 
-/** A body on its way out. `lengthBytes` is exact. */
+/** A body that is being sent. `lengthBytes` is exact. */
 export interface OutgoingBody {
   readonly lengthBytes: number;
   readonly bytes: AsyncIterable<Uint8Array>;
   /**
    * Used in place of `bytes`: writes the next bytes into `target` and resolves with their number. The last
-   * byte comes only after the source has ended well. A reader that stops early calls `return()` of `bytes`.
+   * byte comes only after the source has ended without an error. A reader that stops early calls `return()`
+   * of `bytes`.
    */
   readonly fill?: (target: Uint8Array) => Promise<number>;
   /** The length of the next `target` that the body's memory reservation covers. */
@@ -73,7 +76,7 @@ export interface ByteRange {
   readonly end: number;
 }
 
-/** A body without claims, from bytes at hand. */
+/** Wraps a buffer as a body without digest claims. */
 export function bodyOf(bytes: Uint8Array): IncomingBody {
   return { lengthBytes: bytes.length, bytes: once(bytes), announced: [], claims: () => [] };
 }
@@ -85,8 +88,8 @@ export async function* once(bytes: Uint8Array): AsyncGenerator<Uint8Array> {
 }
 
 /**
- * A body whose `release` also runs when it is let go before its first byte: a generator that never began
- * skips its `finally`. `release` may run twice.
+ * Wraps a generator so that `release` also runs if the consumer stops before the first byte, because a
+ * generator that never started skips its `finally`. `release` may run twice.
  */
 export function releasing(bytes: AsyncGenerator<Uint8Array>, release: () => void): AsyncIterable<Uint8Array> {
   const iterator: AsyncIterator<Uint8Array> = {

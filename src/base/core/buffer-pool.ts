@@ -9,13 +9,13 @@
 import { assert } from './assert.ts';
 
 /**
- * Sizes are powers of two, so that few of them serve all, and a sixteenth more for headers of frames and
+ * Sizes are powers of two, which keeps the size classes few, plus a sixteenth for the headers of frames and
  * fragments.
  */
 const WITH_HEADERS = 17 / 16;
-/** Node.js cuts shorter ones out of a pool of its own. */
+/** Node.js allocates shorter buffers from its own pool. */
 const POOLED_BYTES_MIN = 4 * 1024;
-/** What sixteen large bodies have under way. */
+/** Enough for the buffers that sixteen large transfers have in flight. */
 const IDLE_BYTES_MAX = 96 * 1024 * 1024;
 
 interface Block {
@@ -25,7 +25,7 @@ interface Block {
 
 /** @internal */
 export class BufferPool {
-  /** By size; the one used last comes first. */
+  /** Idle buffers by size. The most recently returned one is reused first. */
   readonly #idle = new Map<number, Block[]>();
   readonly #blocks = new WeakMap<ArrayBufferLike, Block>();
   #idleBytes = 0;
@@ -66,7 +66,7 @@ export class BufferPool {
     idle.push(block);
     this.#idle.set(block.bytes.length, idle);
     this.#idleBytes += block.bytes.length;
-    // Of every size, so that those which nobody asks for any more make room.
+    // Drops the oldest buffer of every size, so that sizes that are no longer requested make room.
     if (this.#idleBytes > IDLE_BYTES_MAX)
       for (const blocks of this.#idle.values()) this.#idleBytes -= blocks.shift()?.bytes.length ?? 0;
   }
@@ -75,7 +75,7 @@ export class BufferPool {
 /** The pool of the process. One module may return a buffer that another one took. */
 export const bodyBuffers = new BufferPool();
 
-/** A few zeros for a short while. `Buffer.alloc` would ask the system for memory of their own. */
+/** A small, short-lived buffer of zeros from Node's pool. `Buffer.alloc` would allocate new memory. */
 export function zeros(lengthBytes: number): Buffer {
   return Buffer.allocUnsafe(lengthBytes).fill(0);
 }

@@ -97,7 +97,7 @@ export function isDigestMismatch(error: unknown): error is DigestMismatchError {
   return isPredastoreError(error) && 'claimed' in error;
 }
 
-/** The code of any error, `internal` for what we do not know. */
+/** The code of any error; `internal` if it is not a PredastoreError. */
 export function errorCodeOf(error: unknown): ErrorCode {
   return isPredastoreError(error) ? error.code : 'internal';
 }

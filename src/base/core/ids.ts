@@ -9,7 +9,9 @@ type Branded<T, B extends string> = T & { readonly [brand]: B };
 /** A node of the cluster: 1 … 65535, as in the configuration. */
 export type NodeId = Branded<number, 'NodeId'>;
 
-/** One write of one blob: 32 lower-case hex digits, time-ordered, unique; names its shards for ever. */
+/**
+ * Identifies one write of one blob, and its shards: 32 lower-case hex digits, time-ordered and never reused.
+ */
 export type WriteId = Branded<string, 'WriteId'>;
 
 export const NODE_ID_MAX = 65_535;
@@ -36,8 +38,8 @@ export function isWriteId(value: unknown): value is WriteId {
 }
 
 /**
- * Composes a write id: 48 bits of milliseconds, 16 bits of node, 64 bits of chance.
- * Equality is the safety property; the clock only keeps neighbours in time neighbours in the index.
+ * Composes a write id: 48 bits of milliseconds, 16 bits of node id and 64 random bits. Safety depends only on
+ * uniqueness; the time keeps consecutive writes adjacent in the index.
  */
 export function composeWriteId(timeMs: number, node: NodeId, chance: Uint8Array): WriteId {
   const bytes = Buffer.alloc(16);
@@ -61,7 +63,7 @@ export function writeIdBytes(id: WriteId): Buffer {
   return Buffer.from(id, 'hex');
 }
 
-/** One version of an object: 24 bytes as base64url. Milliseconds (6), a counter (2), chance (16). */
+/** One version of an object: 24 bytes as base64url. Milliseconds (6), a counter (2), random bytes (16). */
 const VERSION_ID_PATTERN = /^[A-Za-z0-9_-]{32}$/;
 const VERSION_ID_BYTES = 24;
 const VERSION_STAMP_BYTES = 8;
@@ -71,26 +73,26 @@ const VERSION_STAMP_MAX = 2n ** 64n - 1n;
 /** How clients name a version without an id of its own. */
 export const NULL_VERSION = 'null';
 
-/** An id of a version that was never given out. */
+/** A well-formed version id that is never issued. */
 export const UNKNOWN_VERSION = 'A'.repeat(32);
 const FOREIGN_VERSION_ID_PATTERN = /^[A-Za-z0-9._-]{24,1024}$/;
 
 /**
- * Whether a text may be the id of a version in some store: clients bring those of other stores, and ask for
- * what is not there.
+ * Whether a text could be a version id of any S3 store. Clients send ids of other stores, and ids that do not
+ * exist.
  */
 export function looksLikeVersionId(value: string): boolean {
   return FOREIGN_VERSION_ID_PATTERN.test(value);
 }
 
-/** Whether a text can be the id of a version: whatever else a client sends was never given out. */
+/** Whether a value has the format of the version ids that Predastore issues. */
 export function isVersionId(value: unknown): value is string {
   return typeof value === 'string' && VERSION_ID_PATTERN.test(value);
 }
 
 /**
- * Composes the id of a version that comes after the version `after`, whatever the clocks say: ids of one key
- * ascend in the order in which its versions became current. `chance`: 16 bytes.
+ * Composes the id of a version that comes after the version `after`, regardless of the clocks: ids of one key
+ * ascend in the order in which its versions became current. `chance` is 16 random bytes.
  */
 export function composeVersionId(timeMs: number, chance: Uint8Array, after: string | undefined): string {
   const bytes = Buffer.alloc(VERSION_ID_BYTES);
@@ -104,8 +106,8 @@ export function composeVersionId(timeMs: number, chance: Uint8Array, after: stri
 }
 
 /**
- * Composes the id of a version from `timeMs` that comes before the version `before`, whatever the clocks
- * said.
+ * Composes the id of a version from `timeMs` that comes before the version `before`, regardless of the
+ * clocks.
  */
 export function composeEarlierVersionId(
   timeMs: number,
@@ -125,15 +127,12 @@ export function versionIdTimeMs(id: string): number {
   return Number(versionIdBytes(id).readBigUInt64BE() >> VERSION_COUNTER_BITS);
 }
 
-/** Bytes whose order is the order of versions; those of a version without an id are below all others. */
+/** The sort key of a version. A version without an id sorts before all others. */
 export function versionIdBytes(id: string | undefined): Buffer {
   return id === undefined ? Buffer.alloc(VERSION_ID_BYTES) : Buffer.from(id, 'base64url');
 }
 
-/**
- * The order in which two sites put versions that each of them made: the same everywhere, also at the same
- * moment.
- */
+/** Orders the versions that different sites created. Every site gets the same order, even for equal times. */
 export function compareVersionIds(one: string, other: string | undefined): number {
   return Buffer.compare(versionIdBytes(one), versionIdBytes(other));
 }

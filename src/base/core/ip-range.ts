@@ -32,7 +32,7 @@ export function parseIpRange(text: string): IpRange | undefined {
   };
 }
 
-/** `::ffff:192.0.2.1`, as a dual-stack socket names it, is `192.0.2.1`. */
+/** Converts an IPv4-mapped address of a dual-stack socket (`::ffff:192.0.2.1`) to `192.0.2.1`. */
 export function plainAddress(address: string): string {
   return MAPPED.exec(address)?.[1] ?? address;
 }

@@ -17,11 +17,11 @@ export const FRAGMENT_BODY_BYTES = 8 * KIB;
  * cache.
  */
 export const CELL_BYTES = 64 * KIB;
-/** K + M. Thirty-two failure domains are more than any site of our users has. */
+/** K + M. Thirty-two failure domains are more than a site is expected to have. */
 export const SHARDS_MAX = 32;
 /**
- * Virtual nodes of a node of weight 1: keeps the share of every node within 30 % of its due (asserted for 3,
- * 5 and 12 nodes).
+ * Virtual nodes of a node of weight 1: keeps the share of every node within 30 % of its fair share (asserted
+ * for 3, 5 and 12 nodes).
  */
 export const RING_POINTS_PER_NODE = 128;
 /** Largest weight on the ring: bounds its memory at 8192 points per node. */
@@ -47,12 +47,13 @@ export const BUCKETS_PER_ACCOUNT_MAX = 10_000;
 /** Largest page of ListBuckets: about 200 bytes each stay below the 1 MiB of a NATS message. */
 export const BUCKETS_PER_PAGE_MAX = 4000;
 /**
- * Largest page for accounts with unlimited listing: some 30 MB of JSON, what one node may spend on one reply.
+ * Largest page for accounts with unlimited listing: about 30 MB of JSON, the most that a node may spend on
+ * one reply.
  */
 export const LIST_KEYS_UNLIMITED_MAX = 100_000;
 /** A page of a listing ends when its JSON would outgrow this: the reply fits a NATS message of 1 MiB. */
 export const LIST_PAGE_BYTES_MAX = 768 * KIB;
-/** Keys of one DeleteObjects, as AWS has it. */
+/** AWS: keys of one DeleteObjects request. */
 export const DELETIONS_PER_REQUEST_MAX = 1000;
 /** Keys of one DeleteObjects worked on at once: hides latency without starving other requests. */
 export const CONCURRENT_DELETIONS_MAX = 16;
@@ -100,7 +101,7 @@ export const BUCKET_POLICY_BYTES_MAX = 20 * KIB;
  * in memory.
  */
 export const BUCKET_SETTINGS_BYTES_MAX = 512 * KIB;
-/** Every node has their records in memory. */
+/** Every node holds the records of all access keys in memory. */
 export const ACCESS_KEYS_MAX = 100_000;
 export const USAGE_PER_PAGE_MAX = 1_000;
 /** The lowest limit on bytes per second. Below it a single transfer would run into timeouts. */
@@ -135,7 +136,7 @@ export const IAM_CACHE_RECORDS_MAX = 10_000;
 // --- HTTP
 /** All headers of one request, as at AWS. */
 export const HTTP_HEADER_BYTES_MAX = 8 * KIB;
-/** The same and the request line, whose query may be a presigned one: more than this is not even parsed. */
+/** The headers plus the request line, which may contain a presigned query. A longer head is not parsed. */
 export const HTTP_HEAD_BYTES_MAX = 16 * KIB;
 /** One chunk header of an aws-chunked body: a size, a signature and little else. */
 export const CHUNK_HEADER_BYTES_MAX = KIB;
@@ -153,22 +154,23 @@ export const UNREAD_BODY_KEEP_ALIVE_BYTES_MAX = 256 * KIB;
  * after they have sent the body.
  */
 export const UNREAD_BODY_LINGER_BYTES_MAX = 16 * MIB;
-/** AWS: everything that a form for a browser upload has before its file. */
+/** AWS: the size of all form fields that precede the file in a browser upload. */
 export const FORM_FIELDS_BYTES_MAX = 20 * KIB;
 /**
- * A browser upload whose rest is no longer than this is held in memory, so that its form may end in any way.
+ * If the rest of a browser upload is at most this long, it is buffered, so that any fields may follow the
+ * file.
  */
 export const FORM_FILE_BUFFER_BYTES_MAX = MIB;
-/** A request body waits in memory up to this before its socket is told to pause. */
+/** The bytes of a request body that are buffered before its socket is paused. */
 export const REQUEST_BUFFER_BYTES_MAX = 256 * KIB;
 
 // --- Bodies over NATS
 /** Largest body carried inside a NATS message. */
 export const INLINE_BODY_BYTES_MAX = 512 * KIB;
 /**
- * Largest chunk of a body stream over NATS; the server's max_payload may lower it. The client library gathers
- * a message by growing a buffer: one of 128 KiB costs the receiver less than one of 512 KiB, and holds small
- * messages up for less.
+ * Largest chunk of a body stream over NATS; the server's max_payload may lower it. The client library
+ * assembles a message in a growing buffer, so a chunk of 128 KiB costs the receiver less than one of 512 KiB,
+ * and delays small messages less.
  */
 export const STREAM_CHUNK_BYTES_MAX = 128 * KIB;
 /** Chunks in flight on a body stream with the widest window: 4 MiB. */
@@ -225,8 +227,8 @@ export const IDEMPOTENCY_WINDOW_MS = 60 * 60 * 1000;
 export const IDEMPOTENCY_BYTES_MAX = 256 * MIB;
 export const IDEMPOTENCY_RECORDS_MAX = 500_000;
 /**
- * Largest answer that is kept, compressed: a DeleteObjects of 1000 keys of 1 KiB that look like noise has
- * more.
+ * Largest reply that is retained, after compression. A DeleteObjects of 1000 incompressible keys of 1 KiB
+ * exceeds it.
  */
 export const IDEMPOTENCY_ANSWER_BYTES_MAX = 512 * KIB;
 /** How often a node renews its lease on the idempotency key of a running request. */
@@ -265,10 +267,7 @@ export const TRANSPORT_ABORT_BYTES_MAX = KIB;
 export const TRANSPORT_CONNECTIONS_PER_PEER_MAX = 8;
 /** TLS sockets to one peer; further streams are queued. A socket costs about 50 KiB at either end. */
 export const TRANSPORT_SOCKETS_MAX = 2048;
-/**
- * Idle channels (QUIC streams, TLS sockets) kept for reuse on one connection; what a burst needed beyond is
- * given back.
- */
+/** Idle channels (QUIC streams, TLS sockets) that one connection keeps for reuse. Further ones are closed. */
 export const TRANSPORT_IDLE_CHANNELS_MAX = 64;
 /** Callers that may wait for a channel of one connection. */
 export const TRANSPORT_CHANNEL_WAITERS_MAX = 4096;
@@ -292,11 +291,11 @@ export const DAMAGED_WRITES_MAX = 1_000;
 /** Longest explanation in an error reply. */
 export const SHARD_ERROR_BYTES_MAX = KIB;
 /**
- * Shard bytes up to which a whole request or reply leaves in one write: a copy of one cell in place of a
- * second frame.
+ * Up to this many shard bytes, a request or reply is sent in one write: copying one cell replaces a second
+ * frame.
  */
 export const SHARD_COALESCE_BYTES = 64 * KIB;
-/** Operations we have running towards one node: leaves room for probes below TRANSPORT_STREAMS_MAX. */
+/** Concurrent operations sent to one node. The limit leaves room for probes below TRANSPORT_STREAMS_MAX. */
 export const SHARD_OPERATIONS_PER_NODE_MAX = TRANSPORT_STREAMS_MAX - 100;
 /**
  * Bytes of a refused request that the server still reads, so that its explanation arrives; then it aborts.
@@ -305,12 +304,12 @@ export const SHARD_DRAIN_BYTES_MAX = 2 * TRANSPORT_CREDIT_BYTES;
 /** Concurrent uploads of up to SHARD_COALESCE_BYTES on a storage node. The same number may be queued. */
 export const STORAGE_UPLOADS_MAX = 1024;
 /**
- * Small reads, stats and deletes a storage node serves at once; apart from uploads, so that slow senders
- * cannot starve them.
+ * Concurrent small reads, stats and deletes on a storage node. They are limited separately from uploads, so
+ * that slow senders cannot starve them.
  */
 export const STORAGE_READS_MAX = 1024;
 
-// --- Time: bounds go by progress, never by the size of a body
+// --- Timeouts: they depend on progress, never on the size of a body
 /** A client that sends nothing of its body for this long is dropped. */
 export const BODY_IDLE_TIMEOUT_MS = 30_000;
 /** A body stream is aborted if its receiver accepts no chunk for this long, even if heartbeats arrive. */
@@ -331,7 +330,7 @@ export const CALL_ALIVE_INTERVAL_MS = 2_000;
 export const LONG_POLL_ALIVE_MS = 20_000;
 /** A caller abandons a call after this long without a message: five missed heartbeats. */
 export const CALL_SILENCE_TIMEOUT_MS = 10_000;
-/** A node that moves no byte of a shard for this long is given up for this operation. */
+/** A shard operation is abandoned if the node transfers no byte for this long. */
 export const SHARD_IDLE_TIMEOUT_MS = 10_000;
 /**
  * Shard bytes that must be transferred within SHARD_IDLE_TIMEOUT_MS of waiting, so that a peer that trickles
@@ -352,15 +351,15 @@ export const PEER_PROBE_MS = 1_000;
 export const PEER_PROBE_MAX_MS = 5_000;
 /** Opening a connection or stream to a node. */
 export const PEER_OPEN_TIMEOUT_MS = 3_000;
-/** One metadata request; above the usual leader election (about 5 s) callers retry. */
+/** The timeout of one metadata request. Callers retry for longer than a leader election takes (about 5 s). */
 export const METADATA_REQUEST_TIMEOUT_MS = 2_000;
 /** How long an operation goes on retrying metadata before it answers 503. */
 export const METADATA_RETRY_TIMEOUT_MS = 8_000;
-/** Shortest grace before the shards of a replaced blob may go. */
+/** Shortest grace period before the shards of a replaced blob may be deleted. */
 export const RECLAIM_GRACE_MIN_MS = 10_000;
 /**
- * Shortest grace before a shard that no record names may go: far above the time between the last shard and
- * its commit.
+ * Shortest grace period before an unreferenced shard may be deleted. It far exceeds the time between the last
+ * shard write and the commit.
  */
 export const ORPHAN_GRACE_MIN_MS = 10_000;
 /**
@@ -369,17 +368,15 @@ export const ORPHAN_GRACE_MIN_MS = 10_000;
  */
 export const EARLY_READS_MAX = 64;
 /**
- * Encoded object records that are kept for the next read, with their decoded form, which is some ten times as
- * much.
+ * The encoded size of the object records that are cached for the next read. Their decoded form, which is
+ * cached too, is about ten times as large.
  */
 export const RECENT_OBJECT_RECORDS_BYTES_MAX = 2 * 1024 * 1024;
-/**
- * A shard that makes a read wait this long is replaced by another one while there is one to take its place.
- */
+/** A shard that stalls a read for this long is replaced by another shard, if one is available. */
 export const SHARD_READ_STALL_MS = 1_000;
 /**
- * A shard that holds a write up this long, in the middle or at its commit, is left to repair once the floor
- * is safe.
+ * A shard that stalls a write or its commit for this long is left to repair, if the other shards meet the
+ * write floor.
  */
 export const SHARD_WRITE_STALL_MS = 3_000;
 /**
@@ -391,8 +388,8 @@ export const SHARD_QUEUE_RUNS_MAX = 2;
 /** Largest record: below the 1 MiB max_payload of a default NATS server, with room for headers. */
 export const METADATA_RECORD_BYTES_MAX = 768 * KIB;
 /**
- * Blobs and parts of one record, unpacked: 10 000 of each with a SHA-256 are 1 MB, with no two placed alike 3
- * MB.
+ * The unpacked size of the blobs and parts of one record. 10 000 of each with a SHA-256 take 1 MB, or 3 MB if
+ * every placement differs.
  */
 export const METADATA_PACK_BYTES_MAX = 8 * MIB;
 /**
@@ -423,17 +420,17 @@ export const TAIL_BATCH_MESSAGES = 1_024;
  * disk.
  */
 export const VIEW_RESERVE_BYTES = 8 * MIB;
-/** So much of the room for metadata may be used before operators are warned; at 1 new objects are refused. */
+/** Operators are warned when this fraction of the metadata space is used. At 1, new objects are refused. */
 export const METADATA_LOW_FRACTION = 0.85;
 /** Callers that may wait for the view at once; the next one is refused. */
 export const VIEW_WAITERS_MAX = 100_000;
-/** What the repair journal may grow to; past it a degraded write is still on record in `missing`. */
+/** The size limit of the repair journal. Beyond it, a degraded write is still recorded in `missing`. */
 export const REPAIR_JOURNAL_BYTES_MAX = GIB;
 
 // --- Disk
 /** A segment file rolls before it grows past this. */
 export const SEGMENT_BYTES_MAX = 4 * GIB;
-/** A shard writer that takes no byte for this long was forgotten by its owner: its extent is given back. */
+/** A shard writer that receives no byte for this long counts as abandoned, and its extent is released. */
 export const WRITER_IDLE_TIMEOUT_MS = 15 * 60_000;
 /** Shards in one page of a store's listing: about 30 ms of one thread. */
 export const LIST_SHARDS_MAX = 10_000;

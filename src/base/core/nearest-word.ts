@@ -1,12 +1,11 @@
 // Finds the known word with the smallest edit distance to a mistyped one, for "did you mean" suggestions.
 
 /**
- * Slips of this many letters are recognised; a third of the word at most, so that short words are not taken
- * for each other.
+ * The largest edit distance. It is also limited to a third of the word, so that short words are not confused.
  */
 const SLIPS_MAX = 2;
 
-/** The one of `known` that differs from `word` by a slip or two of the fingers; undefined when none does. */
+/** The word of `known` within one or two typing errors of `word`; undefined if there is none. */
 export function nearestWord(word: string, known: readonly string[]): string | undefined {
   const limit = Math.min(SLIPS_MAX, Math.floor(word.length / 3));
   let nearest: string | undefined;
@@ -19,7 +18,7 @@ export function nearestWord(word: string, known: readonly string[]): string | un
   return nearest;
 }
 
-/** Letters added, left out, replaced, or swapped with their neighbour (optimal string alignment). */
+/** Counts insertions, deletions, substitutions and adjacent swaps (optimal string alignment distance). */
 function slipsBetween(a: string, b: string): number {
   const rows: number[][] = [Array.from({ length: b.length + 1 }, (_, j) => j)];
   const at = (i: number, j: number): number => rows[i]?.[j] ?? 0;

@@ -1,6 +1,6 @@
 /**
- * How a request reached a gateway, for the conditions of policies. A node believes it from a gateway of its
- * own cluster alone (bus/rpc/origin-signature.ts); what came over the bus by itself has none.
+ * How a request reached a gateway, for the conditions of policies. A node trusts this only from a gateway of
+ * its own cluster (bus/rpc/origin-signature.ts). A request that was sent directly over the bus has no origin.
  */
 export interface RequestOrigin {
   readonly sourceIp?: string;
@@ -10,9 +10,9 @@ export interface RequestOrigin {
   readonly tlsVersion?: string;
   readonly userAgent?: string;
   readonly referer?: string;
-  /** How it was signed, in the words of `s3:authType`; absent: it was not. */
+  /** The value of `s3:authType`. Absent for an unsigned request. */
   readonly authType?: 'REST-HEADER' | 'REST-QUERY-STRING' | 'POST';
-  /** In the words of `s3:signatureversion`; absent for a signed request: AWS4-HMAC-SHA256. */
+  /** The value of `s3:signatureversion`. If it is absent, a signed request used AWS4-HMAC-SHA256. */
   readonly signatureVersion?: 'AWS';
   /** It is a browser form, signed or not. */
   readonly isForm?: true;

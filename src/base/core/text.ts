@@ -8,7 +8,7 @@ import { isUtf8 } from 'node:buffer';
 
 export type DecodedText =
   | { readonly kind: 'text'; readonly text: string }
-  /** `encoding`: what the bytes are instead, to stand after "is". */
+  /** `encoding` names the detected encoding, worded to follow "is" in a message. */
   | { readonly kind: 'foreign'; readonly encoding: string };
 
 /** Byte-order marks, the longer ones first: that of UTF-32 begins like that of UTF-16. */
@@ -37,13 +37,13 @@ function foreignEncodingOf(bytes: Uint8Array): string | undefined {
   if (!hasZero && isUtf8(bytes)) return undefined;
   const marked = MARKS.find(([, mark]) => mark.every((byte, index) => bytes[index] === byte));
   if (marked !== undefined) return marked[0];
-  // Every second byte of UTF-16 is zero where the letters are Latin; text in UTF-8 has no such byte.
+  // In UTF-16, every second byte of Latin text is zero. UTF-8 text has no zero bytes.
   if (hasZero) return 'UTF-16, or no text';
   const head = Buffer.from(bytes.subarray(0, HEAD_BYTES)).toString('latin1');
   return DECLARED.exec(head)?.[1] ?? `not UTF-8 (line ${lineOfFault(bytes)})`;
 }
 
-/** The first line that is not UTF-8. No letter of UTF-8 contains the byte of a line end. */
+/** The first line that is not valid UTF-8. No multi-byte character contains a newline byte. */
 function lineOfFault(bytes: Uint8Array): number {
   let line = 1;
   let from = 0;
@@ -55,27 +55,26 @@ function lineOfFault(bytes: Uint8Array): number {
   return line;
 }
 
-// Texts whose characters stand for bytes (latin1), as Node hands over headers and URLs, and as forms are read
-// here.
+// Byte strings (latin1) have one character per byte. Headers, URLs and form fields arrive in this form.
 //
-// JavaScript's own `trim`, `toLowerCase` and `\s` know Unicode: they take the last byte of "à" for a space
-// and the first one of "É" for a capital letter. HTTP and signatures know ASCII alone.
+// JavaScript's own `trim`, `toLowerCase` and `\s` follow Unicode: they mistake the last byte of "à" for a
+// space and the first one of "É" for a capital letter. HTTP and signatures use only ASCII rules.
 
 // eslint-disable-next-line no-control-regex -- all of ASCII
 const ASCII = /^[\u0000-\u007f]*$/;
 const strictUtf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
-/** The text behind the bytes. Throws a TypeError where they are not UTF-8. */
+/** Decodes a byte string as UTF-8. Throws a TypeError if it is invalid. */
 export function textOfBytes(bytes: string): string {
   return ASCII.test(bytes) ? bytes : strictUtf8.decode(Buffer.from(bytes, 'latin1'));
 }
 
-/** The bytes of a text in UTF-8. */
+/** Encodes a text as a UTF-8 byte string. */
 export function bytesOfText(text: string): string {
   return ASCII.test(text) ? text : Buffer.from(text).toString('latin1');
 }
 
-/** Without the spaces and tabs around it. */
+/** Removes leading and trailing spaces and tabs. */
 export function trimmed(bytes: string): string {
   let start = 0;
   let end = bytes.length;
@@ -88,32 +87,32 @@ function isBlank(code: number): boolean {
   return code === 0x20 || code === 0x09;
 }
 
-/** With small letters for A to Z, and every other byte as it is. */
+/** Converts A to Z to lower case, and leaves other bytes unchanged. */
 export function lowerCased(bytes: string): string {
   if (ASCII.test(bytes)) return bytes.toLowerCase();
   return bytes.replace(/[A-Z]+/g, (letters) => letters.toLowerCase());
 }
 
-// Percent-encoding as S3 has it, in both of its forms.
+// S3 uses two forms of percent-encoding.
 //
 //   in a path   `%HH` is a byte of UTF-8, everything else stands for itself
 //   in a form   the same, but a plus is a space: queries, x-amz-tagging, x-amz-copy-source
 //
-// What has parts is split first and decoded afterwards: a separator that is encoded belongs to its part.
+// Split a value before decoding it, because an encoded separator belongs to its part.
 
-/** Throws a URIError for what is not encoded in this way. */
+/** Throws a URIError if the encoding is malformed. */
 export function decodedPath(text: string): string {
   return text.includes('%') ? decodeURIComponent(text) : text;
 }
 
-/** Throws a URIError for what is not encoded in this way. */
+/** Throws a URIError if the encoding is malformed. */
 export function decodedForm(text: string): string {
   return decodedPath(text.includes('+') ? text.replaceAll('+', ' ') : text);
 }
 
 const PLAIN = /^[A-Za-z0-9\-._~]*$/;
 
-/** Every character but the unreserved ones of RFC 3986 in capital `%HH`, as signatures want it. */
+/** Encodes all but the unreserved characters of RFC 3986 as upper-case `%HH`, as signatures require. */
 export function percentEncoded(text: string): string {
   if (PLAIN.test(text)) return text;
   return encodeURIComponent(text).replace(

@@ -3,7 +3,7 @@
 // Clients control the text, so the matcher uses neither regular expressions nor recursion. Its time is
 // bounded by the product of the two lengths.
 
-/** UTF-16 code units of a pattern; the two wildcards are below all of them. */
+/** The UTF-16 code units of a pattern. The two wildcards are negative numbers. */
 export type PatternUnits = readonly number[];
 export const ANY_RUN = -1;
 export const ANY_ONE = -2;
@@ -11,7 +11,7 @@ export const ANY_ONE = -2;
 const ASTERISK = 0x2a;
 const QUESTION_MARK = 0x3f;
 
-/** `wildcards`: `*` and `?` stand for others; otherwise for themselves. */
+/** If `wildcards` is false, `*` and `?` are literal characters. */
 export function patternUnits(text: string, wildcards: boolean): PatternUnits {
   return Array.from({ length: text.length }, (_, at) => {
     const unit = text.charCodeAt(at);

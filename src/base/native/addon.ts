@@ -19,7 +19,7 @@ export interface Checksum {
   readonly isChecksum: true;
 }
 
-/** In the order of the core's numbers. */
+/** The index of each task is its number in the core. */
 export const FRAGMENT_TASKS = ['seal', 'open'] as const;
 
 /** A UDP socket with its connections, on a thread of the core. */
@@ -41,7 +41,7 @@ export const QuicRole = {
 
 /** Commands to an endpoint. The connection and stream arguments are 0 where they do not apply. */
 export const QuicOrder = {
-  /** Ends everything; CLOSED follows. */
+  /** Closes the endpoint and all its connections; CLOSED follows. */
   CLOSE: 0,
   DISCONNECT: 1,
   /** Opens a stream: OPENED follows when the peer allows one more. */
@@ -50,7 +50,7 @@ export const QuicOrder = {
   READ: 3,
   /** Sends bytes, which are copied at once. */
   WRITE: 4,
-  /** The same; WRITTEN follows when QUIC has taken all that was written so far. */
+  /** Like WRITE; WRITTEN follows when QUIC has accepted all bytes written so far. */
   WRITE_AND_NOTIFY: 5,
   FINISH: 6,
   /** Aborts both directions. */
@@ -63,17 +63,16 @@ export const QuicOrder = {
 
 export const QuicEvent = {
   CLOSED: 0,
-  /**
-   * With the peer's certificate, whose key it has proven to hold; of a visitor, who has none, address and
-   * port.
-   */
+  /** Carries the certificate of the authenticated peer or, for a client without one, its address and port. */
   CONNECTED: 1,
-  /** The connection is gone, or was never made; with the reason. */
+  /** The connection closed or could not be established. Carries the reason. */
   LOST: 2,
   /** The peer opened a stream. */
   ACCEPTED: 3,
   OPENED: 4,
-  /** With a number of bytes, which the listener takes (`quicTake`) before it returns, or never. */
+  /**
+   * Carries a byte count. The listener must fetch the bytes (`quicTake`) before it returns, or they are lost.
+   */
   DATA: 5,
   ENDED: 6,
   /** The peer has reset its direction (RESET_STREAM). */
@@ -106,7 +105,7 @@ export interface Front {
 }
 
 export const FrontEvent = {
-  /** The last one. */
+  /** The last event of a front. */
   CLOSED: 0,
   /**
    * A handshake completed: the descriptor of a plaintext socket; address, port and TLS version (12 or 13).
@@ -157,7 +156,7 @@ export const PANIC_SITES = [
 
 export const FrontWrite = {
   SENT: 0,
-  /** The caller writes any byte to the socket, and leaves the body alone until WRITTEN. */
+  /** The caller writes one arbitrary byte to the socket, and must not change the body until WRITTEN. */
   LENT: 1,
   GONE: 2,
 } as const;
@@ -171,7 +170,9 @@ export interface NativeCore {
   edition(): number;
   /** Calls `listener` with an index of PANIC_SITES after each panic, until the process ends. */
   watchPanics(listener: (site: number, unused: 0, alsoUnused: 0, message: Buffer) => void): void;
-  /** For tests: the next work at this index of PANIC_SITES panics. No setting or request leads here. */
+  /**
+   * For tests: makes the next call at this index of PANIC_SITES panic. No setting or request can trigger it.
+   */
   injectPanic(site: number): void;
   /** Returns the free pages of malloc to the system. Blocks meanwhile; does nothing without glibc. */
   trimMemory(): void;
@@ -194,7 +195,7 @@ export interface NativeCore {
     window: Uint8Array,
   ): number;
   newCrc64nvme(): Checksum;
-  /** Takes bytes into a checksum, and writes what it is now into the 8 bytes of `sum`. */
+  /** Adds bytes to a checksum, and writes its current value into the 8 bytes of `sum`. */
   crc64nvme(checksum: Checksum, bytes: Uint8Array, sum: Uint8Array): void;
   /**
    * Starts the thread, which does not keep the process alive. `listener` gets a ticket once its bytes are
@@ -207,7 +208,7 @@ export interface NativeCore {
    * of the same hash implies it.
    */
   md5Update(thread: Md5Thread, hash: Md5, ticket: number, bytes: Uint8Array): void;
-  /** Writes 16 bytes, once everything is in the hash. */
+  /** Writes the 16-byte digest. Call it after all bytes have been hashed. */
   md5Finish(hash: Md5, digest: Uint8Array): void;
   /** Binds a port; throws with the system's reason. Node.js gets every client until `frontSecure`. */
   frontOpen(
@@ -229,15 +230,17 @@ export interface NativeCore {
    * Node.js gets the connections.
    */
   frontSecure(front: Front, certificates: Uint8Array, key: Uint8Array, version: number): void;
-  /** Sends 576 KiB at most to a client, one write at a time. One of FrontWrite. */
+  /** Sends at most 576 KiB to a client, one write at a time. Returns a FrontWrite value. */
   frontWrite(front: Front, line: number, head: Uint8Array, body: Uint8Array): number;
   /** A connection that was HANDED_OVER has closed, and counts no longer. */
   frontRelease(front: Front): void;
-  /** Takes no more connections; those that are open end with their sockets, or (1) now. CLOSED follows. */
+  /**
+   * Stops accepting connections. Open ones end with their sockets, or at once if `now` is 1. CLOSED follows.
+   */
   frontEnd(front: Front, now: 0 | 1): void;
   /**
-   * Binds a socket; throws with the system's reason. Members show a certificate (DER) with its key, hosts a
-   * chain (PEM); of a visitor `certificate` has the authorities that it trusts (PEM). Members ignore `alpn`.
+   * Binds a socket, or throws the system's error. A MEMBER passes a certificate (DER) and its key, a HOST a
+   * chain (PEM), and a VISITOR the CA certificates that it trusts (PEM). Members ignore `alpn`.
    */
   quicOpen(
     listener: QuicListener,
@@ -251,12 +254,13 @@ export interface NativeCore {
   ): QuicEndpoint;
   quicPort(endpoint: QuicEndpoint): number;
   /**
-   * The number of the new connection; CONNECTED or LOST follows. A visitor wants `name` in the certificate.
+   * Returns the number of the new connection; CONNECTED or LOST follows. A VISITOR requires `name` in the
+   * server's certificate.
    */
   quicConnect(endpoint: QuicEndpoint, ip: string, port: number, name: string): number;
   /** Sets the certificates and key that a host presents to new clients. Empty: their handshakes fail. */
   quicSecure(endpoint: QuicEndpoint, certificates: Uint8Array, key: Uint8Array): void;
-  /** Carried out by the next `quicFlush` at the latest. Four buffers at most. */
+  /** Queues a command with at most four buffers. The next `quicFlush` executes it at the latest. */
   quicOrder(
     endpoint: QuicEndpoint,
     order: number,
@@ -264,18 +268,18 @@ export interface NativeCore {
     stream: number,
     ...bytes: readonly Uint8Array[]
   ): void;
-  /**
-   * Carries out the orders: on this thread, unless the endpoint has `heavy` work, or had some a moment ago.
-   */
+  /** Executes the queued commands, on this thread unless the endpoint has or recently had `heavy` work. */
   quicFlush(endpoint: QuicEndpoint, heavy: 0 | 1): void;
   /** Fills `into` with the next bytes of the current DATA event. */
   quicTake(endpoint: QuicEndpoint, into: Uint8Array): void;
   /**
-   * Reads from position `high` × 2³² + `low` as far as the file is in memory. -1: its file system does not
-   * say.
+   * Reads from position `high` × 2³² + `low` as far as the file is cached. Returns -1 if the file system
+   * cannot tell.
    */
   readCached(descriptor: number, into: Uint8Array, high: number, low: number): number;
-  /** 1: the file is written past the page cache from now on. 0: its file system is not suited to that. */
+  /**
+   * Returns 1 if later writes bypass the page cache, and 0 if the file system is unsuitable for direct I/O.
+   */
   beginDirect(descriptor: number): 0 | 1;
   /**
    * Preallocates disk space. `range`: position and length, 8 bytes each, big-endian. Resolves with 0 or the
@@ -299,7 +303,7 @@ function libcSuffix(): string {
   return report.header?.glibcVersionRuntime === undefined ? '-musl' : '-gnu';
 }
 
-/** Seen from `dist/src/base/native`, and from the sources, which tests run. */
+/** Relative to `dist/src/base/native`, and to the sources, which tests run. */
 const PLACES = ['../../../native/', '../../../dist/native/'];
 
 /** A binary ends with the SHA-256 of all bytes before, in hexadecimal. The dynamic linker ignores that. */

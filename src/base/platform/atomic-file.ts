@@ -5,13 +5,11 @@ import { randomUUID } from 'node:crypto';
 import { lchown, open, rename, rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
 
-/** Only the owner reads it. */
+/** Only the owner may read and write the file. */
 export const PRIVATE_MODE = 0o600;
 export const PUBLIC_MODE = 0o644;
 
-/**
- * Replaces `path` in one step that survives a crash: the file is the old one or the new one, never a part.
- */
+/** Replaces `path` atomically and durably. After a crash the file has either the old or the new content. */
 export async function replaceFile(
   path: string,
   data: string | Uint8Array,

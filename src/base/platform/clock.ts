@@ -4,7 +4,7 @@
 export const DAY_MS = 86_400_000;
 
 export interface Timer {
-  /** Cancels; harmless when it has fired. */
+  /** Cancels the timer. Does nothing if it has already fired. */
   cancel(): void;
 }
 
@@ -21,7 +21,7 @@ export interface Clock {
   readonly withoutLag?: TimeoutClock;
 }
 
-/** The part of a clock that measures how long somebody else takes. */
+/** The subset of a clock that timeouts need. */
 export type TimeoutClock = Pick<Clock, 'monotonicMs' | 'after'>;
 
 /**
@@ -183,15 +183,14 @@ export function settledWithin(clock: Clock, limitMs: number, work: Promise<unkno
 }
 
 /**
- * Calls `action` at the end of the current turn of the event loop: after everything that has already arrived
- * was handled, before anything new is waited for. What is put off until then costs no latency and can be done
- * together.
+ * Calls `action` at the end of the current turn of the event loop, after all input that has arrived was
+ * handled. Work that is deferred until then can be batched without added latency.
  */
 export function afterTurn(action: () => void): void {
   setImmediate(action);
 }
 
-/** Lets everything else that is due have the thread. */
+/** Yields to the event loop, so that other pending work runs. */
 export function nextTurn(): Promise<void> {
   return new Promise((resolve) => afterTurn(resolve));
 }

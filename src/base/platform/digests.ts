@@ -33,8 +33,7 @@ const WASM_FACTORIES: Readonly<Record<WasmAlgorithm, (library: HashWasm) => Prom
   xxhash3: (library) => library.createXXHash3(),
   xxhash128: (library) => library.createXXHash128(),
 };
-// An instance takes a while to make and some memory to keep: those that are done wait for the next digest of
-// their kind.
+// WebAssembly hashers are expensive to create, so finished ones are pooled by algorithm.
 const idle: Readonly<Record<WasmAlgorithm, WasmHasher[]>> = {
   crc64nvme: [],
   xxhash64: [],

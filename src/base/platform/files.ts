@@ -13,9 +13,9 @@ import { Limiter } from './limiter.ts';
 
 export const PAGE_BYTES = 4096;
 
-/** Of a file that is written past the page cache: in whole pages, from memory that begins with one. */
+/** Direct I/O on a file. Writes must be whole pages, from page-aligned memory. */
 export interface DirectWrites {
-  /** Takes room on the disk. Writes into such room go side by side; others wait for each other. */
+  /** Preallocates disk space. Writes to preallocated space run in parallel; others are serialized. */
   allocate(position: number, lengthBytes: number): Promise<void>;
   /** How many bytes of `memory` lie before its first page. */
   toNextPage(memory: Uint8Array): number;
@@ -35,13 +35,13 @@ export interface OpenFile {
   /** Like `pread`, on this thread: for small reads that are expected in the page cache. */
   preadSync(into: Uint8Array, position: number): number;
   /**
-   * Fills `into` if all of it is in the page cache, and never waits for a disk. Undefined: the system does
-   * not say.
+   * Fills `into` if all of it is in the page cache, and never waits for a disk. Returns undefined if the
+   * system cannot tell.
    */
   preadCached?(into: Uint8Array, position: number): boolean | undefined;
   /**
-   * Has all later writes go past the page cache; nothing is read here any more. Undefined: the system is not
-   * suited to that.
+   * Makes all later writes bypass the page cache. This handle must not be read afterwards. Returns undefined
+   * if direct I/O is unavailable.
    */
   beginDirect?(): DirectWrites | undefined;
   /** Makes written data, and what is needed to find it again, survive power loss. */
@@ -65,7 +65,10 @@ export interface Files {
   /** Makes creations, renames and removals inside a directory survive power loss. */
   syncDirectory(path: string): Promise<void>;
   statfs(path: string): Promise<SpaceStat>;
-  /** Tells this file or directory from any other on this machine, and from copies of it. */
+  /**
+   * An identity that distinguishes this file or directory from all others on the machine, including its
+   * copies.
+   */
   identityOf(path: string): Promise<string>;
   /**
    * Reads the first page of a file from the device instead of the page cache, and discards it. Does nothing
@@ -74,13 +77,16 @@ export interface Files {
   readUncached?(path: string): Promise<void>;
 }
 
-/** Only the owner reads a store: it holds other people's data, sealed or not. */
+/** Only the owner may read a store, because it holds tenants' data, encrypted or not. */
 const FILE_MODE = 0o600;
 const DIRECTORY_MODE = 0o700;
 
 /** The size of Node's thread pool, which runs all asynchronous file operations. */
 export const POOL_THREADS = Number(process.env['UV_THREADPOOL_SIZE']) || 4;
-/** A direct write holds a thread of Node's pool until the disk has it: reads and syncs keep most of them. */
+/**
+ * A direct write occupies a thread of Node's pool until it completes. Most threads are left for reads and
+ * syncs.
+ */
 const DIRECT_WRITES_MAX = Math.max(2, POOL_THREADS >> 2);
 
 /**
@@ -217,7 +223,7 @@ class NodeFile implements OpenFile {
   }
 }
 
-/** Node passes `null` or `undefined` for success, whatever its types say. */
+/** Node passes `null` or `undefined` on success, although its types declare only one of them. */
 function isFailure(error: Error | null | undefined): error is Error {
   return error !== null && error !== undefined;
 }

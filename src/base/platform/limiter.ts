@@ -13,11 +13,14 @@ export class Limiter {
   readonly #places: number;
   readonly #lineMax: number;
   readonly #wait: QueueWait | undefined;
-  /** In the order of their coming. */
+  /** The waiters, in order of arrival. */
   readonly #line = new Set<() => void>();
   #busy = 0;
 
-  /** `places` run at once, and at most `lineMax` wait, each within `wait`. The next one gets `overloaded`. */
+  /**
+   * At most `places` callers run at once, and at most `lineMax` wait, each within `wait`. Further callers get
+   * `overloaded`.
+   */
   constructor(places: number, lineMax: number, wait?: QueueWait) {
     this.#places = places;
     this.#lineMax = lineMax;
@@ -32,7 +35,7 @@ export class Limiter {
     return this.#line.size;
   }
 
-  /** Waits for a place; the returned function gives it back (once; further calls do nothing). */
+  /** Waits for a slot. The returned function releases it and is idempotent. */
   async acquire(): Promise<() => void> {
     if (this.#busy < this.#places) {
       this.#busy += 1;

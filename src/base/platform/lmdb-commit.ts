@@ -5,9 +5,9 @@
 import { settled } from './task.ts';
 
 /**
- * Options of lmdb-js that its types lack: how many free pages a writer keeps at hand. It sorts each into a
- * list, at a cost that grows with the list. With its own 50 000, a commit took 170 ms in place of 10 once a
- * long reader had left that many behind.
+ * Options that the types of lmdb-js lack: how many free pages a writer caches. It inserts each into a sorted
+ * list, at a cost that grows with the list. With the default of 50 000, a commit took 170 ms instead of 10
+ * after a long reader had left that many free pages.
  */
 export const FREE_PAGE_CACHE_OPTIONS = { maxFreeSpaceToLoad: 8_000, maxFreeSpaceToRetain: 16_000 };
 
@@ -21,7 +21,7 @@ export async function lmdbCommit<T>(work: Promise<T>): Promise<T> {
   }
 }
 
-/** Rejects with why a commit failed, as soon as that is known; resolves for other errors. */
+/** Rejects with the cause of a failed commit as soon as it is known. Resolves for other errors. */
 export async function causeOfCommit(error: unknown): Promise<void> {
   if (typeof error === 'object' && error !== null && 'commitError' in error) await error.commitError;
 }

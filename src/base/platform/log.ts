@@ -13,7 +13,7 @@ export interface Logger {
   child(fields: LogFields): Logger;
 }
 
-/** Says nothing; for tests and for tools that print their own output. */
+/** Discards all messages; for tests and for tools that print their own output. */
 export const silentLogger: Logger = {
   debug: () => {},
   info: () => {},

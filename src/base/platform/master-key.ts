@@ -19,12 +19,12 @@ function unusable(path: string, problem: string, remedy: string): PredastoreErro
   return new PredastoreError('invalid-key-file', `${path}: ${problem}. ${remedy}`);
 }
 
-/** Reads a master key; refuses whatever is not exactly a private file of 32 bytes. */
+/** Reads a master key. Refuses anything but a private file of exactly 32 bytes. */
 export function loadMasterKey(path: string): Promise<Buffer> {
   return loadKey(path, OTHERS_MASK);
 }
 
-/** The same for a key that belongs to several services of the machine: its group may read it. */
+/** Reads a key that several services of the machine share, so the file's group may read it. */
 export function loadSharedKey(path: string): Promise<Buffer> {
   return loadKey(path, SHARED_OTHERS_MASK);
 }
@@ -97,7 +97,7 @@ export async function createMasterKey(path: string, random: Random): Promise<voi
   }
 }
 
-/** A secret of its own for one purpose. `info` names purpose and version, e.g. `nats node v1`. */
+/** Derives a separate secret for one purpose. `info` names purpose and version, e.g. `nats node v1`. */
 export function deriveSecret(master: Uint8Array, info: string, lengthBytes = 32): Buffer {
   return Buffer.from(hkdfSync('sha256', master, HKDF_SALT, info, lengthBytes));
 }

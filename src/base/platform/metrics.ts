@@ -35,7 +35,7 @@ export interface Metrics {
    */
   render(options?: { readonly withTenants: boolean }): Promise<string>;
   /**
-   * Has `render` wait for `refresh` first, until the returned function is called. It is for values that are
+   * Makes `render` wait for `refresh` first, until the returned function is called. It is for values that are
    * too expensive to keep current while no client scrapes them.
    */
   beforeRender?(refresh: () => Promise<void>): () => void;

@@ -22,7 +22,7 @@ const SLOW: readonly (readonly [major: number, first: number, last: number])[] =
   [26, 1, 8],
 ];
 
-/** One line for each, `version` like "24.18.0". */
+/** Returns one line per warning. `version` has the form "24.18.0". */
 export function warningsAboutNode(version: string, nowMs: number): readonly string[] {
   const [major = 0, minor = 0] = version.split('.').map(Number);
   const warnings: string[] = [];
@@ -39,9 +39,9 @@ export function warningsAboutNode(version: string, nowMs: number): readonly stri
 }
 
 /**
- * Every 64 KiB of an upload is a fresh buffer. The V8 of Node.js 24 to 26 collects its whole heap for each 64
- * MiB of them, a tenth of the CPU of large writes, unless it counts them with the heap. Earlier ones collect
- * them young, and do not know the flag.
+ * Every 64 KiB of an upload is a new buffer. Without this flag, the V8 of Node.js 24 to 26 runs a full
+ * collection for each 64 MiB of them, which costs a tenth of the CPU time of large writes. Earlier releases
+ * free them in the young generation and do not know the flag.
  */
 export function v8FlagsFor(version: string): readonly string[] {
   return /^2[456]\./.test(version) ? ['--external-memory-accounted-in-global-limit'] : [];

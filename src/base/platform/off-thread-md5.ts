@@ -8,17 +8,20 @@ import { BatchDelay } from './batch-delay.ts';
 import { cpuUtilization } from './process-usage.ts';
 
 const DIGEST_BYTES = 16;
-/** Of bytes that nobody waits for: later ones of the same hash tell of them. */
+/** Marks bytes whose completion is not reported. A later ticket of the same hash implies it. */
 const NO_TICKET = 0;
 
-/** The thread of this process; it begins with the first large body. */
+/** The hashing thread of this process. It starts with the first large body. */
 class Thread {
   readonly #core: NativeCore;
   readonly #handle: Md5Thread;
   readonly #waiting = new Map<number, () => void>();
   #tickets = 0;
   readonly #delay = new BatchDelay(systemClock, cpuUtilization);
-  /** Handed over together: the thread would else have hashed each body alone before the next one comes. */
+  /**
+   * Updates are submitted in a batch. Otherwise the thread would hash each body alone before the next
+   * arrives.
+   */
   readonly #gathered: (readonly [Md5, number, Uint8Array])[] = [];
 
   constructor(core: NativeCore) {
@@ -30,7 +33,7 @@ class Thread {
     });
   }
 
-  /** `parts`: at least one. */
+  /** `parts` must not be empty. */
   update(hash: Md5, parts: readonly Uint8Array[]): Promise<void> {
     this.#tickets = (this.#tickets % 2 ** 30) + 1;
     const ticket = this.#tickets;
@@ -68,12 +71,12 @@ export class OffThreadMd5 {
     this.#hash = core.md5New();
   }
 
-  /** Undefined where there is no core. */
+  /** Returns undefined if the native core is not loaded. */
   static begin(core = nativeCore): OffThreadMd5 | undefined {
     return core === null ? undefined : new OffThreadMd5(core);
   }
 
-  /** Nobody changes the bytes until this resolves. */
+  /** The caller must not change the bytes until this resolves. */
   update(...parts: readonly Uint8Array[]): Promise<void> {
     thread ??= new Thread(this.#core);
     if (parts.length > 0) this.#latest = thread.update(this.#hash, parts);

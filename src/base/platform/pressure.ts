@@ -12,7 +12,7 @@ import { untilTickMs, type Clock, type Timer } from './clock.ts';
 import type { Logger } from './log.ts';
 import type { Metrics } from './metrics.ts';
 
-/** What is measured, at this moment. A limit of zero: none is known. */
+/** The current resource usage. A limit of zero means that none is known. */
 export interface ProcessReading {
   readonly memoryBytes: number;
   readonly memoryLimitBytes: number;
@@ -24,7 +24,7 @@ export interface ProcessReading {
 
 export type PressureKind = 'event-loop' | 'memory' | 'heap' | 'descriptors';
 
-/** Answers why no more work is taken just now; undefined: it is. */
+/** Returns the reason why the process refuses work now, or undefined if it accepts work. */
 export type PressureGauge = () => PressureKind | undefined;
 
 export interface PressureOptions {
@@ -41,7 +41,7 @@ const TICK_MS = 100;
 const READ_EVERY_MS = 1_000;
 /** After this many ticks without a request, the watch wakes only for its readings. */
 const IDLE_AFTER_TICKS = 20;
-/** Clients wait longer than this for every turn of the loop: more of them would only make all wait longer. */
+/** Above this lag of the event loop, accepting more clients would only increase the latency for all. */
 const LOOP_LATE_MS = 500;
 const LOOP_WINDOW_MS = 3_000;
 const LATE_TICKS_MIN = 3;
@@ -71,7 +71,6 @@ export class PressureWatch {
     for (const kind of KINDS) this.#gauge.set(0, { kind });
   }
 
-  /** Why no more work is taken; undefined: it is. */
   readonly reason: PressureGauge = () => {
     this.#unaskedTicks = 0;
     return this.#pressed.values().next().value;

@@ -31,26 +31,26 @@ export function readProcess(): ProcessReading {
 }
 
 /**
- * Without mapped files. Pages of view and index fill whatever memory there is, and the kernel takes them back
- * when it needs them.
+ * Excludes mapped files. Pages of the view and the index fill all free memory, and the kernel reclaims them
+ * when it needs to.
  */
 function ownMemoryBytes(): number {
   try {
     return 1024 * Number(ANONYMOUS_KIB.exec(readFileSync('/proc/self/status', 'latin1'))?.[1] ?? 0);
   } catch {
-    // Another system, or no descriptor to spare.
+    // The system is not Linux, or no descriptor is available.
     const heap = getHeapStatistics();
     return heap.total_physical_size + heap.external_memory;
   }
 }
 
-/** Of the control group where it sets one, else the memory of the machine. */
+/** The limit of the control group if it has one, otherwise the memory of the machine. */
 export function memoryLimitBytes(): number {
   const constrained = process.constrainedMemory();
   return constrained > 0 ? Math.min(constrained, totalmem()) : totalmem();
 }
 
-/** Without one to spare for looking, all are in use. */
+/** If no descriptor is available to list them, all are in use. */
 function openDescriptors(): number {
   try {
     return readdirSync('/proc/self/fd').length;
@@ -61,7 +61,9 @@ function openDescriptors(): number {
 
 let lastLimit = 0;
 
-/** Zero where it is not known or not limited. Read anew every time: it can be changed from outside. */
+/**
+ * Zero if the limit is unknown or unlimited. It is read on every call, because another process can change it.
+ */
 export function descriptorsLimit(): number {
   try {
     lastLimit = Number(OPEN_FILES_LIMIT.exec(readFileSync('/proc/self/limits', 'utf8'))?.[1] ?? 0);
@@ -90,20 +92,17 @@ export function majorPageFaults(): number {
   return process.resourceUsage().majorPageFault;
 }
 
-/** Linux counts in hundredths of a second: less would be noise. */
+/** Linux counts CPU time in hundredths of a second, so a shorter sample would be noise. */
 const BUSY_SAMPLE_MS = 250;
 let busy = { atMs: -Infinity, ticks: 0, idleTicks: 0, share: 0 };
 
-/**
- * How much of their time the processors of the machine have worked lately, from 0 to 1; zero where it is not
- * known.
- */
+/** The recent CPU utilization of the machine, from 0 to 1; zero if it is unknown. */
 export function cpuUtilization(): number {
   const atMs = performance.now();
   if (atMs - busy.atMs < BUSY_SAMPLE_MS) return busy.share;
   const counts = processorTicks();
   const ticks = counts.reduce((sum, count) => sum + count, 0);
-  // With nothing to do, and waiting for a disk.
+  // The idle and iowait columns.
   const idleTicks = (counts[3] ?? 0) + (counts[4] ?? 0);
   const share = ticks > busy.ticks ? 1 - (idleTicks - busy.idleTicks) / (ticks - busy.ticks) : 0;
   busy = { atMs, ticks, idleTicks, share };

@@ -9,7 +9,7 @@ import { FrontWrite } from '../native/addon.ts';
 
 /** The connection inside the core. */
 export interface FrontConnection {
-  /** One of FrontWrite. */
+  /** Returns a FrontWrite value. */
   write(head: Uint8Array, body: Uint8Array): number;
   /** Registers the callback for a write that returned LENT: the core still reads its buffers. */
   whenWritten(lender: (isSent: boolean) => void): void;
@@ -26,21 +26,21 @@ type Done = (error?: Error | null) => void;
 const HIGH_WATER_MARK_BYTES = 256 * 1024;
 /** What Node.js still reads of a request that is paused. Thousands of uploads may be paused at once. */
 const PAUSED_BYTES_MAX = 64 * 1024;
-/** Of one write to the core. */
+/** The size limits of one write to the core. */
 const HEAD_BYTES_MAX = 64 * 1024;
 const BODY_BYTES_MAX = 512 * 1024;
 const NOTHING = Buffer.alloc(0);
 const BELL = '.';
 
 export class SecuredSocket extends Socket {
-  /** What Express and others ask a socket for. */
+  /** Express and other libraries read this property to detect TLS. */
   readonly encrypted = true;
   readonly tlsVersion: '1.2' | '1.3';
   override readonly remoteAddress: string;
   override readonly remotePort: number;
   readonly #line: FrontConnection;
 
-  /** `peer` as FrontEvent.ARRIVED has it. */
+  /** `peer` has the format of FrontEvent.ARRIVED. */
   constructor(descriptor: number, peer: string, line: FrontConnection) {
     super({
       fd: descriptor,
@@ -76,9 +76,9 @@ export class SecuredSocket extends Socket {
     this.#send(parts.reverse(), done);
   }
 
-  /** `parts` has the next one last. */
+  /** `parts` is in reverse order: the last element is sent first. */
   #send(parts: Uint8Array[], done: Done): void {
-    // What is written counts as a sign of life.
+    // A write resets the idle timeout.
     if (this.timeout) this.setTimeout(this.timeout);
     let outcome: number = FrontWrite.SENT;
     while (parts.length > 0 && outcome === FrontWrite.SENT)
@@ -107,7 +107,7 @@ function takeBody(parts: Uint8Array[]): Uint8Array {
   return part.subarray(0, BODY_BYTES_MAX);
 }
 
-/** As a socket of the system says it. */
+/** The error that an operating system socket would report. */
 function brokenPipe(): Error {
   return Object.assign(new Error('the client is gone'), { code: 'EPIPE' });
 }

@@ -7,13 +7,13 @@ import { decodeText, type DecodedText } from '../core/text.ts';
 
 /** Permission bits of others. The group may read: services of one machine may share it. */
 const OTHERS_MASK = 0o007;
-/** Permission bits of group and others: none may be set on the key of a person. */
+/** Permission bits of group and others. None may be set on a personal key file. */
 const GROUP_AND_OTHERS_MASK = 0o077;
 /** A key, a token or the credentials of a NATS user. */
 const SECRET_BYTES_MAX = 64 * 1024;
 
 export interface TextFileKind {
-  /** The content in a word, for messages. */
+  /** Names the content in error messages. */
   readonly what: string;
   readonly limitBytes: number;
 }
@@ -65,7 +65,7 @@ export function readSecretFile(path: string, warn: (notice: string) => void): st
   return textIn(path, decoded).trim();
 }
 
-/** The same for the key of a person or a program: refuses a file that others can read. */
+/** Reads the key of a person or a program. Refuses a file that others can read. */
 export function readPrivateText(path: string): string {
   const { decoded, mode } = openTextFile(path, { what: 'key', limitBytes: SECRET_BYTES_MAX });
   if ((mode & GROUP_AND_OTHERS_MASK) !== 0)

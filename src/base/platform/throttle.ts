@@ -55,7 +55,9 @@ export class DutyCycle {
     this.#startMs = this.#clock.monotonicMs();
   }
 
-  /** Pauses for at least `minimumMs`, and so long that the step took `share` of the time. */
+  /**
+   * Pauses for at least `minimumMs`, and long enough that the step took at most `share` of the total time.
+   */
   async pause(share: number, minimumMs: number, signal: AbortSignal): Promise<void> {
     const { stepMs } = this;
     const pauseMs = Math.max(minimumMs, Math.round(stepMs / share - stepMs));

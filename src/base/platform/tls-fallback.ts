@@ -75,7 +75,7 @@ export class TlsFallback {
   }
 }
 
-/** What Node.js needs to end TLS as the core does. */
+/** The options that make Node.js terminate TLS with the same settings as the core. */
 export function secureContextOf({ cert, key, minVersion = 'TLSv1.3' }: Certificate): SecureContextOptions {
   return { cert, key, minVersion, ciphers: CIPHERS };
 }
