@@ -127,7 +127,8 @@ export class AccessKeys implements CredentialSource, IdentitySource {
     const arns = [principalArnOf(account, userName)];
     const caller = { accountId: account, arns, actsAsAccount: policy === undefined };
     const expiry = expires !== undefined && { keyExpiresMs: Date.parse(expires) };
-    const user = { caller, userName, userId, userRecordId: id, ...expiry };
+    const tags = record.iam && { tags: record.iam.tags };
+    const user = { caller, userName, userId, userRecordId: id, ...expiry, ...tags };
     return policy === undefined ? user : { ...user, policies: this.#policies(id, policy) };
   }
 

@@ -2,6 +2,7 @@
 //
 // Authentication is done elsewhere: by the request's signature, or on NATS by its envelope.
 
+import type { IamTag } from '../contracts/iam.ts';
 import type { AssumedRole, SessionClaims } from '../contracts/sessions.ts';
 import type { Caller } from './policy/principal.ts';
 import type { Policy } from './policy/document.ts';
@@ -16,6 +17,8 @@ export interface Identity {
   readonly userId?: string;
   /** Of a key that was created at run time: the id of the record that holds its user's policy. */
   readonly userRecordId?: string;
+  /** The tags of its user or role. A session tag with the same key takes precedence. */
+  readonly tags?: readonly IamTag[];
   /** Set if the caller acts as one of the cluster's roles. */
   readonly assumedRole?: AssumedRole;
   /** Set if the caller used a session that the cluster issued. */

@@ -60,6 +60,7 @@ export function roleIdentity(record: RoleRecord, assumedRole: AssumedRole, logge
     policies: [policy],
     userId: assumedRoleId(assumedRole),
     assumedRole,
+    ...(record.iam && { tags: record.iam.tags }),
   };
   return withSessionPolicy(identity, assumedRole.policy, logger);
 }

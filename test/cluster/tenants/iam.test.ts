@@ -373,6 +373,24 @@ test('inline policies add up, and settings and tags change', async () => {
   ]);
 });
 
+test('a Deny on the tag of a user or role applies as soon as it is tagged', async () => {
+  const owner = await operatorsKey();
+  const [{ iam, account }, RoleName, UserName] = [owner, 'r', 'u'];
+  const Condition = { StringEquals: { 'aws:PrincipalTag/kind': 'guest' } };
+  const PolicyDocument = policyOf(allow('s3:*'), { ...allow('s3:*'), Effect: 'Deny', Condition });
+  const user = await userWithKey(owner, UserName);
+  await iam.putUserPolicy({ UserName, PolicyName: 'p', PolicyDocument });
+  const { Role } = await iam.createRole({ RoleName, AssumeRolePolicyDocument: trusting(account) });
+  await iam.putRolePolicy({ RoleName, PolicyName: 'p', PolicyDocument });
+  const callers = [user, await assume(owner, Role.Arn)];
+  const outcomes = () => Promise.all(callers.map(({ s3 }) => outcome(s3.listBuckets({}))));
+  expect(await outcomes()).toEqual(['OK', 'OK']);
+  const Tags = [{ Key: 'Kind', Value: 'guest' }];
+  await iam.tagUser({ UserName, Tags });
+  await iam.tagRole({ RoleName, Tags });
+  expect(await outcomes()).toEqual(['AccessDenied', 'AccessDenied']);
+});
+
 test('an operator sees a user in the list of keys, and ends it', async () => {
   const user = await userWithKey(await operatorsKey(), 'unwanted');
   const line = (await cluster.predastore('key', 'list')).text

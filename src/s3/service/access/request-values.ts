@@ -168,7 +168,8 @@ export function requestValuesOf(sources: ValueSources): RequestValues {
 
 function principalTag(identity: Identity | undefined, lowerCaseKey: string): string | undefined {
   const tagged = identity?.assumedRole ?? identity?.session?.key?.federatedUser;
-  return sessionTagValue(tagged?.tags ?? [], lowerCaseKey);
+  const stored = identity?.tags?.find(({ Key }) => Key.toLowerCase() === lowerCaseKey);
+  return sessionTagValue(tagged?.tags ?? [], lowerCaseKey) ?? stored?.Value;
 }
 
 /** The value of `PROVIDER:sub` or `PROVIDER:aud`. */
