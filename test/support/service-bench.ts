@@ -9,6 +9,7 @@ import { policyOfGrants, type ConfiguredGrant } from '../../src/auth/configured-
 import { ConfiguredCredentials } from '../../src/auth/credentials.ts';
 import { accountOfArn } from '../../src/auth/identity.ts';
 import { bodyOf, type IncomingBody } from '../../src/base/core/body.ts';
+import { requestPipeline } from '../../src/s3/service/pipeline.ts';
 import { createService, type OperationTable, type ServiceParts } from '../../src/s3/service/service.ts';
 import { MemoryBucketStore } from './memory-bucket-store.ts';
 import { MemoryObjectStore } from './memory-object-store.ts';
@@ -71,15 +72,26 @@ const MAINTENANCE: ReplyOf<'AdminMaintenance'> = {
 const notAsked = () => Promise.reject(new Error('not asked'));
 export const NO_KEYS = { create: notAsked, list: notAsked, limit: notAsked, revoke: notAsked };
 
+/** These need parts of a running node. A test that wants one wraps `table` itself. */
+const OMITTED_STAGES = new Set([
+  'access log',
+  'idempotency',
+  'log delivery',
+  'capacity',
+  'key use',
+  'no-effect warning',
+]);
+
 export class ServiceBench {
   readonly objects = new MemoryObjectStore();
   readonly buckets = new MemoryBucketStore();
   /** Principals by ARN, with what they may do. */
   readonly policies = new Map<string, readonly ConfiguredGrant[]>();
+  readonly parts: ServiceParts;
   readonly table: OperationTable;
 
   constructor(options: Partial<ServiceParts> = {}) {
-    this.table = createService({
+    this.parts = {
       objects: this.objects,
       multipart: new ObjectBench().multipart,
       buckets: this.buckets,
@@ -109,7 +121,9 @@ export class ServiceBench {
       adminMembership: async () => ({ epoch: 1, source: 'configuration', changed: '', nodes: [] }),
       adminKeys: NO_KEYS,
       ...options,
-    });
+    };
+    const pipeline = requestPipeline(this.parts, {}).filter(([name]) => !OMITTED_STAGES.has(name));
+    this.table = createService(this.parts, pipeline);
   }
 
   async ask<Name extends OperationName>(

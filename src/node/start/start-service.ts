@@ -27,14 +27,12 @@ import { BusCallers } from '../../s3/service/access/bus-callers.ts';
 import { requireValidSessions } from '../../s3/service/access/session-guard.ts';
 import type { ClusterAdmin, ClusterSource } from '../../s3/service/admin/operations.ts';
 import { IdempotencyStore, openIdempotencyBucket } from '../../s3/service/idempotency/idempotency-store.ts';
-import { withIdempotency } from '../../s3/service/idempotency/idempotent.ts';
-import { withCapacityCheck } from '../../s3/service/access/guards.ts';
 import type { KeyService } from '../../s3/service/handler.ts';
-import { logDelivery } from '../../s3/service/logging/delivery.ts';
-import { withNoEffectWarnings } from '../../s3/service/no-effect/warnings.ts';
+import type { KeyUses } from '../../s3/service/iam/key-uses.ts';
 import type { WebhookSource } from '../../s3/service/notification/webhook-operations.ts';
 import type { IamSource } from '../../s3/service/iam/iam-parts.ts';
 import type { OidcSource } from '../../s3/service/oidc/operations.ts';
+import { requestPipeline, type Stage } from '../../s3/service/pipeline.ts';
 import { createService, type OperationTable, type ServiceParts } from '../../s3/service/service.ts';
 import type { StsSource } from '../../s3/service/sts/sts-parts.ts';
 import { tracedHandler } from '../traced-parts.ts';
@@ -137,21 +135,34 @@ export async function startService(
     maxSnapshotLockDays: config.s3.maxSnapshotLockDays,
     rateLimits: plan.rateLimits,
   };
-  const table = withNoEffectWarnings(createService(parts), {
-    accounts: parts.accounts,
-    viewedBucket: (name) => plan.metadata.viewedBucket(name),
-    runsLifecycle: config.maintenance.lifecycle.enabled,
-    servesWebsites: config.website !== undefined,
-    clock: runtime.clock,
-    logger: runtime.logger,
-  });
-  const checked = withCapacityCheck(iam.keyUses.tracking(table), plan.metadata.room);
-  plan.accessLog.deliverWith(logDelivery(checked.PutObject));
-  // What was done while there was room is answered again without any.
-  const answered = withIdempotency(checked, startAnswerBook(plan, runtime), parts.sessions);
+  const table = createService(parts, pipelineOf(plan, parts, iam.keyUses, runtime));
   const logins = natsLoginsOf(plan, parts);
-  const server = await serveEverywhere({ ...plan, logins }, withAccessLog(answered, plan.accessLog), runtime);
+  const server = await serveEverywhere({ ...plan, logins }, table, runtime);
   return withLoginChecks(withScheduler(withKeyUses(server, iam), parts, runtime), plan.bus, logins);
+}
+
+function pipelineOf(
+  plan: ServicePlan,
+  parts: ServiceParts,
+  keyUses: KeyUses,
+  runtime: Runtime,
+): readonly Stage[] {
+  const { config, metadata, accessLog } = plan;
+  return requestPipeline(parts, {
+    recordAccesses: (table) => withAccessLog(table, accessLog),
+    deliverLogsWith: (delivery) => accessLog.deliverWith(delivery),
+    idempotency: startAnswerBook(plan, runtime),
+    capacity: metadata.room,
+    keyUses,
+    warnings: {
+      accounts: parts.accounts,
+      viewedBucket: (name) => metadata.viewedBucket(name),
+      runsLifecycle: config.maintenance.lifecycle.enabled,
+      servesWebsites: config.website !== undefined,
+      clock: runtime.clock,
+      logger: runtime.logger,
+    },
+  });
 }
 
 /** With `[iam]`, a node takes part in the removal of accounts, and its status says so. */

@@ -1,11 +1,9 @@
-// Builds a node's table of handlers, one per operation, and wraps it in the access guards and rate limits.
+// Builds a node's table of handlers, one per operation, and wraps it in the request pipeline.
 //
 // Handlers translate between the S3 API and the modules below, such as objects/ and buckets/. Subscriptions
 // and message envelopes belong to bus/.
 
-import { guarded } from './access/guards.ts';
 import { lockReportOperations } from './account-removal/lock-report.ts';
-import { withAccountRemoval } from './account-removal/operations.ts';
 import { aclOperations } from './acl/operations.ts';
 import { adminOperations } from './admin/operations.ts';
 import { bucketOperations } from './buckets/operations.ts';
@@ -47,10 +45,11 @@ import { putObject } from './objects/put-object.ts';
 import { restoreObject } from './objects/restore-object.ts';
 import { uploadPart, uploadPartCopy } from './multipart/upload-part.ts';
 import { untyped, type ServiceParts, type OperationTable } from './handler.ts';
+import type { Stage } from './pipeline.ts';
 
 export type { OperationTable, ServiceParts } from './handler.ts';
 
-export function createService(parts: ServiceParts): OperationTable {
+export function createService(parts: ServiceParts, pipeline: readonly Stage[]): OperationTable {
   const table: OperationTable = {
     ...aclOperations(parts),
     ...adminOperations(parts),
@@ -101,6 +100,5 @@ export function createService(parts: ServiceParts): OperationTable {
     UploadPart: untyped(uploadPart(parts)),
     UploadPartCopy: untyped(uploadPartCopy(parts)),
   };
-  const checked = guarded(parts, withAccountRemoval(parts, table));
-  return parts.rateLimits?.limiting(checked) ?? checked;
+  return pipeline.reduceRight((inner, [, wrap]) => wrap(inner), table);
 }

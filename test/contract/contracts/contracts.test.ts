@@ -115,20 +115,23 @@ describe('schemas', () => {
 
 describe('subjects', () => {
   test('every operation has a handler, and every handler an operation', () => {
-    const table = createService({
-      objects: new MemoryObjectStore(),
-      multipart: new ObjectBench().multipart,
-      buckets: new MemoryBucketStore(),
-      identities: { identityOf: () => undefined },
-      accounts: new ConfiguredCredentials([]),
-      nowMs: () => 0,
-      region: 'r',
-      adminStatus: () => Promise.reject(new Error('not asked')),
-      adminMaintenance: () => Promise.reject(new Error('not asked')),
-      adminMembership: () => Promise.reject(new Error('not asked')),
-      adminTraffic: () => ({ seconds: 15, until: '', samples: [] }),
-      adminKeys: NO_KEYS,
-    });
+    const table = createService(
+      {
+        objects: new MemoryObjectStore(),
+        multipart: new ObjectBench().multipart,
+        buckets: new MemoryBucketStore(),
+        identities: { identityOf: () => undefined },
+        accounts: new ConfiguredCredentials([]),
+        nowMs: () => 0,
+        region: 'r',
+        adminStatus: () => Promise.reject(new Error('not asked')),
+        adminMaintenance: () => Promise.reject(new Error('not asked')),
+        adminMembership: () => Promise.reject(new Error('not asked')),
+        adminTraffic: () => ({ seconds: 15, until: '', samples: [] }),
+        adminKeys: NO_KEYS,
+      },
+      [],
+    );
     expect(Object.keys(table).sort()).toEqual([...operationNames].sort());
   });
 

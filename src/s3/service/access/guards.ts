@@ -1,25 +1,15 @@
 // Wraps the operations in common checks: some operations require an account, Requester Pays buckets require
 // consent, a missing key is hidden from callers who may not list the bucket, and new records require free
-// metadata capacity.
+// metadata capacity. ../pipeline.ts has their order.
 
 import type { OperationCall } from '../../../net/bus/rpc/operation.ts';
 import { parseCopySource } from '../../../contracts/copy-source.ts';
 import { type OperationName, operations } from '../../../contracts/operations.ts';
 import { isS3Error, S3Error } from '../../../contracts/s3-errors.ts';
 import { isReadableBucketName } from '../../../contracts/snapshot-buckets.ts';
-import { withHeldReplies } from '../fast-reads/held-replies.ts';
 import { type ServiceParts, mapHandlers, type OperationTable } from '../handler.ts';
 import { resolveReadable } from '../snapshot-reads/snapshot-names.ts';
 import { concealed, type Hidden } from './access.ts';
-import { withCurrentView } from './current-view.ts';
-import { requireValidSessions } from './session-guard.ts';
-
-/** Applies all guards. The outermost one runs first. */
-export function guarded(parts: ServiceParts, table: OperationTable): OperationTable {
-  const checked = requireValidSessions(parts, requirePayers(parts, concealKeys(parts, table)));
-  const current = withCurrentView(parts, checked);
-  return requireCallers(withHeldReplies(parts, current));
-}
 
 const NO_API = 'Anonymous users cannot invoke this API. Please authenticate.';
 /**
@@ -42,7 +32,7 @@ function ownershipMessage(verb: 'Get' | 'Put'): string {
 }
 
 /** Rejects anonymous callers of the operations in NEEDS_ACCOUNT. */
-function requireCallers(table: OperationTable): OperationTable {
+export function requireCallers(table: OperationTable): OperationTable {
   return mapHandlers(table, (handler, name) => {
     const message = NEEDS_ACCOUNT.get(name);
     if (message === undefined) return handler;
@@ -54,7 +44,7 @@ function requireCallers(table: OperationTable): OperationTable {
 }
 
 /** In a Requester Pays bucket, other accounts must send `RequestPayer`, and anonymous callers are denied. */
-function requirePayers(parts: ServiceParts, table: OperationTable): OperationTable {
+export function requirePayers(parts: ServiceParts, table: OperationTable): OperationTable {
   return mapHandlers(table, (handler, name) => {
     const { request, reply } = operations[name];
     if (request.parts.members?.['RequestPayer'] === undefined) return handler;
@@ -99,7 +89,7 @@ function keyToConceal({ parameters }: OperationCall): Hidden | undefined {
 }
 
 /** Turns a 404 for a key into a 403 for callers who may not list the bucket, as AWS does. */
-function concealKeys(parts: ServiceParts, table: OperationTable): OperationTable {
+export function concealKeys(parts: ServiceParts, table: OperationTable): OperationTable {
   return mapHandlers(table, (handler) => async (call) => {
     try {
       return await handler(call);

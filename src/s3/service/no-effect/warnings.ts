@@ -32,7 +32,7 @@ const LOG_INTERVAL_MS = 600_000;
 
 type Message = Readonly<Record<string, unknown>>;
 
-interface WarningParts extends NoEffectContext {
+export interface WarningParts extends NoEffectContext {
   readonly clock: Clock;
   readonly logger: Logger;
 }

@@ -2,6 +2,7 @@
 
 import { S3Error } from '../../../../src/contracts/s3-errors.ts';
 import { mapHandlers } from '../../../../src/s3/service/handler.ts';
+import { requestPipeline } from '../../../../src/s3/service/pipeline.ts';
 import { ACCOUNT, OTHER_ACCOUNT, ServiceBench } from '../../../support/service-bench.ts';
 
 const TARGET = { Bucket: 'photos', Key: 'a' };
@@ -33,6 +34,25 @@ beforeEach(async () => {
   const resolve = bench.buckets.resolve.bind(bench.buckets);
   bench.buckets.resolve = (name) => step('bucket', resolve)()(name);
   steps = [];
+});
+
+test('the pipeline has these stages, outermost first', () => {
+  expect(requestPipeline(bench.parts, {}).map(([name]) => name)).toEqual([
+    'access log',
+    'idempotency',
+    'log delivery',
+    'capacity',
+    'key use',
+    'no-effect warning',
+    'rate limit',
+    'account',
+    'held reply',
+    'current view',
+    'session',
+    'payer',
+    'concealed key',
+    'account removal',
+  ]);
 });
 
 describe('the order of the access checks', () => {

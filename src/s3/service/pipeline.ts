@@ -1,0 +1,73 @@
+// Lists the wrappers around the handler of every operation, in the order in which a request passes them.
+//
+// A reply or an error passes them in reverse. The wrappers are applied once, when the node starts. Each one
+// reads the declaration of an operation, and returns the handler unchanged if it does not apply.
+
+import type { LogDelivery } from '../../contracts/access-log.ts';
+import { withCurrentView } from './access/current-view.ts';
+import {
+  concealKeys,
+  type RecordCapacity,
+  requireCallers,
+  requirePayers,
+  withCapacityCheck,
+} from './access/guards.ts';
+import { requireValidSessions } from './access/session-guard.ts';
+import { withAccountRemoval } from './account-removal/operations.ts';
+import { withHeldReplies } from './fast-reads/held-replies.ts';
+import type { OperationTable, ServiceParts } from './handler.ts';
+import type { KeyUses } from './iam/key-uses.ts';
+import type { IdempotencyStore } from './idempotency/idempotency-store.ts';
+import { withIdempotency } from './idempotency/idempotent.ts';
+import { logDelivery } from './logging/delivery.ts';
+import { type WarningParts, withNoEffectWarnings } from './no-effect/warnings.ts';
+
+type Wrapper = (table: OperationTable) => OperationTable;
+export type Stage = readonly [name: string, wrap: Wrapper];
+
+/** What only the wrappers need. */
+interface PipelineParts {
+  readonly recordAccesses: Wrapper;
+  readonly deliverLogsWith: (delivery: LogDelivery) => void;
+  readonly idempotency: IdempotencyStore;
+  readonly capacity: RecordCapacity;
+  readonly keyUses: Pick<KeyUses, 'tracking'>;
+  readonly warnings: WarningParts;
+}
+
+export function requestPipeline(parts: ServiceParts, own: PipelineParts): readonly Stage[] {
+  const acceptLogs: Wrapper = (table) => {
+    own.deliverLogsWith(logDelivery(table.PutObject));
+    return table;
+  };
+  return [
+    // First, so that the log has every outcome, including refusals and stored replies.
+    ['access log', own.recordAccesses],
+    // Before the capacity check, so that a retry gets its stored reply even if the store has become full.
+    ['idempotency', (table) => withIdempotency(table, own.idempotency, parts.sessions)],
+    // The objects of bucket logs enter here. They are not logged themselves, and pass everything below.
+    ['log delivery', acceptLogs],
+    // Refuses new records while the metadata store is full, before the client sends a body.
+    ['capacity', (table) => withCapacityCheck(table, own.capacity)],
+    // Before the limits and the access checks, because a refused request also counts as a use of its key.
+    ['key use', (table) => own.keyUses.tracking(table)],
+    // Adds a header to a successful reply if a part of the request had no effect.
+    ['no-effect warning', (table) => withNoEffectWarnings(table, own.warnings)],
+    // Before the barrier, so that a read that is repeated on a newer view counts once.
+    ['rate limit', (table) => parts.rateLimits?.limiting(table) ?? table],
+    // Refuses anonymous callers. This reads no metadata, so it needs neither a barrier nor a hold.
+    ['account', requireCallers],
+    // Encloses everything that reads metadata, because a refusal can reveal a change too.
+    ['held reply', (table) => withHeldReplies(parts, table)],
+    // The read barrier. Everything below decides on metadata that is at least as new as the request.
+    ['current view', (table) => withCurrentView(parts, table)],
+    // Refuses a session that has ended, before it can learn anything about a bucket.
+    ['session', (table) => requireValidSessions(parts, table)],
+    // Requires the caller's consent in a Requester Pays bucket.
+    ['payer', (table) => requirePayers(parts, table)],
+    // Turns the handler's 404 into a 403 for a caller who may not list the bucket.
+    ['concealed key', (table) => concealKeys(parts, table)],
+    // Last, because it extends four handlers for the removal of an account, and every check applies to it.
+    ['account removal', (table) => withAccountRemoval(parts, table)],
+  ];
+}
