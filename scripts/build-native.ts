@@ -1,9 +1,12 @@
-// Builds the native core (src/base/native/core) into dist/native, where src/base/native/addon.ts looks for it.
+// Builds the native core (src/base/native/core) into dist/native, where src/base/native/addon.ts looks for
+// it.
 //
 // Usage: node dist/scripts/build-native.js [--beside | --all | --cached]
-//   (nothing)  for this machine, once for each state of the sources; without cargo the TypeScript twins do its work
-//   --beside   the same, but nobody waits for it
-//   --all      for Linux on x64 and arm64, with glibc and musl, as `npm pack` carries them; wants rustup, and zig from PyPI:
+//   (nothing)  for this machine, once for each state of the sources; without cargo the TypeScript fallbacks
+//   do its work
+//   --beside   the same, but the build does not wait for it
+//   --all      for Linux on x64 and arm64, with glibc and musl, as `npm pack` carries them; wants rustup, and
+//   zig from PyPI:
 //              pip install ziglang cargo-zigbuild
 //   --cached   builds nothing: takes what was built of these sources
 
@@ -44,7 +47,7 @@ function madeFor(platform: string): string | undefined {
   return [portable, built].map((folder) => join(folder, `${platform}.node`)).find((path) => existsSync(path));
 }
 
-/** Puts a file there whole, whoever else does the same. */
+/** Installs the file atomically, even if another build installs it at the same time. */
 function place(content: Buffer, directory: string, name: string): void {
   mkdirSync(directory, { recursive: true });
   const temporary = join(directory, `.${name}.${process.pid}`);
@@ -91,7 +94,7 @@ function buildHere(): void {
   );
 }
 
-/** Until it is done, programs start with the twins. */
+/** Until it is done, programs start with the TypeScript fallbacks. */
 function buildBeside(): void {
   if (madeFor(platformName()) !== undefined || spawnSync('cargo', ['--version']).error !== undefined) {
     buildHere();

@@ -11,7 +11,7 @@ import path from 'node:path';
 import { brokenPromises, incompatibilities } from './contracts/compatibility.ts';
 import { loadSources } from './contracts/sources.ts';
 
-/** Its subjects and messages hold for good. */
+/** A release's subjects and messages must stay compatible permanently. */
 const PROMISED = '532b211';
 const FOLDERS = ['schemas', 'subjects'];
 const CANDIDATES = ['origin/main', 'main', 'HEAD~1'];

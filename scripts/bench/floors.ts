@@ -1,6 +1,6 @@
-// What a MiB must cost, whoever serves it: CPU time of TLS, MD5, sealing, erasure code and copies into and out of the kernel, and their sum for
-// a write and a read with RS(2,1) where two of three nodes are others. `node dist/scripts/bench/floors.js`; scripts/bench/s3-table.ts has what
-// nodes really take.
+// What a MiB must cost, in any server: CPU time of TLS, MD5, sealing, erasure code and copies into and out of
+// the kernel, and their sum for a write and a read with RS(2,1) where two of three nodes are others. `node
+// dist/scripts/bench/floors.js`; scripts/bench/s3-table.ts has what nodes really take.
 
 import { createCipheriv, createHash, createSecretKey, randomBytes } from 'node:crypto';
 import { closeSync, mkdtempSync, openSync, readSync, rmSync, writeSync } from 'node:fs';

@@ -1,4 +1,4 @@
-// CPU time of what the native core does with every byte, beside its twins in TypeScript, in turns:
+// CPU time of what the native core does with every byte, beside its fallbacks in TypeScript, in turns:
 // `node dist/scripts/bench/native-core.js`, after `npm run build:native`.
 
 import { createSecretKey, randomBytes } from 'node:crypto';

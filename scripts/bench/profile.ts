@@ -1,10 +1,11 @@
-// Where the main thread spends its time in a case of segments.ts: a table of hot functions, and a flame graph.
+// Where the main thread spends its time in a case of segments.ts: a table of hot functions, and a flame
+// graph.
 //
 //   npm run build && node dist/scripts/bench/profile.js append-alone docs/profiles/append.svg
 //   node dist/scripts/bench/profile.js read-alone docs/profiles/read.svg
 //
-// V8's sampling profile sees one thread: what libuv's threads do (pwrite, fdatasync, pread) is in nobody's stack; `(program)` is native
-// code without a JavaScript frame, `(garbage collector)` what it took of this thread.
+// V8's sampling profile sees one thread: what libuv's threads do (pwrite, fdatasync, pread) is in no stack;
+// `(program)` is native code without a JavaScript frame, `(garbage collector)` what it took of this thread.
 
 import { execFileSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readFileSync, readdirSync, rmSync, writeFileSync } from 'node:fs';

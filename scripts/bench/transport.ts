@@ -1,9 +1,9 @@
 // What the transports cost: MiB/s, CPU seconds per GiB and small requests per second, for each adapter.
 //
 // Usage: node dist/scripts/bench/transport.js [kind,kind…] [seconds per test]
-// `borrowed` is QUIC by the addon, where `quic` is the native core's. Name kinds twice to measure them in turns.
-// The two ends are separate processes, on loopback. One JSON line per figure. CPU is user + system of
-// both processes; loopback flatters whoever sends large datagrams, so trust CPU per GiB over MiB/s.
+// `borrowed` is QUIC by the addon, where `quic` is the native core's. Name kinds twice to measure them in
+// turns. The two ends are separate processes, on loopback. One JSON line per figure. CPU is user + system of
+// both processes; loopback favours a transport that sends large datagrams, so trust CPU per GiB over MiB/s.
 
 import { fork, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';

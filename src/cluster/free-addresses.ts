@@ -27,7 +27,7 @@ export interface ListeningNode {
   readonly node: NodeConfig;
 }
 
-/** Throws `invalid-config` when somebody else uses the directory, or an address of the node. */
+/** Throws `invalid-config` when another process uses the directory, or an address of the node. */
 export async function requireFreeAddresses(
   listening: ListeningNode,
   directory: DataDirectory,

@@ -251,7 +251,7 @@ export interface KmsKeyRecord {
   readonly description: string;
   /** ISO 8601 with milliseconds. */
   readonly created: string;
-  /** `deleting` until `deletes`; then its secrets are gone for good, and it is `deleted`. */
+  /** `deleting` until `deletes`; then its secrets are gone permanently, and it is `deleted`. */
   readonly state: 'enabled' | 'disabled' | 'deleting' | 'deleted';
   /** ISO 8601 with milliseconds. */
   readonly deletes?: string;

@@ -140,7 +140,7 @@ export class SimulatedDisk {
   version = 0;
   /** Grows with every change of what survives whatever a crash takes. */
   durableVersion = 0;
-  /** Changes with every power cut: a directory that survived one is nobody's any more. */
+  /** Changes with every power cut: a directory that survived one is no longer locked. */
   readonly life = lives++;
   readonly #root: DirectoryNode;
   #numbers = 1;

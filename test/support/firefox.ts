@@ -137,7 +137,7 @@ export class Firefox {
         await act(id);
         return;
       } catch (error) {
-        // It may come, or be drawn anew between the two.
+        // It may come, or be redrawn between the two.
         if (systemClock.monotonicMs() > deadline) throw error;
         await systemClock.sleep(100);
       }

@@ -1,5 +1,5 @@
-// Writes into an LMDB of ours until the disk refuses, and then some: `full-disk-child.ts view|index DIRECTORY`. Says how far it came.
-// A promise that nobody hears ends it, as it would end s3d.
+// Writes into an LMDB of ours until the disk refuses, and then some: `full-disk-child.ts view|index
+// DIRECTORY`. Says how far it came. An unhandled rejection ends it, as it would end s3d.
 
 import { randomBytes } from 'node:crypto';
 import { View } from '../../src/metadata/view/view.ts';

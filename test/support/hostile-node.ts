@@ -34,7 +34,7 @@ export const honestPings =
     else await play(stream, operation);
   };
 
-/** Waits until nobody listens any more. */
+/** Waits until the listener has closed. */
 export function hang(): Promise<never> {
   return new Promise(() => {});
 }
@@ -100,7 +100,7 @@ export class HostileNode {
     this.#address = { host: '127.0.0.1', port: this.#listener.port };
   }
 
-  /** The node dies: every connection breaks, and nobody listens any more. */
+  /** The node dies: every connection breaks, and the listener closes. */
   async die(): Promise<void> {
     await this.#listener?.close();
   }

@@ -20,7 +20,7 @@ export interface NodeFaults {
   down?: boolean;
   /** Its connection was lost, but calls work. */
   redialled?: boolean;
-  /** Calls fail at once, but nobody knows it beforehand. */
+  /** Calls fail at once, but the client does not know that beforehand. */
   refuses?: boolean;
   /** As with a failed disk, a read of a shard that the node lacks fails. */
   lacksDisk?: boolean;

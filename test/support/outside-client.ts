@@ -20,8 +20,8 @@ export function isInstalled(command: string, ...args: readonly string[]): boolea
 export const CLIENT_LIMIT_MS = 180_000;
 
 /**
- * Runs a program that its arguments or `extra` tell to talk to `endpoint`; resolves with what it said. Everywhere else it finds nobody
- * (jest.config.js).
+ * Runs a program that its arguments or `extra` tell to talk to `endpoint`; resolves with what it said.
+ * Everywhere else it finds no server (jest.config.js).
  */
 export async function runClient(
   endpoint: string,
@@ -35,7 +35,7 @@ export async function runClient(
   return stdout;
 }
 
-/** What a link gives to somebody who has nothing but the link: its body, after the status. */
+/** What a link gives to a client that has nothing but the link: its body, after the status. */
 export async function follow(link: string, authorityFile: string): Promise<string> {
   const ca = await readFile(authorityFile);
   return new Promise((resolve, reject) => {

@@ -35,6 +35,6 @@ async function isOurs(directory: string): Promise<boolean> {
     await access(directory, constants.W_OK);
     return true;
   } catch {
-    return false; // read-only, or somebody else's: the next place is tried
+    return false; // read-only, or owned by another user: the next place is tried
   }
 }

@@ -23,8 +23,8 @@ interface ServerVariables {
 }
 
 /**
- * Asks the monitoring ports that the configuration names. True when every one of them vouches for its server;
- * rejects with `server-unsuitable` when one says otherwise. Where none answers, the configuration is
+ * Asks the monitoring ports that the configuration names. True when every one of them confirms its server's
+ * setting; rejects with `server-unsuitable` when one says otherwise. Where none answers, the configuration is
  * believed.
  */
 export async function syncsEveryWrite({ monitorUrls, tls }: NatsConfig, logger: Logger): Promise<boolean> {

@@ -49,7 +49,7 @@ export async function busOptionsOf(plan: BusPlan, runtime: Omit<Runtime, 'metric
     name: plan.name,
     ...(auth === undefined ? {} : { auth }),
     ...(tls === undefined ? {} : { tls }),
-    // Somebody else's NATS may allow the usual prefix only.
+    // An external NATS server may allow only the default prefix.
     ...(inboxPrefix === undefined ? {} : { inboxPrefix }),
     ...(plan.connectTimeoutMs === undefined ? {} : { connectTimeoutMs: plan.connectTimeoutMs }),
     clock: runtime.clock,

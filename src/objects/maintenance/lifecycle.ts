@@ -127,7 +127,7 @@ export class Lifecycle {
     this.#isAsked = true;
   }
 
-  /** One look: a pass when one is due, nobody is at it, and some bucket has rules. */
+  /** Runs a pass if one is due, no other node is running one, and some bucket has rules. */
   async pass(): Promise<void> {
     const all = await this.#sources.metadata.buckets.list();
     const ruled = all.filter(hasRules);

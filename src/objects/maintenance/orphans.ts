@@ -53,7 +53,7 @@ export interface OrphanReport {
   readonly running: boolean;
   /** Shards seen in the pass under way, or the last one. */
   readonly shards: number;
-  /** Shards that nobody named when last looked at, waiting for their grace. */
+  /** Shards that no record referenced at the last check, and whose grace period has not ended. */
   readonly suspects: number;
   readonly collected: number;
   /** Why nothing is collected; empty while it is. */
@@ -141,7 +141,7 @@ export class Orphans {
     }
   }
 
-  /** Somebody waits for the next pass. */
+  /** A caller is waiting for the next pass. */
   hurry(): void {
     this.#throttle.hurry();
   }

@@ -133,7 +133,7 @@ export class RepairSweep {
     else this.#crowdedNow += 1;
   }
 
-  /** Somebody waits for the next pass. */
+  /** A caller is waiting for the next pass. */
   hurry(): void {
     this.#throttle.hurry();
   }

@@ -54,7 +54,7 @@ export class Scrub {
   #running = false;
   #shardsInStore = 0;
   #savedMs = 0;
-  /** Somebody asked for this pass: then it runs as fast as it may. */
+  /** True if an operator requested this pass, which then runs at the highest allowed rate. */
   #hurried = false;
 
   constructor(
@@ -102,7 +102,7 @@ export class Scrub {
     return Math.max(0, this.#note.startedMs + this.#limits.periodMs - this.#context.clock.nowMs());
   }
 
-  /** One pass, from where the last one was interrupted; nothing when none is due and nobody asked. */
+  /** Runs one pass, resuming an interrupted one. Does nothing unless a pass is due or was requested. */
   async pass(): Promise<void> {
     const { clock, logger, metadata } = this.#context;
     if (this.restMs() > 0 && !this.#hurried) return;

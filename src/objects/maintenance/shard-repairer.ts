@@ -287,7 +287,10 @@ export class ShardRepairer {
     return { write, outcome: state === 'whole' ? 'whole' : 'rebuilt', isMove: false, correct };
   }
 
-  /** A journal can be ahead of our view: only a view that has caught up may say that nobody names a blob. */
+  /**
+   * A journal can be ahead of the local view, so only an up-to-date view can show that a blob is
+   * unreferenced.
+   */
   async #find(write: WriteId, matches: (blob: BlobRecord) => boolean): Promise<BlobRecord | undefined> {
     const { blobs } = this.#context.metadata;
     const known = await blobs.find(write, matches);

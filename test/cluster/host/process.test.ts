@@ -107,7 +107,7 @@ test('SIGTERM lets requests under way finish, cuts at a bound those that do not,
   const askedMs = Date.now();
   node.kill('SIGTERM');
   await until(() => Promise.resolve(output.includes('"draining"')));
-  // Nobody new is let in, and those who are in go on.
+  // New connections are refused, and existing ones continue.
   await expect(read(cluster.s3(3), 'anywhere')).rejects.toThrow();
   slow.finish();
   expect(await finished).toBe('stored');

@@ -89,7 +89,7 @@ test('s3d rotate-key changes the master key under a node that runs and takes wri
   await expectObjects();
 }, 120_000);
 
-test('s3d rebuild-index makes the index of a stopped node anew, row by row the one it had', async () => {
+test('s3d rebuild-index rebuilds the index of a stopped node, row by row the one it had', async () => {
   await expect(s3d('rebuild-index')).rejects.toThrow(/in use|running/);
   await cluster.stop(1);
   // A node with a key that does not open its store says so, instead of waiting for the NATS servers of a cluster that it is not of.
@@ -102,7 +102,7 @@ test('s3d rebuild-index makes the index of a stopped node anew, row by row the o
   await put(20, 22);
 }, 120_000);
 
-test('a node whose index was deleted makes it anew at its start, and has every shard it had', async () => {
+test('a node whose index was deleted rebuilds it at its start, and has every shard it had', async () => {
   await cluster.stop(1);
   const segments = join(cluster.directory, 'node-1', 'segments');
   await rm(join(segments, 'index'), { recursive: true });

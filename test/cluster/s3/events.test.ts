@@ -36,7 +36,7 @@ interface Told {
 
 let cluster: TestCluster;
 let bus: Bus;
-/** A node that no test switches off for good. */
+/** A node that no test switches off permanently. */
 let alive = 1;
 
 beforeAll(async () => {

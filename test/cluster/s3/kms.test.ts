@@ -407,7 +407,7 @@ test('what cannot move to another key says so in the words of AWS', async () => 
   await refused(reencrypt('free', arn, {}, writer), 'AccessDenied', /kms:Encrypt/);
 }, 60_000);
 
-test('whoever describes or deletes a key is told first what is under it', async () => {
+test('a caller that describes or deletes a key is told first what is under it', async () => {
   const { arn } = await kms('create', { alias: 'counted' });
   const counted = { Bucket: 'counted' };
   await cluster.s3(1).send(new CreateBucketCommand({ ...counted, ObjectLockEnabledForBucket: true }));

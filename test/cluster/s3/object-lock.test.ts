@@ -103,7 +103,7 @@ async function configure(Bucket: string, Rule?: ObjectLockRule): Promise<void> {
 }
 
 describe('a bucket', () => {
-  test('made with object lock is versioned for good', async () => {
+  test('made with object lock is versioned permanently', async () => {
     const Bucket = await newBucket();
     const { ObjectLockConfiguration } = await next().send(new GetObjectLockConfigurationCommand({ Bucket }));
     expect(ObjectLockConfiguration).toEqual({ ObjectLockEnabled: 'Enabled' });
@@ -213,7 +213,7 @@ describe('a version', () => {
     expect(await refusalOf(gone)).toMatchObject({ $metadata: { httpStatusCode: 404 } });
   });
 
-  test('under COMPLIANCE goes for nobody before its time, and then for anybody', async () => {
+  test('under COMPLIANCE cannot be deleted until its retention ends', async () => {
     const Bucket = await newBucket();
     const soon = new Date(Date.now() + 3000);
     const VersionId = await put(Bucket, 'k', {
@@ -238,7 +238,7 @@ describe('a version', () => {
     expect(Date.now()).toBeGreaterThanOrEqual(Math.floor(soon.getTime() / 1000) * 1000);
   });
 
-  test('under a legal hold goes for nobody until it is lifted', async () => {
+  test('under a legal hold cannot be deleted until the hold is lifted', async () => {
     const Bucket = await newBucket();
     const VersionId = await put(Bucket, 'k', { ObjectLockLegalHoldStatus: 'ON' });
     const version = { Bucket, Key: 'k', VersionId };

@@ -199,7 +199,7 @@ test('a key overwritten by 16 writers is read whole by 16 readers, never mixed, 
   expect(writes).toBeGreaterThan(16);
 }, 60_000);
 
-test('a bucket is deleted only when it is empty, also while somebody writes into it', async () => {
+test('a bucket is deleted only when it is empty, also while a client writes into it', async () => {
   for (let round = 0; round < 5; round += 1) {
     const name = `fleeting-${round}`;
     await at(1).send(new CreateBucketCommand({ Bucket: name }));

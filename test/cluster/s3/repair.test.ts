@@ -1,5 +1,5 @@
-// What was written while a node was away, lost with a disk or rotten on it comes back by itself: proven by taking the nodes
-// away that had it all along.
+// What was written while a node was away, lost with a disk or corrupted is repaired automatically: proven by
+// taking the nodes away that had it all along.
 
 import { open, readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';

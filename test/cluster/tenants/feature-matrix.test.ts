@@ -314,7 +314,8 @@ describe('import', () => {
       expect(firstRun.err.split('\n').find((line) => line.includes(Bucket))).toMatch(KEY_NEEDED);
       return;
     }
-    // The object is written anew in one piece: its ETag stays only if it is the MD5, its checksum unless composite.
+    // The object is rewritten in one piece: its ETag stays only if it is the MD5, its checksum unless
+    // composite.
     const { ETag, ChecksumSHA256, ...kept } = expected;
     const isWhole = kind !== 'multipart';
     expect(await readCell(remote, Bucket, encryption)).toMatchObject({

@@ -158,7 +158,7 @@ beforeAll(async () => {
   [owner, otherTenant, anonymous] = [callers(OWNER), callers(OTHER_TENANT), callers(undefined)];
   Object.assign(owner, await sessionsAndLoginsOf(sites, OWNER));
   Object.assign(otherTenant, await sessionsAndLoginsOf(sites, OTHER_TENANT));
-  // Nobody has a session or a login without a key.
+  // A session or a login always requires a key.
   Object.assign(anonymous, { session: anonymous.http, keyLogin: anonymous.nats });
   operator = callers(OPERATOR, await sites.connect('operator'));
   const creation = { action: 'create', account: OWNER.accountId, alias: 'reports' };
@@ -214,8 +214,8 @@ describe('a foreign tenant and an anonymous client are refused', () => {
       expect(await outcomeOf(otherTenant.nats(name, request, alias))).toBe(expected.otherTenant);
     if (!readOnly) expect(await stateOf(owner.nats, victim, operation)).toEqual(before);
 
-    // The first control may use up its victim, so the second one gets a twin. Twins take time, so sessions
-    // and logins have their controls for writes only in the tests below.
+    // The first control may use up its victim, so the second one gets a duplicate. Duplicates take time, so
+    // sessions and logins have their controls for writes only in the tests below.
     const twin = (await prepare()).request;
     const control = (transport) => owner[transport](name, transport === 'http' ? request : twin);
     await expectEverywhere(control, expected.owner, readOnly ? TENANT_TRANSPORTS : TRANSPORTS);
@@ -254,7 +254,7 @@ describe('tenants are refused the admin operation', () => {
         const request = ADMIN_REQUESTS[name]?.(target) ?? exampleOf(operation);
         const before = await adminState();
 
-        // Over NATS the server refuses the subject to a client key, whoever signs the request.
+        // Over NATS the server refuses the subject to a client key, no matter which key signs the request.
         const refusal = transport === 'http' ? 'AccessDenied' : 'PermissionsViolation';
         const subjects = transport === 'http' ? [] : [subjectAtNode(operation, 1), ...operation.aliases];
         for (const caller of [otherTenant, owner, anonymous]) {

@@ -24,7 +24,7 @@ test('an object that was deleted elsewhere is not found through a leader that wa
   expect((await ours.send({ method: 'PUT', path, body: Buffer.from('small') })).status).toBe(200);
   expect((await theirs.send({ method: 'HEAD', path })).status).toBe(200);
   cluster.links.isolate(cutOff, 'refused');
-  // The others elect a leader of their own; until then nobody can say anything.
+  // The others elect a leader of their own; until then no server can answer.
   while ((await ours.send({ method: 'DELETE', path })).status !== 204);
   const heads: Promise<number>[] = [];
   for (let n = 0; n < HEADS; n += 1) {

@@ -30,7 +30,7 @@ async function send(...[call]: Parameters<S3Wire['send']>): Promise<WireReply> {
 const usedPercent = async (): Promise<number> =>
   (await cluster.ask<{ metadata_used_percent: number }>(1, 'AdminStatus')).metadata_used_percent;
 
-/** Takes room up to `percent` with records of nobody, which is quicker than with objects. */
+/** Takes room up to `percent` with filler records, which is quicker than with objects. */
 async function fill(percent: number): Promise<void> {
   const bus = await cluster.nodeBus();
   try {

@@ -9,7 +9,10 @@ import { METADATA_STREAM } from '../../../src/metadata/subjects.ts';
 import { systemClock } from '../../../src/base/platform/clock.ts';
 import { TEST_CREDENTIALS, TestCluster } from '../../support/cluster.ts';
 
-/** Patience with metadata (10 s), and what a loaded machine adds; for coming back also an election of the metadata group. */
+/**
+ * The metadata timeout (10 s), and what a loaded machine adds; for coming back also an election of the
+ * metadata group.
+ */
 const ANSWER_LIMIT_MS = 20_000;
 const BACK_LIMIT_MS = 60_000;
 const RETRY_PAUSE_MS = 5;
@@ -44,7 +47,7 @@ async function outcomeOf(work: () => Promise<unknown>): Promise<Outcome> {
     (error: unknown) => (error as { code?: string }).code ?? String(error),
   );
   const outcome = { code, ms: performance.now() - startedMs };
-  // Without a connection a call fails at once: whoever calls again must let the connection come back.
+  // Without a connection a call fails at once: a caller that retries must let the connection come back.
   if (code !== 'done') await systemClock.sleep(RETRY_PAUSE_MS);
   return outcome;
 }

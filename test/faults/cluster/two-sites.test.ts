@@ -1,5 +1,6 @@
-// Two clusters of three nodes and a bad line each way: whatever they do, and whoever dies on the way, both sites end with the same versions
-// and the same bytes. From the centre copies go over HTTPS. From the edge they go over QUIC, or over HTTPS without the native core.
+// Two clusters of three nodes and a bad line each way: whatever they do, and whichever node dies on the way,
+// both sites end with the same versions and the same bytes. From the centre copies go over HTTPS. From the
+// edge they go over QUIC, or over HTTPS without the native core.
 //
 // With FAULTS_SECONDS trouble goes on at random for so long (`make test-faults`).
 
@@ -157,7 +158,7 @@ async function contents(cluster, Prefix) {
   return texts;
 }
 
-/** Who copies at a site, once somebody does, by the way that is asked for. */
+/** The node that replicates at a site, once one does, by the way that is asked for. */
 async function copying(cluster, asked) {
   let found;
   await until(async () => {
@@ -276,7 +277,7 @@ test(
     await flapping;
     const endsMs = Date.now() + seconds * 1000;
     while (Date.now() < endsMs) await Promise.all([writeAtBoth(5_000), trouble()]);
-    // Nobody hears of the other for long, and whoever copies dies.
+    // The sites are disconnected for a long time, and the replicating node dies.
     for (const way of ways) way.cut();
     await writeAtBoth(2_000);
     const node = await copying(edge);

@@ -146,7 +146,7 @@ test('without a quorum nothing is absent, nothing is acknowledged, and it ends i
   }
 }, 60_000);
 
-test('a request that nobody will answer ends when the stream has a new leader', async () => {
+test('a request that no server will answer ends when the stream has a new leader', async () => {
   const { control } = (await planes.open(nats.urls, 9)).bus;
   control.subscribe('dropped', { onMessage: () => undefined });
   const client = new StreamClient(control, 'KV_s3').failOnLeaderChange();

@@ -65,7 +65,7 @@ async function refusesEverything({ plane }: TestPlane): Promise<void> {
 }
 
 describe('a fence', () => {
-  test('rises when the stream was made anew, stands over a restart, and stops reclaiming', async () => {
+  test('rises when the stream was re-created, survives a restart, and stops reclaiming', async () => {
     const one = await planes.open(nats.urls, 1);
     await one.plane.objects.put(address, someObject({ blobs: [someBlob()] }), 'any');
     await one.plane.objects.put(address, someObject(), 'any');
@@ -80,7 +80,7 @@ describe('a fence', () => {
     await refusesEverything(again);
   });
 
-  test('rises when the stream was made anew while the node was down', async () => {
+  test('rises when the stream was re-created while the node was down', async () => {
     const one = await planes.open(nats.urls, 1);
     await one.plane.objects.put(address, someObject(), 'any');
     await keysOf(one.plane, 'b');
@@ -130,13 +130,13 @@ test('an older copy of the stream, put back, decides nothing: the node is fenced
   expect(put).toMatchObject({ code: 'metadata-fenced' });
   expect((await one.plane.status()).fenceReason).toMatch(/went backwards|recreated/);
   await refusesEverything(one);
-  // Fenced for good, also for a process that begins.
+  // The fence is permanent, and also applies to a new process.
   await planes.close(one);
   const again = await planes.open(nats.urls, 1, one.directory);
   await refusesEverything(again);
 });
 
-test('a missing stream is not made anew by a node that has followed it', async () => {
+test('a missing stream is not re-created by a node that has followed it', async () => {
   const one = await planes.open(nats.urls, 1);
   await one.plane.objects.put(address, someObject(), 'any');
   await keysOf(one.plane, 'b');
@@ -216,7 +216,7 @@ describe('a stream that was lost as a whole', () => {
     expect(parts.map(({ record }) => record.etag)).toEqual(['part']);
   }
 
-  test('is made anew from a view; the other nodes wait for it and follow it', async () => {
+  test('is re-created from a view; the other nodes wait for it and follow it', async () => {
     const [one, two] = [await planes.open(nats.urls, 1), await planes.open(nats.urls, 2)];
     await fill(one);
     for (const plane of [one, two]) await expectFilled(plane);
@@ -250,7 +250,7 @@ describe('a stream that was lost as a whole', () => {
     expect((await again.plane.status()).fenced).toBe(false);
   }, 30_000);
 
-  test('lifts the fence of nodes that saw it being made anew, empty', async () => {
+  test('lifts the fence of nodes that saw it being re-created, empty', async () => {
     const one = await planes.open(nats.urls, 1);
     await fill(one);
     await expectFilled(one);
@@ -262,7 +262,7 @@ describe('a stream that was lost as a whole', () => {
     expect((await restored.plane.status()).fenced).toBe(false);
   }, 30_000);
 
-  test('is not restored over records of somebody else, nor followed by a view that knows more', async () => {
+  test('is not restored over foreign records, nor followed by a view that knows more', async () => {
     const [one, two] = [await planes.open(nats.urls, 1), await planes.open(nats.urls, 2)];
     await fill(one);
     for (const plane of [one, two]) await expectFilled(plane);

@@ -117,7 +117,7 @@ describe.each([1, 2] as const)('a signed request at node %i', (node) => {
     );
   });
 
-  test('may say whose it is, but not somebody else', async () => {
+  test('may name its own account, but not another', async () => {
     const own = { 'x-account-id': ACCOUNT };
     expect(await get(node, { ...(await signed('s3.getobject', GET, { also: own })), ...own })).toBe('ok');
     const other = { 'x-account-id': ACCOUNT };
@@ -183,7 +183,7 @@ describe('headers without a signature', () => {
     expect(await get(1, { 'x-account-id': OTHER_ACCOUNT })).toBe('AccessDenied');
   });
 
-  test('are refused where only signatures count; nobody in particular may still ask', async () => {
+  test('are refused where only signatures count; an anonymous caller may still ask', async () => {
     expect(await get(2, { 'x-account-id': ACCOUNT })).toBe('AccessDenied');
     expect(await get(2, { 'x-principal-arn': `arn:aws:iam::${ACCOUNT}:user/AKIAOURS` })).toBe('AccessDenied');
     expect(await get(2, {})).toBe('AccessDenied');

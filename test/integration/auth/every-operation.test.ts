@@ -1,5 +1,5 @@
-// Every operation asks for the permissions that AWS documents for it, on both planes alike: over HTTP with the AWS SDK and over
-// NATS. A row that is missing here is an operation that nobody judged.
+// Every operation asks for the permissions that AWS documents for it, on both planes alike: over HTTP with
+// the AWS SDK and over NATS. A row that is missing here is an unchecked operation.
 //
 // Source: https://docs.aws.amazon.com/AmazonS3/latest/userguide/using-with-s3-policy-actions.html.
 
@@ -470,7 +470,7 @@ describe('a bucket whose requesters pay', () => {
     await pay('Requester');
   });
 
-  test('serves other accounts that say so, its own in any case, and nobody else', async () => {
+  test('serves other accounts that say so, its own in any case, and no other caller', async () => {
     expect((await access.bench.ask('GetBucketRequestPayment', B)).result).toEqual({ Payer: 'Requester' });
     expect([await told('otherTenant', get), await told('anybody', payingGet)]).toEqual([DENIED, DENIED]);
     expect([await told('otherTenant', payingGet), await told('root', get)]).toEqual([ALLOWED, ALLOWED]);

@@ -395,7 +395,7 @@ describe('sessions', () => {
     expect([other.status, await other.text()]).toEqual([400, expect.stringContaining('InvalidToken')]);
   });
 
-  test('end when they are taken back, because nobody remembers them', async () => {
+  test('end when they are revoked, because no node caches them', async () => {
     const keys = await roleSession();
     const s3 = bench.s3(keys);
     expect(await read(s3)).toBe('ok');
@@ -417,7 +417,7 @@ describe('callers on the bus', () => {
 });
 
 describe('trouble of NATS', () => {
-  test('is 503 while it lasts, and over when it is: nobody gives up', async () => {
+  test('is 503 while it lasts, and over when it is: no node gives up', async () => {
     const lonely = await startNats();
     const own = await connect({ servers: lonely.urls });
     const elsewhere = await SpinifexIam.create(own);

@@ -1,4 +1,4 @@
-// Addresses that cannot be had are named, with whoever has them, before anything is written.
+// Addresses that cannot be had are named, with the process that holds them, before anything is written.
 
 import { spawn } from 'node:child_process';
 import { createSocket } from 'node:dgram';

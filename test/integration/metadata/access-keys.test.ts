@@ -28,7 +28,7 @@ const keyRecord = (id, fields = {}) => ({
   ...fields,
 });
 
-test('a key that one node makes, another one knows, and one that is revoked nobody', async () => {
+test('a key created on one node is known to another, and a revoked key to none', async () => {
   const [{ plane: first }, { plane: second }] = [
     await planes.open(nats.urls, 1),
     await planes.open(nats.urls, 2),

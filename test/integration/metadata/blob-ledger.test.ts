@@ -56,7 +56,7 @@ test('two damaged shards of one blob on one node are both journalled', async () 
   }
 });
 
-test('a debt that arrives while somebody waits is handed out at once', async () => {
+test('a debt that arrives while a caller waits is handed out at once', async () => {
   const waiting = plane.nextRepair(600_000);
   await systemClock.sleep(300);
   const beganMs = Date.now();

@@ -69,7 +69,7 @@ test('new objects stop at the limit, reads and deletions go on, and truncation m
   expect(await keysOf(plane, 'full')).toHaveLength(written - 9);
 }, 60_000);
 
-/** Fills what is left with messages of somebody else's, until JetStream refuses the next one. */
+/** Fills what is left with foreign messages, until JetStream refuses the next one. */
 async function fill(connection: BusConnection, subject: string): Promise<void> {
   for (const bytes of [500_000, 10_000, 100, 0]) {
     const client = new StreamClient(connection, 'KV_s3');
@@ -105,7 +105,7 @@ test('a cluster without room has no leader: what its servers say of the stream i
   try {
     const admin = await StreamAdmin.open(bus.control);
     expect((await admin.ensure({ ...SETTINGS, name: 'KV_s3', subjects: ['$KV.s3.>'] })).leader).toMatch(/^n/);
-    await fill(bus.control, '$KV.s3.zz').catch(() => undefined); // the last one may find nobody who refuses it
+    await fill(bus.control, '$KV.s3.zz').catch(() => undefined); // the last one may get no reply
     const answer = await bus.control.nats.request('$JS.API.STREAM.INFO.KV_s3');
     expect(answer.json()).toMatchObject({ state: {}, cluster: { replicas: [{}, {}, {}] } });
     await expect(admin.state('KV_s3')).rejects.toMatchObject({ code: 'metadata-unavailable' });

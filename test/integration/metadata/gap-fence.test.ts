@@ -73,7 +73,8 @@ test('at every safe revision a lagging follower holds the last write of every ke
     if (outcome.kind !== 'stored') throw new Error(outcome.kind);
     written.push({ subject, sequence: outcome.sequence });
   };
-  // Thousands of keys first, the oldest of them overwritten: whoever starts now passes holes on its way to the new values.
+  // Thousands of keys first, the oldest of them overwritten: a node that starts now passes holes on its way
+  // to the new values.
   const cold = Array.from({ length: 2_500 }, (_, at) => `gaps.cold${at}`);
   await Promise.all(cold.map(write));
   await Promise.all(cold.slice(0, 500).map(write));

@@ -68,7 +68,7 @@ test.each([
   ['record', 'vermilion', () => keysOf(two.plane, 'old', { prefix: 'a' })],
   ['record in a count', 'vermilion', () => two.plane.kmsKeys.use('any', '')],
 ])(
-  'a rotten %s is an error until the view is whole again, and no other read fails or is old',
+  'a corrupt %s is an error until the view is whole again, and no other read fails or is old',
   async (what, text, read) => {
     await rot(two, text);
     await expect(read()).rejects.toMatchObject(corrupt);
@@ -112,7 +112,7 @@ test('a node whose note of the truncation is corrupt replaces its view before it
   expect(await isRotten(two)).toBe(false);
 });
 
-test('it is not given up for one that has rotted elsewhere', async () => {
+test('it is not given up for one that is corrupt elsewhere', async () => {
   await one.plane.objects.put(at('other', 'zz'), someObject({ meta: { colour: 'ultramarine' } }), 'any');
   const three = await open(3);
   await planes.close(three);

@@ -1,4 +1,4 @@
-// Records leave the stream, and nobody who asks the store for them notices. Over three real nats-servers.
+// Records leave the stream, and no reader that asks the store for them notices. Over three real nats-servers.
 
 import { readdir, rm } from 'node:fs/promises';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';

@@ -304,7 +304,7 @@ test('open uploads go with their bucket, and not with one that is not empty', as
   expect(await plane.uploads.get(address)).toBeUndefined();
 });
 
-test('whoever reads the stream by eye finds every kind of record under its own name', () => {
+test('an operator who reads the stream finds every kind of record under its own name', () => {
   const id = 'a'.repeat(32);
   expect(uploadSubject('b1', id, 'x/y z')).toBe(`$KV.s3.u.b1.${id}.x.y=20z`);
   expect(partSubject('b1', id, 12)).toBe(`$KV.s3.p.b1.${id}.12`);

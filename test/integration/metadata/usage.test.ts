@@ -1,4 +1,4 @@
-// How much is in a bucket: counted with every change, and the same when it is counted anew.
+// How much is in a bucket: counted with every change, and the same when it is recounted.
 
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import {
@@ -42,7 +42,7 @@ async function usageIn({ plane }) {
   return plane.usage.of(bucketId);
 }
 
-test('is counted with every change, and by an upgrade from a view that nobody counted', async () => {
+test('is counted with every change, and by an upgrade from a view without counts', async () => {
   const one = await planes.open(nats.urls, 1);
   const { objects, uploads, buckets } = one.plane;
   await buckets.put(someBucket('counted'), 'absent');

@@ -15,7 +15,7 @@ describe('any JSON', () => {
             return member === null && !Array.isArray(this) ? undefined : member;
           },
         );
-        // A reviver cannot keep a null at the top, which is nobody's member.
+        // A reviver cannot keep a null at the top, which is not a member of any object.
         expect(withoutAbsent(value)).toEqual(value === null ? null : expected);
       }),
     );

@@ -98,7 +98,9 @@ class ModelStream {
     return this.stored.findLast((entry) => entry.subject === subject)?.sequence ?? 0;
   }
 
-  /** Somebody else writes, the quorum catches up, or the leader changes and what it had not passed on is gone. */
+  /**
+   * Another node writes, the quorum catches up, or the leader changes and what it had not passed on is gone.
+   */
   disturb(): void {
     for (let left = this.#chance.integer(0, 3); left > 0; left -= 1) {
       const what = this.#chance.fraction();
@@ -241,7 +243,7 @@ async function commitOnce(chance: SeededChance, stream: ModelStream): Promise<Co
   }
 }
 
-test('committed is stored, for good and once; a conflict is not, and never will be', async () => {
+test('committed is stored, permanently and once; a conflict is not, and never will be', async () => {
   const seen: Record<string, number> = {};
   await fc.assert(
     fc.asyncProperty(fc.integer(), async (seed) => {

@@ -70,7 +70,7 @@ function lookingAt(note) {
   ];
 }
 
-test('a refusal is believed, and nobody looks whether the commit took place', async () => {
+test('a refusal is believed, and the writer does not check whether the commit took place', async () => {
   const blind = () => (subjects, messageId) => ({
     messageId,
     own: [],

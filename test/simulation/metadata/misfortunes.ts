@@ -124,7 +124,7 @@ export class Nemesis {
       node.empty();
       return () => this.#comeBack([node]);
     },
-    // Whoever has an empty disk may ask one that was away for long.
+    // A node with an empty disk may ask one that was away for long.
     'old-giver': async () => {
       const [old, empty] = this.#chance.shuffled(this.#world.nodes);
       old!.kill();
@@ -168,7 +168,7 @@ export class Nemesis {
     return () => this.#comeBack(nodes);
   }
 
-  /** Whoever has a view to give may die while it does. */
+  /** A node may die while it transfers its view. */
   async #comeBack(nodes: readonly SimNode[]): Promise<void> {
     const { time } = this.#world;
     for (const node of nodes) node.start();

@@ -50,7 +50,7 @@ export class SimJetStream {
     this.consumers = parts.consumers;
   }
 
-  /** False: nobody hears this. */
+  /** If false, the reply is lost. */
   hear(home: SimServer, request: Request): boolean {
     const { subject, reply, payload } = request;
     if (subject === '$SYS.REQ.USER.INFO') {

@@ -58,7 +58,9 @@ export class SimNode {
     this.#run();
   }
 
-  /** kill -9. What is on the disk now is what the next process finds; this one writes on where nobody looks. */
+  /**
+   * kill -9. What is on the disk now is what the next process finds; this one writes on to a detached copy.
+   */
   kill(): void {
     if (!this.process.isAlive) return;
     this.#parts.time.note(`kill ${this.id}`);

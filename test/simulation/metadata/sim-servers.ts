@@ -1,14 +1,15 @@
 // Three NATS servers with one Raft group, in memory: what they promise, and their bad habits.
 //
-// Promises: what was acknowledged is on a quorum, in one order, and whoever is elected has it.
-// Bad habits: a leader that was cut off goes on answering from what it knows, refuses commits by it and takes others that never happen; a
-// commit under way when the leader changes may happen or not; followers lag; without a leader every server answers how it sees the stream.
+// Promises: what was acknowledged is on a quorum, in one order, and every elected leader has it.
+// Bad habits: a leader that was cut off goes on answering from what it knows, refuses commits by it and takes
+// others that never happen; a commit under way when the leader changes may happen or not; followers lag;
+// without a leader every server answers how it sees the stream.
 
 import type { SeededChance } from '../../support/seeded-chance.ts';
 import type { SimTime } from '../protocol/sim-time.ts';
 import { StreamCopy, type Operation, type Published } from './stream-copy.ts';
 
-/** A leader that hears nobody gives up after this. */
+/** A leader that hears from no follower gives up after this. */
 const LONELY_MS = 10_000;
 const MAJORITY = 2;
 
@@ -16,7 +17,7 @@ interface Proposal {
   readonly stream: string;
   readonly operation: Operation;
   readonly readyMs: number;
-  /** Another server has heard of it: whoever leads next may carry it out. */
+  /** Another server has heard of it: the next leader may carry it out. */
   readonly isKnown: boolean;
   readonly done: (result: number) => void;
 }

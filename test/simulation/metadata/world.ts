@@ -48,7 +48,7 @@ const TRUNCATION_MS = 3_000;
 const OPERATION_LIMIT_MS = 120_000;
 const START_LIMIT_MS = 120_000;
 const HISTORY_LIMIT_MS = 60 * 60_000;
-/** Nobody else lies there, and it needs no disk. */
+/** No other node uses that path, and it needs no disk. */
 const MEMORY = '/dev/shm';
 /** What an operation may end with when the cluster is in trouble. */
 const TROUBLE: readonly string[] = ['metadata-unavailable', 'store-closed', 'peer-unreachable'];
@@ -338,7 +338,7 @@ export class World {
     return kind === 'committed';
   }
 
-  /** As the store does it: a commit that lost a race is decided anew, on what is there then. */
+  /** As the store does it: a commit that lost a race is decided again, on what is there then. */
   async #decide(
     at: Operation,
     attempt: (found: Versioned<ObjectRecord> | undefined) => Promise<RegisterAction | undefined>,

@@ -242,7 +242,7 @@ test('a node that waits for ever is noticed', async () => {
   expect(await caught(plant, { misfortunes: ['slow'] })).toMatch(/^I7/);
 });
 
-test('nobody repairs', async () => {
+test('no node repairs', async () => {
   const maintenance: Plant['maintenance'] = (plan) => ({
     ...plan,
     repair: { ...plan.repair, enabled: false },
@@ -251,12 +251,12 @@ test('nobody repairs', async () => {
   expect(await caught({ maintenance }, { misfortunes })).toMatch(/^I3: .*(was not repaired|misses a shard)/);
 });
 
-test('nobody scrubs', async () => {
+test('no node scrubs', async () => {
   const maintenance: Plant['maintenance'] = (plan) => ({ ...plan, scrub: { ...plan.scrub, enabled: false } });
   expect(await caught({ maintenance }, { misfortunes: ['rot'] })).toMatch(/^I3: .* was not repaired/);
 });
 
-test('nobody collects orphans', async () => {
+test('no node collects orphans', async () => {
   const maintenance: Plant['maintenance'] = (plan) => ({
     ...plan,
     orphans: { ...plan.orphans, enabled: false },

@@ -9,7 +9,7 @@ export const FROZEN = {
   keys: 3,
 } as const satisfies Partial<WorldOptions>;
 
-/** Shards that nobody names go within half a minute. */
+/** Unreferenced shards are deleted within half a minute. */
 export const EARLY_COLLECTION: Plant = {
   maintenance: (plan) => ({ ...plan, orphans: { enabled: true, graceMs: 10_000, intervalMs: 5_000 } }),
 };

@@ -19,7 +19,7 @@ export interface NeededShard {
 }
 
 export class Inventory {
-  /** `node name` of shards that a misfortune destroyed and nobody has repaired yet. */
+  /** `node name` of shards that a fault destroyed and that are not repaired yet. */
   readonly destroyed = new Set<string>();
   readonly #metadata: SimMetadata;
   readonly #disks: ReadonlyMap<number, NodeDisk>;
@@ -80,7 +80,7 @@ export class Inventory {
     return [];
   }
 
-  /** After all was healed: what was owed is paid, what nobody names is gone. */
+  /** After all faults have ended, every pending repair is done and every unreferenced shard is deleted. */
   judgeRest(): readonly string[] {
     const wrong: string[] = [];
     const named = new Set<string>();

@@ -177,7 +177,7 @@ export class Nemesis {
     this.#world.mend();
   }
 
-  /** Does something while nobody writes and no late commit is under way. */
+  /** Does something while no client writes and no late commit is under way. */
   async #undisturbed<T>(work: () => T): Promise<T | undefined> {
     const { time } = this.#world;
     if (time.nowMs < this.#heldUpMs + LATE_COMMIT_MS) return undefined;

@@ -77,7 +77,7 @@ export class SimMetadata {
   of(life: Incarnation): MetadataPlane {
     const view = this.views.get(life.node)!;
     const bucket = { record: this.bucket, revision: 1 };
-    // What is missing is not simulated: whoever asks for it fails at once.
+    // What is missing is not simulated: a call to it fails at once.
     const simulated: Partial<MetadataPlane> = {
       objects: {
         get: (address) => this.#ask(life, () => this.truth.get(nameOf(address))),
@@ -380,7 +380,7 @@ export class SimView {
   }
 }
 
-/** Asked anew after every wait: the process may have died meanwhile. */
+/** Asked again after every wait: the process may have died meanwhile. */
 function isDead(life: Incarnation): boolean {
   return !life.alive;
 }

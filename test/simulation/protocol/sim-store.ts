@@ -263,7 +263,7 @@ export class SimStore implements SimulatedStore {
     if (this.#disk.shards.has(name) && !replaces)
       throw new PredastoreError('shard-exists', 'already committed');
     this.#disk.put(shard);
-    // Durable, but the answer still has to be given: a crash here is a commit that nobody heard of.
+    // Durable, but the answer still has to be given: a crash here is a commit without an acknowledgement.
     await this.#work();
   }
 

@@ -1,11 +1,13 @@
-// A whole cluster in simulated time: the real objects room, shard client, shard server, reclaimer and maintenance (repair, scrub,
-// orphans) of every node over a simulated network, disk and metadata service, driven from one seed, judged after every step.
+// A whole cluster in simulated time: the real objects room, shard client, shard server, reclaimer and
+// maintenance (repair, scrub, orphans) of every node over a simulated network, disk and metadata service,
+// driven from one seed, judged after every step.
 //
 // Invariants that are checked (I1 … of docs/architecture.md):
-//   I1  a reader gets exactly the bytes of one write, the one its record names; a shard never changes under its name.
-//   I2  whatever the truth names can be read: every shard that is not recorded as missing and that no misfortune destroyed is on its
+//   I1  a reader gets exactly the bytes of one write, the one its record names; a shard never changes under
+//   its name. I2  whatever the truth names can be read: every shard that is not recorded as missing and that
+//   no misfortune destroyed is on its
 //       node, K whole ones are there, and a restart finds them.
-//   I3  once all is healed everything owed is repaired, and nothing is stored that nobody names.
+//   I3  once all is healed everything owed is repaired, and nothing is stored that no record references.
 //   I7  every operation ends within a bound of simulated time.
 //   and every key is a linearizable register.
 
@@ -193,7 +195,7 @@ export class World implements PlantedWorld, TroubledWorld {
     };
   }
 
-  /** Every link, disk and process as it should be; what rotted stays rotten. */
+  /** Every link, disk and process as it should be; corrupt shards stay corrupt. */
   heal(): void {
     this.mend();
     this.hurry();

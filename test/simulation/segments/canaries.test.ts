@@ -17,7 +17,7 @@ const PROGRAM = new URL('simulate.ts', import.meta.url);
 const RUNS: Readonly<Record<Canary['caughtBy'], number>> = { crash: 60, faults: 1, corruption: 2000 };
 const AT_ONCE = 2;
 const SECONDS_MAX = 300;
-/** A history takes a tenth of a second of a core that nobody else wants. */
+/** A history takes a tenth of a second of an otherwise idle core. */
 const SECONDS_PER_HISTORY_MAX = 2;
 /** Histories of the engine without a bug. */
 const SOUND_RUNS = Number(env['SIMULATION_RUNS'] ?? 15);

@@ -99,7 +99,7 @@ async function useDamaged(
   await store(shards, keyOf(99), 9000);
   demand((await load(shards, keyOf(99)))?.equals(expectedBytes(99, 9000)) === true, 'the store goes on');
   await shards.delete(LENGTHS.map((_, number) => keyOf(number)));
-  // Its commit comes after the counting anew that a damaged row asks for.
+  // Its commit comes after the recount that a damaged row asks for.
   await store(shards, keyOf(98), 100);
   demand((await shards.status()).shards === 2, 'nothing is counted that is not there');
   await shards.close();

@@ -25,7 +25,7 @@ export class Expectation {
     this.#set(key, [...this.of(key), state]);
   }
 
-  /** It ended; or somebody looked. */
+  /** The operation ended, or a read observed its outcome. */
   settle(key: number, state: ShardState): void {
     this.#set(key, [state]);
   }

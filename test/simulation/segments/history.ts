@@ -193,7 +193,8 @@ export class History {
     try {
       await writer.commit(recordOf(keyOf(number)));
     } catch (error) {
-      // After an error nobody provoked the history ends anyway. Refused as a duplicate: only when it may have been there.
+      // After an error that was not injected the history ends anyway. Refused as a duplicate: only when it
+      // may have been there.
       if (codeOf(error) === 'shard-exists' && before.length > 1) {
         const present = before.filter((state) => state !== 'absent');
         demand(present.length === 1, 'a key has one other state');
@@ -294,7 +295,10 @@ export class History {
     );
   }
 
-  /** Everything is deleted and nobody holds anything: only segments that take extents are left, and little in them. */
+  /**
+   * Everything is deleted and no reader is open: only segments that take extents are left, and little in
+   * them.
+   */
   async expectBaseline(directSegments = 0): Promise<void> {
     const { expected } = this.#parts;
     for (const { key, reader } of this.#held.splice(0)) await drain(key, reader);

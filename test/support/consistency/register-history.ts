@@ -49,9 +49,10 @@ function expiryOf({ action, beganAt }: RegisterEvent, lifetimeMs: number): Regis
 }
 
 /**
- * A write of unknown outcome that nobody read can be left out: whatever order explains the history with it explains it
- * without, but for refusals: what stood in their way may have been that very write, so they tell nothing once it may have happened.
- * One that was read happened before the first answer that shows it. Removals of unknown outcome stay optional.
+ * A write of unknown outcome that no client read can be left out: whatever order explains the history with it
+ * explains it without, but for refusals: what stood in their way may have been that very write, so they tell
+ * nothing once it may have happened. One that was read happened before the first answer that shows it.
+ * Removals of unknown outcome stay optional.
  */
 function settle(events: readonly RegisterEvent[]): History<RegisterAction> {
   const seenAt = new Map<string, number>();

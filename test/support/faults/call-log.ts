@@ -7,7 +7,10 @@ export interface CallFigure {
   done: number;
   unknown: number;
   longestMs: number;
-  /** The same, but only the time in which the gateway that was asked was seen to live; 0 where nobody watches. */
+  /**
+   * The same, but only the time in which the gateway that was asked was seen to live; 0 if the gateway is not
+   * monitored.
+   */
   longestLivedMs: number;
 }
 

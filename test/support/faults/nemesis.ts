@@ -1,7 +1,8 @@
-// What happens to a cluster while clients use it: a schedule of faults drawn from a seed, each with a beginning and an end.
+// What happens to a cluster while clients use it: a schedule of faults drawn from a seed, each with a
+// beginning and an end.
 //
-// Invariant: a fault leaves nothing behind; after `end` every node runs and every link is whole. What destroys data for good (rot, a lost
-// index) hits one node per run only, because M = 1 promises no more.
+// Invariant: a fault leaves nothing behind; after `end` every node runs and every link is whole. What
+// destroys data permanently (rot, a lost index) hits one node per run only, because M = 1 promises no more.
 
 import { nodeId } from '../../../src/base/core/ids.ts';
 import { SeededChance } from '../seeded-chance.ts';
@@ -125,7 +126,7 @@ const BEGIN: Readonly<Record<FaultName, Begin>> = {
     await cluster.stop(node);
     return () => cluster.bringUp([node]);
   },
-  // Nobody waits for repairs in between, as an operator in a hurry would not.
+  // The steps do not wait for repairs in between, like an operator in a hurry.
   'rolling-restart': async (cluster) => {
     for (const node of cluster.nodes) {
       await cluster.stop(node);

@@ -200,7 +200,10 @@ async function pauseWriter({ operator, clients, chance, node, other }: StepConte
   await pause(RECLAIMED_MS);
 }
 
-/** The scrub belongs to the step: a rotten shard that nobody has read, and a new disk elsewhere, would be two losses at once. */
+/**
+ * The scrub belongs to the step: an undetected corrupt shard, and a new disk elsewhere, would be two losses
+ * at once.
+ */
 async function flipOneBit(context: StepContext): Promise<void> {
   const { operator, chance, node } = context;
   await takeDown(context, node);

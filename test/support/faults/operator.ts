@@ -67,7 +67,7 @@ export class Operator {
     return this.#untilOk('status', '--caught-up');
   }
 
-  /** Has a node read all its shards. Until then no command can know of a shard that has rotted. */
+  /** Has a node read all its shards. Until then no command can know of a corrupt shard. */
   async scrub(node: number): Promise<void> {
     const calls = await NodeCalls.connect(new ClusterAccess(this.cluster.cluster), WAIT_LIMIT_MS);
     let before: ReplyOf<'AdminMaintenance'>['scrub'] | undefined;

@@ -1,7 +1,9 @@
-// Whether a gateway lives, as somebody outside sees it: a probe that needs nothing but its process is answered again and again.
+// Whether a gateway lives, as an external client sees it: a probe that needs nothing but its process is
+// answered again and again.
 //
-// It is the clock by which stalls are judged: a request may take as long as its gateway is frozen, dead or starved of CPU, and as short a
-// time as promised of what remains. A busy machine slows both alike, so that the bound holds on it too.
+// It is the clock by which stalls are judged: a request may take as long as its gateway is frozen, dead or
+// starved of CPU, and as short a time as promised of what remains. A busy machine slows both alike, so that
+// the bound holds on it too.
 
 import { systemClock } from '../../../src/base/platform/clock.ts';
 import type { S3Wire } from './s3-wire.ts';

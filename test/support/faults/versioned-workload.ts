@@ -99,7 +99,7 @@ export class VersionedWorkload {
       await this.#untilKnown(gateway, status === 'Suspended');
   }
 
-  /** Until a gateway writes as the bucket says: what it does before is nobody's promise. */
+  /** Until a gateway writes as the bucket says: what it does before is not guaranteed. */
   async #untilKnown(gateway: number, isSuspended: boolean): Promise<void> {
     const endsAt = performance.now() + (this.#options.patienceMs ?? VISIBLE_WITHIN_MS);
     const request = { method: 'PUT', path: `/${this.#options.bucket}/${PROBE_KEY}` } as const;

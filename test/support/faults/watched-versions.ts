@@ -1,8 +1,9 @@
-// The keys of a versioned bucket under a workload: what was asked of each and what was answered, and everything that only reads.
+// The keys of a versioned bucket under a workload: what was asked of each and what was answered, and
+// everything that only reads.
 //
-// Owns: the history of every key, which version id belongs to which body, and the judgement. Refuses: writing; that is
-// versioned-workload.ts.
-// Invariant: a body has one version id, whoever tells it. Those that were written where versioning is suspended all have the id null.
+// Owns: the history of every key, which version id belongs to which body, and the judgement. Refuses:
+// writing; that is versioned-workload.ts. Invariant: a body has one version id, whichever node reports it.
+// Those that were written where versioning is suspended all have the id null.
 
 import {
   checkVersions,
@@ -18,7 +19,7 @@ import type { WireReply } from './s3-wire.ts';
 
 const VERSIONS_PAGE = 1000;
 const NULL_ID = 'null';
-/** A key of the bucket that nobody judges. */
+/** A key of the bucket that the checker ignores. */
 export const PROBE_KEY = 'probe';
 
 export interface Actor extends Caller {
@@ -77,7 +78,7 @@ export class WatchedVersions {
     return key;
   }
 
-  /** A version of the key that somebody was told of, gone or not. */
+  /** A version of the key that a client was told of, gone or not. */
   someVersion({ chance }: Actor, key: string): string | undefined {
     const told = (this.histories.get(key) ?? [])
       .slice(-30)

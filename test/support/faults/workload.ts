@@ -1,8 +1,8 @@
 // Clients of a cluster that write, copy, read, list and delete in one bucket without versions.
 //
-// Owns: what they do, and what an answer to a write proves. What was answered is kept and judged by watched-keys.ts; what happens to the
-// cluster meanwhile is somebody else's.
-// Invariant: an operation is recorded as happened only after a whole 2xx (or a refusal that proves something), as not happened only
+// Owns: what they do, and what an answer to a write proves. What was answered is kept and judged by
+// watched-keys.ts; what happens to the cluster meanwhile is up to the caller. Invariant: an operation is
+// recorded as happened only after a whole 2xx (or a refusal that proves something), as not happened only
 // after a 4xx; everything else is an unknown outcome.
 
 import type { RegisterAction, RegisterEvent } from '../consistency/register-history.ts';

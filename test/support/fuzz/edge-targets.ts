@@ -175,7 +175,7 @@ async function authenticate(target: string, headers: ReadonlyMap<string, string>
   const { query } = parseTarget(target);
   try {
     const result = await verifier.authenticate({ method: 'GET', target, headers }, query);
-    // Nobody who does not know the secret makes a signature that holds.
+    // A valid signature cannot be made without the secret.
     if (result.kind === 'signed') throw new Wrong('a forged signature was believed');
   } catch (error) {
     if (!(error instanceof S3Error) || error.code !== 'SignatureDoesNotMatch') throw error;

@@ -65,7 +65,7 @@ describe('a presigned URL of version 2', () => {
       code: 'AccessDenied',
       message: 'Request has expired.',
     });
-    // Nobody can tell when it was made: conditions on the age of a signature hold it for the oldest.
+    // The signing time is unknown, so conditions on the age of a signature treat it as the oldest possible.
     expect(await authenticate({ target: LINK, nowMs: 0 })).toMatchObject({ signedAtMs: 0 });
   });
 

@@ -120,7 +120,7 @@ describe('internal failures', () => {
     });
   });
 
-  test('a full store is 507, for good', () => {
+  test('a full store is 507, and is not retried', () => {
     const error = s3ErrorOf(new PredastoreError('store-full', 'x'));
     expect(error).toMatchObject({ code: 'InsufficientStorage', status: 507, headers: {} });
   });

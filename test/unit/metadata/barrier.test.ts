@@ -54,7 +54,7 @@ describe('the barrier', () => {
     expect(await Promise.all(crowd)).toEqual([2, 2, 2]);
   });
 
-  test('after a head start the next question follows the last, and still nobody shares an earlier one', async () => {
+  test('after a head start the next question follows the last, and still no caller shares an earlier one', async () => {
     const questions = [];
     const barrier = new Barrier(
       () => new Promise((resolve) => questions.push(resolve)),

@@ -65,7 +65,7 @@ test.each([1, 2])('a commit of %i records is not sent after a pause beyond its d
   expect(sent).toBe(0);
 });
 
-test('a read that is under way when the log is closed does not try until patience is over', async () => {
+test('a read that is under way when the log is closed does not try until its deadline', async () => {
   const clock = new ManualClock();
   let asked = 0;
   const last = (): Promise<object> => {
@@ -326,7 +326,7 @@ describe('a commit that was refused', () => {
     expect(await two.outcome(two.log.commitAll(both))).toEqual({ kind: 'committed', revision: 6 });
   });
 
-  test('is a conflict when somebody else was first', async () => {
+  test('is a conflict when another writer was first', async () => {
     const one = new ScriptedStream([(_, there) => (there.store(6), NOT_ANSWERED)]);
     expect(await one.outcome(one.log.commit(overRevision5))).toEqual({ kind: 'conflict' });
     const two = new ScriptedStream([(_, there) => (there.store(9, 'x', OTHER), REFUSED)]);

@@ -57,7 +57,7 @@ test('a clock that is set back makes nothing ripe sooner', () => {
   expect(reclaim.graceCutoffMs(GRACE_MS)).toBeLessThan(stampedMs);
 });
 
-test('nobody knows what the clock was before the process began: the first grace is waited for', () => {
+test('the clock before the process started is unknown: the first grace is waited for', () => {
   const { pass, reclaim } = clocks();
   expect(reclaim.graceCutoffMs(GRACE_MS)).toBe(0);
   pass(GRACE_MS);

@@ -184,7 +184,7 @@ test('a view whose last transaction gave back pages at the end is whole', async 
   expect(JSON.parse(view.recordAt(CAT).record).size).toBe(5);
 });
 
-test('a view that cannot be read is kept beside the one that is made anew', async () => {
+test('a view that cannot be read is kept beside the one that is rebuilt', async () => {
   await openWith({ 'records.lmdb': 'v6' });
   await view.close();
   const path = view.path;

@@ -61,7 +61,7 @@ test('after reading ahead, overwrites all over the bucket hardly wait for the di
     await view.close();
   }));
 
-test('a cold view takes overwrites, deletions and what nobody can read', () =>
+test('a cold view takes overwrites, deletions and unreadable records', () =>
   inTemporaryDirectory(async (directory) => {
     const view = await coldView(directory);
     const broken = batchOf(view, spread(1));

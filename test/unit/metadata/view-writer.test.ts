@@ -66,7 +66,7 @@ test('what was delivered of a subject is gathered until the view has it, also wh
   expect(view.position.applied).toBe(2);
 });
 
-test('what comes while a write is under way waits for company, and is written when the writer closes', async () => {
+test('what comes while a write is under way waits for a batch, and is written when the writer closes', async () => {
   const sizes: number[] = [];
   const endings: (() => void)[] = [];
   const view = {

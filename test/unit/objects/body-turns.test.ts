@@ -1,4 +1,4 @@
-// Long bodies give way to short ones, and to nobody else.
+// Long bodies give way to short ones, and to nothing else.
 
 import { randomBytes } from 'node:crypto';
 import { expect, test } from '@jest/globals';

@@ -19,7 +19,7 @@ describe('an early read', () => {
     expect(bench.shards.openDownloads).toBe(0);
   });
 
-  test('is deciphered for whoever has the key, and let go for others', async () => {
+  test('is deciphered for a caller that has the key, and let go for others', async () => {
     const bench = new ObjectBench();
     const [bytes, customerKey] = [randomBytes(300_000), { bytes: randomBytes(32) }];
     const request = { ...bench.at('a'), conditions: {}, headers: {}, meta: {}, requestId: 'r', customerKey };
@@ -113,7 +113,7 @@ describe('an early read', () => {
     expect((await bench.read('a')).equals(bytes)).toBe(true);
   });
 
-  test("that fails while the leader is still silent is nobody's unhandled rejection", async () => {
+  test('that fails while the leader is still silent causes no unhandled rejection', async () => {
     const bench = new ObjectBench();
     const bytes = randomBytes(300_000);
     await bench.put('a', bytes);

@@ -54,7 +54,7 @@ describe('a retention', () => {
     expect(asked(retention(mode, 2), retention(other, 3))).toBe(false);
   });
 
-  test('of mode GOVERNANCE gives way to those who bypass it, and of mode COMPLIANCE to nobody', () => {
+  test('of mode GOVERNANCE gives way to those who bypass it, and of mode COMPLIANCE to no caller', () => {
     for (const next of [retention('GOVERNANCE', 1), retention('COMPLIANCE', 1), undefined]) {
       expect(asked(retention('GOVERNANCE', 2), next, true)).toBe(true);
       expect(asked(retention('COMPLIANCE', 2), next, true)).toBe(false);

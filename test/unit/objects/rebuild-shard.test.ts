@@ -1,4 +1,4 @@
-// A shard that is made anew is the lost one, and is believed only when it was read back.
+// A shard that is rebuilt equals the lost one, and is trusted only when it was read back.
 
 import { expect, test } from '@jest/globals';
 import { rebuildShard } from '../../../src/objects/repair/rebuild-shard.ts';

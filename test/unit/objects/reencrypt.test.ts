@@ -33,7 +33,7 @@ async function read() {
   return collect(body.bytes, 10_000_000);
 }
 
-test('bytes in parts are written anew, once: the next key only wraps what opens them', async () => {
+test('bytes in parts are rewritten, once: the next key only wraps what opens them', async () => {
   const at = bench.at('k');
   const created = await stores.multipart.create({
     ...at,
@@ -62,7 +62,7 @@ test('bytes in parts are written anew, once: the next key only wraps what opens 
   expect((await read()).equals(Buffer.concat(bodies))).toBe(true);
 });
 
-test('an object that is replaced while its bytes are written anew stays what it became', async () => {
+test('an object that is replaced while its bytes are rewritten stays what it became', async () => {
   await bench.put('k', 'before');
   const moved = moveTo('a');
   await bench.put('k', 'after');

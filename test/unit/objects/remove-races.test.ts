@@ -1,4 +1,4 @@
-// What changes between the judgement of a deletion or write and its commit is judged anew.
+// What changes between the judgement of a deletion or write and its commit is checked again.
 
 import { expect, test } from '@jest/globals';
 import { bodyOf } from '../../../src/base/core/body.ts';

@@ -17,7 +17,7 @@ import { presenceOf, presencesOf, type ShardPresence } from '../../../storage/sh
 
 export interface SurveyParts {
   readonly shards: ShardClient;
-  /** The nodes of the cluster, whether they run or not. Any other node has left for good. */
+  /** The nodes of the cluster, whether they run or not. Any other node has left permanently. */
   readonly members: ReadonlySet<NodeId>;
   /** Writes with a shard that repair could not replace. Their shards are read, not only looked up. */
   readonly damaged: ReadonlySet<string>;

@@ -28,7 +28,7 @@ import { requireStartupSpace } from '../../../storage/data-directory/startup-spa
 
 type ReadinessTest = (id: NodeId) => Promise<boolean>;
 
-/** For a look whether somebody listens. */
+/** The timeout of the probe that checks whether a port is open. */
 const CONNECT_TIMEOUT_MS = 2_000;
 const POLL_MS = 100;
 /**
@@ -313,7 +313,7 @@ export function lastMessageOf(log: string): string {
   return /"msg":"((?:[^"\\]|\\.)*)"\}$/.exec(line)?.[1] ?? line.replace(/^s3d: /, '');
 }
 
-/** Whether somebody takes connections there. */
+/** Whether a process accepts connections at the address. */
 function isListening(address: { readonly host: string; readonly port: number }): Promise<boolean> {
   return new Promise((resolve) => {
     const socket = connect({ ...address, timeout: CONNECT_TIMEOUT_MS });

@@ -120,7 +120,7 @@ export class Upload {
     this.#id = undefined;
     for (const { id } of open.filter((upload) => upload.key === key).reverse()) {
       const parts = await listParts(this.#session, this.place, id);
-      // Somebody else may be sending another file under this name just now.
+      // Another client may be sending another file under this name just now.
       if (!(await this.#isOfFile(parts, partBytes))) continue;
       this.#id = id;
       return new Map(parts.map((part) => [part.number, part]));

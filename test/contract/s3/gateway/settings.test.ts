@@ -30,7 +30,7 @@ const SO_IN_ANY_CASE = [
   ...['GetBucketAccelerateConfiguration:RequestPayer', 'PutObjectLockConfiguration:RequestPayer'],
   // No object has annotations, or has been restored.
   ...['AnnotationDirective', 'OptionalObjectAttributes'],
-  // Destinations are not tried out, and object lock needs nobody's permission.
+  // Destinations are not tried out, and object lock needs no permission.
   ...['SkipDestinationValidation', 'PutObjectLockConfiguration:Token', 'PutBucketReplication:Token'],
   // A list of parts has nothing that a key opens.
   ...['SSECustomerAlgorithm', 'SSECustomerKey', 'SSECustomerKeyMD5'].map((name) => `ListParts:${name}`),
@@ -223,7 +223,7 @@ interface Built {
 /** Where a structure ends that has elements in it. */
 const STRUCTURE_END = /(?<=>)(?=<\/)/g;
 
-/** What the client is told in the end; `change` may write its document anew. */
+/** What the client is told in the end; `change` may rewrite its document. */
 async function answerTo(
   { name }: AwsOperation,
   input: Fields,

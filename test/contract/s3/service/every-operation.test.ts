@@ -1,5 +1,6 @@
-// Every operation of the contract, whoever added it, answers over a real NATS server what its documents promise: the
-// valid example is answered by a valid reply or an announced error, the invalid ones are refused, every subject is heard.
+// Every operation of the contract answers over a real NATS server what its documents promise: the
+// valid example is answered by a valid reply or an announced error, the invalid ones are refused, every
+// subject is heard.
 
 import { readFile } from 'node:fs/promises';
 import path from 'node:path';

@@ -67,7 +67,7 @@ describe('with documents that are built to hurt', () => {
     expect((await call(bench.plain, 's3.headbucket', { Bucket: 'photos' })).status).toBe('');
   });
 
-  test('a header that is there twice, in two spellings, makes nobody somebody else', async () => {
+  test('a header that is there twice, in two spellings, does not change the identity of the caller', async () => {
     const twice = headersOf({ 'X-Account-ID': OTHER_ACCOUNT, 'x-account-id': ACCOUNT });
     const get = (all: MsgHdrs): Promise<Msg> =>
       bench.plain.request('s3.getbucketpolicy', '{"Bucket":"photos"}', { headers: all, timeout: 10_000 });
@@ -129,7 +129,7 @@ describe('with signed messages of others', () => {
     expect(await send('s3.putobject', payload, own)).toBe('AccessDenied');
   });
 
-  test('a stream that was granted by a signature is turned to nobody else', async () => {
+  test('a stream that was granted by a signature cannot be redirected to another client', async () => {
     const payload = JSON.stringify({ Bucket: 'photos', Key: 'stream' });
     const ack = createInbox();
     const wish = (to: string): string => JSON.stringify({ v: 1, kind: 'stream', length: 5, ack: to });
@@ -151,7 +151,7 @@ describe('with offers that are never taken', () => {
   });
   afterAll(async () => fixture.close());
 
-  test('bodies that nobody fetches are bounded: the next one is SlowDown, small calls go on, declining makes room', async () => {
+  test('bodies that no client fetches are bounded: the next one is SlowDown, small calls go on, declining makes room', async () => {
     const accept = { 'S3-Accept': '{"v":1,"stream":true}' };
     const ask = (): Promise<Msg> =>
       request(plain, 's3.node.9.getobject', '{"Bucket":"b","Key":"big"}', accept);

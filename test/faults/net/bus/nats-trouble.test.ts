@@ -111,7 +111,7 @@ async function silentReader(url: string): Promise<Socket> {
   return socket;
 }
 
-test('a client that does not read what it asked for is cut off by the server, and nobody else waits for it', async () => {
+test('a client that does not read what it asked for is cut off by the server, and no other client waits for it', async () => {
   fixture.store.objects.set('half', patternBytes(380 * 1024));
   const before = executions();
   // Beyond what the server keeps there is what the kernel buffers of both ends take: tcp_rmem and tcp_wmem, up to 37 MiB.
@@ -132,7 +132,8 @@ test('a client that does not read what it asked for is cut off by the server, an
   }
   // Who waited for that client would wait for the server's write deadline, ten seconds; what it asked for is some seconds of work.
   expect(Math.max(...durations)).toBeLessThan(9_000);
-  // The last answers are still on their way to the server: whoever begins to read before it gives up may be in time.
+  // The last answers are still on their way to the server: a client that begins to read before it gives up
+  // may be in time.
   await until(async () => /slow consumer/i.test(await nats.server.logTail()), underLoad(5_000));
   // A paused socket hears of its end only once it reads what is left.
   socket.resume();

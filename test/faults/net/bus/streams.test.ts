@@ -183,7 +183,7 @@ describe('a sender that breaks the protocol is told so, and nothing is stored', 
   });
 });
 
-describe('a header that cannot be parsed costs its sender a stream, and nobody the connection', () => {
+describe('a header that cannot be parsed costs its sender a stream, and leaves the connection open', () => {
   test('to a receiver', async () => {
     const broken = await upload(MIB);
     await publishBadHeader(broken.grant.to, 'x');
@@ -443,7 +443,7 @@ describe('beside hundreds of slow streams', () => {
     expect(await put('new', fast)).toBe(sha1(fast));
   }, 60_000);
 
-  test('from several nodes, a client refuses the call, and bodies that nobody reads make room', async () => {
+  test('from several nodes, a client refuses the call, and unread bodies make room', async () => {
     await Promise.all([slowNode(2), slowNode(3)]);
     const calls = Array.from({ length: 400 }, (_, at) =>
       get('slow', CONTEXT, 2 + (at % 2)).then(async (bytes) => {

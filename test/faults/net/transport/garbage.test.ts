@@ -1,4 +1,5 @@
-// Whoever reaches the port may send anything: a QUIC listener throws it away, and its members notice nothing.
+// Any host that reaches the port may send anything: a QUIC listener throws it away, and its members notice
+// nothing.
 
 import { createSocket } from 'node:dgram';
 import { randomBytes } from 'node:crypto';

@@ -52,7 +52,7 @@ describe.each(['quic', 'tls', 'pipe'] as const)('%s', (kind) => {
   });
 });
 
-test('a TLS dial to somebody who accepts and says nothing is bounded', async () => {
+test('a TLS dial to a peer that accepts and says nothing is bounded', async () => {
   const sockets: Socket[] = [];
   const mute = createServer((socket) => sockets.push(socket)).listen(0, HERE);
   await once(mute, 'listening');

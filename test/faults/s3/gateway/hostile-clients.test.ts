@@ -68,7 +68,7 @@ describe('bodies', () => {
     expect(stored()).toBe(0);
   });
 
-  test('eight senders that stall at once are all cut off, and hold up nobody else', async () => {
+  test('eight senders that stall at once are all cut off, and hold up no other sender', async () => {
     const stalled = await Promise.all(
       Array.from({ length: 8 }, async (_, n) => {
         const sender = await RawConnection.open(gateway.port);
@@ -156,7 +156,7 @@ describe('bodies', () => {
     expect(stored()).toBe(0);
   });
 
-  test('a payload name that nobody knows is refused', async () => {
+  test('an unknown payload name is refused', async () => {
     connection.send(
       `${signedHead({ ...PUT, payload: 'STREAMING-MAGIC' }).head}Content-Length: 5\r\n\r\nhello`,
     );

@@ -1,5 +1,6 @@
-// A disk that takes no more: the commit of an LMDB fails, its caller is told, and the process lives on. (lmdb-js tells of such a
-// failure in more promises than the one it returns; each that nobody hears would end s3d.)
+// A disk that takes no more: the commit of an LMDB fails, its caller is told, and the process lives on.
+// (lmdb-js tells of such a failure in more promises than the one it returns; each unhandled one would end
+// s3d.)
 
 import { execFile } from 'node:child_process';
 import { mkdtemp, rm } from 'node:fs/promises';

@@ -16,7 +16,7 @@ beforeEach(async () => {
 });
 afterEach(() => rm(folder, { recursive: true }));
 
-/** What somebody reads who has no nats-server, in an environment of his own. */
+/** The message that a user sees when no nats-server is installed, in an isolated environment. */
 async function answerIn(environment, options = {}) {
   const program = `
     import { ensureNatsServer } from '${MODULES}src/cluster/nats-server/nats-binary.ts';

@@ -60,7 +60,7 @@ test('a server that syncs every write is believed by its own word', async () => 
   });
 });
 
-test('where nobody answers the configuration is believed, and that is said', async () => {
+test('where no server answers the configuration is believed, and that is said', async () => {
   const lines: string[] = [];
   const logger = { ...silentLogger, warn: (line: string) => void lines.push(line) };
   const unusableUrls = [

@@ -88,7 +88,7 @@ test('servers with the same key find each other over TLS and form a JetStream of
   }
 }, 60_000);
 
-test('nobody gets in who does not know the authority, or does not speak TLS', async () => {
+test('a client that does not trust the authority, or does not use TLS, is refused', async () => {
   const options = {
     servers: url(0),
     authenticator: nkeyAuthenticator(Buffer.from(auth.seed)),

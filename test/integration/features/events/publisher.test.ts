@@ -1,4 +1,4 @@
-// Events come from the metadata stream: whoever publishes may die between a commit and its event.
+// Events come from the metadata stream: the publisher may die between a commit and its event.
 
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 

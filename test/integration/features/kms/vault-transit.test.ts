@@ -126,7 +126,7 @@ test('a key that Vault seals opens on every node, and is asked for before the an
     secret.bytes,
   );
   expect(questions).toBe(2);
-  // In use all the time, through minutes without Vault: nobody notices.
+  // In use all the time, through minutes without Vault: no request fails.
   await clock.advance(151_000);
   mood = 'sealed';
   for (let minute = 0; minute < 2; minute += 1) {

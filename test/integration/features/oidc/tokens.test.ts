@@ -200,7 +200,7 @@ test('a provider that hangs delays only its own tokens, and only a limited numbe
   expect(provider.requests).toEqual([DISCOVERY]);
 });
 
-describe('a bad answer of the provider admits nobody, and the test says why', () => {
+describe('a bad answer of the provider admits no caller, and the test says why', () => {
   const discovery = (more) =>
     JSON.stringify({ issuer: provider.issuer, jwks_uri: `${provider.issuer}/jwks`, ...more });
   test.each([

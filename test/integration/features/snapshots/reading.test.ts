@@ -295,7 +295,7 @@ describe('access to a snapshot', () => {
     expect(await bench.read(alias, 'secret')).toBe('AccessDenied');
   });
 
-  test('of a deleted bucket is for the owning account, whoever has the name now', async () => {
+  test('of a deleted bucket is for the owning account, whichever account has the name now', async () => {
     const Bucket = await bench.newBucket();
     await bench.put(Bucket, 'key', 'mine');
     await putPolicy(Bucket, { Effect: 'Allow', Condition: IN_SNAPSHOT });

@@ -67,7 +67,7 @@ async function gather(): Promise<readonly unknown[]> {
   return found;
 }
 
-test('one node of three answers, as long as nobody else does', async () => {
+test('one node of three answers, as long as no other node does', async () => {
   for (const id of [1, 2, 3]) await node(id);
   const found = await gather();
   expect(found).toHaveLength(1);

@@ -217,7 +217,7 @@ describe('a client that', () => {
     await unknownPeer.close();
   });
 
-  test('holds the ticket of somebody else gets nothing, and the ticket stays good', async () => {
+  test('holds the ticket of another client gets nothing, and the ticket stays good', async () => {
     const other = clientTransport();
     const theirs = await offered(other.self);
     await offered(transport.self); // lets us in

@@ -143,7 +143,7 @@ describe('errors', () => {
     expect(msg.string()).not.toContain('secret');
   });
 
-  test('nobody there is the 503 of NATS', async () => {
+  test('a subject without responders gets the 503 of NATS', async () => {
     await expect(call(nc, 's3.headbucket', { Bucket: 'b' })).rejects.toThrow(/no responders/);
   });
 });

@@ -322,7 +322,7 @@ describe('failures', () => {
   });
 });
 
-describe('patience', () => {
+describe('timeouts', () => {
   test('a call lasts as long as the node says that it works on it', async () => {
     fixture = new BusFixture(nats.urls);
     const slow = serve('HeadBucket', async () => {

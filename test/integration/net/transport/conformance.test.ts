@@ -111,7 +111,7 @@ describe.each(TRANSPORT_KINDS)('%s', (kind) => {
     expect(await request(pair!, Buffer.from('still here'))).toEqual(Buffer.from('still here'));
   });
 
-  test('a reader that never reads stops the writer at the credit, and nobody else', async () => {
+  test('a reader that never reads stops the writer at the credit, and no other stream', async () => {
     let streams = 0;
     const { connection } = await open((stream) => {
       streams += 1;
@@ -280,7 +280,7 @@ describe.each(TRANSPORT_KINDS)('%s', (kind) => {
     await expect(connection.openStream()).rejects.toMatchObject({ code: 'peer-unreachable' });
   });
 
-  test('a dialler that is no member is refused and its bytes reach nobody', async () => {
+  test('a dialler that is no member is refused and its bytes reach no handler', async () => {
     const network = new PipeNetwork();
     const server = newTransport(kind, () => false, network);
     const unknownPeer = newTransport(kind, () => true, network);

@@ -192,7 +192,7 @@ describe('what is due', () => {
     expect(await listed(bucket)).toEqual(['a marker', 'a old']);
   });
 
-  test('are uploads that nobody completes', async () => {
+  test('are uploads that no client completes', async () => {
     const bucket = await bucketWith([
       { Filter: { Prefix: 'up/' }, AbortIncompleteMultipartUpload: { DaysAfterInitiation: 1 } },
     ]);
@@ -266,7 +266,7 @@ describe('what changed since it was judged stays', () => {
 });
 
 describe('passes', () => {
-  test('are made once in a day, sooner for rules that are new, and when somebody asks', async () => {
+  test('are made once in a day, sooner for rules that are new, and on request', async () => {
     const bucket = await bucketWith([{ Expiration: { Date: '1970-01-02T00:00:00Z' } }]);
     clock.advance(3 * DAY_MS);
     const { lifecycle } = node();

@@ -71,7 +71,7 @@ test('a pass that is interrupted goes on after a restart where it was', async ()
   expect(second.report).toMatchObject({ shards: SHARDS, damaged: 0, after: '', running: false });
 });
 
-test('a pass that is not due does nothing, unless somebody asks', async () => {
+test('a pass that is not due does nothing, unless it is requested', async () => {
   const scrub = scrubUntil(new AbortController().signal);
   await scrub.pass();
   await scrub.pass();
@@ -82,7 +82,7 @@ test('a pass that is not due does nothing, unless somebody asks', async () => {
   expect(viewScrubs).toBe(2);
 });
 
-test('a rotten shard that cannot be repaired yet is owed as rotten: its row looks sound', async () => {
+test('a corrupt shard that cannot be repaired yet is queued as corrupt: its row looks sound', async () => {
   const [key] = await store.keys(undefined, 1);
   const blob = someBlob({ write: key!.writeId, nodes: [SELF, nodeId(2), nodeId(3)] });
   const owed: unknown[] = [];

@@ -1,4 +1,4 @@
-// Browser uploads over real sockets: forms as browsers send them, and forms as nobody should send them.
+// Browser uploads over real sockets: forms as browsers send them, and malformed forms.
 
 import { createHash, createHmac, randomBytes } from 'node:crypto';
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, test } from '@jest/globals';

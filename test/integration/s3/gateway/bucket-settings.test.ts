@@ -244,7 +244,7 @@ describe('the default encryption', () => {
     (await s3.send(new GetBucketEncryptionCommand({ Bucket: bucket }))).ServerSideEncryptionConfiguration
       ?.Rules;
 
-  test('is AES256, which is what happens, whether somebody said so or not', async () => {
+  test('is AES256, which is what happens, whether it was configured or not', async () => {
     const expected = [{ ...AES256, BucketKeyEnabled: false }];
     await s3.send(
       new CreateBucketCommand({
@@ -262,7 +262,7 @@ describe('the default encryption', () => {
     expect(await rules()).toEqual(expected);
   });
 
-  test('says which keys are blocked, until somebody says otherwise', async () => {
+  test('says which keys are blocked, until the setting is changed', async () => {
     const blocked = [{ ...AES256, BucketKeyEnabled: false, ...blocking('SSE-C') }];
     await put(blocking('SSE-C'));
     expect(await rules()).toEqual(blocked);
@@ -396,7 +396,7 @@ describe('what cannot be configured', () => {
   });
 });
 
-test('nothing is told of a bucket that is not there, or that belongs to somebody else', async () => {
+test('nothing is told of a bucket that is not there, or that belongs to another account', async () => {
   await bench.buckets.create({ name: 'foreign', account: '999999999999', region: REGION });
   const commands = [
     GetBucketCorsCommand,

@@ -81,7 +81,7 @@ async function read(Key: string, more: object = {}): Promise<Buffer> {
 }
 
 describe('an object under a key', () => {
-  test('comes back to whoever brings the key, and says so', async () => {
+  test('comes back to a client that sends the key, and says so', async () => {
     const key = newKey();
     const body = randomBytes(300_000);
     const put = await s3.send(new PutObjectCommand({ Bucket, Key: 'k', Body: body, ...key }));
@@ -132,7 +132,7 @@ describe('an object under a key', () => {
     expect(await refusal(read('k'))).toBe('400 InvalidRequest');
   });
 
-  test('is refused without its key, with another one, and to whoever brings a key that is not needed', async () => {
+  test('is refused without its key, with another one, and to a client that sends a key that is not needed', async () => {
     const key = newKey();
     await s3.send(new PutObjectCommand({ Bucket, Key: 'k', Body: 'x', ...key }));
     await s3.send(new PutObjectCommand({ Bucket, Key: 'plain', Body: 'x' }));

@@ -189,7 +189,7 @@ describe('where a bucket is', () => {
     return [status, headers['x-amz-bucket-region']];
   };
 
-  test('is told by a refused HEAD too, to whoever asks: it has no document', async () => {
+  test('is told by a refused HEAD too, to any caller: it has no document', async () => {
     expect(await told('HEAD', '/photos')).toEqual([200, REGION]);
     expect(await told('HEAD', '/photos', { anonymous: true })).toEqual([403, REGION]);
     for (const region of ['us-east-1', 'eu-west-1'])
@@ -516,14 +516,14 @@ describe('callers and preflights', () => {
     ],
     ['POST', '/photos/cat?restore', 'Access Denied.'],
     ['POST', '/photos/cat?uploadId=x', 'Access Denied.'],
-  ])('what nobody does without signing, whatever a policy says: %s %s', async (method, target, words) => {
+  ])('is refused without a signature, whatever a policy says: %s %s', async (method, target, words) => {
     await openToAll();
     const headers = { 'x-amz-acl': 'private' };
     const reply = await send(method, target, { anonymous: true, headers });
     expect([reply.status, field(reply, 'Message')]).toEqual([403, words]);
   });
 
-  test('nobody copies an object without signing', async () => {
+  test('an unsigned request cannot copy an object', async () => {
     await openToAll();
     const headers = { 'x-amz-copy-source': 'photos/cat' };
     const reply = await send('PUT', '/photos/dog', { anonymous: true, headers });

@@ -113,7 +113,7 @@ describe('operators over HTTP', () => {
     expect(asked()).toEqual([]);
   });
 
-  test('nobody is answered without a signature, by a link, or by an old signature', async () => {
+  test('no request is answered without a signature, by a link, or by an old signature', async () => {
     const path = '/-/admin/AdminStatus';
     const target = gateway.endpoint + path;
     const unsigned = requestTo(gateway, path);

@@ -158,7 +158,7 @@ describe('a request with an idempotency key', () => {
     expect(done).toHaveLength(3);
   });
 
-  test('that failed may be repeated and is judged anew', async () => {
+  test('that failed may be repeated and is evaluated again', async () => {
     await node(1);
     const missing = { Bucket: 'films', Key: 'k', Body: '' };
     expect((await ask('putobject', missing)).json()).toMatchObject({ Code: 'NoSuchBucket' });

@@ -79,7 +79,7 @@ describe('a plain NATS client', () => {
     });
   });
 
-  test('without an account is nobody', async () => {
+  test('without an account is anonymous', async () => {
     const reply = await request('s3.headbucket', { Bucket: 'photos' });
     expect(reply.json()).toMatchObject({ Code: 'AccessDenied' });
   });

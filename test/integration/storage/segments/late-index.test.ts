@@ -138,7 +138,7 @@ test('a start syncs the rows that it takes over: a killed process may not have',
     expect(await numbersIn(copy)).toEqual([0, 1]);
   }));
 
-test('who makes lost metadata anew from a killed node finds its last shards', () =>
+test('rebuilding lost metadata from a killed node finds its last shards', () =>
   withStore({}, async ({ shards, killed }) => {
     await storeAll(shards, [1, 2]);
     const options = { masterKey: MASTER_KEY, files: systemFiles, openIndexTables: openLmdbTables };
@@ -147,7 +147,7 @@ test('who makes lost metadata anew from a killed node finds its last shards', ()
     expect(keys).toEqual([0, 1, 2].map((number) => keyOf(number)));
   }));
 
-test('marks that rotted refuse the start, and a new index has every shard', () =>
+test('corrupt marks refuse the start, and a new index has every shard', () =>
   withStore({}, async ({ shards, killed }) => {
     await storeAll(shards, [1, 2]);
     const directory = await killed();

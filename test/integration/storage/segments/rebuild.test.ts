@@ -1,4 +1,4 @@
-// An index that is lost: made anew from the sidecars, and proven equal to the lost one.
+// An index that is lost: rebuilt from the sidecars, and proven equal to the lost one.
 
 import { appendFile, open, readFile, readdir, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';

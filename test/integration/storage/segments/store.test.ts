@@ -245,7 +245,7 @@ describe('a directory', () => {
     expect(await load(shards, keyOf(1))).toEqual(bytesOf(keyOf(1), 10));
   });
 
-  test('that lost its state file is refused instead of being begun anew', async () => {
+  test('that lost its state file is refused instead of being re-created', async () => {
     await store(shards, keyOf(1), 10);
     await shards.close();
     await rm(join(directory, 'state'));

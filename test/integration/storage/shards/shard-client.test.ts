@@ -141,7 +141,7 @@ describe.each(places)('over %s', (kind, node) => {
   });
 });
 
-test('a client that is closed dials nobody, not even a node that it never talked to', async () => {
+test('a client that is closed dials no node, not even one that it never talked to', async () => {
   nodes = await ShardNodes.start();
   const client = nodes.newClient();
   await client.close();

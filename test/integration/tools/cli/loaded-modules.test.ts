@@ -25,7 +25,7 @@ async function loadedBy(
   program = PREDASTORE,
 ): Promise<ReadonlySet<string | undefined>> {
   const preload = `data:text/javascript,${encodeURIComponent(HOOKS)}`;
-  // Nobody listens there: how the command ends does not matter.
+  // No server listens there: how the command ends does not matter.
   const env = { ...process.env, NATS_URL: `nats://127.0.0.1:${await freePort()}` };
   const said = await new Promise((resolve) => {
     const command = ['--no-warnings', '--import', preload, program, ...args];

@@ -16,7 +16,7 @@ test('many on a busy machine wait for each other, 15 ms at most since the last b
   expect(await waitAfter([5, 5], 1, 20)).toBe(0);
 });
 
-test('nobody waits on a machine with time to spare, or who is alone', async () => {
+test('a caller does not wait on an idle machine, or when it is alone', async () => {
   expect(await waitAfter([5, 5], 0.5)).toBe(0);
   expect(await waitAfter([], 1)).toBe(0);
   expect(await waitAfter([5, 5, 1, 1, 1, 1, 1], 1)).toBe(0);

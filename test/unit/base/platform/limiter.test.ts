@@ -28,7 +28,7 @@ test('places are given in the order of asking; who does not fit into the line is
   expect([limiter.busy, limiter.waiting]).toEqual([0, 0]);
 });
 
-test('nobody waits for longer than the patience of the line, and who has left it gets no place', async () => {
+test('no caller waits beyond the queue timeout, and one that has left gets no slot', async () => {
   const clock = new ManualClock();
   const limiter = new Limiter(1, 5, { clock, waitMaxMs: 1_000 });
   const release = await limiter.acquire();

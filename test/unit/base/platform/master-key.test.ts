@@ -54,7 +54,7 @@ describe('the master key file', () => {
   });
 
   test.each([0o640, 0o604, 0o660, 0o601])(
-    'with mode %o is refused, and the message says how to mend it',
+    'with mode %o is refused, and the message says how to fix it',
     async (mode) => {
       await createMasterKey(file, systemRandom);
       chmodSync(file, mode);

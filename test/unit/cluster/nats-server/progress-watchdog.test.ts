@@ -1,4 +1,4 @@
-// A nats-server with much metadata: nobody takes its long start or its long end for a failure, and a dead one is found out.
+// A nats-server with much metadata: a slow start or stop is not a failure, and a dead server is detected.
 
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';

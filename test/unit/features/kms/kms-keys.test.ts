@@ -172,7 +172,7 @@ test('an alias of another account is not acted on, and the refusal names that ac
   );
 });
 
-test('whoever may not use a key learns nothing of its state', async () => {
+test('a caller that may not use a key learns nothing of its state', async () => {
   const { kms } = service();
   const [{ arn }] = (await kms.answer({ action: 'create', account, alias: 'a' })).keys;
   await kms.answer({ action: 'disable', key: arn });

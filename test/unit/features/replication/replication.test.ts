@@ -32,7 +32,7 @@ describe('parts of a version', () => {
     const coarse = [{ number: 1, size: 100 * MIB }];
     const plan = planParts({ size: 100 * MIB, parts: coarse, checksums: { sha256: 'x-1' } });
     expect(sizes(plan)).toHaveLength(13);
-    // Nobody could prove it of other parts.
+    // It cannot be verified for other parts.
     expect(plan.checksum).toBeUndefined();
   });
 
@@ -146,7 +146,7 @@ describe('uploads that are open elsewhere', () => {
     });
   const transfer = (key) => ({ bucketId: 'b', key, version: 'v', to: 'arn:aws:s3:::there' });
 
-  test('are found by the next node, and ended when nobody goes on with them', async () => {
+  test('are found by the next node, and ended when no node resumes them', async () => {
     const first = open();
     await first.load();
     await first.keep({ ...transfer('käse\u0001'), uploadId: 'one' });

@@ -187,7 +187,7 @@ describe('AssumeRole', () => {
     expect([assumes(arn), assumes(userArn('BOB', OTHER), { own: 'none' })]).toEqual([false, false]);
   });
 
-  test('a stored trust policy that cannot be read admits nobody', async () => {
+  test('a stored trust policy that cannot be read admits no caller', async () => {
     await trusting(signed(OWN));
     const trustPolicy = document(signed(OWN), signed(OWN, { Effect: 'Deny', Later: true }));
     stored.set(`${OWN}/backup`, { ...stored.get(`${OWN}/backup`), trustPolicy });

@@ -1,4 +1,4 @@
-// STREAM.INFO is answered by whoever thinks that he may: only what the leader says counts.
+// STREAM.INFO is answered by any server that considers itself entitled: only what the leader says counts.
 
 import { expect, test } from '@jest/globals';
 import type { BusConnection } from '../../../../src/net/bus/connection.ts';

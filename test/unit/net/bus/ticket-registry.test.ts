@@ -34,7 +34,7 @@ const holder = (name: string, node: TicketHolder['node'] = 'sends'): TicketHolde
   take: (_pipe, _reader, to) => taken.push(`${name} ${to ?? '-'}`) > 0,
 });
 
-/** A pipe on which somebody says `said`, in pieces, and then nothing. */
+/** A pipe on which the peer sends `said`, in pieces, and then nothing. */
 class SpokenPipe implements BytePipe {
   readonly written: number[] = [];
   ended = false;

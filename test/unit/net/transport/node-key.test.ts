@@ -47,7 +47,7 @@ describe('node key', () => {
     expect(new Set(keys.map((key) => key.peerId)).size).toBe(1);
   });
 
-  test('a key that others can read is refused with the command that mends it', async () => {
+  test('a key that others can read is refused with the command that fixes it', async () => {
     await createNodeKey(path);
     for (const mode of [0o640, 0o604, 0o660]) {
       await chmod(path, mode);

@@ -5,7 +5,7 @@ import { certifyForQuic, peerIdFromCertificate } from '../../../../src/net/trans
 const rejected = expect.objectContaining({ code: 'peer-rejected' });
 
 describe('a QUIC certificate', () => {
-  test('names the node that signed its key, and nobody else', async () => {
+  test('names the node that signed its key, and no other', async () => {
     const nodeKey = generateNodeKey();
     const { certificate } = await certifyForQuic(nodeKey);
     expect(peerIdFromCertificate(certificate)).toBe(nodeKey.peerId);

@@ -35,7 +35,7 @@ test('without a request there is no time of one', () => {
   expect(ratesBetween(quiet, quiet, 1_000)).toMatchObject({ requestsPerSecond: 0, meanMs: undefined });
 });
 
-test('the last hour is a bar for each minute, and nothing where nobody counted', () => {
+test('the last hour is a bar for each minute, and nothing where no sample exists', () => {
   const samples = [
     ...Array(4).fill({ requests: 0, errors: 0 }),
     ...Array(4).fill({ requests: 15, errors: 0 }),

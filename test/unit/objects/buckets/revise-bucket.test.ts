@@ -49,7 +49,7 @@ describe('a change of what is configured', () => {
     expect(await buckets.head('photos')).toEqual(bucket);
   });
 
-  test('does not reach a bucket that was made anew under the same name', async () => {
+  test('does not reach a bucket that was re-created under the same name', async () => {
     await buckets.remove('photos');
     await buckets.create({ name: 'photos', account: '000000000002', region: 'r' });
     expect(await buckets.revise(bucket, tagged('v'))).toEqual({ kind: 'absent' });

@@ -1,4 +1,4 @@
-// Metadata made anew from sealed records: which write of a key counts, what is told of the others.
+// Metadata rebuilt from sealed records: which write of a key counts, what is told of the others.
 
 import { expect, test } from '@jest/globals';
 import type { ObjectRecord, PartRecord, UploadRecord } from '../../../../src/contracts/records.ts';
@@ -186,7 +186,7 @@ test('parts with a hole between them stay an upload', async () => {
   expect(await rebuild(true)).toMatchObject({ objects: 0, uploads: 1, parts: 2 });
 });
 
-test('seals of an earlier version: objects of a bucket that nobody names are counted, parts are attached to a plain upload', async () => {
+test('seals of an earlier version: objects of an unnamed bucket are counted, parts are attached to a plain upload', async () => {
   const blob = blobAt(1_000);
   found(blob.write, { bucket: 'unknown', key: 'k', record: objectOf(blob) });
   putPart(1, 2_000, 'unknown');

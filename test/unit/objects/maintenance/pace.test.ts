@@ -1,4 +1,5 @@
-// Shared work keeps to its rate, however many workers share it, and whoever is told to stop does not wait.
+// Shared work keeps to its rate, however many workers share it, and a worker that is told to stop does not
+// wait.
 
 import { expect, test } from '@jest/globals';
 import { Throttle } from '../../../../src/base/platform/throttle.ts';
@@ -32,7 +33,7 @@ test('four workers together move no more than the rate', async () => {
   };
   await Promise.all([worker(), worker(), worker(), worker()]);
   expect(moved).toBe(1_000_000);
-  // A second of bytes less the burst that was saved up and the last piece, which nobody waits for.
+  // A second of bytes less the burst that was saved up and the last piece, which causes no wait.
   expect(clock.now).toBeGreaterThanOrEqual(700);
   expect(clock.now).toBeLessThanOrEqual(1_000);
 });

@@ -51,7 +51,7 @@ test('it hurries while it finds losses', async () => {
   expect(await sweepOver(20_000, { isLost: (page) => page % 100 === 0 }).share()).toBeGreaterThanOrEqual(0.5);
 });
 
-test('it hurries through the pass that somebody asked for, and that one only', async () => {
+test('it hurries through a requested pass, and that one only', async () => {
   const { sweep, share } = sweepOver(20_000);
   sweep.hurry();
   expect(await share()).toBe(0.5);

@@ -30,7 +30,7 @@ const xff = (addresses: string, protocol?: string): Record<string, string> => ({
   ...(protocol !== undefined && { 'x-forwarded-proto': protocol }),
 });
 
-test('nobody is believed unless the operator says so', async () => {
+test('no proxy is trusted unless the operator says so', async () => {
   expect(await senderOf(open, xff(CLIENT, 'https'))).toBe('127.0.0.1 plain');
   expect(await senderOf(open, { forwarded: `for=${CLIENT};proto=https` })).toBe('127.0.0.1 plain');
   const distant = await startGateway({ trustedProxies: ['10.0.0.0/8'] });

@@ -77,7 +77,7 @@ describe('a bucket policy', () => {
     expect(await bench.refusalCode('GetBucketPolicy', { Bucket }, OTHER)).toBe('AccessDenied');
   });
 
-  test('lets nobody find out by asking which keys exist', async () => {
+  test('lets no caller find out by asking which keys exist', async () => {
     await bench.ask('PutBucketPolicy', { Bucket, Policy: policy() });
     expect(await bench.refusalCode('GetObject', { Bucket, Key: 'dog' }, ANONYMOUS)).toBe('AccessDenied');
     const listing = policy({
@@ -88,7 +88,7 @@ describe('a bucket policy', () => {
     expect(await bench.refusalCode('GetObject', { Bucket, Key: 'dog' }, ANONYMOUS)).toBe('NoSuchKey');
   });
 
-  test('tells whoever may list some prefixes which keys exist there, and nowhere else', async () => {
+  test('tells a caller that may list some prefixes which keys exist there, and nowhere else', async () => {
     const Policy = JSON.stringify({
       Version: '2012-10-17',
       Statement: [
@@ -269,7 +269,7 @@ describe('ownership controls', () => {
     );
   });
 
-  test('decide who owns what somebody else writes', async () => {
+  test('decide who owns what another account writes', async () => {
     await bench.ask('PutBucketOwnershipControls', owned('BucketOwnerPreferred'));
     await bench.ask('PutBucketAcl', { Bucket, ACL: 'public-read-write' });
     await bench.ask('PutObject', { Bucket, Key: 'kept' }, OTHER);
@@ -284,7 +284,7 @@ describe('ownership controls', () => {
     expect((await bench.ask('GetObjectAcl', { Bucket, Key: 'given' })).result.Owner.ID).toBe(ACCOUNT);
   });
 
-  test('let nobody without an account look into an upload or end it', async () => {
+  test('let no anonymous caller look into an upload or end it', async () => {
     await bench.ask('PutBucketOwnershipControls', owned('ObjectWriter'));
     await bench.ask('PutBucketAcl', { Bucket, ACL: 'public-read-write' });
     const upload = { Bucket, Key: 'big', UploadId: 'unheard-of' };
@@ -386,7 +386,7 @@ describe('access control lists', () => {
       ]);
     });
 
-    test('of an object may grant WRITE, which lets nobody do anything', async () => {
+    test('of an object may grant WRITE, which permits nothing', async () => {
       const grant = `id=${OTHER_ACCOUNT}`;
       const grants = { GrantFullControl: grant, GrantWrite: grant, GrantRead: grant };
       await bench.ask('PutObject', { ...CAT, ...grants }, { body: 'x' });

@@ -150,7 +150,7 @@ describe('a refusal', () => {
     );
   });
 
-  test('tells nobody else why', async () => {
+  test('tells no other caller why', async () => {
     await deny('*', 's3:PutObject');
     for (const account of [OTHER_ACCOUNT, undefined])
       expect(await words('PutObject', OBJECT, { account, body: 'x' })).toBe('Access Denied.');

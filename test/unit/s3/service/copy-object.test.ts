@@ -58,7 +58,7 @@ describe('CopyObject', () => {
     await expect(bench.ask('CopyObject', { ...onto, MetadataDirective: 'REPLACE' })).resolves.toBeDefined();
   });
 
-  test('is committed as a copy, also where the bytes are encrypted anew', async () => {
+  test('is committed as a copy, also where the bytes are re-encrypted', async () => {
     const stores = new ObjectBench();
     bench = await benchOn(stores);
     await bench.ask('PutObject', SOURCE, { body: 'meow' });

@@ -193,7 +193,7 @@ describe('a limit on requests', () => {
     expect(await nodes.answers(9)).toEqual({ ok: 5, SlowDown: 4 });
   });
 
-  test('of a bucket gives other accounts one allowance, apart from that of whoever acts as its owner', async () => {
+  test('of a bucket gives other accounts one allowance, apart from that of callers that act as its owner', async () => {
     const nodes = await Nodes.start();
     await nodes.allow('*');
     await nodes.limit({ bucket: 'photos', requests_per_second: 5 });

@@ -148,7 +148,7 @@ describe('a [[site]] without accounts', () => {
     expect(logged).toMatchObject([{ site: 'far', accounts: [ACCOUNT] }]);
   });
 
-  test('goes to nobody on first use when several tenants own buckets', async () => {
+  test('goes to no tenant on first use when several tenants own buckets', async () => {
     const { bench, create, install } = await start(FILE);
     await create('theirs');
     for (const name of ['theirs', 'photos']) expect(await install(name, ruleTo('far'))).toBe('AccessDenied');
@@ -171,7 +171,7 @@ describe('a [[site]] without accounts', () => {
     expect((await listed()).find(({ name }) => name === 'added').accounts).toEqual([]);
   });
 
-  test('serves nobody if several have such rules, even after one of them gives up', async () => {
+  test('serves no tenant if several have such rules, even after one of them gives up', async () => {
     const { bench, create, installUnchecked, route, listed } = await start(FILE);
     await create('theirs');
     for (const name of ['photos', 'theirs']) await installUnchecked(name, ruleTo(''));

@@ -62,7 +62,7 @@ describe('a recorded process', () => {
   });
 
   test.each(['', '{', '[]', '{"pid":"x"}', 'null'])(
-    'whose record is damaged (%j) is nobody',
+    'whose record is damaged (%j) counts as not running',
     async (text) => {
       writeFileSync(file, text);
       expect(await runningProcess(file)).toBeUndefined();

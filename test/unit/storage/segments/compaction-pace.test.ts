@@ -46,7 +46,7 @@ async function rests(
 }
 
 describe('compaction rests', () => {
-  test('as long as a step took when nobody else is there, and twelve times as long beside others', async () => {
+  test('as long as a step took when the store is idle, and twelve times as long beside others', async () => {
     expect(await rests(MIB, 0)).toEqual([100, 100, 100]);
     expect(await rests(MIB, 1)).toEqual([1150, 1150, 1150]);
   });
@@ -55,7 +55,7 @@ describe('compaction rests', () => {
     expect(await rests(32 * MIB, 0)).toEqual([400, 400, 400]);
   });
 
-  test('less when the disk runs full, whoever is there, and not at all when it is full', async () => {
+  test('less when the disk runs full, whatever the load, and not at all when it is full', async () => {
     expect(await rests(MIB, 1, { pressure: () => 'nearfull' })).toEqual([100, 100, 100]);
     expect(await rests(32 * MIB, 1, { pressure: () => 'full' })).toEqual([]);
   });

@@ -1,4 +1,4 @@
-// The native core and its twin seal and open alike: the same bytes, the same complaints.
+// The native core and its fallback seal and open alike: the same bytes, the same complaints.
 
 import { createSecretKey, randomBytes } from 'node:crypto';
 import { describe, expect, test } from '@jest/globals';

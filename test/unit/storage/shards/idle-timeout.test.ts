@@ -60,7 +60,7 @@ describe('the idle watch', () => {
     expect(stalls()).toBe(0);
   });
 
-  test('bytes that move are told to whoever shares the connection', async () => {
+  test('bytes that move are reported to every stream that shares the connection', async () => {
     const clock = new ManualClock();
     const activity = { lastMs: -Infinity };
     const watch = new IdleTimeout({ clock, limitMs: 1000, onStall: () => undefined, activity });

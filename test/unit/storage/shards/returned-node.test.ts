@@ -48,7 +48,7 @@ test('who dialled while it was gone gets through', async () => {
   expect(await opening).toBe('second');
 });
 
-test('nobody waits for a node that says it stops, and all may use it as soon as it is back', async () => {
+test('no client waits for a node that says it stops, and all may use it as soon as it is back', async () => {
   const link = new NodeLink({ ...settings, random: systemRandom, onCondition: () => undefined });
   listening = undefined;
   const opening = link.openStream();

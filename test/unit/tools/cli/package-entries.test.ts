@@ -1,4 +1,4 @@
-// What package.json names is there, and an s3d is the same process whoever starts it.
+// What package.json names is there, and an s3d is the same process however it is started.
 
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { execFileSync, spawnSync } from 'node:child_process';
