@@ -21,7 +21,7 @@ export interface HandshakeFailure {
   /** The IP address of the client. Node.js does not know it once the socket is closed. */
   readonly peer: string | undefined;
   readonly reason: HandshakeReason;
-  /** What the TLS library or the system said. */
+  /** The message of the TLS library or the system. */
   readonly detail: string;
 }
 
@@ -39,14 +39,14 @@ export interface FrontOptions extends FrontCertificate {
   readonly connectionsMax: number;
   /** Do not bind the address, but take connections from the front of another thread that has bound it. */
   readonly assists?: boolean | undefined;
-  /** What a client gets that does not begin with TLS. */
+  /** The bytes that are sent to a client that does not begin with a TLS handshake. */
   readonly refusal: Buffer;
   readonly logger: Logger;
   /** Called for every failed handshake, except for a client that closes without having sent a byte. */
   readonly onRefused: (failure: HandshakeFailure) => void;
 }
 
-/** One thread encrypts a GiB in a second; JavaScript needs cores as well. */
+/** One thread encrypts about 1 GiB per second, and JavaScript needs cores too. */
 const CORES_PER_THREAD = 2;
 const THREADS_MAX = 8;
 const NOTHING = Buffer.alloc(0);
@@ -63,7 +63,7 @@ export class TlsFront {
   #settleClosed: () => void = () => {};
   /** Resolves when the last connection has ended. */
   readonly closed: Promise<void>;
-  /** Takes each client that has shaken hands. */
+  /** Receives each client that has completed the handshake. */
   onSocket: (socket: Socket) => void = (socket) => socket.destroy();
 
   /** Throws if the address cannot be bound, or Node.js rejects the certificate. */
@@ -135,7 +135,7 @@ export class TlsFront {
     return this.#core.frontPort(this.#front);
   }
 
-  /** What new connections are shown. Throws, and changes nothing, if Node.js rejects the certificate. */
+  /** Sets the certificate for new connections. Throws, and changes nothing, if Node.js rejects it. */
   secure(certificate: FrontCertificate): void {
     this.#fallback.secure(certificate);
     this.#secureCore(certificate);
@@ -161,14 +161,17 @@ export class TlsFront {
     }
   }
 
-  /** Takes no more connections. `gently`: those that are open end with their sockets. */
+  /** Stops accepting connections. With `gently`, open ones continue until their sockets close. */
   end(how: 'gently' | 'now'): void {
     this.#core.frontEnd(this.#front, how === 'now' ? 1 : 0);
     if (how === 'now') this.#fallback.destroyAll();
   }
 }
 
-/** Undefined where there is no core. Rejects, as a server of Node.js does, when the address cannot be had. */
+/**
+ * Resolves with undefined if the core is not loaded. Rejects, like a Node.js server, if the address cannot be
+ * bound.
+ */
 export async function openTlsFront(options: FrontOptions, core = nativeCore): Promise<TlsFront | undefined> {
   if (core === null) return undefined;
   const { address } = await lookup(options.host);
@@ -183,7 +186,7 @@ export async function openTlsFront(options: FrontOptions, core = nativeCore): Pr
   }
 }
 
-/** By the codes of Node.js and OpenSSL. */
+/** Maps the error codes of Node.js and OpenSSL to reasons. */
 const REASONS_BY_CODE: readonly (readonly [RegExp, HandshakeReason])[] = [
   [/UNSUPPORTED_PROTOCOL|VERSION_TOO_LOW|ALERT_PROTOCOL_VERSION/, 'protocol_version'],
   [/NO_SHARED_|NO_SUITABLE_/, 'cipher'],

@@ -6,15 +6,18 @@ export type SpanAttributes = Readonly<Record<string, string | number>>;
 export interface Span {
   /** W3C trace context that names this span as the parent. */
   readonly traceparent: string;
-  /** Ends it as failed when there is a `problem`. Only the first call counts. */
+  /** Ends the span, as failed if `problem` is given. Only the first call counts. */
   end(attributes?: SpanAttributes, problem?: string): void;
 }
 
 export interface Tracer {
-  /** `parent` is the trace context of whoever asked; absent: the span that runs, or a trace of its own. */
+  /**
+   * `parent` is the caller's trace context. Without it, the span is a child of the active span, or starts a
+   * new trace.
+   */
   start(name: string, kind: 'server' | 'client', parent?: string): Span;
-  /** What `work` starts belongs to `span`. */
+  /** Runs `work` with `span` as the active span. */
   within<T>(span: Span, work: () => T): T;
-  /** Whether a span runs: work that nobody asked for has none. */
+  /** Whether a span is active. Background work has none. */
   readonly isWithin: boolean;
 }

@@ -15,25 +15,24 @@ const SYSTEM_BUNDLES = [
   '/etc/ssl/ca-bundle.pem', // openSUSE
 ] as const;
 /**
- * Node.js reads the first one for its own list only, which a list of ours replaces; OpenSSL and Go read the
- * second one.
+ * Node.js adds the first only to its built-in list, which our list replaces. OpenSSL and Go read the second.
  */
 const VARIABLES = ['NODE_EXTRA_CA_CERTS', 'SSL_CERT_FILE'] as const;
 const CERTIFICATE = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
 
 let latest: { readonly authorities: string; readonly context: SecureContext } | undefined;
 
-/** PEM; read anew each time, because authorities are added and renewed while a process runs. */
+/** Returns PEM. The files are read on every call, because CAs are added and renewed while a process runs. */
 export async function trustedAuthorities(): Promise<string> {
   const files = [...SYSTEM_BUNDLES, ...VARIABLES.flatMap((name) => process.env[name] ?? [])];
   const texts = await Promise.all(files.map(textOf));
   const found = texts.flatMap((text) => text.match(CERTIFICATE) ?? []);
-  // Most are in both lists, with lines of another length.
+  // Most certificates are in both lists, with different line lengths.
   const different = new Map([...rootCertificates, ...found].map((pem) => [pem.replace(/\s/g, ''), pem]));
   return [...different.values()].join('\n');
 }
 
-/** Made again only when an authority has changed: reading so many certificates takes a tenth of a second. */
+/** The context is rebuilt only when a CA has changed, because parsing all certificates takes 0.1 s. */
 export async function trustedContext(): Promise<SecureContext> {
   const authorities = await trustedAuthorities();
   if (latest?.authorities !== authorities)
@@ -41,7 +40,10 @@ export async function trustedContext(): Promise<SecureContext> {
   return latest.context;
 }
 
-/** Empty where there is no such file, or none for us: others may still vouch for the server. */
+/**
+ * Returns an empty text if the file is missing or unreadable, because the other sources may have the server's
+ * CA.
+ */
 async function textOf(file: string): Promise<string> {
   try {
     return await readFile(file, 'utf8');

@@ -13,11 +13,11 @@ const SAMPLED = 1;
 
 export interface Tracing {
   readonly tracer: Tracer;
-  /** Sends what is left. */
+  /** Exports the remaining spans. */
   stop(): Promise<void>;
 }
 
-/** Undefined where nobody wants traces: then the libraries are not even loaded. */
+/** Resolves with undefined, without loading the libraries, if tracing is disabled. */
 export async function startTracing(
   environment: NodeJS.ProcessEnv,
   node: number,
@@ -87,7 +87,7 @@ class OpenTelemetryTracer implements Tracer {
     return this.#running.getStore() !== undefined;
   }
 
-  /** What a caller sends may be anything: what is no trace context begins a new trace. */
+  /** The header comes from the caller and may be malformed. An invalid one starts a new trace. */
   #contextOf(parent: string | undefined): Context {
     const { ROOT_CONTEXT, trace } = this.#api;
     if (parent === undefined) return this.#running.getStore() ?? ROOT_CONTEXT;

@@ -14,7 +14,9 @@ const READ = new RegExp(
 );
 
 const JSON_ONLY = 'traces are sent as http/json, usually to port 4318';
-/** The values that describe what the node does anyway, and what it does. */
+/**
+ * For each variable, the values that match the node's fixed behaviour, and a description of that behaviour.
+ */
 const FIXED: Readonly<Record<string, readonly [values: readonly string[], instead: string]>> = {
   OTEL_EXPORTER_OTLP_PROTOCOL: [['http/json'], JSON_ONLY],
   OTEL_EXPORTER_OTLP_TRACES_PROTOCOL: [['http/json'], JSON_ONLY],
