@@ -4,19 +4,17 @@
 // The notice is only a hint. A lost notice costs that delay, and a probe corrects the effect of a late one.
 
 import type { BusConnection } from '../net/bus/connection.ts';
-import { nodeId, type NodeId } from '../base/core/ids.ts';
+import { PeerNotice, plainText } from '../net/bus/peer-endpoint.ts';
+import type { NodeId } from '../base/core/ids.ts';
 
-/** Only nodes may publish there. */
-const FAREWELL = 's3.farewell.';
+const SHUTDOWN = new PeerNotice('s3.farewell', plainText);
 
 export function announceShutdown(connection: BusConnection, self: NodeId): void {
-  connection.publish(`${FAREWELL}${self}`, '');
+  SHUTDOWN.announce(connection, self, '');
 }
 
 /** The returned function ends it. */
 export function onShutdownNotice(connection: BusConnection, listener: (node: NodeId) => void): () => void {
-  const subscription = connection.subscribe(`${FAREWELL}*`, {
-    onMessage: ({ subject }) => listener(nodeId(Number(subject.slice(FAREWELL.length)))),
-  });
+  const subscription = SHUTDOWN.listen(connection, (node) => listener(node));
   return () => subscription.unsubscribe();
 }

@@ -1,22 +1,20 @@
 // Compares this node's wall clock with those of the other storage nodes, which answer on
 // `s3.clock.<node id>`. Only nodes may publish on these subjects. Nodes of earlier releases do not answer.
 
+import type { BusConnection } from '../../net/bus/connection.ts';
+import { PeerEndpoint, plainText, type Subscription } from '../../net/bus/peer-endpoint.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import type { Clock } from '../../base/platform/clock.ts';
 
-const SUBJECT = 's3.clock.';
-const ANSWER_TIMEOUT_MS = 2_000;
-
-interface Connection {
-  ask(subject: string, payload: string, timeoutMs: number): Promise<Buffer>;
-  subscribe(
-    subject: string,
-    options: { readonly onMessage: (message: { respond(payload: string): boolean }) => void },
-  ): { unsubscribe(): void };
-}
+const CLOCK = new PeerEndpoint({
+  subject: 's3.clock',
+  request: plainText,
+  reply: plainText,
+  timeoutMs: 2_000,
+});
 
 interface PeerClocksParts {
-  readonly connection: Connection;
+  readonly connection: Pick<BusConnection, 'ask' | 'subscribe'>;
   readonly self: NodeId;
   /** All storage nodes, including this one. */
   readonly nodes: () => readonly NodeId[];
@@ -25,14 +23,12 @@ interface PeerClocksParts {
 
 export class PeerClocks {
   readonly #parts: PeerClocksParts;
-  readonly #subscription: { unsubscribe(): void };
+  readonly #subscription: Subscription;
 
   constructor(parts: PeerClocksParts) {
     const { connection, self, clock } = parts;
     this.#parts = parts;
-    this.#subscription = connection.subscribe(SUBJECT + String(self), {
-      onMessage: (message) => void message.respond(String(clock.nowMs())),
-    });
+    this.#subscription = CLOCK.at(self).serve(connection, () => String(clock.nowMs()));
   }
 
   /** The absolute difference to each node that answers. Undefined if there is no other node. */
@@ -41,10 +37,7 @@ export class PeerClocks {
     const peers = nodes().filter((node) => node !== self);
     if (peers.length === 0) return undefined;
     const answers = await Promise.allSettled(
-      peers.map(async (node) => {
-        const answer = await connection.ask(SUBJECT + String(node), '', ANSWER_TIMEOUT_MS);
-        return Math.abs(Number(answer.toString()) - clock.nowMs());
-      }),
+      peers.map(async (node) => Math.abs(Number(await CLOCK.at(node).ask(connection, '')) - clock.nowMs())),
     );
     return answers.flatMap((answer) => (answer.status === 'fulfilled' ? [answer.value] : []));
   }

@@ -5,8 +5,8 @@
 // while it waits or is fenced.
 
 import type { BusConnection } from '../../net/bus/connection.ts';
-import { checked, count, fields, flag, text, type TypeOf } from '../../contracts/stored-fields.ts';
-import { isPredastoreError } from '../../base/core/errors.ts';
+import { json, PeerEndpoint, plainText, type Subscription } from '../../net/bus/peer-endpoint.ts';
+import { count, fields, flag, text, type TypeOf } from '../../contracts/stored-fields.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import { METADATA_REQUEST_TIMEOUT_MS } from '../../base/core/limits.ts';
 
@@ -29,32 +29,23 @@ const storedFields = fields(
   },
 );
 
+const STORED = new PeerEndpoint({
+  subject: 's3.stored',
+  request: plainText,
+  reply: json(storedFields),
+  timeoutMs: METADATA_REQUEST_TIMEOUT_MS,
+});
+
 export type StoredData = TypeOf<typeof storedFields>;
 
 /** `serving`: the node has passed the check of rollback-check.ts. `behind` and `waiting`: it has not. */
 export type NodeState = 'starting' | 'waiting' | 'behind' | 'serving' | 'fenced';
 
-export function answerPeers(
-  connection: BusConnection,
-  self: NodeId,
-  stored: () => StoredData,
-): ReturnType<BusConnection['subscribe']> {
-  return connection.subscribe(subjectOf(self), {
-    onMessage: (message) => message.respond(JSON.stringify(stored())),
-  });
+export function answerPeers(connection: BusConnection, self: NodeId, stored: () => StoredData): Subscription {
+  return STORED.at(self).serve(connection, stored);
 }
 
 /** Undefined if the node does not answer. */
-export async function askPeer(connection: BusConnection, node: NodeId): Promise<StoredData | undefined> {
-  try {
-    const answer = await connection.ask(subjectOf(node), '', METADATA_REQUEST_TIMEOUT_MS);
-    return checked(storedFields, JSON.parse(answer.toString('utf8')), `answer of node ${node}`);
-  } catch (error) {
-    if (isPredastoreError(error) && error.code === 'peer-unreachable') return undefined;
-    throw error;
-  }
-}
-
-function subjectOf(node: NodeId): string {
-  return `s3.stored.${node}`;
+export function askPeer(connection: BusConnection, node: NodeId): Promise<StoredData | undefined> {
+  return STORED.at(node).askIfReachable(connection, '');
 }

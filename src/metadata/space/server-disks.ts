@@ -5,12 +5,15 @@
 // emptiest majority of the servers.
 
 import type { BusConnection } from '../../net/bus/connection.ts';
-import { nodeId, type NodeId } from '../../base/core/ids.ts';
+import { json, PeerNotice, type Subscription } from '../../net/bus/peer-endpoint.ts';
+import { fields, is, type Check } from '../../contracts/stored-fields.ts';
+import type { NodeId } from '../../base/core/ids.ts';
 import type { Clock } from '../../base/platform/clock.ts';
 import type { SpaceStat } from '../../base/platform/files.ts';
 import { reserveOf, type CapacityReading } from './metadata-capacity.ts';
 
-const SUBJECT = 's3.room.';
+const size: Check<number> = is((value) => typeof value === 'number');
+const DISK_USAGE = new PeerNotice('s3.room', json(fields({ usedBytes: size, limitBytes: size }, {})));
 /**
  * Three looks of metadata-capacity.ts: a node that is silent for longer is one whose server may be gone as
  * well.
@@ -35,13 +38,14 @@ type Disk = Pick<CapacityReading, 'usedBytes' | 'limitBytes'>;
 
 export class ServerDisks {
   readonly #options: ServerDisksOptions;
-  readonly #subscription: ReturnType<BusConnection['subscribe']>;
+  readonly #subscription: Subscription;
   readonly #disks = new Map<NodeId, Disk & { readonly seenMs: number }>();
 
   constructor(options: ServerDisksOptions) {
     this.#options = options;
-    this.#subscription = options.connection.subscribe(`${SUBJECT}*`, {
-      onMessage: ({ subject, data }) => this.#receive(nodeId(Number(subject.slice(SUBJECT.length))), data),
+    this.#subscription = DISK_USAGE.listen(options.connection, (node, { usedBytes, limitBytes }) => {
+      if (limitBytes > 0)
+        this.#disks.set(node, { usedBytes, limitBytes, seenMs: options.clock.monotonicMs() });
     });
   }
 
@@ -52,7 +56,7 @@ export class ServerDisks {
     const ownDisk = hasOwn ? this.#options.ownDisk : undefined;
     if (ownDisk !== undefined) {
       const disk = diskOf(await ownDisk(), limitBytes);
-      connection.publish(SUBJECT + String(self), JSON.stringify(disk));
+      DISK_USAGE.announce(connection, self, disk);
       this.#disks.set(self, { ...disk, seenMs: clock.monotonicMs() });
     }
     const oldestMs = clock.monotonicMs() - REPORT_TTL_MS;
@@ -67,12 +71,6 @@ export class ServerDisks {
 
   close(): void {
     this.#subscription.unsubscribe();
-  }
-
-  #receive(node: NodeId, data: Uint8Array): void {
-    const { usedBytes, limitBytes } = JSON.parse(Buffer.from(data).toString('utf8')) as Partial<Disk>;
-    if (typeof usedBytes !== 'number' || typeof limitBytes !== 'number' || limitBytes <= 0) return;
-    this.#disks.set(node, { usedBytes, limitBytes, seenMs: this.#options.clock.monotonicMs() });
   }
 }
 

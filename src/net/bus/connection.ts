@@ -7,8 +7,8 @@
 //   C2. Core NATS delivers at most once, so code that waits for a message learns of a lost connection through
 //       `onLost`.
 //   C3. Body streams never share a connection with control messages: `openBulk` opens a separate one.
-//   C4. `subscribe` logs and drops a message whose handler throws. An exception that reached the library
-//       would stop its read loop, and any sender can make header parsing throw.
+//   C4. `subscribe` logs and drops a message whose handler throws or rejects. An exception that reached
+//       the library would stop its read loop, and any sender can make header parsing throw.
 //   C5. On a shared system, `subscribe` drops a message whose reply subject is not allowed there.
 //   C6. Tenants' messages never share a connection with control messages: `openPaced` opens a separate bus.
 
@@ -93,7 +93,7 @@ export interface BusOptions {
 
 export interface SubscribeOptions {
   readonly queue?: string;
-  readonly onMessage: (msg: Msg) => void;
+  readonly onMessage: (msg: Msg) => unknown;
   readonly onError?: (error: Error) => void;
 }
 
@@ -216,6 +216,8 @@ export class BusConnection {
   }
 
   subscribe(subject: string, { queue, onMessage, onError }: SubscribeOptions): Subscription {
+    const drop = (error: unknown): void =>
+      this.#logger.warn('dropped a NATS message because its handler failed', { subject, error });
     return this.nats.subscribe(subject, {
       ...(queue === undefined ? {} : { queue }),
       callback: (failure, msg) => {
@@ -224,10 +226,11 @@ export class BusConnection {
             this.refusedSubscription ??= subject;
             onError?.(failure);
           } else if (this.#replyPrefixes === undefined || !msg.reply || this.allowsReplyTo(msg.reply)) {
-            onMessage(msg);
+            const handled = onMessage(msg);
+            if (handled instanceof Promise) handled.catch(drop);
           }
         } catch (error) {
-          this.#logger.warn('dropped a NATS message because its handler failed', { subject, error });
+          drop(error);
         }
       },
     });

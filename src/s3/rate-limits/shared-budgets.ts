@@ -11,12 +11,12 @@
 //       second.
 
 import type { BusConnection } from '../../net/bus/connection.ts';
-import { checked, count, fields, is, list, text, type Check } from '../../contracts/stored-fields.ts';
+import { json, PeerNotice, type Subscription } from '../../net/bus/peer-endpoint.ts';
+import { count, fields, is, list, text, type Check, type TypeOf } from '../../contracts/stored-fields.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import type { Clock, Timer } from '../../base/platform/clock.ts';
 import { TokenBuckets, type TokenBucket } from './token-bucket.ts';
 
-const SUBJECT = 's3.rates.';
 const REPORT_INTERVAL_MS = 50;
 /**
  * A node that has spent this part of a burst reports early, but not more often than the next constant says.
@@ -30,6 +30,7 @@ const DELAY_CHANGE_MAX_MS = 2_000;
 const amount: Check<number> = is(Number.isSafeInteger);
 const positive: Check<number> = is((value) => Number.isSafeInteger(value) && Number(value) > 0);
 const report = fields({ atMs: count, spent: list(fields({ key: text, rate: positive, amount }, {})) }, {});
+const RATES = new PeerNotice('s3.rates', json(report));
 
 export interface Budget {
   /**
@@ -55,17 +56,15 @@ export class SharedBudgets {
   readonly #buckets: TokenBuckets;
   readonly #unreported = new Map<string, Spending>();
   /** By sender: the age of its reports on arrival, which includes the difference between the two clocks. */
-  readonly #delaysMs = new Map<string, number>();
-  readonly #subscription: { unsubscribe(): void };
+  readonly #delaysMs = new Map<NodeId, number>();
+  readonly #subscription: Subscription;
   #timer: Timer | undefined;
   #reportedMs = -Infinity;
 
   constructor(options: SharedBudgetsOptions) {
     this.#options = options;
     this.#buckets = new TokenBuckets(options.clock);
-    this.#subscription = options.connection.subscribe(`${SUBJECT}*`, {
-      onMessage: ({ subject, data }) => this.#receive(subject.slice(SUBJECT.length), data),
-    });
+    this.#subscription = RATES.listen(options.connection, this.#receive.bind(this), options.self);
   }
 
   /** How long it takes until the balance reaches `tokens`, which may be negative. */
@@ -104,14 +103,12 @@ export class SharedBudgets {
     this.#unreported.clear();
     for (let at = 0; at < all.length; at += REPORT_ENTRIES_MAX) {
       const spent = all.slice(at, at + REPORT_ENTRIES_MAX);
-      connection.publish(SUBJECT + String(self), JSON.stringify({ atMs: Math.round(clock.nowMs()), spent }));
+      RATES.announce(connection, self, { atMs: Math.round(clock.nowMs()), spent });
     }
   }
 
-  #receive(sender: string, data: Uint8Array): void {
-    const { self, clock } = this.#options;
-    if (sender === String(self)) return;
-    const { atMs, spent } = checked(report, JSON.parse(Buffer.from(data).toString()), 'rate report');
+  #receive(sender: NodeId, { atMs, spent }: TypeOf<typeof report>): void {
+    const { clock } = this.#options;
     // The delay shrinks while a backlog is read (B3). Comparing delays needs no synchronized clocks.
     const delayMs = clock.nowMs() - atMs;
     const changeMs = delayMs - (this.#delaysMs.get(sender) ?? -Infinity);

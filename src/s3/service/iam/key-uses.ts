@@ -7,9 +7,9 @@
 import { keyIdOfArn } from '../../../auth/access-keys.ts';
 import { principalArnOf } from '../../../auth/credentials.ts';
 import type { BusConnection } from '../../../net/bus/connection.ts';
+import { jsonOrNull, PeerEndpoint, plainText, type Subscription } from '../../../net/bus/peer-endpoint.ts';
 import { keyUseFields, keyUseGroupOf, type KeyUse, type KeyUseTable } from '../../../contracts/iam.ts';
 import { operations } from '../../../contracts/operations.ts';
-import { checked } from '../../../contracts/stored-fields.ts';
 import type { NodeId } from '../../../base/core/ids.ts';
 import { ACCESS_KEYS_MAX } from '../../../base/core/limits.ts';
 import type { Clock, Timer } from '../../../base/platform/clock.ts';
@@ -18,8 +18,13 @@ import { isAuthenticated } from '../access/bus-callers.ts';
 import { mapHandlers, type OperationTable } from '../handler.ts';
 
 const STORE_DELAY_MS = 10 * 60_000;
-const SUBJECT = 's3.key-use.';
-const ANSWER_TIMEOUT_MS = 2_000;
+/** The request is the ARN of the key. */
+const LAST_USE = new PeerEndpoint({
+  subject: 's3.key-use',
+  request: plainText,
+  reply: jsonOrNull(keyUseFields),
+  timeoutMs: 2_000,
+});
 
 interface KeyUsesParts {
   readonly table: KeyUseTable;
@@ -36,7 +41,7 @@ interface KeyUsesParts {
 
 export class KeyUses {
   readonly #parts: KeyUsesParts;
-  readonly #subscription: { unsubscribe(): void };
+  readonly #subscription: Subscription;
   /** The uses that are not stored yet, by the ARN of the caller. */
   readonly #recent = new Map<string, KeyUse>();
   /** Stays set while the uses are being stored. */
@@ -45,10 +50,10 @@ export class KeyUses {
 
   constructor(parts: KeyUsesParts) {
     this.#parts = parts;
-    this.#subscription = parts.connection.subscribe(SUBJECT + String(parts.self), {
-      onMessage: (message) =>
-        void message.respond(JSON.stringify(this.#recent.get(message.string()) ?? null)),
-    });
+    this.#subscription = LAST_USE.at(parts.self).serve(
+      parts.connection,
+      (arn) => this.#recent.get(arn) ?? null,
+    );
   }
 
   /** A request counts even if it is refused. That of a session does not count for any key. */
@@ -72,12 +77,7 @@ export class KeyUses {
     const own = this.#recent.get(arn);
     const asked = nodes()
       .filter((node) => node !== self)
-      .map(async (node) => {
-        const use: unknown = JSON.parse(
-          (await connection.ask(SUBJECT + String(node), arn, ANSWER_TIMEOUT_MS)).toString(),
-        );
-        return use === null ? undefined : checked(keyUseFields, use, 'use of an access key');
-      });
+      .map(async (node) => (await LAST_USE.at(node).ask(connection, arn)) ?? undefined);
     const ofPeers = (await Promise.allSettled(asked)).map((one) =>
       one.status === 'fulfilled' ? one.value : undefined,
     );

@@ -28,7 +28,7 @@ function twoNodes() {
     },
     ask: (subject, payload) =>
       new Promise((resolve) =>
-        listeners.get(subject)({ string: () => payload, respond: (text) => resolve(Buffer.from(text)) }),
+        listeners.get(subject)({ data: Buffer.from(payload), respond: (text) => resolve(Buffer.from(text)) }),
       ),
   };
   const [one, two] = [1, 2].map((self) => {
