@@ -1,7 +1,203 @@
-// Logs the failure of a promise that is not awaited, so that it is neither swallowed nor an unhandled
-// rejection.
+// Runs background work. `Task` repeats a step, and `supervise` watches work that runs once. In both cases a
+// failure is neither swallowed nor an unhandled rejection.
+//
+// A task is listed under its clock while it runs. Each node has its own clock, so `tasksOf` finds the tasks
+// of a node without any wiring.
+//
+// Invariants:
+//   1. The steps of a task never overlap. A wake-up during a step starts another step right after it.
+//   2. A task with `onFailure` continues after a failed step. Any other task ends and stays listed as failed.
 
+import { messageOf } from '../core/errors.ts';
+import { DAY_MS, untilTickMs, type Clock } from './clock.ts';
 import type { Logger } from './log.ts';
+
+/** A pause that sets no timer. */
+export const AT_ONCE = -1;
+/** Timers end at 2^31 ms, so no pause is longer. A step that is not due yet must do nothing. */
+const PAUSE_MAX_MS = DAY_MS;
+
+export interface TaskOptions {
+  /** A constant, because it labels metrics. It reads well before "failed". */
+  readonly name: string;
+  readonly clock: Clock;
+  /** Stops the task, as `stop` does. */
+  readonly signal?: AbortSignal;
+  /** May resolve with the pause that follows it, for example to throttle itself. */
+  readonly step: (task: Task) => Promise<number | undefined> | Promise<void>;
+  /** The pause after any other step. Absent: the task waits for a wake-up. */
+  readonly intervalMs?: number | (() => number);
+  /** The pause before the first step. Absent: the first step begins within `run`. */
+  readonly firstAfterMs?: number;
+  /** A pause of this length ends on a multiple of it, so that an idle node wakes once for several tasks. */
+  readonly sharedTickMs?: number;
+  /** Subscribes to events that end the pause. Returns the function that unsubscribes. */
+  readonly wakeOn?: (wake: () => void) => () => void;
+  readonly onFailure?: (reason: string, isStopping: boolean) => void;
+  /** The pause after a failed step. Absent: the interval. */
+  readonly retryMs?: number;
+  /** Describes how far the work is, for operators. */
+  readonly progress?: () => string | undefined;
+}
+
+interface TaskStatus {
+  readonly name: string;
+  /** `standby`: this node is not chosen to do the work. */
+  readonly state: 'running' | 'waiting' | 'standby' | 'failed';
+  /** The steps that have ended. */
+  readonly runs: number;
+  readonly failures: number;
+  readonly progress: string | undefined;
+  readonly lastError: { readonly reason: string; readonly atMs: number } | undefined;
+}
+
+const tasksByClock = new WeakMap<Clock, Set<Task>>();
+
+/** The tasks that run on `clock`, and those that a failure has ended. */
+export function tasksOf(clock: Clock): TaskStatus[] {
+  return [...(tasksByClock.get(clock) ?? [])].map((task) => task.status);
+}
+
+export class Task {
+  readonly #options: TaskOptions;
+  #woken = new AbortController();
+  #isStopped = false;
+  #running: Promise<void> = Promise.resolve();
+  #state: TaskStatus['state'] = 'waiting';
+  #runs = 0;
+  #failures = 0;
+  #lastError: TaskStatus['lastError'];
+
+  constructor(options: TaskOptions) {
+    this.#options = options;
+  }
+
+  get status(): TaskStatus {
+    return {
+      name: this.#options.name,
+      state: this.#state,
+      runs: this.#runs,
+      failures: this.#failures,
+      progress: this.#options.progress?.(),
+      lastError: this.#lastError,
+    };
+  }
+
+  /** Fires when the task is woken or stopped during the current step. */
+  get interrupted(): AbortSignal {
+    return this.#woken.signal;
+  }
+
+  /** Resolves when the task has stopped. Rejects if a failure ends it. */
+  run(): Promise<void> {
+    this.#running = this.#loop();
+    return this.#running;
+  }
+
+  /** Runs the task, and logs a failure that ends it. */
+  start(logger: Logger): this {
+    supervise(this.run(), logger, this.#options.name);
+    return this;
+  }
+
+  /** Begins the next step now, or after the current one. */
+  wake(): void {
+    this.#woken.abort();
+  }
+
+  /** Resolves when the current step has ended. */
+  stop(): Promise<void> {
+    this.#halt();
+    return this.#running;
+  }
+
+  /**
+   * For a step that only one node may take: waits for `choice`, such as a lease. The task is on standby
+   * meanwhile, and until its next step if the result is undefined or false.
+   */
+  async whenChosen<T>(choice: Promise<T>): Promise<T> {
+    this.#state = 'standby';
+    const result = await choice;
+    if (result !== undefined && result !== false) this.#state = 'running';
+    return result;
+  }
+
+  /** Records a failure. A step calls it for the failures that it handles itself. */
+  noteFailure(reason: string): void {
+    this.#failures += 1;
+    this.#lastError = { reason, atMs: this.#options.clock.nowMs() };
+  }
+
+  readonly #halt = (): void => {
+    this.#isStopped = true;
+    this.wake();
+  };
+
+  async #loop(): Promise<void> {
+    const { clock, signal, firstAfterMs, wakeOn } = this.#options;
+    const listed = this.#register();
+    const unsubscribe = wakeOn?.(() => this.wake());
+    if (signal?.aborted === true) this.#halt();
+    signal?.addEventListener('abort', this.#halt);
+    try {
+      if (firstAfterMs !== undefined) await clock.sleep(this.#delayOf(firstAfterMs), this.interrupted);
+      while (!this.#isStopped) {
+        if (this.interrupted.aborted) this.#woken = new AbortController();
+        const pauseMs = await this.#step();
+        if (pauseMs !== AT_ONCE) await clock.sleep(this.#delayOf(pauseMs), this.interrupted);
+      }
+      listed.delete(this);
+    } catch (error) {
+      this.#state = 'failed';
+      throw error;
+    } finally {
+      unsubscribe?.();
+      signal?.removeEventListener('abort', this.#halt);
+    }
+  }
+
+  /** The task replaces a failed one of the same name, which bounds the list. */
+  #register(): Set<Task> {
+    const { clock, name } = this.#options;
+    const listed = tasksByClock.get(clock) ?? new Set<Task>();
+    for (const task of listed)
+      if (task.#state === 'failed' && task.#options.name === name) listed.delete(task);
+    tasksByClock.set(clock, listed.add(this));
+    return listed;
+  }
+
+  /** Resolves with the pause that follows. */
+  async #step(): Promise<number> {
+    const { step, onFailure, retryMs } = this.#options;
+    this.#state = 'running';
+    try {
+      const pauseMs = await step(this);
+      return typeof pauseMs === 'number' ? pauseMs : this.#intervalMs();
+    } catch (error) {
+      this.noteFailure(messageOf(error));
+      if (onFailure === undefined) throw error;
+      onFailure(messageOf(error), this.#isStopped);
+      return retryMs ?? this.#intervalMs();
+    } finally {
+      this.#endStep();
+    }
+  }
+
+  #endStep(): void {
+    this.#runs += 1;
+    if (this.#state === 'running') this.#state = 'waiting';
+  }
+
+  #intervalMs(): number {
+    const { intervalMs = Infinity } = this.#options;
+    return typeof intervalMs === 'number' ? intervalMs : intervalMs();
+  }
+
+  #delayOf(pauseMs: number): number {
+    const { clock, sharedTickMs } = this.#options;
+    return pauseMs === sharedTickMs ? untilTickMs(clock, pauseMs) : Math.min(pauseMs, PAUSE_MAX_MS);
+  }
+}
 
 /** Logs a failure of background work; `what` names the work in the message. */
 export function supervise(work: Promise<unknown>, logger: Logger, what: string): void {

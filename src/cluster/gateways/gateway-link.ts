@@ -6,11 +6,10 @@
 import type { BusConnection } from '../../net/bus/connection.ts';
 import type { Runtime } from '../../contracts/config/node-settings.ts';
 import { checked } from '../../contracts/stored-fields.ts';
-import { messageOf } from '../../base/core/errors.ts';
 import { RUNNING_RELEASE } from '../../base/platform/version.ts';
-import type { ClusterLayout } from '../layout/cluster-layout.ts';
+import { Task } from '../../base/platform/task.ts';
+import { followingRecord, type ClusterLayout } from '../layout/cluster-layout.ts';
 import { machineOf } from '../layout/machines.ts';
-import { repeat } from '../members/repeat.ts';
 import {
   REPORT_INTERVAL_MS,
   REPORT_SUBJECT,
@@ -28,8 +27,7 @@ interface LinkParts extends Pick<Runtime, 'clock' | 'logger'> {
 
 export class GatewayLink {
   readonly #parts: LinkParts;
-  readonly #stopping = new AbortController();
-  readonly #running: Promise<void>;
+  readonly #task: Task;
   #refusal: string | undefined;
   /** Two gateways with one id would otherwise overwrite each other's address every second. */
   #hasAnnounced = false;
@@ -37,9 +35,15 @@ export class GatewayLink {
   constructor(parts: LinkParts) {
     const { layout, clock, logger } = parts;
     this.#parts = parts;
-    const onFailure = (error: unknown): void =>
-      logger.debug('no storage node answered the report of this gateway', { reason: messageOf(error) });
-    this.#running = repeat({ layout, clock, signal: this.#stopping.signal, onFailure }, () => this.#report());
+    this.#task = new Task({
+      ...followingRecord(layout),
+      name: 'reporting to the storage nodes',
+      clock,
+      step: () => this.#report(),
+      onFailure: (reason, isStopping) => {
+        if (!isStopping) logger.debug('no storage node answered the report of this gateway', { reason });
+      },
+    }).start(logger);
   }
 
   /** Why this gateway is not ready, whatever the state of the storage nodes. */
@@ -51,8 +55,7 @@ export class GatewayLink {
   }
 
   async stop(): Promise<void> {
-    this.#stopping.abort();
-    await this.#running;
+    await this.#task.stop();
     await this.#parts.layout.saved();
   }
 

@@ -20,7 +20,7 @@ import type { NodeId } from '../../base/core/ids.ts';
 import { dataDirectoryOf, type DataDirectory } from '../../storage/data-directory/data-directory.ts';
 import type { MemberTable } from '../../metadata/metadata-store.ts';
 import type { Timer } from '../../base/platform/clock.ts';
-import { supervise } from '../../base/platform/task.ts';
+import { supervise, type TaskOptions } from '../../base/platform/task.ts';
 import { ringOfConfig } from '../cluster-ring.ts';
 import { layoutCopyFile, readLayoutCopy, writeLayoutCopy } from './layout-copy.ts';
 import {
@@ -41,6 +41,13 @@ export class RemovedNodeError extends PredastoreError {
     const remedy = 'To use this machine again, join it as a new node with an empty data directory';
     super('invalid-config', `node ${id} was removed from the cluster. ${remedy}.`);
   }
+}
+
+/** The schedule of a task that acts on the cluster record: it takes a step whenever the record changes. */
+export function followingRecord(
+  layout: Pick<ClusterLayout, 'onChange'>,
+): Pick<TaskOptions, 'wakeOn' | 'retryMs' | 'sharedTickMs'> {
+  return { wakeOn: (wake) => layout.onChange(wake), retryMs: 2_000, sharedTickMs: 1_000 };
 }
 
 export class ClusterLayout {

@@ -20,17 +20,15 @@
 import type { Bus } from '../../net/bus/connection.ts';
 import { natsNodes } from '../../contracts/config/config.ts';
 import type { NodeSettings, Runtime } from '../../contracts/config/node-settings.ts';
-import { messageOf } from '../../base/core/errors.ts';
 import type { DataDirectory } from '../../storage/data-directory/data-directory.ts';
 import type { NodeKeys } from '../../storage/data-directory/node-keys.ts';
 import type { RequestGate } from '../../s3/gateway/request-gate.ts';
 import { describeBlockedRoutes } from '../nats-server/port-probes.ts';
 import { busOptionsOf, startBus, type BusPlan } from '../nats-server/start-bus.ts';
-import { supervise } from '../../base/platform/task.ts';
-import { RemovedNodeError, type ClusterLayout } from '../layout/cluster-layout.ts';
+import { Task } from '../../base/platform/task.ts';
+import { followingRecord, RemovedNodeError, type ClusterLayout } from '../layout/cluster-layout.ts';
 import { canCancelForming } from './cancel-forming.ts';
 import { LayoutExchange } from './layout-exchange.ts';
-import { repeat } from './repeat.ts';
 import { Participant } from './participant.ts';
 import { ServerChoice } from './server-choice.ts';
 import { ServerKeeper, type KeeperParts } from './server-keeper.ts';
@@ -123,7 +121,14 @@ export class LocalRole {
     this.#followRecord();
     this.#repeat('asking for the cluster record', () => this.#askIfInDoubt());
     this.#repeat('calling on the first node', () => this.#callFirstNode());
-    supervise(this.#reportBlockedRoutes(), this.#parts.runtime.logger, 'checking the NATS routes');
+    new Task({
+      name: 'checking for blocked NATS routes',
+      clock: this.#parts.runtime.clock,
+      signal: this.#stopping.signal,
+      firstAfterMs: ROUTE_NOTICE_INTERVAL_MS,
+      intervalMs: ROUTE_NOTICE_INTERVAL_MS,
+      step: () => this.#reportBlockedRoutes(),
+    }).start(this.#parts.runtime.logger);
   }
 
   /** Ends the background work, so that nothing starts while the node shuts down. */
@@ -250,29 +255,28 @@ export class LocalRole {
   /** JetStream itself only says that it is temporarily unavailable. */
   async #reportBlockedRoutes(): Promise<void> {
     const { layout, directory, runtime } = this.#parts;
-    while (!this.#isStopping()) {
-      await runtime.clock.sleep(ROUTE_NOTICE_INTERVAL_MS, this.#stopping.signal);
-      if (this.#isStopping() || this.participant.phase !== 'starting' || layout.node.natsServer === undefined)
-        continue;
-      const blocked = await describeBlockedRoutes(
-        natsNodes(layout.config).filter(({ id }) => id !== layout.self),
+    if (this.participant.phase !== 'starting' || layout.node.natsServer === undefined) return;
+    const blocked = await describeBlockedRoutes(
+      natsNodes(layout.config).filter(({ id }) => id !== layout.self),
+    );
+    if (blocked !== undefined) runtime.logger.warn(blocked);
+    if (layout.record !== undefined && canCancelForming(layout.record, layout.self, directory))
+      runtime.logger.warn(
+        'the step to three metadata members has not finished. Start one of the new members. If both are lost and the upgrade is finalized, stop this node and run "predastore node start-alone"',
       );
-      if (blocked !== undefined) runtime.logger.warn(blocked);
-      if (layout.record !== undefined && canCancelForming(layout.record, layout.self, directory))
-        runtime.logger.warn(
-          'the step to three metadata members has not finished. Start one of the new members. If both are lost and the upgrade is finalized, stop this node and run "predastore node start-alone"',
-        );
-    }
   }
 
-  #repeat(what: string, step: () => Promise<number>): void {
-    const { layout, runtime } = this.#parts;
-    const onFailure = (error: unknown): void =>
-      runtime.logger.error(`${what} failed`, { reason: messageOf(error) });
-    supervise(
-      repeat({ layout, clock: runtime.clock, signal: this.#stopping.signal, onFailure }, step),
-      runtime.logger,
-      what,
-    );
+  #repeat(name: string, step: () => Promise<number>): void {
+    const { clock, logger } = this.#parts.runtime;
+    new Task({
+      ...followingRecord(this.#parts.layout),
+      name,
+      clock,
+      signal: this.#stopping.signal,
+      step,
+      onFailure: (reason, isStopping) => {
+        if (!isStopping) logger.error(`${name} failed`, { reason });
+      },
+    }).start(logger);
   }
 }

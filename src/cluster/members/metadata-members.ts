@@ -17,10 +17,10 @@ import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import { METADATA_STREAM } from '../../metadata/subjects.ts';
 import { natsServerName } from '../nats-server/nats-conf.ts';
 import { settledWithin } from '../../base/platform/clock.ts';
-import { supervise } from '../../base/platform/task.ts';
+import { Task, type TaskOptions } from '../../base/platform/task.ts';
 import { invalidRequest } from '../../s3/service/handler.ts';
 import { ringOfConfig } from '../cluster-ring.ts';
-import type { ClusterLayout } from '../layout/cluster-layout.ts';
+import { followingRecord, type ClusterLayout } from '../layout/cluster-layout.ts';
 import { beginChange, BusyError, UnfitNodeError, type BeginParts } from './begin-change.ts';
 import { advanceChange } from './change-steps.ts';
 import type { PeerReply } from './member-peers.ts';
@@ -35,7 +35,6 @@ import {
   type Situation,
 } from './member-plan.ts';
 import type { Participant } from './participant.ts';
-import { repeat } from './repeat.ts';
 import { removeReturnedServer } from './returned-servers.ts';
 
 const IDLE_MS = 1_000;
@@ -83,20 +82,23 @@ export class MetadataMembers {
     const { layout, participant, metadata, connection, runtime } = parts;
     const members = new MetadataMembers(parts, await StreamAdmin.open(connection));
     participant.metadata = metadata;
-    const onFailure = (error: unknown): void => members.#waitFor(messageOf(error));
-    const options = { layout, clock: runtime.clock, signal: members.#stopping.signal, onFailure };
-    if (layout.config.nats.urls.length === 0)
-      supervise(
-        repeat(options, () => members.#coordinate()),
-        runtime.logger,
-        'coordinating the metadata members',
-      );
+    if (layout.config.nats.urls.length > 0) return members;
+    const startTask = (name: string, step: TaskOptions['step']): Task =>
+      new Task({
+        ...followingRecord(layout),
+        name,
+        clock: runtime.clock,
+        signal: members.#stopping.signal,
+        step,
+        onFailure: (reason, isStopping) => {
+          if (!isStopping) members.#waitFor(reason);
+        },
+      }).start(runtime.logger);
+    startTask('coordinating the metadata members', (task) => members.#coordinate(task));
     const { system } = parts;
-    if (layout.config.nats.urls.length === 0 && system !== undefined)
-      supervise(
-        repeat(options, () => members.#removeReturnedServer(new ServerAdmin(system))),
-        runtime.logger,
-        'removing the servers of former metadata members',
+    if (system !== undefined)
+      startTask('removing the servers of former metadata members', () =>
+        members.#removeReturnedServer(new ServerAdmin(system)),
       );
     return members;
   }
@@ -179,10 +181,10 @@ export class MetadataMembers {
   }
 
   /** Takes at most one step, and returns the time until the next. */
-  async #coordinate(): Promise<number> {
+  async #coordinate(task: Task): Promise<number> {
     const { layout, participant, system, runtime } = this.#parts;
     if (participant.phase !== 'serving') return STEP_MS;
-    if (!this.#hasWork() || !(await this.#isCoordinator())) {
+    if (!this.#hasWork() || !(await task.whenChosen(this.#isCoordinator()))) {
       this.#waitFor(undefined);
       return IDLE_MS;
     }

@@ -3,11 +3,8 @@
 
 import type { BlobRecord } from '../../contracts/records.ts';
 import { AWS_CALENDAR } from '../expiry.ts';
-import { supervise } from '../../base/platform/task.ts';
-import { messageOf } from '../../base/core/errors.ts';
+import { supervise, Task, type TaskOptions } from '../../base/platform/task.ts';
 import type { WriteId } from '../../base/core/ids.ts';
-import { DAY_MS, type Clock } from '../../base/platform/clock.ts';
-import type { Logger } from '../../base/platform/log.ts';
 import { RepairQueue } from './repair-queue.ts';
 import { RepairSweep, type SweepReport } from './repair-sweep.ts';
 import { Lifecycle, type LifecycleReport, type LifecycleSources } from './lifecycle.ts';
@@ -76,9 +73,9 @@ export class Maintenance {
   readonly #orphans: Orphans;
   readonly #lifecycle: Lifecycle;
   readonly #copies: MetadataBackups | undefined;
-  readonly #tasks: Readonly<Record<MaintenanceTask, Periodic>>;
+  readonly #tasks: Readonly<Record<MaintenanceTask, Task>>;
   /** The count can take many minutes, so it runs beside the sweeps. */
-  readonly #counting: Periodic;
+  readonly #counting: Task;
   #isCountDue = false;
   readonly #running: Promise<unknown>;
 
@@ -88,7 +85,7 @@ export class Maintenance {
     this.#repairer = new ShardRepairer(context, stopping);
     this.#queue = new RepairQueue(context, this.#repairer, stopping);
     this.#queue.onDamage = (write) => {
-      if (this.losses?.has(write) !== true) this.#tasks.repair.ask();
+      if (this.losses?.has(write) !== true) this.#tasks.repair.wake();
     };
     this.#sweep = new RepairSweep(context, this.#repairer, { stopping, workers });
     this.#scrub = new Scrub(context, this.#repairer, { limits: plan.scrub, stopping });
@@ -98,15 +95,11 @@ export class Maintenance {
     const lifecycleLimits = { calendar, deletionsPerSecondMax, stopping };
     this.#lifecycle = new Lifecycle({ ...context, ...stores }, lifecycleLimits);
     this.#copies = stores.copies;
-    this.#tasks = this.#periodic(context, plan);
-    this.#counting = new Periodic({
-      clock: context.clock,
-      logger: context.logger,
-      stopping,
+    this.#tasks = this.#createTasks(context, plan);
+    this.#counting = taskOf(context, {
       name: 'the count of lost objects',
       firstAfterMs: Infinity,
-      intervalMs: () => Infinity,
-      pass: async () => (this.#isCountDue ? this.losses?.update(stopping) : undefined),
+      step: async () => (this.#isCountDue ? this.losses?.update(stopping) : undefined),
     });
     const enabled = TASKS.filter((task) => plan[task].enabled);
     this.#running = Promise.all([
@@ -145,7 +138,7 @@ export class Maintenance {
     if (task === 'scrub') this.#scrub.hurry();
     if (task === 'lifecycle') this.#lifecycle.hurry();
     if (task === 'orphans' && accept) this.#orphans.accept();
-    this.#tasks[task].ask();
+    this.#tasks[task].wake();
   }
 
   /** Runs `add`, which takes a disk with shards into the store, and then checks where they come from. */
@@ -161,7 +154,11 @@ export class Maintenance {
   /** Ends every task after the step under way. */
   async stop(): Promise<void> {
     this.#stopping.abort();
-    await this.#running;
+    await Promise.all([
+      this.#running,
+      this.#counting.stop(),
+      ...TASKS.map((task) => this.#tasks[task].stop()),
+    ]);
   }
 
   async #sweepAndCountLosses(): Promise<void> {
@@ -171,115 +168,62 @@ export class Maintenance {
     if (missing === 0) this.#queue.hurry();
     // A failed move between two members leaves no shard missing.
     this.#isCountDue = missing + (protection?.unplaced ?? 0) + this.damagedWrites.length > 0;
-    if (this.#isCountDue) this.#counting.ask();
+    if (this.#isCountDue) this.#counting.wake();
     else this.losses?.clear();
   }
 
-  #periodic(context: MaintenanceContext, plan: MaintenancePlan): Readonly<Record<MaintenanceTask, Periodic>> {
-    const { clock, logger } = context;
-    const common = { clock, logger, stopping: this.#stopping.signal };
+  #createTasks(context: MaintenanceContext, plan: MaintenancePlan): Readonly<Record<MaintenanceTask, Task>> {
     const lifecycleIntervalMs = lookEveryMs(plan.lifecycle);
     return {
-      repair: new Periodic({
-        ...common,
+      repair: taskOf(context, {
         name: 'the sweep for lost shards',
         firstAfterMs: SWEEP_AFTER_MS,
-        intervalMs: () => plan.repair.intervalMs,
-        pass: () => this.#sweepAndCountLosses(),
+        intervalMs: plan.repair.intervalMs,
+        step: () => this.#sweepAndCountLosses(),
+        progress: () => `${this.#sweep.report.blobs} of about ${this.#sweep.report.total} blobs checked`,
       }),
-      scrub: new Periodic({
-        ...common,
+      scrub: taskOf(context, {
         name: 'scrubbing',
         firstAfterMs: Math.max(SCRUB_AFTER_MS, this.#scrub.restMs()),
         intervalMs: () => Math.max(SCRUB_AFTER_MS, this.#scrub.restMs()),
-        pass: () => this.#scrub.pass(),
+        step: () => this.#scrub.pass(),
+        progress: () => `${this.#scrub.report.shards} shards checked`,
       }),
-      orphans: new Periodic({
-        ...common,
+      orphans: taskOf(context, {
         name: 'the search for orphans',
         firstAfterMs: Math.min(plan.orphans.graceMs, plan.orphans.intervalMs),
-        intervalMs: () => plan.orphans.intervalMs,
-        pass: () => this.#orphans.pass(),
+        intervalMs: plan.orphans.intervalMs,
+        step: () => this.#orphans.pass(),
+        progress: () => `${this.#orphans.report.shards} shards checked`,
       }),
-      lifecycle: new Periodic({
-        ...common,
+      lifecycle: taskOf(context, {
         name: 'the lifecycle pass',
         firstAfterMs: Math.min(SWEEP_AFTER_MS, lifecycleIntervalMs),
-        intervalMs: () => lifecycleIntervalMs,
-        pass: () => this.#lifecycle.pass(),
+        intervalMs: lifecycleIntervalMs,
+        step: () => this.#lifecycle.pass(),
+        progress: () => `${this.#lifecycle.report.examined} records examined`,
       }),
-      copies: new Periodic({
-        ...common,
+      copies: taskOf(context, {
         name: 'the metadata backup',
         firstAfterMs: this.#copies?.firstAfterMs ?? Infinity,
         intervalMs: () => this.#copies?.restMs() ?? Infinity,
-        pass: async () => this.#copies?.pass(this.#stopping.signal),
+        step: async () => this.#copies?.pass(this.#stopping.signal),
       }),
     };
   }
 }
 
+function taskOf({ clock, logger }: MaintenanceContext, options: Omit<TaskOptions, 'clock'>): Task {
+  return new Task({
+    ...options,
+    clock,
+    onFailure: (reason, isStopping) => {
+      if (!isStopping) logger.warn(`${options.name} was interrupted`, { reason });
+    },
+  });
+}
+
 function lookEveryMs({ intervalMs, debugDayMs }: MaintenancePlan['lifecycle']): number {
   if (debugDayMs === undefined) return intervalMs;
   return Math.min(intervalMs, Math.max(DEBUG_LOOK_MS, debugDayMs / DEBUG_LOOKS_A_DAY));
-}
-
-/**
- * No timer waits longer: a pass that is not due yet does nothing. (Timers of the platform end at 2^31 ms.)
- */
-const PAUSE_MAX_MS = DAY_MS;
-
-interface PeriodicOptions {
-  readonly name: string;
-  readonly firstAfterMs: number;
-  readonly intervalMs: () => number;
-  readonly pass: () => Promise<void>;
-  readonly clock: Clock;
-  readonly logger: Logger;
-  readonly stopping: AbortSignal;
-}
-
-/**
- * Runs a task at intervals, and immediately on request.
- *
- * Invariants:
- *   1. Passes never overlap. A request during a pass starts another pass after it.
- *   2. A failed pass is logged and does not stop the schedule.
- */
-class Periodic {
-  readonly #options: PeriodicOptions;
-  #asked = new AbortController();
-
-  constructor(options: PeriodicOptions) {
-    this.#options = options;
-  }
-
-  /** Has the next pass begin now, or after the one under way. */
-  ask(): void {
-    this.#asked.abort();
-  }
-
-  /** Runs until the signal fires. */
-  async run(): Promise<void> {
-    const { firstAfterMs, intervalMs, pass, logger, name } = this.#options;
-    await this.#pause(firstAfterMs);
-    while (!this.#isStopping()) {
-      this.#asked = new AbortController();
-      try {
-        await pass();
-      } catch (error) {
-        if (!this.#isStopping()) logger.warn(`${name} was interrupted`, { reason: messageOf(error) });
-      }
-      await this.#pause(intervalMs());
-    }
-  }
-
-  #isStopping(): boolean {
-    return this.#options.stopping.aborted;
-  }
-
-  #pause(delayMs: number): Promise<void> {
-    const { clock, stopping } = this.#options;
-    return clock.sleep(Math.min(delayMs, PAUSE_MAX_MS), AbortSignal.any([stopping, this.#asked.signal]));
-  }
 }

@@ -4,13 +4,13 @@
 // entry leaves the queue only after the deletion is durable, so a crash can repeat a deletion but not skip
 // one.
 
-import { messageOf } from '../../base/core/errors.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import type { ShardKey } from '../../base/core/shard-key.ts';
 import type { MetadataPlane, ReclaimEntry } from '../../metadata/metadata-store.ts';
 import type { Clock } from '../../base/platform/clock.ts';
 import type { Logger } from '../../base/platform/log.ts';
 import type { Metrics } from '../../base/platform/metrics.ts';
+import { AT_ONCE, Task } from '../../base/platform/task.ts';
 import type { ShardClient } from '../../storage/shards/shard-client.ts';
 
 export interface ReclaimerOptions {
@@ -37,27 +37,18 @@ export interface Reclaimer {
 const BATCH_ENTRIES = 500;
 
 export function startReclaimer(options: ReclaimerOptions): Reclaimer {
-  const stopping = new AbortController();
   const reclaimed = options.metrics.counter(
     'predastore_reclaimed_shards_total',
     'Shards of replaced blobs deleted',
   );
-  const loop = async (): Promise<void> => {
-    while (!stopping.signal.aborted) {
-      const more = await reclaimBatch(options, (shards) => reclaimed.add(shards)).catch((error: unknown) => {
-        options.logger.warn('reclaiming failed; it will be tried again', { reason: messageOf(error) });
-        return false;
-      });
-      if (!more) await options.clock.sleep(options.intervalMs, stopping.signal);
-    }
-  };
-  const running = loop();
-  return {
-    stop: () => {
-      stopping.abort();
-      return running;
-    },
-  };
+  return new Task({
+    name: 'reclaiming replaced shards',
+    clock: options.clock,
+    intervalMs: options.intervalMs,
+    step: async () =>
+      (await reclaimBatch(options, (shards) => reclaimed.add(shards))) ? AT_ONCE : undefined,
+    onFailure: (reason) => options.logger.warn('reclaiming failed; it will be tried again', { reason }),
+  }).start(options.logger);
 }
 
 /** True when the batch was full and the next one should follow at once. */

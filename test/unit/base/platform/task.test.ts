@@ -1,0 +1,87 @@
+// When a background task takes its steps, and what it reports about them.
+
+import { expect, test } from '@jest/globals';
+import { silentLogger } from '../../../../src/base/platform/log.ts';
+import { AT_ONCE, Task, tasksOf } from '../../../../src/base/platform/task.ts';
+import { ManualClock } from '../../../support/manual-clock.ts';
+
+/** Starts a task, and records when its steps begin. */
+function started({ step = async () => undefined, logger = silentLogger, ...options }) {
+  const clock = new ManualClock();
+  const times = [];
+  const recorded = (task) => step(times.push(clock.nowMs()), task, clock);
+  const task = new Task({ name: 'sweeping', clock, intervalMs: 100, step: recorded, ...options });
+  return { clock, times, task: task.start(logger) };
+}
+
+test('a step is followed by the pause that it returns, or else by the interval', async () => {
+  const { clock, times } = started({ firstAfterMs: 5, step: async (count) => [30, AT_ONCE][count - 1] });
+  await clock.advance(200);
+  expect(times).toEqual([5, 35, 35, 135]);
+});
+
+test('a pause of the shared length ends on a multiple of it', async () => {
+  const { clock, times } = started({ firstAfterMs: 30, sharedTickMs: 100 });
+  await clock.advance(250);
+  expect(times).toEqual([30, 100, 200]);
+});
+
+test('a wake-up ends the pause, and one during a step starts another step after it', async () => {
+  const { clock, times, task } = started({ step: (_count, _task, clock) => clock.sleep(10) });
+  task.wake();
+  await clock.advance(50);
+  task.wake();
+  await clock.advance(115);
+  expect(times).toEqual([0, 10, 50, 160]);
+});
+
+test('a stop waits for the step, and leaves no timer, subscription or entry', async () => {
+  const stopping = new AbortController();
+  const listeners = new Set();
+  const { clock, times } = started({
+    signal: stopping.signal,
+    step: (_count, _task, clock) => clock.sleep(10),
+    wakeOn: (wake) => listeners.add(wake) && (() => listeners.delete(wake)),
+  });
+  stopping.abort();
+  await clock.advance(5);
+  expect([tasksOf(clock)[0].state, listeners.size]).toEqual(['running', 1]);
+  await clock.advance(5);
+  expect([times, tasksOf(clock), listeners.size, clock.pending]).toEqual([[0], [], 0, 0]);
+});
+
+test('a failed step is reported and retried, and the task keeps its last error', async () => {
+  const reasons = [];
+  const { clock, times } = started({
+    step: async (count) => (count === 2 ? Promise.reject(new Error('no disk')) : undefined),
+    onFailure: (reason) => reasons.push(reason),
+    retryMs: 7,
+    progress: () => '3 of 4',
+  });
+  await clock.advance(210);
+  expect([times, reasons]).toEqual([[0, 100, 107, 207], ['no disk']]);
+  const lastError = { reason: 'no disk', atMs: 100 };
+  expect(tasksOf(clock)).toEqual([
+    { name: 'sweeping', state: 'waiting', runs: 4, failures: 1, progress: '3 of 4', lastError },
+  ]);
+  expect(tasksOf(new ManualClock())).toEqual([]);
+});
+
+test('a failure ends a task without a handler, which is listed until it starts again', async () => {
+  const messages = [];
+  const logger = { ...silentLogger, error: (message) => messages.push(message) };
+  const { clock, times } = started({ logger, step: () => Promise.reject(new Error('a bug')) });
+  await clock.advance(500);
+  expect([times, messages]).toEqual([[0], ['sweeping failed']]);
+  expect(tasksOf(clock)).toMatchObject([{ state: 'failed', lastError: { reason: 'a bug' } }]);
+  new Task({ name: 'sweeping', clock, step: async () => undefined }).start(logger);
+  expect(tasksOf(clock)).toMatchObject([{ failures: 0 }]);
+});
+
+test('a task is on standby while its node is not chosen', async () => {
+  const { clock, task } = started({ step: (count, task) => task.whenChosen(Promise.resolve(count > 1)) });
+  await clock.advance(50);
+  expect(task.status.state).toBe('standby');
+  await clock.advance(100);
+  expect(task.status.state).toBe('waiting');
+});
