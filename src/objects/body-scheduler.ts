@@ -10,11 +10,11 @@
 import { afterTurn, type Clock } from '../base/platform/clock.ts';
 
 const SHORT_BYTES_MAX = 256 * 1024;
-/** A run of stripes, and a window of a reply. */
+/** The size of one run of stripes and of one reply window. */
 const PORTION_BYTES = 512 * 1024;
-/** More short bodies are expected for so long after one has begun. */
+/** After a short body begins, the scheduler expects further short bodies for this long. */
 const EXPECTED_MS = 1_000;
-/** Turns may be long for other reasons, and bodies many: none of them starves. */
+/** The longest wait of a large transfer, so that none starves when the event loop is busy. */
 const WAIT_MS_MAX = 250;
 
 /** Reports the bytes transferred since the last call. The transfer awaits the result before it continues. */

@@ -6,7 +6,7 @@ import type { Conditions } from './object-store.ts';
 export type ReadVerdict = 'proceed' | 'not-modified' | 'precondition-failed';
 export type WriteVerdict = 'proceed' | 'precondition-failed' | 'no-such-key';
 
-/** True when nothing was asked, so that no record needs to be read for it. */
+/** True if the request has no preconditions, so that no record needs to be read. */
 export function unconditional(conditions: Conditions): boolean {
   return (
     conditions.ifMatch === undefined &&
@@ -28,7 +28,8 @@ export function evaluateReadConditions(conditions: Conditions, record: ObjectRec
 }
 
 /**
- * PUT and DELETE. AWS: where nothing is, there is no ETag that could match; size and time then do not matter.
+ * Evaluates the preconditions of PUT and DELETE. As at AWS, an absent object matches no ETag, and its size
+ * and time are not checked.
  */
 export function evaluateWriteConditions(
   conditions: Conditions,
@@ -49,7 +50,7 @@ function hasChanged({ ifMatch, ifUnmodifiedSince }: Conditions, record: ObjectRe
   return modifiedAfter(record, ifUnmodifiedSince) === true;
 }
 
-/** Size and time, as a deletion may ask. */
+/** Evaluates the size and time preconditions of a deletion. */
 function matchesSizeAndTime(conditions: Conditions, record: ObjectRecord): boolean {
   const { ifMatchLastModified: time, ifMatchSizeBytes: sizeBytes } = conditions;
   if (sizeBytes !== undefined && record.size !== sizeBytes) return false;

@@ -18,8 +18,8 @@ const PENDING_IN_STATE: Partial<Record<CopyRecord['state'], PendingWork>> = {
 };
 
 /**
- * What of a version has yet to be sent to a destination, if anything. `rules`: those that replicate it, one
- * for each destination.
+ * Returns what must still be sent to a destination for this version, if anything. `rules` are the rules that
+ * replicate it, one for each destination.
  */
 export function pendingFor(
   { replication, copies }: States,

@@ -26,9 +26,9 @@ const SALT_BYTES = 16;
 const CHECK_BYTES = 16;
 const BLOCK_BYTES = 16;
 const ETAG_BYTES = 16;
-/** Goes into every derivation: another way of deriving gets another name. */
+/** An input of every key derivation. A different derivation scheme must use a different value. */
 const CONTEXT = 'predastore customer key 1';
-/** RFC 3394, with the initial value that it gives. */
+/** AES key wrap (RFC 3394) with its default initial value. */
 const KEY_WRAP = 'id-aes256-wrap';
 const KEY_WRAP_BEGIN = Buffer.alloc(8, 0xa6);
 
@@ -38,13 +38,15 @@ export interface CustomerKey {
 }
 
 export interface KeyRefusal {
-  /** The object has a key and the request none, the other way round, or it is another key. */
+  /**
+   * The request lacks the object's key, supplies a key for an object without one, or supplies the wrong key.
+   */
   readonly kind: 'key-needed' | 'key-unneeded' | 'key-wrong';
 }
 
-/** What enciphers and deciphers the blobs of one object. */
+/** Encrypts and decrypts the blobs of one object. */
 export class ObjectCipher {
-  /** What HKDF extracts from the key: all that is derived for an object begins with it. */
+  /** The result of HKDF-Extract, from which all keys of the object are derived. */
   readonly #extracted: Buffer;
   /** The key of the blob that was read or written last. */
   #last: { readonly write: WriteId; readonly key: Buffer } | undefined;
@@ -64,7 +66,7 @@ export class ObjectCipher {
     return Buffer.concat([cipher.update(other.#extracted), cipher.final()]).toString('base64');
   }
 
-  /** Undefined: wrapped by another one, or changed since. */
+  /** Returns undefined if another cipher wrapped it or it was modified. */
   unwrap(wrapped: string): ObjectCipher | undefined {
     const decipher = createDecipheriv(KEY_WRAP, this.#derive('wrap', KEY_BYTES), KEY_WRAP_BEGIN);
     try {
@@ -75,13 +77,15 @@ export class ObjectCipher {
     }
   }
 
-  /** Enciphers or deciphers a blob from a byte of it on: with CTR both are the same. */
+  /**
+   * Returns a cipher for a blob, starting at `offset`. In CTR mode, encryption and decryption are the same.
+   */
   stream(write: WriteId, offset: number): Cipher {
     const counter = Buffer.alloc(BLOCK_BYTES);
     counter.writeBigUInt64BE(BigInt(Math.floor(offset / BLOCK_BYTES)), BLOCK_BYTES - 8);
     if (this.#last?.write !== write) this.#last = { write, key: this.#derive(`blob ${write}`, KEY_BYTES) };
     const stream = createCipheriv('aes-256-ctr', this.#last.key, counter);
-    // Small reads feel even an empty one.
+    // Even an empty update has a measurable cost for small reads.
     if (offset % BLOCK_BYTES > 0) stream.update(Buffer.alloc(offset % BLOCK_BYTES));
     return stream;
   }
@@ -97,7 +101,8 @@ export class ObjectCipher {
   }
 
   /**
-   * HKDF-SHA256 (RFC 5869) of 32 bytes at most. Node's own takes three times as long, which small reads feel.
+   * HKDF-SHA256 (RFC 5869) for at most 32 bytes. Node's version takes three times as long, which slows small
+   * reads.
    */
   #derive(purpose: string, bytes: number): Buffer {
     const block = createHmac('sha256', this.#extracted).update(`${CONTEXT} ${purpose}\u0001`).digest();
@@ -105,13 +110,13 @@ export class ObjectCipher {
   }
 }
 
-/** What the record of a new object keeps of its key. */
+/** The key information that is stored in the record of a new object. */
 export function newKeyRecord(random: Random, key: CustomerKey): CustomerKeyRecord {
   const salt = random.bytes(SALT_BYTES);
   return keyRecord(salt, ObjectCipher.of(key, salt));
 }
 
-/** The same once another key takes the place of the one that `cipher` comes from. */
+/** The key information to store when another key replaces the one that `cipher` was derived from. */
 export function replacedKeyRecord(
   random: Random,
   cipher: ObjectCipher,
@@ -129,7 +134,7 @@ function keyRecord(salt: Buffer, cipher: ObjectCipher): CustomerKeyRecord {
   };
 }
 
-/** The cipher of an object, none when it needs none, or why the key of the request does not open it. */
+/** Returns the object's cipher (none if it needs no key), or the reason why the request's key is refused. */
 export function unlock(
   record: CustomerKeyRecord | undefined,
   key: CustomerKey | undefined,
@@ -154,11 +159,11 @@ export interface KmsSecrets {
 /** The keys and permissions that a request supplies to decrypt an object. */
 export interface DecryptionKeys {
   readonly customerKey?: CustomerKey;
-  /** Throws unless the caller may decrypt with this key of the cluster. Absent: it may with none. */
+  /** Throws unless the caller may decrypt with this KMS key. If absent, the caller may use no KMS key. */
   readonly permitKms?: ((use: KmsUse) => Promise<void>) | undefined;
 }
 
-/** As `unlock`, for objects and uploads under keys of the cluster as well. */
+/** Like `unlock`, but also for objects and uploads that are encrypted under KMS keys. */
 export async function unlockObject(
   secrets: KmsSecrets,
   { kms, customerKey: kept }: Pick<ObjectProperties, 'kms' | 'customerKey'>,
@@ -172,8 +177,8 @@ export async function unlockObject(
 }
 
 /**
- * Ciphers of objects that were opened lately, by the secret of the cluster that opened them. They go with it:
- * when the key service forgets it, or the key is out of use. What clients bring is never kept.
+ * Caches the ciphers of recently opened objects by KMS secret. The entries disappear when the key service
+ * drops the secret. Keys that clients supply are never cached.
  */
 const opened = new WeakMap<CustomerKey, LRUCache<string, ObjectCipher>>();
 const OPENED_MAX = 1_000;

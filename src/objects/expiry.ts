@@ -11,23 +11,23 @@
 import type { LifecycleConditions, LifecycleRule, Tag } from '../contracts/bucket-settings.ts';
 import { DAY_MS } from '../base/platform/clock.ts';
 
-/** How long a day of a rule is. */
+/** Defines the length of a day for lifecycle rules. */
 export interface Calendar {
   readonly dayMs: number;
-  /** Due only at midnight UTC, as AWS has it. */
+  /** Whether due times are rounded up to midnight UTC, as at AWS. */
   readonly roundsToMidnight: boolean;
 }
 
 export const AWS_CALENDAR: Calendar = { dayMs: DAY_MS, roundsToMidnight: true };
 
-/** What a filter looks at. Absent fields: a delete marker. */
+/** The fields that a rule's filter examines. A delete marker lacks the optional ones. */
 export interface Candidate {
   readonly key: string;
   readonly size?: number;
   readonly tags?: Readonly<Record<string, string>>;
 }
 
-/** When something ends, and by which rule. */
+/** An expiry time and the rule that sets it. */
 export interface Due {
   /** Milliseconds since 1970. */
   readonly atMs: number;
@@ -58,7 +58,7 @@ export function currentExpiry(
   );
 }
 
-/** When a delete marker with nothing behind it is taken away. */
+/** When a delete marker without older versions is removed. */
 export function loneMarkerExpiry(
   rules: readonly LifecycleRule[],
   marker: { readonly key: string; readonly modifiedMs: number },
@@ -97,8 +97,7 @@ export function uploadExpiry(
 }
 
 /**
- * The fewest prefixes that cover every key an action of these rules may be about, none within another, in
- * byte order.
+ * The smallest set of prefixes that covers every key these rules may affect, without overlap, in byte order.
  */
 export function coveredPrefixes(
   rules: readonly LifecycleRule[],
@@ -144,7 +143,9 @@ function expirationMs(
   return expiration?.Days === undefined ? undefined : afterDays(modifiedMs, expiration.Days, calendar);
 }
 
-/** The next midnight after so many days; at midnight sharp, the one a day later: never too early. */
+/**
+ * The first midnight after `days` days. An exact midnight rounds to the next one, so nothing expires early.
+ */
 function afterDays(sinceMs: number, days: number, { dayMs, roundsToMidnight }: Calendar): number {
   const atMs = sinceMs + days * dayMs;
   return roundsToMidnight ? (utcDay(atMs) + 1) * DAY_MS : atMs;
@@ -158,7 +159,7 @@ export function prefixOf({
   return prefix ?? filter?.And?.Prefix ?? filter?.Prefix ?? '';
 }
 
-/** Whether the filter of a rule takes an object; rules of replication have the same. */
+/** Whether a rule's filter matches an object. Replication rules use the same filters. */
 export function ruleMatches(rule: Pick<LifecycleRule, 'Prefix' | 'Filter'>, candidate: Candidate): boolean {
   if (!candidate.key.startsWith(prefixOf(rule))) return false;
   const { And: all, ...alone } = rule.Filter ?? {};

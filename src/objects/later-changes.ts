@@ -23,10 +23,10 @@ export interface LaterChange {
   readonly bucket: BucketRecord;
   readonly key: string;
   readonly record: ObjectRecord;
-  /** What it is to become. */
+  /** The record after the change. */
   readonly next: ObjectRecord;
   readonly nowMs: number;
-  /** When it was made at another site; undefined: a client makes it here. */
+  /** When another site made the change. Undefined if a client makes it at this site. */
   readonly changedAt: string | undefined;
 }
 
@@ -83,7 +83,7 @@ function destinationsOfReplica({ bucket, key, next }: LaterChange): readonly str
   return rules.filter(takesReplicas).map(({ Destination }) => Destination.Bucket);
 }
 
-/** Marks those of the destinations that have the version. */
+/** Marks the copies at the destinations that already have the version as changed. */
 function withChanged(record: ObjectRecord, arns: readonly string[]): Record<string, CopyRecord> {
   const copies = { ...record.copies };
   for (const arn of arns) {
@@ -115,7 +115,7 @@ function latestOf(
     if (isLater) revised[name] = changedAt;
     else kept[name] = record[name];
   }
-  // What was absent is absent again.
+  // Removes the properties that are undefined.
   return propertiesOf({ ...properties, ...kept, revised } as ObjectProperties);
 }
 
@@ -123,7 +123,7 @@ function textOf(properties: ObjectProperties, name: RevisedProperty): string {
   return JSON.stringify(properties[name] ?? null);
 }
 
-/** Later than the change that it follows, whatever the clock says. */
+/** Returns a time later than the previous change, even if the clock is behind. */
 function timeAfter(known: string | undefined, nowMs: number): string {
   return new Date(Math.max(nowMs, known === undefined ? 0 : Date.parse(known) + 1)).toISOString();
 }

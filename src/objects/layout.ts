@@ -47,8 +47,7 @@ export function stripeAt(shape: BlobShape, number: number): Stripe {
 }
 
 /**
- * Bytes really stored of cell `index` of a stripe: data cells are filled in order, parity is as long as cell
- * 0.
+ * The stored length of cell `index` of a stripe: data cells are filled in order, parity is as long as cell 0.
  */
 export function storedCellBytes(shape: BlobShape, stripe: Stripe, index: number): number {
   const slot = index < shape.k ? index : 0;

@@ -49,11 +49,11 @@ export interface BlobContext {
   readonly freeSpace?: { hasRoom(node: NodeId): boolean };
   readonly erasureCode: (k: number, m: number) => ErasureCode;
   readonly shards: ShardClient;
-  /** One for the process. */
+  /** Shared by the whole process. */
   readonly bodyTurns: BodyScheduler;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
-  /** Told of shards that their node does not have or cannot read. */
+  /** Receives reports of shards that are missing or unreadable on their node. */
   readonly damage?: Pick<DamageReports, 'report'>;
 }

@@ -15,8 +15,8 @@ type Lock = Pick<ObjectProperties, 'retention' | 'legalHold'>;
 const YEAR_MS = 365 * DAY_MS;
 
 /**
- * `free`: the version may be deleted. `governed`: by those who may bypass a retention of mode GOVERNANCE.
- * `locked`: it cannot be deleted. Delete markers are always free; nothing locks them.
+ * `free`: the version may be deleted. `governed`: only by callers that may bypass a retention of mode
+ * GOVERNANCE. `locked`: it cannot be deleted. Delete markers are always free; nothing locks them.
  */
 export type LockVerdict = 'free' | 'governed' | 'locked';
 
@@ -27,9 +27,9 @@ export function lockVerdict({ retention, legalHold }: Lock, nowMs: number): Lock
 }
 
 /**
- * Whether a retention may take the place of the one there is (`next` undefined: none). Anybody who may set
- * one may extend it in its mode; more is for those who bypass GOVERNANCE, and nothing more for anybody under
- * COMPLIANCE. Legal holds have no say in it.
+ * Whether `next` may replace the current retention; undefined removes it. Any permitted caller may extend a
+ * retention in the same mode. Other changes need the GOVERNANCE bypass and are impossible under COMPLIANCE.
+ * Legal holds are irrelevant here.
  */
 export function mayRetain(
   { retention: present }: Lock,

@@ -60,7 +60,7 @@ export interface VersionLocator extends ObjectLocator {
 export type NotFound =
   { readonly kind: 'no-such-key' | 'no-such-bucket' | 'no-such-version' } | DeleteMarkerFound;
 
-/** A delete marker is where an object is asked for. */
+/** The request asked for an object and found a delete marker. */
 export interface DeleteMarkerFound {
   readonly kind: 'delete-marker';
   readonly marker: ObjectRecord;
@@ -86,11 +86,11 @@ export interface PutRequest extends ObjectLocator, Requested {
   /** User metadata without its prefix. */
   readonly meta: Readonly<Record<string, string>>;
   readonly properties?: ObjectProperties;
-  /** For events: how the object came, where it was not by a PUT. */
+  /** Tells events how the object was created, if not by a PUT. */
   readonly note?: EventNote | undefined;
-  /** Enciphers the body; readers have to bring it again. */
+  /** Encrypts the body. Readers must supply the same key. */
   readonly customerKey?: CustomerKey;
-  /** A version that another site made, which keeps its name and its time where the bucket has versions. */
+  /** A version from another site. In a versioned bucket it keeps its version id and time. */
   readonly replica?: Replica;
   /** A checksum to compute and keep even when the sender does not announce it. */
   readonly checksum?: DigestAlgorithm;
@@ -115,14 +115,14 @@ export type PutOutcome =
   /** If-Match on a key that does not exist. */
   | { readonly kind: 'no-such-key' }
   | { readonly kind: 'no-such-bucket' }
-  /** Others kept changing the object; the condition could be neither met nor refuted. */
+  /** Concurrent writes kept changing the object, so the precondition could not be evaluated. */
   | { readonly kind: 'conflict' };
 
 export interface GetRequest extends VersionLocator, DecryptionKeys {
   readonly conditions: Conditions;
   /** Absent for the node's own reads, which take no part of the memory budget. */
   readonly admission?: BodyAdmission | undefined;
-  /** For `head`: what is on record is asked for, no key has to be shown. */
+  /** For `head`: only the record is needed, so no encryption key is required. */
   readonly recordOnly?: true;
   /** The raw Range header. Multiple and malformed ranges are ignored, as AWS does. */
   readonly range?: string;
@@ -134,7 +134,7 @@ export interface FoundObject {
   readonly kind: 'found';
   readonly record: ObjectRecord;
   readonly revision: number;
-  /** Set when a range or a part was asked for and can be given: a 206. Only a part may be empty. */
+  /** Set if a satisfiable range or part was requested (status 206). Only a part may be empty. */
   readonly range?: ByteRange;
 }
 
@@ -157,7 +157,7 @@ export type GetOutcome = (FoundObject & FoundBody) | ReadRefusal;
 
 export interface RemoveRequest extends VersionLocator, Requested {
   readonly conditions: Conditions;
-  /** Where a lifecycle rule removes it, and no client. */
+  /** Set if a lifecycle rule requests the removal. */
   readonly expiry?: Expiry;
   /** A delete marker that another site made. */
   readonly replica?: Replica;
@@ -167,12 +167,12 @@ export interface RemoveRequest extends VersionLocator, Requested {
 }
 
 /**
- * What a lifecycle rule was found to end: when it is another one by now, the removal is a `conflict` and
- * nothing happens.
+ * The record that a lifecycle rule expired. If it has changed since, the outcome is `conflict` and nothing is
+ * removed.
  */
 export interface Expiry {
   readonly revision: number;
-  /** A delete marker that goes only while there is nothing behind it. */
+  /** The delete marker is removed only if the key has no other versions. */
   readonly isLone?: true;
   /** Whether the rule that expired it is still in force. */
   readonly isInForce?: () => boolean;
@@ -185,22 +185,22 @@ export type RemoveOutcome =
        * The version that was named, or the delete marker that was made; absent in a bucket without versions.
        */
       readonly versionId?: string;
-      /** A delete marker was made, or what was named is one. */
+      /** A delete marker was created, or the deleted version was one. */
       readonly deleteMarker?: true;
     }
   /**
-   * `no-such-key`: what a condition is about is not there. `locked`: the version that was named is under
-   * retention or a legal hold.
+   * `no-such-key`: the request has a precondition and the object does not exist. `locked`: the version that
+   * was named is under retention or a legal hold.
    */
   | { readonly kind: 'precondition-failed' | 'no-such-key' | 'no-such-bucket' | 'conflict' | 'locked' };
 
 export interface ReviseRequest extends VersionLocator {
   /**
-   * Makes the next properties from the present ones; undefined: they do not allow it. Called again after a
-   * lost race, so it must depend on nothing else but the time.
+   * Computes the new properties from the current ones, or returns undefined to refuse. It is called again
+   * after a conflict, so it may depend only on its argument and the time.
    */
   readonly change: (properties: ObjectProperties) => ObjectProperties | undefined;
-  /** When it was made at another site: ISO 8601 with milliseconds. */
+  /** When another site made the change, in ISO 8601 with milliseconds. */
   readonly changedAt?: string;
   /** For replication: `versionId` may also name a delete marker, or a null version by its internal id. */
   readonly markersToo?: true;
@@ -211,10 +211,10 @@ export interface ReviseRequest extends VersionLocator {
 
 export type ReviseOutcome =
   | { readonly kind: 'revised'; readonly record: ObjectRecord }
-  /** `change` would not have it. */
+  /** `change` refused the update. */
   | { readonly kind: 'refused' }
   | NotFound
-  /** Others kept changing the object. */
+  /** Concurrent writes won every attempt. */
   | { readonly kind: 'conflict' };
 
 /** A query of the view, with the bucket's record in place of its id. */

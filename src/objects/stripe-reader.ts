@@ -11,14 +11,14 @@ import type { IncomingBody } from '../base/core/body.ts';
 import type { Clock } from '../base/platform/clock.ts';
 import type { DigestCheck } from './write/digest-check.ts';
 
-/** Their cells of one shard are a frame of the transport. */
+/** The cells of one shard in a full run fill one transport frame. */
 const RUN_STRIPES_MAX = 4;
-/** With parity. Wide codes have fewer stripes in a run. */
+/** Includes parity, so wide codes have fewer stripes in a run. */
 const RUN_BYTES_MAX = 2 * 1024 * 1024;
-/** A run that took so long ends with its next stripe: nodes give up on a shard of which nothing comes. */
+/** After this time a run ends with its next stripe, because nodes abort a shard upload that is idle. */
 const RUN_MS_MAX = 250;
 
-/** What sees every byte on its way. */
+/** Receives every byte of the body. */
 export type ByteObserver = Pick<DigestCheck, 'update'>;
 
 /**
@@ -26,11 +26,11 @@ export type ByteObserver = Pick<DigestCheck, 'update'>;
  * them as one stripe of long cells.
  */
 export interface StripeRun {
-  /** What each of the K data shards has of it; the last ones may be short or empty. */
+  /** The bytes of each of the K data shards. The last ones may be short or empty. */
   readonly data: readonly Uint8Array[];
-  /** Room for what each of the M parity shards has of it. */
+  /** The buffers for the M parity shards. */
   readonly parity: readonly Uint8Array[];
-  /** Length of the longest of those. */
+  /** The length of the longest entry of `data`. */
   readonly columns: number;
   /** The same memory as `data`, in the order of the body. */
   readonly cells: readonly Uint8Array[];
@@ -79,18 +79,18 @@ export async function* readStripes(
 
 class RunFiller {
   readonly #shape: BlobShape;
-  /** All of the run are like it. */
+  /** All stripes of the run have the same shape as this one. */
   readonly #first: Stripe;
   readonly #clock: Pick<Clock, 'monotonicMs'>;
   readonly #begunMs: number;
   readonly #stripesMax: number;
-  /** From what one shard has of the run to what the next one has. */
+  /** The distance in the buffer between the data of consecutive shards. */
   readonly #pitch: number;
   #buffer: Buffer;
   readonly #cells: Uint8Array[] = [];
   /** Bytes in the stripe that is being filled. */
   #filled = 0;
-  /** Filled ones. */
+  /** The number of completed stripes. */
   stripes = 0;
   isComplete = false;
   /** It takes one stripe, and has no room for parity until it is finished. */

@@ -28,13 +28,13 @@ export interface RemoveBucketOutcome {
 
 export type ReviseOutcome =
   | { readonly kind: 'revised'; readonly record: BucketRecord }
-  /** The revision would not have it. */
+  /** The revision function rejected the change. */
   | { readonly kind: 'refused' }
   /** There is no such bucket (any more). */
   | { readonly kind: 'absent' }
-  /** Its settings would outgrow BUCKET_SETTINGS_BYTES_MAX. */
+  /** The settings would exceed BUCKET_SETTINGS_BYTES_MAX. */
   | { readonly kind: 'too-large' }
-  /** Others keep changing it. */
+  /** Concurrent updates won every attempt. */
   | { readonly kind: 'conflict' };
 
 /**
@@ -62,7 +62,7 @@ export interface BucketStore {
   /** A consistent read, which sees every change that was acknowledged before the call. */
   head(name: string): Promise<BucketRecord | undefined>;
   create(request: CreateBucketRequest): Promise<CreateBucketOutcome>;
-  /** Exact against concurrent PUTs: docs/architecture.md, "Deleting a bucket". */
+  /** Safe against concurrent PUTs: see docs/architecture.md, "Deleting a bucket". */
   remove(name: string): Promise<RemoveBucketOutcome>;
   /**
    * Updates the bucket's record by compare-and-set, so that no concurrent change is lost. `resolve` sees the

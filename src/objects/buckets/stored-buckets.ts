@@ -34,7 +34,7 @@ export interface BucketContext {
 }
 
 const CREATE_TRIES_MAX = 5;
-/** Open uploads that are read at once while a bucket goes. */
+/** The page size for listing open uploads while a bucket is deleted. */
 const UPLOADS_PAGE = 1000;
 
 export function createBucketStore(context: BucketContext): BucketStore {
@@ -174,7 +174,9 @@ async function listBuckets(context: BucketContext, request: ListBucketsRequest):
 //   4. Once a change of versioning, Object Lock or lifecycle rules has resolved, no write that was decided on
 //      the old settings can be committed.
 
-/** Each lost race means that another change got through; ten settings changed at once all get theirs. */
+/**
+ * Each conflict means that another update succeeded, so this limit lets ten concurrent updates all succeed.
+ */
 const REVISE_TRIES_MAX = 32;
 
 async function reviseBucket(
@@ -207,7 +209,7 @@ async function reviseBucket(
   return { kind: 'conflict' };
 }
 
-/** Nothing configured is no field, as in the record of a bucket that never was. */
+/** Omits an empty `settings` field, as in the record of a bucket that was never configured. */
 function withoutEmptySettings(record: BucketRecord): BucketRecord {
   const { settings = {}, ...rest } = record;
   return Object.keys(settings).length === 0 ? rest : record;

@@ -29,7 +29,7 @@ export function bucketUnchanged(
 }
 
 /**
- * Once this resolves, no write that took a versioned bucket for unversioned or suspended can be committed.
+ * Once this resolves, no write that treated a versioned bucket as unversioned or suspended can be committed.
  */
 export async function enforceVersioning(metadata: MetadataStore, { name }: BucketRecord): Promise<void> {
   const viewed = metadata.viewedBucket(name);
@@ -52,7 +52,7 @@ export async function bucketSurvivedCommit(
   revision: number,
 ): Promise<boolean> {
   const { bucket } = object;
-  // Only earlier messages decide about the bucket, and the view of a lone writer has those already.
+  // Only earlier messages affect the bucket, and without concurrent writers the view already has them.
   let viewed = await metadata.reached(revision - 1, VIEW_TIMEOUT_MS);
   if (viewed && needsOwnCommit(metadata, object)) viewed = await metadata.reached(revision, VIEW_TIMEOUT_MS);
   let current = viewed ? metadata.viewedBucket(bucket.name) : await metadata.buckets.get(bucket.name);

@@ -7,7 +7,7 @@ import type { ObjectContext } from '../object-context.ts';
 
 export interface Requested {
   readonly bucket: BucketRecord;
-  /** Who asked for the change; absent: no event follows from it. */
+  /** The caller that requested the change. Absent if the change causes no event. */
   readonly caller?: EventCaller | undefined;
 }
 

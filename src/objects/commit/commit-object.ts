@@ -31,7 +31,7 @@ import { withVersionId } from './null-version-id.ts';
 export interface CommitTarget extends QuotaTarget, Requested {
   readonly conditions: Conditions;
   readonly requestId: string;
-  /** Where the record alone does not say what happened. */
+  /** Describes the event when the record alone does not. */
   readonly note?: EventNote | undefined;
   /** The record is a version that another site made. */
   readonly isReplica?: true;
@@ -42,7 +42,7 @@ export interface CommitTarget extends QuotaTarget, Requested {
 export interface CommitBasis {
   readonly kind: 'go';
   readonly expected: Expectation;
-  /** What was found where something is expected. */
+  /** The record against which the preconditions were evaluated. */
   readonly current?: Versioned<ObjectRecord>;
   /** The decision holds only while the metadata stream ends at this sequence. */
   readonly asOf?: number | undefined;
@@ -52,7 +52,7 @@ export type CommitDecision =
   CommitBasis | { readonly kind: 'refused'; readonly verdict: Exclude<WriteVerdict, 'proceed'> };
 
 export type CommitResult =
-  /** As it was committed: in a versioned bucket with its version. */
+  /** The record as committed, including its version id in a versioned bucket. */
   | { readonly kind: 'committed'; readonly record: ObjectRecord }
   /** Something that the decision relied on has changed, and nothing was written. */
   | { readonly kind: 'raced' }
@@ -64,7 +64,7 @@ export async function decideCommit(context: ObjectContext, target: CommitTarget)
   return evaluateCommit(target.conditions, await context.metadata.objects.get(addressOf(target)));
 }
 
-/** The same on a record that has been read already. */
+/** Like `decideCommit`, for a record that was already read. */
 export function evaluateCommit(
   conditions: Conditions,
   current: Versioned<ObjectRecord> | undefined,
@@ -162,7 +162,7 @@ async function commitVersion(
   return { kind: 'raced' };
 }
 
-/** A version that was committed stands, unless its bucket was deleted before. */
+/** Keeps a committed version, unless its bucket was deleted before the commit. */
 async function keepVersion(
   context: ObjectContext,
   target: CommitTarget,
@@ -181,7 +181,7 @@ async function removeVersion(
 ): Promise<void> {
   await retryCommit<{ readonly kind: 'committed' | 'gone' }>(context, {}, async () => {
     const found = await lookUpVersion(context, address, versionName(record));
-    // The version named `null` may be that of a later writer by now.
+    // A later writer may have replaced the `null` version by now.
     if (found === undefined || found.record.versionId !== record.versionId) return { kind: 'gone' };
     const outcome = await withdrawVersion(context, address, found);
     return outcome.kind === 'conflict' ? { kind: 'raced' } : outcome;

@@ -22,9 +22,7 @@ const NULL = { nullVersion: true } as const;
 export interface Successor {
   readonly object: ObjectLocator;
   readonly versioning: NonNullable<BucketRecord['versioning']>;
-  /**
-   * What is to become current; a version that it has already is kept where it is later than the current one.
-   */
+  /** The record to make current. It keeps its version id if that is later than the current one. */
   readonly record: ObjectRecord;
   readonly current: Versioned<ObjectRecord> | undefined;
 }
@@ -40,7 +38,7 @@ export async function nextVersion(
   const { nullVersion: _null, ...versionless } = record;
   const place = placeAfter(context, record, current?.record);
   const replaced = versioning === 'Suspended' ? await nullVersion(context, object, current) : undefined;
-  // A lock proves that the bucket is suspended no more, and that this node is about to see it.
+  // A lock proves that versioning is no longer suspended, even if this node has not seen that yet.
   const isLocked = replaced !== undefined && lockVerdict(replaced.record, context.clock.nowMs()) !== 'free';
   const isNull = versioning === 'Suspended' && !isLocked;
   const kept = retained(context, object.bucket, { ...versionless, ...place });
@@ -55,7 +53,7 @@ export async function nextVersion(
   return { head, expected, archived, dropped };
 }
 
-/** The version named `null`, wherever it is. */
+/** Finds the `null` version, whether it is current or archived. */
 async function nullVersion(
   { metadata }: ObjectContext,
   object: ObjectLocator,
@@ -66,8 +64,7 @@ async function nullVersion(
 }
 
 /**
- * What a new record has of a version that another site made; undefined: it is none, or the bucket has no
- * versions.
+ * The fields that a new record takes from a replica. Undefined for other writes and in unversioned buckets.
  */
 export function replicaOf(
   context: ObjectContext,
@@ -77,7 +74,7 @@ export function replicaOf(
   return { ...replica, replication: 'REPLICA' };
 }
 
-/** A record with the retention that its bucket gives to those that bring none. */
+/** Applies the bucket's default retention to a record that has no retention. */
 export function retained(context: ObjectContext, bucket: BucketRecord, record: ObjectRecord): ObjectRecord {
   if (record.retention !== undefined || !isLive(record)) return record;
   const settings = viewed(context, bucket)?.settings?.objectLock ?? bucket.settings?.objectLock;
@@ -86,8 +83,9 @@ export function retained(context: ObjectContext, bucket: BucketRecord, record: O
 }
 
 /**
- * Version and date of what comes after `current`: its own, unless a later version is current by now. Clients
- * sort versions by date, so a write that another one overtook is not older than that.
+ * Returns the version id and date of the successor of `current`: the write's own, unless a later version has
+ * become current. Clients sort versions by date, so an overtaken write must not be dated before the current
+ * one.
  */
 function placeAfter(
   context: ObjectContext,
@@ -121,7 +119,7 @@ function newVersionId({ clock, random }: ObjectContext, after: string | undefine
   return composeVersionId(clock.nowMs(), random.bytes(CHANCE_BYTES), after);
 }
 
-/** Of a bucket as this node knows it by now: the request may have looked it up before a long body. */
+/** The latest known versioning state. The request may have read the bucket before receiving a long body. */
 export function versioningOf(context: ObjectContext, bucket: BucketRecord): BucketRecord['versioning'] {
   return viewed(context, bucket)?.versioning ?? bucket.versioning;
 }
@@ -131,7 +129,7 @@ function viewed({ metadata }: ObjectContext, bucket: BucketRecord): BucketRecord
   return record?.id === bucket.id ? record : undefined;
 }
 
-/** Whether a record is an object, and not the mark of its deletion. */
+/** Whether the record is an object rather than a delete marker. */
 export function isLive(record: Pick<ObjectRecord, 'deleteMarker'>): boolean {
   return record.deleteMarker !== true;
 }

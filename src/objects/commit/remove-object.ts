@@ -30,7 +30,7 @@ type Attempt = RemoveOutcome | { readonly kind: 'raced' };
 
 export async function removeObject(context: ObjectContext, request: RemoveRequest): Promise<RemoveOutcome> {
   const { versionId, conditions } = request;
-  // Archived versions go independently of each other, and so in no line.
+  // Deletions of specific versions are independent of each other, so they are not serialized.
   if (versionId !== undefined)
     return retryCommit(context, conditions, () => removeVersion(context, request, versionId));
   return runSerialized(context, request, () =>
@@ -42,7 +42,7 @@ export async function removeObject(context: ObjectContext, request: RemoveReques
   );
 }
 
-/** In a bucket without versions. */
+/** Deletes an object from an unversioned bucket. */
 async function removeOnly(context: ObjectContext, request: RemoveRequest): Promise<Attempt> {
   const { metadata } = context;
   const address = addressOf(request);
@@ -131,7 +131,7 @@ async function removeVersion(
   if (isAnother(request, found)) return { kind: 'conflict' };
   const decision = judgeFound(request.conditions, found);
   if (decision.kind === 'refused') return { kind: decision.verdict };
-  // The removal is conditional on this very record, so that no lock can come in between.
+  // The removal is conditional on this record, so it fails if a lock is added in between.
   if (isLocked(context, request, found.record)) return { kind: 'locked' };
   const outcome = await withdrawVersion(context, address, found, request);
   if (outcome.kind === 'conflict' && request.expiry !== undefined) return outcome;
@@ -143,7 +143,7 @@ function isLocked({ clock }: ObjectContext, request: RemoveRequest, record: Obje
   return verdict !== 'free' && !(verdict === 'governed' && request.bypassGovernance === true);
 }
 
-/** Whether a lifecycle rule was meant for an earlier record, or has been changed since. */
+/** Whether the record or the lifecycle rule has changed since the rule expired the object. */
 function isAnother({ expiry }: RemoveRequest, { revision }: { readonly revision: number }): boolean {
   return expiry !== undefined && (expiry.revision !== revision || expiry.isInForce?.() === false);
 }

@@ -41,7 +41,8 @@ function recounted(context: Context, blob: BlobRecord, needed: ShardsNeeded): Bl
   const removed = shardsOnRemovedNodes(context, blob);
   if (removed.length === 0) return blob;
   const missing = [...(blob.missing ?? []), ...removed].sort((a, b) => a - b);
-  // A blob of another code needs as many shards to spare as a new one, if it has that many.
+  // A blob with another erasure code needs as many spare shards as a new blob, or all of its parity if that
+  // is less.
   const spare = Math.min(blob.m, context.coding.floor - context.coding.k);
   const floor = { floor: blob.k + spare, readable: blob.k, none: 0 }[needed];
   const left = blob.nodes.length - missing.length;

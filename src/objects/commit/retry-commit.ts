@@ -14,8 +14,8 @@ const RETRY_BASE_MS = 2;
 const RETRY_MAX_MS = 100;
 
 /**
- * Tries until something else than a lost race comes out: a few times for a conditional commit (`raced`:
- * neither met nor refuted), many times, ever more slowly, for one that only races.
+ * Repeats a commit until its outcome is not `raced`. A conditional commit gets a few attempts, and an
+ * unconditional one gets many, with increasing delays.
  */
 export async function retryCommit<T extends { readonly kind: string }>(
   context: ObjectContext,

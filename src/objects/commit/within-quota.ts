@@ -63,7 +63,7 @@ export function withRoomForObject<T>(
   return holding(reserving, write);
 }
 
-/** The same for a part. `write` must commit through the function that it is given. */
+/** Like `withRoomForObject`, for a part. `write` must commit through the function that it is given. */
 export function withRoomForPart<T>(
   { metadata: { quotas, uploads } }: ObjectContext,
   { bucket, key, uploadId, number }: UploadPartRequest,

@@ -42,7 +42,7 @@ export async function copyObject(
   return retryCommit<CopyOutcome>(context, request.conditions, async () => {
     const source = await findSource(context, request.source);
     if ('kind' in source) return source;
-    // A reference would be to bytes under a key that the copy is not to have.
+    // A copy by reference would keep the KMS key of the source.
     if (source.record.kms !== undefined) return copyThrough(context, request, signal);
     const { checksum } = request;
     if (lacks(source.record, checksum) && !belongsTo(computed, source.record)) {
@@ -99,7 +99,7 @@ async function decide(
   return isCurrent ? evaluateCommit(request.conditions, source) : decideCommit(context, request);
 }
 
-/** An older version that is copied onto its key is restored by that. */
+/** Copying an older version onto its own key restores that version, so it is not pointless. */
 function isPointless(context: ObjectContext, request: CopyRequest): boolean {
   const { replace, checksum, tags, properties, source, bucket } = request;
   const { storageClass, websiteRedirect } = properties ?? {};
@@ -119,8 +119,8 @@ function copyOf(
   source: ObjectRecord,
   computed: ComputedChecksums | undefined,
 ): ObjectRecord {
-  // Not the upload (repeating its completion must not find the copy), and nothing that is of the source
-  // alone.
+  // Omits the upload id, so that a repeated completion does not match the copy, and all source-specific
+  // fields.
   const { v, size, etag, headers, meta, blobs } = source;
   const checksums = lacks(source, request.checksum) ? computed?.checksums : inheritedChecksums(source);
   const parts = partsOfCopy(source, checksums);
@@ -142,7 +142,7 @@ function copyOf(
   };
 }
 
-/** Whether the source has to be read for the checksum that is asked for. */
+/** Whether the source must be read to compute the requested checksum. */
 function lacks(record: ObjectRecord, asked: DigestAlgorithm | undefined): asked is DigestAlgorithm {
   return asked !== undefined && !hasFullChecksum(inheritedChecksums(record), asked);
 }

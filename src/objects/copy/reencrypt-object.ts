@@ -26,9 +26,9 @@ import type { ObjectContext } from '../object-context.ts';
 
 type Encryption = Pick<ObjectRecord, 'kms' | 'customerKey'>;
 
-/** The bytes of a version as they were stored once more. */
+/** The re-encrypted data of a version. */
 interface Rewritten {
-  /** What they were made of. */
+  /** Identifies the body from which the data was read. */
   readonly source: string;
   readonly change: Encryption & Pick<ObjectRecord, 'blobs'>;
 }
@@ -55,7 +55,7 @@ async function reencrypt(
   const outcome = await retryCommit<ReencryptOutcome>(context, {}, async () => {
     const found = await findRecord(context, request);
     if ('kind' in found) return found;
-    // A leader that was cut off refused what the next one took.
+    // An isolated leader refused this request's commit, but the next leader applied it.
     if (found.record.request === request.requestId) return done(found.record);
     const refusal = refusalOf(found.record, context.clock.nowMs());
     if (refusal !== undefined) return refusal;
@@ -65,7 +65,7 @@ async function reencrypt(
       rewritten = await rewrite(context, request, found, work);
       return { kind: 'raced' };
     }
-    // Another body took the place of the one that was read.
+    // The body was replaced after it was read.
     if (writesOf(found.record) !== rewritten.source) return { kind: 'conflict' };
     work.pending.requireIntact();
     const change = withoutRemovedNodes(context, rewritten.change);
@@ -122,7 +122,7 @@ async function rewrite(
     throw new PredastoreError('shards-unavailable', 'the object was replaced while it was opened');
   const read = opened.read(undefined);
   const body = { ...(request.pace?.(read) ?? read), announced: [], claims: () => [] };
-  // They may be too many for the embedded record.
+  // The list of parts may be too long for the embedded record.
   const { parts: _parts, ...described } = source;
   try {
     const { record } = await storeBody<ObjectRecord>(context, {

@@ -30,13 +30,13 @@ import type { Clock } from '../../base/platform/clock.ts';
 import { Limiter } from '../../base/platform/limiter.ts';
 import type { Throttle } from '../../base/platform/throttle.ts';
 
-/** Rows a page: a millisecond or two of reading. */
+/** Reading a page of this many rows takes one or two milliseconds. */
 const PAGE_ROWS = 500;
 /** One record of 10,000 parts takes as long to read as a whole page of plain ones. */
 const PAGE_BYTES = 512 * 1024;
-/** Between two pages: leaves the thread to requests. */
+/** The pause between pages, which lets requests use the event loop. */
 const BREATH_MS = 5;
-/** Deletions under way at once: they wait for disks, not for us. */
+/** The maximum number of concurrent deletions. They wait for disks and use little CPU. */
 const AT_ONCE = 8;
 
 export type LifecycleActionKind = 'expired' | 'marked' | 'noncurrent' | 'markers' | 'uploads' | 'passedOver';
@@ -44,10 +44,10 @@ export type LifecycleActionKind = 'expired' | 'marked' | 'noncurrent' | 'markers
 export interface WalkParts {
   readonly objects: Pick<ObjectStore, 'listVersions' | 'remove'>;
   readonly multipart: Pick<MultipartStore, 'listUploads' | 'abort'>;
-  /** The bucket as it is by now: rules that were taken away end nothing more. */
+  /** Returns the current bucket record, so that removed rules stop applying. */
   readonly current: (name: string) => Versioned<BucketRecord> | undefined;
   readonly calendar: Calendar;
-  /** Deletions, not bytes. */
+  /** Limits deletions per second, not bytes. */
   readonly pace: Throttle;
   readonly clock: Clock;
   readonly stopping: AbortSignal;
@@ -56,23 +56,23 @@ export interface WalkParts {
   readonly ended: (kind: LifecycleActionKind, key: string, ruleId: string) => void;
 }
 
-/** Told how far the walk is; false ends it. */
+/** Receives the position of the scan. Returning false stops the scan. */
 type Keep = (reached: LifecyclePosition) => Promise<boolean>;
 
 type ListedVersion = Extract<VersionEntry, { kind: 'version' }>['version'];
 
-/** What is known of the key whose versions are being listed. */
+/** The state of the key whose versions are being listed. */
 interface KeyInSight {
   readonly key: string;
-  /** The current version, where it is a delete marker. */
+  /** The current version, if it is a delete marker. */
   readonly marker: ListedVersion | undefined;
   /** Noncurrent versions seen so far. */
   older: number;
   /** When the version before the next one was written. */
   successorMs: number;
-  /** Removals of noncurrent versions under way, and whether each came to pass. */
+  /** The pending removals of noncurrent versions. Each resolves with whether it succeeded. */
   removals: Promise<boolean>[];
-  /** Every noncurrent version so far is gone, or will be when `removals` have come to pass. */
+  /** Every noncurrent version so far is deleted, or will be if all `removals` succeed. */
   isBare: boolean;
 }
 
@@ -80,7 +80,7 @@ export class BucketWalk {
   readonly #parts: WalkParts;
   readonly #bucket: BucketRecord;
   #rules: readonly LifecycleRule[];
-  /** Of the bucket record that `#rules` are from. */
+  /** The revision of the bucket record from which `#rules` were read. */
   #rulesRevision: number | undefined;
   readonly #line = new Limiter(AT_ONCE, Infinity);
   #work: Promise<unknown>[] = [];
@@ -92,7 +92,9 @@ export class BucketWalk {
     this.#rules = bucket.settings?.lifecycle?.Rules ?? [];
   }
 
-  /** From `reached` on, if that is in this bucket. False: `keep` or the end of the process ended it early. */
+  /**
+   * Resumes at `reached` if that is in this bucket. Returns false if `keep` or a shutdown stopped the scan.
+   */
   async run(reached: LifecyclePosition | undefined, keep: Keep): Promise<boolean> {
     const isHere = reached?.bucketId === this.#bucket.id;
     const versionsAfter = isHere && reached.table === 'versions' ? reached.after : '';
@@ -132,7 +134,7 @@ export class BucketWalk {
     return true;
   }
 
-  /** Takes the rules of this moment; false: there are none any more. */
+  /** Reloads the rules. Returns false if the bucket has none. */
   #readRules(): boolean {
     const { record: current, revision } = this.#parts.current(this.#bucket.name) ?? {};
     this.#rulesRevision = revision;
@@ -140,11 +142,11 @@ export class BucketWalk {
     return this.#rules.length > 0;
   }
 
-  /** Holds while the rules are those that the current page is judged by. */
+  /** True while the rules that were applied to the current page are unchanged. */
   readonly #isInForce = (): boolean =>
     this.#parts.current(this.#bucket.name)?.revision === this.#rulesRevision;
 
-  /** Returns the last key that was seen to its end; empty: none. */
+  /** Returns the last key whose versions were all seen, or an empty string. */
   #judgePage(versions: readonly ListedVersion[]): string {
     let done = '';
     for (const version of versions) {
@@ -198,7 +200,7 @@ export class BucketWalk {
     sight.removals.push(removal);
   }
 
-  /** Every version of the key in sight has been seen. */
+  /** Called when every version of the current key has been seen. */
   #leaveKey(): void {
     const sight = this.#sight;
     this.#sight = undefined;
@@ -253,7 +255,7 @@ export class BucketWalk {
     });
   }
 
-  /** Undefined: it was not what it had been, or is locked. */
+  /** Resolves with undefined if the version has changed or is locked. */
   async #remove(
     what: Pick<RemoveRequest, 'key' | 'versionId'> & Required<Pick<RemoveRequest, 'expiry'>>,
   ): Promise<{ readonly versionId?: string } | undefined> {
@@ -264,7 +266,7 @@ export class BucketWalk {
     return outcome.kind === 'removed' ? outcome : undefined;
   }
 
-  /** `#settle` waits for it, and hears of its failure. */
+  /** Starts work that `#settle` awaits. `#settle` also throws its failure. */
   #begin<T>(work: () => Promise<T>): Promise<T> {
     const { pace, stopping } = this.#parts;
     const running = this.#line.run(async () => {
@@ -280,7 +282,7 @@ export class BucketWalk {
     this.#parts.ended(kind, key, ruleId);
   }
 
-  /** Waits for what the page began; the first failure is thrown once everything has ended. */
+  /** Waits for all work of the page, then throws the first failure, if any. */
   async #settle(rows: number): Promise<void> {
     this.#parts.examined(rows);
     while (this.#work.length > 0) {

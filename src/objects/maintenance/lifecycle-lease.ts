@@ -17,7 +17,7 @@ import type { LifecycleTable } from '../../metadata/metadata-store.ts';
 import type { Clock } from '../../base/platform/clock.ts';
 import { KvLease } from '../../base/platform/kv-lease.ts';
 
-/** How often the position is written down while it moves. */
+/** How often the checkpoint is stored during a pass. */
 const RENEW_MS = 5_000;
 const LEASE_MS = 30_000;
 /** Far more than clocks under NTP differ, far less than the shortest rule. */
@@ -30,16 +30,16 @@ export interface LeaseParts {
   readonly holder: string;
 }
 
-/** What there is to do, as the record of the last pass tells. */
+/** The pass to run, derived from the record of the last pass. */
 export type PlannedPass = Omit<LifecyclePass, 'started' | 'reached'>;
 
 export type LeaseTaken =
   | { readonly kind: 'taken'; readonly pass: LifecyclePass }
-  /** Another node is at it. */
+  /** Another node is running a pass. */
   | { readonly kind: 'busy' }
   /** Nothing is due. */
   | { readonly kind: 'idle' }
-  /** The clocks of this node and of the stream differ by so much. */
+  /** The clock of this node differs too much from that of the stream leader. */
   | { readonly kind: 'clock'; readonly differenceMs: number };
 
 export class LifecycleLease {

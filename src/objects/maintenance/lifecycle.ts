@@ -22,7 +22,7 @@ import { LifecycleLease, type PlannedPass } from './lifecycle-lease.ts';
 import { Throttle } from '../../base/platform/throttle.ts';
 
 const MS_PER_SECOND = 1000;
-/** Passes in a day that is not a real one. */
+/** The number of passes in a shortened debug day. */
 const DEBUG_PASSES_A_DAY = 10;
 const HOLDER_CHANCE_BYTES = 6;
 
@@ -48,9 +48,9 @@ export interface LifecycleLimits {
 export interface LifecycleReport extends Readonly<Record<LifecycleActionKind, number>> {
   readonly running: boolean;
   readonly examined: number;
-  /** Node that is at it, or was last, as of the last look; empty: none. */
+  /** The node that held the lease most recently, as of the last check; empty if none. */
   readonly holder: string;
-  /** Why nothing is ended; empty while it is. */
+  /** Why expiry is suspended; empty if it is not. */
   readonly held: string;
   /** When the last pass ended, on any node: ISO 8601; empty: never. */
   readonly completed: string;
@@ -122,7 +122,7 @@ export class Lifecycle {
     return lastEnd === undefined ? 0 : Date.parse(lastEnd.at);
   }
 
-  /** Has the next look begin a pass over every bucket, due or not. */
+  /** Makes the next check start a pass over every bucket, even if none is due. */
   hurry(): void {
     this.#isAsked = true;
   }
@@ -178,7 +178,7 @@ export class Lifecycle {
       const walk = new BucketWalk(this.#walkParts, record);
       if (!(await walk.run(reached, (position) => this.#lease.keep(pass, position)))) return;
       const { name: bucket, id: bucketId } = record;
-      // Whatever there is of the bucket comes before the end of the uploads.
+      // The scan of a bucket ends with its uploads, so this checkpoint follows its objects.
       if (!(await this.#lease.keep(pass, { bucket, bucketId, table: 'uploads', after: '' }))) return;
     }
     await this.#lease.finish(pass);

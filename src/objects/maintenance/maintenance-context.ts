@@ -27,9 +27,9 @@ export interface MaintenanceContext {
     /** Whether a scan of the store sees every disk. */
     areAllReadable(): boolean;
   };
-  /** For rebuilding: reads from every node, writes to this one. */
+  /** Used to rebuild shards: it reads from every node and writes to this one. */
   readonly objects: BlobContext;
-  /** The ring in force: who should have what. */
+  /** The current ring, which determines where each shard belongs. */
   readonly ring: MoveRing;
   readonly state: MaintenanceState;
   /** Shared by everything that moves shards. */

@@ -14,7 +14,7 @@ import type { Logger } from '../../base/platform/log.ts';
 import { PRIVATE_MODE, replaceFile } from '../../base/platform/atomic-file.ts';
 
 export interface ScrubCheckpoint {
-  /** Key of the last shard looked at, as text; empty: none in this pass. */
+  /** The key of the last shard that was checked, as text; empty at the start of a pass. */
   readonly after: string;
   /** Milliseconds since 1970. */
   readonly startedMs: number;
@@ -60,7 +60,7 @@ export class MaintenanceState {
     return this.#notes;
   }
 
-  /** Durable once resolved; changes are written one after the other. */
+  /** Applies updates one at a time. An update is durable when it resolves. */
   update(change: Partial<Omit<Notes, 'v'>>): Promise<void> {
     this.#notes = { ...this.#notes, ...change };
     const text = JSON.stringify(this.#notes);

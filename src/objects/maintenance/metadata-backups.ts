@@ -18,7 +18,7 @@ import { Throttle } from '../../base/platform/throttle.ts';
 
 export interface BackupLimits {
   readonly intervalMs: number;
-  /** Copies that stay. */
+  /** The number of backups to keep. */
   readonly keep: number;
   readonly bytesPerSecondMax: number;
   /**
@@ -35,7 +35,7 @@ export interface BackupLimits {
 export interface BackupSources {
   readonly self: NodeId;
   readonly metadata: Pick<MetadataPlane, 'snapshot'>;
-  /** Where copies lie; on the disk of the shards, as a rule. */
+  /** The directory of the backups, usually on the same disk as the shards. */
   readonly directory: string;
   readonly files: Files;
   readonly clock: Clock;
@@ -45,22 +45,22 @@ export interface BackupSources {
 
 export interface BackupReport {
   readonly running: boolean;
-  /** Copies there are. */
+  /** The number of existing backups. */
   readonly kept: number;
-  /** When the newest was made; 0: there is none. */
+  /** When the newest backup was made; 0 if there is none. */
   readonly newestMs: number;
-  /** The last change that is in it. */
+  /** The sequence of the last change in the newest backup. */
   readonly applied: number;
   readonly records: number;
-  /** Since the node was started. */
+  /** Failed attempts since the node started. */
   readonly failures: number;
-  /** Why the last try made none; empty: it made one. */
+  /** Why the last attempt made no backup; empty if it succeeded. */
   readonly held: string;
 }
 
-/** The node has just started: let it answer, and follow the stream, before it looks after itself. */
+/** A node that has just started first serves requests and catches up with the stream. */
 const FIRST_AFTER_MS = 60_000;
-/** The first copies of all nodes are spread over this. */
+/** The first backups of all nodes are spread over this period. */
 const FIRST_SPREAD_MS = 10 * 60_000;
 const RETRY_MS = 10 * 60_000;
 /** Free space is checked again after this many bytes. */
@@ -100,7 +100,7 @@ export class MetadataBackups {
     this.#failures = metrics.counter('predastore_metadata_copy_failures_total', 'Failed metadata backups');
   }
 
-  /** Looks what is there, so that it is known when the next one is due. */
+  /** Lists the existing backups to determine when the next one is due. */
   static async open(sources: BackupSources, limits: BackupLimits): Promise<MetadataBackups> {
     const copies = new MetadataBackups(sources, limits);
     try {
@@ -115,11 +115,11 @@ export class MetadataBackups {
     return this.#report;
   }
 
-  /** Until the first copy of this process. */
+  /** The delay until the first backup of this process. */
   get firstAfterMs(): number {
     const { intervalMs, share } = this.#limits;
-    // All nodes may have been started together, with copies that are due: the first one is more urgent than
-    // an even spread, though.
+    // All nodes may have started together with a backup due. Spread those backups, but over a short period
+    // only.
     const soonestMs = Math.min(FIRST_AFTER_MS, intervalMs) + share * Math.min(intervalMs, FIRST_SPREAD_MS);
     return this.#report.newestMs === 0 ? soonestMs : Math.max(soonestMs, this.restMs());
   }
@@ -128,7 +128,7 @@ export class MetadataBackups {
     const { intervalMs } = this.#limits;
     if (this.#report.held !== '') return Math.min(intervalMs, RETRY_MS);
     const restMs = this.#report.newestMs + intervalMs - this.#sources.clock.nowMs();
-    // A clock that was set is no reason to wait for longer, nor to copy without a pause.
+    // A clock adjustment must neither lengthen the wait nor cause continuous backups.
     return Math.min(intervalMs, Math.max(0, restMs));
   }
 

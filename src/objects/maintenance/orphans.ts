@@ -32,16 +32,15 @@ import { rowStateOf } from './shard-state.ts';
 import { ScanThrottle } from './scan-throttle.ts';
 import { NEXT_STREAM } from './maintenance-state.ts';
 
-/** A millisecond or two of the thread. */
+/** Processing a page takes one or two milliseconds. */
 const PAGE_KEYS = 50;
-/** Shards remembered between two looks; more are found by the next passes. */
+/** The maximum number of shards remembered between two checks. Later passes find the rest. */
 const SUSPECTS_MAX = 100_000;
 const DELETE_KEYS = 500;
 /** Shards that are looked up together, so that a large record is read once for all of them. */
 const CANDIDATES_MAX = 2_000;
 /**
- * Crashes leave a few orphans. More than this, and more than this part of all shards, is a mistake about the
- * metadata.
+ * Crashes leave a few orphans. More than this number and this fraction of all shards suggests wrong metadata.
  */
 const HOLD_SHARDS = 1000;
 const HOLD_FRACTION = 0.25;
@@ -51,12 +50,12 @@ export const OLDER_THAN_STREAM =
 
 export interface OrphanReport {
   readonly running: boolean;
-  /** Shards seen in the pass under way, or the last one. */
+  /** Shards seen in the current pass, or in the last one. */
   readonly shards: number;
   /** Shards that no record referenced at the last check, and whose grace period has not ended. */
   readonly suspects: number;
   readonly collected: number;
-  /** Why nothing is collected; empty while it is. */
+  /** Why collection is suspended; empty if it is not. */
   readonly held: string;
   readonly completedMs: number;
 }
@@ -66,7 +65,7 @@ interface Suspect {
   readonly sinceMs: number;
 }
 
-/** What one walk over the store has found so far. */
+/** The findings of one scan of the store so far. */
 interface Look {
   readonly suspects: Map<string, Suspect>;
   readonly unnamed: UnreferencedWrites;
@@ -88,7 +87,7 @@ export class Orphans {
   readonly #suspectGauge: GaugeMetric;
   readonly #heldGauge: GaugeMetric;
   #suspects = new Map<string, Suspect>();
-  /** The operator has looked at what is held and says that it may go. */
+  /** The operator has confirmed that the held orphans may be deleted. */
   #accepted = false;
   /** Counts the beginnings and ends of `whileAddingShards`, so it is odd while a disk is being added. */
   #additions = 0;
@@ -118,7 +117,7 @@ export class Orphans {
     return this.#report;
   }
 
-  /** Has the next pass collect what was held for its number or for its history. */
+  /** Lets the next pass collect orphans that were held because of their number or their history. */
   accept(): void {
     this.#accepted = true;
     this.#context.heldDisks?.accept();
@@ -166,7 +165,7 @@ export class Orphans {
       if (reason === '') await this.#adopt(stream, sawAllDisks);
       this.#hold(reason);
       this.#suspects = suspects;
-      // There are more than one pass collects, and their room may be needed.
+      // There are more orphans than one pass collects, and their space may be needed.
       if (reason === '' && suspects.size === SUSPECTS_MAX) this.hurry();
       if (reason === '') await this.#collectDue();
       this.#accepted = false;
@@ -314,7 +313,7 @@ export class Orphans {
     suspects.set(name, this.#suspects.get(name) ?? { key, sinceMs: this.#context.clock.monotonicMs() });
   }
 
-  /** Spares looking at what is being written; safety does not depend on clocks, it is the two looks. */
+  /** Skips shards that may still be being written. Safety comes from the two checks, not from clocks. */
   #isYoung(writeId: WriteId): boolean {
     return writeTimeMs(writeId) > this.#context.clock.nowMs() - this.#graceMs;
   }
@@ -365,9 +364,9 @@ export class Orphans {
   }
 }
 
-/** At least half as many are asked about. */
+/** The maximum sample size. A full sample has at least half as many writes. */
 const SAMPLE_MAX = 512;
-/** Each with every index that a code may have. */
+/** Each write is queried with every possible shard index. */
 const WRITES_AT_ONCE = SHARD_KEYS_PER_REQUEST_MAX / SHARDS_MAX;
 
 /**
@@ -380,7 +379,7 @@ const WRITES_AT_ONCE = SHARD_KEYS_PER_REQUEST_MAX / SHARDS_MAX;
  */
 class UnreferencedWrites {
   count = 0;
-  /** Spread evenly over all of them. */
+  /** An even sample of all unreferenced writes. */
   #sample: ShardKey[] = [];
   #stride = 1;
 
@@ -392,7 +391,7 @@ class UnreferencedWrites {
     this.#stride *= 2;
   }
 
-  /** About how many of them may be of living objects. Rejects when a node cannot tell. */
+  /** Estimates how many of the writes belong to existing objects. Rejects if a node cannot answer. */
   async keptElsewhere(context: MaintenanceContext): Promise<number> {
     const { self, ring, objects } = context;
     const others = [...ring.members.keys()].filter((node) => node !== self);

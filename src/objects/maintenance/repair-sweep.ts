@@ -26,16 +26,16 @@ import { ScanThrottle } from './scan-throttle.ts';
 
 export interface SweepReport {
   readonly running: boolean;
-  /** Of the pass under way, or of the last one. */
+  /** Blobs checked in the current pass, or in the last one. */
   readonly blobs: number;
   readonly lost: number;
   readonly pending: number;
   readonly failed: number;
-  /** Shards that this node took, or takes, over from others. */
+  /** Shards that this node has taken or is taking over from other nodes. */
   readonly moving: number;
-  /** Blobs that a pass looks at, about. */
+  /** The approximate number of blobs that a pass checks. */
   readonly total: number;
-  /** Time to the end of the pass at its pace so far; 0: it is over. */
+  /** The estimated time until the pass ends; 0 if it has ended. */
   readonly etaMs: number;
   /** Milliseconds since 1970; 0: never. */
   readonly completedMs: number;
@@ -60,7 +60,7 @@ interface Finding extends BatchedRepair {
   readonly isCrowded?: boolean;
 }
 
-/** Further ones are only counted. */
+/** Crowded writes beyond this number are counted but not remembered. */
 const CROWDED_WRITES_MAX = 10_000;
 
 const NOTHING_FOUND = { blobs: 0, lost: 0, pending: 0, failed: 0, moving: 0, total: 0, etaMs: 0 };
@@ -86,12 +86,12 @@ export class RepairSweep {
   #completedCensus: ProtectionCensus | undefined;
   /** Missing shards that the current sweep has found and not rebuilt. */
   #missingNow = 0;
-  /** The same at the end of the last completed sweep. */
+  /** Missing shards at the end of the last completed sweep. */
   #missingBefore = 0;
   /** The same two counts for crowded shards. */
   #crowdedNow = 0;
   #crowdedBefore = 0;
-  /** And for shards that a full disk refused. */
+  /** The same two counts for shards that a full disk refused. */
   #withoutRoomNow = 0;
   #withoutRoomBefore = 0;
   /** New blobs with a crowded shard for this node that no sweep has reached yet. */
@@ -214,7 +214,7 @@ export class RepairSweep {
     };
   }
 
-  /** What other nodes have and this one should: computed alike everywhere, so that each node does its own. */
+  /** Returns the moves to this node. Every node computes the same moves and performs its own. */
   #movesTo({ blobs, write, isOfLargeRecord }: ReferencedBlob, census: ProtectionCensus): readonly Finding[] {
     const { ring, self } = this.#context;
     const findings = new Map<string, Finding>();

@@ -22,11 +22,11 @@ import type { ShardRepairer } from './shard-repairer.ts';
 const PAGE_KEYS = 64;
 /** How much of a pass a crash may repeat. */
 const SAVE_MS = 10_000;
-/** A little data is not spread over the whole period: it would keep a disk from sleeping for nothing. */
+/** The minimum rate. Spreading little data over the whole period would keep a disk from sleeping. */
 const RATE_MIN = 1024 * 1024;
-/** A shard costs this beside its bytes: one seek. */
+/** The cost of one seek, which is added to the size of each shard. */
 const SHARD_COST_BYTES = 64 * 1024;
-/** The rate is chosen so that a pass is through a little before its period ends. */
+/** The rate is raised by this factor, so that a pass finishes shortly before its period ends. */
 const HASTE = 1.1;
 const MS_PER_SECOND = 1000;
 
@@ -90,13 +90,13 @@ export class Scrub {
     };
   }
 
-  /** Has the pass under way, or the next one, run at the highest rate allowed. */
+  /** Makes the current pass, or the next one, run at the highest allowed rate. */
   hurry(): void {
     this.#hurried = true;
     this.#pace.bytesPerSecond = this.#limits.bytesPerSecondMax;
   }
 
-  /** When the next pass is due, from now: at once for one that was interrupted. */
+  /** The time until the next pass is due; 0 if a pass was interrupted. */
   restMs(): number {
     if (this.#note.after !== '') return 0;
     return Math.max(0, this.#note.startedMs + this.#limits.periodMs - this.#context.clock.nowMs());
@@ -186,7 +186,7 @@ export class Scrub {
   }
 }
 
-/** The key that `shardKeyText` wrote. */
+/** Parses the output of `shardKeyText`. */
 function keyOf(text: string): ShardKey | undefined {
   const [write = '', index = ''] = text.split('/');
   return text === '' ? undefined : { writeId: parseWriteId(write), index: Number(index) };

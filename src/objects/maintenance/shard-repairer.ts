@@ -32,7 +32,7 @@ export type ShardRepairOutcome = 'whole' | 'rebuilt' | 'void';
 export interface ShardRepairRequest {
   readonly write: WriteId;
   readonly index: number;
-  /** Read every byte before believing that the shard is whole. */
+  /** If true, every byte is read before the shard counts as intact. */
   readonly suspect: boolean;
 }
 
@@ -49,7 +49,7 @@ export interface StagedRepair {
   readonly write: WriteId;
   readonly outcome: ShardRepairOutcome;
   readonly isMove: boolean;
-  /** Absent: no record has to change. */
+  /** Absent if no record needs to change. */
   readonly correct?: (blob: BlobRecord) => BlobRecord;
   readonly adoption?: { readonly blob: BlobRecord; readonly move: ShardMove; readonly watch: WriteWatch };
 }
@@ -58,7 +58,7 @@ export interface ShardRepairTotals {
   readonly rebuilt: number;
   readonly rebuiltBytes: number;
   readonly failures: number;
-  /** Taken over from other nodes. */
+  /** Shards taken over from other nodes. */
   readonly moved: number;
   readonly movedBytes: number;
 }
@@ -94,15 +94,16 @@ export class ShardRepairer {
   }
 
   /**
-   * Throws what kept the shard from being rebuilt; most of it passes (a node is away), so ask again later.
+   * Throws if the shard cannot be rebuilt. Most causes are temporary, such as a node that is down, so retry
+   * later.
    */
   async repair(request: ShardRepairRequest): Promise<ShardRepairOutcome> {
     return this.#recordOne(await this.#stageRebuild(request));
   }
 
   /**
-   * Takes a shard over from another node: copied where that node has it, rebuilt where it does not, and then
-   * said in every record. The other node's own copy becomes an orphan there.
+   * Takes a shard over from another node: copies it, or rebuilds it if that node lacks it, and then updates
+   * every record. The other node's copy becomes an orphan.
    */
   async adopt(write: WriteId, move: ShardMove): Promise<ShardRepairOutcome> {
     return this.#recordOne(await this.#stageMove(write, move));
@@ -329,7 +330,7 @@ export class ShardRepairer {
   }
 }
 
-/** The blob without `index` among its missing shards; the very same blob where it is not. */
+/** Removes `index` from the blob's missing shards. Returns the same object if it is not listed. */
 function withoutMissing(blob: BlobRecord, index: number): BlobRecord {
   if (blob.missing?.includes(index) !== true) return blob;
   const { missing, ...rest } = blob;

@@ -4,9 +4,7 @@ import { isPredastoreError } from '../../base/core/errors.ts';
 import type { ShardKey } from '../../base/core/shard-key.ts';
 import type { ShardStore } from '../../storage/segments/shard-store.ts';
 
-/**
- * `stored`: the row is sound; its bytes were not looked at. A row that is damaged says nothing of the others.
- */
+/** `stored`: the index row is valid; the data was not read. A damaged row does not affect other rows. */
 export type RowState = 'absent' | 'damaged' | 'stored';
 
 export async function rowStateOf(store: Pick<ShardStore, 'stat'>, key: ShardKey): Promise<RowState> {

@@ -10,7 +10,7 @@ export interface Assembly {
   /** In the order of their numbers. */
   readonly parts: readonly PartRecord[];
   readonly plan: ChecksumPlan | undefined;
-  /** Of the whole, after `plan`. */
+  /** The checksum of the whole object, computed according to `plan`. */
   readonly checksum: string | undefined;
   /** ISO 8601 with milliseconds. */
   readonly modified: string;

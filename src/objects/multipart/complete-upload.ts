@@ -115,7 +115,7 @@ async function assemble(
   await yieldIfMany(parts);
   const checksum = plan === undefined ? undefined : await checksumOfParts(plan, parts);
   await yieldIfMany(parts);
-  // A claim of an upload that keeps no such checksum is nothing that could be checked.
+  // A claimed checksum cannot be verified if the upload keeps no such checksum.
   if (request.checksum !== undefined && checksum !== undefined) {
     const { algorithm, digest } = request.checksum;
     if (!sameChecksum(digest, checksum)) return { kind: 'checksum-mismatch', algorithm };
@@ -129,7 +129,7 @@ function replicaMark({ replication }: ObjectRecord): { readonly isReplica?: true
   return replication === 'REPLICA' ? { isReplica: true } : {};
 }
 
-/** What another site stored in one piece has no parts here either. */
+/** An object that the source site stored in one piece has no parts at this site either. */
 function asReplica(context: ObjectContext, request: CompleteUploadRequest, made: ObjectRecord): ObjectRecord {
   const version = replicaOf(context, request);
   if (version === undefined) return made;
@@ -137,7 +137,7 @@ function asReplica(context: ObjectContext, request: CompleteUploadRequest, made:
   return parts === undefined || !record.etag.includes('-') ? record : { ...record, parts };
 }
 
-/** AWS keeps the checksums of parts under the key of the upload, and asks for it where there are any. */
+/** AWS encrypts the checksums of parts with the upload's key, and so requires the key if there are any. */
 async function keyRefusalOf(
   { kmsSecrets }: ObjectContext,
   upload: UploadRecord,
@@ -148,7 +148,7 @@ async function keyRefusalOf(
   return isKeyRefusal(unlocked) ? unlocked : undefined;
 }
 
-/** What the upload was created with decides; without it, what the completion claims. */
+/** Uses the checksum settings of the upload, or those of the completion request if the upload has none. */
 function planOf(
   { checksum, checksumType }: CompleteUploadRequest,
   upload: UploadRecord,
@@ -218,7 +218,7 @@ function matchParts(
   return parts;
 }
 
-/** The parts of a composite checksum have to be listed with theirs. */
+/** For a composite checksum, the request must list the checksum of each part. */
 function judgeChecksum({ number, checksum }: CompletedPart, plan: ChecksumPlan): PartsRefusal | undefined {
   if (checksum === undefined)
     return plan.type === 'COMPOSITE'

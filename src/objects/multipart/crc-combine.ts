@@ -32,7 +32,7 @@ interface Halves {
   readonly low: number;
 }
 
-/** Matrix of the multiplication by a power of x: what it makes of bit 0, 1, … */
+/** The matrix that multiplies by a power of x, as the images of bit 0, 1, … */
 interface Multiplication {
   readonly high: Int32Array;
   readonly low: Int32Array;

@@ -33,7 +33,7 @@ export interface CreateUploadRequest extends ObjectLocator {
   readonly initiator?: string;
   readonly properties?: ObjectProperties;
   readonly checksum?: UploadRecord['checksum'];
-  /** Enciphers the parts, every one of which has to bring it again. */
+  /** Encrypts the parts. Every part request must supply the same key. */
   readonly customerKey?: CustomerKey;
   readonly requestId: string;
 }
@@ -50,7 +50,7 @@ export interface UploadLocator extends ObjectLocator {
 export interface UploadPartRequest extends UploadLocator, DecryptionKeys {
   /** 1 … 10 000. */
   readonly number: number;
-  /** Of the checksum that the sender brings; absent: none. */
+  /** The algorithm of the checksum that the sender supplies, if any. */
   readonly checksum?: DigestAlgorithm;
   /** No digest of any kind came with the body. */
   readonly isBare?: boolean;
@@ -61,9 +61,9 @@ export type UploadPartOutcome =
   | {
       readonly kind: 'stored';
       readonly part: PartRecord;
-      /** What its upload is encrypted under. */
+      /** The KMS key of the upload. */
       readonly kms?: KmsUse;
-      /** What it was copied from. */
+      /** The source record, if the part was copied. */
       readonly source?: ObjectRecord;
       readonly missingShards: number;
       readonly nearFull: boolean;
@@ -74,12 +74,12 @@ export type UploadPartOutcome =
   | ChecksumDiffers
   | DigestMissing;
 
-/** The object is to be locked, and what arrives damaged could not be deleted. */
+/** The object will be locked, so a digest is required: a damaged body could not be deleted. */
 export interface DigestMissing {
   readonly kind: 'digest-missing';
 }
 
-/** The upload asks for another checksum than the one that came. `actual` absent: none came. */
+/** The upload requires a different checksum algorithm. `actual` is absent if the request had no checksum. */
 export interface ChecksumDiffers {
   readonly kind: 'checksum-differs';
   readonly expected: DigestAlgorithm;
@@ -103,7 +103,7 @@ export interface CopySource extends VersionLocator, DecryptionKeys, PacedRead {
   readonly range?: ByteRange;
 }
 
-/** What is wrong with the source of a copy: a read refusal, told apart from one of the destination. */
+/** A refusal to read the source of a copy, as opposed to a refusal that concerns the destination. */
 export interface SourceRefusal {
   readonly kind: 'source';
   readonly refusal: Exclude<ReadRefusal, { readonly kind: 'not-modified' | 'no-such-part' }>;
@@ -115,7 +115,7 @@ export type UploadPartCopyOutcome =
   /** The range is larger than a part may be. */
   | { readonly kind: 'too-large'; readonly sizeBytes: number };
 
-/** Base64, as the client says it. */
+/** A checksum that the client supplies, in Base64. */
 export interface ClaimedChecksum {
   readonly algorithm: DigestAlgorithm;
   readonly digest: string;
@@ -130,13 +130,13 @@ export interface CompletedPart {
 
 /** The keys of the upload are needed where it has a checksum, as at AWS. */
 export interface CompleteUploadRequest extends UploadLocator, DecryptionKeys, Requested {
-  /** As listed by the client; empty: all parts (a habit of MinIO's that warp relies on). */
+  /** The parts that the client lists. Empty means all parts, a MinIO behaviour that warp relies on. */
   readonly parts: readonly CompletedPart[];
   readonly conditions: Conditions;
-  /** Claimed of the whole object. */
+  /** The checksum that the client claims for the whole object. */
   readonly checksum?: ClaimedChecksum;
   readonly checksumType?: 'COMPOSITE' | 'FULL_OBJECT';
-  /** Claimed of the whole object. */
+  /** The size that the client claims for the whole object. */
   readonly sizeBytes?: number;
   /** The object is a version that another site made. */
   readonly replica?: Replica;
@@ -148,15 +148,15 @@ export type CompleteUploadOutcome =
   | {
       readonly kind: 'no-such-upload' | 'no-such-bucket' | 'no-such-key' | 'precondition-failed' | 'conflict';
     }
-  /** A part that was not uploaded, or whose ETag or checksum is another. */
+  /** A listed part was not uploaded, or its ETag or checksum differs. */
   | { readonly kind: 'invalid-part'; readonly number: number }
-  /** The list does not say the checksum of a part, or says one of another algorithm than the upload has. */
+  /** The list omits the checksum of a part, or uses a different algorithm than the upload. */
   | {
       readonly kind: 'part-checksum-missing' | 'part-checksum-foreign';
       readonly number: number;
       readonly algorithm: DigestAlgorithm;
     }
-  /** None was listed and none uploaded. */
+  /** No part was listed or uploaded. */
   | { readonly kind: 'no-parts' }
   | { readonly kind: 'invalid-part-order' }
   /** A part that is not the last one and smaller than 5 MiB. */
@@ -166,10 +166,10 @@ export type CompleteUploadOutcome =
       readonly sizeBytes: number;
       readonly etag: string;
     }
-  /** The object has another size than the one claimed. */
+  /** The size of the object differs from the claimed size. */
   | { readonly kind: 'size-mismatch'; readonly sizeBytes: number }
   | { readonly kind: 'checksum-mismatch'; readonly algorithm: DigestAlgorithm }
-  /** The claim is of a type that the upload does not have. */
+  /** The claimed checksum type differs from that of the upload. */
   | { readonly kind: 'checksum-type-differs'; readonly expected: 'COMPOSITE' | 'FULL_OBJECT' }
   | ChecksumDiffers
   | KeyRefusal;
@@ -195,18 +195,15 @@ export interface CopyRequest extends ObjectLocator, Requested {
     readonly headers: Readonly<Record<string, string>>;
     readonly meta: Readonly<Record<string, string>>;
   };
-  /** Take the place of the source's tags. Absent: they are copied. */
+  /** Replaces the tags of the source. If absent, the tags are copied. */
   readonly tags?: NonNullable<ObjectProperties['tags']>;
-  /** Of the copy itself: these are never copied. */
+  /** The properties of the copy. They are never inherited from the source. */
   readonly properties?: Omit<ObjectProperties, 'tags'>;
-  /** The client names how the copy is to be encrypted: a copy onto itself is then not pointless. */
+  /** The request specifies the encryption, so copying an object onto itself is allowed. */
   readonly namesEncryption?: boolean;
   /** Encrypts the copy. If the source or the copy has a key, the data is read and rewritten. */
   readonly customerKey?: CustomerKey;
-  /**
-   * A checksum of the whole that the copy shall have: computed from the bytes when the source has another
-   * one.
-   */
+  /** The required full-object checksum. It is computed from the data if the source has a different one. */
   readonly checksum?: DigestAlgorithm;
   readonly requestId: string;
 }
@@ -220,23 +217,23 @@ export type CopyOutcome =
     }
   | SourceRefusal
   | { readonly kind: 'no-such-bucket' | 'no-such-key' | 'precondition-failed' | 'conflict' }
-  /** Onto itself without changing anything. */
+  /** The request copies an object onto itself without changing anything. */
   | { readonly kind: 'pointless' };
 
 export interface ReencryptRequest extends VersionLocator, PacedRead {
   /** Absent for the node's own reads, which take no part of the memory budget. */
   readonly admission?: BodyAdmission | undefined;
-  /** What the version shall be under, and the secret of that. */
+  /** The new KMS key and its secret. */
   readonly kms: KmsUse;
   readonly secret: CustomerKey;
-  /** Throws unless the caller may replace the key of the cluster that there is. */
+  /** Throws unless the caller may replace the version's current KMS key. */
   readonly permitKms: (use: KmsUse) => Promise<void>;
   readonly requestId: string;
 }
 
 export type ReencryptOutcome =
   | { readonly kind: 'reencrypted'; readonly missingShards: number }
-  /** `unfit`: under a key of its client, or in two layers. */
+  /** `unfit`: the version uses a customer-provided key or dual-layer encryption. */
   | { readonly kind: 'unfit' | 'locked' | 'conflict' }
   | NotFound;
 
@@ -249,7 +246,7 @@ export interface MultipartStore {
     source: CopySource,
     signal: AbortSignal,
   ): Promise<UploadPartCopyOutcome>;
-  /** One metadata commit, no byte moved. Repeating a completion that happened answers the same. */
+  /** Makes one metadata commit and moves no data. A repeated completion gets the same answer. */
   complete(request: CompleteUploadRequest): Promise<CompleteUploadOutcome>;
   abort(request: AbortUploadRequest): Promise<AbortUploadOutcome>;
   /** Parts with a number above `after`, at most `limit`. */

@@ -10,8 +10,8 @@ import type { PartRecord, UploadRecord } from '../../contracts/records.ts';
 export type ChecksumPlan = NonNullable<UploadRecord['checksum']>;
 
 /**
- * Base64, `-N` behind it where it is composite; `undefined` when a part lacks its digest or the plan cannot
- * be done.
+ * Returns Base64, with the suffix `-N` if composite. Undefined if a part lacks its digest or the plan is
+ * unsupported.
  */
 export async function checksumOfParts(
   plan: ChecksumPlan,

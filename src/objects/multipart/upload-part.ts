@@ -44,8 +44,7 @@ export async function uploadPart(
 }
 
 /**
- * The checksum of checksums needs that of every part; that of the whole is put together from what we compute
- * ourselves.
+ * A composite checksum needs the client's checksum of every part. A full-object checksum is computed here.
  */
 function checksumDiffers(
   { checksum: plan }: UploadRecord,
@@ -66,7 +65,7 @@ export interface PartToStore {
 
 type StoredPart = Exclude<UploadPartOutcome, ChecksumDiffers | DigestMissing>;
 
-/** Stores a part of an upload that was open a moment ago. */
+/** Stores a part of an upload that the caller has just found open. */
 function storePart(context: ObjectContext, work: PartToStore): Promise<StoredPart> {
   return withRoomForPart<StoredPart>(context, work.request, work.body.lengthBytes, (withinQuota) =>
     withPendingWrite(context.metadata, async (pending) => {

@@ -53,14 +53,17 @@ const BEHIND_INTERVAL_MS = 500;
 const FAST_BYTES = 1024 * 1024;
 const FAST_MS = 1_000;
 const REPLACED_INTERVAL_MS = RECLAIM_GRACE_MIN_MS / 2;
-/** Every reader gives its client up before this, so the body was dropped without being closed. */
+/**
+ * Every reader times out its client earlier, so a body that is idle this long was dropped without being
+ * closed.
+ */
 const ABANDONED_MS = 3 * STREAM_PROGRESS_TIMEOUT_MS;
 
 /** Like `openRange`, within the memory budget. Throws `overloaded` when the budget has no room. */
 export async function openDownload(context: BlobContext, plan: DownloadPlan): Promise<OpenRange> {
   const { range, admission } = plan;
   const lengthBytes = range.end - range.start;
-  // So short a body takes no more memory than its connection.
+  // A body this short takes no more memory than its connection.
   if (admission === undefined || lengthBytes <= CELL_BYTES) return openFirst(context, plan, range.end);
   const reservation = await admission.reserveDownload(ON_DEMAND_BYTES, lengthBytes);
   const use = lengthBytes <= SHORT_BODY_BYTES_MAX ? 'download' : 'speculative';

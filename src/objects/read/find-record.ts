@@ -31,7 +31,7 @@ export interface FoundRecord extends Versioned<ObjectRecord> {
   readonly isCurrent: boolean;
 }
 
-/** An object. A key is absent only in a bucket that is there. */
+/** Finds an object. It reports an absent key only if the bucket exists. */
 export async function findRecord(
   context: ObjectContext,
   object: VersionLocator,
@@ -47,7 +47,7 @@ export async function findRecord(
   return { kind: 'delete-marker', marker: found.record, isNamed: object.versionId !== undefined };
 }
 
-/** The same for whatever is there, delete markers too. */
+/** Like `findRecord`, but also returns delete markers. */
 export async function findVersion(
   context: ObjectContext,
   object: VersionLocator,
@@ -63,7 +63,7 @@ export async function findVersion(
   return (await lookUpVersion(context, renewed, object.versionId)) ?? absent;
 }
 
-/** Whatever is named so, current or archived; absent is proven. */
+/** Looks up a current or archived version. An undefined result proves that it does not exist. */
 export async function lookUpVersion(
   context: ObjectContext,
   address: ObjectAddress,
@@ -78,7 +78,7 @@ export async function lookUpVersion(
     }
     const archived = await versions.get({ ...address, version });
     if (archived !== undefined) return { isCurrent: false, ...archived };
-    // It may have moved from one place to the other in between; whatever moves it changes what is current.
+    // The version may have moved between the two lookups. Any such move changes the current record.
     const again = await objects.get(address);
     if (again?.revision === current?.revision) return undefined;
     current = again;

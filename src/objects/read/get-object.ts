@@ -39,7 +39,7 @@ export interface ReadContext extends ObjectContext {
   readonly cachedReads?: CachedReads;
 }
 
-/** How often a read starts again because the object was replaced under it. */
+/** The maximum number of attempts when the object is replaced during the read. */
 export const READ_TRIES_MAX = 8;
 
 export async function headObject(context: ReadContext, request: GetRequest): Promise<HeadOutcome> {
@@ -47,7 +47,7 @@ export async function headObject(context: ReadContext, request: GetRequest): Pro
   return 'kind' in found ? found : judge(request, found);
 }
 
-/** `mayBeginEarly`: the shards of what the local view has may be opened while the leader is asked. */
+/** With `mayBeginEarly`, the shards of the locally known record may be opened during the read barrier. */
 export async function getObject(
   context: ReadContext,
   request: GetRequest,
@@ -61,7 +61,7 @@ export async function getObject(
   }
 }
 
-/** Opens the shards of what the local view has, while the leader is asked what there is. */
+/** Opens the shards of the record in the local view while the read barrier is pending. */
 function beginEarly(context: ReadContext, request: GetRequest): EarlyRead | undefined {
   if (isSnapshotBucket(request.bucket)) return undefined;
   const guess = context.metadata.objects.peek(addressOf(request));
@@ -112,7 +112,7 @@ function open(context: ReadContext, request: GetRequest, found: FoundObject): Pr
   });
 }
 
-/** A key of the cluster is asked for its bytes alone. */
+/** A KMS key is needed only to read the data. */
 function refusalOfKey(
   { kms, customerKey: kept }: ObjectRecord,
   { customerKey }: GetRequest,
@@ -142,7 +142,7 @@ function judge(request: GetRequest, found: Versioned<ObjectRecord>): FoundObject
 export class EarlyReads {
   #waiting = 0;
 
-  /** Runs a GET; `begin` says whether it may read early, called at once. */
+  /** Runs a GET. `get` is called synchronously, and `begin` tells it whether it may read speculatively. */
   async during<T>(get: (begin: boolean) => Promise<T>): Promise<T> {
     this.#waiting += 1;
     try {
@@ -166,7 +166,8 @@ class EarlyRead {
   }
 
   /**
-   * The opening, when it is of the record that was found; undefined when it is not, or when it failed. Once.
+   * Returns the opened range if it belongs to `found` and did not fail; otherwise undefined. Call it only
+   * once.
    */
   async take(found: Versioned<ObjectRecord>): Promise<OpenRange | undefined> {
     const { record, revision } = this.#guess;

@@ -22,7 +22,7 @@ export type FillingBody = OutgoingBody & Required<Pick<OutgoingBody, 'fill'>>;
 export interface OpenShards {
   readonly kind: 'open';
   readonly degradedShards: number;
-  /** The bytes, deciphered where the object has a cipher. Once. */
+  /** Returns the bytes, decrypted if the object has a cipher. Call it only once. */
   read(cipher: ObjectCipher | undefined): FillingBody;
   /** Releases the shards if they will not be read. */
   close(): void;

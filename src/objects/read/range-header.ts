@@ -27,7 +27,8 @@ export function applyRange(header: string | undefined, sizeBytes: number): Range
 
 function suffix(lengthBytes: number, sizeBytes: number): RangeOutcome {
   if (lengthBytes === 0) return { kind: 'unsatisfiable' };
-  // The end of nothing is all of it, which no Content-Range can say (RFC 9110, 14.1.2).
+  // A suffix range of an empty object is the whole object, which Content-Range cannot express (RFC 9110,
+  // 14.1.2).
   if (sizeBytes === 0) return { kind: 'whole' };
   return { kind: 'part', range: { start: Math.max(0, sizeBytes - lengthBytes), end: sizeBytes } };
 }

@@ -33,16 +33,13 @@ import type { PeerLatency } from '../../storage/shards/client/peer-latency.ts';
 export type OpenOutcome =
   | {
       readonly kind: 'open';
-      /** A portion is the reader's until it asks for the next one. */
+      /** Each chunk stays valid until the reader asks for the next one. */
       readonly bytes: AsyncGenerator<Uint8Array>;
       readonly degradedShards: number;
-      /** Cancels the downloads; needed when `bytes` is let go before its first byte. */
+      /** Cancels the downloads. Call it if `bytes` is abandoned before its first chunk. */
       readonly close: () => void;
     }
-  /**
-   * So many nodes say that they never had, or no longer have, their shard that the blob was probably
-   * replaced.
-   */
+  /** So many nodes lack their shard that the blob was probably replaced. */
   | { readonly kind: 'gone' };
 
 /** Returns the newest blob that holds the same bytes. */
@@ -67,10 +64,7 @@ export async function openBlob(
   };
 }
 
-/**
- * The bytes of a range in order, and between them the shards that have to be waited for: most cells need no
- * promise.
- */
+/** Yields the bytes of a range in order, or a shard to wait for. Most cells therefore need no promise. */
 type Run = Generator<Uint8Array | ShardSource, void>;
 
 class BlobReading {
@@ -108,7 +102,7 @@ class BlobReading {
       this.#session = session;
       this.#requireOpen();
       if (session === undefined) continue;
-      // Enough others are there, so the blob was not replaced: these shards are lost.
+      // Enough other shards exist, so the blob was not replaced and these shards are lost.
       for (const index of this.#absent) this.#context.damage?.report(this.#blob, index);
       return session;
     }
@@ -207,7 +201,7 @@ class BlobReading {
     }
   }
 
-  /** False when the shard had to be given up; it is excluded then. */
+  /** Returns false if the shard failed, and excludes it from further plans. */
   #refill(source: ShardSource): Promise<boolean> {
     return source.refill().then(
       () => true,
@@ -348,7 +342,7 @@ class BlobReading {
     };
   }
 
-  /** Asked once per read and node: a slow node's trial is this whole read. */
+  /** Evaluated once per read and node, because the whole read is the trial of a slow node. */
   #slowNodes(node: NodeId, pace: PeerLatency, nowMs: number): boolean {
     const known = this.#slow.get(node);
     if (known !== undefined) return known;
@@ -375,10 +369,7 @@ interface Session {
   readonly sources: readonly ShardSource[];
 }
 
-/**
- * A portion in the middle of a shard has this many times the hedge delay: it waits for a disk, not only for
- * an answer.
- */
+/** A chunk in the middle of a shard waits for a disk, so it gets this multiple of the hedge delay. */
 const STALL_FACTOR = 4;
 const STALL_MIN_MS = 200;
 
@@ -414,7 +405,10 @@ class PlanOpening {
     this.session = this.#open(plan);
   }
 
-  /** Waits until the plan is decided or its hedge delay is over; the shards that are not open by then. */
+  /**
+   * Waits until the plan is decided or its hedge delay has passed, and returns the shards that are not open
+   * yet.
+   */
   async lateOnes(): Promise<readonly number[]> {
     const delayMs = Math.max(0, ...this.#sources.map(({ pace }) => pace.hedgeDelayMs));
     await settledWithin(this.#clock, delayMs, this.session);
@@ -443,7 +437,7 @@ class PlanOpening {
   }
 }
 
-/** The first of two that is complete; `undefined` when neither will be. */
+/** Returns the first of two sessions to open completely, or undefined if both fail. */
 function firstSession(
   first: Promise<Session | undefined>,
   second: Promise<Session | undefined>,

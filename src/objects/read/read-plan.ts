@@ -27,7 +27,7 @@ export interface ReadPlan {
 export interface ShardAvailability {
   readonly local: boolean;
   readonly condition: NodeCondition;
-  /** Usual time to an answer; absent: not known. */
+  /** The median response time, if known. */
   readonly medianMs?: number | undefined;
 }
 
@@ -36,16 +36,17 @@ const LOCAL_BYTE_COST = 0.2;
 /** A fixed cost per shard touched, in bytes: what a request costs apart from its bytes. */
 const REQUEST_COST_BYTES = 16_384;
 /**
- * Up to this, latency is noise; beyond it a millisecond weighs as much as the bytes a link moves meanwhile.
+ * Latency up to this value is ignored. Each further millisecond costs the bytes that a link transfers in that
+ * time.
  */
 const LATENCY_FREE_MS = 20;
 /**
- * So it is up to this many times that of the fastest other node: when all are busy they differ by chance, and
- * a node that is preferred for a small lead gets all the reads.
+ * Latency up to this multiple of the fastest other node's is ignored too. Busy nodes differ by chance, and a
+ * node that is preferred for a small lead would get all the reads.
  */
 const LATENCY_FREE_FACTOR = 2;
 const LATENCY_COST_BYTES_PER_MS = 65_536;
-/** Nodes in doubt are read only when there is no other way. */
+/** Suspect nodes are read only if there is no alternative. */
 const DOUBT_COST_BYTES = 64 * 1024 * 1024;
 
 export function shapeOf(blob: BlobRecord): BlobShape {

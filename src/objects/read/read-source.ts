@@ -13,7 +13,7 @@ import type { ByteRange, OutgoingBody } from '../../base/core/body.ts';
 import type { CopySource, SourceRefusal } from '../multipart/multipart-store.ts';
 import type { ObjectContext } from '../object-context.ts';
 
-/** The record to copy. A source that was not modified is no answer to a copy: it fails its precondition. */
+/** Finds the record to copy. For a copy, "not modified" is a failed precondition. */
 export async function findSource(
   context: ObjectContext,
   source: CopySource,

@@ -16,7 +16,7 @@ export class ShardSource {
   /** How long the next bytes may take before another shard is read instead. */
   readonly #stallMs: number;
   #rest: Uint8Array = NOTHING;
-  /** What `exactly` has put together last. */
+  /** The buffer that `exactly` assembled last. */
   #joined: Uint8Array = NOTHING;
 
   constructor(index: number, download: ShardDownload, timing: { clock: Clock; stallMs: number }) {
@@ -27,12 +27,12 @@ export class ShardSource {
     this.#stallMs = timing.stallMs;
   }
 
-  /** Nothing is at hand before `refill`. */
+  /** True if no bytes are buffered, so that `refill` is needed. */
   get isDry(): boolean {
     return this.#rest.length === 0;
   }
 
-  /** The next bytes of those at hand, at most `limitBytes`. */
+  /** Returns the next buffered bytes, at most `limitBytes`. */
   some(limitBytes: number): Uint8Array {
     const part = this.#rest.length <= limitBytes ? this.#rest : this.#rest.subarray(0, limitBytes);
     this.#rest = part === this.#rest ? NOTHING : this.#rest.subarray(part.length);
@@ -40,8 +40,8 @@ export class ShardSource {
   }
 
   /**
-   * Returns exactly `lengthBytes` bytes, good until the next call; not copied when they arrived in one
-   * portion. Yields itself when it is dry.
+   * Returns exactly `lengthBytes` bytes, which stay valid until the next call. They are not copied if they
+   * arrived in one chunk. Yields this source when it needs a refill.
    */
   *exactly(lengthBytes: number): Generator<ShardSource, Uint8Array> {
     if (this.isDry && lengthBytes > 0) yield this;
@@ -68,7 +68,7 @@ export class ShardSource {
     this.#download.cancel();
   }
 
-  /** Waits for the next portion; what was cut from the last one is not the reader's any more. */
+  /** Waits for the next chunk. Slices of the previous chunk become invalid. */
   async refill(): Promise<void> {
     const stalled = (): Error => new PredastoreError('peer-stalled', `shard ${this.index} stalls`);
     try {

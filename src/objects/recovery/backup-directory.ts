@@ -25,7 +25,7 @@ export interface BackupFile {
 
 const NAME = /^metadata-(\d{1,16})-(\d{1,16})-(\d{1,12})\.copy$/;
 const UNFINISHED_END = '.making';
-/** A newest copy with fewer records than this part of the largest one does not take its place. */
+/** The largest backup is kept if the newest one has less than this fraction of its records. */
 const SHRUNK = 0.5;
 
 export class BackupDirectory {
@@ -45,10 +45,7 @@ export class BackupDirectory {
       .sort((a, b) => b.takenMs - a.takenMs || b.applied - a.applied);
   }
 
-  /**
-   * Writes a copy, durably, under the name of one; whatever fails leaves none. Resolves with it and its
-   * bytes.
-   */
+  /** Writes a backup durably and returns it with its size. A failure leaves no backup file. */
   async add(work: BackupJob): Promise<BackupFile & { readonly bytes: number }> {
     await this.#files.mkdir(this.#directory);
     await this.#removeUnfinished();
@@ -62,7 +59,7 @@ export class BackupDirectory {
       await this.#files.syncDirectory(this.#directory);
       return { path, takenMs, applied, records, bytes };
     } catch (error) {
-      // On a disk that is full, or broken, this may fail too: the next copy removes what is left.
+      // This may fail too on a full or broken disk. The next backup removes the leftover file.
       await this.#files.unlink(temporary).catch(() => undefined);
       throw error;
     }

@@ -31,11 +31,11 @@ import type { ViewSnapshot } from '../../metadata/view/view.ts';
 
 export interface BackupHeader {
   readonly v: 1 | 2;
-  /** Which made it. */
+  /** The node that made the backup. */
   readonly node: NodeId;
-  /** When the pictured stream was made. */
+  /** The creation time of the metadata stream that was backed up. */
   readonly stream: string;
-  /** The last change that is in it. */
+  /** The sequence of the last change in the backup. */
   readonly applied: number;
   /** Milliseconds since 1970. */
   readonly takenMs: number;
@@ -56,9 +56,9 @@ const REPLACED = 3;
 const END = 4;
 const FRAME_BYTES = 7;
 const CHUNK_BYTES = 64 * 1024;
-/** A key of 1 KiB, every byte encoded in three, and what stands before it. */
+/** Enough for a key of 1 KiB with every byte escaped to three, plus the subject's prefix. */
 const SUBJECT_BYTES_MAX = 4_096;
-/** Metadata is text that repeats itself: the fastest level has most of the gain. */
+/** Metadata is repetitive text, so the fastest level achieves most of the compression. */
 const GZIP_LEVEL = 1;
 
 export interface BackupJob {
@@ -67,13 +67,12 @@ export interface BackupJob {
   /** Milliseconds since 1970. */
   readonly takenMs: number;
   /**
-   * Resolves when it is the turn of these bytes, not compressed yet: they cost processor time. Rejects to end
-   * the copy.
+   * Throttles the backup by uncompressed bytes, which determine the CPU cost. Rejects to abort the backup.
    */
   readonly pace: (bytes: number) => Promise<void>;
 }
 
-/** Fills an empty file, which is not synced. Number of records and bytes written. */
+/** Writes a backup to an empty file without syncing it. Returns the numbers of records and bytes written. */
 export async function writeBackup(
   file: OpenFile,
   work: BackupJob,
@@ -139,8 +138,7 @@ async function writeCompressed(file: OpenFile, chunks: AsyncIterable<Buffer>): P
 }
 
 /**
- * Frames in chunks: LMDB is read for a millisecond at a time, and between two of these the event loop has its
- * turn.
+ * Groups frames into chunks. It reads LMDB for about a millisecond at a time, and then yields the event loop.
  */
 async function* chunksOf(
   { snapshot, node, takenMs, pace }: BackupJob,
@@ -205,13 +203,13 @@ function frame(kind: number, subject: string, payload: Uint8Array): Buffer {
 }
 
 /**
- * What is in the copy, in an order in which it can be applied. Only when it has ended is it known to be
- * whole: else it throws.
+ * Yields the contents of a backup in an order in which they can be applied. It throws for a damaged backup,
+ * possibly only at the end.
  */
 export async function* readBackup(path: string): AsyncGenerator<BackupItem, BackupSummary> {
   const source = createReadStream(path);
   const plain = createGunzip();
-  // An error of the file has to end the reader; that of the reader is heard by the loop.
+  // Forward file errors to the decompressor, whose errors the loop below receives.
   source.on('error', (error) => plain.destroy(error));
   source.pipe(plain);
   try {
@@ -222,7 +220,7 @@ export async function* readBackup(path: string): AsyncGenerator<BackupItem, Back
   }
 }
 
-/** As `readBackup`, of what was compressed. `name`: for the refusal. @internal */
+/** Like `readBackup`, for decompressed bytes. `name` appears in errors. @internal */
 export async function* readUncompressedBackup(
   chunks: AsyncIterable<Buffer>,
   name: string,
@@ -280,7 +278,7 @@ interface Frame {
   readonly kind: number;
   readonly subject: string;
   readonly payload: Buffer;
-  /** The whole of it. */
+  /** The whole frame. */
   readonly bytes: Buffer;
 }
 
@@ -296,7 +294,7 @@ async function* frames(chunks: AsyncIterable<Buffer>): AsyncGenerator<Frame> {
   demand(rest.length === 0, 'its last frame is truncated');
 }
 
-/** The frame that these bytes begin with; undefined: not all of it is there yet. */
+/** Returns the frame at the start of `bytes`, or undefined if it is incomplete. */
 function frameIn(bytes: Buffer): Frame | undefined {
   if (bytes.length < FRAME_BYTES) return undefined;
   const subjectBytes = bytes.readUInt16BE(1);

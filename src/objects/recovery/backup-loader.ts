@@ -37,7 +37,7 @@ import { NameList } from './name-list.ts';
 import { SnapshotLoader } from './snapshot-loader.ts';
 import type { ViewFiller } from './view-filler.ts';
 
-/** A copy that was read through once: it is whole. */
+/** A backup that was read completely and found intact. */
 export interface VerifiedBackup {
   readonly path: string;
   readonly summary: BackupSummary;
@@ -76,7 +76,7 @@ export interface CopyParts {
   readonly asked: ReadonlySet<NodeId>;
 }
 
-/** More than the filler keeps. */
+/** Larger than the number of records that the view filler buffers. */
 const RECENT_MAX = 20_000;
 
 interface Dropped {
@@ -88,14 +88,11 @@ export class BackupLoader {
   readonly #parts: CopyParts;
   readonly #believesAbsence: boolean;
   readonly #dropped: Dropped[] = [];
-  /** By id. */
+  /** Bucket names by bucket id. */
   readonly #bucketNames = new Map<string, string>();
-  /** Names of the copy that have too few shards left, and stay. */
+  /** Objects of the backup that are kept although they have too few shards. */
   readonly unreadable = new NameList();
-  /**
-   * Names whose bytes have other names too, or that have none: shards cannot say that one of these was
-   * deleted.
-   */
+  /** Objects that are empty or share their blobs. Shards cannot show whether one of these was deleted. */
   readonly unproven = new NameList();
   /** Ids of the KMS keys that were pending deletion in the copy. */
   readonly keptKeys = new NameList();
@@ -123,7 +120,7 @@ export class BackupLoader {
   }
 
   /**
-   * Keys of the copy whose bytes are gone; those that have something under their name by now were replaced.
+   * Classifies the keys whose shards are gone: replaced if the key has an object now, and otherwise deleted.
    */
   fates(): { readonly deleted: NameList; readonly replaced: number } {
     const deleted = new NameList();

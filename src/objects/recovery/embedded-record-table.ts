@@ -17,7 +17,7 @@ import { queuedBlob, queueRow } from '../../metadata/blobs/blob-references.ts';
 import { openRows } from '../../metadata/view/view-tables.ts';
 import { decodeEmbeddedRecord, type EmbeddedRecord } from '../write/embedded-record.ts';
 
-/** As it lies on a node. */
+/** A shard that was found on a node. */
 export interface FoundShard {
   readonly node: NodeId;
   readonly write: WriteId;
@@ -58,7 +58,7 @@ export class EmbeddedRecordTable {
 
   private constructor(path: string) {
     this.#path = path;
-    // What a crash leaves behind is thrown away at the next try.
+    // The next attempt discards whatever a crash leaves behind.
     this.#tables = openRows(path, ['seals', 'shards', 'reencodings'], { noSync: true });
   }
 
@@ -96,7 +96,7 @@ export class EmbeddedRecordTable {
     return 'added';
   }
 
-  /** Before anything is asked. */
+  /** Must be called before any query. */
   flush(): void {
     const { seals, shards, reencodings } = this.#waiting;
     this.#waiting = { seals: new Map(), shards: [], reencodings: [] };
@@ -108,8 +108,8 @@ export class EmbeddedRecordTable {
   }
 
   /**
-   * The writes of one key, or the parts of one upload, oldest write first; group after group in no order that
-   * means anything.
+   * Yields the writes of each key, or the parts of each upload, oldest first. The order of the groups is
+   * arbitrary.
    */
   *groups(): Generator<readonly FoundEmbeddedRecord[]> {
     let group = new Map<WriteId, FoundEmbeddedRecord>();

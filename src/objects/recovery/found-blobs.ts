@@ -21,18 +21,18 @@ export class FoundBlobs {
   readonly #seals: EmbeddedRecordTable;
   readonly #asked: ReadonlySet<NodeId>;
 
-  /** `asked`: the nodes whose shards `seals` knows. */
+  /** `asked` holds the nodes whose shards were scanned into `seals`. */
   constructor(seals: EmbeddedRecordTable, asked: ReadonlySet<NodeId>) {
     this.#seals = seals;
     this.#asked = asked;
   }
 
-  /** Whether every blob can be read, or may be: a node that was not asked is taken to have what it should. */
+  /** Whether every blob may be readable. A node that was not scanned is assumed to have its shards. */
   isReadable({ blobs }: WithBlobs): boolean {
     return blobs.every((blob) => this.#hasEnough(this.#bestCopy(blob)));
   }
 
-  /** As `isReadable`; `gone`: not one shard of it is left on the nodes that were asked. */
+  /** Like `isReadable`. `gone` means that the scanned nodes have no shard of the record. */
   standing({ blobs }: WithBlobs): 'whole' | 'short' | 'gone' {
     if (this.isReadable({ blobs })) return 'whole';
     return blobs.every((blob) => this.#copies(blob).every((copy) => this.#present(copy).length === 0))
@@ -63,7 +63,7 @@ export class FoundBlobs {
 
   #hasEnough(blob: BlobRecord): boolean {
     const counted = countedShards(blob);
-    // Shards of zeros alone are not stored, and known all the same.
+    // Empty shards are not stored, but count as available.
     return this.#present(blob).length >= blob.k - (blob.nodes.length - counted.length);
   }
 
@@ -89,7 +89,7 @@ interface PlacedShard {
   readonly index: number;
 }
 
-/** Those that have bytes. */
+/** The shards that are not empty. */
 function countedShards(blob: BlobRecord): readonly PlacedShard[] {
   const shape = shapeOf(blob);
   return blob.nodes

@@ -77,14 +77,14 @@ import { ViewFiller } from './view-filler.ts';
 
 export interface RebuildPlan {
   readonly seals: EmbeddedRecordTable;
-  /** Empty. */
+  /** Must be empty. */
   readonly view: View;
-  /** What is begun with; its records are held against the shards. */
+  /** The backup to start from. Its records are checked against the shards. */
   readonly copy?: VerifiedBackup;
   readonly stream?: TruncatedStream | undefined;
-  /** Every node whose shards were looked at. */
+  /** The nodes whose shards were scanned. */
   readonly nodes: ReadonlySet<NodeId>;
-  /** Uploads whose parts follow each other from 1 become objects; otherwise they are open again. */
+  /** If true, uploads with consecutive parts from 1 become objects. Otherwise they are reopened. */
   readonly completesUploads: boolean;
   /** The disks show that the cluster was finalized. Default false. */
   readonly wasFinalized?: boolean;
@@ -94,16 +94,19 @@ export interface RebuildReport {
   readonly buckets: number;
   readonly objects: number;
   readonly versions: number;
-  /** Open again. */
+  /** Uploads that were reopened. */
   readonly uploads: number;
   readonly parts: number;
   /** Writes that a later one of the same key, or part, replaced. */
   readonly replaced: number;
   /** Writes with too few shards left: deleted, or lost. */
   readonly unreadable: number;
-  /** Writes in a bucket whose name no shard knows: sealed by a version before this one. */
+  /** Writes whose bucket name is in no shard, because an earlier release stored them. */
   readonly nameless: number;
-  /** Restored without some of its ACL, tags, headers, metadata: they were too large for the seal. */
+  /**
+   * Objects restored without some of their ACL, tags, headers or metadata, which did not fit the embedded
+   * record.
+   */
   readonly partial: number;
   /** Keys with an object that was made of an upload whose completion is not known. */
   readonly guessed: NamedKeys;
@@ -113,7 +116,7 @@ export interface RebuildReport {
   readonly contested: NamedKeys;
   /** Present if a truncated stream was found. The counts above do not include its changes. */
   readonly replayed?: ReplayReport;
-  /** With a copy: what became of it. */
+  /** Present if a backup was used. */
   readonly copied?: BackupRestoreReport;
 }
 
@@ -134,20 +137,20 @@ export interface BackupRestoreReport {
   readonly applied: number;
   /** Records in the copy. */
   readonly records: number;
-  /** Of the copy, and left out: their shards are gone, and nothing newer has the name. */
+  /** Keys of the backup that were left out because their shards are gone and no newer write exists. */
   readonly deleted: NamedKeys;
-  /** Of the copy, and left out: their shards are gone, and a newer write has the name. */
+  /** Keys of the backup whose shards are gone and that a newer write has replaced. */
   readonly replacedSince: number;
   /** Older versions and parts of the copy whose shards are gone. */
   readonly droppedVersions: number;
   readonly droppedParts: number;
-  /** Stay, though too few of their shards are left. */
+  /** Objects that were kept although too few of their shards are left. */
   readonly unreadable: NamedKeys;
-  /** A newer write took the name of one that can be read as well. */
+  /** Keys at which a newer write replaced an object that is also still readable. */
   readonly undecided: NamedKeys;
-  /** Added, though their write began before the copy, which does not name them. */
+  /** Objects that were added although their write began before the backup, which does not contain them. */
   readonly early: NamedKeys;
-  /** Empty, or bytes that have other names too: shards would not say that they were deleted. */
+  /** Objects that are empty or share their blobs, so that shards cannot show whether they were deleted. */
   readonly unproven: NamedKeys;
   /** Ids of KMS keys that were pending deletion, and are disabled instead. */
   readonly keptKeys: NamedKeys;
@@ -217,7 +220,7 @@ class MetadataRebuild {
 
   async #restoreWrites(): Promise<void> {
     if (this.#plan.completesUploads) this.#findUploads();
-    // Uploads after the objects: a completed one is held against what its key has.
+    // Restore uploads after objects, because a completed upload is compared with the objects of its key.
     for (const isUpload of [false, true]) {
       for (const group of this.#plan.seals.groups()) {
         if ((group[0]?.sealed.upload !== undefined) === isUpload) await this.#restoreGroup(group);
@@ -266,8 +269,8 @@ class MetadataRebuild {
     if (this.#copied === undefined || copy === undefined) return counts;
     const { path, summary } = copy;
     const { node, takenMs, stream, applied, records } = summary;
-    // Beyond every view that the copy includes: their revisions differ, so their nodes have to fetch this
-    // one.
+    // Move past the position of the backup. The revisions of older views differ, so their nodes must fetch
+    // this view.
     await this.#filler.reach(applied + 1);
     const { deleted, replaced: replacedSince } = this.#copied.fates();
     const { droppedParts, droppedVersions, unreadable, unproven, keptKeys } = this.#copied;
@@ -287,8 +290,8 @@ class MetadataRebuild {
   }
 
   /**
-   * What was replaced on the way stays on the disks until an operator has looked at it (orphans are held back
-   * after a restoration).
+   * Keeps the shards that the rebuild replaced until an operator confirms their deletion. Orphan collection
+   * is suspended after a restore.
    */
   async #keepReplaced(): Promise<void> {
     const { reclaim } = this.#plan.view;
@@ -306,7 +309,8 @@ class MetadataRebuild {
     const deleted: BucketRecord[] = [];
     for (const [id, sealed] of this.#buckets) {
       const before = known.find(({ name }) => name === sealed.name);
-      // Settings are not sealed: those of the copy stay, but for what newer writes say of versions.
+      // Shards hold no bucket settings. Keep those of the backup, but take the versioning state from newer
+      // writes.
       const bucket: BucketRecord =
         before?.id === id ? { ...before, ...versioningOf(sealed) } : { ...sealed, id, state: 'active' };
       await this.#filler.put(bucketSubject(bucket.name), encodeRecord(bucket));
@@ -329,13 +333,16 @@ class MetadataRebuild {
     );
   }
 
-  /** Whether it was there when the copy was made; without one nothing is said to have been. */
+  /** Whether this time precedes the backup. Always false without a backup. */
   #precedesCopy(timeMs: number, slackMs: number): boolean {
     const { copy } = this.#plan;
     return copy !== undefined && timeMs < copy.summary.takenMs - slackMs;
   }
 
-  /** Made before the copy, and not in it: it had been deleted, or is in it under its own name. */
+  /**
+   * Whether the bucket predates the backup. It was then either deleted, or is in the backup under its own
+   * name.
+   */
   #wasBucketBefore({ id, created }: EmbeddedBucket & { readonly id: string }): boolean {
     const known = this.#plan.view.decoded.buckets.list().some(({ record }) => record.id === id);
     return !known && this.#precedesCopy(Date.parse(created), CLOCK_SLACK_MS);
@@ -363,7 +370,7 @@ class MetadataRebuild {
     const readable = news.filter(({ sealed }) => this.#blobs.isReadable(sealed.record));
     this.#counts.unreadable += news.length - readable.length;
     const [first] = group;
-    // An upload that the copy has open may be complete without anything new.
+    // An upload that is open in the backup may have been completed without any new part.
     if (first === undefined || (readable.length === 0 && first.sealed.upload === undefined)) return;
     const { bucket, key, upload } = first.sealed;
     if (!this.#buckets.has(bucket)) {
@@ -376,7 +383,7 @@ class MetadataRebuild {
     else await this.#restoreUpload(bucket, key, upload, readable);
   }
 
-  /** What was written of a key, on top of what the view has of it already. */
+  /** Restores the writes of a key on top of the versions that the view already has. */
   async #restoreKey(bucketId: string, key: string, written: readonly ObjectRecord[]): Promise<void> {
     const nullSubject = versionSubject(bucketId, NULL_VERSION, key);
     const current = this.#recordAt(objectSubject(bucketId, key), decodeObject);
@@ -497,9 +504,7 @@ class MetadataRebuild {
     return parts.map(({ record }) => record);
   }
 
-  /**
-   * Of parts that were sealed without their upload: everything but the bytes is as if nothing had been said.
-   */
+  /** Makes an upload with default settings for parts whose embedded records lack the upload. */
   #plainUpload(
     bucketId: string,
     key: string,
@@ -513,9 +518,7 @@ class MetadataRebuild {
     return { v: 1, id, key, initiated, headers: {}, meta: {}, account, request: '' };
   }
 
-  /**
-   * As CompleteMultipartUpload made it, except for its time and version, which are those of its last part.
-   */
+  /** Builds the object as CompleteMultipartUpload did, but with the time and version of its last part. */
   async #completed(
     bucketId: string,
     upload: UploadRecord,
@@ -530,7 +533,7 @@ class MetadataRebuild {
     return { ...object, versionId: composeVersionId(Date.parse(modified), chance, undefined) };
   }
 
-  /** An upload that the copy would have open. */
+  /** Whether the upload ended before the backup, which would otherwise list it as open. */
   #hadEnded(seals: readonly FoundEmbeddedRecord[]): boolean {
     const [first] = seals;
     const initiated = uploadOf(seals)?.initiated;
@@ -540,7 +543,7 @@ class MetadataRebuild {
   }
 }
 
-/** One of each number, by number. */
+/** Returns the newest part of each number, ordered by number. */
 function newestParts(parts: readonly PartRecord[]): readonly PartRecord[] {
   const byAge = [...parts].sort((a, b) => (a.modified < b.modified ? -1 : 1));
   const byNumber = new Map(byAge.map((part) => [part.number, part]));
@@ -560,10 +563,7 @@ function isNewer(
   return one.writtenMs >= other.writtenMs;
 }
 
-/**
- * Versions in their order, after everything that was written before there were any; of that, what was written
- * first.
- */
+/** Sorts objects from before versioning first, by write time, and then versions in version order. */
 function byAge(a: ObjectRecord, b: ObjectRecord): number {
   const order = versionIdBytes(a.versionId).compare(versionIdBytes(b.versionId));
   if (order !== 0 || a.modified === b.modified) return order;

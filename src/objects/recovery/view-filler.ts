@@ -11,7 +11,7 @@ export class ViewFiller {
   #messages: { readonly subject: string; readonly payload: Buffer; readonly sequence: number }[] = [];
   #sequence = 0;
 
-  /** `view`: empty. */
+  /** `view` must be empty. */
   constructor(view: View) {
     this.#view = view;
   }
@@ -26,7 +26,7 @@ export class ViewFiller {
     return this.put(subject, TOMBSTONE);
   }
 
-  /** Before the view is asked. */
+  /** Must be called before the view is queried. */
   async flush(): Promise<void> {
     const messages = this.#messages;
     this.#messages = [];

@@ -21,21 +21,21 @@ import type { ShardDescription, ShardUpload } from '../../storage/shards/shard-c
 import type { BlobContext } from '../object-context.ts';
 
 export interface ShardRebuild {
-  /** As a record names it: where the other shards lie. */
+  /** The blob as recorded, which locates the other shards. */
   readonly blob: BlobRecord;
   readonly index: number;
   /** Where the new shard goes: this node, which may hold a corrupt copy of it. */
   readonly target: NodeId;
   /** Shards other than `index` that are known to be unusable. */
   readonly unusable?: readonly number[];
-  /** Called before `bytes` are moved; resolves when it is their turn. */
+  /** Throttles the transfer. It resolves when `bytes` may be transferred. */
   readonly pace: (bytes: number) => Promise<void>;
   readonly signal: AbortSignal;
 }
 
 /**
- * Bytes of shards moved to make one. Throws `shards-unavailable` (retryable) when fewer than K others can be
- * read just now.
+ * Returns the number of bytes transferred. Throws the retryable `shards-unavailable` if fewer than K other
+ * shards are readable.
  */
 export async function rebuildShard(context: BlobContext, work: ShardRebuild): Promise<number> {
   const { blob, index, target, signal } = work;
@@ -72,8 +72,8 @@ export async function rebuildShard(context: BlobContext, work: ShardRebuild): Pr
 }
 
 /**
- * Copies a shard from the node that has it, byte for byte. Bytes moved; undefined when that node does not
- * have it.
+ * Copies a shard unchanged from another node. Returns the bytes transferred, or undefined if that node lacks
+ * it.
  */
 export async function copyShard(
   context: BlobContext,

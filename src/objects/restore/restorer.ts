@@ -13,7 +13,7 @@ export interface RestoreKeyRequest extends ObjectLocator, Requested {
   /** The object that may be replaced or deleted; undefined: the key must be absent. */
   readonly expected: ObjectRecord | undefined;
   readonly dryRun: boolean;
-  /** What the bucket's current rules leave of an old ACL. */
+  /** Reduces an old ACL to what the bucket's current rules permit. */
   readonly permittedAcl: (acl: AclRecord | undefined) => AclRecord | undefined;
   /** Throws unless the caller may write the record. `isNew`: the key has no current object. */
   readonly permitWrite: (record: ObjectRecord, isNew: boolean) => Promise<void>;

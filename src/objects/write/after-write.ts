@@ -8,8 +8,8 @@ import type { BlobContext, ObjectContext } from '../object-context.ts';
 import type { ObjectLocator } from '../object-store.ts';
 
 /**
- * Has missing shards repaired at once instead of at the next sweep. The write does not wait for the journal:
- * the record itself says what is missing, and the node that failed may have been the journal's leader.
+ * Queues missing shards for immediate repair. The write does not wait for the journal, because the record
+ * itself lists the missing shards, and the failed node may have been the journal's leader.
  */
 export function journalMissing(
   context: ObjectContext,
@@ -29,7 +29,7 @@ export function missingShardsOf(blobs: readonly BlobRecord[]): number {
   return blobs.reduce((sum, blob) => sum + (blob.missing?.length ?? 0), 0);
 }
 
-/** Takes shards back that no record will ever reference. */
+/** Deletes shards that no record will ever reference. */
 export function dropBlobs(context: BlobContext, blobs: readonly BlobRecord[]): void {
   for (const blob of blobs) {
     blob.nodes.forEach((node, index) => {

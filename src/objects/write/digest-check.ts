@@ -15,7 +15,7 @@ export interface VerifiedDigests {
   readonly checksums: Readonly<Partial<Record<DigestAlgorithm, string>>>;
 }
 
-/** Smaller bodies are hashed before a thread would have begun. */
+/** Hashing a smaller body takes less time than starting a thread. */
 const OFF_THREAD_BYTES_MIN = 256 * 1024;
 /** Limits the runs of one body that wait for the MD5 thread. */
 const PENDING_RUNS_MAX = 2;
@@ -69,7 +69,7 @@ export class DigestCheck {
     return hashed;
   }
 
-  /** Waits while too much is on its way. */
+  /** Waits while too many runs are queued for the MD5 thread. */
   async keepUp(): Promise<void> {
     while (this.#pendingHashes.length > PENDING_RUNS_MAX) await this.#pendingHashes.shift();
   }

@@ -25,7 +25,10 @@ interface SealedBase {
   readonly bucket: string;
   readonly key: string;
   readonly in?: EmbeddedBucket;
-  /** Fields of `record` or `of` that were too large; `of`: all of it. */
+  /**
+   * The fields of `record` or `of` that were omitted for their size. The entry `of` means that all of `of`
+   * was omitted.
+   */
   readonly left?: readonly string[];
 }
 

@@ -77,7 +77,7 @@ export class ShardUploadQueue {
     }
   }
 
-  /** Gives the shard up. */
+  /** Aborts the upload of the shard. */
   fail(reason: Error): void {
     if (this.#failure !== undefined) return;
     this.#failure = reason;

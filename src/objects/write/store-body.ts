@@ -24,7 +24,7 @@ export interface BodyToStore<R extends Described> {
   readonly cipher?: ObjectCipher;
   /** For a part: its upload, which is stored in the embedded record. */
   readonly upload?: UploadRecord;
-  /** The record to be committed: called before the shards commit, and again with what is known after. */
+  /** Builds the record. It is called before the shards are committed, and again with the final blobs. */
   readonly describe: (blobs: readonly BlobRecord[], digests: VerifiedDigests) => R;
 }
 
@@ -33,7 +33,7 @@ export interface StoredBody<R extends Described> {
   readonly nearFull: boolean;
 }
 
-/** Durable once resolved; exists once the caller has committed the record. */
+/** The shards are durable when this resolves. The object exists only after the caller commits the record. */
 export async function storeBody<R extends Described>(
   context: BlobContext,
   work: BodyToStore<R>,
@@ -50,7 +50,7 @@ export async function storeBody<R extends Described>(
     const record = describe([blob], digests);
     const { bucket, key } = object;
     const part = upload && { upload: upload.id, of: upload };
-    // A record of a part comes with its upload, one of an object without.
+    // The embedded record of a part includes its upload.
     return encodeEmbeddedRecord({
       bucket: bucket.id,
       key,

@@ -88,9 +88,9 @@ function objectHashOf(bucket: string, key: string): Buffer {
 class BlobWriting {
   readonly #context: BlobContext;
   readonly #shape: BlobShape;
-  /** That of the erasure code with which the write began, which may change while it runs. */
+  /** The write floor of the erasure code at the start of the write. The code may change during the write. */
   readonly #floor: number;
-  /** That of the ring which chose the nodes. A later epoch would hide the blob from rebalancing. */
+  /** The epoch of the ring that chose the nodes. A later epoch would hide the blob from rebalancing. */
   readonly #epoch: number;
   readonly #writeId: WriteId;
   readonly #code: ErasureCode;
@@ -176,7 +176,7 @@ class BlobWriting {
       const hashed = digests.hashOffThread(run.cells);
       if (encipher !== undefined) {
         await hashed;
-        // They lie in a buffer that is this write's own.
+        // This write owns the buffer, so the cells can be encrypted in place.
         for (const cell of run.cells) cell.set(encipher.update(cell));
       }
       const runBytes = run.data.reduce((sum, { length }) => sum + length, 0);

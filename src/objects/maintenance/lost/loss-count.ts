@@ -11,7 +11,7 @@ import type { LostParts } from './lost-admin.ts';
 
 /** The deletion of other blobs is noticed by the next sweep. */
 const WATCHED_MAX = 100_000;
-/** For each count. */
+/** The maximum number of lost objects that one count logs. */
 const LOGGED_MAX = 1_000;
 const EVENT_LOOP_SHARE = 0.25;
 /** A longer step waited for a node. */
@@ -24,7 +24,7 @@ export class LossCount {
   #counts: Counts = {};
   /** The blobs of the objects that were counted, and whether the log has named them as lost. */
   #writes = new Map<WriteId, boolean>();
-  /** The same of the count in progress, if any. */
+  /** Like `#writes`, for the count in progress, if any. */
   #counting: ReadonlyMap<WriteId, boolean> | undefined;
   readonly #watches: readonly (() => void)[];
 

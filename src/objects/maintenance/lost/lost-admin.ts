@@ -17,7 +17,7 @@ import type { SurveyParts } from './shard-survey.ts';
 const REQUEST_MS = 2_000;
 /** A disk or a node may return, so a discard must be committed this soon after its check has ended. */
 const AFTER_CHECK_MS = 30_000;
-/** The same from the beginning of the check, which may have to read large shards. */
+/** The corresponding limit from the start of the check, which may have to read large shards. */
 const WITH_CHECK_MS = 30 * 60_000;
 
 export interface LostParts {
