@@ -13,7 +13,10 @@ import { UploadConcurrency } from './upload-concurrency.ts';
 const MIB = 1024 * 1024;
 /** What an idle node and its NATS server need. */
 const IDLE_NODE_BYTES = 256 * MIB;
-/** Of the rest. Garbage and socket buffers need almost as much when all slow clients speed up at once. */
+/**
+ * The budget's share of the remaining memory. Garbage and socket buffers need almost as much when all slow
+ * clients speed up at once.
+ */
 const BUDGET_SHARE = 0.55;
 const BUDGET_BYTES_MIN = 64 * MIB;
 /** Enough for 256 transfers at full speed. More of them only lengthen the turns of the event loop. */
@@ -33,9 +36,11 @@ const CEILINGS: Readonly<Record<MemoryUse, number>> = {
 };
 /** A queued upload is not read, but the buffers of its socket fill up. This bounds the queue's length. */
 const QUEUED_UPLOAD_BYTES = 512 * 1024;
-/** With more than one transfer for so much of the budget, most are slow, and no read-ahead is speculative. */
+/**
+ * With more than one transfer per this many bytes of budget, most are slow, so speculative read-ahead is off.
+ */
 const CROWDED_BYTES_PER_TRANSFER = 4 * MIB;
-/** Below the 30 s after which the least patient AWS SDK gives up a blocked write. */
+/** Below the shortest write timeout of the AWS SDKs, which is 30 s. */
 const UPLOAD_WAIT_MAX_MS = 20_000;
 /** After this a resumed upload goes on for a little with the memory that it has. */
 const RESUMED_WAIT_MAX_MS = 10_000;
@@ -59,7 +64,7 @@ export function budgetBytesFor(limitBytes: number): number {
 export interface MemoryBudgetOptions {
   readonly clock: Clock;
   readonly budgetBytes: number;
-  /** Every upload keeps a stream to each of its shards' nodes open, and those are limited. */
+  /** Every upload keeps a stream open to each node that stores one of its shards, and streams are limited. */
   readonly uploadsMax: number;
   readonly utilization: () => number;
   /** Counts a refusal and returns its error. */

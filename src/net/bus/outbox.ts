@@ -12,7 +12,7 @@ import { afterTurn } from '../../base/platform/clock.ts';
 export class Outbox {
   #waiting: (() => void)[] = [];
 
-  /** Calls `send` together with the others of this turn. It must not throw. */
+  /** Calls `send` together with the other callbacks of this event loop iteration. It must not throw. */
   post(send: () => void): void {
     this.#waiting.push(send);
     if (this.#waiting.length === 1) afterTurn(() => this.#flush());

@@ -10,7 +10,7 @@ export class Sweep {
   readonly #look: (nowMs: number) => boolean;
   #timer: Timer | undefined;
 
-  /** `look` returns whether there is anything left to come back for. */
+  /** `look` returns whether anything is left to check. */
   constructor(clock: TimeoutClock, everyMs: number | (() => number), look: (nowMs: number) => boolean) {
     this.#clock = clock;
     this.#delayMs = typeof everyMs === 'number' ? () => everyMs : everyMs;

@@ -11,7 +11,7 @@ import type { NodeId } from '../../base/core/ids.ts';
 export interface CallOptions {
   readonly context: CallContext;
   readonly body?: IncomingBody;
-  /** Gives the call up: the body is let go, a late answer is dropped. */
+  /** Aborts the call: the body is released, and a late reply is dropped. */
   readonly signal?: AbortSignal;
   /** Asks this node instead of the one that the client was made for. */
   readonly node?: NodeId;

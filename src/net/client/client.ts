@@ -51,7 +51,7 @@ import { messageSigner, type SigningOptions } from './request-signer.ts';
 
 export interface ClientOptions {
   readonly bus: Bus;
-  /** Ask this node instead of any: the one of this process. */
+  /** Sends requests to this node, which is the one in this process, instead of to any node. */
   readonly node?: NodeId;
   /** The operations of this very process: called without a message while they are served. */
   readonly direct?: DirectCalls;
@@ -63,7 +63,7 @@ export interface ClientOptions {
   readonly signing?: SigningOptions;
   /** A login names its address in each request, for policies with `aws:SourceIp`. */
   readonly sendsAddress?: boolean;
-  /** How long to wait for an answer or a sign of life. */
+  /** How long to wait for a reply or a heartbeat. */
   readonly silenceTimeoutMs?: number;
 }
 
@@ -120,12 +120,15 @@ export class Client {
     };
   }
 
-  /** Whether requests say whose they are by their signature or their connection. */
+  /** Whether requests are authenticated, by a signature or by the connection's login. */
   get signs(): boolean {
     return this.#signing !== undefined || this.#login !== undefined;
   }
 
-  /** Resolves when the server lets us read our replies; rejects with the reason why it does not. */
+  /**
+   * Resolves when the server has accepted the subscription for replies, and otherwise rejects with its
+   * reason.
+   */
   hearsReplies(): Promise<void> {
     return this.#parts.inbox.subscribed();
   }
@@ -147,7 +150,7 @@ export class Client {
     }
   }
 
-  /** Fails what is under way. The bus stays open: its owner closes it. */
+  /** Fails all pending calls. The bus stays open, because its owner closes it. */
   close(): void {
     this.#parts.inbox.close();
     this.#parts.bulk.opened?.abortAll(new PredastoreError('store-closed', 'the client is closed'));

@@ -11,13 +11,13 @@ import { systemRandom } from '../../base/platform/random.ts';
 
 export interface ConnectedClient {
   readonly client: Client;
-  /** Ends what is under way and disconnects. */
+  /** Fails all pending calls and disconnects. */
   close(): Promise<void>;
 }
 
 /**
- * For programs that want calls as they are on the wire and no retries; `connectStore` has methods and tries
- * again.
+ * Connects a low-level client, which makes raw calls without retries. `connectStore` adds typed methods and
+ * retries.
  */
 export async function connectClient(options: ConnectOptions): Promise<ConnectedClient> {
   const logger = options.logger ?? options.log ?? silentLogger;
@@ -63,11 +63,11 @@ export interface ConnectOptions {
   readonly fallbackLogin?: AccessKeyLogin;
   readonly tls?: BusTls;
   readonly inboxPrefix?: string;
-  /** How long the first connection may take; 60 s. */
+  /** How long the first connection may take. Default: 60 s. */
   readonly connectTimeoutMs?: number;
   /** An earlier name of `connectTimeoutMs`. */
   readonly connectPatienceMs?: number;
-  /** Signs every request (AWS Signature Version 4); the request then is the owner of the key. */
+  /** Signs every request (AWS Signature Version 4), which identifies the caller as the owner of the key. */
   readonly signing?: SigningOptions;
   /**
    * Transfers large bodies directly over QUIC with nodes that allow it (`[quic_tickets]`), and falls back to

@@ -22,7 +22,7 @@ export interface FoundOptions extends ConnectOptions {
 
 /** Returns the options that the environment sets. Spread the result to override some of them. */
 export function optionsFrom(environment: Environment): FoundOptions {
-  // A variable that is set to nothing is not set.
+  // An empty variable counts as unset.
   const given = (variable: string): string | undefined => {
     const value = environment[variable];
     return value === '' ? undefined : value;
@@ -80,8 +80,8 @@ function accessKeyOf(given: Given): AccessKeyLogin | undefined {
 }
 
 /**
- * The key comes by the names that every AWS tool knows, and only when it is asked for: keys of another store
- * may lie around.
+ * Reads the key from the standard AWS variables. This happens only on request, because they may hold a key
+ * for another store.
  */
 function signingOf(given: Given): SigningOptions {
   const credentials = accessKeyOf(given);

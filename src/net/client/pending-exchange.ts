@@ -15,7 +15,7 @@ export type Sign = (payload: Uint8Array | string, headers: BusHeaders) => Promis
 
 export interface ExchangeOptions {
   readonly signal?: AbortSignal | undefined;
-  /** Called when the message is complete but for this. */
+  /** Called last, when payload and headers are complete. */
   readonly sign?: Sign | undefined;
   readonly silenceTimeoutMs?: number | undefined;
 }
@@ -45,7 +45,7 @@ export class PendingExchange implements ReplyListener {
     signal.addEventListener('abort', this.#onAbort, { once: true });
   }
 
-  /** Sends the request; resolves with the first message that is an answer. */
+  /** Sends the request, and resolves with the first message that is not a heartbeat. */
   async send(payload: Uint8Array | string): Promise<BusMessage> {
     if (this.#sign !== undefined) await this.#sign(payload, this.headers);
     return this.#send(payload);
@@ -87,7 +87,7 @@ export class PendingExchange implements ReplyListener {
     this.#abandon = undefined;
   }
 
-  /** Nothing more is expected. */
+  /** Stops listening for messages of this request. */
   end(): void {
     this.#forget();
     this.#abandon = undefined;

@@ -38,7 +38,7 @@ export interface AdmittedPipe {
   readonly reader: PipeReader;
 }
 
-/** Nodes that are connected to, and as many remembered as out of reach; a cluster has fewer. */
+/** The limit on connected nodes, and separately on nodes remembered as unreachable. A cluster has fewer. */
 const NODES_MAX = 256;
 
 export class QuicBodyClient {
@@ -56,10 +56,7 @@ export class QuicBodyClient {
     this.#logger = logger;
   }
 
-  /**
-   * Throws `invalid-config` where QUIC does not run on this platform. Loads it only now: few programs need
-   * it.
-   */
+  /** Loads QUIC on demand, because few programs need it. Throws `invalid-config` on a platform without it. */
   static async open(clock: Clock, logger: Logger): Promise<QuicBodyClient> {
     const { createTransport } = await import('../transport/create-transport.ts');
     const { generateNodeKey } = await import('../transport/node-key.ts');
@@ -75,8 +72,8 @@ export class QuicBodyClient {
   }
 
   /**
-   * Presents the ticket in a header of the node; undefined when it cannot be used, and the body has to go
-   * over NATS. `to` is the data subject of a body that is received, empty for one that is sent.
+   * Presents the ticket from a node's header. Resolves with undefined if it cannot be used, and the body must
+   * then go over NATS. `to` is the data subject for a download, and empty for an upload.
    */
   async pipeFor(header: unknown, to: string): Promise<AdmittedPipe | undefined> {
     const ticket = readTicket(header);
@@ -112,7 +109,7 @@ export class QuicBodyClient {
     const reader = new PipeReader(pipe);
     try {
       const frame = ticketFrame(Buffer.from(ticket.ticket, 'base64url'), to);
-      // The receiver says nothing after that.
+      // A receiver sends nothing after the ticket.
       const said = to === '' ? pipe.write(frame) : pipe.end(frame);
       await this.#inTime(Promise.all([said, readAdmission(reader)]), (late) => {
         pipe.abort(late);
@@ -159,7 +156,7 @@ export class QuicBodyClient {
   }
 }
 
-/** A ticket that can be used; undefined where there is none, or it is of a kind that we do not know. */
+/** Returns undefined if the ticket is missing or of an unknown kind. */
 function readTicket(value: unknown): TicketHeader | undefined {
   if (!isObject(value)) return undefined;
   const { address, peer, ticket } = value;

@@ -17,7 +17,7 @@ import type { CallReply, ClientParts } from './call.ts';
 const UNREAD_WINDOW_MS = 1_000;
 const PROTOCOL_HEADERS: ReadonlySet<string> = new Set(Object.values(NAME));
 
-/** Reads an answer; throws the error in it. */
+/** Decodes a reply, or throws the error that it carries. */
 export async function readReply(
   parts: ClientParts,
   msg: BusMessage,
@@ -89,8 +89,8 @@ interface OfferedStream {
 }
 
 /**
- * Asks the node to begin when the first byte is wanted; tells it when none is. The window is taken at once,
- * so that a gateway can still answer SlowDown instead of cutting a body off.
+ * Starts the stream on the first read, or tells the node if the body is never read. The window is reserved at
+ * once, so that a gateway can still answer SlowDown instead of truncating a body.
  */
 async function streamBytes(parts: ClientParts, stream: OfferedStream): Promise<LazyBytes> {
   let early: StreamWindow | undefined;

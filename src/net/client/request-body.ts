@@ -55,7 +55,7 @@ async function sendWithBody(
     }
     return await sendStream(parts, exchange, { payload: document, body, isDocument: false });
   } catch (error) {
-    // A source that stands still ends when it moves again; do not wait for that.
+    // A stalled source ends only when its pending read resolves, so this does not wait for it.
     const ended = Promise.resolve(body.bytes[Symbol.asyncIterator]().return?.());
     settled(ended, 'the call has failed already');
     throw error;

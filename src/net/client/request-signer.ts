@@ -21,7 +21,7 @@ export interface Credentials {
 export interface SigningOptions {
   /** The region of the cluster. */
   readonly region: string;
-  /** The key, or where to ask for it at every call: sessions end and are renewed. */
+  /** The key, or a function that is called for each request, because sessions expire and are renewed. */
   readonly credentials: Credentials | (() => Credentials | Promise<Credentials>);
 }
 

@@ -16,10 +16,10 @@ import { createDigest, type Digest } from '../../base/platform/digests.ts';
 import type { CallReply } from './call.ts';
 import type { Retry } from './retry.ts';
 
-/** Iterate it, or take it whole. One or the other, once. */
+/** A body that can be consumed once, either by iterating it or by reading it whole. */
 export interface ReceivedBody extends AsyncIterable<Uint8Array> {
   readonly lengthBytes: number;
-  /** Everything; refuses more than `limitBytes` (64 MiB unless said otherwise). */
+  /** Reads the whole body. Refuses more than `limitBytes` (default: 64 MiB). */
   bytes(limitBytes?: number): Promise<Buffer>;
   text(limitBytes?: number): Promise<string>;
 }
@@ -95,8 +95,8 @@ async function refetch(parts: ResumeParts, received: number, cause: unknown): Pr
         await retry.again(failure, true);
         continue;
       }
-      // Another object is there now: ours may still be a version. In a bucket without versions what is
-      // missing of it is gone.
+      // The object was replaced, but the original may still exist as a version. Without versioning, the rest
+      // is gone.
       const { VersionId } = first.result;
       if (VersionId === undefined || 'VersionId' in version) throw s3ErrorOf(cause);
       version = { VersionId };

@@ -34,14 +34,14 @@ export class Retry {
   #failed = 0;
   #firstFailureMs: number | undefined;
 
-  /** `closed` fires when the connection has been closed for good. */
+  /** `closed` fires when the connection has been closed permanently. */
   constructor(options: RetryOptions, signal: AbortSignal | undefined, closed?: AbortSignal) {
     this.#attempts = options.attempts;
     this.#signal = signal;
     this.#closed = closed;
   }
 
-  /** Waits until it is time for another try; throws `error` when there is none. */
+  /** Waits until the next attempt is due. Throws `error` if no attempt is left. */
   async again(error: S3Error, canRepeat: boolean): Promise<void> {
     if (!this.#waitsForNode(error)) this.#failed += 1;
     const isAborted = this.#signal?.aborted === true || this.#closed?.aborted === true;
@@ -66,7 +66,7 @@ export class Retry {
   }
 }
 
-/** `Retry-After` of the answer, as far as it is reasonable. */
+/** The reply's `Retry-After`, capped at a maximum. */
 function askedMs({ headers }: S3Error): number {
   const seconds = Number(headers['Retry-After'] ?? 0);
   return Number.isFinite(seconds) ? Math.min(MAX_MS, Math.max(0, seconds * 1000)) : 0;

@@ -38,15 +38,15 @@ import { Retry, type RetryOptions } from './retry.ts';
 import { watchMethods, type WatchMethods } from './watch.ts';
 
 export interface StoreOptions extends RetryOptions {
-  /** Who asks: 12 digits. */
+  /** The caller's account: 12 digits. */
   readonly accountId?: string;
   readonly principalArn?: string;
-  /** W3C trace context of the moment, asked for at every call: `propagation.inject` of OpenTelemetry fits. */
-  readonly trace?: () => { readonly traceparent?: string; readonly tracestate?: string };
   /**
-   * Whole objects are compared with their checksum or MD5 entity tag while they are read; true unless said
-   * otherwise.
+   * Returns the current W3C trace context, and is called for every request. OpenTelemetry's
+   * `propagation.inject` can supply it.
    */
+  readonly trace?: () => { readonly traceparent?: string; readonly tracestate?: string };
+  /** Verifies whole objects against their checksum or MD5 ETag while they are read. Default: true. */
   readonly verify?: boolean;
 }
 
@@ -54,7 +54,7 @@ export interface MethodOptions {
   /** Makes a write safe to repeat: `auto` takes a fresh random key for this call. */
   readonly idempotencyKey?: string;
   readonly requestId?: string;
-  /** Gives the call up. */
+  /** Aborts the call. */
   readonly signal?: AbortSignal;
 }
 
@@ -76,7 +76,7 @@ export type StoreMethods = {
 
 export type Store = StoreMethods &
   WatchMethods & {
-    /** Ends what is under way; disconnects a store that made its own connection. */
+    /** Fails all pending calls, and disconnects if the store opened its own connection. */
     close(): Promise<void>;
   };
 
@@ -89,8 +89,8 @@ export function storeOver(client: Client, options: StoreOptions = {}): Store {
 }
 
 /**
- * Connects to NATS and gives the store behind it; without options as the variables of `predastore client-key`
- * say.
+ * Connects to NATS and returns the store. Without options, it reads the variables that `predastore
+ * client-key` prints.
  */
 export async function connectStore(options?: ConnectOptions & StoreOptions): Promise<Store> {
   // eslint-disable-next-line no-restricted-properties -- the default is the caller's environment
@@ -189,7 +189,7 @@ class StoreCaller {
   }
 }
 
-/** Without an account a key means nothing to a node: the write is sent as it is. */
+/** A node ignores the key of a request without an account, so none is generated. */
 function freshKey(isNamed: boolean): string | undefined {
   return isNamed ? systemRandom.bytes(16).toString('hex') : undefined;
 }

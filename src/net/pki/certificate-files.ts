@@ -4,13 +4,13 @@
 import { join } from 'node:path';
 
 export interface CertificateFiles {
-  /** What clients trust. */
+  /** The CA certificate that clients trust. */
   readonly caFile: string;
   readonly certFile: string;
   readonly keyFile: string;
 }
 
-/** Where the files lie, made or not. */
+/** Returns the paths, whether or not the files exist. */
 export function certificateFilesIn(directory: string): CertificateFiles {
   return {
     caFile: join(directory, 'ca.pem'),

@@ -55,9 +55,12 @@ export function endpointNames(
   return [...hosts.filter((host) => !isWildcard(host)), ...domains];
 }
 
-/** Who signs the certificate of the server. */
+/** The CA that signs the server certificate. */
 interface Issuer extends S3Authority {
-  /** Leads from an authority of this directory to that of the cluster; absent where the cluster's signs. */
+  /**
+   * The cross-certificate of this directory's own CA, signed by the cluster CA. Absent if the cluster CA is
+   * the issuer.
+   */
   readonly bridge?: x509.X509Certificate;
 }
 
@@ -86,7 +89,7 @@ async function issuerFor(request: CertificateRequest, caFile: string): Promise<I
   if (installedPem !== undefined) {
     const installed = openCertificate(installedPem, caFile);
     const lasts = installed.notAfter.getTime() - clock.nowMs() > RENEW_BEFORE_MS;
-    // That of a cluster key that was given up: it can no longer sign.
+    // The CA of a previous cluster key cannot sign any more, so it is not kept.
     if (lasts && !isClusterAuthority(installed)) {
       const key = await openAuthorityKey(join(directory, 'ca.key'), caFile);
       return { certificate: installed, key, bridge: await vouchFor(installed, request) };
@@ -120,7 +123,7 @@ function unusable(file: string, problem: string, cause?: unknown): PredastoreErr
   return new PredastoreError('invalid-key-file', `${file}: ${problem}. ${remedy}.`, cause);
 }
 
-/** The same authority once more, signed by that of the cluster. */
+/** Cross-signs the installed CA with the cluster CA. */
 async function vouchFor(
   installed: x509.X509Certificate,
   { authority, random }: CertificateRequest,
@@ -182,8 +185,8 @@ async function issueServer(
 }
 
 /**
- * Whether the server certificate can stay: ours, for every name, with its key, in its time and not about to
- * end.
+ * Whether the server certificate can be kept: it has the current issuer, covers every name, matches its key,
+ * is valid now and does not expire soon.
  */
 async function serverIsCurrent(
   { authority, clock }: CertificateRequest,
@@ -200,7 +203,7 @@ async function serverIsCurrent(
     const nowMs = clock.nowMs();
     return (
       server !== undefined &&
-      // A machine without a clock of its own may have made it decades ago or ahead.
+      // A machine without a real-time clock may have issued it decades in the past or the future.
       Date.parse(server.validFrom) <= nowMs &&
       Date.parse(server.validTo) - nowMs > RENEW_BEFORE_MS &&
       isSignedBy(server, issuer) &&

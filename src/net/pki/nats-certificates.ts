@@ -18,7 +18,7 @@ import { caCertificatePem } from './ca-certificate.ts';
 import { loadX509 } from './load-x509.ts';
 
 const ALGORITHM = { name: 'Ed25519' };
-/** Ends come from the cluster's key, not from a date: RFC 5280, 4.1.2.5 has this one for "no expiry". */
+/** The certificates last as long as the cluster key. RFC 5280, 4.1.2.5 defines the date for "no expiry". */
 const NOT_BEFORE = new Date('2000-01-01T00:00:00Z');
 const NOT_AFTER = new Date('9999-12-31T23:59:59Z');
 const SERIAL_BYTES = 16;
@@ -43,7 +43,10 @@ export function natsAuthorityPem(clusterKey: Uint8Array): Promise<string> {
   );
 }
 
-/** A certificate for a server at `hosts`, which it shows to clients and, as both ends, to other servers. */
+/**
+ * Issues a certificate for a server at `hosts`. The server presents it to clients, and to other servers in
+ * both directions.
+ */
 export async function issueNatsCertificate(
   clusterKey: Uint8Array,
   hosts: readonly string[],

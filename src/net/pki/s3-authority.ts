@@ -19,7 +19,7 @@ p256.Point.BASE.precompute(1);
 
 export interface S3Authority {
   readonly certificate: x509.X509Certificate;
-  /** Signs, and cannot be read. */
+  /** A non-extractable signing key. */
   readonly key: webcrypto.CryptoKey;
 }
 
@@ -40,7 +40,7 @@ export function s3AuthorityPem(clusterKey: Uint8Array): Promise<string> {
   return Promise.resolve(pem);
 }
 
-/** Whether a certificate is that of some cluster's authority, of this key or another. */
+/** Whether a certificate is the CA of any cluster, whichever cluster key it was derived from. */
 export function isClusterAuthority(certificate: x509.X509Certificate): boolean {
   return certificate.subject.startsWith(`CN=${S3_AUTHORITY_NAME} `);
 }

@@ -17,10 +17,12 @@ import { endpointNames, ensureCertificates } from './certificates.ts';
 import type { NodeSettings, Runtime } from '../../contracts/config/node-settings.ts';
 import { openS3Authority } from './s3-authority.ts';
 
-/** Between two looks: at files of the operator's; at our own, which only time can outdate. */
+/**
+ * The polling intervals: for the operator's files, and for the node's own certificate, which only expires.
+ */
 const FILES_INTERVAL_MS = 10_000;
 const OWN_INTERVAL_MS = 60_000;
-/** Of one file: a chain has some 10 KiB. */
+/** The size limit of one file. A chain has about 10 KiB. */
 const FILE_BYTES_MAX = 1024 * 1024;
 
 /** PEM. */
@@ -30,9 +32,12 @@ export interface TlsMaterial {
 }
 
 export interface CertificateSource {
-  /** Where certificate and key lie; brings them up to date before where they are ours. */
+  /**
+   * Returns the paths of certificate and key. If the node issues them itself, it first renews them if
+   * necessary.
+   */
   locate(): Promise<Pick<CertificateFiles, 'certFile' | 'keyFile'>>;
-  /** Between two looks. */
+  /** The polling interval. */
   readonly intervalMs: number;
 }
 
@@ -45,7 +50,7 @@ export class ServedCertificate {
   #current: TlsMaterial;
   #running: Promise<void> = Promise.resolve();
   #looking: Promise<void> = Promise.resolve();
-  /** What was wrong at the last look: it is logged once. */
+  /** The problem found by the last check, so that it is logged only once. */
   #problem = '';
 
   private constructor(source: CertificateSource, current: TlsMaterial, runtime: Runtime) {
@@ -59,7 +64,7 @@ export class ServedCertificate {
     this.#logLoaded('loaded the TLS certificate of the S3 endpoint');
   }
 
-  /** Throws `invalid-config` where there is no certificate to begin with. */
+  /** Throws `invalid-config` if the initial certificate cannot be loaded. */
   static async start(source: CertificateSource, runtime: Runtime): Promise<ServedCertificate> {
     const served = new ServedCertificate(source, await load(source), runtime);
     served.#running = served.#watch();
@@ -74,15 +79,15 @@ export class ServedCertificate {
     return Date.parse(new X509Certificate(this.#current.cert).validTo);
   }
 
-  /** Calls `take` with the certificate of now, and with each that takes its place. */
+  /** Calls `take` with the current certificate, and with each replacement. */
   follow(take: (certificate: TlsMaterial) => void): void {
     this.#followers.add(take);
     take(this.#current);
   }
 
-  /** Looks now instead of soon; what was found is in the log. */
+  /** Checks the files now instead of at the next poll, and logs the result. */
   look(): Promise<void> {
-    // One after the other: two at once might each make a certificate, and mix them.
+    // Checks run one at a time, because concurrent ones could each issue a certificate and mix their files.
     this.#looking = this.#looking.then(() => this.#look());
     return this.#looking;
   }
@@ -132,7 +137,7 @@ export class ServedCertificate {
 
 export interface CertificatePlan {
   readonly settings: NodeSettings;
-  /** Where a certificate of our own making lies. */
+  /** The directory for a certificate that the node issues itself. */
   readonly directory: string;
   readonly clusterKey: Uint8Array;
 }

@@ -11,8 +11,8 @@ export interface AdapterOptions {
   /** Asked for every connection, both ways, right after the handshake. */
   readonly membership: Membership;
   /**
-   * Connections of others that a QUIC listener keeps, the oldest goes for the next; default: members are as
-   * few as the cluster.
+   * The limit on inbound QUIC connections; a new one evicts the oldest. By default only the cluster's size
+   * limits them.
    */
   readonly connectionsMax?: number;
   readonly clock: Clock;
@@ -31,7 +31,7 @@ export function requireExpected(peer: PeerId, expected: PeerId, membership: Memb
  * Tracks an adapter's outgoing connections and listeners, so that closing the adapter closes all of them.
  */
 export class OpenEndpoints {
-  /** Each takes itself out when it fails. */
+  /** Each connection removes itself when it fails. */
   readonly connections = new Set<{ fail(error: Error): void }>();
   readonly listeners = new Set<TransportListener>();
 

@@ -10,7 +10,7 @@ import { createFile, PRIVATE_MODE } from '../../base/platform/atomic-file.ts';
 import { systemFiles } from '../../base/platform/files.ts';
 import type { PeerId } from './transport.ts';
 
-/** An ed25519 private key that was checked to be one. */
+/** A private key that was verified to be ed25519. */
 export interface NodeKey {
   readonly privateKey: KeyObject;
   readonly peerId: PeerId;
@@ -19,7 +19,8 @@ export interface NodeKey {
 /** SEQUENCE { SEQUENCE { OID 1.3.101.112 } BIT STRING (32 bytes follow) } */
 export const ED25519_SPKI_PREFIX = Buffer.from('302a300506032b6570032100', 'hex');
 /**
- * Certificates say nothing of time: a key is valid as long as it is a member. (RFC 5280, 4.1.2.5: no expiry.)
+ * The certificates do not expire (RFC 5280, 4.1.2.5), because a key is valid for as long as its node is a
+ * member.
  */
 export const NOT_BEFORE = new Date('2000-01-01T00:00:00Z');
 export const NOT_AFTER = new Date('9999-12-31T23:59:59Z');
@@ -28,7 +29,7 @@ const GROUP_AND_OTHERS = 0o077;
 /** A PKCS#8 ed25519 PEM is 119 bytes; comments may surround it. */
 const KEY_FILE_BYTES_MAX = 16 * 1024;
 
-/** A fresh key that is nowhere on disk. */
+/** Generates a key without storing it. */
 export function generateNodeKey(): NodeKey {
   return nodeKeyOf(generateKeyPairSync('ed25519').privateKey);
 }
@@ -69,7 +70,8 @@ export async function createNodeKey(path: string): Promise<NodeKey> {
   const temporary = join(directory, `.${basename(path)}.${key.peerId.slice(0, 16)}.tmp`);
   try {
     await createFile(temporary, pem, PRIVATE_MODE);
-    // A link, unlike a rename, never replaces: of two creators one wins, and an old identity is never lost.
+    // Unlike a rename, a link never replaces a file, so only one of two creators wins and an existing
+    // identity is kept.
     await link(temporary, path);
     await systemFiles.syncDirectory(directory);
   } catch (error) {
@@ -80,7 +82,7 @@ export async function createNodeKey(path: string): Promise<NodeKey> {
   return key;
 }
 
-/** The key at `path`, made there first when nothing is. */
+/** Loads the key at `path`, and creates it first if it does not exist. */
 export async function loadOrCreateNodeKey(path: string): Promise<NodeKey> {
   try {
     return await createNodeKey(path);

@@ -30,11 +30,11 @@ export interface TransportStream {
   /** Sends `last` (if given) and the end of this direction, in one frame where possible. */
   end(last?: Uint8Array): Promise<void>;
   /**
-   * The next bytes in whatever portions they arrived, or null at the end. One outstanding call at a time. A
-   * portion is the caller's, who may give it to `bodyBuffers`.
+   * Resolves with the next bytes, or null at the end. Only one call may be pending. The caller owns the bytes
+   * and may give them to `bodyBuffers`.
    */
   read(): Promise<Uint8Array | null>;
-  /** Gives up both directions; pending and later calls reject with `reason`. */
+  /** Aborts both directions. Pending and later calls reject with `reason`. */
   abort(reason: Error): void;
 }
 

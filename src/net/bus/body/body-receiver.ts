@@ -24,10 +24,7 @@ import type { ChunkPiece } from './chunk-filter.ts';
 import { PROBE_AFTER_MS, isNoResponders, type LinkedStream, type WindowShape } from './body-stream.ts';
 import { HEADER, errorPayload, parseObject, readClaims, readError, textOf } from '../rpc/envelope.ts';
 
-/**
- * Acknowledging every chunk at once, as a fast reader would, costs both ends and the server a fifth of their
- * work.
- */
+/** Acknowledging every chunk immediately would cost both ends and the server a fifth of their work. */
 const IDLE_ACK_MS = 2;
 const EMPTY = new Uint8Array(0);
 const DONE: IteratorResult<Uint8Array> = { done: true, value: undefined };
@@ -52,11 +49,11 @@ interface WaitingReader {
 }
 
 export class BodyReceiver implements LinkedStream, AsyncIterable<Uint8Array>, AsyncIterator<Uint8Array> {
-  /** Where the sender sends. */
+  /** The data subject, to which the sender publishes. */
   readonly subject: string;
   readonly #options: ReceiverOptions;
   readonly #link: BulkLink;
-  /** A quarter of the window: the sender never runs dry, and acknowledgements stay few. */
+  /** A quarter of the window, so that the sender never stalls and acknowledgements are few. */
   readonly #ackEvery: number;
   readonly #queue: ChunkPiece[] = [];
   #waiting: WaitingReader | undefined;
@@ -71,10 +68,10 @@ export class BodyReceiver implements LinkedStream, AsyncIterable<Uint8Array>, As
   #lent: ChunkPiece | undefined;
   #ended = false;
   #ackTimer: Timer | undefined;
-  /** Brings the bytes in place of chunks. */
+  /** If set, the body arrives through this pipe instead of in chunks. */
   #pipe: PipeReader | undefined;
   #isReadingPipe = false;
-  /** The reader wants no more. */
+  /** The reader has stopped reading. */
   #stopped = false;
   #closed = false;
   #quietSinceMs: number;
@@ -90,7 +87,7 @@ export class BodyReceiver implements LinkedStream, AsyncIterable<Uint8Array>, As
     this.subject = this.#link.add(this, options.login);
   }
 
-  /** What the sender claimed of the body; complete when the iteration has ended. */
+  /** The digests that the sender declared. They are complete when the iteration has ended. */
   get claims(): readonly DigestClaim[] {
     return this.#claims;
   }
@@ -113,8 +110,8 @@ export class BodyReceiver implements LinkedStream, AsyncIterable<Uint8Array>, As
   }
 
   /**
-   * The bytes come through `pipe`, from its present place on. False when the body comes another way, or is
-   * not wanted any more.
+   * Reads the body from the current position of `pipe`. Returns false if the body already arrives by another
+   * path or is no longer wanted.
    */
   takePipe(pipe: PipeReader): boolean {
     if (this.#isOver || this.#received > 0 || this.#pipe !== undefined) return false;
@@ -124,8 +121,8 @@ export class BodyReceiver implements LinkedStream, AsyncIterable<Uint8Array>, As
   }
 
   /**
-   * The reader stops; a `next` that waits ends as at the end of the body. The sender of a request is told the
-   * reason in the last message.
+   * Stops reading. A pending `next` resolves as at the end of the body. The sender of a request learns the
+   * reason from the final reply.
    */
   return(): Promise<IteratorResult<Uint8Array>> {
     this.#queue.length = 0;
@@ -155,7 +152,7 @@ export class BodyReceiver implements LinkedStream, AsyncIterable<Uint8Array>, As
     return this.#closed || this.#stopped || this.#ended;
   }
 
-  /** One portion for the reader who waits; after the last byte the end record, without being asked. */
+  /** Reads one portion for the waiting reader. After the last byte it also reads the end record. */
   #readPipe(): void {
     const pipe = this.#pipe;
     if (pipe === undefined || this.#isReadingPipe || this.#isOver) return;
@@ -200,7 +197,7 @@ export class BodyReceiver implements LinkedStream, AsyncIterable<Uint8Array>, As
     });
   }
 
-  /** True when the body may come over NATS after all. */
+  /** Returns true if the body can still fall back to NATS. */
   #leavePipe(): boolean {
     if (this.#receivedBytes > 0 || !this.#options.ownerFinishes) return false;
     this.#pipe?.abort(new PredastoreError('cancelled', 'the body comes over NATS'));
@@ -264,7 +261,7 @@ export class BodyReceiver implements LinkedStream, AsyncIterable<Uint8Array>, As
     else waiting.resolve(this.#lend(piece));
   }
 
-  /** A chunk begins; what is wrong with it shows now. */
+  /** Validates a chunk when its first piece arrives. */
   #begin(piece: ChunkPiece): boolean {
     const problem = this.#problemOf(piece);
     if (problem !== undefined) {
@@ -343,7 +340,10 @@ export class BodyReceiver implements LinkedStream, AsyncIterable<Uint8Array>, As
     else if (this.#queue.length === 0) this.#acknowledgeSoon();
   }
 
-  /** A sender that waits for every chunk gets its answer; one that does not brings more meanwhile. */
+  /**
+   * Acknowledges after a short delay, which unblocks a waiting sender and lets a fast one add more chunks
+   * first.
+   */
   #acknowledgeSoon(): void {
     this.#ackTimer ??= this.#link.clock.after(IDLE_ACK_MS, () => {
       this.#ackTimer = undefined;

@@ -60,7 +60,7 @@ export class BodySender implements LinkedStream {
   #to: string | undefined;
   #finalReply: Msg | undefined;
   #failure: Error | undefined;
-  /** The receiver explained itself or ended the stream: it needs no abort from us. */
+  /** The receiver has aborted or ended the stream, so it needs no abort message. */
   #receiverKnows = false;
   #gone = false;
 
@@ -68,12 +68,12 @@ export class BodySender implements LinkedStream {
   #acked = 0;
   #bytesSent = 0;
   /**
-   * One buffer per place in the window; a buffer is filled again only when its chunk was acknowledged. Every
-   * byte is copied into one: a source may use its own memory again as soon as it is asked for more.
+   * One buffer per chunk of the window, reused only after its chunk was acknowledged. Every byte is copied,
+   * because a source may reuse its memory as soon as it is asked for more.
    */
   readonly #buffers: Buffer[] = [];
   #partialBytes = 0;
-  /** Takes the bytes in place of chunks. */
+  /** If set, the body is written to this pipe instead of being sent in chunks. */
   #pipe: BytePipe | undefined;
   #isPipeEnded = false;
 
@@ -102,7 +102,7 @@ export class BodySender implements LinkedStream {
     this.ack = link.add(this, login);
   }
 
-  /** Begins at once, towards a receiver that granted the stream. */
+  /** Starts sending to a receiver that has granted the stream. */
   start(to: string, shape: { chunk: unknown; window: unknown }): void {
     if (!this.#link.isPeerSubject(this.ack, to))
       throw new PredastoreError('peer-protocol', 'the data subject of the body stream is not allowed');
@@ -113,8 +113,8 @@ export class BodySender implements LinkedStream {
   }
 
   /**
-   * The bytes go into `pipe`; everything else to `to`, as ever. False when the body is on its way already, or
-   * over. To be called before `start`, and in its place.
+   * Sends the body through `pipe`; control messages still go to `to`. Returns false if the transfer has
+   * already started or ended. Call it instead of `start`.
    */
   takePipe(pipe: BytePipe, to: string | undefined): boolean {
     const isFree = this.#to === undefined && this.#failure === undefined && this.#finalReply === undefined;
@@ -147,13 +147,13 @@ export class BodySender implements LinkedStream {
     }
   }
 
-  /** In place of `run`, when the body is not wanted: releases its source. */
+  /** Releases the source of a body that is not wanted. Call it instead of `run`. */
   async discard(): Promise<void> {
     this.#link.remove(this.ack);
     await this.#body.bytes[Symbol.asyncIterator]().return?.();
   }
 
-  /** Gives the stream up; `run` rejects with `error`, the receiver is told. */
+  /** Aborts the stream and notifies the receiver. `run` rejects with `error`. */
   abort(error: Error): void {
     this.#fail(error);
   }
@@ -231,7 +231,7 @@ export class BodySender implements LinkedStream {
     }
   }
 
-  /** One step of the source; a failure of the stream interrupts the wait. */
+  /** Reads the next piece of the source. A failure of the stream interrupts the wait. */
   async #readSource(iterator: AsyncIterator<Uint8Array>): Promise<IteratorResult<Uint8Array>> {
     this.#throwIfOver();
     this.#readingSource = true;
@@ -247,7 +247,9 @@ export class BodySender implements LinkedStream {
     }
   }
 
-  /** Into the pipe, which copies them. Over-long bodies show before a byte too many was sent. */
+  /**
+   * The pipe copies the piece. A body that exceeds its declared length fails before any excess byte is sent.
+   */
   async #writeToPipe(pipe: BytePipe, piece: Uint8Array): Promise<void> {
     this.#bytesSent += piece.length;
     if (this.#bytesSent > this.#body.lengthBytes) return;
@@ -288,7 +290,10 @@ export class BodySender implements LinkedStream {
     }
   }
 
-  /** The buffer of the next chunk. There is credit, so the chunk that had it a window ago is acknowledged. */
+  /**
+   * The buffer for the next chunk. The window has room, so the chunk that last used this buffer is
+   * acknowledged.
+   */
   #fillBuffer(): Buffer {
     const place = this.#sent % this.#shape.windowChunks;
     const buffer = this.#buffers[place] ?? Buffer.allocUnsafeSlow(this.#shape.chunkBytes);
@@ -383,7 +388,7 @@ export class BodySender implements LinkedStream {
     this.#leavePipe(early);
   }
 
-  /** What is being written or will be rejects with `reason`. */
+  /** Makes pending and later writes to the pipe reject with `reason`. */
   #leavePipe(reason: unknown): void {
     if (this.#isPipeEnded) return;
     this.#pipe?.abort(errorOf(reason));

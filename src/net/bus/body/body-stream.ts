@@ -27,7 +27,7 @@ import type { PredastoreError } from '../../../base/core/errors.ts';
 import { inboxPrefixOf, LOGIN_STREAMS } from '../logins/login-subjects.ts';
 import type { ChunkPiece } from './chunk-filter.ts';
 
-/** A stream as its link sees it. */
+/** The interface through which a link calls its streams. */
 export interface LinkedStream {
   /** A message without headers on the data subject, or a piece of one. */
   onPiece(piece: ChunkPiece): void;
@@ -50,9 +50,9 @@ const CHUNK_OVERHEAD_BYTES = 4 * 1024;
 const CHUNK_BYTES_MIN = 1024;
 /** NATS's status for a subject without subscribers. */
 const NO_RESPONDERS = 503;
-/** How long silence lasts before an end asks whether the other is there. */
+/** After this much silence, one end probes whether the other is still there. */
 export const PROBE_AFTER_MS = 1_000;
-/** An abort may be under way when we learn that the other end is gone: it has the better explanation. */
+/** When the other end is gone, its abort message may still be in flight. That has a more specific error. */
 export const GONE_GRACE_MS = 20;
 
 /** The largest shape this connection can carry. */
@@ -63,7 +63,7 @@ export function shapeFor(maxPayloadBytes: number): WindowShape {
   };
 }
 
-/** Our shape, lowered to what the other end asks for; wishes that make no sense are ignored. */
+/** Lowers our shape to the values that the other end requests. Invalid values are ignored. */
 export function agreeShape(ours: WindowShape, chunk: unknown, window: unknown): WindowShape {
   return {
     chunkBytes: wish(chunk, CHUNK_BYTES_MIN, ours.chunkBytes),
@@ -101,6 +101,6 @@ function isLiteral(subject: string | undefined): subject is string {
   return subject !== undefined && subject.length <= SUBJECT_CHARS_MAX && SUBJECT_PATTERN.test(subject);
 }
 
-/** Subjects go into NATS's control line of 4096 bytes, two of them with sizes. */
+/** Two subjects and the sizes must fit the NATS control line of 4096 bytes. */
 const SUBJECT_CHARS_MAX = 512;
 const SUBJECT_PATTERN = /^[^\s.*>]+(\.[^\s.*>]+)*$/;

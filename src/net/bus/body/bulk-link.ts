@@ -43,14 +43,14 @@ export type LoginMeter = (connection: BusConnection) => (login: string, bytes: n
 export class BulkLink {
   readonly clock: TimeoutClock;
   readonly receiving = new StreamWindows();
-  /** Of the bodies of replies, from their offer on: an offered body holds what it is read from. */
+  /** The windows of reply bodies. A body counts from its offer, because it already holds its source open. */
   readonly offering = new StreamWindows();
   readonly #connection: BusConnection;
   readonly #wire: ChunkWire;
   readonly #base: string;
   readonly #streams = new Map<string, LinkedStream>();
   readonly #sweep: Sweep;
-  /** Why no message arrives any more: the subscription has ended (permissions that were taken away, say). */
+  /** Set when the subscription has ended, for example because a permission was revoked. */
   #subscriptionError: PredastoreError | undefined;
   #count: ReturnType<LoginMeter> | undefined;
   #lastId = 0;
@@ -92,8 +92,7 @@ export class BulkLink {
   }
 
   /**
-   * Throws when the subscription of the link has ended, after closing its connection: another one has to be
-   * opened.
+   * If the link's subscription has ended, closes the connection and throws. The caller must open a new link.
    */
   async check(): Promise<void> {
     if (this.#subscriptionError === undefined) return;
@@ -105,7 +104,7 @@ export class BulkLink {
     return this.#streams.size;
   }
 
-  /** Takes a stream in; the returned subject is its own. */
+  /** Registers a stream and returns its subject. */
   add(stream: LinkedStream, login?: string): string {
     if (this.#subscriptionError !== undefined) throw this.#subscriptionError;
     if (!this.#connection.connected) throw new PredastoreError('peer-unreachable', 'not connected to NATS');
@@ -186,7 +185,7 @@ export class BulkLink {
       const end = reply.lastIndexOf('.');
       if (end > 0) this.publish(`${reply.slice(0, end)}.x`, payload);
     } else {
-      // A receiver that starts a stream or asks whether we are there: its reply subject is its data subject.
+      // The peer is a receiver that starts or probes a stream. Its reply subject is its data subject.
       this.publish(reply, payload, { headers: singleHeader(HEADER.stream, 'abort') });
     }
   }
@@ -211,7 +210,7 @@ export class BulkLink {
   }
 }
 
-/** Opens the link when it is first needed; a failure to open is tried again by the next one who needs it. */
+/** Opens the link on first use. If that fails, the next caller tries again. */
 export class LazyBulkLink {
   readonly #bus: Bus;
   readonly #prefix: string;
@@ -231,8 +230,8 @@ export class LazyBulkLink {
   }
 
   /**
-   * After a lost server the control connection may be back a moment before this one: that moment is waited
-   * for.
+   * After a server failure, this connection may reconnect slightly later than the control connection, so this
+   * waits briefly for it.
    */
   async get(): Promise<BulkLink> {
     this.#opening ??= this.#open();

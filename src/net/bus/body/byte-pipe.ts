@@ -34,7 +34,7 @@ const SUBJECT_LENGTH_BYTES = 2;
 const SUBJECT_BYTES_MAX = 512;
 const EMPTY = new Uint8Array(0);
 
-/** Reads a pipe in the portions that are wanted. */
+/** Reads a pipe in portions of the requested size. */
 export class PipeReader {
   readonly #pipe: BytePipe;
   #rest: Uint8Array = EMPTY;
@@ -55,7 +55,7 @@ export class PipeReader {
     return taken;
   }
 
-  /** Exactly so many bytes; throws `peer-protocol` when the pipe ends before. */
+  /** Reads exactly `bytes` bytes. Throws `peer-protocol` if the pipe ends earlier. */
   async exactly(bytes: number): Promise<Buffer> {
     const taken = Buffer.alloc(bytes);
     for (let at = 0; at < bytes;) {
@@ -92,7 +92,7 @@ export interface PresentedTicket {
   readonly to: string | undefined;
 }
 
-/** What a caller says first. `to` is empty where it is the caller who sends. */
+/** The first frame that a caller sends. `to` is empty for an upload. */
 export function ticketFrame(ticket: Uint8Array, to: string): Buffer {
   const subject = Buffer.from(to, 'latin1');
   const frame = Buffer.alloc(1 + TICKET_BYTES + SUBJECT_LENGTH_BYTES + subject.length);
@@ -103,7 +103,7 @@ export function ticketFrame(ticket: Uint8Array, to: string): Buffer {
   return frame;
 }
 
-/** The node reads it; anything else is `peer-protocol`. */
+/** Reads the ticket frame on the node. Throws `peer-protocol` if it is malformed. */
 export async function readTicketFrame(reader: PipeReader): Promise<PresentedTicket> {
   const head = await reader.exactly(1 + TICKET_BYTES + SUBJECT_LENGTH_BYTES);
   const subjectBytes = head.readUInt16BE(1 + TICKET_BYTES);

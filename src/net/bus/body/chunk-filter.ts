@@ -24,7 +24,7 @@ const SIZE_PATTERN = /^\d{1,9}$/;
 export interface ChunkPiece {
   readonly subject: string;
   readonly reply: string;
-  /** Of the whole chunk. */
+  /** The size of the whole chunk. */
   readonly sizeBytes: number;
   readonly bytes: Uint8Array;
   readonly isFirst: boolean;
@@ -36,7 +36,7 @@ export interface ChunkFilterOptions {
   readonly base: string;
   /** The tokens of an id. Default: 1. */
   readonly idTokens?: number;
-  /** Larger messages are the library's. */
+  /** Larger messages are passed to the library. */
   readonly chunkBytesMax: number;
   readonly pass: (bytes: Uint8Array) => void;
   readonly piece: (piece: ChunkPiece) => void;
@@ -54,7 +54,7 @@ export class ChunkFilter {
   /** The beginning of a control line whose end has not come yet. */
   #held: Buffer | undefined;
   #chunk: OpenChunk | undefined;
-  /** Bytes of a payload (and its line end) that are the library's. */
+  /** The remaining bytes of a payload and its line end that must be passed to the library. */
   #passing = 0;
   /** Bytes of the line end after a chunk. */
   #dropping = 0;
@@ -66,7 +66,7 @@ export class ChunkFilter {
     this.#options = options;
   }
 
-  /** Takes what one read of the socket gave; pieces of chunks refer to its memory afterwards. */
+  /** Processes the bytes of one socket read. The chunk pieces that it delivers are views of `frame`. */
   take(frame: Buffer): void {
     const bytes = this.#held === undefined ? frame : Buffer.concat([this.#held, frame]);
     this.#held = undefined;
@@ -83,7 +83,7 @@ export class ChunkFilter {
     if (at > from) this.#options.pass(bytes.subarray(from, at));
   }
 
-  /** Reads on from `at`; returns where the next step begins. */
+  /** Parses from `at`, and returns the offset of the next step. */
   #step(bytes: Buffer, at: number): number {
     this.#isTaken = false;
     if (this.#isBlind) return bytes.length;

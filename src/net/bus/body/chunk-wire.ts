@@ -35,7 +35,7 @@ const LINE_END = Buffer.from('\r\n');
 export class ChunkWire {
   readonly base: string;
   readonly idTokens: number;
-  /** Hears every chunk whose subject is `base` and `idTokens` more tokens, in pieces. It must not throw. */
+  /** Receives the pieces of every chunk whose subject is `base` plus `idTokens` tokens. It must not throw. */
   onPiece: (piece: ChunkPiece) => void = () => undefined;
   #socket: Socket | undefined;
   #isCorked = false;
@@ -66,7 +66,7 @@ export class ChunkWire {
     return true;
   }
 
-  /** A connection was made (again): what it gives is filtered, the rest is handed to `pass`. */
+  /** Attaches a new socket. Chunks are extracted from its bytes, and the rest is given to `pass`. */
   attach(socket: Socket, pass: (bytes: Uint8Array) => void): void {
     const piece = (arrived: ChunkPiece): void => this.onPiece(arrived);
     const { base, idTokens } = this;
@@ -102,10 +102,7 @@ class WiredTransport extends NodeTransport {
     return this.#info;
   }
 
-  /**
-   * The library asks for certificates only where its options speak of TLS, and refuses servers without it
-   * where they do.
-   */
+  /** The library loads certificates only if it has TLS options, but then also refuses servers without TLS. */
   override startTLS(): Promise<TLSSocket> {
     // The library checks a server that is dialed by address only against the name `localhost`.
     const address = this.tlsName === '' ? this.socket.remoteAddress : undefined;
@@ -117,7 +114,8 @@ class WiredTransport extends NodeTransport {
   }
 
   /**
-   * Where no authority is named those of the machine count; asked at every connection, because they change.
+   * Without a configured CA, the machine's CAs are trusted. They are read for every connection, because they
+   * change.
    */
   override async loadClientCerts(): Promise<TlsOptions> {
     const given = (await super.loadClientCerts()) ?? {};

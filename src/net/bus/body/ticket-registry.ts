@@ -28,17 +28,17 @@ import { settled, supervise } from '../../../base/platform/task.ts';
 import { PipeReader, TICKET_BYTES, admission, readTicketFrame, type BytePipe } from './byte-pipe.ts';
 import type { TicketHeader } from '../../../contracts/messages.ts';
 
-/** Where the pipes of one body go. */
+/** The end of a body stream that takes over the pipe for its ticket. */
 export interface TicketHolder {
-  /** `receives`: once a ticket is admitted the node has nothing more to say on the pipe. */
+  /** With `receives`, the node writes nothing to the pipe after the admission byte. */
   readonly node: 'receives' | 'sends';
-  /** Takes the body's bytes from or to here; false when they have another way by now. */
+  /** Transfers the body through `pipe`. Returns false if the body already uses another path. */
   take(pipe: BytePipe, reader: PipeReader, to: string | undefined): boolean;
 }
 
 export interface GrantedTicket {
   readonly header: TicketHeader;
-  /** The body needs no other way any more. */
+  /** Invalidates the ticket, because the body no longer needs it. */
   withdraw(): void;
 }
 
@@ -47,7 +47,7 @@ export interface TicketRegistryOptions {
   readonly random: Random;
   readonly logger: Logger;
   readonly metrics?: Metrics;
-  /** `host:port` where clients find us, and who we prove to be there. */
+  /** The `host:port` that clients dial, and the identity that the node proves there. */
   readonly address: string;
   readonly peer: string;
 }
@@ -67,9 +67,9 @@ export function isClientKey(text: unknown): text is string {
 
 export class TicketRegistry {
   readonly #options: TicketRegistryOptions;
-  /** By the hash of the ticket; the oldest first, and all live equally long. */
+  /** Keyed by the hash of the ticket. All have the same lifetime, so the first entry expires first. */
   readonly #tickets = new Map<string, OpenTicket>();
-  /** Good tickets of each client. */
+  /** The number of valid tickets of each client. */
   readonly #perClient = new Map<string, number>();
   readonly #used: CounterMetric;
   /** Streams that have not presented a ticket yet: all of them, and those of each client. */
@@ -85,7 +85,7 @@ export class TicketRegistry {
     );
   }
 
-  /** Tickets that are good. */
+  /** The number of valid tickets. */
   get open(): number {
     this.#expire();
     return this.#tickets.size;
@@ -183,7 +183,7 @@ export class TicketRegistry {
   }
 }
 
-/** Counts for a client; a client without any is forgotten. */
+/** Adjusts a client's count, and removes the entry at zero. */
 function tally(counts: Map<string, number>, client: string, by: 1 | -1): void {
   const count = (counts.get(client) ?? 0) + by;
   if (count === 0) counts.delete(client);

@@ -31,7 +31,7 @@ const KEY = /^[-/_=a-zA-Z0-9]+(\.[-/_=a-zA-Z0-9]+)*$/;
 const KEY_CHARACTERS_MAX = 512;
 /** The longest history that NATS keeps of a key. */
 const HISTORY_MAX = 64;
-/** A read as a whole, tries together. An HTTP request waits for it. */
+/** The timeout of a read, including all retries. An HTTP request waits for it. */
 const READ_TIMEOUT_MS = 3_000;
 const RETRY_BASE_MS = 50;
 const RETRY_MAX_MS = 1_000;
@@ -212,7 +212,7 @@ class KvWatch {
     for (let isFirst = true; !this.#isStopping(); isFirst = false) {
       const state = await admin.state(`KV_${this.#bucket}`);
       if (state !== undefined) {
-        // What the bucket holds may have been written since it was taken for absent.
+        // The bucket may have been written to since it was found absent.
         if (!isFirst) this.#listener.onInterrupted();
         return state;
       }

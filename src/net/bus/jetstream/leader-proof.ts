@@ -14,7 +14,7 @@ import { PredastoreError } from '../../../base/core/errors.ts';
 import { lagFree, type Clock, type TimeoutClock } from '../../../base/platform/clock.ts';
 import type { BusConnection } from '../connection.ts';
 
-/** A round takes a millisecond or two; past this a server that matters does not answer. */
+/** A round normally takes 1 or 2 ms. After this timeout, a server of the quorum is not answering. */
 const ROUND_MS = 500;
 /**
  * A round first asks only the previous quorum, which saves CPU. After twice the usual round time plus this
@@ -25,8 +25,8 @@ const ALONE_MS = 5;
 /** Weight of the latest round in the moving average of the round time. */
 const LAST_ROUND_SHARE = 1 / 8;
 /**
- * Every so many rounds all servers are asked, so that one slow response does not replace a near server with a
- * distant one permanently. This happens sooner if our own server, the cheapest, is not in the quorum.
+ * Once in this many rounds all servers are asked, so that one slow response does not replace a near server
+ * with a distant one permanently. This happens sooner if our own server, the cheapest, is not in the quorum.
  */
 const ALONE_ROUNDS = 256;
 const ALONE_ROUNDS_WITHOUT_OURS = 16;
@@ -38,15 +38,15 @@ export interface Leadership {
   readonly leader: string;
   readonly term: number;
   /**
-   * Index of the last entry in its log, which only grows in a term: all that it acknowledged before is up to
-   * there.
+   * The index of the last entry in the leader's log. It only grows within a term, and covers every
+   * acknowledged write.
    */
   readonly logEnd: number;
-  /** Whether it had carried out all of that. */
+  /** Whether the leader had applied all of these entries. */
   readonly isApplied: boolean;
 }
 
-/** What a server says of one Raft group, as far as it is looked at. */
+/** The fields of a server's report on a Raft group that this module reads. */
 interface GroupState {
   /** The Raft id of the server. */
   readonly id?: string;
@@ -55,7 +55,7 @@ interface GroupState {
   readonly state: string;
   readonly term: number;
   readonly quorum_needed: number;
-  /** Indexes of the last entry, and of the last one that was carried out. */
+  /** The indexes of the last entry in the log and of the last applied entry. */
   readonly pindex: number;
   readonly applied: number;
 }
@@ -69,7 +69,7 @@ interface Round {
   readonly group: string;
   /** By name of the server. */
   readonly states: Map<string, GroupState>;
-  /** Ids of the servers, likewise. */
+  /** The ids of the servers, by name. */
   readonly ids: Map<string, string>;
   readonly finish: (leadership: Leadership | undefined) => void;
 }
@@ -82,7 +82,7 @@ export class LeaderProof {
   readonly #rounds = new Map<string, Round>();
   #asked = 0;
   #usualMs = 20;
-  /** Ids of the servers whose answers were enough the last time. */
+  /** The ids of the servers that formed the previous quorum. */
   #quorum: readonly string[] = [];
 
   /** `connection` belongs to the system account; `account` is the one that has the stream. */
@@ -94,7 +94,7 @@ export class LeaderProof {
     connection.subscribe(`${this.#inbox}.*`, { onMessage: (message) => this.#onMessage(message) });
   }
 
-  /** Who leads a Raft group; undefined: no quorum says so. */
+  /** Returns the leader of a Raft group, or undefined if no quorum confirms one. */
   ask(group: string): Promise<Leadership | undefined> {
     if (!this.#connection.connected) return Promise.resolve(undefined);
     this.#asked += 1;
@@ -134,7 +134,7 @@ export class LeaderProof {
 
   #onMessage({ subject, data }: Msg): void {
     const round = this.#rounds.get(subject.slice(this.#inbox.length + 1));
-    // Empty: the server that was asked is gone, and another one says so.
+    // An empty message is a "no responders" status: the server that was asked is gone.
     if (round === undefined || data.length === 0) return;
     const { server, data: groups } = JSON.parse(Buffer.from(data).toString('utf8')) as RaftReply;
     const state = groups?.[this.#account]?.[round.group];

@@ -36,13 +36,13 @@ export const REPLICAS_REQUIRED = 3;
 const NANOS_PER_MS = 1_000_000;
 const STREAM_NOT_FOUND = 10_059;
 const NO_SUITABLE_PEERS = 10_005;
-/** What JetStream says while its cluster has no leader, or the server of a stream is still reading it. */
+/** JetStream's error codes while its cluster has no leader, or while a server is still loading the stream. */
 const STARTING: readonly number[] = [10_008, 10_009, 10_118];
-/** Of a single server, and of a cluster in which no server has that much to give. */
+/** Matches the error of a single server, and that of a cluster in which no server has enough storage. */
 const NO_STORAGE = /insufficient storage/i;
 /** The server reads what it removes; on a busy machine that takes seconds. */
 const TRUNCATION_MS = 60_000;
-/** So that the others find room, too. */
+/** A stream that does not fit shrinks by this factor, which leaves room for the other streams too. */
 const SMALLER_BY = 16;
 const ASK_AGAIN_MS = 200;
 const QUESTIONS_MAX = METADATA_REQUEST_TIMEOUT_MS / ASK_AGAIN_MS;
@@ -59,13 +59,13 @@ export interface StreamSettings {
   readonly messageBytesMax: number;
   readonly duplicateWindowMs: number;
   readonly consumersMax: number;
-  /** -1: as much as the server gives. */
+  /** -1 means no limit other than the server's. */
   readonly bytesMax: number;
-  /** Messages disappear after this; without it never. */
+  /** Messages expire after this time. Default: never. */
   readonly ageMaxMs?: number;
-  /** Messages in all; unlimited without it. */
+  /** The limit on the total number of messages. Default: unlimited. */
   readonly messagesMax?: number;
-  /** `refuse` the next message, unless it is a journal that may `forget` its oldest. */
+  /** A full stream either rejects new messages (`refuse`) or discards its oldest ones (`forget`). */
   readonly whenFull?: 'refuse' | 'forget';
   /** The sequence of the first message of a stream that has to be created. Default: 1. */
   readonly startSequence?: number;
@@ -74,9 +74,9 @@ export interface StreamSettings {
 }
 
 export interface StreamState {
-  /** When the stream was made, as the server says it: its identity. */
+  /** The creation time as the server reports it. It identifies the stream. */
   readonly created: string;
-  /** Of the first message that is there. */
+  /** The sequence of the oldest retained message. */
   readonly firstSequence: number;
   readonly lastSequence: number;
   /** Present if the stream was created with a `startSequence`. */
@@ -89,23 +89,23 @@ export interface StreamState {
   readonly replicas: { readonly configured: number; readonly following: number };
   /** Names of the servers that have a copy. */
   readonly servers: readonly string[];
-  /** Those of them that do not keep up. */
+  /** The names of the servers whose copy lags behind. */
   readonly behind: readonly string[];
   /** Whether a placement restricts the servers that may have a copy. */
   readonly isPlaced: boolean;
   readonly messages: number;
   readonly bytes: number;
-  /** How full it is by limits of its own, 0 to 1. */
+  /** How full the stream is relative to its own limits, from 0 to 1. */
   readonly usedFraction: number;
   /** Infinity: no limit of its own. */
   readonly bytesMax: number;
-  /** What the stream takes: subjects, perhaps with wildcards. */
+  /** The subjects that the stream stores. They may contain wildcards. */
   readonly subjects: readonly string[];
 }
 
 export interface AccountStorage {
   readonly storedBytes: number;
-  /** The part of it that the limit is about. */
+  /** The bytes that count towards the limit. */
   readonly usedBytes: number;
   readonly limitBytes: number;
 }
@@ -123,7 +123,7 @@ export class StreamAdmin {
     this.#clock = clock;
   }
 
-  /** With a clock it does not wait for an answer to a question that was lost. */
+  /** With a clock, requests that may have been dropped are repeated before they time out. */
   static async open(connection: BusConnection, clock?: Clock): Promise<StreamAdmin> {
     const manager = await jetstreamManager(connection.nats, {
       checkAPI: false,
@@ -149,7 +149,7 @@ export class StreamAdmin {
     return state;
   }
 
-  /** The same for reports, which are made whatever happens: why there is no state is told, not thrown. */
+  /** Like `state`, for status reports: it returns the reason why there is no state instead of throwing. */
   async look(stream: string): Promise<StreamState | 'leaderless' | 'unknown'> {
     try {
       const outcome = await this.#ask(stream);
@@ -178,7 +178,7 @@ export class StreamAdmin {
     return this.#observe(settings.name, info);
   }
 
-  /** Makes the stream (safe against several nodes doing it at once) or verifies the one that is there. */
+  /** Creates the stream, or verifies it if it exists. Several nodes may call this concurrently. */
   async ensure(settings: StreamSettings): Promise<StreamState> {
     const existing = await this.verify(settings);
     if (existing !== undefined) return existing;
@@ -202,9 +202,8 @@ export class StreamAdmin {
   }
 
   /**
-   * JetStream reserves all that a stream of limited size may have. Where that is not to be had, it makes do
-   * with a part. Where servers are missing it begins with fewer replicas, and replica-reconciler.ts adds the
-   * rest.
+   * JetStream reserves the full size of a limited stream. If that much is unavailable, the stream is created
+   * smaller. If servers are missing, it starts with fewer replicas, and replica-reconciler.ts adds the rest.
    */
   async #add(settings: StreamSettings): Promise<void> {
     try {
@@ -257,7 +256,7 @@ export class StreamAdmin {
     await this.#manager.streams.update(stream, { placement: {} as Placement });
   }
 
-  /** Has JetStream move the replicas to the servers with this tag, while the stream serves. */
+  /** Makes JetStream move the replicas to the servers with this tag, while the stream serves. */
   async moveTo(stream: string, tag: string): Promise<void> {
     await this.#manager.streams.update(stream, { placement: { cluster: '', tags: [tag] } });
   }
@@ -267,7 +266,7 @@ export class StreamAdmin {
     await this.#manager.streams.delete(stream);
   }
 
-  /** Removes every message up to and including `sequence`, whatever it names. */
+  /** Removes every message up to and including `sequence`, on all subjects. */
   async truncate(stream: string, sequence: number): Promise<void> {
     const query = JSON.stringify({ seq: sequence + 1 });
     const answer = await this.#connection.ask(`$JS.API.STREAM.PURGE.${stream}`, query, TRUNCATION_MS);
@@ -277,7 +276,7 @@ export class StreamAdmin {
     if (error !== undefined) throw new PredastoreError('metadata-unavailable', error.description);
   }
 
-  /** Keeps at most so many messages of one subject from now on, unless the limit was lifted. */
+  /** Limits each subject to `history` messages, unless the limit has been lifted. */
   async limitHistory(stream: string, history: number): Promise<void> {
     const { config } = await this.#manager.streams.info(stream);
     if (config.max_msgs_per_subject > history && !hasUnlimitedHistory(config))
@@ -307,12 +306,12 @@ export class StreamAdmin {
   }
 
   /**
-   * What all streams of our account have in files, every replica counted, and what they may have; Infinity:
-   * no limit.
+   * The file storage that the account's streams use, counting every replica, and its limit (Infinity if
+   * none).
    */
   async accountStorage(replicas: number): Promise<AccountStorage> {
     const account = await this.#manager.getAccountInfo();
-    // Limits by number of replicas are for one of them.
+    // The limits of a tier count a single replica.
     const tier = account.tiers?.[`R${replicas}`];
     const { storage, limits } = tier ?? account;
     const limitBytes =
@@ -328,8 +327,8 @@ export class StreamAdmin {
   }
 
   /**
-   * Throws while JetStream has no leader of its own. It drops requests for consumers then, and their senders
-   * wait in vain.
+   * Throws while the JetStream meta group has no leader. JetStream drops consumer requests then, so they
+   * would time out.
    */
   async requireLeader(): Promise<void> {
     try {
@@ -354,8 +353,8 @@ export class StreamAdmin {
   }
 
   /**
-   * JetStream drops questions while its cluster elects a leader, which takes seconds where servers start: the
-   * next one is asked before the last has timed out.
+   * JetStream drops requests during a leader election, which takes seconds when servers start. This repeats
+   * the request without waiting for its timeout.
    */
   async #askAgain<T extends object>(ask: () => Promise<T>): Promise<T> {
     if (this.#clock === undefined) return ask();
@@ -379,12 +378,12 @@ export function isJetStreamRejection(error: unknown): boolean {
   return cause instanceof JetStreamApiError && !STARTING.includes(cause.code);
 }
 
-/** In JetStream's words 0 and -1 are no limit. */
+/** JetStream uses both 0 and -1 for "unlimited". */
 function limitOf(value: number): number {
   return value > 0 ? value : Infinity;
 }
 
-/** A replica that heard the leader this long ago, or lacks more, could not take its place. */
+/** A replica that has been silent this long, or lags further, could not take over as leader. */
 const SILENT_MAX_NS = 10_000_000_000;
 const LAG_MAX = 1000;
 
@@ -458,7 +457,7 @@ function discardOf({ whenFull }: StreamSettings): DiscardPolicy {
   return whenFull === 'forget' ? DiscardPolicy.Old : DiscardPolicy.New;
 }
 
-/** Each check names the promise that the other setting would break. */
+/** Each check names the guarantee that a different setting would break. */
 function requireCompatibleConfig(settings: StreamSettings, config: StreamConfig): void {
   const problems: string[] = [];
   const expect = (holds: boolean, problem: string): void => {

@@ -27,7 +27,7 @@ export interface OutgoingMessage {
   readonly label?: string | undefined;
   /** Sequence of the subject's last message for the append to happen; 0: the subject has none. */
   readonly expectedSequence?: number;
-  /** The subject that `expectedSequence` speaks of, where it is another one. */
+  /** The subject that `expectedSequence` refers to, if it differs from the message's own. */
   readonly expectedSubject?: string;
   /** Sequence of the last message of the whole stream for the append to happen. It needs a `messageId`. */
   readonly expectedStreamSequence?: number | undefined;
@@ -35,16 +35,16 @@ export interface OutgoingMessage {
   readonly tombstone?: boolean;
   /** A note for followers of the stream (`TailMessage.note`). */
   readonly note?: string | undefined;
-  /** Who asked for the message (`TailMessage.caller`). */
+  /** The caller whose request produced the message (`TailMessage.caller`). */
   readonly caller?: string | undefined;
-  /** Another note for them (`TailMessage.wasAbsent`). */
+  /** Tells followers that no listing showed the record before (`TailMessage.wasAbsent`). */
   readonly wasAbsent?: boolean | undefined;
-  /** Asked immediately before the message is sent. If it is true, nothing is sent. */
+  /** Called immediately before the message is sent. If it returns true, nothing is sent. */
   readonly isExpired?: () => boolean;
 }
 
 export interface OutgoingBatch {
-  /** Without ids of their own; the last one commits. */
+  /** The messages have no ids of their own. The last one commits the batch. */
   readonly messages: readonly OutgoingMessage[];
   readonly batchId: string;
   /** As for a single message: if it is true, the batch is not committed. */
@@ -52,7 +52,7 @@ export interface OutgoingBatch {
   readonly messageId: string;
 }
 
-/** Nothing is known: the request may have been carried out, now or a little later. */
+/** The outcome is unknown: the request may have been executed, or may still be. */
 export interface Unanswered {
   readonly kind: 'unanswered';
   readonly reason: string;
@@ -64,9 +64,9 @@ export interface Unanswered {
 
 export type AppendOutcome =
   | { readonly kind: 'stored'; readonly sequence: number; readonly duplicate: boolean }
-  /** The last sequence of the subject or the stream is another one; nothing was stored by this request. */
+  /** The subject or the stream has a different last sequence than expected. This request stored nothing. */
   | { readonly kind: 'conflict' }
-  /** No room, by whatever limit; nothing was stored by this request. */
+  /** A storage limit is reached. This request stored nothing. */
   | { readonly kind: 'full'; readonly reason: string }
   | Unanswered;
 
@@ -74,9 +74,9 @@ export interface LastMessage {
   readonly sequence: number;
   /** Empty for a tombstone. */
   readonly payload: Buffer;
-  /** That of the append or of the batch; empty when the message has none. */
+  /** The id of the append or the batch; empty if the message has none. */
   readonly messageId: string;
-  /** When the leader took it, by the leader's clock: milliseconds since 1970. */
+  /** When the leader stored the message, by its own clock, in milliseconds since 1970. */
   readonly storedMs: number;
 }
 
@@ -88,9 +88,9 @@ export type InfoOutcome = { readonly kind: 'info'; readonly info: StreamInfo } |
 export type ExtentOutcome =
   | {
       readonly kind: 'extent';
-      /** When the stream was made, in the words of the server: its identity. */
+      /** The creation time as the server reports it. It identifies the stream. */
       readonly created: string;
-      /** Of the last message there ever was, also where it is gone. */
+      /** The sequence of the last message ever stored, even if it has been removed. */
       readonly lastSequence: number;
       /** The server that answered, and the Raft group it leads; empty without a cluster. */
       readonly leader: string;
@@ -112,7 +112,7 @@ interface ApiError {
 interface AppendReply {
   readonly error?: ApiError;
   readonly seq?: number;
-  /** Of a batch: how many messages. */
+  /** The number of messages in a batch. */
   readonly count?: number;
   readonly duplicate?: boolean;
 }
@@ -127,7 +127,7 @@ interface MessageReply {
   };
 }
 
-/** What the library's type lacks. */
+/** Fields that the library's type lacks. */
 interface ClusterOfLeader {
   readonly leader?: string;
   readonly raft_group?: string;
@@ -136,19 +136,22 @@ interface ClusterOfLeader {
 type InfoReply = Partial<StreamInfo> & { readonly error?: ApiError };
 
 const NO_MESSAGE_FOUND = 10_037;
-/** Room ran out: of the account, of the server, of file storage. */
+/** The error codes for exhausted storage of the account, the server or the file store. */
 const FULL_CODES: ReadonlySet<number> = new Set([10_002, 10_023, 10_047]);
-/** The same of the stream itself, which has its own words under a code for all that can go wrong. */
+/** A full stream has only a generic error code, so it is recognised by the error text. */
 const STREAM_FULL = /maximum (bytes|messages) exceeded/i;
 const STREAM_NOT_FOUND = 10_059;
-/** Wrong last sequence; and the same against an append that is still on its way to the quorum. */
+/**
+ * The error codes for a wrong last sequence. The second one conflicts with an append that is not committed
+ * yet.
+ */
 const CONFLICT_CODES: ReadonlySet<number> = new Set([10_071, 10_164]);
 /**
  * Transient 4xx errors: our earlier attempt is in flight (10158), the stream is not loaded yet (10059), the
  * leader changed during a batch (10176), too many batches are open (10210).
  */
 const TRANSIENT_CODES: ReadonlySet<number> = new Set([10_158, STREAM_NOT_FOUND, 10_176, 10_210]);
-/** Errors of the client that no retry cures. */
+/** Errors of the client library that a retry cannot fix. */
 const FINAL_ERRORS: ReadonlySet<string> = new Set([
   'ClosedConnectionError',
   'DrainingConnectionError',
@@ -157,24 +160,26 @@ const FINAL_ERRORS: ReadonlySet<string> = new Set([
   'PermissionViolationError',
   'AuthorizationError',
 ]);
-/** What `OutgoingMessage.note` travels in. */
+/** The header that carries `OutgoingMessage.note`. */
 export const NOTE_HEADER = 'Predastore-Note';
 export const CALLER_HEADER = 'Predastore-Caller';
 export const WAS_ABSENT_HEADER = 'Predastore-Was-Absent';
 export const MESSAGE_ID_HEADER = 'Nats-Msg-Id';
-/** The same of every message of a batch, where a server takes each `Nats-Msg-Id` once only. */
+/**
+ * Carries the message id in every message of a batch, because a server accepts each `Nats-Msg-Id` only once.
+ */
 export const BATCH_ID_HEADER = 'Predastore-Batch';
 const NO_QUERY = new Uint8Array(0);
 const MESSAGE_ID_LINE = new RegExp(`^(?:${MESSAGE_ID_HEADER}|${BATCH_ID_HEADER}): ?(.*)$`, 'm');
-/** What the server takes of a batch's own id. */
+/** The longest batch id that the server accepts. */
 const BATCH_ID_CHARACTERS_MAX = 64;
 
-/** With the name of a stream: where its new leader introduces itself. */
+/** Followed by the name of a stream, this is the subject on which its new leader is announced. */
 const LEADER_ELECTED = '$JS.EVENT.ADVISORY.STREAM.LEADER_ELECTED';
 
 export class StreamClient {
   readonly #stream: string;
-  /** Each ends the wait for an answer. */
+  /** One callback for each pending request, which ends it as `unanswered`. */
   readonly #waiting = new Set<(outcome: Unanswered) => void>();
   readonly #connection: BusConnection;
   readonly #getSubject: string;
@@ -216,9 +221,9 @@ export class StreamClient {
   }
 
   /**
-   * Appends all of the messages or none, one right after the other (atomic batch publish). `conflict`: one of
-   * their expectations does not hold. `stored` has the sequence of the first. `batchId` is new for every try;
-   * `messageId` is what the messages carry for good.
+   * Appends all messages consecutively, or none (atomic batch publish). `conflict` means that an expected
+   * sequence did not match, and `stored` has the sequence of the first message. `batchId` is new for every
+   * attempt, whereas `messageId` is stored with the messages.
    */
   async appendBatch(batch: OutgoingBatch, timeoutMs: number): Promise<AppendOutcome> {
     const { messages, batchId, messageId } = batch;
@@ -268,8 +273,8 @@ export class StreamClient {
   }
 
   /**
-   * Removes all but the last `keep` messages of a subject. It takes a quorum, like an append, and no room.
-   * `thinned` also where there was nothing to remove.
+   * Removes all but the last `keep` messages of a subject. It needs a quorum, like an append, but no free
+   * space. The outcome is `thinned` even if there was nothing to remove.
    */
   async thin(
     subject: string,
@@ -304,7 +309,7 @@ export class StreamClient {
     };
   }
 
-  /** How far the stream goes, from the leader: everything acknowledged before the call is within. */
+  /** Reads the stream's last sequence from the leader. It covers every write acknowledged before the call. */
   async extent(timeoutMs: number): Promise<ExtentOutcome> {
     const outcome = await this.info(timeoutMs);
     if (outcome.kind === 'unanswered') return outcome;
@@ -314,7 +319,7 @@ export class StreamClient {
   }
 
   /**
-   * Settings and state of the stream, from the leader; with the messages of the subject that is `counted`.
+   * Reads the stream's settings and state from the leader, with the message count of the subject `counted`.
    */
   async info(timeoutMs: number, counted?: string): Promise<InfoOutcome> {
     const query =

@@ -27,14 +27,15 @@ import {
 const NANOS_PER_MS = 1_000_000;
 const HEARTBEAT_MS = 1_000;
 const CHECK_MS = HEARTBEAT_MS / 2;
-/** Two heartbeats lost and a half of slack. */
+/** Allows for two lost heartbeats, plus half an interval. */
 const SILENT_CHECKS_MAX = 5;
 const PULL_EXPIRY_MS = 30_000;
 /** The server drops the consumer of a dead node by itself after this. */
 const CONSUMER_IDLE_MS = 30_000;
 const HEARTBEAT = 100;
 /**
- * Statuses that end one pull and leave the consumer well; they say how much of the pull was not delivered.
+ * Statuses that end one pull without affecting the consumer. They report how much of the pull was not
+ * delivered.
  */
 const PULL_ENDED = /batch completed|maxbytes|request timeout/i;
 
@@ -47,13 +48,13 @@ export interface TailMessage {
    * When the server stored it: milliseconds since 1970. Absent in messages that did not come from a server.
    */
   readonly storedMs?: number;
-  /** What the writer noted (`OutgoingMessage.note`); empty: nothing. */
+  /** `OutgoingMessage.note`, or empty. */
   readonly note?: string;
-  /** `OutgoingMessage.caller`; empty: there is none. */
+  /** `OutgoingMessage.caller`, or empty. */
   readonly caller?: string;
   /** The writer noted that no listing showed the record before. */
   readonly wasAbsent?: boolean;
-  /** That of the append or of the batch; empty when the message has none. */
+  /** The id of the append or the batch; empty if the message has none. */
   readonly messageId?: string;
 }
 
@@ -62,9 +63,9 @@ export interface SessionOptions {
   readonly admin: StreamAdmin;
   readonly clock: Clock;
   readonly stream: string;
-  /** What the stream takes (`StreamState`). */
+  /** The subjects that the stream stores (`StreamState`). */
   readonly subjects: readonly string[];
-  /** What of it is wanted: a subject, or everything below one (`….>`). */
+  /** The subjects to deliver: one subject, or all below one (`….>`). */
   readonly filter: string;
   /** Unique name of the consumer. */
   readonly consumer: string;
@@ -128,7 +129,7 @@ export class StreamSession {
     try {
       await admin.manager.consumers.delete(stream, consumer);
     } catch {
-      // It is gone, or its server is: the server drops it after CONSUMER_IDLE_MS.
+      // The consumer or its server is gone. The server drops an unused consumer after CONSUMER_IDLE_MS.
     }
   }
 
@@ -158,7 +159,8 @@ export class StreamSession {
     const code = message.headers?.code ?? 0;
     const description = message.headers?.description ?? '';
     if (code === HEARTBEAT) {
-      // What is lost on a route between servers is not missed otherwise, as long as nothing follows it.
+      // Without this check, a message lost on a route between servers would go unnoticed until the next one
+      // arrives.
       const sent = Number(message.headers?.get('Nats-Last-Consumer') ?? 0);
       if (sent > this.#delivered + this.#pending.length) this.#fail('messages were lost in transit');
       return;
@@ -199,7 +201,8 @@ export class StreamSession {
     const { clock } = this.#options;
     this.#watchdog = clock.after(untilTickMs(clock, CHECK_MS), () => {
       if (this.#failure !== undefined) return;
-      // With messages waiting it is our side that is slow, and pulls may be paused.
+      // If messages are queued, this process is the slow side and pulls may be paused, so silence does not
+      // count.
       this.#silentChecks = this.#pending.length > 0 ? 0 : this.#silentChecks + 1;
       if (this.#silentChecks > SILENT_CHECKS_MAX) this.#fail('heartbeats missed');
       else this.#watch();
@@ -276,7 +279,7 @@ export function parseDelivery(reply: string): Delivery {
   if (!Number.isSafeInteger(streamSequence) || !Number.isSafeInteger(deliverySequence)) {
     throw new PredastoreError('metadata-unavailable', `not a JetStream delivery: ${reply}`);
   }
-  // Nanoseconds have more digits than a number: milliseconds are the text without the last six.
+  // Nanoseconds exceed the precision of a number, so the last six digits are dropped to get milliseconds.
   return { streamSequence, deliverySequence, storedMs: Number(tokens[shift + 7]?.slice(0, -6)) };
 }
 
@@ -301,9 +304,9 @@ function consumerConfig(options: SessionOptions): Partial<ConsumerConfig> {
 }
 
 /**
- * Whether a filter lets the whole stream through. It is left out then: the server would count the messages
- * that match it one by one, and store nothing meanwhile (9 to 16 s with five million of them, 73 ms without
- * the filter).
+ * Whether a filter matches the whole stream. Such a filter is omitted, because the server would count the
+ * matching messages one by one and store nothing meanwhile (9 to 16 s for five million messages, against 73
+ * ms without the filter).
  */
 function isWhole(subjects: readonly string[], filter: string): boolean {
   const below = filter.endsWith('.>') ? filter.slice(0, -1) : undefined;

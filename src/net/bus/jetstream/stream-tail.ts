@@ -46,8 +46,8 @@ export interface TailBatch extends TailPosition {
 
 export interface TailFollower {
   /**
-   * Looks at the stream before each session and says where to go on: at `position`, or at the beginning.
-   * `undefined` ends the tail: the stream is not the one followed before.
+   * Inspects the stream before each session and returns where to continue: at `position`, or at the
+   * beginning. `undefined` ends the tail, because the stream is not the one that was followed before.
    */
   accept(state: StreamState | undefined, position: TailPosition): Promise<TailPosition | undefined>;
   /** Applies messages and position together, or neither. */
@@ -62,7 +62,7 @@ export interface TailOptions {
   readonly logger: Logger;
   readonly stream: string;
   readonly filter: string;
-  /** Prefix of the consumers' names: says in `nats consumer ls` whose they are. */
+  /** The prefix of the consumers' names, which identifies their owner in `nats consumer ls`. */
   readonly name: string;
   /**
    * Moves the consumer to the connected server. A remote consumer adds up to a round trip to each message,
@@ -81,7 +81,7 @@ export class StreamTail {
   /** Nothing is safe before this sequence; 0 when nothing was skipped. */
   #fence = 0;
   #session: StreamSession | undefined;
-  /** What waits for the end of the session. */
+  /** The work that `between` has scheduled for the end of the session. */
   #interlude: (() => Promise<void>) | undefined;
   #hasEnded = false;
 
@@ -99,8 +99,8 @@ export class StreamTail {
   }
 
   /**
-   * Ends the session, and does `work` before the next one: the follower is left alone meanwhile. One at a
-   * time.
+   * Ends the session and runs `work` before the next one, so that the follower receives nothing meanwhile.
+   * Calls must not overlap.
    */
   async between(work: () => Promise<void>): Promise<void> {
     if (this.#hasEnded) return work();
@@ -202,7 +202,7 @@ export class StreamTail {
     const { admin, stream } = this.#options;
     const state = await admin.state(stream);
     if (state?.created !== created || !state.servers.includes(near)) return;
-    // A server that is away may be chosen, and one that catches up would hold us back.
+    // NATS may choose a server that is down, and one that is catching up would delay the tail.
     if (state.replicas.following < state.replicas.configured) return;
     const before = this.#session;
     const other = await this.#open(state);
@@ -220,7 +220,7 @@ export class StreamTail {
       if (session === this.#session) throw error;
       return;
     }
-    // Both consumers deliver what came while the second one was made.
+    // Both consumers deliver the messages that arrived while the second one was being created.
     const unseen = messages.filter(({ sequence }) => sequence > this.#applied);
     if (unseen.length > 0) await this.#take(unseen);
   }
@@ -248,8 +248,8 @@ export class StreamTail {
   }
 
   /**
-   * What is missing at the beginning of the stream was replaced by later messages, or has left it: the
-   * follower knows.
+   * Messages that are missing at the start of the stream were either superseded or truncated. The follower
+   * decides which.
    */
   async #lookAgain(state: StreamState): Promise<void> {
     const before = this.#applied;

@@ -17,11 +17,11 @@ import type { BusConnection } from '../connection.ts';
 import type { StreamAdmin } from './stream-admin.ts';
 
 const NANOS_PER_MS = 1_000_000;
-/** A piece of work without a sign of life for this long goes to another consumer. */
+/** A message without an acknowledgement or a progress report for this long is redelivered. */
 const REDELIVERY_MS = 30_000;
-/** Pieces of work under way or postponed at once. */
+/** The limit on messages that are in progress or postponed. */
 const PENDING_MAX = 10_000;
-/** What a request waits beyond the time the server was given. */
+/** How long a request waits beyond the timeout that was given to the server. */
 const REPLY_SLACK_MS = 2_000;
 const HEARTBEAT_MS = 20_000;
 const HEARTBEAT_STATUS = 100;
@@ -43,11 +43,11 @@ export interface WorkItem {
   readonly payload: Uint8Array;
   /** How often it was delivered before. */
   readonly redeliveries: number;
-  /** Removes it for good. */
+  /** Acknowledges the message, which removes it permanently. */
   done(): void;
   /** Gives it back, to be delivered again after `delayMs`. */
   later(delayMs: number): void;
-  /** Says that it is still being worked on; at least every 20 s. */
+  /** Reports that the work is still in progress. Call it at least every 20 s. */
   alive(): void;
 }
 
@@ -60,8 +60,8 @@ export class WorkQueue {
   }
 
   /**
-   * The next message, or `undefined` when none came within `limitMs`. Throws what the server or the
-   * connection says.
+   * The next message, or `undefined` when none came within `limitMs`. Throws the errors of the server or the
+   * connection.
    */
   async next(limitMs: number): Promise<WorkItem | undefined> {
     const { connection, name } = this.#options;
@@ -69,7 +69,7 @@ export class WorkQueue {
     try {
       return itemOf(await this.#pull(limitMs), connection);
     } catch (error) {
-      // The consumer may be gone: it is made again, at no cost when it is there.
+      // The consumer may be gone, so the next call creates it again. That is harmless if it still exists.
       this.#ready = false;
       throw wrapError('metadata-unavailable', `consumer ${name}`, error);
     }

@@ -20,7 +20,7 @@ const MIB = 1024 * 1024;
 const WAITING_BYTES_MAX = 16 * MIB;
 /** Small messages cost a node more than their size suggests. */
 const MESSAGE_BYTES_MIN = 1024;
-/** Of the requests that one account has waiting at the same time. */
+/** The limit on the requests that one account has waiting at the same time. */
 const SERVED_MESSAGES_MAX = 1024;
 /** A node sends at most one ping for this much traffic. */
 const PING_AFTER_BYTES = MIB / 8;

@@ -21,13 +21,13 @@ export const HEADER = {
   idempotencyKey: 'Spinifex-Idempotency-Key',
   traceparent: 'traceparent',
   tracestate: 'tracestate',
-  /** Request: what a gateway of the cluster says of it (origin-signature.ts). */
+  /** Request: the origin that a gateway of the cluster has signed (origin-signature.ts). */
   origin: 'S3-Origin',
   /** Request: parameters as JSON while the payload is the body. */
   params: 'S3-Params',
   /** Request: how the body travels (SendHeader). */
   send: 'S3-Send',
-  /** Request: what the caller understands of replies (AcceptHeader). */
+  /** Request: the reply formats that the caller supports (AcceptHeader). */
   accept: 'S3-Accept',
   /** Reply: where to send the body (GrantHeader). */
   grant: 'S3-Grant',
@@ -35,7 +35,7 @@ export const HEADER = {
   body: 'S3-Body',
   /** Reply: result as JSON while the payload is the body. */
   result: 'S3-Result',
-  /** Reply: not the answer, only a sign of life. */
+  /** Reply: a heartbeat, not the final reply. */
   alive: 'S3-Alive',
   status: 'S3-Status-Code',
   errorDetail: 'S3-Error-Detail',
@@ -73,7 +73,7 @@ export const COVERED_HEADERS: readonly string[] = [
   NAME.accountId,
   NAME.principalArn,
 ];
-/** Every header that a signature looks at, whether it names them or not. */
+/** Every header that signature verification reads, whether or not the signature lists it. */
 export const SIGNED_HEADERS: readonly string[] = [
   'x-amz-date',
   'x-amz-content-sha256',
@@ -102,7 +102,9 @@ function accountIn(headers: HeaderMap): string | undefined {
   return requiresEndpoint(headers) ? value?.slice(ENDPOINT_MARK.length) : value;
 }
 
-/** Who asks. A malformed account is refused; a malformed or missing request id is replaced. */
+/**
+ * Reads the caller's identity. A malformed account is refused; a malformed or missing request id is replaced.
+ */
 export function readContext(headers: HeaderMap, newRequestId: () => string): CallContext {
   const requestId = headers.get(NAME.requestId);
   const accountId = accountIn(headers);
@@ -152,7 +154,7 @@ export function headerJson(value: unknown): string {
   return asciiJson(JSON.stringify(value));
 }
 
-/** The same for text that is JSON already. */
+/** Escapes the non-ASCII characters of a JSON text, as `headerJson` does. */
 export function asciiJson(json: string): string {
   return json.replace(
     NOT_PRINTABLE_ASCII,
@@ -186,7 +188,7 @@ export function isObject(value: unknown): value is Record<string, unknown> {
   return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
 
-/** `{"Code","Message"}` and nothing else: what an error looks like on the bus. */
+/** Encodes an error for the bus. The payload is only `{"Code","Message"}`. */
 export function errorPayload(error: S3Error): string {
   return JSON.stringify({ Code: error.code, Message: error.message });
 }
@@ -235,7 +237,7 @@ export function wireClaims(claims: readonly DigestClaim[]): WireClaim[] {
   }));
 }
 
-/** Claims from a peer; anything that is not one is refused. */
+/** Parses a peer's digest claims, and refuses malformed ones. */
 export function readClaims(value: unknown): DigestClaim[] {
   if (value === undefined) return [];
   if (!Array.isArray(value) || value.length > ALGORITHMS.length) throw malformedClaims();

@@ -55,7 +55,7 @@ export class FallbackResponder {
     msg.respond(JSON.stringify(this.#parts.document()));
   }
 
-  /** Requests that come together share one question: a flood of them costs a question every few seconds. */
+  /** Concurrent requests share one probe, so a flood costs only one probe every few seconds. */
   #isOwned(): Promise<boolean> {
     const nowMs = this.#parts.clock.monotonicMs();
     if (this.#found === undefined || nowMs - this.#found.sinceMs > PROBE_CACHE_MS) {

@@ -83,7 +83,9 @@ export class OperationExchange {
     this.#saidAliveMs = parts.clock.monotonicMs();
   }
 
-  /** Reads the request, has it handled and replies. Returns the error code, if it was one. Never rejects. */
+  /**
+   * Decodes the request, runs its handler and replies. Returns the error code if it failed. Never rejects.
+   */
   async run(): Promise<string | undefined> {
     try {
       this.#readHeaders();
@@ -112,7 +114,7 @@ export class OperationExchange {
     return this.#replyError(error);
   }
 
-  /** Tells a caller that asked for it that we are still at work. */
+  /** Sends a heartbeat if the caller requested them. */
   sayAlive(nowMs: number): void {
     const { alive } = this.#accept;
     if (alive === undefined || this.#replied || this.#receiver !== undefined) return;
@@ -278,7 +280,7 @@ export class OperationExchange {
     this.#respond(JSON.stringify(document), headers);
   }
 
-  /** A result beyond max_payload travels like a body, to callers that can take one. */
+  /** Sends a result that exceeds max_payload as a body stream, if the caller supports streams. */
   async #replyLargeResult(result: Buffer, headers: MsgHdrs): Promise<void> {
     if (result.length > RESULT_BYTES_MAX || this.#accept.stream !== true) {
       throw new S3Error(
@@ -373,7 +375,7 @@ export class OperationExchange {
     return this.#parts.maxPayloadBytes() - HEADER_ROOM_BYTES;
   }
 
-  /** Made when a handler first looks at it: most never do. */
+  /** Created on first use, because most handlers never read it. */
   #signal(): AbortSignal {
     this.#aborter ??= new AbortController();
     if (this.#abortReason !== undefined) this.#aborter.abort(this.#abortReason);

@@ -44,7 +44,7 @@ export async function permitFor(
   return { admission: request, end: () => request.end() };
 }
 
-/** What exchanges share. */
+/** The dependencies that all exchanges share. */
 export interface ServerParts {
   readonly clock: Clock;
   readonly logger: Logger;
@@ -56,7 +56,7 @@ export interface ServerParts {
   readonly bulk: LazyBulkLink;
   /** Undefined if direct transfers over QUIC are disabled. */
   readonly tickets: TicketRegistry | undefined;
-  /** Absent: callers are who their headers say. */
+  /** If this is absent, the identity in a request's headers is trusted. */
   readonly callers: CallerCheck | undefined;
   readonly logins: LoginCallers | undefined;
   maxPayloadBytes(): number;
@@ -66,7 +66,7 @@ export interface ServerParts {
   publish(subject: string, payload: Uint8Array | string, headers: MsgHdrs): void;
 }
 
-/** A request as it came: nothing in it is proven. */
+/** A request as it arrived, before its caller is authenticated. */
 export interface UncheckedCall {
   readonly operation: OperationName;
   /** The operation's own subject, whichever one the request came on. */

@@ -57,7 +57,7 @@ const INLINE_MESSAGE_BYTES_MAX = 4 * INLINE_BODY_BYTES_MAX;
 const NO_BODY: RequestBody = { kind: 'none' };
 const BASE64_PATTERN = /^[A-Za-z0-9+/]*={0,2}$/;
 
-/** Takes a request apart. `takesBody` says whether `Body` belongs to the envelope. */
+/** Decodes a request. `takesBody` says whether `Body` belongs to the envelope. */
 export function decodeRequest(msg: Msg, headers: HeaderMap, takesBody: boolean): DecodedRequest {
   const send = headers.get(NAME.send);
   if (send !== undefined && send !== '') return decodeSent(msg, headers, send, takesBody);
@@ -98,7 +98,7 @@ function requireBounded(json: Uint8Array, { name, takesBody }: Described): void 
   if (excess !== undefined) throw invalid(`the request ${excess}`);
 }
 
-/** A document in bytes as an object; `{}` for nothing at all. */
+/** Parses a JSON object. An empty payload yields `{}`. */
 function parsePayload(data: Uint8Array): Record<string, unknown> {
   if (data.length === 0) return {};
   const decoded = decodeText(data);
@@ -169,7 +169,7 @@ function streamBody(
   return { kind: 'stream', lengthBytes: length, ack, announced };
 }
 
-/** `Body` in base64 leaves the parameters: the handler sees it as its body. */
+/** Removes the base64 `Body` from the parameters, and returns it as the request body. */
 function takeInlineBody(parameters: Record<string, unknown>): RequestBody {
   const body = parameters['Body'];
   if (body === undefined || body === null) return NO_BODY;
@@ -181,7 +181,7 @@ function takeInlineBody(parameters: Record<string, unknown>): RequestBody {
   return rawBody(Buffer.from(body, 'base64'), [], []);
 }
 
-/** What the caller understands of replies; an absent header means plain JSON only. */
+/** Parses the reply formats that the caller supports. An absent header means plain JSON only. */
 export function readAccept(text: string | undefined): AcceptHeader {
   if (text === undefined || text === '') return PLAIN;
   const { v, stream, alive, quic } = parseVersioned(text, HEADER.accept);

@@ -246,8 +246,8 @@ export class OperationServer implements DirectCalls {
   }
 
   /**
-   * Stops listening, answers what was received, lets streams run out; what is left after `graceMs` is cut
-   * off.
+   * Unsubscribes, answers the requests already received and waits for streams. Aborts what is left after
+   * `graceMs`.
    */
   async stop(graceMs: number): Promise<void> {
     const { clock } = this.#parts;

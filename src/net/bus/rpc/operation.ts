@@ -5,7 +5,7 @@ import type { IncomingBody, OutgoingBody } from '../../../base/core/body.ts';
 import type { RequestOrigin } from '../../../base/core/request-origin.ts';
 
 /**
- * Who asks, as carried by X-Account-ID and X-Principal-ARN; and what ties a request to its traces and
+ * The caller's identity (X-Account-ID and X-Principal-ARN), and the ids that link a request to its traces and
  * retries.
  */
 export interface CallContext {
@@ -24,8 +24,8 @@ export interface CallContext {
   readonly tracestate?: string;
   readonly origin?: RequestOrigin;
   /**
-   * Set for a NATS client that is not trusted. `address` is the one that its NATS server vouches for. Without
-   * it the address is unknown, so a Deny on an address applies.
+   * Set for a NATS client that is not trusted. `address` is the one that its NATS server has verified.
+   * Without it the address is unknown, so a Deny on an address applies.
    */
   readonly natsClient?: { readonly address?: string | undefined };
 }

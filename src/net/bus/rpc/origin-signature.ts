@@ -16,9 +16,9 @@ import type { RequestOrigin } from '../../../base/core/request-origin.ts';
 import type { CallContext } from './operation.ts';
 
 const SIGNATURE_VERSION = 1;
-/** Clocks of nodes may differ; a request is on its way for seconds at most. */
+/** Allows for clock differences between nodes. A request itself is in transit for seconds at most. */
 const SIGNATURE_LIFE_MS = 300_000;
-/** What a browser or an attacker writes into these goes over the bus with every request. */
+/** The client controls these texts, and they cross the bus with every request, so they are truncated. */
 const TEXT_CHARACTERS_MAX = 1024;
 /** Two such texts of three bytes a character and an endpoint policy of 20 KiB, in base64. */
 const HEADER_CHARACTERS_MAX = 44 * 1024;
@@ -45,8 +45,8 @@ export class OriginSigner {
   }
 
   /**
-   * What a header says; undefined when it was not signed for this request by a process of this cluster, or
-   * long ago.
+   * Returns the origin in a header, or undefined if the signature is expired or was not made for this request
+   * by this cluster.
    */
   verify(header: string, operation: string, context: CallContext): RequestOrigin | undefined {
     if (header.length > HEADER_CHARACTERS_MAX) return undefined;

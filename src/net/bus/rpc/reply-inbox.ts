@@ -23,9 +23,9 @@ export type BusHeaders = MsgHdrs;
 export interface ReplyListener {
   /** Replaces the timeout of the inbox for this call. */
   readonly silenceTimeoutMs?: number | undefined;
-  /** Any message to this call's reply subject, signs of life and "no responders" included. */
+  /** Receives every message to this call's reply subject, including heartbeats and "no responders". */
   onMessage(msg: Msg): void;
-  /** Nothing was heard for the silence bound, or the connection is gone. */
+  /** Called if no message arrives within the silence timeout, or if the connection is lost. */
   onFailure(error: PredastoreError): void;
 }
 
@@ -92,7 +92,7 @@ export class ReplyInbox {
     this.#failAll(new PredastoreError('store-closed', 'the client is closed'));
   }
 
-  /** A message that the library refuses ends its call; one that was given up meanwhile is not sent. */
+  /** If the library refuses the message, its call fails. A call that was abandoned meanwhile is not sent. */
   #publish(id: string, subject: string, payload: Uint8Array | string, headers: MsgHdrs): void {
     const call = this.#pending.get(id);
     if (call === undefined) return;
@@ -104,7 +104,7 @@ export class ReplyInbox {
     }
   }
 
-  /** Fails the calls under way at once: no answer will ever reach them. */
+  /** Fails all pending calls at once, because no reply can reach them. */
   #refuse(error: Error): void {
     const { inboxPrefix } = this.#connection;
     const remedy =

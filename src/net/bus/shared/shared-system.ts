@@ -124,7 +124,7 @@ export class SharedSystem {
     }
   }
 
-  /** Addresses and server names do not tell: one set of servers can have several accounts. */
+  /** Addresses and server names cannot decide this, because one set of servers can have several accounts. */
   async #isOwnSystem(bus: Bus): Promise<boolean> {
     const { own, service } = this.#options;
     if (isEmbeddedServer(own.control.nats.info)) return false;

@@ -25,8 +25,7 @@ export class ChannelAcceptor {
   }
 
   /**
-   * Carries the streams of `peer` on `pipe`; false, and the pipe destroyed, when the peer has too many
-   * already.
+   * Creates a channel for `peer` on `pipe`. Destroys the pipe and returns undefined if the peer has too many.
    */
   accept(pipe: RawPipe, peer: PeerId): Channel | undefined {
     const channels = this.#channels.get(peer) ?? new Set();
@@ -55,7 +54,7 @@ export class ChannelAcceptor {
     return channel;
   }
 
-  /** Fails every stream and lets go of every pipe. */
+  /** Fails every stream and destroys every pipe. */
   destroyAll(error: Error): void {
     for (const channels of [...this.#channels.values()])
       for (const channel of [...channels]) channel.destroy(error);

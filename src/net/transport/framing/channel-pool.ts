@@ -25,14 +25,16 @@ export interface ChannelPoolOptions {
   readonly channelsMax: number;
   /** Channels being opened at once. */
   readonly openingMax: number;
-  /** Opens one more pipe to the proven peer; settles within a bound of its own or when the peer is gone. */
+  /**
+   * Opens another pipe to the authenticated peer. It settles within its own timeout, or when the peer is
+   * gone.
+   */
   readonly openPipe: () => Promise<RawPipe>;
   /**
-   * Whether the death of one pipe means that the peer is gone: so for sockets, not for streams of one QUIC
-   * connection.
+   * Whether the failure of one pipe means that the peer is gone. True for sockets, false for QUIC streams.
    */
   readonly pipeDeathIsFatal: boolean;
-  /** Lets go of what lies below the pipes; called once. */
+  /** Releases the underlying connection. Called once. */
   readonly release: () => void;
 }
 
@@ -55,7 +57,7 @@ export class ChannelPool implements TransportConnection {
   readonly #waiting = new Set<Waiter>();
   #channelsAllowed = UNANNOUNCED_CHANNELS_MAX;
   #opening = 0;
-  /** How many channels the other end has greeted us on. */
+  /** The number of channels on which the peer's preface has arrived. */
   #welcomes = 0;
   #failure: Error | undefined;
   #settleClosed: (error: Error) => void = () => {};
@@ -69,7 +71,8 @@ export class ChannelPool implements TransportConnection {
   }
 
   /**
-   * Opens the first channel on `pipe` and waits until the other end has greeted us: it took us for a member.
+   * Opens the first channel on `pipe` and waits for the peer's preface, which shows that it accepted us as a
+   * member.
    */
   async greet(pipe: RawPipe): Promise<void> {
     const welcome = new Promise<void>((resolve) => (this.#welcomed = resolve));
@@ -101,7 +104,7 @@ export class ChannelPool implements TransportConnection {
     return Promise.resolve();
   }
 
-  /** Ends everything with `error`; the first one counts. */
+  /** Fails all channels and callers with `error`. Only the first call counts. */
   fail(error: Error): void {
     if (this.#failure !== undefined) return;
     this.#failure = error;

@@ -31,15 +31,15 @@ import type { RawPipe, RawSink } from './raw-pipe.ts';
 const GRANT_BYTES = TRANSPORT_CREDIT_BYTES / 4;
 
 /**
- * Why a channel is gone: `pipe` died or was closed by the other end, `retired` by us, `violation` of the
- * protocol.
+ * Why a channel ended: its `pipe` failed or was closed by the peer, this end `retired` it, or there was a
+ * protocol `violation`.
  */
 export type ChannelCloseReason = 'pipe' | 'retired' | 'violation';
 
 export interface ChannelEvents {
   /** A stream of the other end begins (acceptor only). */
   stream(stream: FramedStream): void;
-  /** The other end has greeted us. */
+  /** The peer's preface has arrived. */
   welcomed(): void;
   /** The acceptor has announced how many channels it takes (dialer only). */
   channelsAllowed?(count: number): void;
@@ -72,7 +72,7 @@ export class Channel implements RawSink, FrameHandler, StreamCarrier {
   #stream: FramedStream | undefined;
   /** Number of the current (or last) stream; counted from the first frame of each, so both ends agree. */
   #ordinal = 0;
-  /** Whether the current stream has been mentioned on the wire. */
+  /** Whether a frame of the current stream has been sent or received. */
   #announced = false;
   #sending = false;
   #receiving = false;
@@ -88,7 +88,7 @@ export class Channel implements RawSink, FrameHandler, StreamCarrier {
     });
   }
 
-  /** Begins to receive; a dialer greets. */
+  /** Starts receiving. A dialer also sends its preface. */
   start(): void {
     if (this.#role === 'dialer') this.#control(Buffer.from(frame.PREFACE, 'latin1'));
     this.#pipe.start(this);
@@ -105,12 +105,12 @@ export class Channel implements RawSink, FrameHandler, StreamCarrier {
     this.#control(frame.channelsNotice(count));
   }
 
-  /** Gives an idle channel back in good order. */
+  /** Closes an idle channel gracefully. */
   retire(): void {
     this.#close(new PredastoreError('peer-unreachable', 'the channel was closed'), 'retired');
   }
 
-  /** Fails the stream, if any, and lets go of the pipe at once. */
+  /** Fails the current stream, if any, and destroys the pipe at once. */
   destroy(error: Error, ending: ChannelCloseReason = 'retired'): void {
     if (this.#state === 'gone') return;
     const wasOpen = this.#state === 'open';
@@ -154,7 +154,7 @@ export class Channel implements RawSink, FrameHandler, StreamCarrier {
     if (this.#announced) {
       this.#control(frame.abortFrame(this.#ordinal, reason));
     } else {
-      // Nothing was said, so nothing need be taken back.
+      // The peer has not heard of the stream, so it needs no ABORT.
       this.#receiving = false;
     }
     this.#sending = false;
@@ -301,7 +301,7 @@ export class Channel implements RawSink, FrameHandler, StreamCarrier {
     this.#close(error, 'violation');
   }
 
-  /** Says no more, waits for the other end to finish too, but not for long. */
+  /** Ends our direction, and waits a short time for the peer to end its own. */
   #close(error: Error, ending: ChannelCloseReason): void {
     if (this.#state !== 'open') return;
     this.#state = 'closing';

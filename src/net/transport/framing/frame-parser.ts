@@ -22,7 +22,7 @@ export interface FrameHandler {
 
 export class FrameParser {
   readonly #handler: FrameHandler;
-  /** Collects what must be whole before it can be understood. */
+  /** Buffers a header, preface or ABORT payload until it is complete. */
   readonly #scratch = Buffer.allocUnsafe(frame.ABORT_PAYLOAD_BYTES_MAX);
   #scratchBytes = 0;
   #phase: 'preface' | 'header' | 'data' | 'abort' = 'preface';

@@ -53,7 +53,7 @@ export class FrameWriter {
     this.#events = events;
   }
 
-  /** Payload bytes that `data` takes right now. */
+  /** The payload bytes that `data` accepts right now. */
   get roomBytes(): number {
     if (this.#stopped) return 0;
     if (this.#pipe.copy !== undefined) return this.#busy ? 0 : TRANSPORT_FRAME_BYTES_MAX;
@@ -89,7 +89,8 @@ export class FrameWriter {
   }
 
   /**
-   * Sends a whole frame (or preface) made elsewhere. False when too many wait: the peer has stopped reading.
+   * Sends an encoded frame or preface. Returns false if too many are queued, because the peer has stopped
+   * reading.
    */
   control(bytes: Uint8Array): boolean {
     if (this.#stopped) return true;
@@ -107,7 +108,7 @@ export class FrameWriter {
     if (!this.#busy) this.#pipe.end();
   }
 
-  /** Drops what waits; nothing is written from now on. */
+  /** Discards the queued frames, and writes nothing further. */
   stop(): void {
     this.#stopped = true;
     if (this.#batch !== undefined) bodyBuffers.give(this.#batch);

@@ -41,7 +41,7 @@ export const CHANNELS_NOTICE = 'lanes';
 /** Largest payload of an ABORT frame. */
 export const ABORT_PAYLOAD_BYTES_MAX = ABORT_FIXED_BYTES + TRANSPORT_ABORT_BYTES_MAX;
 
-/** Why a stream was given up, as the other end put it. */
+/** Why the peer aborted a stream. */
 export interface AbortReason {
   readonly ordinal: number;
   readonly code: string;

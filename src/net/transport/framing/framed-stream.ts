@@ -11,11 +11,11 @@ import { AssertionFailure } from '../../../base/core/assert.ts';
 import { bodyBuffers } from '../../../base/core/buffer-pool.ts';
 import type { TransportStream } from '../transport.ts';
 
-/** What a stream needs from below. */
+/** The interface that a stream requires of its carrier. */
 export interface StreamCarrier {
   /**
-   * Takes as many bytes as credit and room allow, copied or given away, and returns how many. `fin` is sent
-   * along once all of `bytes` are taken.
+   * Copies or takes over as many bytes as credit and buffer space allow, and returns their number. `fin` is
+   * sent once all of `bytes` are accepted.
    */
   accept(bytes: Uint8Array, fin: boolean): number;
   /** The reader took bytes: the other end may send as many again. */
@@ -40,7 +40,7 @@ const NOTHING = new Uint8Array(0);
 const ACCEPTED: Promise<void> = Promise.resolve();
 
 export class FramedStream implements TransportStream {
-  /** Undefined once both directions have ended in good order: then the carrier may serve the next stream. */
+  /** Undefined once both directions have ended normally. The carrier may then serve the next stream. */
   #carrier: StreamCarrier | undefined;
   readonly #received = new ReceiveBuffer();
   #reader: Reader | undefined;
@@ -82,7 +82,7 @@ export class FramedStream implements TransportStream {
   abort(reason: Error): void {
     const carrier = this.#carrier;
     if (this.#failure !== undefined) return;
-    // The carrier first: it asks how much was left unread, which failing forgets.
+    // The carrier is aborted first, because it reads the number of unread bytes, which `fail` resets.
     carrier?.abort(reason);
     this.fail(reason);
   }
@@ -106,7 +106,7 @@ export class FramedStream implements TransportStream {
     reader.resolve(portion);
   }
 
-  /** The other end's direction ended in good order. */
+  /** The peer ended its direction normally. */
   deliverEnd(): void {
     this.#receivedAll = true;
     const reader = this.#reader;
@@ -114,9 +114,9 @@ export class FramedStream implements TransportStream {
     reader?.resolve(null);
   }
 
-  /** Credit or room came back. */
+  /** Called when credit or buffer space is available again. */
   resume(): void {
-    // Within one process taking a chunk can bring credit back at once, which lands here again.
+    // Within one process, accepting a chunk can return credit synchronously, which re-enters this method.
     if (this.#resuming) return;
     this.#resuming = true;
     this.#drainOutbox();
@@ -144,7 +144,7 @@ export class FramedStream implements TransportStream {
     for (const outgoing of this.#outbox.splice(0)) outgoing.reject(error);
   }
 
-  /** The carrier lets go; what was not read yet stays readable. Returns how many bytes that is. */
+  /** Detaches the carrier. Unread bytes stay readable; returns their number. */
   detach(): number {
     this.#carrier = undefined;
     return this.#received.bytes;

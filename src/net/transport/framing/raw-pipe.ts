@@ -9,7 +9,7 @@ import { settled } from '../../../base/platform/task.ts';
 export interface RawSink {
   /** The bytes belong to the receiver from now on; it may give them to `bodyBuffers`. */
   receive(bytes: Uint8Array): void;
-  /** The other end finished its direction in good order. */
+  /** The peer ended its direction normally. */
   ended(): void;
   /** The pipe is dead. */
   failed(error: unknown): void;
@@ -18,16 +18,17 @@ export interface RawSink {
 export interface RawPipe {
   /** Starts delivering; bytes flow without pause, because the credit of channels bounds them. */
   start(sink: RawSink): void;
-  /** Takes bytes; `done` is called later, never from within. At most one write is under way at a time. */
+  /** Writes bytes, one write at a time. `done` is never called synchronously. */
   write(bytes: Uint8Array, done: (error?: unknown) => void): void;
   /**
-   * In place of `write`, where a pipe copies anyway: the parts are free at once. True: there is room for
-   * more, and `done` is not called. `isWhole`: the other end can answer now.
+   * Replaces `write` for a pipe that copies anyway, so the parts may be reused at once. Returns true if there
+   * is room for more, and `done` is then not called. `isWhole` marks the end of a message that the peer can
+   * answer.
    */
   copy?(parts: readonly Uint8Array[], isWhole: boolean, done: (error?: unknown) => void): boolean;
   /** Finishes our direction after everything written. */
   end(): void;
-  /** Lets go of both directions at once; harmless when repeated. */
+  /** Closes both directions at once. Idempotent. */
   destroy(): void;
 }
 

@@ -30,13 +30,13 @@ const LIMITS: QuicLimits = {
   socketBufferBytes: 4 * MIB,
   isLossy: true,
 };
-/** Streams and connections of a host; those of a site are some 20. */
+/** The limit on a server's streams and connections. One site uses about 20. */
 const OPEN_MAX = 4_000;
 /** Clients send keepalives, because responses can take long and NAT mappings expire. */
 const KEEP_ALIVE_MS = 15_000;
-/** A connection without streams is of no use for longer. */
+/** A connection without streams is closed after this long. */
 const UNUSED_MS = 30_000;
-/** How long a visitor waits for the host to allow another stream. */
+/** How long a client waits for the server to allow another stream. */
 const STREAM_OPEN_TIMEOUT_MS = 10_000;
 const NO_CERTIFICATE = Buffer.alloc(0);
 
@@ -55,7 +55,7 @@ export interface HttpQuicServerOptions extends HttpQuicCertificate {
   readonly onSocket: (socket: QuicSocket) => void;
 }
 
-/** Takes connections of HTTP that come as QUIC streams. */
+/** Accepts HTTP connections that arrive as QUIC streams. */
 export class HttpQuicServer {
   readonly #endpoint: CoreEndpoint;
   readonly #options: HttpQuicServerOptions;
@@ -103,7 +103,7 @@ export class HttpQuicServer {
     }
   }
 
-  /** Cuts what is still open. */
+  /** Aborts all open connections. */
   close(): Promise<void> {
     return this.#endpoint.abort();
   }
@@ -145,7 +145,7 @@ export interface HttpQuicClientOptions {
   readonly clock: Clock;
 }
 
-/** The way to one host: a connection, and a stream on it for each socket. */
+/** A client for one server. It keeps one connection, and opens a stream on it for each socket. */
 export class HttpQuicClient {
   readonly #endpoint: CoreEndpoint;
   readonly #options: HttpQuicClientOptions;
@@ -173,8 +173,8 @@ export class HttpQuicClient {
   }
 
   /**
-   * Resolves with the end of the connection; rejects when the host does not answer in time, or is not who it
-   * should be.
+   * Connects, and resolves with a promise for the end of the connection. Rejects if the server does not
+   * answer in time or fails verification.
    */
   async connect(limitMs: number): Promise<{ readonly lost: Promise<void> }> {
     const { host, port, clock } = this.#options;
@@ -195,7 +195,10 @@ export class HttpQuicClient {
     return { lost: connection.closed() };
   }
 
-  /** A connection for HTTP; rejects when there is none to the host, or the host allows no stream in time. */
+  /**
+   * Opens a stream for one HTTP connection. Rejects if the client is not connected, or the server allows no
+   * stream in time.
+   */
   async openSocket(): Promise<QuicSocket> {
     const { host, port, clock } = this.#options;
     const connection = this.#connection;
@@ -218,7 +221,7 @@ export class HttpQuicClient {
     }
   }
 
-  /** Harmless when repeated. */
+  /** Idempotent. */
   close(): Promise<void> {
     this.#unused?.cancel();
     return this.#endpoint.abort();

@@ -32,7 +32,7 @@ const UNCONFIRMED_FRAME_BYTES_MAX = TRANSPORT_CREDIT_BYTES + TRANSPORT_FRAME_BYT
 const HEAVY_BYTES = 160 * 1024;
 /** This many queued bytes are flushed without waiting for the end of the event loop iteration. */
 const FLUSH_BYTES = 256 * 1024;
-/** Of what has arrived, in one buffer: four of the largest frames, with headers. */
+/** The most received bytes that are delivered in one buffer: four of the largest frames, with headers. */
 const PORTION_BYTES_MAX = 4 * TRANSPORT_FRAME_BYTES_MAX + 1024;
 
 export class CoreQuic implements QuicLibrary {
@@ -81,7 +81,7 @@ export async function addressOf(host: string): Promise<string> {
   return isIP(host) === 0 ? (await lookup(host)).address : host;
 }
 
-/** As the core takes them. */
+/** Encodes the limits for the core. */
 export function numbersOf(limits: QuicLimits): Buffer {
   const { idleTimeoutMs, keepAliveMs, streams, streamWindowBytes, connectionWindowBytes } = limits;
   const { socketBufferBytes, firstWindowBytes = connectionWindowBytes, isLossy = false } = limits;
@@ -110,10 +110,10 @@ export class CoreEndpoint implements QuicServer {
   readonly #inbound = new Queue<CoreConnection>();
   readonly #closed: Promise<void>;
   #settleClosed: () => void = () => {};
-  /** Of this turn of the event loop. */
+  /** State that lasts for one iteration of the event loop. */
   #isEndAwaited = false;
   #hasFlushedEarly = false;
-  /** Since the last flush. */
+  /** Whether commands were queued since the last flush. */
   #hasOrders = false;
   #isHeavy = false;
   #orderedBytes = 0;
@@ -137,12 +137,12 @@ export class CoreEndpoint implements QuicServer {
     return this.#inbound.shift();
   }
 
-  /** Shows another certificate to who comes from now on. */
+  /** Sets the certificate for new connections. */
   secure({ certificate, key }: QuicCertificate): void {
     this.#core.quicSecure(this.#handle, certificate, key);
   }
 
-  /** Members have identities in place of a `name`. */
+  /** Cluster members are verified by their identity, so they need no `name`. */
   async dial(ip: string, port: number, name = 'l'): Promise<CoreConnection> {
     const id = this.#core.quicConnect(this.#handle, ip, port, name);
     const connection = this.#adopt(id);
@@ -151,13 +151,16 @@ export class CoreEndpoint implements QuicServer {
   }
 
   async abort(): Promise<void> {
-    // What was ordered before leaves before.
+    // Commands that were queued earlier must be sent first.
     this.#flush();
     this.order(QuicOrder.CLOSE, 0, 0);
     await this.#closed;
   }
 
-  /** Orders of one turn of the event loop leave together: they share packets, and one call of the system. */
+  /**
+   * Queues a command. Those of one event loop iteration are flushed together, so they share packets and a
+   * system call.
+   */
   order(order: number, connection: number, stream: number, ...bytes: readonly Uint8Array[]): void {
     this.#core.quicOrder(this.#handle, order, connection, stream, ...bytes);
     for (const part of bytes) this.#orderedBytes += part.length;
@@ -165,13 +168,16 @@ export class CoreEndpoint implements QuicServer {
     if (this.#orderedBytes >= FLUSH_BYTES) this.#flush();
   }
 
-  /** A message is whole. The first one of a turn leaves at once, so that the other end works meanwhile. */
+  /**
+   * Called when a message is complete. The first one of an iteration is flushed at once, so that the peer can
+   * start working.
+   */
   flushFirstMessage(): void {
     if (!this.#hasFlushedEarly) this.#flush();
     this.#hasFlushedEarly = true;
   }
 
-  /** A stream carries a body. */
+  /** Called when a stream carries a large body. */
   markBulkTransfer(): void {
     this.#isHeavy = true;
     this.#flushSoon();
@@ -263,7 +269,7 @@ export class CoreConnection implements QuicConnection {
     return peerIdFromCertificate(this.#proof);
   }
 
-  /** Address and port of a visitor. */
+  /** The address and port of a client without a certificate. */
   get visitor(): readonly [string, number] {
     const [address = '', port] = this.#proof.toString().split(' ');
     return [address, Number(port)];
@@ -341,7 +347,10 @@ export class CorePipe implements RawPipe {
   readonly #release: () => void;
   #sink: RawSink | undefined;
   #unconfirmedBytes = 0;
-  /** Bytes since the other direction had some: sent ones count up, received ones down. */
+  /**
+   * The bytes transferred since the direction last changed: positive for sent ones, negative for received
+   * ones.
+   */
   #runBytes = 0;
   #waiting: ((error?: unknown) => void) | undefined;
   #isFinished = false;
@@ -364,7 +373,7 @@ export class CorePipe implements RawPipe {
     else queueMicrotask(() => sink.failed(failure));
   }
 
-  /** Little more is delivered until `resume`. */
+  /** Pauses reading until `resume`. A few more bytes may still be delivered. */
   pause(): void {
     this.#order(QuicOrder.PAUSE);
   }
@@ -474,7 +483,7 @@ class Queue<T> {
     else waiter.resolve(item);
   }
 
-  /** The next one; rejects when there will be none. */
+  /** Resolves with the next item, or rejects if the queue has failed. */
   shift(): Promise<T> {
     const item = this.#items.shift();
     if (item !== undefined) return Promise.resolve(item);

@@ -51,7 +51,7 @@ const SIGNATURE_START = Buffer.from('0440', 'hex');
 const KEY_END = EXTENSION_START.length + 32;
 const EXTENSION_BYTES = KEY_END + SIGNATURE_START.length + 64;
 
-/** DER both; the key is PKCS#8. */
+/** Both are DER; the key is PKCS#8. */
 export interface QuicCertificate {
   readonly certificate: Buffer;
   readonly key: Buffer;
@@ -81,15 +81,15 @@ export async function certifyForQuic({ privateKey, peerId }: NodeKey): Promise<Q
 }
 
 /**
- * Who signed the key of a certificate; throws `peer-rejected` unless it is an ed25519 identity. The handshake
- * proves that key.
+ * Returns the identity that signed a certificate's key, whose possession the handshake proves. Throws
+ * `peer-rejected` unless it is ed25519.
  */
 export function peerIdFromCertificate(certificate: Buffer): PeerId {
   let signer: Buffer | undefined;
   try {
     signer = signerOf(certificate);
   } catch {
-    // Neither parser has a type for "this is no certificate".
+    // Neither parser has a specific error type for a malformed certificate.
   }
   if (signer === undefined) {
     throw new PredastoreError('peer-rejected', 'the other end has no ed25519 identity');

@@ -5,7 +5,7 @@ import type { RawPipe } from '../framing/raw-pipe.ts';
 import type { PeerId } from '../transport.ts';
 
 export interface QuicConnection {
-  /** Who proved itself at the other end. Throws `peer-rejected` when it has no identity of ours. */
+  /** The authenticated peer. Throws `peer-rejected` if it has no ed25519 identity. */
   peer(): PeerId;
   /** The next stream that the other end opens; rejects when the connection is gone. */
   inboundPipe(): Promise<RawPipe>;
@@ -17,7 +17,10 @@ export interface QuicConnection {
 
 export interface QuicServer {
   readonly port: number;
-  /** The next connection whose handshake succeeded. Anybody's does: who it is is the caller's business. */
+  /**
+   * The next connection whose handshake succeeded. Any peer can complete one, so the caller must check its
+   * identity.
+   */
   inboundConnection(): Promise<QuicConnection>;
   abort(): Promise<void>;
 }
@@ -25,7 +28,7 @@ export interface QuicServer {
 export interface QuicLibrary {
   listen(ip: string, port: number): Promise<QuicServer>;
   dial(ip: string, port: number): Promise<QuicConnection>;
-  /** Closes the sockets of what was dialled. */
+  /** Closes the sockets of outgoing connections. */
   close(): Promise<void>;
 }
 
@@ -39,7 +42,10 @@ export interface QuicLimits {
   readonly connections?: number;
   readonly streamWindowBytes: number;
   readonly connectionWindowBytes: number;
-  /** What a connection may have under way until as much of it was read; default: the window. */
+  /**
+   * The initial connection window, which applies until that many bytes have been read. Default: the full
+   * window.
+   */
   readonly firstWindowBytes?: number;
   /** For WAN links: congestion control backs off only on heavy loss, and ignores queueing delay. */
   readonly isLossy?: boolean;

@@ -9,7 +9,7 @@ import { messageOf } from '../../../base/core/errors.ts';
 import { lagFree, afterTurn, type Clock, type Timer } from '../../../base/platform/clock.ts';
 import type { CorePipe } from './quic-core.ts';
 
-/** As those of a server that listens: fewer reads of large bodies. */
+/** The same as for the sockets of a listening server. It reduces the number of reads for large bodies. */
 const HIGH_WATER_MARK_BYTES = 256 * 1024;
 
 export interface QuicSocketOptions {
@@ -22,12 +22,12 @@ export interface QuicSocketOptions {
 }
 
 export class QuicSocket extends Duplex {
-  /** What Express and others ask a socket for. */
+  /** Express and other libraries read this property to detect TLS. */
   readonly encrypted = true;
   readonly tlsVersion = '1.3';
   readonly remoteAddress: string;
   readonly remotePort: number;
-  /** As a socket of node:net says it. */
+  /** The idle timeout, as in node:net. */
   timeout = 0;
   readonly #pipe: CorePipe;
   readonly #clock: Clock;
@@ -115,16 +115,16 @@ export class QuicSocket extends Duplex {
     done(error);
   }
 
-  // --- As sockets of node:net have it ---
+  // --- Compatibility with the sockets of node:net ---
 
-  /** Sends what was written, and goes. */
+  /** Sends the remaining bytes, and then closes. */
   destroySoon(): void {
     if (this.writable) this.end();
     if (this.writableFinished) this.destroy();
     else this.once('finish', () => this.destroy());
   }
 
-  /** Emits `timeout` after so long without a byte; 0: never. */
+  /** Emits `timeout` after `limitMs` without traffic. 0 disables the timeout. */
   setTimeout(limitMs: number, action?: () => void): this {
     this.timeout = limitMs;
     this.#timer?.cancel();
@@ -166,7 +166,7 @@ export class QuicSocket extends Duplex {
   }
 }
 
-/** HTTP knows this code: the other end is gone. */
+/** Node's HTTP stack treats ECONNRESET as a lost connection. */
 function resetBy(error: unknown): Error {
   return Object.assign(new Error(messageOf(error), { cause: error }), { code: 'ECONNRESET' });
 }

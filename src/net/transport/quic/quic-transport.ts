@@ -41,12 +41,12 @@ const MIB = 1024 * 1024;
 const STREAM_WINDOW_BYTES = 8 * MIB;
 assert(STREAM_WINDOW_BYTES > TRANSPORT_CREDIT_BYTES, 'the stream window is above our credit');
 const CONNECTION_WINDOW_BYTES = 64 * MIB;
-/** A killed peer is noticed after this long; own deadlines per operation lie above. */
+/** A killed peer is detected after this long. The timeouts of operations are longer. */
 const IDLE_TIMEOUT_MS = 3_000;
 const KEEPALIVE_MS = 1_000;
 /** How long an unknown peer may take to open the stream on which it receives the rejection. */
 const REFUSAL_TIMEOUT_MS = 1_000;
-/** For the refusal to reach it before the connection is cut. */
+/** The time for the rejection to reach the peer before the connection is closed. */
 const REFUSAL_DELIVERY_MS = 250;
 /** A QUIC stream needs no handshake, so many may be opened in one turn of the event loop. */
 const OPENING_MAX = 128;
@@ -166,7 +166,7 @@ class QuicListener implements TransportListener {
   readonly #acceptor: ChannelAcceptor;
   readonly #options: AdapterOptions;
   readonly #connections = new Set<QuicConnection>();
-  /** Of members, oldest first. */
+  /** The connections of members, oldest first. */
   readonly #admitted = new Set<QuicConnection>();
   readonly #byPeer = new Map<PeerId, Set<QuicConnection>>();
   readonly #accepting: Promise<void>;
@@ -219,8 +219,7 @@ class QuicListener implements TransportListener {
   }
 
   /**
-   * A peer that dials again and again costs us its oldest connection each time, and never more than its
-   * share.
+   * Closes the oldest connection of a peer that exceeds its limit, so that redialing cannot exhaust the node.
    */
   #makeRoom(raw: QuicConnection, peer: PeerId): void {
     const connections = this.#byPeer.get(peer) ?? new Set();

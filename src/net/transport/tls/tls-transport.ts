@@ -42,7 +42,10 @@ const ALPN = 'predastore-shard/1';
 const CIPHERS = 'TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256';
 /** Sockets from known and unknown peers together. */
 const INCOMING_SOCKETS_MAX = 16_384;
-/** Towards one peer at once: more only delay each other, and a channel may become free meanwhile. */
+/**
+ * Concurrent handshakes with one peer. More would only delay each other, and a channel may become free
+ * meanwhile.
+ */
 const HANDSHAKES_MAX = 8;
 
 type SharedTlsOptions = SecureContextOptions & CommonConnectionOptions;
@@ -147,7 +150,7 @@ class TlsListener implements TransportListener {
   readonly #server: Server;
   readonly #acceptor: ChannelAcceptor;
   readonly #options: AdapterOptions;
-  /** Every TCP socket, also those still shaking hands. */
+  /** Every TCP socket, including those that are still in the handshake. */
   readonly #sockets = new Set<Socket>();
   #closing: Promise<void> | undefined;
 
@@ -216,7 +219,7 @@ function listening(server: Server, address: PeerAddress): Promise<void> {
   });
 }
 
-/** Before the kernel probes a silent socket. */
+/** The idle time before the kernel probes a socket. */
 const KEEPALIVE_MS = 1_000;
 
 /** Adapts a TLS socket to RawPipe. */
@@ -289,7 +292,8 @@ async function certify(nodeKey: NodeKey): Promise<TlsMaterial> {
 }
 
 /**
- * The identity that the other end proved in the handshake; throws `peer-rejected` when it has none of ours.
+ * The identity that the other end proved in the handshake; throws `peer-rejected` if it is not an ed25519
+ * key.
  */
 function authenticatedPeer(socket: TLSSocket): PeerId {
   const key = socket.getPeerX509Certificate()?.publicKey;
