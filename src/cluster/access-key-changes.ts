@@ -34,6 +34,8 @@ export interface AccessKeyChangesParts {
   readonly hasEnded: (record: AccessKeyRecord) => boolean;
   readonly roleKeyExpiry: (record: AccessKeyRecord) => string | undefined;
   readonly endRoleSessions: (id: string, revoked: readonly AccessKeyRecord[]) => Promise<void>;
+  /** The names of the roles that an account manages through IAM. */
+  readonly rolesOfTenant: (account: string) => readonly string[];
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
@@ -119,13 +121,25 @@ export class AccessKeyChanges implements AdminKeys {
     const also_revoked = created.slice(0, ACCESS_KEYS_PER_PAGE_MAX).map((record) => record.id);
     if (removed !== undefined) await removeUnusedUser(keys, removed);
     if (!keepsCreated) await this.#endRoleSessions(id, removed, created);
-    if (removed !== undefined) return { ...describe(removed), ...(created.length > 0 && { also_revoked }) };
+    if (removed !== undefined)
+      return {
+        ...describe(removed),
+        ...(created.length > 0 && { also_revoked }),
+        ...this.#toReview(removed),
+      };
     if (isConfigured(id)) throw configuredKey(id, created.length);
     const account = created[0]?.account;
     if (account === undefined) throw noSuchKey(id);
     const unknown = { name: '', created: '', expires: '', limited: false };
     return { access_key_id: id, account, ...unknown, status: 'deleted', also_revoked };
   };
+
+  /** A key without a policy may have made any of these roles trust its thief. */
+  #toReview({ account, policy, iam, derived }: AccessKeyRecord): { roles_to_review?: string[] } {
+    const isUnrestricted = policy === undefined && iam === undefined && derived?.role === undefined;
+    const names = isUnrestricted ? this.#parts.rolesOfTenant(account) : [];
+    return names.length === 0 ? {} : { roles_to_review: names.slice(0, ACCESS_KEYS_PER_PAGE_MAX) };
+  }
 
   async #endRoleSessions(
     id: string,

@@ -198,5 +198,10 @@ export const adminRevokeKey = operation('AdminRevokeKey', {
       accessKeyId,
       'The keys that it created, directly or not; the list may be truncated. Absent: none.',
     ).optional(),
+    roles_to_review: list(
+      ACCESS_KEYS_PER_PAGE_MAX,
+      text([1, 64]),
+      'Roles that the key may have created or changed through IAM. They keep working.',
+    ).optional(),
   },
 });

@@ -65,6 +65,10 @@ export function startKeys(
     isConfigured: (id) => configured.find(id) !== undefined,
     hasEnded: userKeys.hasEnded,
     roleKeyExpiry: userKeys.roleKeyExpiry,
+    rolesOfTenant: (account) =>
+      metadata.roles
+        .list()
+        .flatMap((role) => (role.account === account && role.iam !== undefined ? role.name : [])),
     endRoleSessions: new Revocations(metadata, common.logger).endRoleSessions,
   });
   const runtime = { clock, random, metrics, logger: logger.child({ part: 'key service' }) };

@@ -254,7 +254,9 @@ describe('who may manage an account', () => {
   test('revoking a key ends the keys that it created for users, and the users stay', async () => {
     const leaked = await operatorsKey();
     const user = await userWithKey(leaked, 'left-behind');
-    await cluster.ask(1, 'AdminRevokeKey', { access_key_id: leaked.id });
+    await leaked.iam.createRole({ RoleName: 'kept', AssumeRolePolicyDocument: trusting(leaked.account) });
+    const revoked = await cluster.ask(1, 'AdminRevokeKey', { access_key_id: leaked.id });
+    expect(revoked.roles_to_review).toEqual(['kept']);
     expect(await outcome(user.sts.getCallerIdentity({}))).toBe('InvalidClientTokenId');
     expect((await (await operatorsKey(leaked.account)).iam.listUsers({})).Users).toEqual([user.User]);
   });

@@ -47,6 +47,7 @@ export async function nodeOf(
   const revocations = new Revocations({ ...metadata, members: { isFinalized: finalized } }, logger);
   const admin = new AccessKeyChanges({
     ...common,
+    rolesOfTenant: () => [],
     endRoleSessions: revocations.endRoleSessions,
     isConfigured,
     hasEnded: userKeys.hasEnded,

@@ -46,6 +46,7 @@ beforeEach(() => {
   const cipher = accessKeyCipher(Buffer.alloc(32, 1));
   const isConfigured = (id) => id === 'CONFIGURED';
   changes = new AccessKeyChanges({
+    rolesOfTenant: () => [],
     endRoleSessions: async () => undefined,
     keys: table,
     cipher,

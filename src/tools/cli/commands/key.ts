@@ -127,7 +127,10 @@ async function revoke(calls: NodeCalls, { flags, id }: Asked): Promise<void> {
   const ended = await calls.askAny('AdminRevokeKey', { access_key_id: id, ...keeping });
   const created = (ended.also_revoked ?? []).map((other) => `${other}  is revoked with its creator`);
   const what = ended.created === '' ? 'was deleted earlier' : `is revoked (${describe(ended)})`;
-  report(flags, ended, [`${id}  ${what}`, ...created]);
+  const roles = (ended.roles_to_review ?? []).map(
+    (name) => `role ${name} keeps working; if the key was leaked, check whom it trusts`,
+  );
+  report(flags, ended, [`${id}  ${what}`, ...created, ...roles]);
 }
 
 function limitsIn(flags: Flags): Limits {
