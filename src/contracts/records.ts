@@ -6,7 +6,7 @@ import type { Machine } from './cluster-record.ts';
 import type { DigestAlgorithm } from '../base/core/body.ts';
 import type { NodeId, WriteId } from '../base/core/ids.ts';
 import type { AclRecord } from './acl-record.ts';
-import type { BucketSettings, Quota, RateLimit } from './bucket-settings.ts';
+import type { BucketSettings } from './bucket-settings.ts';
 import type { ForkRecord } from './forks.ts';
 import type { IamIdentity } from './iam.ts';
 import type { KeyDerivation } from './key-derivation.ts';
@@ -347,18 +347,6 @@ export interface TruncationRecord {
 export interface FloorRecord {
   readonly v: 1;
   readonly floor: number;
-}
-
-/** What an account may have. */
-export interface QuotaRecord {
-  readonly v: 1;
-  readonly quota: Quota;
-}
-
-/** The rate limit of an account. */
-export interface RateLimitRecord {
-  readonly v: 1;
-  readonly rateLimit: RateLimit;
 }
 
 /**

@@ -39,6 +39,8 @@ import { ViewFollower } from './log/view-follower.ts';
 import { QuotaGate } from './quota/quota-gate.ts';
 import type { DeletionQuorum } from './quorum/deletion-quorum.ts';
 import type { ViewComparison } from './quorum/view-comparison.ts';
+import { KEY_USES, WEBHOOKS } from './records/kinds.ts';
+import type { RecordKind } from './records/record-kind.ts';
 import { StreamLineage } from './recovery/stream-lineage.ts';
 import { ViewExport } from './recovery/view-export.ts';
 import { healView, type HealerParts } from './recovery/view-healer.ts';
@@ -55,7 +57,6 @@ import { joinTokenTable, type JoinTokenTable } from './tables/join-token-table.t
 import { accessKeyTable, kmsKeyTable, type AccessKeyTable, type KmsKeyTable } from './tables/key-tables.ts';
 import { memberTable, type MemberTable } from './tables/member-table.ts';
 import {
-  keyUseTable,
   lifecycleTable,
   rateLimitTable,
   scheduleTable,
@@ -64,12 +65,12 @@ import {
   type LifecycleTable,
 } from './tables/note-tables.ts';
 import { objectTable, type ObjectTable } from './tables/object-table.ts';
+import { recordTable, type RecordTable } from './tables/record-table.ts';
 import { RevokedSessions } from './tables/revoked-sessions.ts';
 import { providerTable, roleTable } from './tables/role-tables.ts';
 import type { TableParts } from './tables/table-parts.ts';
 import { uploadTable, type UploadTable } from './tables/upload-table.ts';
 import { versionTable, type VersionTable } from './tables/version-table.ts';
-import { webhookTable } from './tables/webhook-table.ts';
 import { warmView, type ViewMaintenance } from './view/view-maintenance.ts';
 import type { View, ViewSnapshot } from './view/view.ts';
 
@@ -145,6 +146,8 @@ export interface PlaneParts {
 }
 
 export class StreamMetadata {
+  /** Returns the table of a record kind. */
+  readonly records: <Kept extends object>(kind: RecordKind<Kept>) => RecordTable<Kept>;
   readonly objects: ObjectTable;
   readonly versions: VersionTable;
   readonly buckets: BucketTable;
@@ -199,6 +202,7 @@ export class StreamMetadata {
       catchUp: () => this.#catchUpWritten(),
       delivered: feed.delivered,
     };
+    this.records = (kind) => recordTable(tables, kind);
     this.objects = objectTable(tables);
     this.versions = versionTable(tables);
     this.members = memberTable(tables);
@@ -210,7 +214,7 @@ export class StreamMetadata {
     this.uploads = uploadTable(tables);
     this.joinTokens = joinTokenTable(tables);
     this.accessKeys = accessKeyTable(tables, holds);
-    this.keyUses = keyUseTable(tables);
+    this.keyUses = this.records(KEY_USES);
     this.kmsKeys = kmsKeyTable(tables, admin);
     this.keyErasure = new KeyErasureSteps(parts);
     this.lifecycle = lifecycleTable(tables);
@@ -220,7 +224,7 @@ export class StreamMetadata {
     this.sites = siteTable(tables);
     this.snapshots = new SnapshotTable({ ...parts, ...tables, barrier: () => this.#catchUp() });
     this.schedules = scheduleTable(tables, room);
-    this.webhooks = webhookTable(tables, () => this.#catchUp());
+    this.webhooks = { ...this.records(WEBHOOKS), catchUp: () => this.#catchUp() };
     this.roles = roleTable(tables, () => this.#catchUp());
     this.providers = providerTable(tables, () => this.#catchUp());
     this.revokedSessions = new RevokedSessions({ ...parts, ...tables });

@@ -8,9 +8,8 @@
 //   s.<bucket id>.<snapshot number>.<key>        _m.snapshot.<number>, _m.snapshot-counter
 //   _x.<write id> (orphan marks)                 _w.<store id> (earlier versions only)
 //   _m.last-policy.<bucket id>
-//   _m.floor, _m.succession, _m.truncation, _m.lifecycle, _m.cluster, _m.version, _m.key-use.<group>
-//   _m.quota.<account>, _m.rate.<account>, _m.site.<name>, _m.schedule.<account>.<name>, _m.webhook.<name>
-//   _m.role.<account>.<name>, _m.oidc.<account>.<issuer>, _m.revoked.<access key id>, _m.revocation-clock
+//   _m.floor, _m.succession, _m.truncation, _m.lifecycle, _m.cluster, _m.version
+//   _m.<prefix>, _m.<prefix>.<name> (record kinds: records/record-kind.ts)
 //
 // In a name, '/' becomes '.', `[A-Za-z0-9_-]` stay as they are, every other UTF-8 byte becomes `=HH`, and an
 // empty segment becomes `=`. The encoding is injective and keeps directories as subject prefixes. It turns
@@ -40,8 +39,6 @@ export const LIFECYCLE_SUBJECT = '$KV.s3._m.lifecycle';
 export const TRUNCATION_SUBJECT = '$KV.s3._m.truncation';
 /** Random bytes that fill a block of the stream (space/key-erasure.ts). Views ignore them like a barrier. */
 export const PADDING_SUBJECT = '$KV.s3._b.padding';
-/** The tokens with which machines may join (tables/join-token-table.ts). */
-export const JOIN_TOKENS_SUBJECT = '$KV.s3._m.join';
 /** The highest number that a snapshot ever had. */
 export const SNAPSHOT_COUNTER_SUBJECT = '$KV.s3._m.snapshot-counter';
 /** Counts the hours for which revocations have been kept (tables/revoked-sessions.ts). */
@@ -70,18 +67,20 @@ const BARRIERS = `${ROOT}_b.`;
 const WITNESSES = `${ROOT}_w.`;
 const ORPHAN_MARKS = `${ROOT}_x.`;
 const GUARDS = `${ROOT}_g.`;
-const NOTES = `${ROOT}_m.`;
-const QUOTAS = `${NOTES}quota.`;
-const RATE_LIMITS = `${NOTES}rate.`;
-const SITES = `${NOTES}site.`;
+export const NOTES = `${ROOT}_m.`;
 const SNAPSHOTS = `${NOTES}snapshot.`;
 const LAST_POLICIES = `${NOTES}last-policy.`;
-const SCHEDULES = `${NOTES}schedule.`;
-const WEBHOOKS = `${NOTES}webhook.`;
-const ROLES = `${NOTES}role.`;
-const PROVIDERS = `${NOTES}oidc.`;
-const KEY_USES = `${NOTES}key-use.`;
-const REVOKED_SESSIONS = `${NOTES}revoked.`;
+
+/** The notes that backups omit. They describe one particular stream, or must not outlast it. */
+const UNSAVED_NOTES: readonly string[] = [
+  FLOOR_SUBJECT,
+  SUCCESSION_SUBJECT,
+  LIFECYCLE_SUBJECT,
+  TRUNCATION_SUBJECT,
+  REVOCATION_CLOCK_SUBJECT,
+  `${NOTES}revoked.`,
+  `${NOTES}join`,
+];
 
 /** Every note of the cluster about itself. */
 export const ALL_NOTES: readonly string[] = [`${WITNESSES}>`, `${NOTES}>`];
@@ -254,93 +253,10 @@ export function guardSubject(id: NodeId, number: number): string {
   return `${GUARDS}${id}.${number}`;
 }
 
-/** What an account may have. */
-export function quotaSubject(account: string): string {
-  return `${QUOTAS}${encodeName(account)}`;
-}
-
-/** Whose quota a subject names. */
-export function quotaAccount(subject: string): string | undefined {
-  return nameAfter(QUOTAS, subject);
-}
-
-export function rateLimitSubject(account: string): string {
-  return `${RATE_LIMITS}${encodeName(account)}`;
-}
-
-/** Whose rate limit a subject names. */
-export function rateLimitAccount(subject: string): string | undefined {
-  return nameAfter(RATE_LIMITS, subject);
-}
-
-export function siteSubject(name: string): string {
-  return `${SITES}${encodeName(name)}`;
-}
-
-/** Which replication site a subject names. */
-export function siteNameOf(subject: string): string | undefined {
-  return nameAfter(SITES, subject);
-}
-
-export function scheduleSubject(account: string, name: string): string {
-  return `${SCHEDULES}${encodeName(account)}.${encodeName(name)}`;
-}
-
-export const isScheduleSubject = (subject: string): boolean => subject.startsWith(SCHEDULES);
-
-export function webhookSubject(name: string): string {
-  return `${WEBHOOKS}${encodeName(name)}`;
-}
-
-/** Which webhook a subject names. */
-export const webhookIn = (subject: string): string | undefined => nameAfter(WEBHOOKS, subject);
-
-export const roleSubject = (account: string, name: string): string =>
-  ROLES + encodeName(`${account}/${name}`);
-
-/** Which role a subject names, as `ACCOUNT/NAME`. */
-export const roleIn = (subject: string): string | undefined => nameAfter(ROLES, subject);
-
-export const providerSubject = (account: string, name: string): string =>
-  PROVIDERS + encodeName(`${account}/${name}`);
-
-/** Which OIDC provider a subject names, as `ACCOUNT/NAME`. */
-export const providerIn = (subject: string): string | undefined => nameAfter(PROVIDERS, subject);
-
-export const keyUsesSubject = (group: string): string => KEY_USES + group;
-
-export const revokedSessionSubject = (accessKeyId: string): string =>
-  REVOKED_SESSIONS + encodeName(accessKeyId);
-
-/** The access key id of the session that a subject revokes. */
-export const revokedSessionIn = (subject: string): string | undefined => nameAfter(REVOKED_SESSIONS, subject);
-
-/** Whether the subject is that of a role, an OIDC provider or a revocation. */
-export const isSessionNote = (subject: string): boolean =>
-  subject.startsWith(NOTES) &&
-  [ROLES, PROVIDERS, REVOKED_SESSIONS].some((start) => subject.startsWith(start));
-
-function nameAfter(start: string, subject: string): string | undefined {
-  return subject.startsWith(start) ? decodeName(subject.slice(start.length))?.toString('utf8') : undefined;
-}
-
-/** Notes that do not describe one particular stream. Unlike the others, they belong in backups. */
+/** Whether backups and rebuilt views keep a note. They keep every kind that is not listed as an exception. */
 export const isOperatorNote = (subject: string): boolean =>
-  subject === CLUSTER_SUBJECT ||
-  subject === VERSION_SUBJECT ||
-  subject === SNAPSHOT_COUNTER_SUBJECT ||
-  [
-    QUOTAS,
-    RATE_LIMITS,
-    SITES,
-    SCHEDULES,
-    SNAPSHOTS,
-    LAST_POLICIES,
-    WEBHOOKS,
-    ROLES,
-    PROVIDERS,
-    KEY_USES,
-  ].some((start) => subject.startsWith(start));
+  subject.startsWith(NOTES) &&
+  !UNSAVED_NOTES.some((note) => (note.endsWith('.') ? subject.startsWith(note) : subject === note));
 
 /** Where a write is marked as an orphan (blob-ledger.ts). */
 export function orphanMarkSubject(write: WriteId): string {

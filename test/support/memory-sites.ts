@@ -2,12 +2,13 @@
 
 import { SecretCipher } from '../../src/auth/secret-cipher.ts';
 import { parseSiteSettings } from '../../src/contracts/config/load-config.ts';
-import { decodeSite, encodeRecord } from '../../src/metadata/records/record-codec.ts';
+import { encodeRecord } from '../../src/metadata/records/record-codec.ts';
 import { systemClock } from '../../src/base/platform/clock.ts';
 import { silentLogger } from '../../src/base/platform/log.ts';
 import { systemRandom } from '../../src/base/platform/random.ts';
 import { openSites } from '../../src/features/replication/sites/replication-sites.ts';
 import { REGION } from './service-bench.ts';
+import { SITES } from '../../src/metadata/records/kinds.ts';
 
 /** Nothing connects to it. */
 export const SITE_CONNECTION = {
@@ -21,7 +22,7 @@ export function memorySites(
   configured,
   { buckets = () => [], stored = new Map(), logger = silentLogger } = {},
 ) {
-  const get = (name) => (stored.has(name) ? decodeSite(stored.get(name)) : undefined);
+  const get = (name) => (stored.has(name) ? SITES.decode(stored.get(name)) : undefined);
   const table = {
     get,
     list: () => [...stored.keys()].sort().map(get),

@@ -7,6 +7,7 @@ import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync, writeSync } from 'node:fs';
 import { Buffer } from 'node:buffer';
 import { join } from 'node:path';
+import { QUOTAS } from '../../dist/src/metadata/records/kinds.js';
 import { encodeObject, encodeRecord } from '../../dist/src/metadata/records/record-codec.js';
 import * as subjects from '../../dist/src/metadata/subjects.js';
 import { scanObjects } from '../../dist/src/metadata/view/listing.js';
@@ -55,7 +56,7 @@ function* changesOf(round) {
     subjects.bucketSubject(bucket.name),
     encodeRecord({ ...bucket, state: 'active', public: false, declared: false }),
   ];
-  yield [subjects.quotaSubject('1'), encodeRecord({ v: 1, quota: { objects: round + 1 } })];
+  yield [QUOTAS.subject('1'), encodeRecord({ v: 1, quota: { objects: round + 1 } })];
   for (let key = 0; key < KEYS; key += 1) {
     const [chance] = digest(`chance ${key} ${round}`);
     if (chance < 60) yield [subjectOf(key), objectOf(key, round)];
@@ -71,7 +72,7 @@ const QUESTIONS = [
   (view) => view.read((tables) => scanObjects(tables, { ...page, delimiter: '/', after: '' })),
   (view) =>
     view.read((tables) => scanVersions(tables, { ...page, delimiter: '', keyMarker: '', versionMarker: '' })),
-  (view) => view.read(() => [view.decoded.buckets.list(), [...view.decoded.quotas.records()]]),
+  (view) => view.read(() => [view.decoded.buckets.list(), [...view.decoded.of(QUOTAS).records()]]),
   (view) => view.usage('b1'),
   (view) =>
     view.read(() =>

@@ -20,7 +20,8 @@ import type { CounterMetric, Metrics } from '../../base/platform/metrics.ts';
 import type { MetadataLog } from '../log/metadata-log.ts';
 import type { ViewFeed } from '../log/view-feed.ts';
 import { decodeObject, isDeleteMarker } from '../records/record-codec.ts';
-import { isObjectSubject, isSessionNote, kmsKeyOf, parseSubject } from '../subjects.ts';
+import { isSessionNote } from '../records/kinds.ts';
+import { isObjectSubject, kmsKeyOf, parseSubject } from '../subjects.ts';
 import type { View } from '../view/view.ts';
 import { Holds, type Revealed } from './holds.ts';
 

@@ -22,6 +22,7 @@ import { settled } from '../../base/platform/task.ts';
 import type { View } from '../view/view.ts';
 import { bucketCharge, minus, NO_CHARGE, partCharge, plus, positivePart, type Charge } from './charge.ts';
 import { UnwrittenUsage, type UnwrittenMessages } from './unwritten-usage.ts';
+import { QUOTAS } from '../records/kinds.ts';
 
 /** Delete markers and open uploads together may exceed the limit of objects by this many. */
 export const MARKERS_AND_UPLOADS_ALLOWANCE = 10_000;
@@ -91,7 +92,9 @@ export class QuotaGate {
 
   /** Whether the bucket or its account has a quota. If not, a write needs no other method. */
   isLimited(bucket: BucketRecord): boolean {
-    return this.#quotaOf(bucket) !== undefined || this.#view.decoded.quotas.get(bucket.account) !== undefined;
+    return (
+      this.#quotaOf(bucket) !== undefined || this.#view.decoded.of(QUOTAS).get(bucket.account) !== undefined
+    );
   }
 
   /** Holds room for a body until the reservation is released or committed. Rejects with `quota-exceeded`. */
@@ -123,7 +126,8 @@ export class QuotaGate {
   }
 
   #scopeOf({ id, account }: BucketRecord): Scope {
-    const name = this.#view.decoded.quotas.get(account) === undefined ? `bucket ${id}` : `account ${account}`;
+    const name =
+      this.#view.decoded.of(QUOTAS).get(account) === undefined ? `bucket ${id}` : `account ${account}`;
     const scope = this.#scopes.get(name) ?? { name, held: new Map(), waiting: [], isCounting: false };
     this.#scopes.set(name, scope);
     return scope;
@@ -200,7 +204,7 @@ export class QuotaGate {
       const limit = exceededLimit(ofBucket, plus(bucketCharge(usage), pending), growth);
       if (limit !== undefined) return refusalText('bucket', limit, usage.snapshotBytes > 0 || retains(claim));
     }
-    const ofAccount = view.decoded.quotas.get(bucket.account)?.record;
+    const ofAccount = view.decoded.of(QUOTAS).get(bucket.account)?.record.quota;
     if (ofAccount === undefined) return undefined;
     const unwritten = isCounted ? NO_CHARGE : this.#unwritten.ofAccount(bucket.account);
     const pending = plus(unwritten, heldAgainst(scope, claim));

@@ -8,11 +8,11 @@
 // (blob-pack.ts). The other fields stay plain, so a listing unpacks nothing.
 
 import { withFormatVersion } from '../../contracts/blob-origin.ts';
-import { quota, rateLimit, settings } from '../../contracts/bucket-settings.ts';
+import { settings } from '../../contracts/bucket-settings.ts';
 import { clusterFields, machineFields, type ClusterRecord } from '../../contracts/cluster-record.ts';
 import type { VersionRecord } from '../../contracts/cluster-version.ts';
 import { forkFields } from '../../contracts/forks.ts';
-import { iamIdentityFields, keyUsesFields, type KeyUsesRecord } from '../../contracts/iam.ts';
+import { iamIdentityFields } from '../../contracts/iam.ts';
 import { keyDerivationFields } from '../../contracts/key-derivation.ts';
 import type {
   AccessKeyRecord,
@@ -24,23 +24,12 @@ import type {
   NodeRecord,
   ObjectRecord,
   PartRecord,
-  QuotaRecord,
-  RateLimitRecord,
   RingRecord,
   SuccessionRecord,
   TruncationRecord,
   UploadRecord,
 } from '../../contracts/records.ts';
-import {
-  providerFields,
-  roleFields,
-  type ProviderRecord,
-  type RevocationRecord,
-  type RoleRecord,
-} from '../../contracts/roles.ts';
-import { siteFields, type SiteRecord } from '../../contracts/sites.ts';
-import { scheduleFields, type ScheduleRecord } from '../../contracts/snapshot-schedules.ts';
-import { webhookFields, type WebhookRecord } from '../../contracts/webhooks.ts';
+import type { RevocationRecord } from '../../contracts/roles.ts';
 import {
   anyFields,
   checked,
@@ -77,26 +66,18 @@ export function encodeRecord(
     | BucketRecord
     | ClusterRecord
     | FloorRecord
-    | KeyUsesRecord
     | KmsKeyRecord
     | LifecycleRecord
     | NodeRecord
     | PartRecord
-    | ProviderRecord
-    | QuotaRecord
-    | RateLimitRecord
     | RevocationRecord
     | RingRecord
-    | RoleRecord
-    | ScheduleRecord
-    | SiteRecord
     | SuccessionRecord
     | TruncationRecord
     | UploadRecord
-    | VersionRecord
-    | WebhookRecord,
+    | VersionRecord,
 ): Buffer {
-  return bounded(Buffer.from(JSON.stringify('blobs' in record ? withFormatVersion(record) : record)));
+  return encodeJson('blobs' in record ? withFormatVersion(record) : record);
 }
 
 /** As `encodeRecord`, for those that name blobs: an object may have so many that they have to be packed. */
@@ -112,10 +93,12 @@ function* encoding(given: ObjectRecord | PartRecord): Steps<Buffer> {
   }
   const { blobs, parts, ...summary } = record as ObjectRecord;
   const packed = yield* packBlobs({ blobs, ...(parts && { parts }) });
-  return bounded(Buffer.from(JSON.stringify({ ...summary, packed })));
+  return encodeJson({ ...summary, packed });
 }
 
-function bounded(bytes: Buffer): Buffer {
+/** As `encodeRecord`, for a record whose type the caller knows. */
+export function encodeJson(record: object): Buffer {
+  const bytes = Buffer.from(JSON.stringify(record));
   if (bytes.length > METADATA_RECORD_BYTES_MAX) {
     throw new PredastoreError(
       'internal',
@@ -275,8 +258,6 @@ export const decodeAccessKey = (bytes: Uint8Array) =>
     if (record['v'] !== 2) requireFirstVersion(record);
     return checked(accessKey, record, 'access key');
   }) as AccessKeyRecord;
-export const decodeKeyUses = (bytes: Uint8Array) =>
-  decode('uses of access keys', keyUsesFields, bytes) as KeyUsesRecord;
 export const decodeRing = (bytes: Uint8Array) => decode('ring', ring, bytes) as RingRecord;
 export const decodeCluster = (bytes: Uint8Array) => decode('cluster', clusterFields, bytes) as ClusterRecord;
 export const decodeLifecycle = (bytes: Uint8Array) =>
@@ -293,19 +274,6 @@ export const decodeVersion = (bytes: Uint8Array) =>
   (decode('cluster version', fields({ version: count }, {}), bytes) as VersionRecord).version;
 export const decodeFloor = (bytes: Uint8Array) =>
   (decode('floor', fields({ floor: count }, {}), bytes) as FloorRecord).floor;
-export const decodeQuota = (bytes: Uint8Array) =>
-  (decode('quota', fields({ quota }, {}), bytes) as QuotaRecord).quota;
-export const decodeRateLimit = (bytes: Uint8Array) =>
-  (decode('rate limit', fields({ rateLimit }, {}), bytes) as RateLimitRecord).rateLimit;
-export const decodeSite = (bytes: Uint8Array) => decode('site', siteFields, bytes) as SiteRecord;
-export const decodeSchedule = (bytes: Uint8Array) =>
-  decode('snapshot schedule', scheduleFields, bytes) as ScheduleRecord;
-export const decodeWebhook = (bytes: Uint8Array) => decode('webhook', webhookFields, bytes) as WebhookRecord;
-export const decodeRole = (bytes: Uint8Array) => decode('role', roleFields, bytes) as RoleRecord;
-export const decodeProvider = (bytes: Uint8Array) =>
-  decode('OIDC provider', providerFields, bytes) as ProviderRecord;
-export const decodeRevocation = (bytes: Uint8Array) =>
-  (decode('revocation', fields({ hour: count }, {}), bytes) as RevocationRecord).hour;
 
 /** The record in these bytes: `check` takes it, and `read` makes something of it. */
 export function decode(

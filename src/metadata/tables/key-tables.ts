@@ -7,15 +7,12 @@ import type { StreamAdmin } from '../../net/bus/jetstream/stream-admin.ts';
 import type { AccessKeyRecord, KmsKeyRecord } from '../../contracts/records.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
 import type { ChangeHolds } from '../leases/change-holds.ts';
-import type { Expectation } from '../log/commits.ts';
-import { decodeAccessKey, decoded, decodeKmsKey, encodeRecord } from '../records/record-codec.ts';
+import { decodeAccessKey, decodeKmsKey } from '../records/record-codec.ts';
 import { accessKeySubject, kmsKeySubject, METADATA_STREAM, PADDING_SUBJECT } from '../subjects.ts';
 import { keyUse, type KeyUsePage } from '../view/key-use.ts';
 import { aliasName } from '../view/decoded-tables.ts';
-import { commitAndAwaitView, type TableParts } from './table-parts.ts';
-
-/** Operators who change one record at the same time disagree at most this often. */
-const CHANGE_TRIES_MAX = 5;
+import { compareAndSet, storedAt } from './record-table.ts';
+import type { TableParts } from './table-parts.ts';
 
 export type AccessKeyTable = ReturnType<typeof accessKeyTable>;
 export type KmsKeyTable = ReturnType<typeof kmsKeyTable>;
@@ -100,33 +97,28 @@ function writtenRecords<Kept extends AccessKeyRecord | KmsKeyRecord>(
   subjectOf: (id: string) => string,
   decode: (bytes: Uint8Array) => Kept,
 ) {
-  /** Returns false if a concurrent write came first. */
-  const write = async (id: string, kept: Kept | undefined, expected: Expectation): Promise<boolean> => {
-    const record = kept && encodeRecord(kept);
-    return (
-      (await commitAndAwaitView(parts, { subject: subjectOf(id), record, expected })).kind === 'committed'
-    );
-  };
+  const at = (id: string) => storedAt(parts, subjectOf(id), decode, `key ${id}`);
   return {
     /** As of now: also one that was made a moment ago at another node. */
-    current: async (id: string): Promise<Kept | undefined> =>
-      decoded(await parts.read(subjectOf(id)), decode)?.record,
+    current: async (id: string): Promise<Kept | undefined> => (await at(id).read())?.record,
 
     /** False when there is one with this id. In the view when it resolves. */
-    add: (record: Kept): Promise<boolean> => write(record.id, record, 'absent'),
+    add: async (record: Kept): Promise<boolean> =>
+      (await at(record.id).write(record, 'absent')).kind === 'committed',
 
     /**
      * Replaces a record by what is made of it, or removes it where that is nothing. Returns what is kept now,
      * or was removed; undefined: there is none. In the view when it resolves.
      */
     change: async (id: string, changed: (before: Kept) => Kept | undefined): Promise<Kept | undefined> => {
-      for (let tries = 0; tries < CHANGE_TRIES_MAX; tries += 1) {
-        const before = decoded(await parts.read(subjectOf(id)), decode);
-        if (before === undefined) return undefined;
-        const record = changed(before.record);
-        if (await write(id, record, { revision: before.revision })) return record ?? before.record;
-      }
-      throw new PredastoreError('metadata-unavailable', `key ${id} keeps changing`);
+      let last: Kept | undefined;
+      const kept = await compareAndSet(at(id), (before) => {
+        last = before?.record;
+        const after = last && changed(last);
+        // Because of the copy, an unchanged record is also written and gets a new revision.
+        return after && { ...after };
+      });
+      return kept ?? last;
     },
   };
 }

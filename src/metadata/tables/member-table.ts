@@ -12,12 +12,9 @@ import type { NodeId } from '../../base/core/ids.ts';
 import type { CommitOutcome, Expectation, Versioned } from '../log/commits.ts';
 import { decodeCluster, decoded, decodeNode, decodeRing, encodeRecord } from '../records/record-codec.ts';
 import { CLUSTER_SUBJECT, nodeSubject, RING_SUBJECT, SUCCESSION_SUBJECT } from '../subjects.ts';
+import { compareAndSet, storedAt } from './record-table.ts';
 import { commitAndAwaitView, type TableParts } from './table-parts.ts';
 
-/**
- * Two processes that claim one id at the same time disagree at most this often before one of them is refused.
- */
-const REGISTER_TRIES_MAX = 5;
 const FORMER_ADDRESSES_MAX = 8;
 
 export type MemberTable = ReturnType<typeof memberTable>;
@@ -111,16 +108,7 @@ async function changeMember(
   id: NodeId,
   edit: (last: Versioned<NodeRecord> | undefined) => Promise<NodeRecord | undefined>,
 ): Promise<void> {
-  const subject = nodeSubject(id);
-  for (let tries = 0; tries < REGISTER_TRIES_MAX; tries += 1) {
-    const last = decoded(await parts.read(subject), decodeNode);
-    const record = await edit(last);
-    if (record === undefined || record === last?.record) return;
-    const expected = last === undefined ? 'absent' : { revision: last.revision };
-    const outcome = await commitAndAwaitView(parts, { subject, record: encodeRecord(record), expected });
-    if (outcome.kind === 'committed') return;
-  }
-  throw new PredastoreError('metadata-unavailable', `the record of node ${id} keeps changing`);
+  await compareAndSet(storedAt(parts, nodeSubject(id), decodeNode, `the record of node ${id}`), edit);
 }
 
 /** The record of a node that starts again keeps its last capacity and remembers its former addresses. */

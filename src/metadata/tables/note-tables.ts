@@ -1,39 +1,24 @@
 // Provides the tables for the cluster's own records ("notes"): the lease for running lifecycle rules,
-// replication sites, snapshot schedules, the last uses of access keys, and the quotas and rate limits of
-// accounts. The usage table also reports the usage of buckets.
+// replication sites, snapshot schedules, and the quotas and rate limits of accounts. The usage table also
+// reports the usage of buckets.
 
-import type { KeyUseTable } from '../../contracts/iam.ts';
 import type { RateLimitTable } from '../../contracts/rate-limits.ts';
 import type { LifecycleRecord } from '../../contracts/records.ts';
 import type { UsageTable } from '../../contracts/usage.ts';
 import type { Clock } from '../../base/platform/clock.ts';
 import { deletedBucketsIn } from '../quota/deleted-buckets.ts';
 import type { CommitOutcome, Versioned } from '../log/commits.ts';
-import {
-  decoded,
-  decodeKeyUses,
-  decodeLifecycle,
-  decodeSchedule,
-  decodeSite,
-  encodeRecord,
-} from '../records/record-codec.ts';
+import { QUOTAS, RATE_LIMITS, SCHEDULES, SITES } from '../records/kinds.ts';
+import { decoded, decodeLifecycle, encodeRecord } from '../records/record-codec.ts';
 import type { MetadataCapacity } from '../space/metadata-capacity.ts';
-import {
-  keyUsesSubject,
-  LIFECYCLE_SUBJECT,
-  quotaSubject,
-  rateLimitSubject,
-  scheduleSubject,
-  siteSubject,
-} from '../subjects.ts';
-import { commitAndAwaitView, type TableParts } from './table-parts.ts';
+import { LIFECYCLE_SUBJECT } from '../subjects.ts';
+import { recordTable } from './record-table.ts';
+import type { TableParts } from './table-parts.ts';
 import type { SiteTable } from '../../contracts/sites.ts';
 import type { ScheduleTable } from '../../contracts/snapshot-schedules.ts';
-import { PredastoreError } from '../../base/core/errors.ts';
 
 /** How long a report waits for the stream before it answers from the view as it is. */
 const USAGE_CATCH_UP_TIMEOUT_MS = 2_000;
-const CHANGE_TRIES_MAX = 5;
 
 export interface StoredLifecycle extends Versioned<LifecycleRecord> {
   /**
@@ -68,6 +53,7 @@ export function lifecycleTable({ log, read }: TableParts) {
 
 export function usageTable(parts: TableParts, clock: Clock): UsageTable {
   const { view, catchUp } = parts;
+  const quotas = recordTable(parts, QUOTAS);
   return {
     of: (bucketId) => view.usage(bucketId),
     catchUp,
@@ -83,81 +69,48 @@ export function usageTable(parts: TableParts, clock: Clock): UsageTable {
       }),
     buckets: () => [...view.decoded.buckets.records().values()],
     deletedBuckets: () => deletedBucketsIn(view.decoded),
-    quotaOf: (account) => view.decoded.quotas.get(account)?.record,
-    quotas: () => view.decoded.quotas.records(),
-    setQuota: async (account, quota) => {
-      const record = quota && encodeRecord({ v: 1, quota });
-      await commitAndAwaitView(parts, { subject: quotaSubject(account), record, expected: 'any' });
-    },
+    quotaOf: (account) => quotas.get(account)?.quota,
+    quotas: () =>
+      new Map([...view.decoded.of(QUOTAS).records()].map(([account, { quota }]) => [account, quota])),
+    setQuota: (account, quota) => quotas.put(account, quota && { v: 1, quota }),
   };
 }
 
 export function rateLimitTable(parts: TableParts): RateLimitTable {
   const { view } = parts;
+  const limits = recordTable(parts, RATE_LIMITS);
   return {
     bucket: (name) => view.decoded.buckets.get(name)?.record,
     buckets: () => [...view.decoded.buckets.records().values()],
-    ofAccount: (account) => view.decoded.rateLimits.get(account)?.record,
-    accounts: () => view.decoded.rateLimits.records(),
-    setOfAccount: async (account, rateLimit) => {
-      const record = rateLimit && encodeRecord({ v: 1, rateLimit });
-      await commitAndAwaitView(parts, { subject: rateLimitSubject(account), record, expected: 'any' });
-    },
+    ofAccount: (account) => limits.get(account)?.rateLimit,
+    accounts: () =>
+      new Map(
+        [...view.decoded.of(RATE_LIMITS).records()].map(([account, kept]) => [account, kept.rateLimit]),
+      ),
+    setOfAccount: (account, rateLimit) => limits.put(account, rateLimit && { v: 1, rateLimit }),
   };
 }
 
 /** Replication sites that operators manage at run time. Older nodes keep these notes without reading them. */
 export function siteTable(parts: TableParts): SiteTable {
-  const { view } = parts;
   return {
-    get: (name) => view.decoded.sites.get(name)?.record,
-    list: () => [...view.decoded.sites.records().values()],
-    buckets: () => [...view.decoded.buckets.records().values()],
+    ...recordTable(parts, SITES),
+    buckets: () => [...parts.view.decoded.buckets.records().values()],
     catchUp: parts.catchUp,
-    change: (name, changed) => changeNote(parts, siteSubject(name), decodeSite, changed),
   };
 }
 
 export function scheduleTable(parts: TableParts, room: Pick<MetadataCapacity, 'require'>): ScheduleTable {
-  const { view } = parts;
+  const schedules = recordTable(parts, SCHEDULES);
   return {
-    viewedAll: () => [...view.decoded.schedules.values()].map(({ record }) => record),
-    viewed: (account, name) => view.decoded.schedules.get(scheduleSubject(account, name))?.record,
+    viewedAll: () => [...parts.view.decoded.of(SCHEDULES).values()].map(({ record }) => record),
+    viewed: (account, name) => schedules.get(`${account}/${name}`),
     change: (account, name, changed) =>
-      changeNote(parts, scheduleSubject(account, name), decodeSchedule, (before) => {
+      schedules.change(`${account}/${name}`, (before) => {
         const after = changed(before);
         // Commits of notes skip the capacity check, but tenants create these.
         if (before === undefined) room.require('change');
         return after;
       }),
   };
-}
-
-export function keyUseTable(parts: TableParts): KeyUseTable {
-  return {
-    read: async (group) => decoded(await parts.read(keyUsesSubject(group)), decodeKeyUses)?.record,
-    change: (group, changed) => changeNote(parts, keyUsesSubject(group), decodeKeyUses, changed),
-  };
-}
-
-/** Creates, replaces or removes a note by compare-and-set. The change is in the view when this resolves. */
-export async function changeNote<Note extends Parameters<typeof encodeRecord>[0]>(
-  parts: TableParts,
-  subject: string,
-  decode: (bytes: Uint8Array) => Note,
-  changed: (before: Note | undefined) => Note | undefined,
-): Promise<void> {
-  for (let tries = 0; tries < CHANGE_TRIES_MAX; tries += 1) {
-    const before = decoded(await parts.read(subject), decode);
-    const after = changed(before?.record);
-    if (after === before?.record) return;
-    const expected = before === undefined ? 'absent' : { revision: before.revision };
-    const outcome = await commitAndAwaitView(parts, {
-      subject,
-      record: after && encodeRecord(after),
-      expected,
-    });
-    if (outcome.kind === 'committed') return;
-  }
-  throw new PredastoreError('metadata-unavailable', `the record ${subject} keeps changing`);
 }

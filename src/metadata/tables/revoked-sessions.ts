@@ -14,8 +14,9 @@ import {
 import { messageOf } from '../../base/core/errors.ts';
 import type { Clock } from '../../base/platform/clock.ts';
 import type { Logger } from '../../base/platform/log.ts';
-import { decoded, decodeRevocation, encodeRecord } from '../records/record-codec.ts';
-import { REVOCATION_CLOCK_SUBJECT, revokedSessionSubject } from '../subjects.ts';
+import { REVOCATIONS } from '../records/kinds.ts';
+import { decoded, encodeRecord } from '../records/record-codec.ts';
+import { REVOCATION_CLOCK_SUBJECT } from '../subjects.ts';
 import { commitAndAwaitView, type TableParts } from './table-parts.ts';
 
 const HOUR_MS = 3_600_000;
@@ -65,13 +66,13 @@ export class RevokedSessions implements RevokedSessionTable {
   }
 
   async #hour(): Promise<number> {
-    return decoded(await this.#parts.read(REVOCATION_CLOCK_SUBJECT), decodeRevocation)?.record ?? 0;
+    return decoded(await this.#parts.read(REVOCATION_CLOCK_SUBJECT), REVOCATIONS.decode)?.record.hour ?? 0;
   }
 
   async #write(id: string, hour: number): Promise<'added' | 'full'> {
     if (!this.has(id) && this.#parts.view.decoded.sessions.revokedCount >= REVOKED_SESSIONS_MAX)
       return 'full';
-    const subject = revokedSessionSubject(id);
+    const subject = REVOCATIONS.subject(id);
     await commitAndAwaitView(this.#parts, { subject, record: encodeRecord({ v: 1, hour }), expected: 'any' });
     return 'added';
   }
@@ -96,20 +97,20 @@ export class RevokedSessions implements RevokedSessionTable {
     if (now === undefined) return;
     for (const id of revocations.records().keys()) {
       const found = revocations.get(id);
-      if (found === undefined || now - found.record <= KEPT_HOURS) continue;
+      if (found === undefined || now - found.record.hour <= KEPT_HOURS) continue;
       const expected = { revision: found.revision };
-      await log.commit({ subject: revokedSessionSubject(id), record: undefined, expected });
+      await log.commit({ subject: REVOCATIONS.subject(id), record: undefined, expected });
     }
   }
 
   /** Returns the new count if this node has advanced the clock. */
   async #advanceClock(): Promise<number | undefined> {
     const { read, log, clock } = this.#parts;
-    const stored = decoded(await read(REVOCATION_CLOCK_SUBJECT), decodeRevocation);
+    const stored = decoded(await read(REVOCATION_CLOCK_SUBJECT), REVOCATIONS.decode);
     if (this.#seen === undefined || this.#seen.revision !== stored?.revision)
       this.#seen = { revision: stored?.revision, sinceMs: clock.monotonicMs() };
     if (clock.monotonicMs() - this.#seen.sinceMs < HOUR_MS) return undefined;
-    const hour = (stored?.record ?? 0) + 1;
+    const hour = (stored?.record.hour ?? 0) + 1;
     const outcome = await log.commit({
       subject: REVOCATION_CLOCK_SUBJECT,
       record: encodeRecord({ v: 1, hour }),

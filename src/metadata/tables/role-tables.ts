@@ -3,9 +3,8 @@
 
 import { userRecordId } from '../../contracts/iam.ts';
 import type { ProviderTable, RoleTable } from '../../contracts/roles.ts';
-import { decodeProvider, decodeRole } from '../records/record-codec.ts';
-import { providerSubject, roleSubject } from '../subjects.ts';
-import { changeNote } from './note-tables.ts';
+import { PROVIDERS, ROLES } from '../records/kinds.ts';
+import { recordTable } from './record-table.ts';
 import type { TableParts } from './table-parts.ts';
 
 const PRINCIPAL = /^arn:aws:(?:iam|sts)::(\d{12}):(user|role|assumed-role)\/([^/]+)/;
@@ -26,7 +25,7 @@ export function roleTable(parts: TableParts, catchUp: RoleTable['catchUp']): Rol
     get,
     list: () => [...sessions.roles.records().values()],
     catchUp,
-    change: (account, name, changed) => changeNote(parts, roleSubject(account, name), decodeRole, changed),
+    change: (account, name, changed) => recordTable(parts, ROLES).change(`${account}/${name}`, changed),
     principalId: (arn) => {
       const [, account = '', kind, name = ''] = PRINCIPAL.exec(arn) ?? [];
       return kind === 'user' ? userCreated(account, name) : get(account, name)?.id;
@@ -40,7 +39,6 @@ export function providerTable(parts: TableParts, catchUp: ProviderTable['catchUp
     get: (account, name) => providers.get(`${account}/${name}`)?.record,
     list: () => [...providers.records().values()],
     catchUp,
-    change: (account, name, changed) =>
-      changeNote(parts, providerSubject(account, name), decodeProvider, changed),
+    change: (account, name, changed) => recordTable(parts, PROVIDERS).change(`${account}/${name}`, changed),
   };
 }

@@ -1,6 +1,7 @@
 // Keeps the records of a small table of the view decoded in memory, because every request reads them.
 
 import type { Versioned } from '../log/commits.ts';
+import type { RecordKind } from '../records/record-kind.ts';
 import { decodedRow } from './view-rows.ts';
 
 export interface DecodedRowsOptions<Kept> {
@@ -12,6 +13,13 @@ export interface DecodedRowsOptions<Kept> {
   readonly nameOf?: (record: Kept) => string | undefined;
   /** Where a record cannot be read the last one stays in force. Otherwise there is none then. */
   readonly keepsLastOnDamage?: boolean;
+}
+
+export function rowsOfKind<Kept>(
+  kind: RecordKind<Kept>,
+  onDamage: DecodedRowsOptions<Kept>['onDamage'],
+): DecodedRows<Kept> {
+  return new DecodedRows({ onDamage, decode: kind.decode, keepsLastOnDamage: kind.onDamage === 'keep-last' });
 }
 
 export class DecodedRows<Kept> {

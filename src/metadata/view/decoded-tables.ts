@@ -4,7 +4,6 @@
 
 import { LRUCache } from 'lru-cache';
 import type { TailBatch } from '../../net/bus/jetstream/stream-tail.ts';
-import type { Quota, RateLimit } from '../../contracts/bucket-settings.ts';
 import type { ClusterRecord } from '../../contracts/cluster-record.ts';
 import { CLUSTER_VERSION } from '../../contracts/cluster-version.ts';
 import type {
@@ -14,27 +13,21 @@ import type {
   NodeRecord,
   RingRecord,
 } from '../../contracts/records.ts';
-import type { SiteRecord } from '../../contracts/sites.ts';
-import type { ScheduleRecord } from '../../contracts/snapshot-schedules.ts';
-import type { WebhookRecord } from '../../contracts/webhooks.ts';
 import type { Versioned } from '../log/commits.ts';
 import * as codec from '../records/record-codec.ts';
+import { QUOTAS, RATE_LIMITS, SCHEDULES, SITES, WEBHOOKS } from '../records/kinds.ts';
+import type { RecordKind } from '../records/record-kind.ts';
 import { SnapshotCatalog } from '../snapshots/snapshot-catalog.ts';
 import {
   CLUSTER_SUBJECT,
-  isScheduleSubject,
   kmsKeyOf,
   parseSubject,
-  quotaAccount,
-  rateLimitAccount,
-  siteNameOf,
   snapshotNumberOf,
   TRUNCATION_SUBJECT,
   VERSION_SUBJECT,
-  webhookIn,
   type RecordName,
 } from '../subjects.ts';
-import { DecodedRows, type DecodedRowsOptions } from './decoded-rows.ts';
+import { DecodedRows, rowsOfKind, type DecodedRowsOptions } from './decoded-rows.ts';
 import { SessionNotes } from './session-notes.ts';
 import { smallTableLocation } from './stored-row.ts';
 import { rowOf } from './view-batch.ts';
@@ -51,24 +44,18 @@ export class DecodedTables {
   readonly accessKeys: DecodedRows<AccessKeyRecord>;
   /** Also by account and alias. */
   readonly kmsKeys: DecodedRows<KmsKeyRecord>;
-  /** By account. */
-  readonly quotas: DecodedRows<Quota>;
-  /** By account. */
-  readonly rateLimits: DecodedRows<RateLimit>;
-  /** By name. */
-  readonly sites: DecodedRows<SiteRecord>;
   readonly snapshots: SnapshotCatalog;
-  /** By subject. */
-  readonly schedules: DecodedRows<ScheduleRecord>;
-  /** By name. */
-  readonly webhooks: DecodedRows<WebhookRecord>;
   readonly sessions: SessionNotes;
   readonly #nodes: DecodedRows<NodeRecord>;
   readonly #rings: DecodedRows<RingRecord>;
   readonly #cluster: DecodedRows<ClusterRecord>;
   readonly #version: DecodedRows<number>;
   readonly #truncation: DecodedRows<number>;
-  readonly #tables: { clear(): void }[] = [];
+  readonly #kinds = new Map<RecordKind<unknown>, DecodedRows<unknown>>();
+  /** The rows of the notes that belong to no kind in use, by subject. */
+  readonly #otherNotes = new Map<string, Buffer>();
+  readonly #onDamage: (id: string, error: unknown) => void;
+  readonly #tables: { clear(): void }[] = [this.#otherNotes];
   /** The revisions at which recent uploads ended. Parts in flight are checked against them. */
   readonly #endedUploads = new LRUCache<string, number>({ max: ENDED_UPLOADS_MAX });
 
@@ -85,13 +72,11 @@ export class DecodedTables {
     this.accessKeys = table({ decode: codec.decodeAccessKey, nameOf: ({ account }) => account });
     // Objects could not be read if a damaged row removed their key.
     this.kmsKeys = table({ decode: codec.decodeKmsKey, nameOf: aliasOf, keepsLastOnDamage: true });
-    this.quotas = table({ decode: codec.decodeQuota });
-    this.rateLimits = table({ decode: codec.decodeRateLimit });
-    this.sites = table({ decode: codec.decodeSite, keepsLastOnDamage: true });
+    this.#onDamage = onDamage;
+    // Damage to these is noticed when the view loads them, and not only when a request reads them.
+    for (const kind of [QUOTAS, RATE_LIMITS, SITES, SCHEDULES, WEBHOOKS]) this.of<unknown>(kind);
     this.snapshots = new SnapshotCatalog(onDamage);
     this.#tables.push(this.snapshots);
-    this.schedules = table({ decode: codec.decodeSchedule });
-    this.webhooks = table({ decode: codec.decodeWebhook, keepsLastOnDamage: true });
     this.sessions = new SessionNotes(onDamage);
     this.#tables.push(this.sessions);
     this.#nodes = table({ decode: codec.decodeNode });
@@ -100,6 +85,18 @@ export class DecodedTables {
     // It is not cleared, so the version does not decrease while the view is being rebuilt.
     this.#version = new DecodedRows({ onDamage, decode: codec.decodeVersion, keepsLastOnDamage: true });
     this.#truncation = table({ decode: codec.decodeTruncation });
+  }
+
+  /** The records of a kind, by name. They are kept decoded from the first call on. */
+  of<Kept>(kind: RecordKind<Kept>): DecodedRows<Kept> {
+    const known = this.#kinds.get(kind);
+    if (known !== undefined) return known as DecodedRows<Kept>;
+    const rows = rowsOfKind(kind, this.#onDamage);
+    this.#kinds.set(kind, rows as DecodedRows<unknown>);
+    this.#tables.push(rows);
+    for (const [subject, row] of this.#otherNotes)
+      if (this.#takeOfKind(subject, row)) this.#otherNotes.delete(subject);
+    return rows;
   }
 
   nodes(): readonly NodeRecord[] {
@@ -162,23 +159,28 @@ export class DecodedTables {
     return membersChanged;
   }
 
-  /** `row` is undefined when the note was removed. Notes that requests do not read are ignored. */
+  /** `row` is undefined when the note was removed. */
   takeNote(subject: string, row: Buffer | undefined): void {
     if (subject === TRUNCATION_SUBJECT) this.#truncation.take(subject, row);
     if (subject === CLUSTER_SUBJECT) this.#cluster.take(subject, row);
     if (subject === VERSION_SUBJECT) this.#version.take(subject, row);
-    const account = quotaAccount(subject);
-    if (account !== undefined) this.quotas.take(account, row);
-    const limited = rateLimitAccount(subject);
-    if (limited !== undefined) this.rateLimits.take(limited, row);
-    const site = siteNameOf(subject);
-    if (site !== undefined) this.sites.take(site, row);
     const snapshot = snapshotNumberOf(subject);
-    if (snapshot !== undefined) this.snapshots.take(snapshot, row);
-    if (isScheduleSubject(subject)) this.schedules.take(subject, row);
-    const webhook = webhookIn(subject);
-    if (webhook !== undefined) this.webhooks.take(webhook, row);
+    if (snapshot !== undefined) return this.snapshots.take(snapshot, row);
     this.sessions.take(subject, row);
+    if (this.#takeOfKind(subject, row)) return;
+    if (row === undefined) this.#otherNotes.delete(subject);
+    else this.#otherNotes.set(subject, Buffer.from(row));
+  }
+
+  /** Returns false if the note belongs to no kind in use. */
+  #takeOfKind(subject: string, row: Buffer | undefined): boolean {
+    for (const [kind, rows] of this.#kinds) {
+      const name = kind.nameIn(subject);
+      if (name === undefined) continue;
+      rows.take(name, row);
+      return true;
+    }
+    return false;
   }
 
   #take(name: RecordName, subject: string, row: Buffer | undefined): void {

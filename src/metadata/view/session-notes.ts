@@ -1,9 +1,10 @@
 // Keeps in memory the notes that sessions depend on: roles, providers, revocations and the epoch.
 
-import type { ProviderRecord, RoleRecord } from '../../contracts/roles.ts';
-import { decodeProvider, decodeRevocation, decodeRole, decodeSuccession } from '../records/record-codec.ts';
-import { providerIn, revokedSessionIn, roleIn, SUCCESSION_SUBJECT } from '../subjects.ts';
-import { DecodedRows } from './decoded-rows.ts';
+import type { ProviderRecord, RevocationRecord, RoleRecord } from '../../contracts/roles.ts';
+import { PROVIDERS, REVOCATIONS, ROLES } from '../records/kinds.ts';
+import { decodeSuccession } from '../records/record-codec.ts';
+import { SUCCESSION_SUBJECT } from '../subjects.ts';
+import { DecodedRows, rowsOfKind } from './decoded-rows.ts';
 
 export class SessionNotes {
   /** By `ACCOUNT/NAME`. */
@@ -11,7 +12,7 @@ export class SessionNotes {
   /** Likewise. */
   readonly providers: DecodedRows<ProviderRecord>;
   /** By access key id: the revocation clock at the time of the revocation. */
-  readonly revocations: DecodedRows<number>;
+  readonly revocations: DecodedRows<RevocationRecord>;
   /** Includes the revocations that cannot be read. */
   readonly #revoked = new Set<string>();
   readonly #epochs: DecodedRows<string>;
@@ -19,9 +20,9 @@ export class SessionNotes {
   #revision = 0;
 
   constructor(onDamage: (id: string, error: unknown) => void) {
-    this.roles = new DecodedRows({ onDamage, decode: decodeRole });
-    this.providers = new DecodedRows({ onDamage, decode: decodeProvider });
-    this.revocations = new DecodedRows({ onDamage, decode: decodeRevocation });
+    this.roles = rowsOfKind(ROLES, onDamage);
+    this.providers = rowsOfKind(PROVIDERS, onDamage);
+    this.revocations = rowsOfKind(REVOCATIONS, onDamage);
     this.#epochs = new DecodedRows({ onDamage, decode: epochIn });
   }
 
@@ -44,9 +45,9 @@ export class SessionNotes {
 
   /** `row` is undefined when the note was removed. Other notes are ignored. */
   take(subject: string, row: Buffer | undefined): void {
-    const role = roleIn(subject);
-    const provider = providerIn(subject);
-    const session = revokedSessionIn(subject);
+    const role = ROLES.nameIn(subject);
+    const provider = PROVIDERS.nameIn(subject);
+    const session = REVOCATIONS.nameIn(subject);
     if (role !== undefined) this.roles.take(role, row);
     else if (provider !== undefined) this.providers.take(provider, row);
     else if (session !== undefined) this.#takeRevocation(session, row);

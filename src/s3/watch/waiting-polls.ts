@@ -4,7 +4,8 @@
 // A key is looked up once for each distinct length of the prefixes that are watched in its bucket.
 
 import type { TailMessage } from '../../net/bus/jetstream/stream-session.ts';
-import { accessKeySubject, bucketSubject, isSessionNote } from '../../metadata/subjects.ts';
+import { isSessionNote } from '../../metadata/records/kinds.ts';
+import { accessKeySubject, bucketSubject } from '../../metadata/subjects.ts';
 import type { ObjectMessage } from './object-message.ts';
 
 /** `change`: a key under the prefix has changed. `end`: the poll should return what it has. */

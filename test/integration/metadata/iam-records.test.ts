@@ -7,18 +7,14 @@ import { SecretCipher } from '../../../src/auth/secret-cipher.ts';
 import { UserKeys } from '../../../src/cluster/user-keys.ts';
 import { keyUseGroupOf, userRecordId } from '../../../src/contracts/iam.ts';
 import { isFirstKeyOf } from '../../../src/contracts/key-derivation.ts';
-import {
-  decodeAccessKey,
-  decodeKeyUses,
-  decodeProvider,
-  decodeRole,
-} from '../../../src/metadata/records/record-codec.ts';
-import { isOperatorNote, keyUsesSubject } from '../../../src/metadata/subjects.ts';
+import { decodeAccessKey } from '../../../src/metadata/records/record-codec.ts';
+import { isOperatorNote } from '../../../src/metadata/subjects.ts';
 import { systemClock as clock } from '../../../src/base/platform/clock.ts';
 import { silentLogger as logger } from '../../../src/base/platform/log.ts';
 import { systemRandom as random } from '../../../src/base/platform/random.ts';
 import { MetadataPlanes } from '../../support/metadata-planes.ts';
 import { startNats } from '../../support/nats-server.ts';
+import { KEY_USES, PROVIDERS, ROLES } from '../../../src/metadata/records/kinds.ts';
 
 const golden = (name) => readFileSync(`test/golden/iam/${name}.json`);
 
@@ -38,17 +34,17 @@ test('the golden records still decode, and are found under the same names', () =
   const [user, key] = ['user-v2', 'user-key-v2'].map((name) => decodeAccessKey(golden(name)));
   expect(userRecordId(user.account, user.name)).toBe(user.id);
   expect([isFirstKeyOf(key, user), key.derived.grantedBy]).toEqual([true, user.iam.createdBy]);
-  expect(decodeRole(golden('role-v1')).iam).toEqual(user.iam);
-  expect(decodeProvider(golden('provider-v1')).iam.tags).toEqual([{ Key: 'team', Value: 'ops' }]);
-  expect(Object.keys(decodeKeyUses(golden('key-uses-v1')).uses).map(keyUseGroupOf)).toEqual(['4e']);
+  expect(ROLES.decode(golden('role-v1')).iam).toEqual(user.iam);
+  expect(PROVIDERS.decode(golden('provider-v1')).iam.tags).toEqual([{ Key: 'team', Value: 'ops' }]);
+  expect(Object.keys(KEY_USES.decode(golden('key-uses-v1')).uses).map(keyUseGroupOf)).toEqual(['4e']);
 });
 
 test('the uses of keys reach other nodes and backups', async () => {
   const two = (await planes.open(nats.urls, 2)).plane;
-  const record = decodeKeyUses(golden('key-uses-v1'));
+  const record = KEY_USES.decode(golden('key-uses-v1'));
   await one.keyUses.change('0a', () => record);
   expect(await two.keyUses.read('0a')).toEqual(record);
-  expect(isOperatorNote(keyUsesSubject('0a'))).toBe(true);
+  expect(isOperatorNote(KEY_USES.subject('0a'))).toBe(true);
 });
 
 test('the key of a user succeeds a key of that user, but not the key that created it', async () => {

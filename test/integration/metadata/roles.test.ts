@@ -4,14 +4,14 @@ import { readFileSync } from 'node:fs';
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { jetstreamManager } from '@nats-io/jetstream';
 import { providerName } from '../../../src/contracts/roles.ts';
-import { decodeProvider, decodeRevocation, decodeRole } from '../../../src/metadata/records/record-codec.ts';
-import { isOperatorNote, providerSubject, roleSubject } from '../../../src/metadata/subjects.ts';
+import { isOperatorNote } from '../../../src/metadata/subjects.ts';
 import { MetadataPlanes } from '../../support/metadata-planes.ts';
 import { startNats } from '../../support/nats-server.ts';
+import { PROVIDERS, REVOCATIONS, ROLES } from '../../../src/metadata/records/kinds.ts';
 
 const golden = (name) => readFileSync(`test/golden/roles/${name}-v1.json`);
-const role = decodeRole(golden('role'));
-const provider = decodeProvider(golden('provider'));
+const role = ROLES.decode(golden('role'));
+const provider = PROVIDERS.decode(golden('provider'));
 const { account } = role;
 const issuer = providerName(provider.issuer);
 
@@ -26,15 +26,14 @@ afterEach(async () => {
 });
 
 test('the golden records still decode, and backups include roles and providers', () => {
-  expect([role.generation, provider.audiences, decodeRevocation(golden('revocation'))]).toEqual([
+  expect([role.generation, provider.audiences, REVOCATIONS.decode(golden('revocation')).hour]).toEqual([
     2,
     ['predastore'],
     7,
   ]);
-  expect([roleSubject(account, 'a.b'), providerSubject(account, issuer)].map(isOperatorNote)).toEqual([
-    true,
-    true,
-  ]);
+  expect(
+    [ROLES.subject(`${account}/a.b`), PROVIDERS.subject(`${account}/${issuer}`)].map(isOperatorNote),
+  ).toEqual([true, true]);
 });
 
 test('the records reach other nodes and survive restores, of which only a lossless one keeps the epoch', async () => {

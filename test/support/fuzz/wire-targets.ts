@@ -31,6 +31,7 @@ import { FrameParser } from '../../../src/net/transport/framing/frame-parser.ts'
 import type { SeededChance } from '../seeded-chance.ts';
 import { blob, bucket, member, object, part, ring, upload } from './record-samples.ts';
 import { Wrong, type FuzzTarget } from './target.ts';
+import { QUOTAS, RATE_LIMITS } from '../../../src/metadata/records/kinds.ts';
 
 const text = (value: unknown): Buffer =>
   Buffer.from(typeof value === 'string' ? value : JSON.stringify(value));
@@ -95,8 +96,8 @@ const DECODERS: readonly ((bytes: Buffer) => unknown)[] = [
   records.decodeLifecycle,
   records.decodeTruncation,
   records.decodeFloor,
-  records.decodeQuota,
-  records.decodeRateLimit,
+  QUOTAS.decode,
+  RATE_LIMITS.decode,
 ];
 
 /** Every decoder gets every input: what is stored under a wrong subject is read by the wrong one. */

@@ -19,6 +19,7 @@ import { leasedRecordOf, leasing } from '../../../src/s3/service/fast-reads/leas
 import { ManualClock } from '../../support/manual-clock.ts';
 import { someBlob, someObject } from '../../support/metadata-planes.ts';
 import { ModelFeed } from '../../support/model-feed.ts';
+import { REVOCATIONS, ROLES } from '../../../src/metadata/records/kinds.ts';
 
 const LEASE_MS = 100;
 /** The lease, its margin, and the rounding of timers. */
@@ -292,8 +293,8 @@ describe('a reply', () => {
     ['an access key', subjects.accessKeySubject('KEY'), 'GetObject', 'AccessDenied', true],
     ['an access key', subjects.accessKeySubject('KEY'), 'AdminRevokeKey', '', true],
     ['another access key', subjects.accessKeySubject('OTHER'), 'GetObject', '', false],
-    ['a role', subjects.roleSubject('111111111111', 'ci'), 'GetObject', 'AccessDenied', true],
-    ['a revocation', subjects.revokedSessionSubject('PDSS'), 'AdminRevokeKey', '', true],
+    ['a role', ROLES.subject('111111111111/ci'), 'GetObject', 'AccessDenied', true],
+    ['a revocation', REVOCATIONS.subject('PDSS'), 'AdminRevokeKey', '', true],
     ['a KMS key', subjects.kmsKeySubject('id'), 'GetObject', 'KMS.DisabledException', true],
     ['a KMS key', subjects.kmsKeySubject('id'), 'GetObject', '', false],
   ])('after a change of %s (%s): %s %s', async (...row) => {

@@ -3,16 +3,12 @@
 import type { NodeId } from '../../../base/core/ids.ts';
 import { whileClaimed, type DataDirectory } from '../../../storage/data-directory/data-directory.ts';
 import { markIn } from '../../../metadata/snapshots/retained-rows.ts';
-import {
-  parseSubject,
-  quotaAccount,
-  SNAPSHOT_COUNTER_SUBJECT,
-  snapshotNumberOf,
-} from '../../../metadata/subjects.ts';
+import { parseSubject, SNAPSHOT_COUNTER_SUBJECT, snapshotNumberOf } from '../../../metadata/subjects.ts';
 import type { ViewRecord } from '../../../metadata/view/stored-row.ts';
 import { View } from '../../../metadata/view/view.ts';
 import { systemClock } from '../../../base/platform/clock.ts';
 import { createLogger } from '../../../base/platform/json-logger.ts';
+import { QUOTAS } from '../../../metadata/records/kinds.ts';
 
 export interface ViewReport {
   /** When the stream was made that the view pictures. */
@@ -66,7 +62,7 @@ function countRecords(view: View): Record<string, number> {
 /** Undefined for a record that stands for nothing that a user would count. */
 function kindOf(view: View, { subject, payload }: ViewRecord): string | undefined {
   if (subject === SNAPSHOT_COUNTER_SUBJECT) return undefined;
-  if (quotaAccount(subject) !== undefined) return 'quota';
+  if (QUOTAS.nameIn(subject) !== undefined) return 'quota';
   const snapshot = snapshotNumberOf(subject);
   if (snapshot !== undefined) return view.decoded.snapshots.get(snapshot) && 'snapshot';
   const { kind } = parseSubject(subject);

@@ -4,11 +4,11 @@ import { readFileSync } from 'node:fs';
 import { afterAll, afterEach, beforeAll, beforeEach, expect, jest, test } from '@jest/globals';
 import { policyWithScope } from '../../../../src/auth/policy/key-scope.ts';
 import { PredastoreError } from '../../../../src/base/core/errors.ts';
-import { decodeSchedule } from '../../../../src/metadata/records/record-codec.ts';
-import { isOperatorNote, scheduleSubject } from '../../../../src/metadata/subjects.ts';
+import { isOperatorNote } from '../../../../src/metadata/subjects.ts';
 import { DAY_MS } from '../../../../src/base/platform/clock.ts';
 import { assume, changeRole, putRole } from '../../../support/session-fixtures.ts';
 import { allowing, outcomeOf, SnapshotService, START_MS } from '../../../support/snapshot-service.ts';
+import { SCHEDULES } from '../../../../src/metadata/records/kinds.ts';
 
 jest.setTimeout(60_000);
 const HOUR_MS = 3_600_000;
@@ -297,6 +297,6 @@ test('a schedule needs a retention, and an account has at most 50', async () => 
 
 test('the golden record still decodes, and backups include schedules', () => {
   const bytes = readFileSync('test/golden/snapshot-schedules/schedule-v1.json');
-  expect(decodeSchedule(bytes)).toEqual(JSON.parse(bytes.toString()));
-  expect(isOperatorNote(scheduleSubject('operator', 'a.b'))).toBe(true);
+  expect(SCHEDULES.decode(bytes)).toEqual(JSON.parse(bytes.toString()));
+  expect(isOperatorNote(SCHEDULES.subject('operator/a.b'))).toBe(true);
 });

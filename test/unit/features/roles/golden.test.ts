@@ -5,7 +5,8 @@ import { expect, test } from '@jest/globals';
 import { holderOfRole, userHolder } from '../../../../src/auth/sessions/holders.ts';
 import { roleKeyExpiryMs } from '../../../../src/auth/sessions/role-identity.ts';
 import { SessionTokens } from '../../../../src/auth/sessions/session-tokens.ts';
-import { decodeAccessKey, decodeRole } from '../../../../src/metadata/records/record-codec.ts';
+import { decodeAccessKey } from '../../../../src/metadata/records/record-codec.ts';
+import { ROLES } from '../../../../src/metadata/records/kinds.ts';
 
 const golden = JSON.parse(readFileSync('test/golden/roles/holders-v1.json', 'utf8'));
 const bytesOf = (record) => Buffer.from(JSON.stringify(record));
@@ -13,7 +14,7 @@ const bytesOf = (record) => Buffer.from(JSON.stringify(record));
 test("the key of a role has its session's issue time and the role's limit", () => {
   const key = decodeAccessKey(bytesOf(golden.key));
   expect(key.derived.issuedMs).toBe(golden.claims.issuedMs);
-  expect(roleKeyExpiryMs(key, decodeRole(bytesOf(golden.role))) - Date.parse(key.created)).toBe(86_400_000);
+  expect(roleKeyExpiryMs(key, ROLES.decode(bytesOf(golden.role))) - Date.parse(key.created)).toBe(86_400_000);
 });
 
 test('a token names its holder as the stored revocations do', () => {

@@ -2,12 +2,12 @@
 
 import { beforeEach, expect, test } from '@jest/globals';
 import { REVOKED_SESSIONS_MAX, SESSION_SECONDS_MAX } from '../../../../src/contracts/roles.ts';
-import { revokedSessionSubject } from '../../../../src/metadata/subjects.ts';
 import { RevokedSessions } from '../../../../src/metadata/tables/revoked-sessions.ts';
 import { SessionNotes } from '../../../../src/metadata/view/session-notes.ts';
 import { rowOf } from '../../../../src/metadata/view/view-batch.ts';
 import { silentLogger } from '../../../../src/base/platform/log.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
+import { REVOCATIONS } from '../../../../src/metadata/records/kinds.ts';
 
 const HOUR_MS = 3_600_000;
 let clock;
@@ -58,7 +58,7 @@ test('nodes with wrong clocks that restart often remove a revocation after its t
 });
 
 test('a revocation that cannot be read still revokes', async () => {
-  await parts.log.commit({ subject: revokedSessionSubject('id'), record: Buffer.from('{'), expected: 'any' });
+  await parts.log.commit({ subject: REVOCATIONS.subject('id'), record: Buffer.from('{'), expected: 'any' });
   expect(new RevokedSessions(parts).has('id')).toBe(true);
 });
 

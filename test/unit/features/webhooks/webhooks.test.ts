@@ -3,8 +3,7 @@
 import { expect, test } from '@jest/globals';
 
 import { SecretCipher } from '../../../../src/auth/secret-cipher.ts';
-import { decodeWebhook } from '../../../../src/metadata/records/record-codec.ts';
-import { isOperatorNote, webhookSubject } from '../../../../src/metadata/subjects.ts';
+import { isOperatorNote } from '../../../../src/metadata/subjects.ts';
 import { systemClock as clock } from '../../../../src/base/platform/clock.ts';
 import { silentLogger } from '../../../../src/base/platform/log.ts';
 import { deriveSecret } from '../../../../src/base/platform/master-key.ts';
@@ -18,6 +17,7 @@ import { WebhookMetrics } from '../../../../src/features/webhooks/webhook-metric
 import { WebhookSender } from '../../../../src/features/webhooks/webhook-sender.ts';
 import { withSettings } from '../../../../src/features/webhooks/webhook-settings.ts';
 import { droppedByAccount, StatusStore, withDrop } from '../../../../src/features/webhooks/webhook-status.ts';
+import { WEBHOOKS } from '../../../../src/metadata/records/kinds.ts';
 
 const SECRET = 'whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw';
 const cipher = new SecretCipher(deriveSecret(Buffer.alloc(32, 7), 'webhook secrets v1'));
@@ -26,7 +26,7 @@ const GOLDEN_RECORD =
   '{"v":1,"name":"hook","id":"0123456789abcdef","url":"http://127.0.0.1:1/s3","accounts":["*"],"secrets":["l7BObBjdOY3shY5VD0I1/gALJuX2IVq+uIZydBJI7WtnHBtRCVQMo8UByJATCCCzQGj6/5GmjAD9vGYoqN7IVq4W"],"discard":{"sequence":9,"storedMs":1767323045678}}';
 const GOLDEN_STATUS =
   '{"v":1,"dropped":3,"droppedBy":["111122223333:3"],"lastDropMs":1767323045678,"lastDropReason":"overflow"}';
-const stored = decodeWebhook(Buffer.from(GOLDEN_RECORD));
+const stored = WEBHOOKS.decode(Buffer.from(GOLDEN_RECORD));
 const set = (settings, before = stored) => withSettings(before, settings, { cipher, random });
 const event = (sequence, orderingKey) => ({ sequence, orderingKey, storedMs: 0, bytes: 1000 });
 
@@ -41,7 +41,7 @@ test('the signature matches the test vector of the Standard Webhooks libraries',
 
 test('stored records and statuses keep opening, and records belong in backups', async () => {
   expect(cipher.decrypt(secretName(stored, 'secret'), stored.secrets[0])).toBe(SECRET);
-  expect(isOperatorNote(webhookSubject('hook'))).toBe(true);
+  expect(isOperatorNote(WEBHOOKS.subject('hook'))).toBe(true);
   const status = await new StatusStore({ read: async () => ({ payload: Buffer.from(GOLDEN_STATUS) }) }).read(
     'id',
   );

@@ -1,0 +1,85 @@
+// Reads and changes small records. `compareAndSet` is the update loop that they share, and `recordTable`
+// provides the table of a record kind.
+
+import { PredastoreError } from '../../base/core/errors.ts';
+import type { CommitOutcome, Expectation, Versioned } from '../log/commits.ts';
+import { decoded, encodeJson } from '../records/record-codec.ts';
+import type { RecordKind } from '../records/record-kind.ts';
+import { commitAndAwaitView, type TableParts } from './table-parts.ts';
+
+/** Callers that change one record at the same time conflict at most this often. */
+const TRIES_MAX = 5;
+
+/** One record. `Written` includes undefined if the record can be removed. */
+interface StoredRecord<Kept, Written> {
+  /** What error messages call it. */
+  readonly what: string;
+  readonly triesMax?: number | undefined;
+  /** Includes every change that was acknowledged before the call. */
+  readonly read: () => Promise<Versioned<Kept> | undefined>;
+  readonly write: (record: Written, expected: Expectation) => Promise<CommitOutcome>;
+}
+
+/**
+ * Replaces a record by what `edit` returns, and resolves with that. `edit` runs again after a conflict, may
+ * throw to refuse, and returns the record that it got to write nothing.
+ */
+export async function compareAndSet<Kept, Written>(
+  { what, triesMax = TRIES_MAX, read, write }: StoredRecord<Kept, Written>,
+  edit: (before: Versioned<Kept> | undefined) => Written | Promise<Written>,
+): Promise<Written> {
+  for (let tries = 0; tries < triesMax; tries += 1) {
+    const before = await read();
+    const after: Written = await edit(before);
+    if (Object.is(after, before?.record)) return after;
+    const expected = before === undefined ? 'absent' : { revision: before.revision };
+    if ((await write(after, expected)).kind === 'committed') return after;
+  }
+  throw new PredastoreError('metadata-unavailable', `${what} keeps changing`);
+}
+
+/** The record at a subject. A committed write is in the view when it resolves. */
+export function storedAt<Kept extends object>(
+  parts: TableParts,
+  subject: string,
+  decode: (bytes: Uint8Array) => Kept,
+  what = `the record ${subject}`,
+): StoredRecord<Kept, Kept | undefined> {
+  return {
+    what,
+    read: async () => decoded(await parts.read(subject), decode),
+    write: (record, expected) =>
+      commitAndAwaitView(parts, { subject, record: record && encodeJson(record), expected }),
+  };
+}
+
+export interface RecordTable<Kept> {
+  /** From the local view, without waiting. Returns the same object until the record changes. */
+  readonly get: (name: string) => Kept | undefined;
+  /** From the local view, in name order. */
+  readonly list: () => readonly Kept[];
+  /** Includes every change that was acknowledged before the call. */
+  readonly read: (name: string) => Promise<Kept | undefined>;
+  /** Stores a record whatever was there, or removes it. The change is in the view when this resolves. */
+  readonly put: (name: string, record: Kept | undefined) => Promise<void>;
+  /** Likewise, by `compareAndSet`. */
+  readonly change: (name: string, edit: (before: Kept | undefined) => Kept | undefined) => Promise<void>;
+}
+
+export function recordTable<Kept extends object>(
+  parts: TableParts,
+  kind: RecordKind<Kept>,
+): RecordTable<Kept> {
+  const at = (name: string) => storedAt(parts, kind.subject(name), kind.decode);
+  return {
+    get: (name) => parts.view.decoded.of(kind).get(name)?.record,
+    list: () => [...parts.view.decoded.of(kind).records().values()],
+    read: async (name) => (await at(name).read())?.record,
+    put: async (name, record) => {
+      await at(name).write(record, 'any');
+    },
+    change: async (name, edit) => {
+      await compareAndSet({ ...at(name), triesMax: kind.triesMax }, (before) => edit(before?.record));
+    },
+  };
+}
