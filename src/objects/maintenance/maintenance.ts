@@ -44,9 +44,9 @@ export interface MaintenanceReport {
 
 export type MaintenanceTask = 'repair' | 'scrub' | 'orphans' | 'lifecycle' | 'copies';
 
-/** What lifecycle rules act upon, and the copies of the metadata, beside what all tasks have. */
+/** The dependencies of lifecycle rules and metadata backups, in addition to those of all tasks. */
 export type MaintenanceStores = Pick<LifecycleSources, 'objects' | 'multipart' | 'random'> & {
-  /** Absent: this process keeps none. */
+  /** Absent if this process makes no metadata backups. */
   readonly copies?: MetadataBackups;
 };
 
@@ -151,7 +151,7 @@ export class Maintenance {
     this.#sweep.noteNewBlob(blob);
   }
 
-  /** Ends every task after the step under way. */
+  /** Stops every task after its current step. */
   async stop(): Promise<void> {
     this.#stopping.abort();
     await Promise.all([

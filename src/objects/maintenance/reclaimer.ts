@@ -19,7 +19,7 @@ export interface ReclaimerOptions {
   readonly shards: Pick<ShardClient, 'remove'>;
   /** How long a replaced blob is kept for readers that found it in an older record. */
   readonly graceMs: number;
-  /** Pause between two looks at the queue. */
+  /** The pause between two checks of the queue. */
   readonly intervalMs: number;
   /** True while a metadata mirror that is behind may still name the blobs. Default: never. */
   readonly isPaused?: () => boolean;
@@ -29,7 +29,7 @@ export interface ReclaimerOptions {
 }
 
 export interface Reclaimer {
-  /** Ends the loop after the batch under way. */
+  /** Stops the loop after the current batch. */
   stop(): Promise<void>;
 }
 

@@ -9,7 +9,7 @@ import { OfferedDownloads, readWhole } from './downloads.ts';
 import type { Call, CallAnswer, UploadPortion } from './protocol.ts';
 import { offeredBody } from './uploads.ts';
 
-/** So short a body has no memory reservation, and travels with the answer. */
+/** A body this short needs no memory reservation, and is sent together with the answer. */
 const WHOLE_BODY_BYTES_MAX = CELL_BYTES;
 /** A request whose next call comes after more than this many other requests counts twice for a rate limit. */
 const RECENT_CONTEXTS = 256;

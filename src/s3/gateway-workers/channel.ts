@@ -15,7 +15,7 @@ import { decodeError, encodeError, type EncodedError } from './encoded-error.ts'
 
 /** A longer batch would keep the other thread waiting for work that it could already do. */
 const BATCH_MESSAGES_MAX = 8;
-/** The id of a message that wants no answer. */
+/** The id of a message that expects no answer. */
 const NO_ANSWER = 0;
 const ANSWER = '=';
 const FAILURE = '!';

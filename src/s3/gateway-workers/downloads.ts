@@ -29,7 +29,7 @@ class Download {
   }
 
   async read(): Promise<DownloadPortion> {
-    // Not earlier: an unread body frees its reservation after a timeout, unless it is retained.
+    // Retain the body only now, so that one that is never read still frees its reservation after a timeout.
     this.#endRetention ??= this.#body.retain?.();
     const window = movableBytes(Math.min(this.#leftBytes, this.#windowBytes));
     const filling = this.#source.fill(window);

@@ -37,7 +37,7 @@ export const LIVE_OPTIONS = [
 
 export type PlainOptions = Omit<GatewayOptions, (typeof LIVE_OPTIONS)[number]>;
 
-/** What stays the same for as long as the process runs. */
+/** The settings that never change while the process runs. */
 export interface ProcessSettings {
   readonly node: NodeId;
   readonly logLevel: LogLevel;
@@ -68,7 +68,7 @@ export interface ListenAddress {
   readonly connectionsMax: number;
 }
 
-/** What the gateway reads synchronously, so that a worker needs a copy. */
+/** The state that the gateway reads synchronously, of which each worker therefore needs a copy. */
 export interface NodeState {
   readonly pressure: PressureKind | undefined;
   readonly nodeHosts: readonly string[];
@@ -107,7 +107,7 @@ export interface Call {
   readonly operation: string;
   readonly parameters: object;
   readonly context: RequestContext;
-  /** The same for calls whose context is the same object. */
+  /** Equal for calls that share one context object. */
   readonly contextId: number;
   /** Names the signal for `abort`. */
   readonly signalId: number | undefined;

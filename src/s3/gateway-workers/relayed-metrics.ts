@@ -104,7 +104,7 @@ export class ThreadMetrics {
     else this.gauge(name, help, labelNames).set(first, labels);
   }
 
-  /** Takes this thread's part out of one gauge, or out of all. */
+  /** Removes this thread's share from one gauge, or from all gauges. */
   clearGauges(only?: GaugeMetric): void {
     for (const [key, { gauge, labels }] of this.#parts)
       if ((only ?? gauge) === gauge) this.#setPart(key, { value: 0, gauge, labels });

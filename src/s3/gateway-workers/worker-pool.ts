@@ -27,7 +27,7 @@ import { WorkerThread, type Components } from './worker-thread.ts';
 
 const RESTART_DELAY_MS = 1_000;
 const STATE_INTERVAL_MS = 250;
-/** How much longer than it should a worker may take to answer. */
+/** The extra time that a worker may take to answer, beyond the expected duration. */
 const ANSWER_MARGIN_MS = 3_000;
 
 export interface PoolPlan {

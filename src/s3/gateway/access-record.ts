@@ -46,7 +46,7 @@ interface HttpFacts {
 
 const NO_SIGNER: Partial<StoreCall['context']> = {};
 
-/** `ended`: the status, and when the last byte left. */
+/** `ended` holds the status and the time at which the last byte was sent. */
 export function accessRecordOf(
   entry: InFlight,
   { request: { headers, url = '', httpVersion }, sender, hostId }: HttpExchange,
@@ -59,8 +59,7 @@ export function accessRecordOf(
     principalArn = entry.principal,
     origin = entry.origin,
   } = form?.context ?? NO_SIGNER;
-  // Every member by its name: an object of this size that begins with the members of another one costs twenty
-  // times as much.
+  // List every member explicitly: building an object of this size with a spread costs twenty times as much.
   return {
     via: 'http',
     endedMs: ended.endedMs,

@@ -18,7 +18,7 @@ const OPERATORS_PREFIX = '/-/admin/';
 const SUBJECTS = 's3.admin.';
 const SIGNED_BODY = /^[0-9a-f]{64}$/i;
 
-/** Whether the signer of a request may ask what operators ask. */
+/** Whether the signer of a request may call this admin operation. */
 export type OperatorCheck = (context: RequestContext, operation: string) => Promise<boolean>;
 
 /** The operation that a path below OPERATORS_PREFIX names. */
@@ -38,7 +38,7 @@ export function adminCall(method: string, url: string, mayOperate: OperatorCheck
   };
 }
 
-/** Under the host name of a bucket every path is a key. */
+/** In a virtual-hosted request, every path is an object key. */
 export function isAdminCall(url: string, hostBucket: string | undefined): boolean {
   return hostBucket === undefined && url.startsWith(OPERATORS_PREFIX);
 }
@@ -48,7 +48,7 @@ function requireProof({ authentication, isSecure, allowsPlainKeys }: GatewayRequ
     throw new S3Error('AccessDenied', 'Operators sign the headers of their requests, with Signature V4.');
   if (!SIGNED_BODY.test(authentication.payload))
     throw new S3Error('AccessDenied', 'The signature has to cover the body: x-amz-content-sha256.');
-  // Replies may have secrets in them, as requests with keys of clients do.
+  // Replies may contain secrets, so the rule for SSE-C requests applies.
   if (!isSecure && !allowsPlainKeys)
     throw new S3Error('AccessDenied', 'The admin API is served over HTTPS only.');
 }
@@ -57,7 +57,7 @@ async function answer(request: GatewayRequest, name: OperationName): Promise<Gat
   const parameters = jsonParameters(await request.text(name, 'InvalidRequest'), name);
   const node = nodeIn(request.query);
   const { queueGroup, readOnly } = operations[name];
-  // A gateway without shards asks all nodes at once, and each of them would do it.
+  // A gateway without storage sends the call to all nodes, and each of them would apply the change.
   if (node === undefined && queueGroup === undefined && !readOnly && Object.keys(parameters).length > 0)
     throw new S3Error('InvalidRequest', 'This operation applies to one node: name one with ?node=ID.');
   return jsonReply((await request.callAt(node, name, parameters)).result);

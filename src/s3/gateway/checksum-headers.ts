@@ -43,7 +43,7 @@ export interface AnnouncedChecksum {
 
 export type Headers = Readonly<Record<string, string | readonly string[] | undefined>>;
 
-/** The one checksum that a request announces beside MD5, checked as AWS checks it. */
+/** Returns the checksum that a request declares in addition to MD5, validated as at AWS. */
 export function announcedChecksum(headers: Headers): AnnouncedChecksum | undefined {
   const [inHeader, inTrailer] = [checksumInHeader(headers), checksumInTrailer(headers)];
   if (inHeader !== undefined && inTrailer !== undefined) throw severalChecksums();
@@ -125,19 +125,19 @@ function parseDigest(kind: ChecksumKind, header: string, value: string): Uint8Ar
 
 const MD5_BASE64 = /^[A-Za-z0-9+/]{22}==$/;
 
-/** The value of Content-MD5. As at AWS its last digit may have bits that stand for nothing. */
+/** Parses Content-MD5. As at AWS, the unused bits of the last Base64 digit may be set. */
 export function parseContentMd5(value: string): Uint8Array {
   if (MD5_BASE64.test(value)) return Buffer.from(value, 'base64');
   throw new S3Error('InvalidDigest', undefined, { fields: { 'Content-MD5': value } });
 }
 
-/** Node forgives anything in base64; a claim must be exactly what it stands for. */
+/** Node's Base64 decoder accepts invalid input, so this requires the canonical encoding. */
 function strictBase64(text: string): Buffer | undefined {
   const bytes = Buffer.from(text, 'base64');
   return bytes.toString('base64') === text ? bytes : undefined;
 }
 
-/** The headers of a request whose checksums say nothing about its body. */
+/** Removes the checksum headers, for a request whose checksums do not describe its body. */
 export function withoutChecksums(headers: Headers): Headers {
   return Object.fromEntries(Object.entries(headers).filter(([name]) => !KIND_OF_HEADER.has(name)));
 }

@@ -12,7 +12,7 @@ import type { Clock, Timer } from '../../base/platform/clock.ts';
 
 /** Each may hold a body of up to REQUEST_BUFFER_BYTES_MAX. */
 const READ_AHEAD_REQUESTS = 4;
-/** More than one socket read holds of requests that name a host and an object. */
+/** More than the number of object requests that fit into one socket read. */
 const WAITING_REQUESTS_MAX = 2048;
 /** Most replies begin sooner, so a half-closed client rarely sees a probe. */
 const FIRST_PROBE_MS = 2_000;

@@ -23,8 +23,7 @@ export const STS_CROSS_ORIGIN: CrossOriginHeaders = {
 const STS_PREFLIGHT_SECONDS = 86_400;
 
 /**
- * Asks which headers the reply to a request gets. Resolves with none when the bucket allows nothing, or
- * cannot be asked.
+ * Fetches the CORS headers for a reply. Resolves with none if the bucket allows nothing or the lookup fails.
  */
 export async function crossOriginHeadersOf(
   client: S3Client,
@@ -45,13 +44,12 @@ export async function crossOriginHeadersOf(
     // The client has checked the reply against the schema of this type.
     return crossOriginHeaders(result as unknown as ReplyOf<'OptionsObject'>);
   } catch {
-    // Not allowed, or not known: the browser keeps the reply to itself, which is the safe side. The request
-    // itself goes on.
+    // Without CORS headers the browser hides the reply from the script, which is safe. The request continues.
     return NONE;
   }
 }
 
-/** The answer to a preflight: what a request that is to come may do. */
+/** Answers a CORS preflight request. */
 export async function optionsObject(request: GatewayRequest): Promise<GatewayReply> {
   const { headers, bucket, key } = request;
   const origin = headerValue(headers, 'origin');
@@ -84,7 +82,7 @@ export function optionsOfSts({ headers }: GatewayRequest): Promise<GatewayReply>
 /** RFC 9110, 5.6.2. */
 const HEADER_NAME = /^[!#$%&'*+\-.^_`|~0-9A-Za-z]+$/;
 
-/** The headers that a script wants to send; refuses what can be none. */
+/** Returns the header names that a preflight asks for, and rejects invalid names. */
 function requestedHeaders(headers: IncomingHttpHeaders): readonly string[] {
   const asked = headerValue(headers, 'access-control-request-headers') ?? '';
   const names = asked

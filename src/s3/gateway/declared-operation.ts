@@ -22,7 +22,7 @@ export function declaredHandler(name: OperationName): Handler {
       const value = await readDocument(request, name, root, shape);
       if (value !== undefined) parameters[member] = value;
     }
-    // The client checks them against the shape that they were read by.
+    // The client validates the parameters against the shape that was used to read them.
     const { result } = await request.call(name, parameters);
     return declaredReply(name, result);
   };
@@ -38,7 +38,7 @@ async function readDocument(
   const parsed = await request.xml(name, root, { limitBytes });
   if (parsed !== undefined) return readXml(parsed, (source) => readElement(source, shape));
   if (!shape.needed && whenMissing === undefined) return undefined;
-  // S3 misses the bucket before it misses the document.
+  // S3 reports a missing bucket before a missing document.
   await request.call('HeadBucket', readFields(request, 'HeadBucket'));
   throw whenMissing === undefined ? new S3Error('MissingRequestBodyError') : malformed();
 }
@@ -50,7 +50,7 @@ export function declaredReply(name: OperationName, result: object): GatewayReply
   return { status, headers: replyHeaders(name, result), ...(xml !== undefined && { xml }) };
 }
 
-/** Some replies have one member that is the document; others are documents themselves. */
+/** In some replies one member is the document. In others the whole reply is. */
 function documentOf(result: object, members: Members, root: string | undefined): string | undefined {
   if (root !== undefined) return document(root, renderMembers(result, members));
   for (const [name, { place, parts }] of Object.entries(members)) {

@@ -15,20 +15,22 @@ type DocumentOf<Name extends OperationName, Member> = NonNullable<
   Member extends keyof RequestOf<Name> ? RequestOf<Name>[Member] : never
 >;
 
-/** The document of a request, as the declaration of its operation has it. `root` undefined: it is missing. */
+/**
+ * Reads the request document according to the operation's declaration. `root` is undefined if there is none.
+ */
 export function readDeclared<Name extends OperationName, Member extends keyof RequestOf<Name> & string>(
   root: XmlElement | undefined,
   name: Name,
   member: Member,
 ): DocumentOf<Name, Member> {
   const shape = present(operations[name].request.parts.members?.[member], 'the member of a declaration');
-  // It is read by the very shape that this type is inferred from.
+  // The cast is safe because the type is inferred from the shape that reads the document.
   return readXml(root, (source) => readElement(source, shape)) as DocumentOf<Name, Member>;
 }
 
 /**
- * What `read` makes of a document. It has to read every element: an element that it overlooks is an error, or
- * a setting would be accepted and lost.
+ * Runs `read` on a document. An element that it does not read is an error, because a setting would otherwise
+ * be accepted and lost.
  */
 export function readXml<T>(root: XmlElement | undefined, read: (root: XmlElement) => T): T {
   if (root === undefined) throw malformed();
@@ -38,7 +40,7 @@ export function readXml<T>(root: XmlElement | undefined, read: (root: XmlElement
   throw new S3Error('MalformedXML', undefined, { fields: { Element: overlooked } });
 }
 
-/** What an element says of one thing. */
+/** Reads the value of one element according to its shape. */
 export function readElement(source: XmlElement, shape: AnyShape): unknown {
   const lacked = shape.place.lacking?.find((name) => source.children(name).length > 0);
   if (lacked !== undefined) throw notImplemented('Element', lacked);
@@ -50,7 +52,7 @@ export function readElement(source: XmlElement, shape: AnyShape): unknown {
   return textOf(source.text, shape);
 }
 
-/** The members that are there; one that has to be and is not makes the document malformed. */
+/** Reads the members that are present. A missing required member makes the document malformed. */
 export function readMembers(source: XmlElement, members: Members): Record<string, unknown> {
   const read: Record<string, unknown> = {};
   for (const { name, shape } of layoutsOf(members)) {
@@ -71,7 +73,7 @@ function single(source: XmlElement, name: string, shape: AnyShape): unknown {
   return value;
 }
 
-/** Of a list that may be absent, absent and empty are the same. */
+/** An empty optional list is treated as absent. */
 function several(source: XmlElement, name: string, shape: AnyShape): unknown[] | undefined {
   const { place, parts, needed } = shape;
   const holder = place.wrapped === true ? source.child(name) : source;
@@ -81,7 +83,7 @@ function several(source: XmlElement, name: string, shape: AnyShape): unknown[] |
   return read.length === 0 && !needed && place.wrapped !== true ? undefined : read;
 }
 
-/** A choice may have white space around it, other text may mean it. */
+/** White space around an enum value is ignored. In other text it may be significant. */
 function textOf(text: string, { schema, place }: AnyShape): string {
   const values = schema['enum'] as readonly string[] | undefined;
   if (values === undefined) return place.trimmed === true ? text.trim() : text;
@@ -104,17 +106,17 @@ function integerOf(text: string, { schema }: AnyShape): number {
   return value;
 }
 
-/** How a text is written that is the value of a member. */
+/** Encodes the text value of a member. */
 export type Spelling = (member: string, text: string) => string;
 
-/** Everything of a message that its document says; members that are absent say nothing. */
+/** Renders the members of a message that belong in its document, omitting absent ones. */
 export function renderMembers(message: object, members: Members): string {
   const out = new XmlWriter();
   writeMembers(out, message, members);
   return out.written.toString();
 }
 
-/** The same into a writer. The store has checked its reply against these very shapes. */
+/** Like `renderMembers`, but into a writer. The store has validated its reply against the same shapes. */
 export function writeMembers(out: XmlWriter, message: object, members: Members, spell?: Spelling): void {
   for (const layout of layoutsOf(members)) {
     const { name, wrapper } = layout;
@@ -147,7 +149,7 @@ interface Layout {
   readonly members: Members | undefined;
 }
 
-/** A page of a listing has a thousand entries. */
+/** Layouts are cached because a page of a listing has a thousand entries. */
 const known = new WeakMap<Members, readonly Layout[]>();
 
 function layoutsOf(members: Members): readonly Layout[] {

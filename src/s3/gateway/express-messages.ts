@@ -11,7 +11,9 @@ export interface MessageClasses {
   readonly ServerResponse: typeof ServerResponse;
 }
 
-/** Classes for `http.createServer` whose instances an Express application takes as they are. */
+/**
+ * Returns classes for `http.createServer` whose instances Express can use without changing their prototypes.
+ */
 export function messageClassesOf(app: Express): MessageClasses {
   class ExpressRequest extends IncomingMessage {}
   class ExpressResponse extends ServerResponse {}

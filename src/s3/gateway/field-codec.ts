@@ -23,7 +23,7 @@ type Fields = readonly (readonly [member: string, shape: AnyShape])[];
 type Headers = GatewayRequest['headers'];
 
 /**
- * What a request says to an operation beside its document and its body; a form has fields in place of
+ * Reads the parameters of a request other than its document and body. A form supplies fields instead of
  * headers.
  */
 export function readFields<Name extends OperationName>(
@@ -40,11 +40,11 @@ export function readFields<Name extends OperationName>(
   }
   if (said['SSECustomerKey'] !== undefined || said['CopySourceSSECustomerKey'] !== undefined)
     requireSecure(request);
-  // The client checks the parameters against the shape that they were read by.
+  // The client validates the parameters against the shape that was used to read them.
   return said as RequestOf<Name>;
 }
 
-/** What `sentBody` has is told by the body itself, once it is described. */
+/** The members of `sentBody` come from the description of the body, not from here. */
 const REQUESTS: ReadonlyMap<OperationName, Fields> = new Map(
   operationNames.map((name) => {
     const { request, takesBody } = operations[name];
@@ -56,7 +56,7 @@ const REQUESTS: ReadonlyMap<OperationName, Fields> = new Map(
   }),
 );
 
-/** Bucket and key stand in the path. */
+/** The bucket and the key come from the path. */
 function isField(member: string, { place }: AnyShape): boolean {
   const { header, headers, query } = place;
   return member === 'Bucket' || member === 'Key' || (header ?? headers ?? query) !== undefined;
@@ -104,7 +104,7 @@ function typed(text: string | undefined, name: string, { schema, parts }: AnySha
   }
 }
 
-/** It would do harm to take an unknown value of these for false. */
+/** Flags for which treating an unknown value as false would be harmful. */
 const STRICT_FLAGS: ReadonlySet<string> = new Set(['dry-run', 'x-amz-bucket-object-lock-enabled']);
 
 function flagOf(text: string, name: string): boolean {
@@ -119,7 +119,7 @@ function integerOf(text: string, name: string, schema: AnyShape['schema']): numb
   throw invalidValue(name, text);
 }
 
-/** Names of checksums are taken in any case. */
+/** Checksum algorithm names are case-insensitive. */
 function choiceOf(text: string, name: string, choices: readonly string[]): string | undefined {
   const word = name.startsWith('x-amz-checksum-') ? text.toUpperCase() : text;
   if (choices.includes(word)) return word;
@@ -138,7 +138,7 @@ function choicesOf(text: string, name: string, items: AnyShape | undefined): rea
   return words.length === 0 ? undefined : choices.filter((choice) => words.includes(choice));
 }
 
-/** `aws-chunked` is how the body travelled, not what it is. */
+/** Removes `aws-chunked`, which describes the transfer and not the content. */
 function withoutFraming(value: string): string | undefined {
   if (!value.includes('aws-chunked')) return value;
   const rest = value
@@ -149,7 +149,7 @@ function withoutFraming(value: string): string | undefined {
 }
 
 function metadataOf(headers: Headers, prefix: string): Record<string, string> | undefined {
-  // Not by assignment: `__proto__` is a name like any other.
+  // Use a Map, because `__proto__` is a valid metadata name.
   const metadata = new Map<string, string>();
   let bytes = 0;
   for (const header in headers) {
@@ -167,7 +167,7 @@ function metadataOf(headers: Headers, prefix: string): Record<string, string> | 
   });
 }
 
-/** Whether a value asks for what nothing here does. */
+/** Whether a value requests a feature that this store does not support. */
 export function isRefused(value: unknown, { place: { refused } }: AnyShape): boolean {
   return refused !== undefined && value !== undefined && (refused === true || value === refused);
 }
@@ -176,7 +176,7 @@ export function notImplemented(where: 'Element' | 'Header', name: string): S3Err
   return new S3Error('NotImplemented', `${name} is not implemented.`, { fields: { [where]: name } });
 }
 
-/** A client's key comes over an encrypted connection only, unless the operator says otherwise. */
+/** SSE-C keys require TLS, unless the operator allows them without it. */
 function requireSecure(request: GatewayRequest): void {
   if (request.isSecure || request.allowsPlainKeys) return;
   throw new S3Error(
@@ -190,7 +190,7 @@ const HTTP_DATES: ReadonlySet<string> = new Set(['last-modified', 'x-amz-abort-d
 
 interface ReplyPlan {
   readonly fields: readonly { readonly member: string; readonly header: string; readonly isDate: boolean }[];
-  /** The dictionary that travels as headers of its own, and how they begin. */
+  /** The map member that is sent as separate headers, and the prefix of those headers. */
   readonly metadata?: { readonly member: string; readonly prefix: string };
   readonly reportsEncryption: boolean;
 }
@@ -210,7 +210,7 @@ function replyPlanOf(members: Readonly<Record<string, AnyShape>>): ReplyPlan {
   return { fields, reportsEncryption: 'SSECustomerAlgorithm' in members, ...(metadata && { metadata }) };
 }
 
-/** `Content-Type`: old clients look for names as HTTP/1.1 documents write them. */
+/** Capitalizes a name as in `Content-Type`, because old clients match header names case-sensitively. */
 function spelled(header: string): string {
   if (header.startsWith('x-')) return header;
   return header === 'etag' ? 'ETag' : header.replace(/\b[a-z]/g, (letter) => letter.toUpperCase());
@@ -230,7 +230,7 @@ export function replyHeaders(name: OperationName, reply: object): Record<string,
     if (isOmitted(header, value)) continue;
     headers[header] = isDate ? new Date(String(value)).toUTCString() : sendableText(String(value));
   }
-  // What has no key of its client has one of the store, which is AES-256 too.
+  // An object without an SSE-C or KMS key is encrypted with the store's own AES-256 key.
   if (reportsEncryption && (result['SSECustomerAlgorithm'] ?? result['ServerSideEncryption']) === undefined)
     headers['x-amz-server-side-encryption'] = 'AES256';
   if (metadata !== undefined) {

@@ -65,24 +65,23 @@ export interface GatewayOptions extends HostNameOptions, NodeRouteOptions {
   readonly random: Random;
   readonly bodyIdleTimeoutMs?: number;
   /**
-   * While it gives a reason every request is answered SlowDown, before anything else is done for it. Probes
-   * are answered.
+   * While it reports pressure, every request except probes is answered with SlowDown before any other work.
    */
   readonly pressure?: PressureGauge;
-  /** Take keys of clients (SSE-C) over connections without TLS. AWS never does. */
+  /** Accepts SSE-C keys over connections without TLS, which AWS never does. */
   readonly plainCustomerKeys?: boolean;
-  /** Where Signature Version 2 is taken; nowhere when absent. */
+  /** Where Signature Version 2 is accepted. If absent, it is accepted nowhere. */
   readonly signatureV2?: SignatureV2Use;
-  /** Addresses and ranges of proxies that are believed about who sent a request, and how. */
+  /** The addresses and ranges of proxies that are trusted to report the client's address and protocol. */
   readonly trustedProxies?: readonly string[];
   /** Authorizes admin API calls. If absent, all are denied. */
   readonly mayOperate?: OperatorCheck;
-  /** Judges anonymous callers before their document is read; absent: the store judges them afterwards. */
+  /** Checks anonymous callers before their document is read. If absent, the store checks them afterwards. */
   readonly admitAnonymous?: AnonymousCheck | undefined;
   /** Called for every request that has ended, except probes. */
   readonly onAccess?: ((record: AccessRecord) => void) | undefined;
   readonly tracer?: Tracer | undefined;
-  /** Counts what users do; what operators ask is none of it. */
+  /** Counts user traffic. Admin calls are excluded. */
   readonly traffic?: TrafficMeter | undefined;
 }
 
@@ -98,8 +97,8 @@ const GLOBAL_REGION = 'us-east-1';
 const CLIENT_CLOSED_STATUS = 499;
 const REGION_HEADER = 'x-amz-bucket-region';
 /**
- * Their replies name the region that requests for the bucket are signed for, refusals too: one to HEAD has no
- * document that could.
+ * Operations whose replies name the bucket's region in a header, even errors, because a HEAD reply has no
+ * body.
  */
 const REPLIES_WITH_REGION: ReadonlySet<string> = new Set(['HeadBucket', 'ListObjects', 'ListObjectsV2']);
 const UNSIGNED: Authentication = { kind: 'anonymous', payload: UNSIGNED_PAYLOAD };
@@ -233,7 +232,7 @@ class RequestHandler {
     exchange.protocol = protocolOf(request, hostBucket);
     if (exchange.protocol !== undefined) return this.#answerQuery(exchange, entry, body);
     const url = request.url ?? '/';
-    // Operators are answered under pressure too: they may have come because of it.
+    // Admin calls are served under pressure too, because an operator may be responding to it.
     if (!isAdminCall(url, hostBucket)) this.#refuseUnderPressure(response);
     requireHeaderSize(request.rawHeaders);
     const target = parseTarget(url, hostBucket);
@@ -323,7 +322,7 @@ class RequestHandler {
     }
   }
 
-  /** What is asked for, noted in `entry`. */
+  /** Finds the operation of the request and records it in `entry`. */
   #operationOf(entry: InFlight, target: RequestTarget, headers: IncomingHttpHeaders): Operation {
     const operation = this.#consoleCall(entry.method, target) ?? routeOf(entry.method, target, headers);
     entry.operation = operation.name;
@@ -448,10 +447,10 @@ class RequestHandler {
   }
 }
 
-/** One per connection. It fires when the connection closes and no client is left to take a reply. */
+/** One signal for each connection, which fires when the connection closes. */
 const closings = new WeakMap<Socket, AbortSignal>();
 
-/** One signal for all requests of a connection: making one costs as much as finding a record. */
+/** All requests of a connection share a signal, because creating one costs as much as looking up a record. */
 function closingOf(socket: Socket): AbortSignal {
   const known = closings.get(socket);
   if (known !== undefined) return known;
@@ -462,7 +461,9 @@ function closingOf(socket: Socket): AbortSignal {
   return closing.signal;
 }
 
-/** By the names that OpenTelemetry has for them. Keys stay out: a trace may go to others than the log. */
+/**
+ * Uses OpenTelemetry's attribute names. Keys are omitted, because traces may have other readers than the log.
+ */
 function attributesOf({ operation, method, bucket, requestId }: InFlight, status: number): SpanAttributes {
   return {
     'rpc.system': 'aws-api',
@@ -484,9 +485,9 @@ function deniedIfMalformed(error: unknown): unknown {
     : error;
 }
 
-/** Refuses what the gateway can judge without the store. */
+/** Rejects the requests that the gateway can deny without asking the store. */
 function checkAccess(operation: Operation, target: RequestTarget, authentication: Authentication): void {
-  // Operators' calls name no bucket, and judge for themselves.
+  // Admin calls name no bucket and do their own authorization.
   if (operation.ofOperators === true) return;
   // The store decides about buckets: a policy or an access control list may allow anonymous requests.
   if (target.level === 'service') {
@@ -494,7 +495,7 @@ function checkAccess(operation: Operation, target: RequestTarget, authentication
       throw new S3Error('AccessDenied');
     return;
   }
-  // No policy of a bucket that does not exist can allow it.
+  // A bucket that does not exist yet has no policy that could allow this.
   if (authentication.kind === 'anonymous' && operation.name === 'CreateBucket')
     throw new S3Error('AccessDenied', 'Anonymous users cannot invoke this API. Please authenticate.');
   if (!isReadableBucketName(target.bucket)) {
@@ -531,7 +532,7 @@ function sendRefusal(exchange: HttpExchange, error: S3Error): Promise<void> {
   return sendError(exchange, error, (request.url ?? '/').split('?', 1)[0] ?? '/');
 }
 
-/** Names what is missing, as AWS does. */
+/** Adds the name of the missing resource to the error, as AWS does. */
 function withResource(error: S3Error, entry: InFlight): S3Error {
   const detail = (fields: Readonly<Record<string, string>>): S3ErrorDetail => ({
     fields: { ...fields, ...error.fields },

@@ -6,7 +6,7 @@ import { bytesOfText, textOfBytes } from '../../base/core/text.ts';
 // eslint-disable-next-line no-control-regex -- what a header cannot carry has to be found
 const UNSENDABLE = /[\u0000-\u0008\u000a-\u001f\u007f]/;
 
-/** The text that header bytes stand for; bytes that are not UTF-8 stay latin1. */
+/** Decodes header bytes as UTF-8, or as latin1 if they are not valid UTF-8. */
 export function receivedText(value: string): string {
   try {
     return textOfBytes(value);
@@ -15,13 +15,13 @@ export function receivedText(value: string): string {
   }
 }
 
-/** The form in which text goes into a header: UTF-8 bytes, or RFC 2047 when it has control characters. */
+/** Encodes text for a header: as UTF-8 bytes, or with RFC 2047 if it has control characters. */
 export function sendableText(text: string): string {
   if (UNSENDABLE.test(text)) return `=?UTF-8?B?${Buffer.from(text).toString('base64')}?=`;
   return bytesOfText(text);
 }
 
-/** One header as text; absent and empty are the same. */
+/** Returns a header as text. An empty header counts as absent. */
 export function headerValue(headers: IncomingHttpHeaders, name: string): string | undefined {
   const value = headers[name];
   return typeof value === 'string' && value !== '' ? receivedText(value) : undefined;
@@ -36,12 +36,9 @@ export function given<T extends Record<string, unknown>>(
   return present as { [K in keyof T]?: Exclude<T[K], undefined> };
 }
 
-// User metadata in headers: what is not ASCII travels in the encoded words of RFC 2047, as at AWS.
-//
-// Both directions. What is no encoded word stays as it stands. Why so, and where AWS differs:
-// docs/decisions/0027-user-metadata.md.
-//
-// Source: https://docs.aws.amazon.com/AmazonS3/latest/userguide/UsingMetadata.html,
+// Non-ASCII user metadata is encoded in headers with RFC 2047, as at AWS, in both directions. Text that is
+// not an encoded word is left unchanged. See docs/decisions/0027-user-metadata.md for the differences from
+// AWS. Sources: https://docs.aws.amazon.com/AmazonS3/latest/userguide/UsingMetadata.html,
 // https://www.rfc-editor.org/rfc/rfc2047.
 
 // eslint-disable-next-line no-control-regex -- all of ASCII
@@ -56,14 +53,11 @@ const QUOTED = /^(?:[^=]|=[0-9A-Fa-f]{2})*$/;
 /** RFC 2047: a word has 75 characters at most, with its `=?UTF-8?Q?` and `?=`. */
 const ENCODED_CHARS_MAX = 63;
 
-/**
- * The text that a header of metadata stands for; `value` has one character for each byte, as Node hands them
- * over.
- */
+/** Decodes a metadata header. `value` has one character for each byte, as Node provides it. */
 export function receivedMetadata(value: string): string {
   const text = receivedText(value);
   if (!text.includes('=?')) return text;
-  // Words at even places, what separates them at odd ones.
+  // Words are at even indices, and their separators at odd ones.
   const pieces = text.split(SPACES);
   const decoded = pieces.map((piece, at) => (at % 2 === 0 ? decodeWord(piece) : undefined));
   const joined = pieces.map((piece, at) => {
@@ -74,7 +68,7 @@ export function receivedMetadata(value: string): string {
   return joined.join('');
 }
 
-/** The form in which metadata goes into a header: ASCII as it stands, anything else in encoded words. */
+/** Encodes metadata for a header: ASCII is unchanged, and anything else becomes encoded words. */
 export function sendableMetadata(text: string): string {
   return ASCII.test(text) ? sendableText(text) : encodedWords(text, encodingFor(text));
 }
@@ -110,14 +104,14 @@ function decodeBytes(bytes: Uint8Array, charset: string): string | undefined {
 
 type Encoding = 'B' | 'Q';
 
-/** Mostly ASCII stays readable; this is how AWS chooses. */
+/** Chooses the encoding as AWS does, so that text that is mostly ASCII stays readable. */
 function encodingFor(text: string): Encoding {
   let others = 0;
   for (let at = 0; at < text.length; at += 1) if (!ASCII.test(text.charAt(at))) others += 1;
   return text.length - others > others ? 'Q' : 'B';
 }
 
-/** Halves what does not fit into one word, between characters. */
+/** Text that does not fit into one word is split in half, at a character boundary. */
 function encodedWords(text: string, encoding: Encoding): string {
   const encoded = encoding === 'B' ? Buffer.from(text).toString('base64') : quoted(text);
   const middle = middleOf(text);

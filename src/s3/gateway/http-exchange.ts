@@ -12,7 +12,7 @@ export interface HttpExchange {
   readonly request: IncomingMessage;
   readonly sender: Sender;
   readonly response: ServerResponse;
-  /** What the listener serves in place of the S3 API. */
+  /** The handler that the listener serves instead of the S3 API. */
   readonly site?: Site | undefined;
   /** Set if the request is for another AWS service than S3. */
   protocol?: QueryProtocol | undefined;
@@ -26,10 +26,10 @@ export interface HttpExchange {
   readonly hostId: string;
   /** Absent: requests are not traced. */
   readonly span: Span | undefined;
-  /** Whether the client was told to send its body (or never asked). */
+  /** Whether the client received `100 Continue`, or did not ask for it. */
   readonly continued: () => boolean;
   /** Called with the bytes of the reply's body as they are handed to the socket. */
   readonly onSent: (bytes: number) => void;
-  /** For requests of browsers: what scripts of their origin may see. Never rejects. */
+  /** The CORS headers for the reply to a browser. Never rejects. */
   crossOrigin?: Promise<CrossOriginHeaders>;
 }

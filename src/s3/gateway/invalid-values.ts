@@ -8,7 +8,7 @@ import { invalidArgument, S3Error } from '../../contracts/s3-errors.ts';
 import { INT32_MAX } from '../../contracts/shape.ts';
 import { BUCKETS_PER_ACCOUNT_MAX, MULTIPART_PARTS_MAX } from '../../base/core/limits.ts';
 
-/** Of every other number the least is 0. */
+/** Every other numeric parameter has a minimum of 0. */
 const RANGES: Readonly<Record<string, readonly [least: number, most: number]>> = {
   partNumber: [1, MULTIPART_PARTS_MAX],
   'max-buckets': [1, BUCKETS_PER_ACCOUNT_MAX],
@@ -30,7 +30,7 @@ const WORDS: Readonly<Record<string, (value: string) => string>> = {
   'x-amz-tagging-directive': () => 'Unknown tagging directive.',
 };
 
-/** The same where the code is InvalidRequest. */
+/** The messages for values that are rejected with InvalidRequest. */
 const REQUEST_WORDS: Readonly<Record<string, (value: string) => string>> = {
   'x-amz-checksum-algorithm': () =>
     `Checksum algorithm provided is unsupported. Please try again with any of the valid types: [${[...CHECKSUM_ALGORITHMS].sort().join(', ')}]`,
@@ -39,9 +39,7 @@ const REQUEST_WORDS: Readonly<Record<string, (value: string) => string>> = {
     `Value for x-amz-mp-object-size header is ${/^-\d+$/.test(value) ? 'less than zero' : 'invalid'}: '${value}'`,
 };
 
-/**
- * What is said where a value is missing that has to be there; undefined: the schema of the message says it.
- */
+/** The error for a missing required value. If undefined, schema validation reports it. */
 export function missingValue(name: string): S3Error | undefined {
   if (name === 'partNumber')
     return invalidArgument('This operation does not accept a request without a partNumber.', name, '');
@@ -50,7 +48,7 @@ export function missingValue(name: string): S3Error | undefined {
   return new S3Error('InvalidRequest', words);
 }
 
-/** Parameters that are not as good as absent when they are empty. */
+/** Whether an empty value of this parameter is an error instead of counting as absent. */
 export function refusesEmpty(name: string): boolean {
   return name === 'versionId' || name === 'dry-run' || name in RANGES;
 }
@@ -76,7 +74,7 @@ function numberWords(value: string): string {
 // for a hold and gets a plain 200 would believe it has one.
 
 const EVENT_HOLD = 'x-amz-object-lock-event-hold';
-/** Names of buckets are one for all accounts, which is what `global` asks for. */
+/** All accounts share one bucket namespace, which is what `global` requests. */
 const NAMESPACE = 'x-amz-bucket-namespace';
 const OF_COPY = [
   'x-amz-write-offset-bytes',

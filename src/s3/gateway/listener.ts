@@ -37,7 +37,7 @@ export interface TlsOptions {
 
 export interface ListenOptions {
   readonly host: string;
-  /** 0 takes a free one. */
+  /** With 0, the system chooses a free port. */
   readonly port: number;
   /** Absent: plain HTTP, for loopback and behind proxies that terminate TLS. */
   readonly tls?: TlsOptions;
@@ -67,12 +67,12 @@ const HEADERS_TIMEOUT_MS = 10_000;
  */
 const KEEP_ALIVE_TIMEOUT_MS = 75_000;
 const TIMEOUT_CHECK_INTERVAL_MS = 2_000;
-/** Each costs some 50 KiB when idle; more than this is no workload but an attack. */
+/** An idle connection costs about 50 KiB. No legitimate workload needs more connections. */
 export const CONNECTIONS_MAX = 10_000;
 
 export class Listener {
   readonly #server: Server;
-  /** Ends TLS before the server, where the native core can. */
+  /** Terminates TLS in front of the server, if the native core is available. */
   readonly #front: ListenerFront | undefined;
   readonly #sockets: OpenSockets;
   readonly #clock: Clock;
@@ -90,7 +90,7 @@ export class Listener {
     this.port = front?.port ?? (server.address() as AddressInfo).port;
   }
 
-  /** Starts to listen; rejects when the address cannot be had. */
+  /** Starts listening. Rejects if the address cannot be bound. */
   static async open(
     handler: RequestListener,
     context: ListenerContext,
@@ -110,8 +110,8 @@ export class Listener {
       sockets.connectionOf(request.socket)?.serve(request, response, handler);
     };
     server.on('request', serve);
-    // The handler says `100 Continue` itself, once the signature holds. Other expectations are ignored, as
-    // AWS does.
+    // The handler sends `100 Continue` itself, after verifying the signature. Other expectations are ignored,
+    // as AWS does.
     server.on('checkContinue', serve);
     server.on('checkExpectation', serve);
     const unparsed = new UnparsedRequests(context.logger, context.clock);
@@ -133,7 +133,7 @@ export class Listener {
     return new Listener(server, front, { sockets, clock: context.clock });
   }
 
-  /** New connections are shown this certificate; those that are open go on. */
+  /** Sets the certificate for new connections. Open connections are unaffected. */
   secure(tls: TlsOptions): void {
     if (this.#front !== undefined) {
       this.#front.secure(withVersion(tls));
@@ -143,13 +143,15 @@ export class Listener {
     this.#server.setSecureContext(secureContextOf(withVersion(tls)));
   }
 
-  /** Takes a connection that came by another way, and whose TLS has ended. */
+  /** Serves a connection that was accepted elsewhere and whose TLS is already terminated. */
   take(socket: Duplex): void {
     if (this.#sockets.isEnding) socket.destroy();
     else this.#server.emit(connectionEventOf(this.#server), socket);
   }
 
-  /** Accepts nothing more, lets running requests end for up to `drainMs`, then cuts what is left. */
+  /**
+   * Stops accepting, waits up to `drainMs` for running requests, and then closes the remaining connections.
+   */
   async close(drainMs: number): Promise<void> {
     const stopped = new Promise<void>((resolve) => {
       if (this.#front === undefined) NetServer.prototype.close.call(this.#server, () => resolve());
@@ -163,12 +165,13 @@ export class Listener {
     });
     await Promise.all([stopped, this.#sockets.untilGone()]);
     timer.cancel();
-    // Not earlier: that of Node.js cuts responses that are on their way to slow clients.
+    // Close the server only now, because Node.js would cut off responses that slow clients are still
+    // receiving.
     this.#server.close();
   }
 }
 
-/** The connections of a server, and whether something is answered on them. */
+/** Tracks the connections of a server and whether each has a request in progress. */
 class OpenSockets {
   readonly #open = new Map<Duplex, Connection>();
   #isEnding = false;
@@ -198,19 +201,19 @@ class OpenSockets {
     return this.#open.get(socket);
   }
 
-  /** Ends those on which nothing is answered, now and later. */
+  /** Closes the connections that are idle now, and the others when they become idle. */
   endIdle(): void {
     this.#isEnding = true;
     for (const connection of this.#open.values()) connection.end();
   }
 }
 
-/** With which a server of HTTP gets a socket. */
+/** The event through which the HTTP server receives a socket. */
 function connectionEventOf(server: Server): 'secureConnection' | 'connection' {
   return server instanceof TlsServer ? 'secureConnection' : 'connection';
 }
 
-/** Undefined where the server has to end TLS itself. */
+/** Returns undefined if the server must terminate TLS itself. */
 async function frontFor(
   { tls, host, port, openFront }: ListenOptions,
   connectionsMax: number,
@@ -234,7 +237,7 @@ async function frontFor(
 /** The server gets its connections from the front and listens nowhere itself. */
 function serveBehind(front: ListenerFront, server: Server): void {
   front.onSocket = (socket) => server.emit('connection', socket);
-  // Only then it watches over clients that never send their headers.
+  // Node.js enforces its header timeout only after this event.
   server.emit('listening');
 }
 

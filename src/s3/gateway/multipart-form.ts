@@ -18,7 +18,7 @@ import { FORM_FIELDS_BYTES_MAX, FORM_FILE_BUFFER_BYTES_MAX } from '../../base/co
 
 /** Everything before the file. */
 export interface FormHead {
-  /** By lower-case name; characters stand for bytes, as in headers. */
+  /** By lower-case name. Values have one character for each byte, as in headers. */
   readonly fields: ReadonlyMap<string, string>;
   /** The file's name as the browser sent it; empty when it sent none. */
   readonly fileName: string;
@@ -58,14 +58,14 @@ export async function readFormHead(source: AsyncIterator<Uint8Array>, boundary: 
   }
 }
 
-/** Takes the fields of a form apart, however its bytes are cut. */
+/** Parses the fields of a form from chunks that may be split anywhere. */
 export class FormHeadParser {
   readonly #delimiter: Buffer;
   readonly #fields = new Map<string, string>();
   /** A line end in front makes the first delimiter look like the others. */
   #bytes: Buffer = CRLF;
   #stage: Stage = 'value';
-  /** Where the current stage begins, and from where on its end is looked for. */
+  /** The start of the current stage, and the position from which the search for its end continues. */
   #at = 0;
   #searchFrom = 0;
   /** The field whose value is being read; none in the preamble. */
@@ -76,7 +76,7 @@ export class FormHeadParser {
     this.#delimiter = Buffer.from(`\r\n--${boundary}`, 'latin1');
   }
 
-  /** Takes bytes as they came; the head of the form once it is complete. */
+  /** Consumes a chunk. Returns the head of the form once it is complete. */
   push(bytes: Uint8Array): FormHead | undefined {
     this.#bytes = Buffer.concat([this.#bytes, bytes]);
     while (this.#advance()) {
@@ -104,7 +104,7 @@ export class FormHeadParser {
     });
   }
 
-  /** Goes one stage further; false when bytes are missing for it. */
+  /** Advances by one stage. Returns false if more bytes are needed. */
   #advance(): boolean {
     switch (this.#stage) {
       case 'value':
@@ -137,7 +137,7 @@ export class FormHeadParser {
       throw invalidArgument('POST requires exactly one file upload per request.', FILE_FIELD, '0');
     }
     if (end !== '\r\n') throw malformed();
-    // The line end belongs to the headers, which may be none.
+    // The line end is kept for the header stage, because the part may have no headers.
     this.#enter('headers', this.#at);
     return true;
   }
@@ -152,7 +152,7 @@ export class FormHeadParser {
     return true;
   }
 
-  /** What was searched once is not searched again. */
+  /** Continues the search where the previous one stopped. */
   #find(wanted: Buffer): number {
     const found = this.#bytes.indexOf(wanted, this.#searchFrom);
     if (found < 0) this.#searchFrom = Math.max(this.#at, this.#bytes.length - wanted.length + 1);
@@ -202,7 +202,7 @@ function cutAtDelimiter(bytes: Buffer, delimiter: Buffer): Buffer {
   return bytes.subarray(0, end);
 }
 
-/** The bytes of a file of `fileBytes`; fails at their end when the form does not end as it was assumed to. */
+/** Yields the `fileBytes` bytes of the file, and then throws unless the form's final delimiter follows. */
 async function* untilEnding(
   bytes: AsyncIterable<Uint8Array>,
   fileBytes: number,
@@ -220,11 +220,11 @@ async function* untilEnding(
     if (watch.sees(file)) throw notLast();
     yield file;
   }
-  // The tail is as long as the ending: HTTP framed the whole.
+  // The request's Content-Length ensures that the tail has the length of the final delimiter.
   if (!Buffer.concat(tail).equals(ending)) throw notLast();
 }
 
-/** Looks for a delimiter in bytes that come in pieces. */
+/** Detects a delimiter that may span several chunks. */
 class DelimiterWatch {
   readonly #delimiter: Buffer;
   #before: Buffer = Buffer.alloc(0);

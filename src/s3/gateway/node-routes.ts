@@ -47,9 +47,9 @@ export interface NodeRouteOptions {
   readonly exposeMetrics: boolean;
   /** The bearer token for metrics that identify tenants; without it they are not served. */
   readonly metricsToken?: string | undefined;
-  /** What `/-/readyz` says; ready when absent. */
+  /** Supplies the answer of `/-/readyz`. If absent, the node is ready. */
   readonly readiness?: () => Readiness | Promise<Readiness>;
-  /** What `/-/console` is answered with; absent: 404. */
+  /** The pages of `/-/console`. If absent, the path returns 404. */
   readonly console?: ConsolePages;
   /** Answers `/-/join/…`, or resolves with false for a 404. It authenticates its requests itself. */
   readonly join?: JoinHandler | undefined;

@@ -20,7 +20,7 @@ import type { SocketBody } from './socket-body.ts';
 import { describeUpload } from './upload.ts';
 import type { XmlElement } from './xml.ts';
 
-/** What goes back to the client; at most one of `xml` and `stream`. */
+/** The reply to the client. At most one of `xml` and `stream` is set. */
 export interface GatewayReply {
   readonly status: number;
   readonly headers?: Readonly<Record<string, string>>;
@@ -33,11 +33,11 @@ export type Handler = (request: GatewayRequest) => Promise<GatewayReply>;
 export interface Operation {
   /** The AWS name, for logs and metrics. */
   readonly name: string;
-  /** Signatures are not looked at: a preflight carries that of the request it asks about. */
+  /** The signature is ignored, because a preflight carries that of the request it asks about. */
   readonly unsigned?: true;
-  /** The signature stands in the body: a request without one in its headers may still be signed. */
+  /** The signature is in the body, so a request without a signature header may still be signed. */
   readonly signedInBody?: true;
-  /** It is about the cluster, and none of its buckets. */
+  /** An admin operation, which concerns the cluster and not a bucket. */
   readonly ofOperators?: true;
   /** See `longPoll` in contracts/declaration.ts. */
   readonly longPoll?: true | undefined;
@@ -45,7 +45,7 @@ export interface Operation {
 }
 
 export interface DocumentOptions {
-  /** What describes the body; absent: the headers of the request. */
+  /** The headers that describe the body. Default: those of the request. */
   readonly headers?: Headers;
   /** Absent: the limit of the operation. */
   readonly limitBytes?: number | undefined;
@@ -58,7 +58,7 @@ export type AnonymousCheck = (operation: OperationName, bucket: string) => Promi
 
 export interface GatewayRequestParts {
   readonly http: IncomingMessage;
-  /** The headers of `http`, and those that its query stands in for. */
+  /** The headers of `http`, plus those that are passed in its query. */
   readonly headers: IncomingHttpHeaders;
   readonly target: RequestTarget;
   readonly authentication: Authentication;
@@ -76,7 +76,7 @@ export interface GatewayRequestParts {
   readonly entry: Pick<InFlight, 'call'>;
 }
 
-/** Reply headers of the store that concern S3 clients too. */
+/** The store's reply headers that are forwarded to S3 clients. */
 const FORWARDED_HEADER = /^x-(predastore|spx)-/i;
 
 /** A request whose headers are verified. */
@@ -109,7 +109,7 @@ export class GatewayRequest {
     return this.#parts.authentication;
   }
 
-  /** What the store had to say beside its results, for the reply. */
+  /** The headers that the store returned with its results, to be added to the reply. */
   get forwardedHeaders(): Readonly<Record<string, string>> {
     return this.#forwarded;
   }
@@ -119,13 +119,13 @@ export class GatewayRequest {
     return this.#parts.context;
   }
 
-  /** Asks one node, or whichever the client asks, with parameters that the store has yet to check. */
+  /** Calls the given node, or any node if undefined. The store validates the parameters. */
   callAt(node: NodeId | undefined, operation: OperationName, parameters: object): Promise<CallReply> {
     const { client, context, signal } = this.#parts;
     return client.call(operation, parameters, { context, signal, ...(node !== undefined && { node }) });
   }
 
-  /** Asks the store. */
+  /** Calls an operation of the store. */
   async call<Name extends OperationName>(
     operation: Name,
     parameters: RequestOf<Name>,
@@ -173,7 +173,7 @@ export class GatewayRequest {
     }
   }
 
-  /** The URL of what the request is about, as its sender sees it. */
+  /** The URL of the requested resource, as the client sees it. */
   get url(): string {
     const { http, target } = this.#parts;
     const scheme = this.isSecure ? 'https' : 'http';
@@ -191,7 +191,7 @@ export class GatewayRequest {
     return new GatewayRequest({ ...this.#parts, context }, this.#forwarded);
   }
 
-  /** This request in the name of the signer of its form. */
+  /** Returns this request with the signer of its form as the caller. */
   async signedByForm(fields: ReadonlyMap<string, string>): Promise<GatewayRequest> {
     const caller = callerFieldsOf(await this.#parts.verifier.authenticateForm(fields));
     // The request itself may be signed too, and its session is not that of the form.
@@ -223,7 +223,10 @@ export class GatewayRequest {
     return describeUpload(this.headers, this.#parts.authentication, this.#parts.body);
   }
 
-  /** The document of a request as text; empty when there is none. `malformed` refuses what is no text. */
+  /**
+   * Reads the request document as text, which is empty if there is none. `malformed` is the error for invalid
+   * UTF-8.
+   */
   async text(name: OperationName, malformed: S3ErrorCode, options: DocumentOptions = {}): Promise<string> {
     const body = await this.#documentBody(name, options);
     return body === undefined ? '' : readText(body, malformed);
@@ -239,7 +242,7 @@ export class GatewayRequest {
     return body && readXmlBody(body, root, documentLimitsOf(name));
   }
 
-  /** Refuses what can be refused before a byte of the document is read. */
+  /** Performs the checks that are possible before the document is read. */
   async #documentBody(name: OperationName, options: DocumentOptions): Promise<IncomingBody | undefined> {
     const { headers = this.headers, limitBytes = documentLimitsOf(name).bytes } = options;
     if (headers['content-length'] === undefined && headers['transfer-encoding'] === undefined)
@@ -252,12 +255,12 @@ export class GatewayRequest {
     throw options.tooLong?.() ?? messageTooLong(limitBytes);
   }
 
-  /** Whether the request left its client over TLS. */
+  /** Whether the client sent the request over TLS. */
   get isSecure(): boolean {
     return this.#parts.context.origin?.secure === true;
   }
 
-  /** Whether keys of clients may come over connections without TLS. */
+  /** Whether SSE-C keys are accepted over connections without TLS. */
   get allowsPlainKeys(): boolean {
     return this.#parts.allowsPlainKeys;
   }
@@ -267,7 +270,7 @@ export class GatewayRequest {
   }
 }
 
-/** AWS takes chunks for objects, not for configurations. */
+/** AWS accepts chunked payloads for objects, but not for configuration documents. */
 function refuseChunks({ payload }: Authentication): void {
   if (payload.startsWith('STREAMING-'))
     throw new S3Error('InvalidRequest', 'The value of x-amz-content-sha256 header is invalid.');

@@ -48,7 +48,7 @@ export async function readXmlBody(
     await nextTurn();
     parser.push(textOf(slice, 'MalformedXML'));
   }
-  // Most documents are only this last slice. Damage on the way is then BadDigest, which clients retry.
+  // Most documents are only this last slice. Corruption in transit is then BadDigest, which clients retry.
   await verify([...slices, last], body.claims());
   const root = parser.finish(textOf(last, 'MalformedXML'), rootName);
   await decodeAhead(parser.escaped);

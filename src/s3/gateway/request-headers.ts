@@ -6,7 +6,7 @@ import { S3Error } from '../../contracts/s3-errors.ts';
 import { bytesOfText, lowerCased, trimmed } from '../../base/core/text.ts';
 import { HTTP_HEADER_BYTES_MAX } from '../../base/core/limits.ts';
 
-/** What a line has beside its name and value: a colon, a space, and its end. */
+/** The bytes of a header line in addition to its name and value: a colon, a space and CRLF. */
 const LINE_BYTES = 4;
 
 /**
@@ -22,7 +22,7 @@ export function requireHeaderSize(raw: readonly string[]): void {
   throw new S3Error('RequestHeaderSectionTooLarge', undefined, { fields });
 }
 
-/** Repeated ones are joined: what signatures are made over. */
+/** Returns the headers as signatures cover them, with repeated headers joined. */
 export function signedHeaders(raw: readonly string[]): ReadonlyMap<string, string> {
   const headers = new Map<string, string>();
   for (let at = 0; at + 1 < raw.length; at += 2) {
@@ -63,14 +63,17 @@ function valuesOf(name: string, raw: readonly string[]): readonly string[] {
 }
 
 const MOVED_HEADER = /^x-amz-/i;
-/** The signature itself; and checksums, which S3 ignores in a query: SDKs put that of an empty body there. */
+/**
+ * Query parameters that do not become headers: those of the signature, and checksums, which S3 ignores in a
+ * query because SDKs put the checksum of an empty body there.
+ */
 const NOT_A_HEADER =
   /^x-amz-(algorithm|credential|date|expires|signedheaders|signature|security-token|content-sha256|sdk-.*|checksum-(?!algorithm|type|mode).*)$/i;
 
 /**
- * Signers of presigned URLs move `x-amz-*` headers into the query, where S3 takes them for headers.
- * Forgetting them would store an object without its metadata, or an empty one in place of a copy. A header
- * proper wins.
+ * Signers of presigned URLs move `x-amz-*` headers into the query, where S3 treats them as headers. Ignoring
+ * them would store an object without its metadata, or an empty one in place of a copy. A real header takes
+ * precedence.
  */
 function withQueryHeaders(
   headers: IncomingHttpHeaders,
@@ -83,7 +86,7 @@ function withQueryHeaders(
     const name = lowerCased(parameter);
     if (headers[name] !== undefined) continue;
     all ??= { ...headers };
-    // Characters of headers stand for bytes.
+    // Header values have one character for each byte.
     all[name] = bytesOfText(value);
   }
   return all ?? headers;

@@ -13,7 +13,7 @@ export interface RequestTarget {
   readonly bucket: string;
   /** Empty unless the level is `object`. */
   readonly key: string;
-  /** Decoded; of a repeated name the first value counts. */
+  /** Decoded. The first value of a repeated name is used. */
   readonly query: ReadonlyMap<string, string>;
   /** Path and query as received, for the signature. */
   readonly raw: string;
@@ -21,7 +21,7 @@ export interface RequestTarget {
   readonly hostBucket?: string;
 }
 
-/** Stands for itself in both forms. */
+/** Matches text that needs no decoding in a path or a query. */
 const PLAIN = /^[A-Za-z0-9\-._~/!$'()*,:;=@]*$/;
 const ABSOLUTE_FORM = /^https?:\/\/[^/?]*/i;
 const EMPTY_QUERY: ReadonlyMap<string, string> = new Map();
@@ -55,7 +55,7 @@ export function checkKey(key: string): void {
   });
 }
 
-/** Strips what a proxy client puts in front; HTTP demands that servers accept it. */
+/** Removes the scheme and host of an absolute-form target, which HTTP requires servers to accept. */
 function originForm(url: string): string {
   if (url.startsWith('/')) return url;
   const prefix = ABSOLUTE_FORM.exec(url)?.[0];
@@ -76,7 +76,7 @@ function parseQuery(raw: string): ReadonlyMap<string, string> {
   return query;
 }
 
-/** Reads a raw part of a target with the decoder of its form; what that does not take cannot be a target. */
+/** Decodes a part of the target, and rejects the request if the decoder fails. */
 function decoded(raw: string, decoder: (text: string) => string): string {
   if (PLAIN.test(raw)) return raw;
   try {

@@ -18,7 +18,7 @@ import { getObject, headObject } from './operations/read-object.ts';
 import { watch } from './operations/watch.ts';
 import type { RequestTarget } from './request-target.ts';
 
-/** What has rules of its own in HTTP; every other operation is what its declaration says. */
+/** The operations that need their own HTTP handler. All others are served from their declaration. */
 const SPECIAL: Partial<Record<OperationName, Handler>> = {
   CompleteMultipartUpload: completeMultipartUpload,
   CopyObject: copyObject,
@@ -47,8 +47,8 @@ const SPECIAL: Partial<Record<OperationName, Handler>> = {
 };
 
 /**
- * Clients add what other stores know (`metadata=true` of MinIO), and browsers what gets them around caches;
- * AWS ignores it.
+ * Operations that ignore unknown parameters, as AWS does. Clients add those of other stores (MinIO's
+ * `metadata=true`), and browsers add cache busters.
  */
 const IGNORES_UNKNOWN: ReadonlySet<string> = new Set<OperationName>([
   ...(['GetObject', 'HeadObject', 'ListObjectsV2', 'ListObjectVersions'] as const),
@@ -60,7 +60,7 @@ interface Route {
   readonly parameters?: readonly string[];
 }
 
-/** A browser form is a PutObject whose signer stands in the form, beside its policy. */
+/** A browser form is a PutObject whose signature and policy are form fields. */
 const POST_OBJECT: Operation = { name: 'PostObject', signedInBody: true, handle: postObject };
 const OPTIONS_OBJECT: Operation = { name: 'OptionsObject', unsigned: true, handle: optionsObject };
 const OPTIONS_OF_STS: Operation = { ...OPTIONS_OBJECT, handle: optionsOfSts };
@@ -95,11 +95,11 @@ export function routedOperations(): readonly string[] {
 const OWN_BUCKET_CHANGES: readonly string[] = ['fork', 'restore-snapshot'];
 
 /**
- * Every sub-resource that AWS knows, served or not. `test/unit/s3/gateway/routes.test.ts` holds it against
+ * Every sub-resource that AWS knows, served or not. `test/unit/s3/gateway/routes.test.ts` compares it with
  * the model in AWS's own SDK.
  */
 const SUB_RESOURCES: Readonly<Record<RequestTarget['level'], ReadonlySet<string>>> = {
-  // No one's but this store's.
+  // These are all extensions of this store.
   service: new Set(['snapshot-diff', 'snapshot-lock', 'snapshot-schedules', 'snapshots', 'usage']),
   bucket: new Set([
     ...['abac', 'accelerate', 'acl', 'analytics', 'cors', 'delete', 'encryption', 'intelligent-tiering'],
@@ -132,7 +132,7 @@ export function isServiceSubResource(name: string): boolean {
   return SUB_RESOURCES.service.has(name);
 }
 
-/** What may be done at a level without a sub-resource (RFC 9110, 15.5.6: a 405 has to say it). */
+/** The methods that each level allows without a sub-resource. A 405 must list them (RFC 9110, 15.5.6). */
 const PLAIN_METHODS: Readonly<Record<RequestTarget['level'], readonly string[]>> = {
   service: ['GET'],
   bucket: ['GET', 'HEAD', 'PUT', 'POST', 'DELETE'],
@@ -140,15 +140,14 @@ const PLAIN_METHODS: Readonly<Record<RequestTarget['level'], readonly string[]>>
 };
 
 /**
- * Parameters that say nothing about the operation: presigned signatures (of version 2 with the headers that
- * they are good for), the SDK's own name for it, and what senders leave for access logs
- * (https://docs.aws.amazon.com/AmazonS3/latest/userguide/LogFormat.html: "query-string parameters that begin
- * with x-").
+ * Parameters that do not affect routing: those of presigned URLs (including the signed headers of version 2),
+ * the SDK's operation name, and notes for access logs, which begin with `x-`
+ * (https://docs.aws.amazon.com/AmazonS3/latest/userguide/LogFormat.html).
  */
 const INDIFFERENT_PARAMETER = /^(x-.*|AWSAccessKeyId|Signature|Expires|content-type|content-md5)$/i;
 
 /**
- * Finds the operation of a request. What has none gets an operation that says so, once the caller is known.
+ * Finds the operation of a request. Without a route, it returns an operation that fails after authentication.
  */
 export function routeOf(
   method: string,
@@ -173,16 +172,15 @@ export function routeOf(
 }
 
 /**
- * The operation that a request names and that has no route. SDKs write the name into the URL: of an operation
- * that is newer than the list above it is all that tells `GET key?brand-new` from a reader's way around a
- * cache.
+ * Returns the operation that an SDK names in the URL, if it has no route. For an operation that is newer than
+ * the list above, only this name distinguishes `GET key?brand-new` from a cache buster.
  */
 function unservedName(query: ReadonlyMap<string, string>): string | undefined {
   const name = query.get('x-id');
   return name === undefined || !OPERATION_NAME.test(name) || SERVED.has(name) ? undefined : name;
 }
 
-/** A preflight asks about the request that is to come, whatever that is. */
+/** A preflight is routed independently of the request that it announces. */
 function preflightOf(
   level: RequestTarget['level'],
   headers: Readonly<Record<string, unknown>>,
@@ -200,7 +198,7 @@ function verbOf(
   return copies ? 'PUT+copy' : method;
 }
 
-/** What S3 has words of its own for: parts of a request that belong to another one. */
+/** Returns S3's specific error for a parameter that belongs to a different operation. */
 function misplacedOf(
   verb: string,
   { level, query }: RequestTarget,
@@ -252,10 +250,9 @@ function unknownParameter(
   { level, query }: RequestTarget,
   { method, subResource }: { readonly method: string; readonly subResource: string | undefined },
 ): string | undefined {
-  // AWS overlooks values that it does not know: beside a sub-resource that says which operation it is
-  // (minio-go's `withUpdatedAt=true`), and when something is only read (a page that a form redirects to,
-  // `allow-unordered=true` of Ceph).
-  // In a change by one of this store's own operations, a misspelled option must not be lost.
+  // AWS ignores unknown parameters next to a sub-resource (minio-go's `withUpdatedAt=true`) and in reads
+  // (Ceph's `allow-unordered=true`, or a form's redirect). This store's own mutating operations reject them,
+  // so that a misspelled option is not lost.
   const overlooks = isOfAws(level, subResource) || method === 'GET' || method === 'HEAD';
   for (const [name, value] of query) {
     if (name === subResource || parameters.includes(name)) continue;
@@ -285,12 +282,12 @@ function notAllowed(method: string, resource: string, allowed: readonly string[]
   });
 }
 
-/** AWS's words, with what it was that we have not. */
+/** AWS's error, extended by the name of the unsupported feature. */
 function notImplemented(what: string): S3Error {
   return new S3Error('NotImplemented', undefined, { fields: { Request: what } });
 }
 
-/** The name in logs and metrics of what has no operation. */
+/** The operation name in logs and metrics for requests without a route. */
 export const UNSUPPORTED = 'Unsupported';
 
 /** Anonymous callers are not told what is not implemented. */
@@ -300,7 +297,7 @@ function refusing(error: S3Error): Operation {
   return { name: UNSUPPORTED, handle };
 }
 
-/** SelectObjectContent always needs an account; AWS says that in other words. */
+/** SelectObjectContent always needs an account, and AWS has a specific error for that. */
 function refusedUnsigned(error: S3Error): S3Error {
   const isSelect = error.fields['Request'] === 'POST ?select';
   const words = isSelect ? 'Anonymous users cannot invoke this API. Please authenticate.' : undefined;

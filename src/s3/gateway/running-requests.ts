@@ -48,7 +48,7 @@ export interface InFlight {
   origin: RequestOrigin | undefined;
   /** The last call that the request made. */
   call: StoreCall | undefined;
-  /** Why it was refused; empty: it was not. */
+  /** The error code; empty if the request was not refused. */
   code: string;
   receivedBytes: number;
   sentBytes: number;
@@ -141,8 +141,8 @@ export class InFlightWatch {
   }
 }
 
-// Names of requests: sixteen hex digits, as AWS has them. Chance is drawn for many at once, because one draw
-// from the system costs as much as the rest of a request's bookkeeping.
+// Request ids have sixteen hex digits, as at AWS. Random bytes are fetched for many ids at once, because one
+// system call costs as much as the rest of a request's bookkeeping.
 
 const ID_BYTES = 8;
 const IDS_PER_DRAW = 256;

@@ -18,7 +18,7 @@ import type { HttpExchange } from './http-exchange.ts';
 
 /** Each write to a socket wakes two threads, and costs some 50 µs beside its bytes. */
 const WINDOW_BYTES = 512 * 1024;
-/** What a client has to take within the idle timeout. */
+/** The bytes that a client must receive within the idle timeout. */
 const PROGRESS_BYTES = 256 * 1024;
 /**
  * Linux lets a send queue grow to 4 MiB, and reports room only after a third of it has left. The native TLS
@@ -41,7 +41,7 @@ async function sendPortions(exchange: HttpExchange, body: OutgoingBody): Promise
     if (response.destroyed) throw wentAway();
     sent += chunk.length;
     if (sent > body.lengthBytes) throw new PredastoreError('internal', 'a body is longer than it said');
-    // The last bytes wait until the source has ended well.
+    // Hold back the last bytes until the source has ended without an error.
     if (sent === body.lengthBytes) last = chunk;
     else await written(exchange, chunk);
   }
@@ -49,7 +49,9 @@ async function sendPortions(exchange: HttpExchange, body: OutgoingBody): Promise
   endWith(exchange, last);
 }
 
-/** Fills one window while another one is on its way. A body with short windows has only one at a time. */
+/**
+ * Fills one window while the previous one is being sent. A body with short windows uses only one at a time.
+ */
 async function sendFilled(
   exchange: HttpExchange,
   { lengthBytes, bytes, windowBytes = () => WINDOW_BYTES }: OutgoingBody,
@@ -64,7 +66,8 @@ async function sendFilled(
       const part = window.subarray(0, await fill(window));
       await leaving;
       left -= part.length;
-      // A window that never leaves is lost to the others: the socket may still read it.
+      // A window whose write never completes is not returned to the pool, because the socket may still read
+      // it.
       const giveBack = (): void => bodyBuffers.give(window);
       if (left === 0) endWith(exchange, part, giveBack);
       else {
@@ -79,8 +82,8 @@ async function sendFilled(
 }
 
 /**
- * What the socket has not taken is left to it, for as long as it moves; when it is done a socket kept open
- * has a timeout of its own.
+ * Ends the response. The socket sends the rest as long as it makes progress, and then the keep-alive timeout
+ * applies.
  */
 export function endWith(
   { request, response, idleTimeoutMs, onSent }: HttpExchange,
@@ -100,9 +103,9 @@ function sendTimeoutMs(socket: Socket, idleTimeoutMs: number): number {
 }
 
 /**
- * While a reply is stuck, Node pauses a connection on which the next request arrives. Where it ends TLS
- * itself, its parser gets the bytes past the stream, paused or not, and fails (HPE_PAUSED). A reader of the
- * stream makes it take that way, too. It costs CPU: only connections with large replies pay for it.
+ * While a reply is blocked, Node pauses a connection on which the next request arrives. If Node terminates
+ * TLS itself, its parser bypasses the paused stream and fails with HPE_PAUSED. Attaching a reader routes the
+ * bytes through the stream. That costs CPU, so only connections with large replies do it.
  */
 function readInOrder(socket: Socket): void {
   if (!(socket instanceof TLSSocket) || inOrder.has(socket)) return;

@@ -10,7 +10,10 @@ import { endWith, sendBody } from './send-body.ts';
 import { endAfterDraining, unreadBodyOf } from './socket-body.ts';
 import { escapeXml, leaf } from './xml.ts';
 
-/** Where AWS's differ from those of Node.js. Without a body, the SDK for Java finds `SlowDown` only here. */
+/**
+ * The reason phrases in which AWS differs from Node.js. In a reply without a body, the Java SDK finds
+ * `SlowDown` only here.
+ */
 const REASON_PHRASES: Readonly<Record<string, string>> = {
   SlowDown: 'Slow Down',
   InvalidRange: 'Requested Range Not Satisfiable',
@@ -56,7 +59,7 @@ export async function sendError(exchange: HttpExchange, error: S3Error, resource
   const headers: OutgoingHttpHeaders = {};
   for (const [name, value] of Object.entries(error.headers)) headers[name] = sendableText(value);
   Object.assign(headers, await exchange.crossOrigin);
-  // A sender that stalled or broke off will not make sense of the connection any more.
+  // The connection cannot be reused after the sender has stalled or aborted.
   if (error.code === 'RequestTimeout') headers['Connection'] = 'close';
   setReasonPhrase(exchange, error.code);
   const bodiless = error.status === 304;

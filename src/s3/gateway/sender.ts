@@ -14,15 +14,15 @@ import type { RequestOrigin, VpcEndpoint } from '../../base/core/request-origin.
 import { receivedText } from './header-text.ts';
 
 export interface Sender {
-  /** Absent where no trusted proxy tells it. */
+  /** Absent if it is unknown, because no trusted proxy reports it. */
   readonly address?: string;
   readonly secure: boolean;
-  /** `1.3`; absent behind a proxy, which does not tell. */
+  /** For example `1.3`. Absent behind a proxy, which does not report it. */
   readonly tlsVersion?: string;
   readonly endpoint?: VpcEndpoint;
 }
 
-/** What a proxy says of the request as it came to it. */
+/** A proxy's report of how it received the request. */
 interface Hop {
   readonly address: string | undefined;
   readonly protocol: string | undefined;
@@ -30,7 +30,7 @@ interface Hop {
 
 export type SenderResolver = (request: IncomingMessage) => Sender;
 
-/** Believes proxies at `trusted`: addresses and ranges in CIDR notation. */
+/** Trusts the proxies in `trusted`, a list of addresses and CIDR ranges. */
 export function senderResolver(trusted: readonly string[]): SenderResolver {
   const ranges = trusted.map(parseIpRange).filter((range) => range !== undefined);
   if (ranges.length === 0) return ({ socket }) => neighbour(socket);
@@ -41,12 +41,13 @@ export function senderResolver(trusted: readonly string[]): SenderResolver {
       .filter((hops) => hops.length > 0)
       .map((hops) => furthestOf(hops, ranges, nearest));
     const [sender = nearest, other = sender] = reported;
-    // A proxy writes one kind and may let the other one through, as the client wrote it.
+    // A proxy sets one kind of header and may forward the other unchanged from the client, so both must
+    // agree.
     return sender.address === other.address && sender.secure === other.secure ? sender : { secure: false };
   };
 }
 
-/** What a socket says of its other end stays the same for all of its requests. */
+/** Caches the peer of each socket, which is the same for all of its requests. */
 const neighbours = new WeakMap<IncomingMessage['socket'], Sender>();
 
 /** Records that every request on a socket comes from the guest at `address`, through a VPC endpoint. */
@@ -65,7 +66,7 @@ function neighbour(socket: IncomingMessage['socket']): Sender {
 function senderAt(socket: IncomingMessage['socket']): Sender {
   const { remoteAddress } = socket;
   const address = remoteAddress === undefined ? {} : { address: plainAddress(remoteAddress) };
-  // TLS ended before it, in the native core.
+  // The native core has terminated TLS for this socket.
   if ('tlsVersion' in socket) return { secure: true, tlsVersion: String(socket.tlsVersion), ...address };
   if (!(socket instanceof TLSSocket)) return { secure: false, ...address };
   const protocol = socket.getProtocol();
@@ -88,8 +89,8 @@ function furthestOf(hops: readonly Hop[], ranges: readonly IpRange[], nearest: S
 }
 
 /**
- * X-Forwarded-For grows at its end. X-Forwarded-Proto does so too, or has one value from the proxy that met
- * the client.
+ * Each proxy appends to X-Forwarded-For. X-Forwarded-Proto is also appended to, or has one value from the
+ * first proxy.
  */
 function hopsOfList(headers: IncomingHttpHeaders, nearest: string | undefined): readonly Hop[] {
   const addresses = listOf(headers['x-forwarded-for']).map(addressOf);
@@ -131,8 +132,8 @@ function addressOf(text: string): string | undefined {
 }
 
 /**
- * What the conditions of policies may ask about how a request came in. The store believes it because it comes
- * from a gateway.
+ * Describes how a request arrived, for policy conditions. The store trusts it because it comes from a
+ * gateway.
  */
 export function originOf(
   { headers }: IncomingMessage,

@@ -15,7 +15,7 @@ import { readText } from './request-document.ts';
 const PREFIX = '/-/sign-in/';
 const NAMES = ['ListSignInProviders', 'StartSignIn', 'FinishSignIn'] as const satisfies OperationName[];
 
-/** Under the host name of a bucket every path is a key. */
+/** In a virtual-hosted request, every path is an object key. */
 export function isSignInCall(url: string, hostBucket: string | undefined): boolean {
   return hostBucket === undefined && url.startsWith(PREFIX);
 }

@@ -22,7 +22,7 @@ import { Limiter } from '../../base/platform/limiter.ts';
 export interface SocketBodyOptions {
   readonly clock: Clock;
   readonly idleTimeoutMs: number;
-  /** Called before the first byte is asked for: the moment to say `100 Continue`. */
+  /** Called before the first read, which is when `100 Continue` must be sent. */
   readonly onFirstRead: () => void;
   /** Called for every chunk that is read from the socket. */
   readonly onReceived?: ((bytes: number) => void) | undefined;
@@ -57,7 +57,7 @@ export class SocketBody implements AsyncIterableIterator<Uint8Array> {
     this.#options = options;
   }
 
-  /** Whether a byte was ever asked for. */
+  /** Whether reading has started. */
   get started(): boolean {
     return this.#started;
   }
@@ -146,7 +146,7 @@ export class SocketBody implements AsyncIterableIterator<Uint8Array> {
     this.#waiter = undefined;
   }
 
-  /** One timer for the whole body, set again when it finds progress. */
+  /** One timer serves the whole body. It is restarted if it finds progress. */
   #watch(delayMs: number): Timer {
     const clock = lagFree(this.#options.clock);
     return clock.after(delayMs, () => {
@@ -182,11 +182,9 @@ function interrupted(): PredastoreError {
   return new PredastoreError('body-incomplete', 'the connection ended before the body did');
 }
 
-// What happens to the unread rest of a request body, so that the client gets to read the answer and, where
-// that is cheap, the connection serves on.
-//
-// Many clients read only after they have sent everything; a connection closed under them is an error to them,
-// and the answer is lost. So a bounded part of the body is taken off the wire between the answer and the end.
+// Drains the unread rest of a request body, so that the client can read the reply and the connection can be
+// reused if that is cheap. Many clients read only after they have sent everything, and lose the reply if the
+// connection closes earlier. A bounded part of the body is therefore discarded before the response ends.
 
 /** How long a client may go on sending after it was answered. */
 const LINGER_MS = 5_000;
@@ -206,7 +204,7 @@ const WHOLE_BODY: DrainLimits = { bytesMax: UNREAD_BODY_LINGER_BYTES_MAX, limitM
 
 export type UnreadBody = 'none' | 'short' | 'long' | 'awaiting-continue';
 
-/** What is left of the body. `continued`: whether a client that asked was told to send it. */
+/** Describes the unread part of the body. `continued` is whether a waiting client received `100 Continue`. */
 export function unreadBodyOf(request: IncomingMessage, continued: boolean): UnreadBody {
   if (request.complete) return 'none';
   const length = request.headers['content-length'];
@@ -219,7 +217,7 @@ export function expectsContinue(request: IncomingMessage): boolean {
   return request.headers.expect?.toLowerCase() === '100-continue';
 }
 
-/** Ends a response whose bytes are all written, after taking what is left of the request off the wire. */
+/** Discards the rest of the request body, and then ends a response whose bytes are all written. */
 export async function endAfterDraining(
   request: IncomingMessage,
   response: ServerResponse,

@@ -4,11 +4,11 @@
 
 export interface Traffic {
   readonly requests: number;
-  /** Answered with 5xx. */
+  /** Requests that were answered with 5xx. */
   readonly errors: number;
   readonly receivedBytes: number;
   readonly sentBytes: number;
-  /** The time of all requests together. */
+  /** The total duration of all requests. */
   readonly busyMs: number;
 }
 

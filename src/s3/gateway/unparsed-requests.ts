@@ -16,7 +16,7 @@ import { escapeXml } from './xml.ts';
 const HANDSHAKE_TIMEOUT_MS = 10_000;
 /** For each reason, so that a flood of malformed requests does not flood the log. */
 const WARNING_INTERVAL_MS = 1_000;
-/** What OpenSSL makes of a first byte that is not TLS; only some methods of HTTP are known to it by name. */
+/** OpenSSL's error codes for input that is not TLS. It recognizes only some HTTP methods. */
 const NOT_TLS: readonly string[] = ['ERR_SSL_HTTP_REQUEST', 'ERR_SSL_WRONG_VERSION_NUMBER'];
 
 export const PLAIN_REFUSAL = rawRefusal(

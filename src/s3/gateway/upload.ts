@@ -16,7 +16,7 @@ import {
   type Headers,
 } from './checksum-headers.ts';
 
-/** How the payload name frames the body. */
+/** The framing of the body, as the payload hash header declares it. */
 interface Framing {
   readonly chunked: boolean;
   readonly signed: boolean;
@@ -43,7 +43,7 @@ export function describeUpload(
   const framing = framingOf(authentication.payload);
   if (framing.signed && authentication.kind !== 'signed') throw anonymousSigned();
   if (!framing.chunked && headers['transfer-encoding'] !== undefined) {
-    // AWS answers so to a body without a declared length.
+    // This is AWS's answer to a body without a declared length.
     throw new S3Error('NotImplemented', undefined, { fields: { Header: 'Transfer-Encoding' } });
   }
   const lengthBytes = lengthOf(headers, framing);
@@ -66,7 +66,7 @@ export function describeUpload(
   };
 }
 
-/** What a message says of the body that comes with it. */
+/** Returns the message fields that describe the body. */
 export function bodyFields(
   headers: Headers,
   { lengthBytes, checksum }: { readonly lengthBytes: number; readonly checksum?: AnnouncedChecksum },
@@ -74,13 +74,13 @@ export function bodyFields(
   const md5 = headers['content-md5'];
   return {
     ContentLength: lengthBytes,
-    // Claimed besides in the body: locks of objects ask for it.
+    // The body carries these digests too. Object Lock needs to see them in the message.
     ...(typeof md5 === 'string' && md5 !== '' && { ContentMD5: md5 }),
     ...(checksum !== undefined && { ChecksumAlgorithm: checksum.kind.name }),
   };
 }
 
-/** What has to be computed of a body beside its MD5: the digest that is signed, and the checksum. */
+/** The digests to compute in addition to MD5: the signed payload hash and the checksum. */
 function announcedDigests(
   { sha256 }: Framing,
   checksum: AnnouncedChecksum | undefined,
@@ -91,7 +91,7 @@ function announcedDigests(
   return wanted;
 }
 
-/** The file of a form, with what the fields of the form (as headers) claim of it. */
+/** Describes the file of a form, with the digests that the form's fields (passed as headers) declare. */
 export function describeFormFile(
   headers: Headers,
   file: OutgoingBody,
@@ -103,7 +103,7 @@ export function describeFormFile(
   return { ...file, announced, claims: () => claims, ...(checksum === undefined ? {} : { checksum }) };
 }
 
-/** The bytes of a request, framing and all. */
+/** The length of the request body, including chunk framing. */
 export function requestLength(headers: Headers): number {
   return lengthOf(headers, PLAIN);
 }

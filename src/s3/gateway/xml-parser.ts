@@ -18,7 +18,8 @@ const TAG_END = new RegExp(`${SPACE}*/?>`, 'y');
 const NOT_SPACE = /[^ \t\n]/;
 const ATTRIBUTES_MAX = 16;
 /**
- * Of a text or comment, and so of a slice. A key of 16,384 escaped characters, which has its own error, fits.
+ * The maximum length of a text or comment, and so of a slice. It fits a key of 16,384 escaped characters,
+ * which has its own error.
  */
 export const TEXT_LENGTH_MAX = 128 * 1024;
 const [SLASH, GREATER, BANG, QUESTION] = [0x2f, 0x3e, 0x21, 0x3f];
@@ -40,7 +41,7 @@ export class XmlParser {
     this.#limits = limits;
   }
 
-  /** Of the latest child of the root, with its prefix. */
+  /** The name of the root's latest child, with its prefix. */
   get lastItemName(): string {
     return this.#lastItemName;
   }

@@ -50,7 +50,7 @@ export class XmlWriter {
         bytes[length] = code;
         length += 1;
       } else if (code === QUOTE) {
-        // Every ETag has two.
+        // Every ETag contains two quotes.
         bytes.set(ESCAPED_QUOTE, length);
         length += ESCAPED_QUOTE.length;
       } else {

@@ -75,13 +75,13 @@ export class XmlElement {
     return found;
   }
 
-  /** Says of children (of all, when none is named) that what else they hold is no concern. */
+  /** Lets the named children (or all children) have content that is not read. */
   leaveOut(...names: readonly string[]): void {
     for (const child of this.#children ?? NONE)
       if (names.length === 0 || names.includes(child.name)) child.#use = 'ignored';
   }
 
-  /** The first name in here that was not read. */
+  /** The name of the first descendant that was not read. */
   get overlooked(): string | undefined {
     for (const child of this.#children ?? NONE) {
       if (child.#use === 'unread') return child.name;
@@ -118,9 +118,7 @@ function decodeReferences(text: string): string {
 const CONTROL = /[\u0000-\u0008\u000b-\u001f\ufffe\uffff]/g;
 const SPECIAL = new RegExp(`[&<>"]|${CONTROL.source}`);
 
-/**
- * Character references also for control characters: XML 1.0 frowns, but this is how AWS answers such keys.
- */
+/** Also escapes control characters. XML 1.0 forbids that, but AWS returns such keys this way. */
 export function escapeXml(text: string): string {
   if (!SPECIAL.test(text)) return text;
   // Replacing by a fixed string is several times faster than by a callback.
@@ -138,7 +136,7 @@ export function leaf(name: string, value: string | number | boolean | undefined)
   return `<${name}>${typeof value === 'string' ? escapeXml(value) : String(value)}</${name}>`;
 }
 
-/** An element around what has been rendered already. */
+/** Wraps rendered content in an element. */
 export function element(name: string, ...content: readonly string[]): string {
   return `<${name}>${content.join('')}</${name}>`;
 }

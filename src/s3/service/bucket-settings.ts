@@ -75,7 +75,7 @@ export async function storeSetting<Name extends keyof BucketSettings>(
   return {};
 }
 
-/** Changes the record of a bucket; `refused` when the revision would not have it. */
+/** Changes the record of a bucket. Returns `refused` if the revision function rejects the change. */
 export async function changeBucket(
   { buckets }: Pick<ServiceParts, 'buckets'>,
   bucket: BucketRecord,

@@ -32,7 +32,7 @@ export function aclWriter(name: 'PutBucketAcl' | 'PutObjectAcl'): Handler {
   };
 }
 
-/** The list in the body of a request; none when that is empty. */
+/** Reads the ACL in the request body. There is none if the body is empty. */
 async function sentPolicy(
   request: GatewayRequest,
   name: 'PutBucketAcl' | 'PutObjectAcl',

@@ -10,9 +10,7 @@ import { document, escapeXml } from '../xml.ts';
 import { bodyOf } from '../../../base/core/body.ts';
 import { BUCKET_POLICY_BYTES_MAX } from '../../../base/core/limits.ts';
 
-/**
- * Whose buckets; Spinifex sends it when it takes an account down. Only a signed request gets as far as this.
- */
+/** Names the account whose buckets are listed. Spinifex sends it, signed, when it removes an account. */
 const OWNER_HEADER = 'x-predastore-owner-account-id';
 
 export async function listBuckets(request: GatewayRequest): Promise<GatewayReply> {

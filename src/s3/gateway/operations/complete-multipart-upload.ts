@@ -48,7 +48,7 @@ function parsePart(part: XmlElement): Part {
     const checksum = part.child(name)?.text.trim();
     if (checksum !== undefined) parsed[name] = checksum;
   }
-  // Some clients write a part as ListParts told it, with its size and time.
+  // Some clients repeat the size and time that ListParts returned for a part.
   part.leaveOut();
   return parsed;
 }

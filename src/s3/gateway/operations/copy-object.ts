@@ -10,7 +10,7 @@ import { readFields } from '../field-codec.ts';
 import type { GatewayReply, GatewayRequest } from '../operation.ts';
 import { checkKey } from '../request-target.ts';
 
-/** What a copy has from its source, unless the request says REPLACE. */
+/** The fields that a copy inherits from its source, unless the request says REPLACE. */
 const OF_SOURCE: ReadonlySet<string> = new Set(['ContentType', 'Metadata', ...Object.keys(contentHeaders)]);
 
 export async function copyObject(request: GatewayRequest): Promise<GatewayReply> {
@@ -38,11 +38,11 @@ export async function uploadPartCopy(request: GatewayRequest): Promise<GatewayRe
 }
 
 /**
- * The source as messages name it. AWS reads the header as a form: a plus is a space. In messages a plus is a
- * plus.
+ * Converts the header to the form that messages use. AWS decodes a plus as a space, but messages keep it
+ * literal.
  */
 function checkedSource(header: string | undefined): string {
-  // An empty header counts as none where a request is read.
+  // An empty header is treated as absent.
   const source = (header ?? '').replaceAll('+', '%20');
   const { bucketName, key } = parseCopySource(source);
   if (!isReadableBucketName(bucketName)) throw invalidSource('Invalid copy source bucket name', source);
@@ -50,7 +50,10 @@ function checkedSource(header: string | undefined): string {
   return source;
 }
 
-/** Unlike `Range`, a malformed one is refused: the client would take the whole object for a part of it. */
+/**
+ * A malformed copy range is rejected, unlike `Range`, because the client would mistake the whole object for a
+ * part.
+ */
 function checkRange(range: string | undefined): void {
   if (range === undefined) return;
   const bounds = /^bytes=(\d{1,15})-(\d{1,15})$/.exec(range);

@@ -43,7 +43,7 @@ async function replyOf(result: ReplyOf<'DeleteObjects'>): Promise<GatewayReply> 
   return { status: 200, headers, xml: document('DeleteResult', ...batches) };
 }
 
-/** What is wrong with one item; the others are deleted all the same. */
+/** Returns the errors of one item, which do not prevent the deletion of the others. */
 function refusalOf({ Key }: Item): readonly Refusal[] {
   try {
     checkKey(Key);

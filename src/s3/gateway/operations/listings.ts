@@ -18,7 +18,7 @@ type Versions = Pick<ReplyOf<'ListObjectVersions'>, 'Versions' | 'DeleteMarkers'
 type Version = NonNullable<Versions['Versions']>[number];
 type Marker = NonNullable<Versions['DeleteMarkers']>[number];
 
-/** Members that are names of objects, or parts of them. */
+/** The members that hold object keys or parts of keys. */
 const NAMES: ReadonlySet<string> = new Set([
   ...['Key', 'Prefix', 'Delimiter', 'Marker', 'NextMarker', 'KeyMarker', 'NextKeyMarker', 'StartAfter'],
 ]);
@@ -36,7 +36,7 @@ export function urlEncoded(text: string): string {
     .replace(/[!'()]/g, (character) => `%${character.charCodeAt(0).toString(16).toUpperCase()}`);
 }
 
-/** A listing whose page is what its declaration says. */
+/** Builds the handler of a listing whose reply follows its declaration. */
 export function lister(
   name: 'DiffSnapshots' | 'ListMultipartUploads' | 'ListParts' | 'RestoreSnapshot',
 ): Handler {
@@ -66,8 +66,8 @@ export function pageOf(
 export async function listObjects(request: GatewayRequest): Promise<GatewayReply> {
   const fields = readFields(request, 'ListObjects');
   const { result } = await request.call('ListObjects', fields);
-  // boto3 asks for names to be encoded and decodes all but the prefix of the page, so that one is written as
-  // the client sent it wherever a document can carry it.
+  // boto3 requests encoded names but does not decode the page's prefix, so the prefix is sent unencoded if
+  // XML can represent it.
   const plain = FOREIGN_TO_XML.test(result.Prefix) ? undefined : result.Prefix;
   const spell: Spelling = (member, text) =>
     member === 'Prefix' && text === plain ? text : encodeNames(member, text);
@@ -88,7 +88,7 @@ export async function listObjectsV2(request: GatewayRequest): Promise<GatewayRep
 export async function listObjectVersions(request: GatewayRequest): Promise<GatewayReply> {
   const { query } = request;
   const size = query.get('max-keys') ?? '';
-  // AWS has other words for this listing than for those of objects.
+  // AWS uses a different error message here than for object listings.
   if (/^-0*[1-9]\d*$/.test(size)) throw invalidArgument('max-keys cannot be negative', 'maxKeys', size);
   // Clients send both markers empty for the first page.
   if (query.get('version-id-marker') === '' && (query.get('key-marker') ?? '') !== '')
@@ -116,7 +116,7 @@ function membersOf(
   return present(members?.[list]?.parts.items?.parts.members, 'the members of an entry');
 }
 
-/** Versions and delete markers of a page in one order, as AWS writes them: by key, newest first. */
+/** Writes the versions and delete markers of a page interleaved, as AWS does: by key, newest first. */
 function writeInOrder(
   out: XmlWriter,
   { Versions, DeleteMarkers }: Required<Versions>,
@@ -143,8 +143,8 @@ function precedes(marker: Marker, version: Version): boolean {
   const byKey = Buffer.from(marker.Key).compare(Buffer.from(version.Key));
   if (byKey !== 0) return byKey < 0;
   if (marker.IsLatest || version.IsLatest) return marker.IsLatest;
-  // Ids ascend in the order in which versions became current; a body that came in slowly is older by its date
-  // than a deletion before it.
+  // Compare ids, which ascend in commit order. A slow upload can have an earlier date than a deletion before
+  // it.
   if (isVersionId(marker.VersionId) && isVersionId(version.VersionId))
     return isLaterVersion(marker.VersionId, version.VersionId);
   return marker.LastModified > version.LastModified;

@@ -25,7 +25,7 @@ type Fields = ReadonlyMap<string, string>;
 /** Fields whose header has another name. */
 const HEADER_OF_FIELD: ReadonlyMap<string, string> = new Map([['acl', 'x-amz-acl']]);
 
-/** AWS's words. */
+/** AWS's message. */
 const EMPTY_POLICY = "Invalid Policy: Expecting '{' but found End-of-Input";
 
 export async function postObject(request: GatewayRequest): Promise<GatewayReply> {
@@ -82,7 +82,7 @@ function missingField(name: string): S3Error {
   return invalidArgument(words, name, '');
 }
 
-/** The request in the name of the signer of the form's policy, after the form was checked against it. */
+/** Checks the form against its policy, and returns the request with the policy's signer as the caller. */
 async function authorized(
   request: GatewayRequest,
   fields: Fields,
@@ -109,13 +109,13 @@ function formHeaders(fields: Fields): Record<string, string> {
   return headers;
 }
 
-/** A form has its tags as a document. */
+/** A form sends its tags as an XML document. */
 function taggingText(text: string): string {
   const { TagSet: tags } = readDeclared(parseXml(text, 'Tagging'), 'PutObjectTagging', 'Tagging');
   return tags.map(({ Key, Value }) => `${encodeURIComponent(Key)}=${encodeURIComponent(Value)}`).join('&');
 }
 
-/** What the form asked to be answered: a redirect, a status, or 204. */
+/** Builds the reply that the form requested: a redirect, a specific status, or 204. */
 function formReply(
   request: GatewayRequest,
   fields: Fields,
@@ -143,7 +143,7 @@ function formReply(
   };
 }
 
-/** S3 takes a redirect that is no URL for none. */
+/** Like S3, ignores a redirect that is not a valid URL. */
 function redirectTo(
   fields: Fields,
   stored: Readonly<Record<'bucket' | 'key' | 'etag', string>>,

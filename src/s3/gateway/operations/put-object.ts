@@ -13,7 +13,7 @@ export async function putObject(request: GatewayRequest): Promise<GatewayReply> 
   if (asksToSkipMd5(request.headers, upload.checksum)) Object.assign(parameters, { SkipMD5: true });
   const { result } = await request.call('PutObject', parameters, upload);
   const { status, headers } = declaredReply('PutObject', result);
-  // AWS says the size of appended objects; clients that look for it find it for every one.
+  // AWS sends this header for appended objects only. It is sent here for every object.
   return { status, headers: { 'x-amz-object-size': String(upload.lengthBytes), ...headers } };
 }
 

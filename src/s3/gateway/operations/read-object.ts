@@ -49,7 +49,7 @@ export async function headObject(request: GatewayRequest): Promise<GatewayReply>
   return headOf(request, result);
 }
 
-/** Reads with the parameters of the request: its range when If-Range allows it, else without one. */
+/** Reads the requested range if If-Range allows it, and otherwise the whole object. */
 async function readGuarded<Reply>(
   request: GatewayRequest,
   read: (parameters: Parameters) => Promise<Reply>,
@@ -70,7 +70,7 @@ async function readGuarded<Reply>(
 
 function parametersOf(request: GatewayRequest): Parameters {
   const encryption = headerValue(request.headers, ENCRYPTION);
-  // It says how an object is to be encrypted; an SDK that sends it with a read has mixed things up.
+  // This header applies only to writes, so a read that sends it is a client error.
   if (encryption !== undefined)
     throw invalidArgument(
       `${ENCRYPTION} header is not supported for this operation.`,
@@ -84,8 +84,8 @@ function parametersOf(request: GatewayRequest): Parameters {
 }
 
 /**
- * The condition that holds when the validator does; undefined: none can say it, and the whole is always
- * right.
+ * Converts an If-Range validator to a precondition. If that is impossible, returns undefined, and the whole
+ * object is served.
  */
 function guardOf(
   validator: string,
@@ -105,8 +105,7 @@ function headOf(
   result: ReplyOf<'GetObject'> | ReplyOf<'HeadObject'>,
 ): { status: number; headers: Record<string, string> } {
   const isRange = result.ContentRange !== undefined;
-  // SDKs compare a checksum with the body: a range has none, a part that was asked for by its number has its
-  // own.
+  // SDKs verify the body against the checksum, so a byte range gets none, and a numbered part gets its own.
   const hasChecksums = !isRange || request.query.has('partNumber');
   const headers = replyHeaders('HeadObject', hasChecksums ? result : withoutChecksums(result));
   if (request.query.size > 0) applyOverrides(request, headers);

@@ -76,7 +76,7 @@ function takeList(unread: Map<string, string>, name: string, shape: AnyShape): u
   }
 }
 
-/** A text that is not of the type stays a text, which the schema then refuses by name. */
+/** A value that cannot be converted stays a string, so that schema validation rejects it by name. */
 function scalarOf(text: string, type: unknown): string | number | boolean {
   if (type === 'integer' && /^-?\d{1,15}$/.test(text)) return Number(text);
   if (type === 'boolean' && (text === 'true' || text === 'false')) return text === 'true';

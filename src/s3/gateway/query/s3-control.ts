@@ -84,7 +84,7 @@ async function addTags(request: GatewayRequest): Promise<GatewayReply> {
   const Tags = present(operations.TagResource.request.parts.members?.['Tags'], 'the tags of TagResource');
   const root = await request.xml('TagResource', 'TagResourceRequest');
   const read = readXml(root, (source) => readMembers(source, { Tags }));
-  // The client checks the tags against the shape that they were read by.
+  // The client validates the tags against the shape that was used to read them.
   await request.call('TagResource', { ...bucketOf(request), Tags: read['Tags'] as Tag[] });
   return { status: 204 };
 }

@@ -157,7 +157,7 @@ export async function requireKmsKey(
   { action, use, object }: KmsAccessRequest,
 ): Promise<void> {
   const identity = await identityOf(parts, call.context);
-  // Version 2 is as good here, where the operator takes it: the AWS CLI 1 and boto3 write such links.
+  // Signature Version 2 is accepted here if it is enabled, because AWS CLI 1 and boto3 presign with it.
   if (identity === undefined) throw signatureRequiredError();
   const owner = ACCOUNT_OF_KEY.exec(use.key)?.[1];
   const isOwn = identity.caller.accountId === owner;
@@ -253,7 +253,7 @@ export async function refusedKeys(
   return refused;
 }
 
-/** A key whose existence only callers learn who may list the bucket. */
+/** A key whose existence is revealed only to callers who may list the bucket. */
 export interface Hidden {
   readonly bucketName: string;
   readonly key?: string;
@@ -279,7 +279,7 @@ export async function concealed(
   return refusal === undefined ? error : accessDenied(refusal, error);
 }
 
-/** How the access of a bucket is set up; compiled once for each record. */
+/** Returns the access settings of a bucket, which are compiled once for each record. */
 export function accessOf(parts: Pick<ServiceParts, 'accounts'>, bucket: BucketRecord): BucketAccess {
   const known = compiled.get(bucket);
   if (known !== undefined) return known;
@@ -409,7 +409,7 @@ async function firstRefusal(
   const creates = question.action === 's3:PutObject';
   for (const action of actions) {
     const asked = action === question.action ? question : { ...question, action };
-    // A condition on the object that a new one replaces is a question to the old one.
+    // A condition on the object that a write replaces must be evaluated against the existing object.
     const isNew = creates && action !== 's3:GetObject';
     const first = questionOf(parts, call, asked, isNew || hasDefaultGrants(action) ? 'new' : 'unknown');
     const verdict = authorize(first);

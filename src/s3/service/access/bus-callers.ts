@@ -69,7 +69,7 @@ export class BusCallers implements CallerCheck {
     const names = namesSigned(headers);
     requireCoverage(headers, names);
     requireDigest(headers.get('x-amz-content-sha256'), payload);
-    // What HTTP implies and a message does not carry: Go's signer covers the length of a body.
+    // Go's signer covers Content-Length, which a NATS message does not carry.
     const signed = new Map([['content-length', String(payload.byteLength)]]);
     for (const name of ['authorization', ...SIGNED_HEADERS, ...names]) {
       const value = headers.get(name);
@@ -107,7 +107,7 @@ function requireCoverage(headers: ReadonlyMap<string, string>, names: readonly s
   });
 }
 
-/** The payload has the parameters, so that it can never be left out of the signature. */
+/** The payload contains the parameters, so the signature must always cover it. */
 function requireDigest(claimed: string | undefined, payload: Uint8Array): void {
   if (claimed === undefined || !SHA256.test(claimed)) {
     throw invalidRequest('x-amz-content-sha256 must be the SHA-256 of the message.');

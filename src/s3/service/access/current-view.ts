@@ -35,7 +35,7 @@ export function withCurrentView(parts: ServiceParts, table: OperationTable): Ope
     if (leases !== undefined && (name === 'GetObject' || name === 'HeadObject'))
       return leasing(leases.records, handler, reading(parts, view, handler));
     if (!name.startsWith('Admin')) return readOnly ? reading(parts, view, handler) : writing(view, handler);
-    // Reports, and what is asked of every node, must also work while the metadata is unavailable.
+    // Reports and calls to all nodes must also work while the metadata is unavailable.
     return readOnly || queueGroup === undefined ? handler : operating(parts, view, handler);
   });
 }

@@ -14,7 +14,7 @@ import type { ServiceParts } from '../handler.ts';
 import { identityOf, isOfEveryAccount } from './access.ts';
 import { requestValuesOf } from './request-values.ts';
 
-/** A policy that speaks of some buckets only does not speak of the cluster. */
+/** A policy that covers only some buckets grants no admin operations. */
 const WHOLE_STORE = 'arn:aws:s3:::*';
 
 export type OperatorParts = Pick<

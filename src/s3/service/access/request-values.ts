@@ -198,7 +198,7 @@ function numeral(value: number | undefined): string | undefined {
   return value === undefined ? undefined : String(Math.max(0, Math.round(value)));
 }
 
-/** AWS: of a session the ARN of its role, of an account that of its root user. */
+/** As at AWS, this is the role's ARN for a session, and the root user's ARN for an account. */
 function principalArnOf(identity: Identity | undefined): string | undefined {
   if (identity === undefined) return undefined;
   const { accountId, arns } = identity.caller;
@@ -242,7 +242,7 @@ interface RequestedLock {
   readonly days?: number | undefined;
 }
 
-/** A lock as it comes with a new object, or in the document of an operation of its own. */
+/** Reads the requested lock from the fields of a new object, or from the document of a lock operation. */
 function lockOf(request: ValueSources['request']): RequestedLock {
   const fields = request as Partial<RequestOf<'PutObject'> & LockDocuments>;
   const { Retention: retention, LegalHold: hold } = fields;
@@ -290,7 +290,7 @@ function tagsOfText(text: string): readonly unknown[] {
   }
 }
 
-/** Condition keys ignore case, so that a tag is found in any. */
+/** Condition keys are case-insensitive, so the tag's name is matched in any case. */
 function tagValue(tags: ReadonlyMap<string, string>, lowerCaseKey: string): string | undefined {
   for (const [key, value] of tags) if (key.toLowerCase() === lowerCaseKey) return value;
   return undefined;

@@ -17,7 +17,7 @@ import { accessOf } from '../access/access.ts';
 import { describeAccount } from '../account-fields.ts';
 import { type ServiceParts, invalidRequest } from '../handler.ts';
 
-/** How a request may ask for a list. */
+/** The fields in which a request may specify an ACL. */
 export type AclRequest = Readonly<
   Pick<RequestOf<'PutBucketAcl'>, 'ACL' | 'AccessControlPolicy' | `Grant${GrantSuffix}`>
 >;
@@ -27,7 +27,7 @@ type Accounts = Pick<ServiceParts, 'accounts'>;
 type Policy = NonNullable<AclRequest['AccessControlPolicy']>;
 type Grantee = NonNullable<Policy['Grants']>[number]['Grantee'];
 
-/** Whose list it is. */
+/** The bucket or object that an ACL belongs to. */
 export interface AclSubject {
   readonly of: 'bucket' | 'object';
   readonly owner: string;
@@ -48,7 +48,7 @@ const HARMLESS: ReadonlySet<string> = new Set(['private', 'bucket-owner-full-con
 
 const URIS = new Map([...GROUP_URIS].map(([uri, group]) => [group, uri]));
 
-/** The list that a request asks for; undefined when it asks for none. */
+/** Returns the ACL that a request specifies, if any. */
 export function requestedAcl(
   parts: Accounts,
   request: AclRequest,
@@ -70,7 +70,7 @@ export function requestedAcl(
   return bounded({ owner: subject.owner, grants });
 }
 
-/** For PutBucketAcl and PutObjectAcl: the list to keep in place of the one before. */
+/** Returns the new ACL of a PutBucketAcl or PutObjectAcl request. */
 export function requiredAcl(
   parts: Accounts,
   bucket: BucketRecord,
@@ -136,7 +136,7 @@ function aclOfPolicy(
   const ownerId = owner?.ID ?? '';
   if (ownerId === '') throw new S3Error('MalformedACLError');
   const account = accountNamed(parts, ownerId, subject);
-  // A list cannot give what it is about away.
+  // An ACL cannot transfer ownership.
   if (account !== subject.owner) throw new S3Error('AccessDenied');
   const kept = grants.map(({ Grantee: grantee, Permission: may }) => ({
     to: granteeOf(parts, grantee, subject),
@@ -207,7 +207,7 @@ function bounded(acl: AclRecord): AclRecord {
   throw new S3Error('MalformedACLError', `An access control list has at most ${ACL_GRANTS_MAX} grants.`);
 }
 
-/** A list as GetBucketAcl and GetObjectAcl answer it. */
+/** Formats an ACL for GetBucketAcl and GetObjectAcl. */
 export function describeAcl(parts: Accounts, { owner, grants }: AclRecord): ReplyOf<'GetBucketAcl'> {
   return {
     Owner: describeAccount(parts, owner),

@@ -24,7 +24,7 @@ import { forkRemains } from '../restore/unfinished-fork.ts';
 import { checkedBucketTags } from '../tagging/tags.ts';
 import { ENCRYPTION_DEFAULT, ENCRYPTION_WITHOUT_CUSTOMER_KEYS } from '../encryption/rules.ts';
 
-/** The region that S3 does not name. */
+/** The region for which S3 reports an empty location. */
 const UNNAMED_REGION = 'us-east-1';
 
 export const bucketOperations = (parts: ServiceParts) => ({
@@ -137,7 +137,7 @@ function existingBucketReply(
   const { name } = record;
   const fields = { BucketName: name };
   if (record.account !== asked.account) throw new S3Error('BucketAlreadyExists', undefined, { fields });
-  // AWS resets the list; here a creation that would do so is refused.
+  // AWS would reset the bucket's ACL. This store refuses a creation that would change it.
   const isSame = isDeepStrictEqual(asked.settings.acl, record.settings?.acl);
   if (region === UNNAMED_REGION && isSame && !isUnfinishedFork(record)) return bucketFields(name);
   throw new S3Error('BucketAlreadyOwnedByYou', undefined, { fields });
@@ -152,7 +152,7 @@ function arnOf(name: string): string {
 }
 
 function requireRegion(region: string, asked: string): void {
-  // AWS: the first region is where a bucket goes that names none, and cannot be named.
+  // At AWS, us-east-1 is the default location and cannot be named explicitly.
   if (asked === '' || (asked === region && region !== UNNAMED_REGION)) return;
   throw new S3Error('InvalidLocationConstraint', undefined, { fields: { LocationConstraint: asked } });
 }

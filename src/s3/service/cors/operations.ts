@@ -147,7 +147,7 @@ function allowsHeader(rule: CorsRule, header: string): boolean {
   return (rule.AllowedHeaders ?? []).some((pattern) => matches(pattern.toLowerCase(), name));
 }
 
-/** One `*` stands for any text, also for none. */
+/** A single `*` matches any text, including an empty one. */
 function matches(pattern: string, text: string): boolean {
   const star = pattern.indexOf('*');
   if (star < 0) return pattern === text;

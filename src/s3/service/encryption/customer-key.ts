@@ -74,7 +74,7 @@ export function sourceKeyOf(fields: SourceKeyFields): { customerKey?: CustomerKe
   );
 }
 
-/** The key under which a part is to be stored, once it is clear that its bucket takes such. */
+/** Returns the SSE-C key of a part, after checking that the bucket allows SSE-C. */
 export function partKeyOf(bucket: BucketRecord, fields: KeyFields): { customerKey?: CustomerKey } {
   const own = customerKeyOf(fields);
   if (own.customerKey !== undefined) requireCustomerKeysAllowed(bucket);

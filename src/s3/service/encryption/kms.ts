@@ -96,7 +96,7 @@ function encryptionContext(text: string | undefined): { context?: string } {
     const isContext = typeof value === 'object' && value !== null && !Array.isArray(value);
     if (isContext && Object.values(value).every((one) => typeof one === 'string')) return { context: text };
   } catch {
-    // Said below, as for any other value that is no context.
+    // The error below covers this case too.
   }
   throw invalidArgument(
     'The header x-amz-server-side-encryption-context must be a Base64-encoded UTF-8 string holding JSON which contains a string to string mapping',

@@ -78,7 +78,7 @@ function blockOf(
   return blocked && { BlockedEncryptionTypes: blocked };
 }
 
-/** Refuses keys of clients in a bucket that blocks them. */
+/** Rejects SSE-C in a bucket that blocks it. */
 export function requireCustomerKeysAllowed({ settings }: BucketRecord): void {
   if (settings?.encryption?.Rules[0]?.BlockedEncryptionTypes?.EncryptionType.includes('SSE-C') !== true)
     return;
@@ -88,7 +88,7 @@ export function requireCustomerKeysAllowed({ settings }: BucketRecord): void {
   );
 }
 
-/** The refusal where there is no key service. */
+/** The error for a node without a key service. */
 export function kmsNotImplemented(): S3Error {
   return new S3Error(
     'NotImplemented',
@@ -100,7 +100,7 @@ export const KMS = /^aws:kms(:dsse)?$/;
 
 export interface RequestedKmsKey {
   readonly algorithm: KmsUse['algorithm'];
-  /** Absent: that of the account. */
+  /** Undefined for the account's default key. */
   readonly name: string | undefined;
   readonly bucketKey: boolean;
 }

@@ -22,11 +22,11 @@ export interface ClaimRecord {
   /** Random; names one attempt. */
   readonly claim: string;
   readonly node: number;
-  /** Print of the parameters. */
+  /** The fingerprint of the parameters. */
   readonly print: string;
 }
 
-/** It was done. */
+/** The request has completed. */
 export interface DoneRecord {
   readonly state: 'done';
   readonly print: string;

@@ -44,7 +44,9 @@ export class IdempotencyStore {
     this.#parts = parts;
   }
 
-  /** `key` names account, caller, operation and idempotency key; `print` the parameters. */
+  /**
+   * `key` names account, caller, operation and idempotency key; `print` is the fingerprint of the parameters.
+   */
   async enter(key: string, print: string): Promise<Standing> {
     const { stream, clock, random, node } = this.#parts;
     const record: ClaimRecord = {
@@ -117,7 +119,7 @@ export function openIdempotencyBucket({ replicas, ...parts }: IdempotencyBucketO
     settings: {
       bucket: 's3_answers',
       replicas,
-      // Base64 makes four bytes of three; headers and the rest of the record have room.
+      // Base64 expands by 4/3. The rest is room for headers and the other fields of the record.
       messageBytesMax: Math.ceil((IDEMPOTENCY_ANSWER_BYTES_MAX * 4) / 3) + 16 * 1024,
       bytesMax: IDEMPOTENCY_BYTES_MAX,
       messagesMax: IDEMPOTENCY_RECORDS_MAX,

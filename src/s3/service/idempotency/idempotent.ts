@@ -80,7 +80,7 @@ async function perform(
   return reply;
 }
 
-/** The call as it is, its lazily made signal included, with another body. */
+/** Returns the call with another body, preserving its lazily created signal. */
 function withBody(call: OperationCall, body: NonNullable<OperationCall['body']>): OperationCall {
   const { operation, context, parameters, admission } = call;
   return {

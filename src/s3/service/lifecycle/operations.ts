@@ -61,7 +61,7 @@ function checkedMinimumSize(given: string | undefined): string {
 }
 
 function checkFilter({ Prefix: prefix, Filter: filter }: GivenRule): void {
-  // One of the two, and not both.
+  // Exactly one of Prefix and Filter is required.
   if ((prefix === undefined) === (filter === undefined)) throw new S3Error('MalformedXML');
   if (filter === undefined) return;
   if (Object.keys(filter).length > 1) throw new S3Error('MalformedXML');
@@ -166,7 +166,7 @@ type Kept = Pick<LifecycleRule, 'Transitions' | 'NoncurrentVersionTransitions'>;
 const CLASSES: ReadonlySet<string> = new Set([
   ...['STANDARD_IA', 'ONEZONE_IA', 'INTELLIGENT_TIERING', 'GLACIER_IR', 'GLACIER', 'DEEP_ARCHIVE'],
 ]);
-/** Classes that AWS lets nothing into before this age. */
+/** Storage classes for which AWS requires a minimum object age. */
 const INFREQUENT: ReadonlySet<string> = new Set(['STANDARD_IA', 'ONEZONE_IA']);
 const INFREQUENT_DAYS_MIN = 30;
 

@@ -28,7 +28,7 @@ import { pageLimit } from '../multipart/upload-locator.ts';
 
 type ListingRequest = Readonly<Omit<RequestOf<'ListObjects'>, 'Marker'>>;
 
-/** The fields both versions answer. */
+/** The reply fields that ListObjects and ListObjectsV2 share. */
 type ListingFields = Pick<
   ReplyOf<'ListObjectsV2'>,
   | 'Position'
@@ -184,7 +184,7 @@ export function listObjects(parts: ServiceParts): TypedHandler<'ListObjects'> {
 export function listObjectsV2(parts: ServiceParts): TypedHandler<'ListObjectsV2'> {
   return async (request, call) => {
     const { ContinuationToken: token, StartAfter: startAfter } = request;
-    // An empty token is as good as none, and echoed: AWS does so.
+    // As at AWS, an empty token is ignored but echoed.
     const after = token === undefined || token === '' ? (startAfter ?? '') : decodeToken(token);
     const withOwner = request.FetchOwner ?? false;
     const listing = await listPage(parts, call, request, { after, withOwner });

@@ -69,7 +69,7 @@ function completedPartOf(part: ListedPart): CompletedPart {
   return checksum === undefined ? listed : { ...listed, checksum };
 }
 
-/** In a list of parts, what is wrong with a checksum has another name than elsewhere. */
+/** An invalid checksum has a different error code in a list of parts. */
 function partChecksum(part: ListedPart): CompletedPart['checksum'] {
   try {
     return claimedChecksum(part);
@@ -184,7 +184,7 @@ export function abortMultipartUpload(parts: ServiceParts): TypedHandler<'AbortMu
   };
 }
 
-/** A time that is yet to come is as none, as with the other times of conditions (RFC 9110, 13.1.3). */
+/** A future time is ignored, as in other date preconditions (RFC 9110, 13.1.3). */
 function initiatedOf(text: string | undefined, nowMs: number): { initiatedMs?: number } {
   if (text === undefined) return {};
   const initiatedMs = Date.parse(text);

@@ -47,8 +47,8 @@ export function uploadPartCopy(parts: ServiceParts): TypedHandler<'UploadPartCop
   return async (request, call) => {
     requirePartNumber(request.PartNumber);
     const range = rangeOf(request.CopySourceRange);
-    // Both permissions count before anything is said of the upload, that of writing before anything is said
-    // of the source.
+    // Check both permissions before revealing anything about the upload, and the write permission before
+    // revealing anything about the source.
     await authorizeBucket(parts, call, request, 's3:PutObject');
     const entered = await authorizeCopySource(parts, call, request);
     const upload = await locateUpload(parts, call, request, 's3:PutObject');

@@ -21,7 +21,7 @@ interface LockFields {
 const MODE_HEADER = 'x-amz-object-lock-mode';
 const UNTIL_HEADER = 'x-amz-object-lock-retain-until-date';
 const HOLD_HEADER = 'x-amz-object-lock-legal-hold';
-/** With a zone, so that it means one moment. */
+/** The time zone is required, so that the instant is unambiguous. */
 const ISO_8601 = /^\d{4}-\d\d-\d\dT\d\d:\d\d(:\d\d(\.\d{1,9})?)?(Z|[+-]\d\d:\d\d)$/;
 
 /** Validates the lock of a new version, in S3's order. `requireLockable` checks the bucket later. */
@@ -138,7 +138,7 @@ export async function requireLocks(
   message: string,
 ): Promise<void> {
   if (bucket.settings?.objectLock !== undefined) return;
-  // Perhaps this node has not seen yet that there are.
+  // This node's view may not show yet that Object Lock was enabled.
   const current = await buckets.head(bucket.name);
   if (current?.id === bucket.id && current.settings?.objectLock !== undefined) return;
   throw invalidRequest(message);

@@ -63,7 +63,7 @@ export function withClaims(body: IncomingBody, request: BodyClaims): IncomingBod
   };
 }
 
-/** Whether a digest of its own comes with a body: the one that a signature covers is not meant. */
+/** Whether the body comes with a digest other than the signed payload hash. */
 export function carriesDigest(request: BodyClaims, { announced }: IncomingBody): boolean {
   if ((request.ContentMD5 ?? request.ChecksumAlgorithm ?? givenAlgorithm(request)) !== undefined) return true;
   return announced.some((algorithm) => algorithm !== 'sha256');
@@ -154,7 +154,7 @@ export function attributeChecksumsOf(record: Checked): ChecksumFields & { Checks
   };
 }
 
-/** A checksum of checksums carries the number of parts behind a hyphen, which base64 has no use for. */
+/** A composite checksum ends in a hyphen and the number of parts. Base64 contains no hyphen. */
 function checksumTypeOf({ checksums = {} }: Checked): ChecksumType {
   return Object.values(checksums).some((value) => value.includes('-')) ? 'COMPOSITE' : 'FULL_OBJECT';
 }

@@ -51,7 +51,7 @@ export async function authorizeCopySource(
   };
 }
 
-/** A copy takes the tags of its source along, and that needs the permissions of reading and writing them. */
+/** Copying the source's tags requires the permissions to read and to write tags. */
 export async function requireTagCopy(
   parts: ServiceParts,
   call: OperationCall,
@@ -98,7 +98,7 @@ export function sourceErrorOf(
   }
 }
 
-/** The conditions on the source, under the names that those on an object have. */
+/** Maps the copy-source preconditions to the field names of ordinary preconditions. */
 function conditionFieldsOf(request: SourceRequest): Parameters<typeof conditionsOf>[0] {
   return {
     IfMatch: request.CopySourceIfMatch,

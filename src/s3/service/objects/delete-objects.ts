@@ -40,7 +40,7 @@ export function deleteObjects(parts: ServiceParts): TypedHandler<'DeleteObjects'
     const limiter = new Limiter(CONCURRENT_DELETIONS_MAX, DELETIONS_PER_REQUEST_MAX);
     const outcomes = await Promise.all(
       targets.map((target, index) =>
-        // A request id of its own for each key: it is what makes a retried commit recognisable.
+        // Each key needs its own request id, by which the store recognizes a retried commit.
         refused[index] === true
           ? Promise.resolve(new S3Error('AccessDenied'))
           : limiter.run(() => remove(target, `${requestId}-${index}`)),
@@ -148,7 +148,7 @@ type ConditionalRemoval = Pick<
   'IfMatch' | 'IfMatchLastModifiedTime' | 'IfMatchSize'
 >;
 
-/** AWS has the time and the size for directory buckets only; here every bucket takes them. */
+/** AWS supports the time and size preconditions only for directory buckets. Here every bucket does. */
 function removalConditionsOf(request: ConditionalRemoval): Conditions {
   const { IfMatch, IfMatchLastModifiedTime: time, IfMatchSize } = request;
   if (time !== undefined && Number.isNaN(Date.parse(time)))
@@ -160,7 +160,7 @@ function removalConditionsOf(request: ConditionalRemoval): Conditions {
   });
 }
 
-/** Gone, by us or before us. */
+/** Whether the object was removed or was already absent. */
 function isGone(outcome: RemoveOutcome): outcome is Gone {
   return outcome.kind === 'removed' || outcome.kind === 'absent';
 }

@@ -71,7 +71,9 @@ function userMetadataOf(metadata: Readonly<Record<string, string>> | undefined):
   return Object.fromEntries(kept);
 }
 
-/** A time as HTTP writes it; what is no RFC 3339 time passes unchanged, as S3 keeps any text in Expires. */
+/**
+ * Converts an RFC 3339 time to an HTTP date. Other text is unchanged, because S3 stores any text in Expires.
+ */
 function httpDateOf(text: string): string {
   if (!RFC_3339.test(text)) return text;
   const time = new Date(text);
@@ -96,7 +98,7 @@ const STORAGE_CLASSES: ReadonlySet<string> = new Set([
 ]);
 const REDIRECT = /^(\/|https?:\/\/)/;
 
-/** Throws what S3 answers to a class or a location that it does not know. */
+/** Throws S3's error for an invalid storage class or redirect location. */
 export function requestedProperties(
   request: PropertyFields,
 ): Pick<ObjectProperties, 'storageClass' | 'websiteRedirect'> {
@@ -118,7 +120,7 @@ export function storageClassOf({ storageClass }: ObjectProperties): string {
   return storageClass ?? STORAGE_CLASS_DEFAULT;
 }
 
-/** As fields of a reply; S3 is silent about its default class. */
+/** Returns the properties as reply fields. S3 omits the default storage class. */
 export function propertyFieldsOf({ storageClass, websiteRedirect }: ObjectProperties): PropertyFields {
   return definedFields<PropertyFields>({
     StorageClass: storageClass,
@@ -130,7 +132,7 @@ export function propertyFieldsOf({ storageClass, websiteRedirect }: ObjectProper
 
 const LONE_SURROGATE = /\p{Surrogate}/u;
 
-/** Throws what S3 answers to a key that cannot be one. */
+/** Throws S3's error for an invalid key. */
 export function requireKey(key: string): void {
   const sizeBytes = Buffer.byteLength(key);
   if (sizeBytes > OBJECT_KEY_BYTES_MAX) {

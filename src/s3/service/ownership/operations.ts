@@ -22,7 +22,7 @@ export const ownershipOperations = (parts: ServiceParts) =>
         throw new S3Error('InvalidBucketAclWithObjectOwnership');
       return storeSetting(parts, bucket, 'ownership', ownership);
     },
-    // As at AWS, a bucket without controls is one of the old kind, where writers own their objects.
+    // As at AWS, a bucket without ownership controls behaves as before them: writers own their objects.
     DeleteBucketOwnershipControls: (bucket) => storeSetting(parts, bucket, 'ownership', 'Deleted'),
   });
 

@@ -134,7 +134,7 @@ export function readErrorOf(refusal: ReadRefusal, request: ReadRequest): S3Error
 
 export type VersionRequest = Pick<ReadRequest, 'Bucket' | 'ExpectedBucketOwner' | 'Key' | 'VersionId'>;
 
-/** The S3 error where an object is asked for and there is none. */
+/** The S3 error for an object that does not exist. */
 export function absenceErrorOf(absence: NotFound, request: VersionRequest): S3Error {
   switch (absence.kind) {
     case 'no-such-key':
@@ -208,7 +208,7 @@ export function getObject(parts: ServiceParts): TypedHandler<'GetObject'> {
   return async (request, call) => {
     const question = await authorizeRead(parts, call, request);
     const { bucket } = question;
-    // Before the body is open: nothing may fail between that and the reply.
+    // Do this before opening the body, because nothing may fail between that and the reply.
     const visibility = await lockVisibilityOf(parts, call, bucket, request);
     const outcome = await parts.objects.get({ admission: call.admission, ...question });
     if (outcome.kind !== 'found') throw readErrorOf(outcome, request);

@@ -41,7 +41,10 @@ export function noSuchVersion(key: string, versionId: string | undefined): S3Err
   return new S3Error('NoSuchVersion', undefined, { fields: { Key: key, VersionId: versionId ?? '' } });
 }
 
-/** AWS: a current delete marker is no object; one that is named by its version can only be deleted. */
+/**
+ * As at AWS, a current delete marker means that the object does not exist, and a marker that is named by its
+ * version id can only be deleted.
+ */
 export function deletedError({ marker, isNamed }: DeleteMarkerFound, key: string): S3Error {
   const headers = { 'x-amz-delete-marker': 'true', 'x-amz-version-id': versionName(marker) };
   if (!isNamed) return new S3Error('NoSuchKey', undefined, { fields: noSuchKey(key).fields, headers });
