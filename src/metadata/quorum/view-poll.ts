@@ -5,7 +5,8 @@
 // counts as abstaining.
 
 import type { BusConnection } from '../../net/bus/connection.ts';
-import { checked, count, fields, text, type Check } from '../../contracts/stored-fields.ts';
+import { json, PeerEndpoint, type Subscription } from '../../net/bus/peer-endpoint.ts';
+import { count, fields, text, type Check, type TypeOf } from '../../contracts/stored-fields.ts';
 import { messageOf } from '../../base/core/errors.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import { METADATA_REQUEST_TIMEOUT_MS } from '../../base/core/limits.ts';
@@ -22,6 +23,7 @@ const POLL_TIMEOUT_MS = REACH_TIMEOUT_MS + METADATA_REQUEST_TIMEOUT_MS;
 const STRAGGLER_MS = 200;
 
 const place = fields({ stream: text, position: count }, {});
+type Place = TypeOf<typeof place>;
 
 export interface PollParts {
   readonly connection: Pick<BusConnection, 'ask' | 'subscribe'>;
@@ -57,22 +59,21 @@ export interface PollResult<Answer> {
 export class ViewPoll<Question extends object, Answer> {
   readonly #parts: PollParts;
   readonly #kind: PollKind<Question, Answer>;
-  readonly #subscription: { unsubscribe(): void };
+  readonly #endpoint: PeerEndpoint<Place & Question, { readonly answer?: Answer }>;
+  readonly #subscription: Subscription;
 
   constructor(parts: PollParts, kind: PollKind<Question, Answer>) {
     this.#parts = parts;
     this.#kind = kind;
-    this.#subscription = parts.connection.subscribe(`${kind.subject}.${parts.self}`, {
-      onMessage: (message) => {
-        this.#answerMessage(message.data)
-          .then((answer) => message.respond(JSON.stringify({ answer })))
-          .catch((error: unknown) =>
-            parts.logger.warn('Could not answer a question about the metadata view', {
-              subject: kind.subject,
-              reason: messageOf(error),
-            }),
-          );
-      },
+    this.#endpoint = new PeerEndpoint({
+      subject: kind.subject,
+      request: json<Place & Question>((value) => place(value) ?? kind.question(value)),
+      reply: json(fields({}, { answer: kind.answer })),
+      timeoutMs: POLL_TIMEOUT_MS,
+    });
+    this.#subscription = this.#endpoint.at(parts.self).serve(parts.connection, async (request) => {
+      const answer = await this.#answer(request.stream, request.position, request);
+      return answer === undefined ? {} : { answer };
     });
   }
 
@@ -91,13 +92,13 @@ export class ViewPoll<Question extends object, Answer> {
     // A new cluster has no members until its first node has registered.
     const members = known.length === 0 ? [self] : known;
     const quorum = Math.floor(members.length / 2) + 1;
-    const payload = JSON.stringify({ stream, position, ...question });
+    const request = { stream, position, ...question };
     const own = this.#answer(stream, position, question);
     const answers: Answer[] = [];
     let timer: Timer | undefined;
     const answered = new Promise<void>((resolve, reject) => {
       const asked = members.map(async (node) => {
-        const answer = await (node === self ? own : this.#askNode(node, payload));
+        const answer = await (node === self ? own : this.#askNode(node, request));
         if (answer !== undefined) answers.push(answer);
         if (suffice(answers, quorum)) timer ??= lagFree(clock).after(STRAGGLER_MS, resolve);
       });
@@ -111,12 +112,10 @@ export class ViewPoll<Question extends object, Answer> {
     this.#subscription.unsubscribe();
   }
 
-  async #askNode(node: NodeId, payload: string): Promise<Answer | undefined> {
+  async #askNode(node: NodeId, request: Place & Question): Promise<Answer | undefined> {
     const { connection, logger } = this.#parts;
-    const { subject, answer } = this.#kind;
     try {
-      const reply = await connection.ask(`${subject}.${node}`, payload, POLL_TIMEOUT_MS);
-      return checked(fields({}, { answer }), JSON.parse(reply.toString('utf8')), 'answer').answer;
+      return (await this.#endpoint.at(node).ask(connection, request)).answer;
     } catch (error) {
       logger.debug('A node did not answer a question about its view', {
         member: node,
@@ -124,12 +123,6 @@ export class ViewPoll<Question extends object, Answer> {
       });
       return undefined;
     }
-  }
-
-  async #answerMessage(data: Uint8Array): Promise<Answer | undefined> {
-    const body: unknown = JSON.parse(Buffer.from(data).toString('utf8'));
-    const { stream, position } = checked(place, body, 'question');
-    return this.#answer(stream, position, checked(this.#kind.question, body, 'question'));
   }
 
   async #answer(stream: string, position: number, question: Question): Promise<Answer | undefined> {

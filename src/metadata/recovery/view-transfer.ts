@@ -14,8 +14,9 @@ import { rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import type { BusConnection } from '../../net/bus/connection.ts';
+import { json, PeerEndpoint, rawBytes, type Subscription } from '../../net/bus/peer-endpoint.ts';
 import type { NodeRecord } from '../../contracts/records.ts';
-import { checked, count, fields } from '../../contracts/stored-fields.ts';
+import { anyFields, checked, count, fields } from '../../contracts/stored-fields.ts';
 import { bodyBuffers } from '../../base/core/buffer-pool.ts';
 import { messageOf, PredastoreError } from '../../base/core/errors.ts';
 import type { NodeId } from '../../base/core/ids.ts';
@@ -29,8 +30,13 @@ import type { ViewImage } from '../view/view-image.ts';
 import { VIEW_FORMAT } from '../view/view-state.ts';
 import { FETCHED_FORMATS, type View } from '../view/view.ts';
 
-const ANY_VIEW = 's3.view.any';
-export const viewSubject = (node: NodeId): string => `s3.view.${node}`;
+/** A reply is JSON, except that to `read`. */
+export const VIEW_TRANSFER = new PeerEndpoint({
+  subject: 's3.view',
+  request: json<ViewTransferRequest>((value) => anyFields(value)),
+  reply: rawBytes,
+  timeoutMs: METADATA_REQUEST_TIMEOUT_MS,
+});
 /** Earlier versions wrote the view into this file first, and left it behind when they died. */
 const COPY_FILE = 'view.sent.lmdb';
 const IDLE_MS = 30_000;
@@ -124,7 +130,7 @@ export interface ViewSenderOptions {
 
 export class ViewSender {
   readonly #options: ViewSenderOptions;
-  readonly #subscriptions: readonly { unsubscribe(): void }[];
+  readonly #subscriptions: readonly Subscription[];
   #handed: Promise<Handed> | undefined;
   #idle: Timer | undefined;
   /** When a transfer that is not near its end read its latest piece. */
@@ -139,23 +145,8 @@ export class ViewSender {
   constructor(options: ViewSenderOptions) {
     this.#options = options;
     settled(rm(this.#copyPath, { force: true }), 'the next start tries again');
-    const onMessage = (message: {
-      data: Uint8Array;
-      respond(payload: Uint8Array | string): boolean;
-    }): void => {
-      const answer = this.#answer(
-        JSON.parse(Buffer.from(message.data).toString('utf8')) as ViewTransferRequest,
-      );
-      answer.then(
-        (payload) => payload !== undefined && message.respond(payload),
-        (error: unknown) =>
-          options.logger.warn('failed to answer a request for the metadata view', {
-            reason: messageOf(error),
-          }),
-      );
-    };
-    this.#subscriptions = [ANY_VIEW, viewSubject(options.self)].map((subject) =>
-      options.connection.subscribe(subject, { onMessage }),
+    this.#subscriptions = (['any', options.self] as const).map((node) =>
+      VIEW_TRANSFER.at(node).serve(options.connection, (question) => this.#answer(question)),
     );
   }
 
@@ -164,21 +155,19 @@ export class ViewSender {
     await this.#forget();
   }
 
-  async #answer(question: ViewTransferRequest): Promise<Uint8Array | string | undefined> {
+  async #answer(question: ViewTransferRequest): Promise<Buffer | undefined> {
     switch (question.ask) {
       case 'position': {
         const position = this.#position;
         const applied = Math.min(position.applied, this.neededFrom);
-        return JSON.stringify({ ...position, applied, ...this.#options.progress() });
+        return encode({ ...position, applied, ...this.#options.progress() });
       }
       case 'holding':
         await this.#writeUpTo(question.upTo);
         if (!this.#holds(question) || !(await this.#options.allowsHandover())) return undefined;
-        return JSON.stringify({ ...this.#position, bytes: this.#options.view.usedBytes });
+        return encode({ ...this.#position, bytes: this.#options.view.usedBytes });
       case 'write':
-        return (await this.#options.allowsHandover())
-          ? JSON.stringify(await this.#begin(question))
-          : undefined;
+        return (await this.#options.allowsHandover()) ? encode(await this.#begin(question)) : undefined;
       case 'read':
         return this.#read(question);
     }
@@ -239,7 +228,7 @@ export class ViewSender {
     }
   }
 
-  async #read(question: unknown): Promise<Uint8Array> {
+  async #read(question: unknown): Promise<Buffer> {
     const { offset, applied } = checked(pieceQuestion, question, 'question');
     this.#stay();
     const handed = await this.#handed;
@@ -318,34 +307,29 @@ export async function fetchOnce(options: FetchOptions): Promise<NodeId> {
 
 async function fetchOn(options: FetchOptions, visit: ViewTransportClient | undefined): Promise<NodeId> {
   const { connection, clock, logger, stream, upTo, not, path, signal } = options;
-  const ask = (
-    subject: string,
-    question: ViewTransferRequest,
-    timeoutMs = METADATA_REQUEST_TIMEOUT_MS,
-  ): Promise<Buffer> => connection.ask(subject, JSON.stringify(question), timeoutMs);
+  const ask = (node: NodeId | 'any', question: ViewTransferRequest, timeoutMs?: number): Promise<Buffer> =>
+    VIEW_TRANSFER.at(node).ask(connection, question, timeoutMs);
   const found = read(
-    await ask(ANY_VIEW, { ask: 'holding', stream, upTo, not, reads: FETCHED_FORMATS }),
+    await ask('any', { ask: 'holding', stream, upTo, not, reads: FETCHED_FORMATS }),
   ) as ViewPosition;
   await requireSpace(path, found.bytes ?? 0);
-  const subject = viewSubject(found.node);
-  let written = read(await ask(subject, { ask: 'write', upTo, guest: visit?.guest })) as WrittenView;
+  const { node } = found;
+  let written = read(await ask(node, { ask: 'write', upTo, guest: visit?.guest })) as WrittenView;
   while (written.bytes === undefined && !signal.aborted) {
     await clock.sleep(LOOK_MS, signal);
-    written = read(await ask(subject, { ask: 'write', upTo })) as WrittenView;
+    written = read(await ask(node, { ask: 'write', upTo })) as WrittenView;
   }
   const { bytes = 0, applied, door } = written;
   if (applied < upTo) throw new PredastoreError('peer-protocol', `a view up to ${applied} is too old`);
-  logger.info('fetching the metadata view of another node', { from: found.node, applied, bytes });
+  logger.info('fetching the metadata view of another node', { from: node, applied, bytes });
   const file = await systemFiles.open(path, 'create');
   try {
     await fetchPieces(file, bytes, options, async (offset, timeoutMs) => {
       const question = { ask: 'read', offset, applied } as const;
-      return (
-        (door && (await visit?.ask(door, JSON.stringify(question)))) ?? ask(subject, question, timeoutMs)
-      );
+      return (door && (await visit?.ask(door, JSON.stringify(question)))) ?? ask(node, question, timeoutMs);
     });
     await file.datasync();
-    return found.node;
+    return node;
   } finally {
     await file.close();
   }
@@ -406,6 +390,10 @@ async function fetchPieces(
     }
   };
   await Promise.all(Array.from({ length: PIECES_AT_ONCE }, work));
+}
+
+function encode(answer: object): Buffer {
+  return Buffer.from(JSON.stringify(answer));
 }
 
 function read(answer: Buffer): unknown {

@@ -20,17 +20,13 @@ import type { BusConnection } from '../../net/bus/connection.ts';
 import type { StreamAdmin, StreamState } from '../../net/bus/jetstream/stream-admin.ts';
 import { messageOf } from '../../base/core/errors.ts';
 import type { NodeId } from '../../base/core/ids.ts';
-import {
-  METADATA_HISTORY,
-  METADATA_REQUEST_TIMEOUT_MS,
-  VIEW_ABSENCE_TIMEOUT_MS,
-} from '../../base/core/limits.ts';
+import { METADATA_HISTORY, VIEW_ABSENCE_TIMEOUT_MS } from '../../base/core/limits.ts';
 import type { Clock } from '../../base/platform/clock.ts';
 import type { Logger } from '../../base/platform/log.ts';
 import type { GaugeMetric, Metrics } from '../../base/platform/metrics.ts';
 import type { MetadataLog } from '../log/metadata-log.ts';
 import { decodeTruncation, encodeRecord } from '../records/record-codec.ts';
-import { viewSubject, type ViewPosition, type ViewTransferRequest } from '../recovery/view-transfer.ts';
+import { VIEW_TRANSFER, type ViewPosition } from '../recovery/view-transfer.ts';
 import { METADATA_STREAM, SUCCESSION_SUBJECT, TRUNCATION_SUBJECT } from '../subjects.ts';
 import type { ViewComparison } from '../quorum/view-comparison.ts';
 import type { MetadataCapacity } from './metadata-capacity.ts';
@@ -261,14 +257,9 @@ export class StreamTruncation {
     state: StreamState,
   ): Promise<{ readonly positions: readonly ViewPosition[]; readonly silent: readonly NodeId[] }> {
     const { connection, nodes, clock } = this.#options;
-    const question: ViewTransferRequest = { ask: 'position' };
     const asked = nodes().map(async ({ id }) => {
       try {
-        const answer = await connection.ask(
-          viewSubject(id),
-          JSON.stringify(question),
-          METADATA_REQUEST_TIMEOUT_MS,
-        );
+        const answer = await VIEW_TRANSFER.at(id).ask(connection, { ask: 'position' });
         this.#seenMs.set(id, clock.monotonicMs());
         return JSON.parse(answer.toString('utf8')) as ViewPosition;
       } catch {
