@@ -6,9 +6,10 @@
 // one. That is safe because a node only ever holds records that were committed.
 
 import { connectBus, type Bus, type BusOptions } from '../../net/bus/connection.ts';
+import { jsonOrNull, PeerEndpoint } from '../../net/bus/peer-endpoint.ts';
 import type { NatsNode } from '../../contracts/config/config.ts';
 import { clusterFields } from '../../contracts/cluster-record.ts';
-import { checked } from '../../contracts/stored-fields.ts';
+import type { TypeOf } from '../../contracts/stored-fields.ts';
 import { messageOf } from '../../base/core/errors.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import { METADATA_REQUEST_TIMEOUT_MS } from '../../base/core/limits.ts';
@@ -19,6 +20,14 @@ import { settledWithin } from '../../base/platform/clock.ts';
 import type { ClusterLayout } from '../layout/cluster-layout.ts';
 
 const ASKING_MS = 3_000;
+
+/** Null stands for a node without a record. */
+export const LAYOUT = new PeerEndpoint({
+  subject: 's3.layout',
+  request: jsonOrNull(clusterFields),
+  reply: jsonOrNull(clusterFields),
+  timeoutMs: METADATA_REQUEST_TIMEOUT_MS,
+});
 
 export class LayoutExchange {
   readonly #layout: ClusterLayout;
@@ -35,11 +44,9 @@ export class LayoutExchange {
   async serve({ id, natsServer }: NatsNode): Promise<void> {
     if (this.#own !== undefined) return;
     this.#own = await this.#connect(natsServer);
-    this.#own.control.subscribe(subjectOf(id), {
-      onMessage: (message) => {
-        this.#adopt(message.string());
-        message.respond(JSON.stringify(this.#layout.record ?? null));
-      },
+    LAYOUT.at(id).serve(this.#own.control, (offered) => {
+      this.#adopt(offered);
+      return this.#layout.record ?? null;
     });
   }
 
@@ -74,10 +81,7 @@ export class LayoutExchange {
     let bus: Bus | undefined;
     try {
       bus = await this.#connect(address);
-      const offer = JSON.stringify(this.#layout.record ?? null);
-      this.#adopt(
-        (await bus.control.ask(subjectOf(id), offer, METADATA_REQUEST_TIMEOUT_MS)).toString('utf8'),
-      );
+      this.#adopt(await LAYOUT.at(id).ask(bus.control, this.#layout.record ?? null));
       return true;
     } catch (error) {
       this.#login.logger.debug('a node did not exchange the cluster record', {
@@ -94,13 +98,7 @@ export class LayoutExchange {
     return connectBus({ ...this.#login, servers: [`nats://${host}:${port}`], connectTimeoutMs: 0 });
   }
 
-  #adopt(json: string): void {
-    const offered: unknown = JSON.parse(json);
-    if (offered !== null)
-      this.#layout.adopt({ v: 1, ...checked(clusterFields, offered, 'cluster record of a peer') });
+  #adopt(offered: TypeOf<typeof clusterFields> | null): void {
+    if (offered !== null) this.#layout.adopt({ v: 1, ...offered });
   }
-}
-
-function subjectOf(node: NodeId): string {
-  return `s3.layout.${node}`;
 }

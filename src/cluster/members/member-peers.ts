@@ -2,22 +2,12 @@
 // nodes may publish there. A node answers for as long as it is connected to NATS.
 
 import type { BusConnection } from '../../net/bus/connection.ts';
-import {
-  checked,
-  count,
-  fields,
-  flag,
-  list,
-  oneOf,
-  text,
-  type TypeOf,
-} from '../../contracts/stored-fields.ts';
-import { isPredastoreError, messageOf } from '../../base/core/errors.ts';
+import { json, PeerEndpoint } from '../../net/bus/peer-endpoint.ts';
+import { count, fields, flag, list, oneOf, text, type TypeOf } from '../../contracts/stored-fields.ts';
+import { messageOf } from '../../base/core/errors.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import { METADATA_REQUEST_TIMEOUT_MS } from '../../base/core/limits.ts';
 import type { Clock } from '../../base/platform/clock.ts';
-import type { Logger } from '../../base/platform/log.ts';
-import { supervise } from '../../base/platform/task.ts';
 
 const POLL_MS = 50;
 
@@ -49,6 +39,13 @@ const replyFields = fields(
   },
 );
 
+const MEMBERS = new PeerEndpoint({
+  subject: 's3.members',
+  request: json(requestFields),
+  reply: json(replyFields),
+  timeoutMs: METADATA_REQUEST_TIMEOUT_MS,
+});
+
 export type ServerPorts = TypeOf<typeof portsFields>;
 export type PeerRequest = TypeOf<typeof requestFields>;
 export type PeerReply = TypeOf<typeof replyFields>;
@@ -73,35 +70,20 @@ export class MemberPeers {
     return this.#connection.nats.isClosed();
   }
 
-  serve(self: NodeId, handler: PeerHandler, logger: Logger): void {
-    this.#connection.subscribe(subjectOf(self), {
-      onMessage: (message) => {
-        const request = checked(requestFields, JSON.parse(message.string()), 'request of a peer');
-        const answered = handler
-          .answer(request)
-          .catch((error: unknown) => ({ problem: messageOf(error) }))
-          .then((reply) => {
-            if (this.#connection.connected)
-              message.respond(JSON.stringify({ ...reply, phase: handler.phase }));
-          });
-        supervise(answered, logger, 'answering a request about the metadata members');
-      },
+  serve(self: NodeId, handler: PeerHandler): void {
+    MEMBERS.at(self).serve(this.#connection, async (request) => {
+      const reply = await handler.answer(request).catch((error: unknown) => ({ problem: messageOf(error) }));
+      return { ...reply, phase: handler.phase };
     });
   }
 
   /** Undefined if the node does not answer. */
-  async ask(
+  ask(
     node: NodeId,
     request: PeerRequest = { kind: 'state' },
-    timeoutMs = METADATA_REQUEST_TIMEOUT_MS,
+    timeoutMs?: number,
   ): Promise<PeerReply | undefined> {
-    try {
-      const answer = await this.#connection.ask(subjectOf(node), JSON.stringify(request), timeoutMs);
-      return checked(replyFields, JSON.parse(answer.toString('utf8')), `answer of node ${node}`);
-    } catch (error) {
-      if (isPredastoreError(error) && error.code === 'peer-unreachable') return undefined;
-      throw error;
-    }
+    return MEMBERS.at(node).askIfReachable(this.#connection, request, timeoutMs);
   }
 
   /** Waits until each node has been in a phase that `isReached` accepts, or for `limitMs`. */
@@ -117,8 +99,4 @@ export class MemberPeers {
     };
     await Promise.all(nodes.map(wait));
   }
-}
-
-function subjectOf(node: NodeId): string {
-  return `s3.members.${node}`;
 }

@@ -72,7 +72,7 @@ export class Participant implements PeerHandler {
   serveOn(connection: BusConnection): void {
     const { layout, runtime } = this.#parts;
     this.#link = { connection, peers: new MemberPeers(connection, runtime.clock) };
-    this.#link.peers.serve(layout.self, this, runtime.logger);
+    this.#link.peers.serve(layout.self, this);
   }
 
   async reaches(node: NodeId): Promise<boolean> {

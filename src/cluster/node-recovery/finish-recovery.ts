@@ -59,7 +59,7 @@ const DISCARD_AFTER_MS = 4_000;
 const DISCARDS_MAX = 3;
 const REPORT_FILE = 'rebuild-report.json';
 
-export interface FinishPlan extends Omit<OfferParts, 'logger'> {
+export interface FinishPlan extends OfferParts {
   /** Its nodes change when a peer passes on a newer layout. */
   readonly config: Config;
   readonly keys: StoreKeys;
@@ -107,7 +107,7 @@ class Recovery {
     const { clock, logger } = this.#runtime;
     const { connection, directory } = this.#plan;
     let offer = await this.#readOffer();
-    const stop = serveOffer({ ...this.#plan, logger }, () => offer);
+    const stop = serveOffer(this.#plan, () => offer);
     try {
       while (!connection.nats.isClosed()) {
         const step = this.#whenStable(await this.#nextStep(offer));

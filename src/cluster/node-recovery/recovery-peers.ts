@@ -3,6 +3,7 @@
 
 import { open } from 'node:fs/promises';
 import type { BusConnection } from '../../net/bus/connection.ts';
+import { json, PeerEndpoint, plainText, rawBytes } from '../../net/bus/peer-endpoint.ts';
 import { StreamAdmin } from '../../net/bus/jetstream/stream-admin.ts';
 import { StreamClient } from '../../net/bus/jetstream/stream-client.ts';
 import {
@@ -15,7 +16,7 @@ import {
   type Check,
   type TypeOf,
 } from '../../contracts/stored-fields.ts';
-import { errorCodeOf, PredastoreError } from '../../base/core/errors.ts';
+import { PredastoreError } from '../../base/core/errors.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import { METADATA_REQUEST_TIMEOUT_MS, VIEW_CHUNK_BYTES } from '../../base/core/limits.ts';
 import type { DataDirectory } from '../../storage/data-directory/data-directory.ts';
@@ -23,8 +24,6 @@ import { decodeSuccession, decodeTruncation } from '../../metadata/records/recor
 import { answerPeers, askPeer } from '../../metadata/recovery/peer-views.ts';
 import { METADATA_STREAM, SUCCESSION_SUBJECT, TRUNCATION_SUBJECT } from '../../metadata/subjects.ts';
 import { PRIVATE_MODE } from '../../base/platform/atomic-file.ts';
-import type { Logger } from '../../base/platform/log.ts';
-import { supervise } from '../../base/platform/task.ts';
 import { backupFields, recoveryFile } from './recovery-request.ts';
 import { RECOVERING, type NodeReport, type StreamFacts } from './recovery-rules.ts';
 
@@ -57,18 +56,21 @@ export interface OfferParts {
   readonly connection: BusConnection;
   readonly self: NodeId;
   readonly directory: DataDirectory;
-  readonly logger: Logger;
 }
 
-const subjectOf = (node: NodeId): string => `s3.recover.${node}`;
+/** An empty request asks for the offer, and any other for a chunk of a file. */
+const RECOVER = { subject: 's3.recover', request: plainText };
+const OFFER = new PeerEndpoint({
+  ...RECOVER,
+  reply: json(offerFields),
+  timeoutMs: METADATA_REQUEST_TIMEOUT_MS,
+});
+const FILES = new PeerEndpoint({ ...RECOVER, reply: rawBytes, timeoutMs: CHUNK_TIMEOUT_MS });
 
-/** Answers until the returned function is called. An empty request asks for the offer. */
-export function serveOffer(
-  { connection, self, directory, logger }: OfferParts,
-  offer: () => Offer,
-): () => void {
-  const answer = async (request: string): Promise<Uint8Array | string> => {
-    if (request === '') return JSON.stringify(offer());
+/** Answers until the returned function is called. */
+export function serveOffer({ connection, self, directory }: OfferParts, offer: () => Offer): () => void {
+  const answer = async (request: string): Promise<Buffer> => {
+    if (request === '') return Buffer.from(JSON.stringify(offer()));
     const { file, offset } = checked(chunkFields, JSON.parse(request), 'request');
     const handle = await open(recoveryFile(directory, file));
     try {
@@ -80,12 +82,7 @@ export function serveOffer(
   };
   const subscriptions = [
     answerPeers(connection, self, () => ({ ...offer(), state: RECOVERING })),
-    connection.subscribe(subjectOf(self), {
-      onMessage: (message) => {
-        const answered = answer(message.string()).then((reply) => void message.respond(reply));
-        supervise(answered, logger, 'answering a recovered node');
-      },
-    }),
+    FILES.at(self).serve(connection, answer),
   ];
   return () => subscriptions.forEach((subscription) => subscription.unsubscribe());
 }
@@ -97,13 +94,8 @@ export async function askReport(connection: BusConnection, id: NodeId): Promise<
   // Release 0.1.0 reports no state. It serves if its view follows the stream.
   const { state = 'serving' } = stored;
   if (state !== RECOVERING) return { ...stored, id, state, isFenced: state === 'fenced' };
-  try {
-    const answer = await connection.ask(subjectOf(id), '', METADATA_REQUEST_TIMEOUT_MS);
-    return { ...checked(offerFields, JSON.parse(answer.toString('utf8')), `offer of node ${id}`), id, state };
-  } catch (error) {
-    if (errorCodeOf(error) === 'peer-unreachable') return undefined;
-    throw error;
-  }
+  const offer = await OFFER.at(id).askIfReachable(connection, '');
+  return offer && { ...offer, id, state };
 }
 
 /** Undefined if there is no stream, or an empty one. Rejects if JetStream cannot tell. */
@@ -136,7 +128,7 @@ export async function fetchFile(
   const handle = await open(path, 'w', PRIVATE_MODE);
   try {
     for (let offset = 0; ;) {
-      const chunk = await connection.ask(subjectOf(from), JSON.stringify({ file, offset }), CHUNK_TIMEOUT_MS);
+      const chunk = await FILES.at(from).ask(connection, JSON.stringify({ file, offset }));
       if (chunk.length === 0) return;
       await handle.writeFile(chunk);
       offset += chunk.length;

@@ -4,11 +4,10 @@ import { connectBus, probeLogin, type Bus, type BusConnection } from '../../net/
 import { replaces } from '../layout/cluster-layout.ts';
 import { overlay } from '../layout/machines.ts';
 import { natsNodes, storageNodes, type Config } from '../../contracts/config/config.ts';
-import { clusterFields, type ClusterRecord } from '../../contracts/cluster-record.ts';
-import { checked } from '../../contracts/stored-fields.ts';
-import { errorCodeOf, messageOf } from '../../base/core/errors.ts';
+import type { ClusterRecord } from '../../contracts/cluster-record.ts';
+import { messageOf } from '../../base/core/errors.ts';
 import { nodeId, type NodeId } from '../../base/core/ids.ts';
-import { METADATA_REQUEST_TIMEOUT_MS } from '../../base/core/limits.ts';
+import { LAYOUT } from '../members/layout-exchange.ts';
 import { greetingAt } from '../nats-server/port-probes.ts';
 import { busOptionsOf } from '../nats-server/start-bus.ts';
 import { askReport, askStream } from './recovery-peers.ts';
@@ -88,16 +87,8 @@ async function connect(survey: Survey, config: Config): Promise<{ bus: Bus; owne
 
 /** Undefined if the cluster has no record. Its members do not answer then. */
 async function askLayout(connection: BusConnection, member: NodeId): Promise<ClusterRecord | undefined> {
-  try {
-    const answer = await connection.ask(`s3.layout.${member}`, 'null', METADATA_REQUEST_TIMEOUT_MS);
-    const record: unknown = JSON.parse(answer.toString('utf8'));
-    return record === null
-      ? undefined
-      : { v: 1, ...checked(clusterFields, record, 'cluster record of a peer') };
-  } catch (error) {
-    if (errorCodeOf(error) === 'peer-unreachable') return undefined;
-    throw error;
-  }
+  const record = await LAYOUT.at(member).askIfReachable(connection, null);
+  return record ? { v: 1, ...record } : undefined;
 }
 
 function newerLayout(
