@@ -56,7 +56,10 @@ export interface ShardServerOptions {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly metrics: Metrics;
-  /** Small uploads, and other small operations, that run at once; as many again wait in line. */
+  /**
+   * The limit on concurrent small uploads, and separately on other small operations. The same number may be
+   * queued.
+   */
   readonly uploadsMax?: number;
   readonly readsMax?: number;
   /** Large uploads that run at once, and likewise large reads. The default follows the memory limit. */
@@ -66,7 +69,7 @@ export interface ShardServerOptions {
 export interface ShardServer {
   /** For `Transport.listen`. */
   readonly onStream: StreamHandler;
-  /** The same shards, limits and measurements for callers in this process, without a wire. */
+  /** Serves callers in this process directly, with the same shards, limits and metrics. */
   readonly local: ShardPeer;
   /** Refuses new requests, lets running ones end for a bounded time, aborts the rest. */
   close(): Promise<void>;
@@ -242,7 +245,7 @@ async function deliver(
   }
 }
 
-/** Head, bytes and end in one write; an error of the disk still finds nothing sent and becomes a reply. */
+/** Sends head, bytes and end in one write, so that a disk error can still become an error reply. */
 async function deliverSmall(download: ShardDownload, rangeBytes: number, exchange: Exchange): Promise<void> {
   const head = encodeGetReply(download.lengthBytes);
   const reply = bodyBuffers.take(head.length + rangeBytes);

@@ -98,7 +98,7 @@ export class StoredShards implements ShardPeer {
     return this.#settings.reads.run(() => this.#store.delete(keys));
   }
 
-  /** Takes a place for a transfer. The returned function frees it, and may be called again. */
+  /** Acquires a slot for a transfer. The returned function releases it and is idempotent. */
   async #enter(limiter: Limiter): Promise<() => void> {
     const release = await limiter.acquire();
     let isHeld = true;
@@ -115,7 +115,7 @@ class StoredUpload implements ShardUpload {
   readonly #writer: ShardWriter;
   readonly #release: () => void;
   readonly #logger: Logger;
-  /** The call that runs; the engine's writer takes one at a time, also the abort. */
+  /** The running call. The engine's writer accepts one call at a time, including the abort. */
   #current: Promise<unknown> | undefined;
   #failure: Error | undefined;
 
@@ -184,7 +184,7 @@ class StoredDownload implements ShardDownload {
     this.bytes = pulledBytes({ next: () => this.#next(), cancel: () => this.cancel() });
   }
 
-  /** Lets go of the extent; a read that runs ends first. */
+  /** Releases the extent once any running read has ended. */
   cancel(): void {
     if (this.#state !== 'open') return;
     this.#state = 'cancelled';

@@ -20,8 +20,8 @@ import type { Runtime } from '../../contracts/config/node-settings.ts';
 
 const LOOK_INTERVAL_MS = 1_500;
 /**
- * Nodes that are given a new key together are restarted within moments: one refusal may be the last word of
- * the old one.
+ * Nodes that get a new key are restarted within moments of each other, so a single refusal may come from a
+ * server that still has the old key.
  */
 const REFUSALS_MIN = 3;
 
@@ -34,8 +34,8 @@ export interface ClusterKeyPlan {
 }
 
 /**
- * Waits for `work`, which needs the cluster; rejects with the true reason once it is known that it cannot
- * succeed.
+ * Waits for `work`, which needs the cluster. Rejects with the cause as soon as a key mismatch makes success
+ * impossible.
  */
 export async function withClusterKeyCheck<T>(
   plan: ClusterKeyPlan,
@@ -57,7 +57,7 @@ export async function withClusterKeyCheck<T>(
 
 type Login = Omit<BusOptions, 'servers'>;
 
-/** Derived before the first wait: the key may be forgotten afterwards. */
+/** The login is derived before the first await, because the key may be zeroed afterwards. */
 async function loginOf(
   { config, self, clusterKey }: ClusterKeyPlan,
   runtime: Omit<Runtime, 'metrics'>,
@@ -77,7 +77,7 @@ interface Search {
   readonly ended: AbortSignal;
 }
 
-/** Never resolves while the search is on: rejects when too many have another key. */
+/** Rejects when too many servers have a different key. It does not resolve while the search continues. */
 async function findKeyMismatch(
   { clusterKeyFile }: ClusterKeyPlan,
   { others, login, ended }: Search,

@@ -27,17 +27,17 @@ export interface DataDirectory {
   readonly diskListFile: string;
   /** The ordered view of metadata. */
   readonly view: string;
-  /** Certificates that were made here because none were given. */
+  /** The certificates that the node issued itself because the operator supplied none. */
   readonly certificates: string;
-  /** Lies there when an operator wants a lost metadata stream restored from the view of this node. */
+  /** An operator creates this file to restore a lost metadata stream from this node's view. */
   readonly restoreMarker: string;
   /** Copies of the metadata. */
   readonly metadataCopies: string;
-  /** What maintenance remembers over restarts. */
+  /** The state that maintenance keeps across restarts. */
   readonly maintenanceFile: string;
-  /** Identity of the node towards the others. */
+  /** The key that identifies the node to its peers. */
   readonly nodeKeyFile: string;
-  /** Lies there where the cluster key is that of `[iam]` (node-keys.ts). */
+  /** Exists if the cluster key is that of `[iam]` (node-keys.ts). */
   readonly iamKeyMarker: string;
 }
 
@@ -66,7 +66,7 @@ export function isUsed({ nats, segments, view, nodeKeyFile }: DataDirectory): bo
   return [nats, segments, view, nodeKeyFile].some((path) => existsSync(path));
 }
 
-/** Where a running s3d says that the directory is its own. */
+/** The file in which a running s3d records that it owns the directory. */
 function nodeRecordFile(directory: DataDirectory): string {
   return join(directory.path, 's3d.process.json');
 }
@@ -99,7 +99,7 @@ export async function releaseDataDirectory(directory: DataDirectory): Promise<vo
   await rm(nodeRecordFile(directory), { force: true });
 }
 
-/** Makes a directory that only we can enter; refuses one that somebody else prepared for us. */
+/** Creates a directory that only this user can enter. Refuses an existing one that another user owns. */
 export async function ensurePrivateDirectory(path: string): Promise<void> {
   try {
     await mkdir(path, { recursive: true, mode: DIRECTORY_MODE });

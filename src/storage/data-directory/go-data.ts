@@ -14,7 +14,7 @@ const NODE_DIRECTORY = /^node-\d+$/;
 const EARLIER_ROOTS = ['distributed/nodes', 'distributed/db'];
 const MOVING = 'docs/from-go-predastore.md';
 
-/** Refuses to start a node next to such data; one that has run here before has been decided about. */
+/** Refuses to start a new node next to such data. A node that has run here before is not checked again. */
 export async function rejectGoData(
   basePath: string,
   directory: DataDirectory,
@@ -48,8 +48,8 @@ export async function findGoData(basePath: string): Promise<readonly string[]> {
 }
 
 /**
- * A blob node has its state next to its segments and their index, a meta node the log of Raft. Ours has
- * neither at this level.
+ * A Go blob node has its state next to its segments and their index, and a Go meta node has a Raft log. This
+ * version has neither at this level.
  */
 function isOfGo(names: readonly string[]): boolean {
   const hasShards = names.includes('db') || names.some((name) => name.endsWith('.seg'));

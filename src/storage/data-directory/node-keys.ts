@@ -16,16 +16,16 @@ import { PRIVATE_MODE, replaceFile } from '../../base/platform/atomic-file.ts';
 import { isUsed, type DataDirectory } from './data-directory.ts';
 import type { NodeSettings } from '../../contracts/config/node-settings.ts';
 
-/** What opens the store of a node. */
+/** The keys that open a node's store. */
 export interface StoreKeys {
   readonly masterKey: Buffer;
-  /** While the encryption key is being changed: the one before. */
+  /** The previous encryption key, during a key rotation. */
   readonly previousMasterKey: Buffer | undefined;
 }
 
 export interface NodeKeys extends StoreKeys {
   readonly clusterKey: Buffer;
-  /** Where it came from. */
+  /** The file that the cluster key came from. */
   readonly clusterKeyFile: string;
 }
 
@@ -43,7 +43,10 @@ export function loadClusterKey({ iam }: Pick<Config, 'iam'>, file: string): Prom
   return file === iam?.masterKeyFile ? loadSharedKey(file) : loadMasterKey(file);
 }
 
-/** What was named, else the key of `[iam]` where Spinifex's file is used, else the encryption key. */
+/**
+ * The configured file if there is one, otherwise the key of `[iam]` with a Spinifex configuration, otherwise
+ * the encryption key.
+ */
 export function clusterKeyFileOf(files: KeyFiles, directory: DataDirectory): string {
   const iamKeyFile = takesIamKey(files, directory) ? files.config.iam?.masterKeyFile : undefined;
   return files.clusterKeyFile ?? iamKeyFile ?? files.encryptionKeyFile;
@@ -54,7 +57,10 @@ export function takesIamKey({ config, usesIamKey }: KeyFiles, directory: DataDir
   return usesIamKey ?? (!isUsed(directory) || existsSync(directory.iamKeyMarker));
 }
 
-/** Remembers the choice for the next start; the directory is ours and nothing else has been written yet. */
+/**
+ * Records the choice for the next start. Call it after claiming the directory, before anything else is
+ * written.
+ */
 export async function persistKeyChoice(files: KeyFiles, directory: DataDirectory): Promise<void> {
   // A start in an empty directory has written the marker, although the disks were used with the other key.
   if (files.usesIamKey === false) await rm(directory.iamKeyMarker, { force: true });
@@ -75,7 +81,7 @@ export async function withStoreKeys<T>(
   }
 }
 
-/** Overwrites the secrets; what was derived from them stays with those who need it. */
+/** Overwrites the keys. Secrets that were derived from them are unaffected. */
 export function zeroizeKeys({
   masterKey,
   previousMasterKey,

@@ -23,7 +23,7 @@ import {
   writePointer,
 } from './metadata-location.ts';
 
-/** Afterwards `dataDirectoryOf` names the place in force, and that place is mounted. */
+/** Afterwards `dataDirectoryOf` returns the effective metadata directory, which is verified to be mounted. */
 export async function placeMetadata(
   { basePath, metadataPath }: Pick<NodeSettings, 'basePath' | 'metadataPath'>,
   node: NodeId,

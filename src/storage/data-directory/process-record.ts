@@ -28,7 +28,7 @@ export async function recordOf(pid: number): Promise<ProcessRecord | undefined> 
   if (stat === undefined) return undefined;
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
   const startTicks = fields[START_FIELD];
-  // A zombie has ended; only its parent has not looked yet.
+  // A zombie has exited, but its parent has not reaped it yet.
   if (startTicks === undefined || fields[STATE_FIELD] === 'Z') return undefined;
   return { pid, startTicks };
 }
@@ -53,7 +53,7 @@ async function readRecord(file: string): Promise<ProcessRecord | undefined> {
     const value: unknown = JSON.parse(await readFile(file, 'utf8'));
     return isRecord(value) ? value : undefined;
   } catch (error) {
-    // No record, or one that a crash tore: nothing that could be trusted.
+    // The record is missing, or a crash left it incomplete.
     if (systemCodeOf(error) === 'ENOENT' || messageOf(error).includes('JSON')) return undefined;
     throw error;
   }
@@ -76,11 +76,13 @@ export function signalProcess(pid: number, signal: NodeJS.Signals): boolean {
 
 export interface StopOptions {
   readonly clock: Clock;
-  /** Asked again and again after SIGTERM, with how long ago that was; SIGKILL follows the first `false`. */
+  /**
+   * Called repeatedly after SIGTERM with the time since then. SIGKILL is sent when it first returns false.
+   */
   readonly mayGoOn: (waitedMs: number, pid: number) => boolean | Promise<boolean>;
 }
 
-/** Ends the process of a record file, politely and then not; false when none of ours was running. */
+/** Stops the recorded process with SIGTERM, then SIGKILL. Returns false if it was not running. */
 export async function stopRecorded(file: string, options: StopOptions): Promise<boolean> {
   const found = await runningProcess(file);
   if (found !== undefined) await endProcess(found, options);

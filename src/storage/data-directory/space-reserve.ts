@@ -21,13 +21,13 @@ import type { Logger } from '../../base/platform/log.ts';
 import { supervise } from '../../base/platform/task.ts';
 
 const MIB = 1024 * 1024;
-/** Enough for some dozens of starts, and small compared with the 5 % of a disk that writers leave alone. */
+/** Enough for dozens of starts, and small compared with the 5 % of a disk that writers leave free. */
 export const RESERVE_BYTES = 8 * MIB;
-/** With less than this a start may fail; it takes some hundred KiB. */
+/** With less free space a start may fail, because it writes a few hundred KiB. */
 const START_ROOM_BYTES = 2 * MIB;
-/** The reserve is made where it is a small part of what is free. */
+/** The reserve is created only if this much space is free. */
 const PLENTY_BYTES = 8 * RESERVE_BYTES;
-/** A reserve that was given up is made again this long after there is room, at the latest. */
+/** A released reserve is recreated at most this long after space becomes available. */
 const LOOK_INTERVAL_MS = 10 * 60_000;
 const RESERVE_FILE = 'space-reserve';
 
@@ -49,7 +49,7 @@ export class SpaceReserve {
     this.#parts = parts;
   }
 
-  /** Before anything of a start is written: gives the reserve up where the disk is full. */
+  /** Releases the reserve on each full disk. Call it before a start writes anything. */
   async makeRoom(): Promise<void> {
     const { files, logger } = this.#parts;
     for (const directory of await this.#places()) {
@@ -64,7 +64,7 @@ export class SpaceReserve {
     }
   }
 
-  /** Makes what is missing of the reserve now, and looks again from time to time. */
+  /** Creates the missing reserve files now, and checks again periodically. */
   start(): void {
     if (this.#stopped) return;
     this.#making = this.#makeMissing();
@@ -91,7 +91,9 @@ export class SpaceReserve {
     }
   }
 
-  /** Under another name first: a reserve that a crash cut short would be taken for a whole one. */
+  /**
+   * Writes to a temporary name first, so that a file truncated by a crash is not mistaken for a full reserve.
+   */
   async #make(directory: string): Promise<void> {
     const { files } = this.#parts;
     const unfinished = join(directory, `${RESERVE_FILE}.new`);
@@ -109,7 +111,7 @@ export class SpaceReserve {
     await files.syncDirectory(directory);
   }
 
-  /** The first of the directories on each file system; those that are not there yet have none. */
+  /** The first directory on each file system. Directories that do not exist yet are skipped. */
   async #places(): Promise<readonly string[]> {
     const places = new Map<number, string>();
     for (const directory of this.#parts.directories) {

@@ -11,9 +11,7 @@ const KIB = 1024;
 /** A start was seen to take 200 KiB. */
 export const STARTUP_SPACE_BYTES_MIN = 512 * KIB;
 
-/**
- * Throws `store-full` where one of the directories, or what is to hold it, lies on a disk that is too full.
- */
+/** Throws `store-full` if a directory, or its nearest existing ancestor, is on a disk that is too full. */
 export async function requireStartupSpace(files: Files, directories: readonly string[]): Promise<void> {
   for (const directory of directories) {
     const { availableBytes } = await files.statfs(await standing(resolve(directory)));
@@ -27,7 +25,7 @@ export async function requireStartupSpace(files: Files, directories: readonly st
   }
 }
 
-/** The directory, or the nearest one above it that is there. */
+/** The directory, or its nearest existing ancestor. */
 async function standing(directory: string): Promise<string> {
   return (await ifExists(stat(directory))) === undefined ? standing(dirname(directory)) : directory;
 }

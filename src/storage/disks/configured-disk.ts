@@ -16,7 +16,7 @@ export function configuredPathOf({ id, locations: { shardDirectory } }: Node): s
   return shardDirectory === undefined ? undefined : join(shardDirectory, `shards-${id}`);
 }
 
-/** The same, and creates the directory when it is first configured. */
+/** Like `configuredPathOf`, but creates the directory when it is first configured. */
 export async function configuredDiskPath(node: Node, directory: DataDirectory): Promise<string | undefined> {
   const path = configuredPathOf(node);
   if (path === undefined) return undefined;

@@ -1,4 +1,4 @@
-// The questions that a node asks a disk: which store it holds, and whether it accepts a write.
+// Probes a disk: which store it holds, and whether it accepts a write.
 
 import { join } from 'node:path';
 import { PredastoreError, systemCodeOf } from '../../base/core/errors.ts';

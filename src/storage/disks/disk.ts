@@ -37,9 +37,9 @@ const HUNG_TICKS = 30;
 const WRITE_PROBE_TICKS = 15;
 /** How long a tick waits for the thread pool. */
 const POOL_WAIT_TICKS = 5;
-/** A disk that returned errors is left alone for this long, so that it does not come and go. */
+/** A disk that returned errors is not retried for this long, so that its state does not flap. */
 const RETRY_TICKS = 150;
-/** The same for other causes, such as permissions, which an operator may correct at any time. */
+/** The retry delay for other causes, such as permissions, which an operator may correct at any time. */
 const REOPEN_TICKS = 10;
 /**
  * After this many device errors in at least SICK_FILES files, a disk is no longer written to, even if its
@@ -182,7 +182,7 @@ export class Disk {
     return this.#files.stalledTicks >= SLOW_TICKS;
   }
 
-  /** The disk is slow and may hang. This is false for an only disk, which no other can stand in for. */
+  /** The disk is slow and may hang. Always false for a node's only disk, which has no substitute. */
   get isStalled(): boolean {
     return this.isSlow && this.store !== undefined && !this.#parts.isAlone();
   }
@@ -431,7 +431,7 @@ export class Disk {
     return `If the disk is lost, run \`predastore disk replace ${this.id}\`.`;
   }
 
-  /** Nothing takes the place of the only disk, so one transient error must not stop the node for minutes. */
+  /** The only disk has no substitute, so one transient error must not stop the node for minutes. */
   #pauseTicks(ticks: number): number {
     return this.#parts.isAlone() ? Math.min(ticks, REOPEN_TICKS) : ticks;
   }

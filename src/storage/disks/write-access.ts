@@ -1,8 +1,8 @@
 // Decides whether a disk is written to or only read.
 //
 // Invariants:
-//   1. After a write has failed with a device error, the disk is not written to for a while, so that it does
-//      not come and go.
+//   1. After a write has failed with a device error, the disk is not written to for a while, so that its
+//   state does not flap.
 //   2. Such a disk counts as readable only if its device answers a read. The page cache can make a dead disk
 //      look readable, and a page fault in its memory-mapped index would end the process.
 

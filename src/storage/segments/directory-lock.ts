@@ -14,10 +14,10 @@ import type { ShardIndex } from './index/shard-index.ts';
 
 interface Owner {
   readonly pid: number;
-  /** Ticks since boot when the process started; empty where the system does not tell. */
+  /** The start time of the process in ticks since boot; empty if the system does not report it. */
   readonly started: string;
   readonly boot: string;
-  /** Device and inode of the directory: a copy of it is not owned. */
+  /** The device and inode of the directory, so that the lock does not apply to a copy. */
   readonly directory: string;
 }
 
@@ -30,10 +30,10 @@ export interface DirectoryLock {
 
 let boot: string | undefined;
 let started: string | undefined;
-/** Directories this process holds or is about to. */
+/** The directories that this process has locked or is locking. */
 const held = new Set<string>();
 
-/** Takes the directory for this process, or says who has it. */
+/** Locks the directory for this process, or throws an error that names the owner. */
 export async function lockDirectory(
   index: ShardIndex,
   files: Files,

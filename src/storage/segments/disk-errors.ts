@@ -5,14 +5,17 @@ import { PredastoreError, isPredastoreError, messageOf, systemCodeOf } from '../
 /** No room: the device is full or the quota is used up. */
 const FULL_CODES = new Set(['ENOSPC', 'EDQUOT']);
 
-/** `store-full` when there is no room, `store-failed` for any other refusal; our own errors pass through. */
+/**
+ * Maps a lack of space to `store-full` and any other failure to `store-failed`. A PredastoreError passes
+ * through.
+ */
 export function diskError(what: string, error: unknown): PredastoreError {
   if (isPredastoreError(error)) return error;
   const code = FULL_CODES.has(systemCodeOf(error) ?? '') ? 'store-full' : 'store-failed';
   return new PredastoreError(code, `${what}: ${messageOf(error)}`, error);
 }
 
-/** Runs a disk operation and gives its failure a meaning. */
+/** Runs a disk operation, and maps its failure with `diskError`. */
 export async function onDisk<T>(what: string, work: Promise<T>): Promise<T> {
   try {
     return await work;

@@ -8,9 +8,9 @@ import type { Logger } from '../../base/platform/log.ts';
 
 /** Fractions of the file system that are still free. */
 export interface Watermarks {
-  /** Below: writes are accepted, and clients told to slow down. */
+  /** Below this, writes are accepted but clients are told to slow down. */
   readonly nearFull: number;
-  /** Below: writes are refused. */
+  /** Below this, writes are refused. */
   readonly full: number;
 }
 
@@ -52,7 +52,7 @@ export class FreeSpace {
     return this.#judge(Math.max(bytes, this.#bytesSince));
   }
 
-  /** The pressure as of the last look. */
+  /** The pressure according to the last `statfs`. */
   get pressure(): Pressure {
     return this.#judge(this.#bytesSince);
   }

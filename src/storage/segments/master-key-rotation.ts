@@ -39,7 +39,7 @@ export async function requireMatchingMasterKey(options: Omit<RotateOptions, 'ran
   if (state !== undefined) unwrapWith(masterKeysOf(options), state.current.storeId, state.current.keySlots);
 }
 
-/** Whether a directory opens with `masterKey` already. Only looks, so it may be asked while a node runs. */
+/** Whether `masterKey` already opens a directory. It only reads, so it may be called while a node runs. */
 export async function isWrappedWith(
   files: Files,
   directory: string,

@@ -29,7 +29,7 @@ export interface SegmentScan {
   readonly orphanBytes: number;
   /** Bytes of the sidecar in which no row can be read. */
   readonly damagedRowBytes: number;
-  /** Shards that the index counts here and the sidecar does not name. */
+  /** Shards that the index places in this segment but the sidecar does not list. */
   readonly unlistedShards: number;
 }
 

@@ -259,7 +259,7 @@ async function loadOrCreateState(options: CheckedOptions, index: ShardIndex): Pr
   return StateFile.create(files, directory, {
     storeId,
     sequence: 1,
-    // Zero stays unused: it is what a hole in a file looks like.
+    // Zero is never used, because a hole in a file reads as zero.
     shardHighWater: 1,
     nextSegment: 1,
     keySlots: [createKeySlot(masterKey, storeId, FIRST_KEY_EPOCH, random)],
@@ -513,7 +513,7 @@ class SegmentStore implements DiskStore {
   }
 }
 
-/** Runs synchronous work as a promise, its exception as a rejection. */
+/** Runs synchronous work, and turns its exception into a rejection. */
 function attempt<T>(work: () => T): Promise<T> {
   return new Promise((resolve) => resolve(work()));
 }

@@ -20,10 +20,7 @@ export interface AppendRequest {
   readonly objectHash: Uint8Array;
   /** Exact length of the shard; the extent is reserved for it. */
   readonly lengthBytes: number;
-  /**
-   * The commit takes the place of a shard of this key, if there is one: repair puts a rebuilt shard where a
-   * damaged one lies.
-   */
+  /** The commit replaces an existing shard of this key. Repair uses it to overwrite a damaged shard. */
   readonly replaces?: true;
 }
 
@@ -53,22 +50,19 @@ export interface ShardStat {
 export interface ShardReader {
   readonly stat: ShardStat;
   /**
-   * The authenticated bytes of the range asked for. A portion is the caller's until it asks for the next one:
-   * its memory is used again. Ending the iteration early releases the extent. Call once.
+   * The authenticated bytes of the requested range. Each chunk is valid only until the next one is requested,
+   * because its memory is reused. Ending the iteration early releases the extent. Call once.
    */
   bytes(): AsyncIterable<Uint8Array>;
   /** Releases the extent without reading. Harmless after `bytes` was drained. */
   close(): void;
 }
 
-/** What a look at every byte of a shard found. */
+/** The result of verifying every byte of a shard. */
 export type ShardVerdict =
   | { readonly kind: 'absent' }
   | { readonly kind: 'whole'; readonly stat: ShardStat }
-  /**
-   * Some fragment, the object record or the index row is not what was committed, or the disk does not give it
-   * back.
-   */
+  /** A fragment, the object record or the index row is corrupt or unreadable. */
   | { readonly kind: 'damaged'; readonly reason: string };
 
 export interface StoreStatus {
@@ -85,7 +79,7 @@ export interface StoreStatus {
 
 /** What a pass of compaction did. */
 export interface CompactionReport {
-  /** Segments that were emptied, and what of them had to be moved. */
+  /** The segments that were emptied, and the shards and bytes that had to be moved. */
   readonly segments: number;
   readonly shards: number;
   readonly bytes: number;
@@ -109,9 +103,9 @@ export interface ShardStore {
   /** Makes shards invisible and their space reclaimable. Resolves when durable, with how many existed. */
   delete(keys: readonly ShardKey[]): Promise<number>;
   /**
-   * Reads and authenticates every fragment of a shard and its object record, and hands nothing out. Meant for
-   * scrubbing: memory is one window, the thread is never blocked on the disk. Rejects only where nothing can
-   * be said of the shard (`store-closed`).
+   * Reads and authenticates every fragment of a shard and its object record, for scrubbing. It uses one
+   * window of memory and never blocks the event loop. Rejects only if no verdict is possible
+   * (`store-closed`).
    */
   verify(key: ShardKey): Promise<ShardVerdict>;
   /**
@@ -120,14 +114,14 @@ export interface ShardStore {
    */
   keys(after: ShardKey | undefined, limit: number): Promise<readonly ShardKey[]>;
   /**
-   * As `keys`, with what is known of each. A row that is damaged is left out: `keys` names it, `verify` says
-   * why.
+   * Like `keys`, with the details of each shard. A damaged row is left out; `keys` lists it, and `verify`
+   * explains the damage.
    */
   list(after: ShardKey | undefined, limit: number): Promise<readonly ShardStat[]>;
   status(): Promise<StoreStatus>;
   /**
-   * One pass of compaction now, at full speed; it shares a pass that is running. The store also does it by
-   * itself.
+   * Runs an unthrottled compaction pass now, or joins the running one. The store also compacts in the
+   * background.
    */
   compact(): Promise<CompactionReport>;
   /**

@@ -21,10 +21,10 @@ import type { SidecarRow } from './format/sidecar-row.ts';
 export interface InspectionOptions {
   readonly directory: string;
   readonly masterKey: Uint8Array;
-  /** The one before, while the master key is being changed. */
+  /** The previous master key, during a rotation. */
   readonly previousMasterKey?: Uint8Array | undefined;
   readonly files: Files;
-  /** For a directory in use: one that only reads. */
+  /** Must open the tables read-only if the directory is in use. */
   readonly openIndexTables: OpenIndexTables;
 }
 
@@ -85,7 +85,7 @@ export class StoreInspection {
 
 export type LiveItem =
   | { readonly kind: 'shard'; readonly key: ShardKey; readonly record: Buffer }
-  /** Bytes of a sidecar in which no row can be read: some shard may be unnamed by this. */
+  /** Sidecar bytes in which no row is readable. They may have described a shard. */
   | { readonly kind: 'damage'; readonly bytes: number };
 
 /**

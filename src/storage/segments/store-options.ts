@@ -41,8 +41,8 @@ export interface SegmentStoreOptions {
   /** Segment and sidecar files kept open for reading. */
   readonly openFilesMax?: number;
   /**
-   * Disk reads up to this size may block the thread while the page cache answers (sync-read-policy.ts); zero:
-   * never.
+   * Reads up to this size may run synchronously while they are served from the page cache
+   * (sync-read-policy.ts). Zero disables that.
    */
   readonly blockingReadBytesMax?: number;
   /** Shards of at least this length use direct I/O where it is supported. Infinity disables it. */
@@ -68,10 +68,10 @@ const OPEN_FILES_MAX = 256;
 const LATENESS: IndexFlushLimits = { msMax: 1000, rowsMax: 512 };
 /** Shorter shards share writes, and would waste more than a hundredth of the disk on whole pages. */
 const DIRECT_BYTES_MIN = 256 * 1024;
-/** A range of one cell, wherever it begins. */
+/** Enough for a range of one cell at any offset. */
 const BLOCKING_READ_BYTES_MAX = 9 * FRAGMENT_BYTES;
 
-/** The master keys that may open the directory, the one that is to wrap it first. */
+/** The master keys that may open the directory. The current one comes first. */
 export function masterKeysOf({
   masterKey,
   previousMasterKey,

@@ -27,7 +27,7 @@ export class Exchange {
   #broken = false;
 
   /**
-   * `watchReads: false` is for a reader that listens all the time while it sends; it counts its waits by
+   * `watchReads: false` is for a caller that keeps a read pending while it sends. It times its waits with
    * `waitFor`.
    */
   constructor(stream: TransportStream, watch: IdleTimeout, watchReads = true) {
@@ -36,7 +36,7 @@ export class Exchange {
     this.#watchReads = watchReads;
   }
 
-  /** The stream itself failed: nothing can be said to the other end any more. */
+  /** The stream has failed, so nothing more can be sent. */
   get broken(): boolean {
     return this.#broken;
   }
@@ -73,8 +73,7 @@ export class Exchange {
   }
 
   /**
-   * The next bytes, at least one and at most `limitBytes`. They are the caller's until it takes more, or
-   * calls `giveBack`.
+   * The next bytes: at least one and at most `limitBytes`. They are valid until the next read or `giveBack`.
    */
   async portion(limitBytes: number): Promise<Uint8Array> {
     while (this.#rest.length === 0) await this.#receive();
@@ -109,10 +108,7 @@ export class Exchange {
       throw new PredastoreError('peer-protocol', 'unexpected bytes after the end of the message');
   }
 
-  /**
-   * Reads and forgets until the other end stops: at most `limitBytes`, and no longer than the watch allows in
-   * one go.
-   */
+  /** Discards input until the peer stops, for at most `limitBytes` and one idle timeout. */
   async drain(limitBytes: number): Promise<void> {
     let drained = this.#rest.length;
     this.#rest = NOTHING;
@@ -125,7 +121,7 @@ export class Exchange {
     this.#watch.end(0);
   }
 
-  /** Counts the wait for `work`, which reads or writes without being watched itself. */
+  /** Applies the idle timeout to `work`, whose own reads or writes are not timed. */
   async waitFor<T>(work: Promise<T>): Promise<T> {
     this.#watch.begin();
     try {

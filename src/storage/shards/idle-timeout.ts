@@ -42,7 +42,7 @@ export class IdleTimeout {
     this.#activity = settings.activity;
   }
 
-  /** Waiting for the peer starts. */
+  /** Starts a wait for the peer. */
   begin(): void {
     if (this.#closed) return;
     this.#sinceMs = this.#clock.monotonicMs();
@@ -50,7 +50,7 @@ export class IdleTimeout {
     if (this.#timer === undefined) this.#arm(this.#limitMs - this.#waitedMs);
   }
 
-  /** Waiting is over, and so many bytes have moved. */
+  /** Ends the wait, during which `movedBytes` were transferred. */
   end(movedBytes: number): void {
     this.#waiting = false;
     const nowMs = this.#clock.monotonicMs();

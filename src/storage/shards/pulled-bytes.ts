@@ -1,11 +1,11 @@
 // Adapts a pull-based source of shard data to an async iterable.
 
-/** What a source answers when it has no more. */
+/** The result of a source that has ended. */
 export const NO_MORE_BYTES: IteratorResult<Uint8Array, undefined> = { done: true, value: undefined };
 
 export interface ByteSource {
   next(): Promise<IteratorResult<Uint8Array, undefined>>;
-  /** The reader has had enough. */
+  /** Called when the reader stops early. */
   cancel(): void;
 }
 

@@ -18,7 +18,7 @@ export interface RingNode {
   readonly id: NodeId;
   /** Share of the data relative to the other nodes: 1 is usual, 2 takes twice as much. */
   readonly weight: number;
-  /** What fails together: a rack, a host. A node without one fails alone. */
+  /** The failure domain, such as a rack or a host. A node without one is a domain of its own. */
   readonly domain?: string;
 }
 

@@ -14,23 +14,23 @@ export interface ShardPut {
   readonly objectHash: Uint8Array;
   readonly lengthBytes: number;
   /**
-   * A rebuilt shard takes the place of a damaged one. Only at a node's own storage: the wire does not carry
-   * it.
+   * Replaces a damaged shard with a rebuilt one. It works only on the local node, because the wire protocol
+   * has no such field.
    */
   readonly replaces?: true;
 }
 
 export interface ShardUpload {
   /**
-   * Hands over the next bytes, which the caller may use again once this resolves: there is room for more.
-   * Rejects when the peer fails.
+   * Sends the next bytes, and resolves when there is room for more. The caller may then reuse `chunk`.
+   * Rejects if the peer fails.
    */
   write(chunk: Uint8Array): Promise<void>;
-  /** Sends the object record and the end; resolves when the shard is durable over there. */
+  /** Sends the object record and ends the stream. Resolves when the shard is durable on the node. */
   commit(record: Uint8Array): Promise<{ readonly nearFull: boolean }>;
   /**
-   * Gives the shard up; nothing of it becomes visible. Harmless at any time, but does not take a finished
-   * commit back.
+   * Aborts the upload, so that nothing becomes visible. It is safe at any time, but does not undo a finished
+   * commit.
    */
   abort(reason: Error): void;
 }
@@ -39,8 +39,7 @@ export interface ShardDownload {
   /** Length of the whole shard. */
   readonly lengthBytes: number;
   /**
-   * Exactly the bytes of the range asked for, or a throw. A portion is the reader's until it asks for the
-   * next one.
+   * Yields exactly the requested range, or throws. Each chunk is valid only until the next one is requested.
    */
   readonly bytes: AsyncIterable<Uint8Array>;
   /** Stops the transfer; harmless at any time. */
@@ -75,12 +74,15 @@ export interface ShardClient {
   /** Deletes; absent shards do not matter. Resolves with how many existed. */
   remove(node: NodeId, keys: readonly ShardKey[]): Promise<number>;
   condition(node: NodeId): NodeCondition;
-  /** Its connection was lost and is being dialled again: calls are let through, and wait for that. */
+  /**
+   * Whether the node's lost connection is being redialled. Calls are admitted, and wait for the connection.
+   */
   isRedialled(node: NodeId): boolean;
   /** The read latency of a node. Readers record their samples in it. */
   pace(node: NodeId): PeerLatency;
   /**
-   * A write made no progress at a node within the bound of the caller: one step towards giving the node up.
+   * Reports that a write made no progress within the caller's timeout. It counts towards marking the node as
+   * down.
    */
   stalled(node: NodeId): void;
   /** True for the node of this very process: its shards cost no network. */

@@ -33,8 +33,9 @@ export async function presenceOf(shards: Shards, node: NodeId, key: ShardKey): P
 }
 
 /**
- * The same for many shards. The disks are checked before and after one `stat`, so a disk that both fails and
- * returns between the two checks is missed. Confirm with `presenceOf` before giving up a particular shard.
+ * Like `presenceOf`, for many shards. The disks are checked before and after one `stat`, so a disk that both
+ * fails and returns between the two checks is missed. Confirm with `presenceOf` before giving up a particular
+ * shard.
  */
 export async function presencesOf(
   shards: Shards,

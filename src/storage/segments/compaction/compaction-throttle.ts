@@ -14,7 +14,7 @@ import { DutyCycle } from '../../../base/platform/throttle.ts';
 export interface CompactionSettings {
   /** The interval between passes. Disk pressure starts a pass early; with zero, only disk pressure does. */
   readonly intervalMs: number;
-  /** Bytes of extents moved per second at most, unless the disk is nearly full. */
+  /** The most extent bytes moved per second, unless the disk is nearly full. */
   readonly bytesPerS: number;
   /** A pass waits while the foreground latency is above `latencyMs`, for at most `totalMsMax`. */
   readonly yielding?: { readonly latencyMs: number; readonly totalMsMax: number };
@@ -23,7 +23,7 @@ export interface CompactionSettings {
 export interface CompactionThrottleParts {
   readonly clock: Clock;
   readonly pressure: () => Pressure;
-  /** Appends and reads that were begun so far. */
+  /** The number of appends and reads started so far. */
   readonly foreground: () => number;
   /** The duration of the slowest recent commit or disk read, without those of compaction. */
   readonly foregroundLatencyMs: () => number;

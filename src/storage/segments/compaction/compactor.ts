@@ -31,7 +31,7 @@ export interface CompactorParts extends CompactionThrottleParts {
   readonly metrics: StoreMetrics;
 }
 
-/** A segment is worth emptying when less of it than this is alive: moving 70 % frees 30 %. */
+/** A segment is compacted when its live fraction is below this: moving 70 % frees 30 %. */
 const LIVE_FRACTION_MIN = 0.7;
 /** Under disk pressure, a mostly dead active segment is retired once it has reached this size. */
 const ROLL_UNDER_PRESSURE_BYTES = 1024 * 1024;
@@ -118,7 +118,7 @@ export class Compactor {
     }
   }
 
-  /** Timers of Node end at 2^31 ms. */
+  /** Node.js timers are limited to 2^31 ms. */
   async #sleep(pauseMs: number, clock: Clock): Promise<void> {
     const wake = this.#isStopping() ? this.#stopping : this.#wake;
     await clock.sleep(Math.min(pauseMs, 2 ** 31 - 1), wake.signal);
@@ -155,7 +155,7 @@ export class Compactor {
     }
   }
 
-  /** The segment that gives most space for the least moving. */
+  /** The segment that frees the most space for the least copying. */
   #next(): Segment | undefined {
     let best: Segment | undefined;
     for (const segment of this.#parts.segments.all()) {
@@ -194,7 +194,7 @@ export class Compactor {
     }
   }
 
-  /** Counts a step, also one of a segment that fails later, and rests. */
+  /** Counts a step, even if its segment fails later, and then pauses. */
   async #afterStep(step: MoveCount, report: Writable<CompactionReport>): Promise<void> {
     const { metrics } = this.#parts;
     report.shards += step.shards;

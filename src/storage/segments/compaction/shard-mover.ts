@@ -45,7 +45,7 @@ export interface MoveCount {
   readonly stuck: number;
 }
 
-/** Called after every step with what it did; may wait, and throws to end the move. */
+/** Called with the counts of every step. It may wait, and it throws to end the move. */
 export type MoveStepCallback = (step: MoveCount) => Promise<void>;
 
 interface Live {
@@ -75,8 +75,7 @@ export class ShardMover {
   }
 
   /**
-   * Moves what is alive out of a retired segment; when nothing is left in it, it is removed after its last
-   * reader.
+   * Moves the live shards out of a retired segment. Once empty, the segment is removed after its last reader.
    */
   async empty(source: Segment, breathe: MoveStepCallback): Promise<MoveCount> {
     const { segments, files } = this.#parts;
@@ -148,7 +147,7 @@ export class ShardMover {
     }
   }
 
-  /** `undefined` when the source does not give the shard back as it was committed. */
+  /** Resolves with `undefined` if the source shard is corrupt or unreadable. */
   async #copy(source: Segment, { entry, row }: Live): Promise<Copy | undefined> {
     const { segments, committer, nonces, logger } = this.#parts;
     const { extent } = entry;

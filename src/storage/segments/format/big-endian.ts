@@ -10,7 +10,7 @@ export function writeUint64(bytes: Buffer, value: number, offset: number): void 
   bytes.writeUInt32BE(value % WORD, offset + 4);
 }
 
-/** Refuses what no store has ever written: counters and offsets stay below 2^53 for ever. */
+/** Rejects values of 2^53 or more, which no counter or offset of a store reaches. */
 export function readUint64(bytes: Buffer, offset: number): number {
   const value = bytes.readUInt32BE(offset) * WORD + bytes.readUInt32BE(offset + 4);
   if (!Number.isSafeInteger(value))

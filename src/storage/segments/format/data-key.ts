@@ -21,7 +21,7 @@ export const NONCE_BYTES = 12;
 export const SALT_BYTES = 16;
 /** Nonce, sealed key, tag. */
 export const WRAPPED_KEY_BYTES = NONCE_BYTES + KEY_BYTES + SEAL_TAG_BYTES;
-/** The epoch travels as 16 bits in every fragment. */
+/** Every fragment stores the epoch in 16 bits. */
 export const KEY_EPOCH_MAX = 0xffff;
 
 const CIPHER = 'aes-256-gcm';
@@ -34,7 +34,7 @@ const SEGMENT_KEY_INFO = 'predastore segment key v2';
 const CACHED_KEYS_MAX = 8192;
 const WRAP_LABEL = Buffer.from('predastore data key v1');
 
-/** A data key as it lies on disk. */
+/** A data key as it is stored on disk. */
 export interface KeySlot {
   readonly epoch: number;
   readonly wrapped: Buffer;
@@ -52,7 +52,9 @@ export interface SegmentKey extends DataKey {
   readonly salt: string;
 }
 
-/** The keys of a directory: new segment keys are derived from the newest data key; all data keys open. */
+/**
+ * The keys of a directory. New segment keys are derived from the newest data key; all data keys can decrypt.
+ */
 export class KeyRing {
   readonly current: DataKey;
   readonly #byEpoch: ReadonlyMap<number, DataKey>;
@@ -94,7 +96,7 @@ export class KeyRing {
   }
 }
 
-/** Draws a fresh data key and wraps it. */
+/** Generates a data key and wraps it. */
 export function createKeySlot(
   masterKey: Uint8Array,
   storeId: Buffer,
@@ -110,7 +112,7 @@ export function createKeySlot(
 }
 
 /**
- * Wraps the data keys of a directory under another master key; the keys themselves, and what they seal, stay.
+ * Wraps a directory's data keys with another master key. The data keys and the encrypted data do not change.
  */
 export function rewrapKeys(masterKey: Uint8Array, keys: KeyRing, random: Random): readonly KeySlot[] {
   return keys.all.map((key) => {
@@ -130,13 +132,13 @@ export function opensWith(masterKey: Uint8Array, storeId: Buffer, slot: KeySlot)
 
 export interface UnwrappedKeys {
   readonly keys: KeyRing;
-  /** Every slot opened under the first of the master keys. */
+  /** Whether the first master key opened every slot. */
   readonly isCurrent: boolean;
 }
 
 /**
- * Opens each slot with the first master key that fits: while a master key is being changed there are two.
- * Throws `invalid-key-file` where none does.
+ * Opens each slot with the first master key that matches; there are two during a rotation. Throws
+ * `invalid-key-file` if none does.
  */
 export function unwrapWith(
   masterKeys: readonly Uint8Array[],
@@ -226,7 +228,9 @@ function wrappingKey(masterKey: Uint8Array, storeId: Buffer): KeyObject {
   return secretOf(Buffer.from(hkdfSync('sha256', masterKey, storeId, WRAPPING_INFO, KEY_BYTES)));
 }
 
-/** Moves a key out of reach of the garbage collector's copies: OpenSSL keeps its own, which it wipes. */
+/**
+ * Moves a key into OpenSSL, which wipes its own copy, so that the garbage collector leaves no copies behind.
+ */
 function secretOf(plain: Buffer): KeyObject {
   try {
     return createSecretKey(plain);

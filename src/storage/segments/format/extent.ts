@@ -4,7 +4,7 @@
 import { FRAGMENT_BODY_BYTES } from '../../../base/core/limits.ts';
 import type { ShardKey } from '../../../base/core/shard-key.ts';
 
-/** Clear text in front of a sealed fragment. */
+/** The unencrypted header of a fragment. */
 export const FRAGMENT_HEADER_BYTES = 32;
 export const SEAL_TAG_BYTES = 16;
 /** A full fragment on disk: header, sealed body, tag. */
@@ -12,14 +12,13 @@ export const FRAGMENT_BYTES = FRAGMENT_HEADER_BYTES + FRAGMENT_BODY_BYTES + SEAL
 /** A segment or sidecar begins with one page of header; the first fragment or row follows. */
 export const FILE_HEADER_BYTES = 4096;
 /**
- * Fragments in one disk operation: 263,680 B, past the point where the cost of an asynchronous call still
- * shows.
+ * The fragments of one disk operation: 263,680 B, enough to make the cost of an asynchronous call negligible.
  */
 export const WINDOW_FRAGMENTS = 32;
 /** The longest shard that may be stored inline, in the sidecar behind its row. */
 export const INLINE_BYTES_MAX = 8 * FRAGMENT_BODY_BYTES;
 
-/** What a fragment is bound to by its seal, in addition to its position. */
+/** The values that authentication binds a fragment to, in addition to its position. */
 export interface ShardIdentity {
   readonly key: ShardKey;
   readonly objectHash: Uint8Array;
@@ -27,7 +26,7 @@ export interface ShardIdentity {
 
 interface ExtentBase {
   readonly segment: number;
-  /** Of the first fragment, from the beginning of its file. */
+  /** The offset of the first fragment in its file. */
   readonly offset: number;
   /** Orders the writes of one shard key: a later write has a higher number. */
   readonly shardNumber: number;
@@ -48,7 +47,7 @@ export interface Format2Extent extends ExtentBase {
   readonly format: 2;
   /** The fragments are in the sidecar, directly behind their row, and not in the `.seg` file. */
   readonly isInline: boolean;
-  /** Of the segment key, in hex. */
+  /** The salt of the segment key, in hex. */
   readonly salt: string;
 }
 

@@ -21,7 +21,7 @@ export interface FileHeader {
   readonly segment: number;
   readonly createdMs: number;
   readonly keySlot: KeySlot;
-  /** Of the segment key, in hex. Format 1 has none. */
+  /** The salt of the segment key, in hex. Format 1 has none. */
   readonly salt: string | undefined;
 }
 

@@ -14,17 +14,17 @@ import { FRAGMENT_BYTES, type Extent, type ShardIdentity } from './extent.ts';
 import { FragmentCodec, corruptFragment } from './fragment.ts';
 
 /**
- * `seal`: the data lies where the fragments will have it, and is sealed in place. The first fragment of the
- * run gets `nonce`, and the others count up from it. `open`: sealed fragments become their data, one behind
- * the other from the beginning of the window.
+ * `seal` encrypts in place, so each fragment's data must already be at its final position. The first fragment
+ * gets `nonce`, and the others count up from it. `open` decrypts the fragments, and packs their data
+ * contiguously from the start of the window.
  */
 export type FragmentTask = { readonly kind: 'seal'; readonly nonce: Buffer } | { readonly kind: 'open' };
 
 export const OPEN: FragmentTask = { kind: 'open' };
 
 /**
- * What the core must know of a shard: identity, format, key epoch, shard number, length, and then the base of
- * the nonces.
+ * The core receives a shard's identity, format, key epoch, shard number and length, followed by the base
+ * nonce.
  */
 const NONCE_BASE_AT = 16 + 32 + 4 + 2 + 2 + 8 + 8;
 /** The last four bytes of a nonce count the fragments of a run. */
@@ -45,7 +45,7 @@ export class FragmentRuns {
     this.#core = core;
   }
 
-  /** Does a task on fragments `first` … `first + count - 1`. Throws `shard-corrupt`. */
+  /** Runs a task on fragments `first` … `first + count - 1`. Throws `shard-corrupt`. */
   run(task: FragmentTask, first: number, count: number, window: Buffer): void {
     const core = this.#core;
     if (core === null) {
@@ -67,7 +67,8 @@ export class FragmentRuns {
     for (let at = 0; at < count; at += 1) {
       const offset = at * FRAGMENT_BYTES;
       if (task.kind === 'seal') this.#codec.seal(first + at, nonceAt(task.nonce, at), window, offset);
-      // Never reaches into the next sealed fragment: 8192 bytes a fragment against 8240.
+      // The copy never overwrites the next sealed fragment, because a body has 8192 bytes and a fragment
+      // 8240.
       else this.#codec.open(first + at, window, offset).copy(window, at * FRAGMENT_BODY_BYTES);
     }
   }

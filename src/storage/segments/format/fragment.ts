@@ -32,7 +32,7 @@ export class FragmentCodec {
   readonly #extent: Extent;
   readonly #fragments: number;
   readonly #identity: ShardIdentity;
-  /** What the seal is bound to: identity, then the header of the current fragment. */
+  /** The additional authenticated data: the shard's identity, then the header of the current fragment. */
   readonly #context = zeros(IDENTITY_BYTES + FRAGMENT_HEADER_BYTES);
   readonly #header: Buffer;
   readonly #nonce = zeros(NONCE_BYTES);
@@ -102,7 +102,7 @@ export class FragmentCodec {
   }
 }
 
-/** What a reader of a fragment is told when its header or its seal is not what it should be. */
+/** The error for a fragment with a wrong header or authentication tag. */
 export function corruptFragment(
   { key }: ShardIdentity,
   ordinal: number,

@@ -43,7 +43,7 @@ const FIXED_BYTES = { 1: 90, 2: 74 } as const;
 const NONCE_AT = 8;
 const SALT_AT = NONCE_AT + NONCE_BYTES;
 const EPOCH_AT = 36;
-/** In place of the extent's offset: the fragments follow the row. */
+/** This value in place of the extent's offset means that the fragments follow the row. */
 const INLINE_OFFSET = 0;
 
 export const ENTRY_BYTES_MAX = padded(

@@ -56,7 +56,7 @@ export async function* scanSidecar(
   while (offset < sizeBytes) {
     const start = offset;
     const filled = window.subarray(0, await file.pread(window, start));
-    // Only entries that surely lie whole in the window are judged, unless the window is the last.
+    // Only entries that are certain to fit the window are decoded, unless this is the last window.
     const end = start + filled.length >= sizeBytes ? sizeBytes : start + filled.length - ENTRY_BYTES_MAX + 1;
     if (end <= start) break;
     while (offset < end) {
@@ -75,12 +75,9 @@ export async function* scanSidecar(
   if (intactEnd < sizeBytes) yield { kind: 'damage', offset: intactEnd, bytes: sizeBytes - intactEnd };
 }
 
-/**
- * Bytes at the end of a sidecar that are no whole entry: what a crash in the middle of a commit leaves
- * behind.
- */
+/** The size of the incomplete entry that a crash during a commit leaves at the end of a sidecar. */
 export async function tornTailBytes(file: OpenFile, keys: KeyRing, segment: number): Promise<number> {
-  // Twice the longest entry holds a whole one, wherever reading begins.
+  // A range twice as long as the longest entry contains a complete one, wherever it starts.
   const start = Math.max(FILE_HEADER_BYTES, (await file.sizeBytes()) - 2 * ENTRY_BYTES_MAX);
   const from = start - (start % ENTRY_STEP_BYTES);
   let torn = 0;

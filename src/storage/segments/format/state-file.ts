@@ -18,7 +18,7 @@ import { onDisk } from '../disk-errors.ts';
 
 interface StoreState {
   readonly storeId: Buffer;
-  /** Grows with every change: shows a state file that is older than the index. */
+  /** Increases with every change, which reveals a state file that is older than the index. */
   readonly sequence: number;
   /** Shard numbers below may have been used. */
   readonly shardHighWater: number;
@@ -101,7 +101,7 @@ export class StateFile {
   readonly #files: Files;
   readonly #directory: string;
   #state: StoreState;
-  /** The last change asked for; changes are made one after the other. */
+  /** The most recently queued change. Changes run one at a time. */
   #tail: Promise<unknown> = Promise.resolve();
 
   private constructor(files: Files, directory: string, state: StoreState) {
@@ -143,7 +143,7 @@ export class StateFile {
     return after;
   }
 
-  /** One change after the other, whatever became of the one before. */
+  /** Runs `work` after the previous change, whether that succeeded or failed. */
   #enqueue(work: () => Promise<StoreState>): Promise<StoreState> {
     const result = this.#tail.then(work, work);
     this.#tail = result;

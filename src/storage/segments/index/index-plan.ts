@@ -17,7 +17,7 @@ export interface IndexPlanParts {
   readonly totalsOf: (segment: number) => SegmentTotals | undefined;
 }
 
-/** What the index will say of a key: a row, none, or a row that cannot be read. */
+/** The planned state of a key: a row, no row, or a corrupt row. */
 export type Planned = IndexEntry | 'damaged' | undefined;
 
 export class IndexPlan {

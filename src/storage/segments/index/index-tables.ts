@@ -7,14 +7,14 @@
 //   B2. Reads see every resolved transaction. A running transaction is visible only to its own reads.
 //   B3. Transactions are serialized across processes.
 
-/** Keys sort as bytes, without regard to length: a prefix comes before what it begins. */
+/** Keys sort bytewise, so a prefix comes before the keys that start with it. */
 export interface IndexTable {
-  /** The value must be used before anything else is asked of the table: its bytes may be overwritten then. */
+  /** The value is valid only until the next call on the table, which may overwrite its bytes. */
   get(key: Buffer): Buffer | undefined;
   has(key: Buffer): boolean;
   /**
-   * In key order, behind `after` when it is given. Nothing may change meanwhile; leaving the loop ends the
-   * scan.
+   * The rows in key order, after `after` if it is given. The table must not change meanwhile. Leaving the
+   * loop ends the scan.
    */
   range(after: Buffer | undefined): Iterable<IndexTableRow>;
   /** The keys of `range`. */
@@ -31,11 +31,11 @@ export interface IndexTableRow {
 }
 
 export interface IndexTables {
-  /** Which shard lies where. */
+  /** The location of each shard. */
   readonly shards: IndexTable;
-  /** What is alive in each segment. */
+  /** The live shards and bytes of each segment. */
   readonly segments: IndexTable;
-  /** About the data directory itself. */
+  /** The state of the data directory itself. */
   readonly about: IndexTable;
   /**
    * Runs `work` in one transaction; an exception in it, or a failure to commit, leaves nothing behind and
@@ -43,13 +43,13 @@ export interface IndexTables {
    */
   transact(work: () => void): Promise<void>;
   /**
-   * The same for work that only puts and removes, and does not throw: cheaper, because no other thread waits
-   * for it.
+   * Like `transact`, for work that only puts and removes and does not throw. It is cheaper, because no other
+   * thread waits for it.
    */
   write(work: () => void): Promise<void>;
   /** Waits for running transactions. */
   close(): Promise<void>;
 }
 
-/** Opens, or makes, the tables in a directory. Throws what the system said. */
+/** Opens or creates the tables in a directory. Throws the system's error. */
 export type OpenIndexTables = (directory: string) => IndexTables;

@@ -8,7 +8,7 @@ import { settled } from '../../../base/platform/task.ts';
 import { diskError } from '../disk-errors.ts';
 import type { IndexTable, IndexTableRow, IndexTables } from './index-tables.ts';
 
-/** Readers of the environment: one per process at a time; more only while somebody looks with a tool. */
+/** LMDB's reader slots. A process uses one at a time; only inspection tools need more. */
 const READERS_MAX = 126;
 const REPORTED = 'the transaction that holds it reports';
 const BINARY = { keyEncoding: 'binary', encoding: 'binary', cache: false } as const;

@@ -29,8 +29,8 @@ import { loadStateAndKeys, type InspectionOptions } from '../store-inspection.ts
 export interface RebuildOptions extends InspectionOptions {
   readonly logger: Logger;
   /**
-   * Also opens the old index and says how the new one differs. Only for one that can be opened: a damaged
-   * LMDB file can end the process.
+   * Also opens the old index and reports the differences. Use it only if that index is intact, because a
+   * damaged LMDB file can crash the process.
    */
   readonly compare?: boolean;
 }
@@ -39,11 +39,11 @@ export interface RebuildReport {
   readonly segments: number;
   readonly shards: number;
   readonly liveBytes: number;
-  /** Rows that lost against another row of their key. */
+  /** Rows that another row of the same key supersedes. */
   readonly supersededRows: number;
   /** Bytes of sidecars in which no row could be read. */
   readonly damagedBytes: number;
-  /** Where the old index lies now. */
+  /** The new path of the old index. */
   readonly oldIndex: string | undefined;
   readonly comparison?: IndexComparison;
 }
@@ -59,7 +59,7 @@ export interface IndexComparison {
 }
 
 const WORKING = `${INDEX_DIRECTORY}.rebuild`;
-/** The files of LMDB in a directory, which is all that may lie in one that a rebuild left behind. */
+/** LMDB's files. A directory that an earlier rebuild left behind may contain nothing else. */
 const INDEX_FILES = ['data.mdb', 'lock.mdb'];
 /** Rows in one transaction. */
 const BATCH_ROWS = 2000;
@@ -163,7 +163,7 @@ async function prepare(files: Files, working: string): Promise<void> {
   for (const name of INDEX_FILES) await ifExists(files.unlink(join(working, name)));
 }
 
-/** Puts the new index in the place of the old one; returns where the old one went, if there was one. */
+/** Replaces the old index with the new one. Returns the new path of the old one, if it existed. */
 async function place(files: Files, directory: string, sequence: number): Promise<string | undefined> {
   await files.syncDirectory(join(directory, WORKING));
   const names = await files.readdir(directory);

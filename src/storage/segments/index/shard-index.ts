@@ -28,7 +28,7 @@ export interface IndexEntry {
   readonly rowBytes: number;
 }
 
-/** What is alive in a segment. */
+/** The live shards and bytes of a segment. */
 export interface SegmentTotals {
   readonly liveShards: number;
   readonly liveBytes: number;
@@ -36,9 +36,9 @@ export interface SegmentTotals {
 
 export const EMPTY_SEGMENT_TOTALS: SegmentTotals = { liveShards: 0, liveBytes: 0 };
 
-/** What is alive, as far as the rows say. */
+/** The live shards and bytes according to the index rows. */
 export interface LiveCount {
-  /** Of each segment that has anything alive. */
+  /** The totals of each segment that has live shards. */
   readonly totals: ReadonlyMap<number, SegmentTotals>;
   /** Rows that cannot be read: each names a shard in an unknown segment. */
   readonly damagedRows: number;
@@ -53,13 +53,13 @@ export function totalsIn({ totals, damagedRows }: LiveCount, segment: number): S
 export interface IndexChange {
   readonly put: readonly IndexEntry[];
   readonly remove: readonly ShardKey[];
-  /** New totals of every segment the change touches; nothing alive removes the row. */
+  /** The new totals of every affected segment. The row of a segment without live shards is removed. */
   readonly totals: ReadonlyMap<number, SegmentTotals>;
 }
 
 export const NO_CHANGE: IndexChange = { put: [], remove: [], totals: new Map() };
 
-/** By segment: from where its sidecar may have rows of shards that the index lacks. */
+/** For each segment, the sidecar offset from which there may be rows that the index lacks. */
 export type SidecarMarks = ReadonlyMap<number, number>;
 
 export function entryOf(
@@ -157,7 +157,7 @@ export class ShardIndex {
     return totals === undefined ? this.recount() : { totals, damagedRows: 0 };
   }
 
-  /** What is alive in each segment that has anything alive. `undefined` when one of the totals is damaged. */
+  /** The totals of each segment that has live shards; `undefined` if any of them is corrupt. */
   totals(): ReadonlyMap<number, SegmentTotals> | undefined {
     const all = new Map<number, SegmentTotals>();
     for (const { key, value } of this.#tables.segments.range(undefined)) {
@@ -168,7 +168,7 @@ export class ShardIndex {
     return all;
   }
 
-  /** What is alive in one segment; `undefined` when nothing is, or the row is damaged. */
+  /** The totals of one segment; `undefined` if it has no live shard or its row is corrupt. */
   totalsOf(segment: number): SegmentTotals | undefined {
     const key = segmentKey(segment);
     const row = this.#tables.segments.get(key);
@@ -213,7 +213,7 @@ export class ShardIndex {
   /** Writes the late rows and then `change`, and replaces the marks. Calls must not overlap. */
   async apply(change: IndexChange, marks: SidecarMarks = new Map()): Promise<void> {
     const { shards, segments, about } = this.#tables;
-    // What could throw comes first: the work of a write may not.
+    // Everything that can throw runs first, because the callback of `write` must not throw.
     const marksRow = marks.size === 0 ? undefined : encodeMarks(marks);
     const put = [...this.#late.values(), ...change.put].map((entry) => {
       const key = encodeKey(entry.key);
@@ -275,8 +275,8 @@ export class ShardIndex {
   }
 
   /**
-   * Makes `mine` the owner unless `isTaken` says that the present owner lives. Transactions of several
-   * processes follow one another, so looking and taking are one step.
+   * Makes `mine` the owner, unless `isTaken` reports that the current owner is alive. The check and the write
+   * are atomic across processes.
    */
   async claim(mine: Buffer, isTaken: (owner: Buffer) => boolean): Promise<boolean> {
     let claimed = false;

@@ -25,7 +25,7 @@ export class FileCache {
     this.#logger = logger;
   }
 
-  /** Opens `path` or shares it; every `acquire` that resolved is paid back with one `release`. */
+  /** Opens `path`, or shares the open file. Each successful `acquire` needs one `release`. */
   async acquire(path: string): Promise<OpenFile> {
     const known = this.#entries.get(path);
     const entry = known ?? { file: this.#files.open(path, 'read'), users: 0 };
@@ -73,7 +73,7 @@ export class FileCache {
     }
   }
 
-  /** Never rejects: of a file that was only read, nothing is lost by a close that fails. */
+  /** Never rejects, because a failed close of a read-only file loses nothing. */
   async #close({ file }: Entry): Promise<void> {
     try {
       await (await file).close();

@@ -33,7 +33,7 @@ export interface ShardAccessParts {
   readonly logger: Logger;
   readonly metrics: StoreMetrics;
   readonly blockingReadBytesMax: number;
-  /** Learns how long foreground reads wait for the disk. */
+  /** Records how long foreground reads wait for the disk. */
   readonly latency: RecentLatency;
 }
 

@@ -50,7 +50,7 @@ interface ReadWindow {
 export class SegmentShardReader implements ShardReader {
   readonly #parts: ReaderParts;
   #state: 'fresh' | 'reading' | 'released' = 'fresh';
-  /** Read on this thread since the last one that had to be waited for. */
+  /** The number of consecutive windows that were read synchronously. */
   #windowsAtOnce = 0;
 
   constructor(parts: ReaderParts) {
@@ -122,7 +122,7 @@ export class SegmentShardReader implements ShardReader {
     }
   }
 
-  /** A window whose reading failed is left to the collector. */
+  /** If the read fails, its buffer is left to the garbage collector. */
   async #readWindow(file: OpenFile, first: number, end: number): Promise<ReadWindow> {
     const { runs, extent } = this.#parts;
     const count = Math.min(READ_FRAGMENTS, end - first);
@@ -145,7 +145,7 @@ export class SegmentShardReader implements ShardReader {
     if (got < target.length) throw this.#corrupt('is cut short');
   }
 
-  /** Cuts what the range wants out of a window. */
+  /** Returns the part of a window that lies within the range. */
   #cut({ first, count, bytes }: ReadWindow, range: ByteRange): Uint8Array {
     const startOf = first * FRAGMENT_BODY_BYTES;
     const endOf = Math.min(startOf + count * FRAGMENT_BODY_BYTES, this.#parts.extent.lengthBytes);

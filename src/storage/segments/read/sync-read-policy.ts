@@ -10,7 +10,7 @@ import type { Clock } from '../../../base/platform/clock.ts';
 import type { OpenFile } from '../../../base/platform/files.ts';
 import type { RecentLatency } from '../compaction/recent-latency.ts';
 
-/** Longer than a copy from memory and than flash, shorter than a disk that has to seek. */
+/** Longer than a read from memory or flash, and shorter than a disk seek. */
 const SLOW_READ_MS = 2;
 const PAUSE_MS = 250;
 
@@ -26,7 +26,7 @@ export class SyncReadPolicy {
     this.#blockingBytesMax = blockingBytesMax;
   }
 
-  /** Fills `target` on this thread; false: it has to go through the pool. */
+  /** Fills `target` synchronously. Returns false if the read must use the thread pool. */
   readAtOnce(file: OpenFile, target: Uint8Array, position: number): boolean {
     if (this.#blockingBytesMax === 0) return false;
     return (
@@ -47,7 +47,7 @@ export class SyncReadPolicy {
     return bytes <= this.#blockingBytesMax && this.#clock.monotonicMs() >= this.#pausedUntilMs;
   }
 
-  /** Runs a blocking read and learns from how long it took. */
+  /** Runs a blocking read and measures its duration. */
   run(read: () => number): number {
     const begunMs = this.#clock.monotonicMs();
     try {

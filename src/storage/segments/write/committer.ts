@@ -61,7 +61,7 @@ type DeleteTask = Waiting<readonly ShardKey[], number>;
 export interface CommitterParts extends PublisherParts {
   readonly nonces: NonceSource;
   readonly batchDelay: BatchDelay;
-  /** Told about every batch: how many operations shared it. */
+  /** Called for every batch with the number of its operations. */
   readonly onBatch: (operations: number) => void;
 }
 
@@ -77,7 +77,7 @@ export class Committer {
   #deletes: DeleteTask[] = [];
   #busy = false;
   #running: Promise<void> = Promise.resolve();
-  /** Ends when the second and third step are free for the next batch; neither ever rejects. */
+  /** They resolve when the second and the third step are free for the next batch. Neither rejects. */
   #rowsFree: Promise<void> = Promise.resolve();
   #indexFree: Promise<void> = Promise.resolve();
 
@@ -95,14 +95,14 @@ export class Committer {
   }
 
   /**
-   * Makes durable what was written to a segment so far. Compaction calls it before it hands over its copies,
-   * some megabytes at a time: in the batch, everybody's commits would wait for them.
+   * Syncs everything written to a segment so far. Compaction calls it before committing several megabytes of
+   * copies, so that the other commits of the batch need not wait for them.
    */
   async syncAhead(segment: Segment): Promise<void> {
     await this.#sync(segment, handlesOf(segment).data.datasync());
   }
 
-  /** Resolves when the shards are gone for good, with how many there were. */
+  /** Resolves with the number of shards that existed, once their deletion is durable. */
   delete(keys: readonly ShardKey[]): Promise<number> {
     return new Promise((resolve, reject) => {
       this.#deletes.push({ request: keys, resolve, reject });
@@ -110,7 +110,7 @@ export class Committer {
     });
   }
 
-  /** Waits until nothing is left to do, and the index has everything. */
+  /** Waits until all queued work is done and written to the index. */
   async close(): Promise<void> {
     while (this.#busy) await this.#running;
     await this.#rowsFree;
@@ -141,7 +141,7 @@ export class Committer {
   }
 
   /**
-   * Takes a batch through its first step and hands it on: three batches may be under way, each in another
+   * Runs the first step of a batch and passes it on. Three batches may be in progress, each in a different
    * step.
    */
   async #batch(commits: readonly CommitTask[], deletes: readonly DeleteTask[]): Promise<void> {

@@ -3,10 +3,10 @@
 
 import { WRITER_IDLE_TIMEOUT_MS } from '../../../base/core/limits.ts';
 
-/** The part of a writer that is watched here. */
+/** The part of a writer that this module monitors. */
 export interface WatchedWriter {
   readonly name: string;
-  /** Grows with every byte taken. */
+  /** Increases with every byte that the writer accepts. */
   readonly receivedBytes: number;
   /** No call of the owner is running. */
   readonly isIdle: boolean;

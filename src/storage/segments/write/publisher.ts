@@ -49,7 +49,7 @@ export type Expectation =
   | { readonly kind: 'anything' }
   | { readonly kind: 'extent'; readonly extent: Extent };
 
-/** `refused`: the index did not say what was expected; the extent is dead space. */
+/** `refused`: the precondition did not hold, so the extent is dead space. */
 export type CommitOutcome = 'committed' | 'refused';
 
 /** A shard whose fragments and sidecar row are durable. */
@@ -58,10 +58,10 @@ export interface DurableShard {
   readonly expects: Expectation;
 }
 
-/** In the order of what was handed in. */
+/** The results, in the order of the inputs. */
 export interface Publication {
   readonly outcomes: readonly CommitOutcome[];
-  /** How many of each list of keys there were. */
+  /** For each list of keys, how many of them existed. */
   readonly removed: readonly number[];
 }
 
@@ -75,9 +75,9 @@ export interface PublisherParts {
 
 export class Publisher {
   readonly #parts: PublisherParts;
-  /** By segment that takes new shards: where the rows end that were published. */
+  /** For each segment that takes new shards, the end offset of its published rows. */
   readonly #marks = new Map<number, number>();
-  /** Segments that surely have a mark on the disk. */
+  /** The segments whose mark is known to be durable. */
   #marked: ReadonlySet<number> = new Set();
   /** The queue stays short, because the committer submits one batch at a time. */
   readonly #turns = new Limiter(1, Infinity);
@@ -92,7 +92,10 @@ export class Publisher {
     return this.#turns.run(() => this.#publish(shards, deletes));
   }
 
-  /** After the last publication: the index has everything, and no marks. Never rejects. */
+  /**
+   * Call it after the last publication. Writes all late rows to the index and removes the marks. Never
+   * rejects.
+   */
   close(): Promise<void> {
     return this.#turns.run(async () => {
       if (this.#marks.size + this.#marked.size + this.#parts.index.lateRows === 0) return;
@@ -125,13 +128,14 @@ export class Publisher {
     return { outcomes, removed };
   }
 
-  /** Whether a start would find the shard in its sidecar. */
+  /** Whether crash recovery would find the shard in its sidecar. */
   #isFound({ entry, expects }: DurableShard): boolean {
     return expects.kind === 'absent' && this.#marked.has(entry.extent.segment);
   }
 
   #moveMark({ entry, expects }: DurableShard): void {
-    // Segments of compaction get none: a start would take a copy of a deleted shard for a new one.
+    // Compaction's segments get no mark, because recovery would mistake a copy of a deleted shard for a new
+    // shard.
     if (expects.kind !== 'extent') this.#marks.set(entry.extent.segment, entry.rowOffset + entry.rowBytes);
   }
 
@@ -154,7 +158,7 @@ export class Publisher {
     }
   }
 
-  /** A transaction of its own: however it fails, it can be repeated. */
+  /** Uses a separate transaction, so that it can be repeated after any failure. */
   async #catchUp(): Promise<void> {
     this.#timer?.cancel();
     this.#timer = undefined;

@@ -67,11 +67,11 @@ export interface Reservation {
   readonly isInline: boolean;
   /** In the `.seg` file; 0 for an inline shard. */
   readonly offset: number;
-  /** In whole pages where those are written. */
+  /** Rounded up to whole pages for direct I/O. */
   readonly bytes: number;
 }
 
-/** What a start finds of one file of a segment. */
+/** The state of one segment file at startup. */
 interface FoundFile {
   readonly end: number;
   /** `undefined` when it is damaged. */
@@ -93,7 +93,7 @@ export class SegmentSet {
     this.#parts = parts;
   }
 
-  /** Takes stock of the directory, and removes the segments in which nothing is alive. */
+  /** Lists the directory, and removes the segments without live shards. */
   static async open(parts: SegmentSetParts): Promise<SegmentSet> {
     const { index, state } = parts;
     const set = new SegmentSet(parts);
@@ -183,16 +183,15 @@ export class SegmentSet {
     this.settle(segment);
   }
 
-  /** Lets no more extents into a segment. */
+  /** Stops reserving extents in a segment. */
   retire(segment: Segment): void {
     this.#shut(segment);
     this.settle(segment);
   }
 
   /**
-   * Lets no more extents into an active segment that is mostly dead, so that compaction may have it: a store
-   * that rewrites little data over and over would otherwise fill one segment to its end before any of it is
-   * reclaimed.
+   * Retires an active segment that is mostly dead, so that it can be compacted. A store that keeps rewriting
+   * a little data would otherwise fill a whole segment before reclaiming any of it.
    */
   retireWasteful(liveFractionMin: number, extentBytesMin = this.#activeReclaimBytes()): void {
     for (const segment of [...this.#active.values()]) {
@@ -201,7 +200,7 @@ export class SegmentSet {
     }
   }
 
-  /** After a failed fsync: what was not synced before may be gone, although later syncs would succeed. */
+  /** Call it after a failed fsync. Unsynced data may be lost, even if later syncs succeed. */
   poison(segment: Segment, cause: PredastoreError): void {
     segment.poison ??= cause;
     this.#parts.logger.error('a segment failed to sync and accepts no more writes; check the disk', {

@@ -36,7 +36,7 @@ export interface SegmentHandles {
   readonly key: SegmentKey;
   readonly data: OpenFile;
   readonly sidecar: OpenFile;
-  /** Where `data` is written past the page cache. */
+  /** Present if `data` uses direct I/O. */
   readonly direct: DirectWrites | undefined;
 }
 
@@ -54,7 +54,7 @@ export class Segment {
   totals: SegmentTotals = EMPTY_SEGMENT_TOTALS;
   /** Present while something may still be written; gone after the last writer of a retired segment. */
   handles: SegmentHandles | undefined;
-  /** Readers that were begun and not ended. */
+  /** The number of open readers. */
   readers = 0;
   /** Writers that hold an extent and are neither committed nor aborted, and how much they hold. */
   writers = 0;

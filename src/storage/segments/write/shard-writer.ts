@@ -41,13 +41,13 @@ export interface WriterParts<Receipt> {
   readonly nonces: NonceSource;
   /** Times the early flush of an idle window. Absent where the bytes do not come from a client. */
   readonly clock?: Pick<Clock, 'after'>;
-  /** Hands the sealed shard to the committer, with what is still on its way to the disk. */
+  /** Passes the sealed shard to the committer, including the writes that are still in flight. */
   readonly commit: (shard: SealedShard) => Promise<Receipt>;
   /** Called once, at the end: `unused` when the extent was never offered to a commit. */
   readonly release: (unused: boolean) => void;
 }
 
-/** The bodies of fragments `first` … `first + count - 1`, on their way to the disk. */
+/** The bodies of fragments `first` … `first + count - 1`, ready to be sealed and written. */
 interface FullWindow {
   readonly window: Buffer;
   readonly first: number;
@@ -62,12 +62,12 @@ export class SegmentShardWriter<Receipt> implements WatchedWriter {
   #received = 0;
   /** A call of the owner is running. */
   #busy = false;
-  /** The window being filled: bodies lie where their fragments will have them. */
+  /** The window being filled. Each body is placed at the final position of its fragment. */
   #window: Buffer | undefined;
   /** The first fragment of the window, and the data in it. */
   #first = 0;
   #windowBytes = 0;
-  /** The window that is on its way to the disk. */
+  /** The write that is in flight. */
   #writing: Promise<void> = Promise.resolve();
   #idleTimer: Timer | undefined;
   #failure: unknown;
@@ -234,7 +234,7 @@ export class SegmentShardWriter<Receipt> implements WatchedWriter {
     return full;
   }
 
-  /** Sends the window to the disk once the one before it has arrived there. */
+  /** Writes the window after the previous write has completed. */
   async #flush(): Promise<void> {
     const full = this.#detachWindow();
     if (full === undefined) return;
@@ -260,7 +260,7 @@ export class SegmentShardWriter<Receipt> implements WatchedWriter {
     }
   }
 
-  /** The extent is let go only when no write is on its way into it. */
+  /** The extent is released only when no write to it is in flight. */
   async #end(unused: boolean): Promise<void> {
     this.#idleTimer?.cancel();
     await this.#writing.catch(() => undefined);

@@ -19,11 +19,11 @@ import type { Segment, SegmentHandles } from './segment.ts';
 const ALLOCATION_BYTES = 8 * 1024 * 1024;
 
 export interface WindowSink {
-  /** Of a full window. */
+  /** The number of fragments in a full window. */
   readonly fragments: number;
   /** Memory of `bodyBuffers` for a window that begins with fragment `first`. */
   take(first: number): Buffer;
-  /** Writes what `take` gave. One window at a time, in order. */
+  /** Writes a buffer that `take` returned. Windows are written one at a time, in order. */
   write(first: number, window: Buffer): Promise<void>;
 }
 

@@ -12,7 +12,7 @@
 
 import type { NodeCondition } from '../shard-client.ts';
 
-/** A single stall may be one slow disk write; two in a row are a node that hangs. */
+/** A single stall may be one slow disk write; two in a row indicate a node that hangs. */
 const STALLS_MAX = 2;
 
 export type Admission = 'free' | 'trial' | 'refused';
@@ -46,7 +46,7 @@ export class CircuitBreaker {
     this.#trialRuns = false;
   }
 
-  /** The node answered an operation, be it with a refusal. */
+  /** The node answered an operation, possibly with an error. */
   answered(): void {
     if (this.#condition === 'down') return;
     this.#stalls = 0;
@@ -54,7 +54,7 @@ export class CircuitBreaker {
   }
 
   probeAnswered(): void {
-    // A ping touches no disk: it does not make up for operations that stall.
+    // A ping touches no disk, so it does not reset the count of stalls.
     if (this.#condition === 'up') return;
     this.#stalls = 0;
     this.#become(this.#condition === 'down' ? 'suspect' : 'up');

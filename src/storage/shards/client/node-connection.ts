@@ -19,7 +19,7 @@ import type { TransportConnection, TransportStream } from '../../../net/transpor
 /** Shorter than any process restart. */
 const RESTART_MS = 500;
 
-/** Where a node is, and who it must prove to be. */
+/** A node's address, and the identity that it must prove. */
 export interface NodeLocation {
   readonly address: PeerAddress;
   readonly peerId: PeerId;
@@ -31,7 +31,7 @@ export interface NodeConnectionSettings {
   readonly resolve: (node: NodeId) => NodeLocation | undefined;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** The connection went away without being asked to. */
+  /** Called when the connection is lost unexpectedly. */
   readonly onLost: (reason: Error) => void;
 }
 
@@ -50,7 +50,7 @@ export class NodeConnection {
     this.#settings = settings;
   }
 
-  /** After a loss, and before the node has said that it is back. */
+  /** Whether a lost connection is being redialled, and the node has not announced a restart. */
   get isRedialled(): boolean {
     return this.#wasLost && this.#dialling !== undefined;
   }
@@ -76,7 +76,7 @@ export class NodeConnection {
     }
   }
 
-  /** Lets go of the current connection, so that the next stream dials. Its streams fail. */
+  /** Closes the current connection and fails its streams. The next stream dials again. */
   drop(): void {
     const connection = this.#connection;
     this.#connection = undefined;

@@ -133,7 +133,7 @@ export class NodeLink {
     this.#probe();
   }
 
-  /** The node says that it stops. What is under way may still end well. */
+  /** The node announced its shutdown. Running operations may still succeed. */
   stopped(): void {
     this.#hasStopped = true;
     this.#breaker.unreachable();
@@ -179,7 +179,7 @@ export class NodeLink {
     this.#probe();
   }
 
-  /** Finds out how the node is, at once and then until it is `up`. */
+  /** Probes the node now, and then repeatedly until it is `up`. */
   #probe(): void {
     if (this.#probing !== undefined || this.#isClosing()) return;
     this.#probing = this.#probeUntilUp().finally(() => {

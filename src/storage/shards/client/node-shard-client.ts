@@ -37,11 +37,11 @@ export interface ShardClientOptions {
    * network.
    */
   readonly local?: ShardPeer;
-  /** Where a node is now; asked again for every connection. */
+  /** Returns a node's current location. It is called for every connection. */
   readonly resolve: (node: NodeId) => NodeLocation | undefined;
-  /** Tells `listener` of every node that has just started; the returned function ends it. */
+  /** Calls `listener` for every node that has just started. The returned function unsubscribes. */
   readonly onReturn?: (listener: (node: NodeId) => void) => () => void;
-  /** Likewise of every node that stops. */
+  /** Like `onReturn`, for every node that announces its shutdown. */
   readonly onShutdownNotice?: (listener: (node: NodeId) => void) => () => void;
   readonly clock: Clock;
   readonly random: Random;

@@ -12,20 +12,20 @@
 import { SHARD_READ_STALL_MS } from '../../../base/core/limits.ts';
 
 const SAMPLES = 128;
-/** The percentile is recomputed after so many answers. */
+/** The percentiles are recomputed after this many replies. */
 const REFRESH = 16;
 /** Shorter delays would trigger hedged reads on scheduling jitter. */
 const HEDGE_MIN_MS = 25;
 const HEDGE_MAX_MS = SHARD_READ_STALL_MS;
-/** Before anything is known of a node. */
+/** The hedge delay for a node without samples. */
 const HEDGE_UNKNOWN_MS = 250;
 const HEDGE_FACTOR = 3;
-/** Unanswered hedges in a row that make a node a slow one. */
+/** After this many consecutive unanswered hedges, a node counts as slow. */
 const SLOW_AFTER = 3;
 const TRIAL_MS = 1_000;
 /**
- * Rare enough to cost a node that is always slow little; a node that was busy for a moment is soon back among
- * the others.
+ * Long enough that retrying a permanently slow node costs little, and short enough that a briefly busy node
+ * is soon used again.
  */
 const FORGET_MS = 5_000;
 const BUDGET_MAX = 20;
@@ -42,7 +42,7 @@ export class PeerLatency {
   #budget = BUDGET_MAX;
   #budgetMs = 0;
 
-  /** A read was answered after so long, just now. */
+  /** Records the latency of a read that has just been answered. */
   answered(tookMs: number, nowMs: number): void {
     if (this.#isForgotten(nowMs)) this.#count = 0;
     this.#answeredMs = nowMs;
@@ -69,7 +69,7 @@ export class PeerLatency {
     return Math.min(HEDGE_MAX_MS, Math.max(HEDGE_MIN_MS, this.#p95Ms * HEDGE_FACTOR));
   }
 
-  /** Usual time to an answer; undefined when nothing is known, or not any more. */
+  /** The median latency; undefined if there are no samples or they have expired. */
   medianMs(nowMs: number): number | undefined {
     return this.#isForgotten(nowMs) ? undefined : this.#p50Ms;
   }

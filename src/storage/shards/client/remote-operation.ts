@@ -39,7 +39,7 @@ export class RemoteOperation {
   #exchange: Exchange | undefined;
   #ended = false;
 
-  /** Enters `link`, or throws its refusal. */
+  /** Gets admission from `link`, or throws if it refuses. */
   constructor(kind: ShardOperation, link: NodeLink, record: OperationRecorder) {
     this.kind = kind;
     this.#link = link;

@@ -188,7 +188,7 @@ class RemoteDownload implements ShardDownload {
     }
   }
 
-  /** Checks the end of the stream and lets go of it. */
+  /** Checks the end of the stream and releases it. */
   async complete(): Promise<void> {
     await this.#exchange.expectEnd();
     this.#operation.succeed('ok');

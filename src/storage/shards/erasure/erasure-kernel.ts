@@ -12,7 +12,7 @@ import { SHARDS_MAX } from '../../../base/core/limits.ts';
 import { ERASURE_KERNEL_BASE64 } from './erasure-kernel-wasm.ts';
 import { multiply, type Matrix } from './galois-field.ts';
 
-/** A matrix in the form a kernel wants it; made once, used for many stripes. */
+/** A matrix in the kernel's format. It is prepared once and used for many stripes. */
 export interface PreparedMatrix {
   readonly rows: Matrix;
   /**

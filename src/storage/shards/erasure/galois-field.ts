@@ -46,7 +46,7 @@ export function multiplyMatrices(left: Matrix, right: Matrix): Matrix {
 }
 
 /**
- * Gauss–Jordan. The caller knows that `matrix` is square and regular; every K rows of a Vandermonde code are.
+ * Gauss–Jordan elimination. `matrix` must be square and invertible, as any K rows of a Vandermonde code are.
  */
 export function invertMatrix(matrix: Matrix): Matrix {
   const size = matrix.length;

@@ -42,7 +42,7 @@ export interface ErasureCode {
   ): Uint8Array[];
 }
 
-/** Patterns of loss kept ready per code. A cluster sees a few at a time. */
+/** The number of cached reconstruction matrices per code. A cluster uses only a few at a time. */
 const REBUILDS_MAX = 256;
 
 interface Rebuild {
