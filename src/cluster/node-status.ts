@@ -41,8 +41,8 @@ export interface StatusSources {
   };
   /** Absent on a fenced node. */
   readonly reencoding?: () => Pick<ReplyOf<'AdminStatus'>, 'reencoding'>;
-  /** Absent without `[vault]`, and on a fenced node. */
-  readonly vault?: { readonly problem: string | undefined } | undefined;
+  /** Absent on a fenced node. */
+  readonly features?: { status(): StatusFields };
   /** Of the S3 endpoint; absent: it has none. */
   readonly certificate: Pick<ServedCertificate, 'expiresMs'> | undefined;
   /** Absent unless the node is a `[[host]]` with a meta node. */
@@ -85,7 +85,7 @@ export async function adminStatusOf(sources: StatusSources): Promise<ReplyOf<'Ad
     supports_reencoding: true,
     full_copy_buckets: status.fullCopyBuckets,
     ...sources.reencoding?.(),
-    ...vaultOf(sources),
+    ...sources.features?.status(),
     ...statusPortOf(sources),
     ...webhooksOf(sources),
     ...conflictsOf(sources),
@@ -96,7 +96,7 @@ export async function adminStatusOf(sources: StatusSources): Promise<ReplyOf<'Ad
   };
 }
 
-type StatusFields = Partial<ReplyOf<'AdminStatus'>>;
+export type StatusFields = Partial<ReplyOf<'AdminStatus'>>;
 
 const NATIVE_CORE: StatusFields = {
   native_core: nativeCoreState,
@@ -123,14 +123,6 @@ function statusPortOf({ statusPort }: StatusSources): StatusFields {
 function webhooksOf({ metadata }: StatusSources): StatusFields {
   const webhooks = metadata.webhooks.list().length;
   return webhooks === 0 ? {} : { webhooks };
-}
-
-function vaultOf({ vault }: StatusSources): StatusFields {
-  if (vault === undefined) return {};
-  const { problem } = vault;
-  return problem === undefined
-    ? { vault_up: true }
-    : { vault_up: false, vault_problem: problem.slice(0, 1024) };
 }
 
 function redundancyOf(

@@ -23,7 +23,7 @@ import type { AccessKeyTable } from '../metadata/metadata-store.ts';
 import type { Clock } from '../base/platform/clock.ts';
 import type { Logger } from '../base/platform/log.ts';
 import type { Random } from '../base/platform/random.ts';
-import type { KeyCaller, KeysOfUser, UserKey, UserKeyStore } from '../s3/service/user-keys/user-key-store.ts';
+import type { KeyCaller, KeysOfUser, UserKey, UserKeyStore } from '../s3/service/user-key-store.ts';
 import { ACCESS_KEY_PREFIX, descendantsOf, lineageAfter, newKeyId, newSecret } from './key-lineage.ts';
 import { deleteKey, removeKeys, withStatus } from './key-removal.ts';
 

@@ -40,7 +40,6 @@ import { startTransport } from '../storage/start-storage.ts';
 import { earlierDataSearch, startDisks } from '../cluster/disks/start-disks.ts';
 import { TrafficExchange } from '../features/traffic/traffic-exchange.ts';
 import { tracedShards } from './traced-parts.ts';
-import { startSites } from '../features/replication/start-replication.ts';
 import { mayHoldShards } from '../storage/disks/stored-disks.ts';
 import { startUsageGauges } from '../metadata/quota/usage-gauges.ts';
 import { checksOfStorageNode, checksThroughPeers } from '../features/spinifex/admin-port/host-checks.ts';
@@ -152,7 +151,6 @@ export class NodeParts {
       () => startKeys(metadata, keysPlan, this.#runtime),
       (started) => started.stop(),
     );
-    const sites = startSites(this.#settings.config, metadata.sites, keys.clusterKey, this.#runtime);
     const joins = {
       ...keysPlan,
       settings: this.#settings,
@@ -172,7 +170,7 @@ export class NodeParts {
     );
     await services.start(
       { ...planes, members, gateways },
-      { ...made, identities, sites, enrollment, clusterKey: keys.clusterKey },
+      { keys: made, identities, enrollment, clusterKey: keys.clusterKey },
     );
     const leader = observeThroughView(metadata, this.#layout);
     await this.#answerProbes(leader, {

@@ -1,7 +1,7 @@
 // Starts what a node serves and does in the background: the NATS service, the S3 gateway and maintenance. It
 // builds on the components of node-parts.ts, and contains only wiring.
 
-import { withLoggedExpiry, withLoggedReads } from '../features/access-log/internal-accesses.ts';
+import { withLoggedExpiry } from '../features/access-log/internal-accesses.ts';
 import { loggedByNodes } from '../features/access-log/service-calls.ts';
 import type { Bus } from '../net/bus/connection.ts';
 import { directObjects } from '../net/bus/rpc/direct-call.ts';
@@ -11,7 +11,6 @@ import { present } from '../base/core/assert.ts';
 import type { NodeId } from '../base/core/ids.ts';
 import { doctorHandler } from '../cluster/doctor/node-doctor.ts';
 import type { Enrollment } from '../cluster/enrollment/server/start-enrollment.ts';
-import { answerFastReads } from '../features/fast-reads/fast-reads-admin.ts';
 import type { Readiness } from '../s3/gateway/node-routes.ts';
 import { withMd5Always } from '../s3/gateway/skip-md5.ts';
 import type { Maintenance } from '../objects/maintenance/maintenance.ts';
@@ -36,13 +35,7 @@ import type { NodeSettings, Runtime } from '../contracts/config/node-settings.ts
 import type { ServedCertificate } from '../net/pki/served-certificate.ts';
 import type { LocalRole } from '../cluster/members/local-role.ts';
 import type { MetadataMembers } from '../cluster/members/metadata-members.ts';
-import { startEvents } from '../features/events/start-events.ts';
-import {
-  createFreeSpaceSurvey,
-  fastReadsParts,
-  startViperblockPreset,
-  type FastReadsPlan,
-} from '../features/fast-reads/start-fast-reads.ts';
+import { createFreeSpaceSurvey } from '../features/fast-reads/start-fast-reads.ts';
 import type { GatewayPlan, S3Endpoint } from './start/start-gateway.ts';
 import {
   startHealthMonitor,
@@ -52,30 +45,31 @@ import {
 } from '../cluster/health/start-health.ts';
 import type { Identities } from '../cluster/start-identities.ts';
 import type { ClusterKeys } from '../features/keys/start-keys.ts';
-import { startLostObjects } from '../features/lost-objects/start-lost-objects.ts';
+import { startLostObjects } from '../cluster/health/start-lost-objects.ts';
 import { maintenanceHandler, startMaintenance, type MaintenanceParts } from './start/start-maintenance.ts';
 import { RingChanges } from '../cluster/ring-changes.ts';
 import { createStores, declareBuckets, startObjects, type Stores } from './start/start-objects.ts';
-import { createOidc } from '../features/oidc/start-oidc.ts';
 import {
   startReencoding,
   type Reencoding,
   type ReencodingPlan,
 } from '../cluster/reencoding/start-reencoding.ts';
 import { startRateLimits, withGatewayLimit } from '../s3/rate-limits/start-rate-limits.ts';
-import { startStorageConfig } from '../features/spinifex/start-storage-config.ts';
-import { startFencedService, startService, type ServicePlan } from './start/start-service.ts';
+import {
+  startFencedService,
+  startService,
+  type NodeReports,
+  type ServicePlan,
+} from './start/start-service.ts';
 import type { RunningDisks } from '../cluster/disks/start-disks.ts';
-import { roleHandlers } from '../features/roles/start-roles.ts';
 import { startTickets } from '../net/start-tickets.ts';
-import { startWebhooks, type Webhooks } from '../features/webhooks/start-webhooks.ts';
 import { startAccessLog, type AccessLog } from '../features/access-log/start-access-log.ts';
 import type { TrafficExchange } from '../features/traffic/traffic-exchange.ts';
-import { startReplication } from '../features/replication/start-replication.ts';
-import type { Sites } from '../features/replication/sites/replication-sites.ts';
 import { ChangeFeed } from '../s3/watch/change-feed.ts';
 import type { AdminPort } from '../features/spinifex/admin-port/admin-port.ts';
 import type { NodeStatusPort } from '../features/spinifex/node-status/node-status-port.ts';
+import { resultHandlers, type AdminAnswers } from '../s3/service/handler.ts';
+import { Features } from './features.ts';
 
 /** Operations under way may take this long to end. */
 const SERVICE_DRAIN_MS = 10_000;
@@ -94,9 +88,9 @@ export interface Planes {
 }
 
 /** The secrets and identities that requests are checked with. */
-interface Authorities extends ClusterKeys {
+interface Authorities {
+  readonly keys: ClusterKeys;
   readonly identities: Identities;
-  readonly sites: Sites;
   readonly clusterKey: Uint8Array;
   readonly enrollment: Enrollment;
 }
@@ -124,10 +118,11 @@ export interface Ground {
   readonly startsAlone: () => Promise<boolean>;
 }
 
-type AdminHandlers = Pick<
-  ServicePlan,
-  'adminStatus' | 'adminHealth' | 'adminMaintenance' | 'adminMembership' | 'adminTraffic' | 'clusterAdmin'
->;
+interface Administration {
+  readonly nodeHandlers: ServicePlan['nodeHandlers'];
+  readonly changeRing: AdminAnswers<'AdminMembership'>['AdminMembership'];
+  readonly readiness: () => Promise<Readiness>;
+}
 
 export class NodeServices {
   /** Undefined until the node has started its background tasks. */
@@ -138,6 +133,7 @@ export class NodeServices {
   readonly #ground: Ground;
   readonly #refusals: Refusals;
   readonly #traffic: TrafficExchange;
+  readonly #features: Features;
 
   constructor(
     parts: Lifecycle,
@@ -150,6 +146,7 @@ export class NodeServices {
     this.#runtime = runtime;
     this.#ground = ground;
     this.#traffic = traffic;
+    this.#features = new Features(parts);
     this.#refusals = new Refusals(runtime);
   }
 
@@ -190,45 +187,39 @@ export class NodeServices {
   /** Starts everything that a storage node serves. */
   async start(planes: Planes, authorities: Authorities): Promise<void> {
     const { bus, metadata, shards } = planes;
-    const { identities, adminKeys, keyService, sites, enrollment } = authorities;
+    const { identities, keys, clusterKey, enrollment } = authorities;
     const { config, node } = this.#settings;
     const self = node.id;
+    const { layout, load } = this.#ground;
     const ring = new ClusterRing(config, metadata.members);
-    const stored = { config, self, metadata, shards, ring, kmsSecrets: keyService, load: this.#ground.load };
+    const stored = { config, self, metadata, shards, ring, kmsSecrets: keys.keyService, load };
     const freeSpace = createFreeSpaceSurvey({ config, bus, ring }, this.#runtime);
     const objects = await startObjects(this.#parts, { ...stored, freeSpace }, this.#runtime);
     const stores = createStores(objects);
     await withStartupRetry(this.#runtime, 'declaring buckets', () => declareBuckets(config, stores.buckets));
     const accessLog = await this.#startAccessLog({ bus, metadata });
     const expiring = { ...stores, objects: withLoggedExpiry(stores.objects, accessLog) };
-    const { admin, readiness } = await this.#startAdministration(planes, authorities, {
+    const { nodeHandlers, changeRing, readiness } = await this.#startAdministration(planes, authorities, {
       objects,
       ring,
       stores: expiring,
     });
-    const { layout, load } = this.#ground;
     const tickets = await this.#startTickets();
-    const edges = { config, self, bus, stores, identities, admission: load.admission, metadata, accessLog };
-    const replicated = withLoggedReads(stores.objects, accessLog);
-    const replication = await this.#parts.start(
-      'replication',
-      () => startReplication({ ...edges, objects: replicated, sites: sites.connections }, this.#runtime),
-      (started) => started.stop(),
-    );
-    const webhooks = await this.#startWebhooks(planes, authorities);
-    const made = {
-      adminKeys,
-      userKeys: authorities.userKeys,
-      keyService,
-      sites,
-      webhooks: webhooks.admin,
-      oidc: createOidc({ config, metadata, clusterKey: authorities.clusterKey }, this.#runtime),
-      changeFeed: new ChangeFeed({ ...this.#runtime, metadata, tokens: authorities.positionTokens }),
-      adminReplication: replication.answer,
+    const features = this.#features;
+    const common = { config, self, bus, metadata, identities, keys, accessLog };
+    await features.start({ ...this.#settings, ...common, ...stores, ring, clusterKey }, this.#runtime);
+    const changeFeed = new ChangeFeed({ ...this.#runtime, metadata, tokens: keys.positionTokens });
+    const rateLimits = await this.#startRateLimits({ bus, metadata });
+    const limits = { admission: load.admission, rateLimits };
+    const handled = { features, nodeHandlers, stores, changeFeed };
+    const plan = {
+      ...common,
+      ...tickets,
+      ...limits,
+      ...handled,
+      layout,
       sharedNats: this.#settings.sharedNats,
     };
-    const rateLimits = await this.#startRateLimits({ bus, metadata });
-    const plan = { ...edges, ...tickets, ...admin, ...made, layout, rateLimits, usage: metadata.usage };
     const service = await this.#parts.start(
       'service',
       () => startService(plan, this.#runtime),
@@ -240,45 +231,17 @@ export class NodeServices {
       const local = { readiness, buckets: stores.buckets, accessLog, join: enrollment.endpoint };
       await this.#startGateway({ client, identities, ...local });
     }
-    await this.#parts.start(
-      'storage config',
-      () => startStorageConfig(config, bus, this.#runtime),
-      (answer) => answer.stop(),
-    );
-    await this.#parts.start(
-      'events',
-      () => startEvents({ config, self, bus, metadata }, webhooks.backlog, this.#runtime),
-      (events) => events.stop(),
-    );
+    await features.afterServing();
     await this.#startReclaimer(planes);
-    await this.#startViperblockPreset({ config, metadata, ring, buckets: stores.buckets });
-    enrollment.enterRing(admin.adminMembership);
-  }
-
-  #startWebhooks({ bus, metadata }: Planes, { clusterKey }: Authorities): Promise<Webhooks> {
-    const { config, node } = this.#settings;
-    return this.#parts.start(
-      'webhooks',
-      () => startWebhooks({ config, self: node.id, bus, metadata, clusterKey }, this.#runtime),
-      (started) => started.stop(),
-    );
-  }
-
-  async #startViperblockPreset(plan: FastReadsPlan): Promise<void> {
-    if (this.#settings.viperblock !== true) return;
-    await this.#parts.start(
-      'Viperblock preset',
-      () => startViperblockPreset(plan, this.#runtime),
-      (started) => started.stop(),
-    );
+    enrollment.enterRing(changeRing);
   }
 
   /** Starts the background tasks, and returns the handlers of the operations that report and control them. */
   async #startAdministration(
     { bus, metadata, membership, disks, members, shards, gateways }: Planes,
-    { vault, enrollment, identities }: Authorities,
+    { enrollment, identities }: Authorities,
     data: Pick<MaintenanceParts, 'objects'> & { readonly stores: Stores; readonly ring: ClusterRing },
-  ): Promise<{ admin: AdminHandlers; readiness: () => Promise<Readiness> }> {
+  ): Promise<Administration> {
     const { config, node } = this.#settings;
     const { layout, certificate, statusPort } = this.#ground;
     const { clock } = this.#runtime;
@@ -294,35 +257,36 @@ export class NodeServices {
     disks.connect({ config, self, metadata, ring, maintenance, coverage: sweeps.coverage });
     const sources = { config, layout, self, metadata, membership, disks, sweeps, certificate, statusPort };
     const reencoding = await this.#startReencoding({ bus, maintenance, ...upkeep });
-    const reports = await this.#startReports(bus, ring, { ...sources, vault, reencoding: reencoding.status });
+    const reported = { ...sources, features: this.#features, reencoding: reencoding.status };
+    const reports = await this.#startReports(bus, ring, reported);
     const reach = await this.#startPeerWatch({ layout, ring, membership, shards });
     const logger = this.#runtime.logger.child({ part: 'ring' });
     const changes = new RingChanges({ members, metadata, ring, layout, ask: askOverBus(bus), clock, logger });
     this.maintenance = maintenance;
     this.#traffic.repairs = () => maintenance.report.repair;
     const examined = { settings: this.#settings, members: metadata.members, bus, ...reports };
-    const fastReads = fastReadsParts({ config, metadata, ring, ...data.stores }, this.#runtime);
-    const admin: AdminHandlers = {
-      ...reports,
-      adminStatus: () => statusWithReach(reach, reports.adminStatus()),
-      adminMaintenance: maintenanceHandler(self, maintenance),
-      adminMembership: async (request) => ({ ...(await changes.answer(request)), ...gateways.describe() }),
-      adminTraffic: () => this.#traffic.answer(),
-      clusterAdmin: {
-        ...enrollment.admin,
-        ...lost.admin,
-        ...roleHandlers({ config, metadata, identities }, this.#runtime),
-        AdminDisks: disks.answer,
-        AdminMetadata: members.answer,
-        AdminFinalizeUpgrade: () =>
-          finalizeUpgrade({ config, metadata, ask: askOverBus(bus), traffic: this.#traffic, logger }),
-        AdminErasure: reencoding.answer,
-        AdminFastReads: (request) => answerFastReads(fastReads, request),
-        AdminConvertBucket: reencoding.convert,
-        AdminDoctor: doctorHandler({ ...examined, iam: identities.iam }, this.#runtime),
-      },
-    };
-    return { admin, readiness: async () => readinessWithReach(reach, await readinessOf(sources)) };
+    const changeRing: Administration['changeRing'] = async (request) => ({
+      ...(await changes.answer(request)),
+      ...gateways.describe(),
+    });
+    const nodeHandlers = resultHandlers<keyof Administration['nodeHandlers']>({
+      AdminStatus: () => statusWithReach(reach, reports.adminStatus()),
+      AdminHealth: reports.adminHealth,
+      AdminMaintenance: maintenanceHandler(self, maintenance),
+      AdminMembership: changeRing,
+      AdminTraffic: () => this.#traffic.answer(),
+      ...enrollment.admin,
+      ...lost.admin,
+      AdminDisks: disks.answer,
+      AdminMetadata: members.answer,
+      AdminFinalizeUpgrade: () =>
+        finalizeUpgrade({ config, metadata, ask: askOverBus(bus), traffic: this.#traffic, logger }),
+      AdminErasure: reencoding.answer,
+      AdminConvertBucket: reencoding.convert,
+      AdminDoctor: doctorHandler({ ...examined, iam: identities.iam }, this.#runtime),
+    });
+    const readiness = async (): Promise<Readiness> => readinessWithReach(reach, await readinessOf(sources));
+    return { nodeHandlers, changeRing, readiness };
   }
 
   async #startPeerWatch(plan: PeerWatchPlan): Promise<ReachSources> {
@@ -375,11 +339,7 @@ export class NodeServices {
   }
 
   /** The answers to `s3.admin.status` and `s3.admin.health`. */
-  async #startReports(
-    bus: Bus,
-    ring: ClusterRing,
-    sources: StatusSources,
-  ): Promise<Pick<ServicePlan, 'adminStatus' | 'adminHealth'>> {
+  async #startReports(bus: Bus, ring: ClusterRing, sources: StatusSources): Promise<NodeReports> {
     const { config, metadata } = sources;
     const monitor = await this.#parts.start(
       'health monitor',

@@ -2,7 +2,7 @@
 
 import { loadSources } from '../../scripts/contracts/sources.ts';
 import type { CallContext, OperationReply } from '../../src/net/bus/rpc/operation.ts';
-import type { OperationName, ReplyOf } from '../../src/contracts/operations.ts';
+import { operationNames, type OperationName, type ReplyOf } from '../../src/contracts/operations.ts';
 import { S3Error } from '../../src/contracts/s3-errors.ts';
 import { validateReply, validateRequest, withoutAbsent } from '../../src/contracts/validators.ts';
 import { policyOfGrants, type ConfiguredGrant } from '../../src/auth/configured-policy.ts';
@@ -14,6 +14,13 @@ import { createService, type OperationTable, type ServiceParts } from '../../src
 import { MemoryBucketStore } from './memory-bucket-store.ts';
 import { MemoryObjectStore } from './memory-object-store.ts';
 import { ObjectBench } from './object-bench.ts';
+import { iamOperations } from '../../src/features/iam/start-iam.ts';
+import { keyOperations } from '../../src/features/keys/operations.ts';
+import { replicationOperations } from '../../src/features/replication/operations.ts';
+import { signInOperations } from '../../src/features/sts/sign-in.ts';
+import { stsOperations } from '../../src/features/sts/operations.ts';
+import { webhookOperations } from '../../src/features/webhooks/operations.ts';
+import { resultHandlers } from '../../src/s3/service/handler.ts';
 
 let published: ReturnType<typeof loadSources> | undefined;
 
@@ -69,8 +76,44 @@ const MAINTENANCE: ReplyOf<'AdminMaintenance'> = {
   orphans: { running: false, shards: 0, suspects: 0, collected: 0, held: '', completed: '' },
 };
 
-const notAsked = () => Promise.reject(new Error('not asked'));
-export const NO_KEYS = { create: notAsked, list: notAsked, limit: notAsked, revoke: notAsked };
+/** Stands in for a part that the bench lacks. Each of its methods throws. */
+function absent(code: S3Error['code'] = 'InvalidRequest'): never {
+  const refuse = (): never => {
+    throw new S3Error(code, 'The bench lacks this part.');
+  };
+  return new Proxy({}, { get: () => refuse }) as never;
+}
+
+/** The handlers that a node and its features add to the S3 service. Other admin operations are refused. */
+function otherHandlers(parts) {
+  const cluster = absent('ServiceUnavailable');
+  const admin = operationNames.filter((name) => name.startsWith('Admin'));
+  const webhooks = Object.create(absent(), { listFor: { value: () => ({ Webhooks: [] }) } });
+  return {
+    ...resultHandlers(Object.fromEntries(admin.map((name) => [name, cluster[name]]))),
+    ...resultHandlers({
+      AdminStatus: async () => ({
+        node_id: '1',
+        state: 'Leader',
+        leader: 'n1',
+        leader_addr: '',
+        term: '0',
+        commit_index: '7',
+        applied_index: '7',
+        is_leader: true,
+      }),
+      AdminMaintenance: async () => MAINTENANCE,
+      AdminTraffic: () => ({ seconds: 15, until: '', samples: [] }),
+      AdminMembership: async () => ({ epoch: 1, source: 'configuration', changed: '', nodes: [] }),
+    }),
+    ...iamOperations(parts),
+    ...keyOperations(absent('ServiceUnavailable'), parts.keyService ?? absent('NotImplemented')),
+    ...replicationOperations(parts, parts.sites ?? { access: absent(), admin: absent() }),
+    ...signInOperations({ ...parts, signIn: absent() }),
+    ...stsOperations(parts),
+    ...webhookOperations(parts, webhooks),
+  };
+}
 
 /** These need parts of a running node. A test that wants one wraps `table` itself. */
 const OMITTED_STAGES = new Set([
@@ -106,24 +149,10 @@ export class ServiceBench {
       accounts: new ConfiguredCredentials([]),
       nowMs: () => Date.now(),
       region: REGION,
-      adminStatus: async () => ({
-        node_id: '1',
-        state: 'Leader',
-        leader: 'n1',
-        leader_addr: '',
-        term: '0',
-        commit_index: '7',
-        applied_index: '7',
-        is_leader: true,
-      }),
-      adminMaintenance: async () => MAINTENANCE,
-      adminTraffic: () => ({ seconds: 15, until: '', samples: [] }),
-      adminMembership: async () => ({ epoch: 1, source: 'configuration', changed: '', nodes: [] }),
-      adminKeys: NO_KEYS,
       ...options,
     };
     const pipeline = requestPipeline(this.parts, {}).filter(([name]) => !OMITTED_STAGES.has(name));
-    this.table = createService(this.parts, pipeline);
+    this.table = createService(this.parts, otherHandlers(this.parts), pipeline);
   }
 
   async ask<Name extends OperationName>(

@@ -10,7 +10,7 @@ import { systemClock } from '../../src/base/platform/clock.ts';
 import { silentLogger } from '../../src/base/platform/log.ts';
 import { noMetrics } from '../../src/base/platform/metrics.ts';
 import { systemRandom } from '../../src/base/platform/random.ts';
-import { SnapshotScheduler } from '../../src/s3/service/snapshots/scheduler.ts';
+import { SnapshotScheduler } from '../../src/features/snapshots/scheduler.ts';
 import { MetadataPlanes, someObject } from './metadata-planes.ts';
 import { startNats } from './nats-server.ts';
 import { REGION, ServiceBench } from './service-bench.ts';

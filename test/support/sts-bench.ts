@@ -13,7 +13,7 @@ import { createMetrics } from '../../src/base/platform/prometheus.ts';
 import { systemRandom } from '../../src/base/platform/random.ts';
 import { BusCallers } from '../../src/s3/service/access/bus-callers.ts';
 import { withIdempotency } from '../../src/s3/service/idempotency/idempotent.ts';
-import { SessionAudit } from '../../src/s3/service/sts/session-audit.ts';
+import { SessionAudit } from '../../src/features/sts/session-audit.ts';
 import { BusFixture, serve } from './bus-fixture.ts';
 import { startNats } from './nats-server.ts';
 import { ACCOUNT, benchWithBucket, OTHER_ACCOUNT, REGION } from './service-bench.ts';

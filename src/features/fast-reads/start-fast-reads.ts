@@ -1,36 +1,32 @@
 // Wires the admin operation for fast reads, `--viperblock`, and the survey of free space.
 
-import type { BucketStore } from '../../objects/buckets/bucket-store.ts';
-import type { Bus } from '../../net/bus/connection.ts';
-import type { ClusterRing } from '../../cluster/cluster-ring.ts';
-import { storageNodes, type Config } from '../../contracts/config/config.ts';
+import { storageNodes } from '../../contracts/config/config.ts';
 import type { Runtime } from '../../contracts/config/node-settings.ts';
 import { missingSupport } from '../../contracts/cluster-version.ts';
-import type { FastReadsParts } from './fast-reads-admin.ts';
+import { answerFastReads, type FastReadsParts } from './fast-reads-admin.ts';
 import { FreeSpaceSurvey } from './free-space-survey.ts';
 import { applyViperblockPreset } from './viperblock-preset.ts';
 import { askOverBus } from '../../cluster/health/observe.ts';
-import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import { supervise } from '../../base/platform/task.ts';
+import type { Clock } from '../../base/platform/clock.ts';
+import { resultHandlers } from '../../s3/service/handler.ts';
+import type { Feature, FeatureContext } from '../feature.ts';
 
-export interface FastReadsPlan {
-  readonly config: Config;
-  readonly metadata: MetadataPlane;
-  readonly ring: ClusterRing;
-  readonly buckets: BucketStore;
-}
-
-export function fastReadsParts(plan: FastReadsPlan, { logger }: Runtime): FastReadsParts {
-  const { config, metadata, ring } = plan;
-  return {
-    buckets: plan.buckets,
+export function startFastReads(node: FeatureContext, { clock, logger }: Runtime) {
+  const { config, metadata, ring } = node;
+  const parts: FastReadsParts = {
+    buckets: node.buckets,
     missingSupport: () => missingSupport(metadata.members, [...ring.record.nodes, ...storageNodes(config)]),
     logger: logger.child({ part: 'fast-reads' }),
   };
+  return {
+    handlers: () => resultHandlers({ AdminFastReads: (request) => answerFastReads(parts, request) }),
+    afterServing: () => (node.viperblock === true ? startViperblockPreset(parts, clock) : undefined),
+  } satisfies Feature;
 }
 
 export function createFreeSpaceSurvey(
-  { config, bus, ring }: Pick<FastReadsPlan, 'config' | 'ring'> & { readonly bus: Bus },
+  { config, bus, ring }: Pick<FeatureContext, 'config' | 'bus' | 'ring'>,
   { clock, logger }: Runtime,
 ): FreeSpaceSurvey {
   return new FreeSpaceSurvey({
@@ -42,10 +38,9 @@ export function createFreeSpaceSurvey(
   });
 }
 
-export function startViperblockPreset(plan: FastReadsPlan, runtime: Runtime): { stop(): Promise<void> } {
-  const parts = fastReadsParts(plan, runtime);
+function startViperblockPreset(parts: FastReadsParts, clock: Clock): { stop(): Promise<void> } {
   const stopping = new AbortController();
-  const applying = applyViperblockPreset(parts, runtime.clock, stopping.signal);
+  const applying = applyViperblockPreset(parts, clock, stopping.signal);
   supervise(applying, parts.logger, 'applying --viperblock');
   return {
     stop: () => {

@@ -1,30 +1,20 @@
 // Connects the IAM operations to the metadata, and starts tracking the use of access keys.
 
 import { principalArnOf } from '../../auth/credentials.ts';
-import type { Bus } from '../../net/bus/connection.ts';
-import type { OperationServer } from '../../net/bus/rpc/operation-server.ts';
-import { storageNodes, type Config } from '../../contracts/config/config.ts';
+import { storageNodes } from '../../contracts/config/config.ts';
 import type { Runtime } from '../../contracts/config/node-settings.ts';
-import type { NodeId } from '../../base/core/ids.ts';
-import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import { checkIssuer } from '../oidc/provider-settings.ts';
-import type { IamParts } from '../../s3/service/iam/iam-parts.ts';
-import { KeyUses } from '../../s3/service/iam/key-uses.ts';
-import type { Identities } from '../../cluster/start-identities.ts';
+import type { IamParts, IamSource } from './iam-parts.ts';
+import { KeyUses } from './key-uses.ts';
 import { createRoleAdmin } from '../roles/start-roles.ts';
+import type { ServiceParts } from '../../s3/service/handler.ts';
+import type { FeatureContext } from '../feature.ts';
+import { userKeyOperations } from './access-keys.ts';
+import { iamProviderOperations } from './providers.ts';
+import { iamRoleOperations } from './roles.ts';
+import { iamUserOperations } from './users.ts';
 
-type Iam = IamParts & { readonly keyUses: KeyUses };
-type Server = Pick<OperationServer, 'direct' | 'stop'>;
-
-interface IamPlan {
-  readonly config: Config;
-  readonly self: NodeId;
-  readonly bus: Bus;
-  readonly metadata: MetadataPlane;
-  readonly identities: Identities;
-}
-
-export function startIam(plan: IamPlan, runtime: Runtime): Iam {
+export function startIam(plan: FeatureContext, runtime: Runtime) {
   const { config, self, bus, metadata, identities } = plan;
   const { roles, providers, accessKeys: keys, members, room } = metadata;
   const logger = runtime.logger.child({ part: 'iam api' });
@@ -42,7 +32,7 @@ export function startIam(plan: IamPlan, runtime: Runtime): Iam {
     clock: runtime.clock,
     logger,
   });
-  return {
+  const iam: IamParts = {
     roles,
     roleRules: createRoleAdmin(plan, runtime),
     providers,
@@ -55,15 +45,17 @@ export function startIam(plan: IamPlan, runtime: Runtime): Iam {
     random: runtime.random,
     logger,
   };
-}
-
-/** Makes the server stop the tracking of access keys when it stops itself. */
-export function withKeyUses(server: Server, { keyUses }: Iam): Server {
   return {
-    direct: server.direct.bind(server),
-    stop: (drainMs) => {
-      keyUses.stop();
-      return server.stop(drainMs);
-    },
+    keyUses,
+    handlers: (service: ServiceParts) => iamOperations({ ...service, iam }),
+    // With `[iam]`, a node takes part in the removal of accounts.
+    status: () => (identities.iam === undefined ? {} : { removes_accounts: true }),
   };
 }
+
+export const iamOperations = (parts: ServiceParts & IamSource) => ({
+  ...iamProviderOperations(parts),
+  ...iamRoleOperations(parts),
+  ...iamUserOperations(parts),
+  ...userKeyOperations(parts),
+});

@@ -1,5 +1,4 @@
-// Creates the parts of src/features/oidc/: the verifier of tokens, the console's sign-in and the provider
-// operations.
+// Creates the verifier of OIDC tokens and the console's sign-in, and handles the operations on providers.
 
 import { SecretCipher } from '../../auth/secret-cipher.ts';
 import { storageNodes, type Config } from '../../contracts/config/config.ts';
@@ -12,6 +11,7 @@ import { ProviderAdmin } from './provider-admin.ts';
 import { ProviderConnections } from './provider-connections.ts';
 import { TokenVerifier } from './token-verifier.ts';
 import { deriveSecret } from '../../base/platform/master-key.ts';
+import { resultHandlers } from '../../s3/service/handler.ts';
 
 export interface OidcPlan {
   readonly config: Config;
@@ -23,6 +23,22 @@ export interface Oidc {
   readonly verifyWebIdentity: VerifyWebIdentity;
   readonly admin: ProviderAdmin;
   readonly signIn: ConsoleSignIn;
+}
+
+export function startOidc(plan: OidcPlan, runtime: Runtime) {
+  const oidc = createOidc(plan, runtime);
+  const { admin } = oidc;
+  const handlers = resultHandlers({
+    AdminAddOidcProvider: (request) => admin.add(request),
+    AdminSetOidcProvider: (request) => admin.set(request),
+    AdminListOidcProviders: (request) => admin.list(request),
+    AdminRemoveOidcProvider: async (request) => {
+      await admin.remove(request);
+      return {};
+    },
+    AdminTestOidcProvider: (request) => admin.test(request),
+  });
+  return { ...oidc, handlers: () => handlers };
 }
 
 export function createOidc({ config, metadata, clusterKey }: OidcPlan, runtime: Runtime): Oidc {

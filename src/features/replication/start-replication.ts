@@ -1,16 +1,10 @@
 // Starts replication on a node. Every node takes part in the election, and answers operators.
 
 import { SecretCipher } from '../../auth/secret-cipher.ts';
-import type { Bus } from '../../net/bus/connection.ts';
 import type { KvBucket } from '../../net/bus/jetstream/kv-bucket.ts';
-import type { Config } from '../../contracts/config/config.ts';
 import { destinationOf } from '../../contracts/replica.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
-import type { SiteTable } from '../../contracts/sites.ts';
-import type { NodeId } from '../../base/core/ids.ts';
 import { LeaderLease } from '../events/leader-lease.ts';
-import type { MetadataPlane } from '../../metadata/metadata-store.ts';
-import type { ObjectStore } from '../../objects/object-store.ts';
 import { deriveSecret } from '../../base/platform/master-key.ts';
 import { openChangeFeed } from './change-feed.ts';
 import { Controls } from './controls.ts';
@@ -21,45 +15,36 @@ import { Replicator } from './replicator.ts';
 import { abortUpload } from './send-parts.ts';
 import { BandwidthLimit } from './bandwidth-limit.ts';
 import { OPEN_UPLOADS, SiteReplicator } from './site-replicator.ts';
-import { openSites, type ReplicationSites, type Sites } from './sites/replication-sites.ts';
+import { openSites, type ReplicationSites } from './sites/replication-sites.ts';
 import { SavedCounts } from './status/saved-counts.ts';
 import { StatusReport } from './status/status-report.ts';
 import { UnreplicatedVersions } from './status/unreplicated-versions.ts';
 import { TransferGate } from './transfer-gate.ts';
 import { VersionReader } from './version-reader.ts';
-import type { AdminReplication } from '../../s3/service/handler.ts';
 import type { Runtime } from '../../contracts/config/node-settings.ts';
-import { leaseBucket } from '../events/start-events.ts';
+import { leaseBucket } from '../events/lease-bucket.ts';
+import { resultHandlers } from '../../s3/service/handler.ts';
+import { withLoggedReads } from '../access-log/internal-accesses.ts';
+import type { Feature, FeatureContext } from '../feature.ts';
+import { replicationOperations } from './operations.ts';
 
 const LEASE_KEY = 'replicator';
 
-export interface ReplicationPlan {
-  readonly config: Config;
-  readonly self: NodeId;
-  readonly bus: Bus;
-  readonly metadata: Pick<MetadataPlane, 'buckets' | 'versions' | 'leases'>;
-  readonly objects: Pick<ObjectStore, 'get' | 'head' | 'revise'>;
-  readonly sites: ReplicationSites;
-}
-
-export interface Replication {
-  readonly answer: AdminReplication;
-  stop(): Promise<void>;
-}
-
-/** The sites of the configuration, and those in the metadata. */
-export function startSites(
-  config: Config,
-  table: SiteTable,
-  clusterKey: Uint8Array,
-  runtime: Runtime,
-): Sites {
+export function startReplication(node: FeatureContext, runtime: Runtime) {
+  const { config, metadata, clusterKey } = node;
   const cipher = new SecretCipher(deriveSecret(clusterKey, 'site secrets v1'));
-  return openSites({ configured: config.sites, region: config.region, table, cipher }, runtime);
+  const catalog = { configured: config.sites, region: config.region, table: metadata.sites, cipher };
+  const sites = openSites(catalog, runtime);
+  const { handlers, stop } = startReplicator(node, sites.connections, runtime);
+  return {
+    handlers: (service) => ({ ...replicationOperations(service, sites), ...handlers }),
+    stop,
+  } satisfies Feature;
 }
 
-export function startReplication(plan: ReplicationPlan, runtime: Runtime): Replication {
-  const { config, self, bus, metadata, objects, sites } = plan;
+function startReplicator(node: FeatureContext, sites: ReplicationSites, runtime: Runtime) {
+  const { config, self, bus, metadata } = node;
+  const objects = withLoggedReads(node.objects, node.accessLog);
   const { clock, random, metrics } = runtime;
   const logger = runtime.logger.child({ part: 'replication' });
   const values = leaseBucket({ config, bus }, runtime);
@@ -95,8 +80,8 @@ export function startReplication(plan: ReplicationPlan, runtime: Runtime): Repli
   const versions = new UnreplicatedVersions({ ...common, term: () => replicator.term });
   replicator.start();
   return {
-    answer: {
-      status: async (request) => {
+    handlers: resultHandlers({
+      AdminReplication: async (request) => {
         const site = request.refill?.site;
         if (site !== undefined && !(await sites.refresh()).some((known) => known.config.name === site))
           throw new S3Error(
@@ -106,9 +91,9 @@ export function startReplication(plan: ReplicationPlan, runtime: Runtime): Repli
         await controls.request(request);
         return report.answer(replicator.term);
       },
-      list: (request) => versions.list(request),
-      retry: (request) => versions.retry(request),
-    },
+      AdminReplicationList: (request) => versions.list(request),
+      AdminReplicationRetry: (request) => versions.retry(request),
+    }),
     stop: async () => {
       const stopped = replicator.stop();
       // A slow transfer must not hold up the shutdown. The next leader sends it again.

@@ -6,8 +6,9 @@ import { missingSupport } from '../../contracts/cluster-version.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import { Revocations } from './revocations.ts';
 import { RoleAdmin } from './role-admin.ts';
-import type { ClusterAdmin } from '../../s3/service/admin/operations.ts';
 import type { Identities } from '../../cluster/start-identities.ts';
+import { resultHandlers } from '../../s3/service/handler.ts';
+import type { Feature } from '../feature.ts';
 
 interface RolesPlan {
   readonly config: Config;
@@ -17,8 +18,6 @@ interface RolesPlan {
   >;
   readonly identities: Pick<Identities, 'accounts' | 'identities'>;
 }
-
-type RoleOperation = Extract<keyof ClusterAdmin, `${string}Role${string}`> | 'AdminRevokeSession';
 
 export function createRoleAdmin(
   { config, metadata, identities }: RolesPlan,
@@ -42,14 +41,15 @@ export function createRoleAdmin(
   });
 }
 
-export function roleHandlers(plan: RolesPlan, runtime: Runtime): Pick<ClusterAdmin, RoleOperation> {
+export function startRoles(plan: RolesPlan, runtime: Runtime) {
   const admin = createRoleAdmin(plan, runtime);
-  return {
+  const handlers = resultHandlers({
     AdminCreateRole: admin.create,
     AdminSetRole: admin.set,
     AdminListRoles: admin.list,
     AdminDeleteRole: admin.delete,
     AdminRevokeRoleSessions: admin.revokeSessions,
     AdminRevokeSession: new Revocations(plan.metadata, runtime.logger.child({ part: 'roles' })).revoke,
-  };
+  });
+  return { handlers: () => handlers } satisfies Feature;
 }

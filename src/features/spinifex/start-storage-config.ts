@@ -6,10 +6,15 @@ import { FallbackResponder } from '../../net/bus/rpc/fallback-responder.ts';
 import { natsNodes, type Config } from '../../contracts/config/config.ts';
 import type { StorageConfigReply } from '../../contracts/messages.ts';
 import type { Runtime } from '../../contracts/config/node-settings.ts';
+import type { Feature, FeatureContext } from '../feature.ts';
 
 const SUBJECT = 'spinifex.storage.config';
 
-export function startStorageConfig(config: Config, bus: Bus, runtime: Runtime): Promise<FallbackResponder> {
+export function startStorageConfig({ config, bus }: FeatureContext, runtime: Runtime): Feature {
+  return { afterServing: () => startResponder(config, bus, runtime) };
+}
+
+function startResponder(config: Config, bus: Bus, runtime: Runtime): FallbackResponder {
   const answer = new FallbackResponder({
     connection: bus.control,
     subject: SUBJECT,
@@ -19,7 +24,7 @@ export function startStorageConfig(config: Config, bus: Bus, runtime: Runtime): 
     logger: runtime.logger.child({ part: 'storage config' }),
   });
   answer.start();
-  return Promise.resolve(answer);
+  return answer;
 }
 
 export function storageConfigOf(config: Config): StorageConfigReply {

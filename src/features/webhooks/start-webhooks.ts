@@ -1,14 +1,11 @@
 // Starts the webhooks of a node: it answers operators, and delivers events while it holds the lease.
 
 import { SecretCipher } from '../../auth/secret-cipher.ts';
-import type { Bus } from '../../net/bus/connection.ts';
-import { storageNodes, type Config } from '../../contracts/config/config.ts';
+import { storageNodes } from '../../contracts/config/config.ts';
 import type { Runtime } from '../../contracts/config/node-settings.ts';
 import { missingSupport } from '../../contracts/cluster-version.ts';
 import { WEBHOOK_BACKLOG_EVENTS_MAX } from '../../contracts/webhooks.ts';
-import type { NodeId } from '../../base/core/ids.ts';
 import { LeaderLease } from '../events/leader-lease.ts';
-import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import { streamReplicas } from '../../cluster/nats-server/stream-replicas.ts';
 import { deriveSecret } from '../../base/platform/master-key.ts';
 import { BacklogStream } from './backlog-stream.ts';
@@ -16,26 +13,14 @@ import { DISPATCHER_LEASE, WebhookDispatcher } from './dispatcher.ts';
 import { WebhookAdmin } from './webhook-admin.ts';
 import { WebhookMetrics } from './webhook-metrics.ts';
 import { StatusStore } from './webhook-status.ts';
-import { leaseBucket } from '../events/start-events.ts';
+import { leaseBucket } from '../events/lease-bucket.ts';
+import { webhookOperations } from './operations.ts';
+import type { Feature, FeatureContext } from '../feature.ts';
 
 /** The backlog counts towards the metadata storage, and an endpoint that is down must not use that up. */
 const METADATA_STORAGE_FRACTION = 0.1;
 
-export interface WebhooksPlan {
-  readonly config: Config;
-  readonly self: NodeId;
-  readonly bus: Bus;
-  readonly metadata: Pick<MetadataPlane, 'webhooks' | 'members'>;
-  readonly clusterKey: Uint8Array;
-}
-
-export interface Webhooks {
-  readonly admin: WebhookAdmin;
-  readonly backlog: BacklogStream;
-  stop(): Promise<void>;
-}
-
-export function startWebhooks(plan: WebhooksPlan, runtime: Runtime): Webhooks {
+export function startWebhooks(plan: FeatureContext, runtime: Runtime) {
   const { config, self, metadata, clusterKey } = plan;
   const { clock, random } = runtime;
   const connection = plan.bus.control;
@@ -59,5 +44,9 @@ export function startWebhooks(plan: WebhooksPlan, runtime: Runtime): Webhooks {
     ...common,
     missingSupport: () => missingSupport(metadata.members, storageNodes(config)),
   });
-  return { admin, backlog, stop: () => dispatcher.stop() };
+  const feature = {
+    handlers: (service) => webhookOperations(service, admin),
+    stop: () => dispatcher.stop(),
+  } satisfies Feature;
+  return { ...feature, admin, backlog };
 }

@@ -25,7 +25,7 @@ import { OWN_STREAMS } from '../../cluster/nats-server/nats-permissions.ts';
 import type { Runtime } from '../../contracts/config/node-settings.ts';
 import { natsServers, replicaNotices, streamReplicas } from '../../cluster/nats-server/stream-replicas.ts';
 import { BACKLOG_STREAM } from '../../features/webhooks/backlog-stream.ts';
-import { leaseBucket } from '../../features/events/start-events.ts';
+import { leaseBucket } from '../../features/events/lease-bucket.ts';
 
 /**
  * The stream keeps so many times as much for who is behind: a whole view is long on its way over a bad link,

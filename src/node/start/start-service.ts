@@ -25,30 +25,29 @@ import type { NodeId } from '../../base/core/ids.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import { BusCallers } from '../../s3/service/access/bus-callers.ts';
 import { requireValidSessions } from '../../s3/service/access/session-guard.ts';
-import type { ClusterAdmin, ClusterSource } from '../../s3/service/admin/operations.ts';
 import { IdempotencyStore, openIdempotencyBucket } from '../../s3/service/idempotency/idempotency-store.ts';
-import type { KeyService } from '../../s3/service/handler.ts';
-import type { KeyUses } from '../../s3/service/iam/key-uses.ts';
-import type { WebhookSource } from '../../s3/service/notification/webhook-operations.ts';
-import type { IamSource } from '../../s3/service/iam/iam-parts.ts';
-import type { OidcSource } from '../../s3/service/oidc/operations.ts';
+import type { KeyUses } from '../../features/iam/key-uses.ts';
 import { requestPipeline, type Stage } from '../../s3/service/pipeline.ts';
 import { createService, type OperationTable, type ServiceParts } from '../../s3/service/service.ts';
-import type { StsSource } from '../../s3/service/sts/sts-parts.ts';
 import { tracedHandler } from '../traced-parts.ts';
 import { streamReplicas } from '../../cluster/nats-server/stream-replicas.ts';
 import type { NodeSettings, Runtime } from '../../contracts/config/node-settings.ts';
 import { predastoreVersion } from '../../base/platform/version.ts';
 import type { ChangeFeed } from '../../s3/watch/change-feed.ts';
 import type { AccessLog } from '../../features/access-log/start-access-log.ts';
-import { startIam, withKeyUses } from '../../features/iam/start-iam.ts';
+import { startIam } from '../../features/iam/start-iam.ts';
 import type { Identities } from '../../cluster/start-identities.ts';
-import { withLoginChecks, natsLoginsOf } from '../../features/nats-logins/start-nats-logins.ts';
+import { natsLoginsOf } from '../../features/nats-logins/start-nats-logins.ts';
 import type { Stores } from './start-objects.ts';
-import type { Oidc } from '../../features/oidc/start-oidc.ts';
 import { startSharedNats } from '../../cluster/nats-server/start-shared-nats.ts';
-import { snapshotParts, withScheduler } from '../../features/snapshots/start-snapshot-schedules.ts';
-import { stsParts } from '../../features/sts/start-sts.ts';
+import { snapshotParts, startScheduler } from '../../features/snapshots/start-snapshot-schedules.ts';
+import { startSts } from '../../features/sts/start-sts.ts';
+import type { WebhookSource } from '../../s3/service/notification/destinations.ts';
+import type { SessionSupport } from '../../s3/service/policy/operations.ts';
+import { answerLoginChecks } from '../../net/bus/logins/login-checks.ts';
+import type { ClusterKeys } from '../../features/keys/start-keys.ts';
+import { startWebhooks } from '../../features/webhooks/start-webhooks.ts';
+import type { FeatureOperation, Features } from '../features.ts';
 
 interface ServerPlan {
   readonly config: Config;
@@ -61,26 +60,21 @@ interface ServerPlan {
   readonly tickets?: TicketRegistry;
   readonly logins?: LoginCallers | undefined;
   readonly changeFeed?: ChangeFeed;
-  readonly adminHealth: ClusterAdmin['AdminHealth'];
+}
+
+export interface NodeReports {
+  readonly adminHealth: () => Promise<ReplyOf<'AdminHealth'>>;
   readonly adminStatus: () => Promise<ReplyOf<'AdminStatus'>>;
 }
 
 export interface ServicePlan extends ServerPlan {
   readonly stores: Stores;
-  readonly clusterAdmin: Omit<ClusterAdmin, 'AdminHealth'>;
+  readonly features: Features;
+  /** The operations that neither the S3 service nor a feature handles. */
+  readonly nodeHandlers: Omit<Parameters<typeof createService>[1], FeatureOperation>;
   readonly accessLog: AccessLog;
-  readonly adminMaintenance: ServiceParts['adminMaintenance'];
-  readonly adminMembership: ServiceParts['adminMembership'];
-  readonly adminTraffic: ServiceParts['adminTraffic'];
-  readonly adminKeys: ServiceParts['adminKeys'];
-  readonly userKeys: NonNullable<ServiceParts['userKeys']>;
-  readonly keyService: KeyService;
-  readonly adminReplication: NonNullable<ServiceParts['adminReplication']>;
-  readonly sites: NonNullable<ServiceParts['sites']>;
-  readonly oidc: Oidc;
-  readonly webhooks: NonNullable<WebhookSource['webhooks']>;
+  readonly keys: ClusterKeys;
   readonly changeFeed: ChangeFeed;
-  readonly usage: NonNullable<ServiceParts['usage']>;
   readonly rateLimits: NonNullable<ServiceParts['rateLimits']>;
   readonly sharedNats: NodeSettings['sharedNats'];
 }
@@ -89,18 +83,35 @@ export async function startService(
   plan: ServicePlan,
   runtime: Runtime,
 ): Promise<Pick<OperationServer, 'direct' | 'stop'>> {
-  const { config, stores } = plan;
-  const iam = startIam(plan, runtime);
-  const parts: ServiceParts & ClusterSource & IamSource & OidcSource & StsSource & WebhookSource = {
+  const { bus, features } = plan;
+  const parts = servicePartsOf(plan, runtime);
+  const { keyUses } = features.started(startIam);
+  const handlers = { ...plan.nodeHandlers, ...features.handlers(parts) };
+  const table = createService(parts, handlers, pipelineOf(plan, parts, keyUses, runtime));
+  const logins = natsLoginsOf(plan, parts);
+  const server = await serveEverywhere({ ...plan, logins }, table, runtime);
+  const scheduler = startScheduler(parts, runtime);
+  const stopLoginChecks =
+    logins && answerLoginChecks(bus.control, (checks) => logins.judge(checks), bus.logger);
+  return {
+    direct: server.direct.bind(server),
+    stop: async (drainMs) => {
+      stopLoginChecks?.();
+      keyUses.stop();
+      await Promise.all([scheduler.stop(), server.stop(drainMs)]);
+    },
+  };
+}
+
+function servicePartsOf(plan: ServicePlan, runtime: Runtime): ServiceParts & SessionSupport & WebhookSource {
+  const { config, stores, features } = plan;
+  return {
     ...stores,
     snapshotBuckets: createSnapshotBuckets(plan.metadata, config.region),
     leases: plan.metadata.leases,
     identities: plan.identities.identities,
     sessions: plan.identities.sessions,
-    sts: stsParts(plan, runtime),
-    iam,
-    oidc: plan.oidc,
-    verifyWebIdentity: plan.oidc.verifyWebIdentity,
+    sts: features.started(startSts).sts,
     accounts: plan.identities.accounts,
     nowMs: () => runtime.clock.nowMs(),
     region: config.region,
@@ -115,30 +126,19 @@ export async function startService(
       'predastore_unlimited_listings_total',
       'Listings that returned more than 1000 entries because of unlimited_list_accounts or unlimited_list.',
     ),
-    ...accountRemovalParts(plan, runtime),
-    clusterAdmin: { ...plan.clusterAdmin, AdminHealth: plan.adminHealth },
-    adminMaintenance: plan.adminMaintenance,
-    adminMembership: plan.adminMembership,
-    adminTraffic: plan.adminTraffic,
-    adminKeys: plan.adminKeys,
-    userKeys: plan.userKeys,
-    keyService: plan.keyService,
-    adminReplication: plan.adminReplication,
-    sites: plan.sites,
-    webhooks: plan.webhooks,
+    accountRemoval: accountRemovalOf(plan, runtime),
+    userKeys: plan.keys.userKeys,
+    keyService: plan.keys.keyService,
+    webhooks: features.started(startWebhooks).admin,
     isFinalized: () => plan.metadata.members.isFinalized,
     validateNotifications: config.s3.validateNotifications,
     explicitReplicaPermission: config.s3.explicitReplicaPermission,
     changeFeed: plan.changeFeed,
-    usage: plan.usage,
+    usage: plan.metadata.usage,
     snapshots: snapshotParts(plan.metadata),
     maxSnapshotLockDays: config.s3.maxSnapshotLockDays,
     rateLimits: plan.rateLimits,
   };
-  const table = createService(parts, pipelineOf(plan, parts, iam.keyUses, runtime));
-  const logins = natsLoginsOf(plan, parts);
-  const server = await serveEverywhere({ ...plan, logins }, table, runtime);
-  return withLoginChecks(withScheduler(withKeyUses(server, iam), parts, runtime), plan.bus, logins);
 }
 
 function pipelineOf(
@@ -151,7 +151,7 @@ function pipelineOf(
   return requestPipeline(parts, {
     recordAccesses: (table) => withAccessLog(table, accessLog),
     deliverLogsWith: (delivery) => accessLog.deliverWith(delivery),
-    idempotency: startAnswerBook(plan, runtime),
+    idempotency: openIdempotencyStore(plan, runtime),
     capacity: metadata.room,
     keyUses,
     warnings: {
@@ -165,22 +165,19 @@ function pipelineOf(
   });
 }
 
-/** With `[iam]`, a node takes part in the removal of accounts, and its status says so. */
-function accountRemovalParts(
-  { config, identities: { iam }, adminStatus }: ServerPlan,
+/** With `[iam]`, a node takes part in the removal of accounts. */
+function accountRemovalOf(
+  { config, identities: { iam } }: ServerPlan,
   { logger }: Runtime,
-): Pick<ServiceParts, 'accountRemoval' | 'adminStatus'> {
-  if (iam === undefined) return { adminStatus };
+): ServiceParts['accountRemoval'] {
+  if (iam === undefined) return undefined;
   const credentials = config.credentials.filter(
     ({ accountId, policy }) => accountId === OPERATOR_ACCOUNT && policy === undefined,
   );
   return {
-    accountRemoval: {
-      principals: principalsWith({ credentials }, 'everyAccount'),
-      isTerminating: (account) => iam.isTerminating(account),
-      logger: logger.child({ part: 'account removal' }),
-    },
-    adminStatus: async () => ({ ...(await adminStatus()), removes_accounts: true }),
+    principals: principalsWith({ credentials }, 'everyAccount'),
+    isTerminating: (account) => iam.isTerminating(account),
+    logger: logger.child({ part: 'account removal' }),
   };
 }
 
@@ -188,13 +185,16 @@ function accountRemovalParts(
  * The service of a node whose metadata is fenced. It reports its status, so that an operator can see what
  * happened even after a restart, and refuses every other request that is addressed to it with the reason.
  */
-export function startFencedService(plan: ServerPlan, runtime: Runtime): Promise<OperationServer> {
+export function startFencedService(
+  plan: ServerPlan & NodeReports,
+  runtime: Runtime,
+): Promise<OperationServer> {
   const refuse: OperationHandler = async () => {
     const { fenceReason } = await plan.metadata.status();
     throw new PredastoreError('metadata-fenced', `metadata is fenced: ${fenceReason}`);
   };
   const state: OperationHandler = async () => ({ result: { ...(await plan.adminStatus()) } });
-  const health: OperationHandler = async () => ({ result: { ...(await plan.adminHealth({})) } });
+  const health: OperationHandler = async () => ({ result: { ...(await plan.adminHealth()) } });
   const refusals = Object.fromEntries(operationNames.map((name) => [name, refuse])) as OperationTable;
   const parts = { ...plan.identities, region: plan.config.region, nowMs: () => runtime.clock.nowMs() };
   const table = { ...refusals, AdminStatus: state, AdminHealth: health };
@@ -277,7 +277,7 @@ function verifierOf({ config, identities }: ServerPlan, { clock }: Runtime): Sig
   return new SignatureVerifier({ credentials: identities.credentials, region: config.region, clock });
 }
 
-function startAnswerBook({ config, self, bus }: ServicePlan, runtime: Runtime): IdempotencyStore {
+function openIdempotencyStore({ config, self, bus }: ServicePlan, runtime: Runtime): IdempotencyStore {
   const { clock, random } = runtime;
   const logger = runtime.logger.child({ part: 'idempotency' });
   const replicas = streamReplicas(config);

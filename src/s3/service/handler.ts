@@ -2,8 +2,7 @@
 // dependencies that handlers receive (`ServiceParts`).
 
 import type { OperationCall, OperationHandler, OperationReply } from '../../net/bus/rpc/operation.ts';
-import type { ObjectOwnership, ReplicationRule } from '../../contracts/bucket-settings.ts';
-import type { BucketRecord } from '../../contracts/records.ts';
+import type { ObjectOwnership } from '../../contracts/bucket-settings.ts';
 import type { SnapshotBuckets } from '../../contracts/snapshot-buckets.ts';
 import type { UsageTable } from '../../contracts/usage.ts';
 import type { OperationName, ReplyOf, RequestOf } from '../../contracts/operations.ts';
@@ -20,21 +19,17 @@ import type { ChangeFeed } from '../watch/change-feed.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
 import type { AccountRemoval } from './account-removal/remover.ts';
 import type { SnapshotParts } from './snapshots/snapshot-parts.ts';
-import type { UserKeyStore } from './user-keys/user-key-store.ts';
+import type { UserKeyStore } from './user-key-store.ts';
 
 type AdminAnswer<Name extends OperationName> = (request: RequestOf<Name>) => Promise<ReplyOf<Name>>;
+
+export type AdminAnswers<Names extends OperationName> = { readonly [Name in Names]: AdminAnswer<Name> };
 
 export interface AdminKeys {
   readonly create: AdminAnswer<'AdminCreateKey'>;
   readonly list: AdminAnswer<'AdminListKeys'>;
   readonly limit: AdminAnswer<'AdminLimitKey'>;
   readonly revoke: AdminAnswer<'AdminRevokeKey'>;
-}
-
-export interface AdminReplication {
-  readonly status: AdminAnswer<'AdminReplication'>;
-  readonly list: AdminAnswer<'AdminReplicationList'>;
-  readonly retry: AdminAnswer<'AdminReplicationRetry'>;
 }
 
 /** A key that encrypts what is new, with its newest secret. */
@@ -58,29 +53,6 @@ export interface KeyService {
   ): Promise<ChosenKey>;
   /** The ARN and alias that `choose` would use. It neither creates a key nor checks its state. */
   describe(account: string, name: string | undefined): { readonly arn: string; readonly alias: string };
-  readonly answer: AdminAnswer<'AdminKms'>;
-  readonly use: AdminAnswer<'AdminKmsUse'>;
-}
-
-/** The sites that buckets replicate to (src/features/replication/sites/). */
-export interface SiteService {
-  readonly access: {
-    /**
-     * Throws unless the bucket and the installer's account may use every destination. Returns the rules to
-     * store.
-     */
-    admit(
-      bucket: BucketRecord,
-      installer: string,
-      rules: readonly ReplicationRule[],
-    ): Promise<readonly ReplicationRule[]>;
-  };
-  readonly admin: {
-    readonly add: AdminAnswer<'AdminAddSite'>;
-    readonly set: AdminAnswer<'AdminSetSite'>;
-    readonly list: () => Promise<ReplyOf<'AdminListSites'>>;
-    readonly remove: (request: RequestOf<'AdminRemoveSite'>) => Promise<void>;
-  };
 }
 
 /** This node's copy of the metadata, which `buckets.resolve` and `identities` answer from. */
@@ -128,8 +100,6 @@ export interface ServiceParts {
   readonly accountRemoval?: AccountRemoval | undefined;
   /** Counts those pages that held more than AWS would give: whether they are still needed. */
   readonly unlimitedPages?: CounterMetric;
-  /** Absent: no bucket can be replicated. */
-  readonly sites?: SiteService;
   /** Replica headers need a policy that names the action, even in the bucket's own account. */
   readonly explicitReplicaPermission?: boolean;
   /** Whether every node knows ETags that are made of a CRC (core/etag.ts). Absent: they all do. */
@@ -140,12 +110,6 @@ export interface ServiceParts {
   readonly blockCustomerKeys?: boolean;
   /** Of new buckets whose client names none; absent: AWS's default. */
   readonly objectOwnership?: ObjectOwnership;
-  /** The state of this node, for `s3.admin.status`. */
-  readonly adminStatus: () => Promise<ReplyOf<'AdminStatus'>>;
-  /** The traffic of all nodes in the last hour, for `s3.admin.traffic`. */
-  readonly adminTraffic: () => ReplyOf<'AdminTraffic'>;
-  /** Which nodes take shards, for `s3.admin.membership`, and changes of that. */
-  readonly adminMembership: (request: RequestOf<'AdminMembership'>) => Promise<ReplyOf<'AdminMembership'>>;
   /** Usage and quotas. Absent: usage is not tracked. */
   readonly usage?: UsageTable;
   /** Absent: the snapshot operations are refused. */
@@ -156,16 +120,10 @@ export interface ServiceParts {
   readonly restorer?: Restorer;
   /** Absent: no account or bucket has a rate limit. */
   readonly rateLimits?: RateLimiter;
-  /** Access keys that are made while the cluster runs, for `s3.admin.createkey` and the others. */
-  readonly adminKeys: AdminKeys;
   /** Absent: tenants cannot manage their keys. */
   readonly userKeys?: UserKeyStore;
-  /** Copying to other sites; absent: there is none. */
-  readonly adminReplication?: AdminReplication;
   /** Absent: nothing is encrypted under keys of the cluster. */
   readonly keyService?: KeyService;
-  /** Reports this node's maintenance for `s3.admin.maintenance`, and starts the requested task. */
-  readonly adminMaintenance: (request: RequestOf<'AdminMaintenance'>) => Promise<ReplyOf<'AdminMaintenance'>>;
 }
 
 /** Replies are only read from here on, so that parts of records may stand in them as they are. */

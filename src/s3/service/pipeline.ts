@@ -16,7 +16,6 @@ import { requireValidSessions } from './access/session-guard.ts';
 import { withAccountRemoval } from './account-removal/operations.ts';
 import { withHeldReplies } from './fast-reads/held-replies.ts';
 import type { OperationTable, ServiceParts } from './handler.ts';
-import type { KeyUses } from './iam/key-uses.ts';
 import type { IdempotencyStore } from './idempotency/idempotency-store.ts';
 import { withIdempotency } from './idempotency/idempotent.ts';
 import { logDelivery } from './logging/delivery.ts';
@@ -31,7 +30,7 @@ interface PipelineParts {
   readonly deliverLogsWith: (delivery: LogDelivery) => void;
   readonly idempotency: IdempotencyStore;
   readonly capacity: RecordCapacity;
-  readonly keyUses: Pick<KeyUses, 'tracking'>;
+  readonly keyUses: { readonly tracking: Wrapper };
   readonly warnings: WarningParts;
 }
 

@@ -5,31 +5,21 @@
 
 import { lockReportOperations } from './account-removal/lock-report.ts';
 import { aclOperations } from './acl/operations.ts';
-import { adminOperations } from './admin/operations.ts';
 import { bucketOperations } from './buckets/operations.ts';
 import { corsOperations } from './cors/operations.ts';
 import { encryptionOperations } from './encryption/operations.ts';
-import { iamProviderOperations } from './iam/providers.ts';
-import { iamRoleOperations } from './iam/roles.ts';
-import { iamUserOperations } from './iam/users.ts';
 import { lifecycleOperations } from './lifecycle/operations.ts';
 import { loggingOperations } from './logging/operations.ts';
 import { minorSettingOperations } from './minor-settings/operations.ts';
 import { notificationOperations } from './notification/operations.ts';
-import { webhookOperations } from './notification/webhook-operations.ts';
 import { objectLockOperations } from './object-lock/operations.ts';
-import { oidcOperations } from './oidc/operations.ts';
 import { ownershipOperations } from './ownership/operations.ts';
 import { policyOperations } from './policy/operations.ts';
 import { publicAccessOperations } from './public-access/operations.ts';
 import { quotaOperations } from './quota/operations.ts';
 import { rateLimitOperations } from './rate-limits/operations.ts';
-import { replicationOperations } from './replication/operations.ts';
-import { replicationStatusOperations } from './replication-status/operations.ts';
 import { snapshotOperations } from './snapshots/operations.ts';
-import { stsOperations } from './sts/operations.ts';
 import { taggingOperations } from './tagging/operations.ts';
-import { userKeyOperations } from './user-keys/operations.ts';
 import { versioningOperations } from './versioning/operations.ts';
 import { watchOperations } from './watch/operations.ts';
 import { websiteOperations } from './website/operations.ts';
@@ -49,36 +39,36 @@ import type { Stage } from './pipeline.ts';
 
 export type { OperationTable, ServiceParts } from './handler.ts';
 
-export function createService(parts: ServiceParts, pipeline: readonly Stage[]): OperationTable {
-  const table: OperationTable = {
+/** `others` has the handlers of the features and of the node: an operation without one does not compile. */
+export function createService(
+  parts: ServiceParts,
+  others: Omit<OperationTable, keyof ReturnType<typeof s3Operations>>,
+  pipeline: readonly Stage[],
+): OperationTable {
+  const table: OperationTable = { ...others, ...s3Operations(parts) };
+  return pipeline.reduceRight((inner, [, wrap]) => wrap(inner), table);
+}
+
+function s3Operations(parts: ServiceParts) {
+  return {
     ...aclOperations(parts),
-    ...adminOperations(parts),
     ...bucketOperations(parts),
     ...corsOperations(parts),
     ...encryptionOperations(parts),
-    ...iamProviderOperations(parts),
-    ...iamRoleOperations(parts),
-    ...iamUserOperations(parts),
     ...lifecycleOperations(parts),
     ...lockReportOperations(parts),
     ...loggingOperations(parts),
     ...minorSettingOperations(parts),
     ...notificationOperations(parts),
     ...objectLockOperations(parts),
-    ...oidcOperations(parts),
     ...ownershipOperations(parts),
     ...policyOperations(parts),
     ...publicAccessOperations(parts),
     ...quotaOperations(parts),
     ...rateLimitOperations(parts),
-    ...replicationOperations(parts),
-    ...replicationStatusOperations(parts),
     ...snapshotOperations(parts),
-    ...stsOperations(parts),
     ...taggingOperations(parts),
-    ...userKeyOperations(parts),
     ...versioningOperations(parts),
-    ...webhookOperations(parts),
     ...watchOperations(parts),
     ...websiteOperations(parts),
     AbortMultipartUpload: untyped(abortMultipartUpload(parts)),
@@ -100,5 +90,4 @@ export function createService(parts: ServiceParts, pipeline: readonly Stage[]): 
     UploadPart: untyped(uploadPart(parts)),
     UploadPartCopy: untyped(uploadPartCopy(parts)),
   };
-  return pipeline.reduceRight((inner, [, wrap]) => wrap(inner), table);
 }

@@ -14,12 +14,7 @@ import {
 import { operationNames, operations } from '../../../src/contracts/operations.ts';
 import { isS3ErrorCode } from '../../../src/contracts/s3-errors.ts';
 import { validateMessage } from '../../support/validate-message.ts';
-import { ConfiguredCredentials } from '../../../src/auth/credentials.ts';
-import { createService } from '../../../src/s3/service/service.ts';
-import { MemoryBucketStore } from '../../support/memory-bucket-store.ts';
-import { MemoryObjectStore } from '../../support/memory-object-store.ts';
-import { NO_KEYS } from '../../support/service-bench.ts';
-import { ObjectBench } from '../../support/object-bench.ts';
+import { ServiceBench } from '../../support/service-bench.ts';
 
 const EXAMPLES = path.join('schemas', 'examples');
 
@@ -115,23 +110,7 @@ describe('schemas', () => {
 
 describe('subjects', () => {
   test('every operation has a handler, and every handler an operation', () => {
-    const table = createService(
-      {
-        objects: new MemoryObjectStore(),
-        multipart: new ObjectBench().multipart,
-        buckets: new MemoryBucketStore(),
-        identities: { identityOf: () => undefined },
-        accounts: new ConfiguredCredentials([]),
-        nowMs: () => 0,
-        region: 'r',
-        adminStatus: () => Promise.reject(new Error('not asked')),
-        adminMaintenance: () => Promise.reject(new Error('not asked')),
-        adminMembership: () => Promise.reject(new Error('not asked')),
-        adminTraffic: () => ({ seconds: 15, until: '', samples: [] }),
-        adminKeys: NO_KEYS,
-      },
-      [],
-    );
+    const { table } = new ServiceBench();
     expect(Object.keys(table).sort()).toEqual([...operationNames].sort());
   });
 

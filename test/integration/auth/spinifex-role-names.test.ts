@@ -4,7 +4,7 @@ import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { afterAll, expect, test } from '@jest/globals';
 import { startIdentities } from '../../../src/cluster/start-identities.ts';
-import { roleHandlers } from '../../../src/features/roles/start-roles.ts';
+import { createRoleAdmin } from '../../../src/features/roles/start-roles.ts';
 import { systemClock } from '../../../src/base/platform/clock.ts';
 import { silentLogger } from '../../../src/base/platform/log.ts';
 import { systemRandom } from '../../../src/base/platform/random.ts';
@@ -33,8 +33,8 @@ test("the name and the ARN of Spinifex's role are refused", async () => {
   await writeFile(masterKeyFile, iam.masterKey, { mode: 0o600 });
   const config = { credentials: [], nodes: [], iam: { masterKeyFile } };
   identities = await startIdentities({ config, bus, clusterKey: Buffer.alloc(32, 1), name: 'test' }, runtime);
-  const { AdminCreateRole } = roleHandlers({ config, metadata, identities }, runtime);
-  const create = (name, trust) => AdminCreateRole({ account, name, buckets: ['*'], trust });
+  const admin = createRoleAdmin({ config, metadata, identities }, runtime);
+  const create = (name, trust) => admin.create({ account, name, buckets: ['*'], trust });
 
   await expect(create('theirs', { accounts: [account] })).rejects.toThrow('Spinifex has a role theirs');
   await expect(create('ours', { roles: [theirs] })).rejects.toThrow('does not exist');

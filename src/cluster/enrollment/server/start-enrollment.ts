@@ -8,13 +8,13 @@ import type { DataDirectory } from '../../../storage/data-directory/data-directo
 import type { MetadataPlane } from '../../../metadata/metadata-store.ts';
 import { openS3Authority, pemOf } from '../../../net/pki/s3-authority.ts';
 import type { ServedCertificate } from '../../../net/pki/served-certificate.ts';
-import type { ClusterAdmin } from '../../../s3/service/admin/operations.ts';
 import { activate } from '../activation.ts';
 import { tokenKeyOf } from '../tokens/join-token.ts';
 import { withoutOldTokens } from '../tokens/token-rules.ts';
 import type { EnrollmentParts } from './enrollment-parts.ts';
 import { JoinEndpoint } from './join-endpoint.ts';
 import { createToken, listTokens, revokeToken } from './token-admin.ts';
+import type { AdminAnswers } from '../../../s3/service/handler.ts';
 
 const CLEANUP_INTERVAL_MS = 3_600_000;
 
@@ -27,7 +27,7 @@ export interface EnrollmentPlan extends Pick<EnrollmentParts, 'settings' | 'layo
 }
 
 export interface Enrollment {
-  readonly admin: Pick<ClusterAdmin, 'AdminCreateJoinToken' | 'AdminJoinTokens' | 'AdminRevokeJoinToken'>;
+  readonly admin: AdminAnswers<'AdminCreateJoinToken' | 'AdminJoinTokens' | 'AdminRevokeJoinToken'>;
   readonly endpoint: JoinEndpoint['answer'] | undefined;
   /** Adds the node to the ring in the background, if it has just joined. Call it once the node serves. */
   enterRing(changeRing: (request: RequestOf<'AdminMembership'>) => Promise<unknown>): void;

@@ -13,10 +13,17 @@ import { queuesAndTopicsOf, unreachableOf } from '../../../contracts/event-types
 import type { BucketRecord } from '../../../contracts/records.ts';
 import { invalidArgument } from '../../../contracts/s3-errors.ts';
 import { isWebhookTarget, webhookArn, webhookNameOf } from '../../../contracts/webhooks.ts';
-import type { WebhookSource } from './webhook-operations.ts';
 
 const AWS_ARN = /^arn:aws:(?:sqs|sns):(?<region>[^:]*):(?<account>[^:]*):(?<name>[^:]+)$/;
 const MINIO_ARN = /^arn:minio:sqs:(?<region>[^:]*):(?<name>[^:]+):webhook$/;
+
+export interface WebhookSource {
+  /** Answers from the local view, which has passed the barrier of the request. */
+  readonly webhooks?: { arnsFor(account: string): readonly string[] };
+  readonly isFinalized?: () => boolean;
+  /** `[s3] validate_notifications`. */
+  readonly validateNotifications?: 'always' | 'with-webhooks' | 'never';
+}
 
 /** Returns the configuration to store. */
 export function withWebhooks(

@@ -11,8 +11,7 @@ import { invalidArgument, S3Error } from '../../../contracts/s3-errors.ts';
 import { queuesAndTopicsOf } from '../../../contracts/event-types.ts';
 import { NOTIFICATIONS_MAX, RULE_ID_CHARACTERS_MAX } from '../../../base/core/limits.ts';
 import type { RequestOf } from '../../../contracts/operations.ts';
-import { requireReachable, withWebhooks } from './destinations.ts';
-import type { WebhookSource } from './webhook-operations.ts';
+import { requireReachable, withWebhooks, type WebhookSource } from './destinations.ts';
 
 export const notificationOperations = (parts: ServiceParts & WebhookSource) =>
   onBucket(parts, {

@@ -11,12 +11,16 @@ import { S3Error } from '../../../contracts/s3-errors.ts';
 import { accessOf, authorizeOwnBucket } from '../access/access.ts';
 import { notConfigured, onBucket, storeSetting, requiredSetting } from '../bucket-settings.ts';
 import { invalidRequest, type ServiceParts } from '../handler.ts';
-import type { StsSource } from '../sts/sts-parts.ts';
 
 /** The names of variables that releases without sessions can parse. */
 const EARLIER_VARIABLE = /^[a-z0-9]+:[^~]+$/;
 
-export const policyOperations = (parts: ServiceParts & StsSource) => ({
+export interface SessionSupport {
+  /** `missingSupport` says why the cluster cannot use sessions yet. */
+  readonly sts?: { readonly missingSupport: () => string | undefined };
+}
+
+export const policyOperations = (parts: ServiceParts & SessionSupport) => ({
   ...onBucket(
     parts,
     {
@@ -56,7 +60,7 @@ function requireReadableEverywhere({ snapshots }: ServiceParts, { statements }: 
 }
 
 /** Releases without sessions cannot read the condition keys and variables of OIDC providers either. */
-function requireProviderKeysEverywhere({ sts }: StsSource, { statements }: Policy): void {
+function requireProviderKeysEverywhere({ sts }: SessionSupport, { statements }: Policy): void {
   const [name] = statements.flatMap(({ conditions, resources }) => [
     ...conditions.map(({ key }) => key).filter((key) => isSessionKey(key) && key !== TOKEN_ISSUE_TIME_KEY),
     ...resources.entries

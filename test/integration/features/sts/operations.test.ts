@@ -15,7 +15,7 @@ import { SIGNED_HOST } from '../../../../src/net/bus/rpc/envelope.ts';
 import { S3Error } from '../../../../src/contracts/s3-errors.ts';
 import { silentLogger } from '../../../../src/base/platform/log.ts';
 import { noMetrics } from '../../../../src/base/platform/metrics.ts';
-import { SessionAudit } from '../../../../src/s3/service/sts/session-audit.ts';
+import { SessionAudit } from '../../../../src/features/sts/session-audit.ts';
 import { outcomeOf } from '../../../support/access-bench.ts';
 import { ACCOUNT, OTHER_ACCOUNT, REGION } from '../../../support/service-bench.ts';
 import {

@@ -5,7 +5,7 @@ import { validateReply } from '../../../../src/contracts/validators.ts';
 import { PredastoreError } from '../../../../src/base/core/errors.ts';
 import { compareVersionIds } from '../../../../src/base/core/ids.ts';
 import { shardKeyText } from '../../../../src/base/core/shard-key.ts';
-import { startLostObjects } from '../../../../src/features/lost-objects/start-lost-objects.ts';
+import { startLostObjects } from '../../../../src/cluster/health/start-lost-objects.ts';
 import { discardLost, listLost } from '../../../../src/objects/maintenance/lost/lost-admin.ts';
 import { ShardRepairer } from '../../../../src/objects/maintenance/shard-repairer.ts';
 import { pendingFor } from '../../../../src/objects/copy-state.ts';

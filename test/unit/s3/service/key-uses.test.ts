@@ -3,7 +3,7 @@
 import { expect, test } from '@jest/globals';
 import { keyUseGroupOf } from '../../../../src/contracts/iam.ts';
 import { silentLogger } from '../../../../src/base/platform/log.ts';
-import { KeyUses } from '../../../../src/s3/service/iam/key-uses.ts';
+import { KeyUses } from '../../../../src/features/iam/key-uses.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
 
 const ACCOUNT = '111122223333';

@@ -1,9 +1,9 @@
 // Handles the IAM operations on roles.
 
-import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
-import { roleArn, ROLES_MAX, type RoleRecord } from '../../../contracts/roles.ts';
-import { isS3Error } from '../../../contracts/s3-errors.ts';
-import type { Result, ServiceParts } from '../handler.ts';
+import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
+import { roleArn, ROLES_MAX, type RoleRecord } from '../../contracts/roles.ts';
+import { isS3Error } from '../../contracts/s3-errors.ts';
+import type { Result, ServiceParts } from '../../s3/service/handler.ts';
 import { administratorHandlers, type Administrator } from './administrator.ts';
 import {
   alreadyExists,

@@ -3,25 +3,25 @@
 // Invariants:
 //   1. The caller has proved its identity with a long-lived key or a role session of this store.
 //   2. It sees and changes only the keys of its own user. The administrator of an account also manages
-//      those of the users from CreateUser (../iam/administrator.ts), but never those of operators.
+//      those of the users from CreateUser (./administrator.ts), but never those of operators.
 //   3. Of a role, only a session creates keys, and only if the role's policy names the action.
 
-import { keyIdOfArn } from '../../../auth/access-keys.ts';
-import type { Identity } from '../../../auth/identity.ts';
-import { evaluate } from '../../../auth/policy/document.ts';
-import { isNamedByRole } from '../../../auth/sessions/role-identity.ts';
-import type { OperationCall } from '../../../net/bus/rpc/operation.ts';
-import type { AccessKeyRecord } from '../../../contracts/records.ts';
-import { S3Error } from '../../../contracts/s3-errors.ts';
-import { accountOf, identityOf } from '../access/access.ts';
-import { isAuthenticated } from '../access/bus-callers.ts';
-import { requestValuesOf } from '../access/request-values.ts';
-import { resultHandlers, type ServiceParts } from '../handler.ts';
-import { administratorOf } from '../iam/administrator.ts';
-import { existing } from '../iam/entities.ts';
-import type { IamSource } from '../iam/iam-parts.ts';
-import { isNameOfOtherUser, userSlot } from '../iam/user-slot.ts';
-import type { KeyCaller, KeysOfUser, UserKey } from './user-key-store.ts';
+import { keyIdOfArn } from '../../auth/access-keys.ts';
+import type { Identity } from '../../auth/identity.ts';
+import { evaluate } from '../../auth/policy/document.ts';
+import { isNamedByRole } from '../../auth/sessions/role-identity.ts';
+import type { OperationCall } from '../../net/bus/rpc/operation.ts';
+import type { AccessKeyRecord } from '../../contracts/records.ts';
+import { S3Error } from '../../contracts/s3-errors.ts';
+import { accountOf, identityOf } from '../../s3/service/access/access.ts';
+import { isAuthenticated } from '../../s3/service/access/bus-callers.ts';
+import { requestValuesOf } from '../../s3/service/access/request-values.ts';
+import { resultHandlers, type ServiceParts } from '../../s3/service/handler.ts';
+import { administratorOf } from './administrator.ts';
+import { existing } from './entities.ts';
+import type { IamSource } from './iam-parts.ts';
+import { isNameOfOtherUser, userSlot } from './user-slot.ts';
+import type { KeyCaller, KeysOfUser, UserKey } from '../../s3/service/user-key-store.ts';
 
 const DEFAULT_PAGE_KEYS = 100;
 

@@ -14,31 +14,31 @@ import {
   mayAssumeRoleWithWebIdentity,
   dependsOnAttributes,
   hasAllowFor,
-} from '../../../auth/policy/trust.ts';
-import { evaluate } from '../../../auth/policy/document.ts';
-import { namesAction } from '../../../auth/policy/statement.ts';
-import { ASSUME_ROLE } from '../../../auth/policy/trust-policy.ts';
-import type { Identity } from '../../../auth/identity.ts';
-import type { RequestValues } from '../../../auth/policy/pattern.ts';
-import type { OpenedSession } from '../../../auth/sessions/session-tokens.ts';
-import type { SessionRequest } from '../../../auth/sessions/sessions.ts';
-import type { OperationCall } from '../../../net/bus/rpc/operation.ts';
-import type { RequestOf } from '../../../contracts/operations.ts';
+} from '../../auth/policy/trust.ts';
+import { evaluate } from '../../auth/policy/document.ts';
+import { namesAction } from '../../auth/policy/statement.ts';
+import { ASSUME_ROLE } from '../../auth/policy/trust-policy.ts';
+import type { Identity } from '../../auth/identity.ts';
+import type { RequestValues } from '../../auth/policy/pattern.ts';
+import type { OpenedSession } from '../../auth/sessions/session-tokens.ts';
+import type { SessionRequest } from '../../auth/sessions/sessions.ts';
+import type { OperationCall } from '../../net/bus/rpc/operation.ts';
+import type { RequestOf } from '../../contracts/operations.ts';
 import {
   parseRoleArn,
   providerName,
   roleArn,
   type NameInAccount,
   type RoleRecord,
-} from '../../../contracts/roles.ts';
-import { S3Error } from '../../../contracts/s3-errors.ts';
-import { federatedUserArn, type AssumedRole } from '../../../contracts/sessions.ts';
-import type { WebIdentity } from '../../../contracts/web-identity.ts';
-import { identityOf } from '../access/access.ts';
-import { isAuthenticated } from '../access/bus-callers.ts';
-import { accessKeyIdOf } from '../access/current-view.ts';
-import { requestValuesOf } from '../access/request-values.ts';
-import type { ServiceParts } from '../handler.ts';
+} from '../../contracts/roles.ts';
+import { S3Error } from '../../contracts/s3-errors.ts';
+import { federatedUserArn, type AssumedRole } from '../../contracts/sessions.ts';
+import type { WebIdentity } from '../../contracts/web-identity.ts';
+import { identityOf } from '../../s3/service/access/access.ts';
+import { isAuthenticated } from '../../s3/service/access/bus-callers.ts';
+import { accessKeyIdOf } from '../../s3/service/access/current-view.ts';
+import { requestValuesOf } from '../../s3/service/access/request-values.ts';
+import type { ServiceParts } from '../../s3/service/handler.ts';
 import { actionsFor, attributesOf, attributesOfToken, withAttributes } from './session-attributes.ts';
 import { DenialReason } from './session-audit.ts';
 import { federationPolicyOf, sessionPolicyOf } from './session-policy.ts';

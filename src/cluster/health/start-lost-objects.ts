@@ -1,18 +1,18 @@
 // Connects the search for lost objects to the parts of this node.
 
 import type { Bus } from '../../net/bus/connection.ts';
-import type { ClusterRing } from '../../cluster/cluster-ring.ts';
-import type { ClusterLayout } from '../../cluster/layout/cluster-layout.ts';
+import type { ClusterRing } from '../cluster-ring.ts';
+import type { ClusterLayout } from '../layout/cluster-layout.ts';
 import { storageNodes } from '../../contracts/config/config.ts';
 import type { Runtime } from '../../contracts/config/node-settings.ts';
 import type { NodeId } from '../../base/core/ids.ts';
-import { askOverBus } from '../../cluster/health/observe.ts';
+import { askOverBus } from './observe.ts';
 import { discardLost, listLost, type LostParts } from '../../objects/maintenance/lost/lost-admin.ts';
 import { LossCount } from '../../objects/maintenance/lost/loss-count.ts';
 import type { Maintenance } from '../../objects/maintenance/maintenance.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import type { BlobContext } from '../../objects/object-context.ts';
-import type { ClusterAdmin } from '../../s3/service/admin/operations.ts';
+import type { AdminAnswers } from '../../s3/service/handler.ts';
 
 export interface LostObjectsPlan {
   readonly bus: Bus;
@@ -24,7 +24,7 @@ export interface LostObjectsPlan {
 }
 
 export interface LostObjects {
-  readonly admin: Pick<ClusterAdmin, 'AdminListLost' | 'AdminDiscardLost'>;
+  readonly admin: AdminAnswers<'AdminListLost' | 'AdminDiscardLost'>;
   readonly count: LossCount;
 }
 

@@ -4,18 +4,18 @@
 // first entry, and answers other nodes from it until then, on `s3.key-use.<node id>`. Only nodes may publish
 // there. So a node that stops, or does not answer, hides at most the uses of that last period.
 
-import { keyIdOfArn } from '../../../auth/access-keys.ts';
-import { principalArnOf } from '../../../auth/credentials.ts';
-import type { BusConnection } from '../../../net/bus/connection.ts';
-import { jsonOrNull, PeerEndpoint, plainText, type Subscription } from '../../../net/bus/peer-endpoint.ts';
-import { keyUseFields, keyUseGroupOf, type KeyUse, type KeyUseTable } from '../../../contracts/iam.ts';
-import { operations } from '../../../contracts/operations.ts';
-import type { NodeId } from '../../../base/core/ids.ts';
-import { ACCESS_KEYS_MAX } from '../../../base/core/limits.ts';
-import type { Clock, Timer } from '../../../base/platform/clock.ts';
-import type { Logger } from '../../../base/platform/log.ts';
-import { isAuthenticated } from '../access/bus-callers.ts';
-import { mapHandlers, type OperationTable } from '../handler.ts';
+import { keyIdOfArn } from '../../auth/access-keys.ts';
+import { principalArnOf } from '../../auth/credentials.ts';
+import type { BusConnection } from '../../net/bus/connection.ts';
+import { jsonOrNull, PeerEndpoint, plainText, type Subscription } from '../../net/bus/peer-endpoint.ts';
+import { keyUseFields, keyUseGroupOf, type KeyUse, type KeyUseTable } from '../../contracts/iam.ts';
+import { operations } from '../../contracts/operations.ts';
+import type { NodeId } from '../../base/core/ids.ts';
+import { ACCESS_KEYS_MAX } from '../../base/core/limits.ts';
+import type { Clock, Timer } from '../../base/platform/clock.ts';
+import type { Logger } from '../../base/platform/log.ts';
+import { isAuthenticated } from '../../s3/service/access/bus-callers.ts';
+import { mapHandlers, type OperationTable } from '../../s3/service/handler.ts';
 
 const STORE_DELAY_MS = 10 * 60_000;
 /** The request is the ARN of the key. */

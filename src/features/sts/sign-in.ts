@@ -1,5 +1,4 @@
-// Handles the operations on OIDC providers and those of the console's sign-in by delegating to
-// src/features/oidc/, and issues the sessions of a user who has signed in.
+// Handles the console's sign-in through an OIDC provider, and issues the sessions of the user.
 //
 // Invariants:
 //   1. Sign-in is accepted only from gateways, which apply `[s3] console` and the rule about HTTPS.
@@ -7,49 +6,21 @@
 //      bound it instead. The list of providers waits for the metadata, so it keeps its slot.
 //   3. A group only proposes a role. The role's trust policy decides, as for AssumeRoleWithWebIdentity.
 
-import type { OperationCall } from '../../../net/bus/rpc/operation.ts';
-import type { OperationName, ReplyOf, RequestOf } from '../../../contracts/operations.ts';
-import { isS3Error, S3Error } from '../../../contracts/s3-errors.ts';
-import type { SignedInUser, WebIdentity } from '../../../contracts/web-identity.ts';
-import { invalidRequest, resultHandlers, type ServiceParts } from '../handler.ts';
-import { assumeRoleAsWebIdentity } from '../sts/issue.ts';
-import { audited } from '../sts/operations.ts';
-import { requireSts, type StsSource } from '../sts/sts-parts.ts';
+import type { OperationCall } from '../../net/bus/rpc/operation.ts';
+import type { ReplyOf } from '../../contracts/operations.ts';
+import { isS3Error, S3Error } from '../../contracts/s3-errors.ts';
+import type { SignedInUser, WebIdentity } from '../../contracts/web-identity.ts';
+import { resultHandlers, type ServiceParts } from '../../s3/service/handler.ts';
+import { assumeRoleAsWebIdentity } from './issue.ts';
+import { audited } from './operations.ts';
+import { requireSts, type StsSource } from './sts-parts.ts';
+import type { ConsoleSignIn } from '../oidc/console-sign-in.ts';
 
-type Answer<Name extends OperationName> = (request: RequestOf<Name>) => Promise<ReplyOf<Name>>;
 type Session = ReplyOf<'FinishSignIn'>['sessions'][number];
-type Parts = ServiceParts & StsSource & OidcSource;
+type Parts = ServiceParts & StsSource & { readonly signIn: ConsoleSignIn };
 
-interface OidcService {
-  readonly admin: {
-    readonly add: Answer<'AdminAddOidcProvider'>;
-    readonly set: Answer<'AdminSetOidcProvider'>;
-    readonly list: Answer<'AdminListOidcProviders'>;
-    readonly remove: (request: RequestOf<'AdminRemoveOidcProvider'>) => Promise<void>;
-    readonly test: Answer<'AdminTestOidcProvider'>;
-  };
-  readonly signIn: {
-    readonly list: () => Promise<ReplyOf<'ListSignInProviders'>>;
-    readonly start: Answer<'StartSignIn'>;
-    readonly finish: (request: RequestOf<'FinishSignIn'>) => Promise<SignedInUser>;
-  };
-}
-
-export interface OidcSource {
-  /** Absent in a service that is not part of a cluster. */
-  readonly oidc?: OidcService;
-}
-
-export const oidcOperations = (parts: Parts) =>
+export const signInOperations = (parts: Parts) =>
   resultHandlers({
-    AdminAddOidcProvider: (request) => serviceOf(parts).admin.add(request),
-    AdminSetOidcProvider: (request) => serviceOf(parts).admin.set(request),
-    AdminListOidcProviders: (request) => serviceOf(parts).admin.list(request),
-    AdminRemoveOidcProvider: async (request) => {
-      await serviceOf(parts).admin.remove(request);
-      return {};
-    },
-    AdminTestOidcProvider: (request) => serviceOf(parts).admin.test(request),
     ListSignInProviders: (_request, call) => signInOf(parts, call).list(),
     StartSignIn: (request, call) => admitSignIn(parts, call).start(request),
     FinishSignIn: async (request, call) => {
@@ -62,13 +33,13 @@ export const oidcOperations = (parts: Parts) =>
     },
   });
 
-function signInOf(parts: Parts, { context }: OperationCall): OidcService['signIn'] {
+function signInOf(parts: Parts, { context }: OperationCall): ConsoleSignIn {
   if (context.origin === undefined)
     throw new S3Error('AccessDenied', 'Only the console signs in this way. Use AssumeRoleWithWebIdentity.');
-  return serviceOf(parts).signIn;
+  return parts.signIn;
 }
 
-function admitSignIn(parts: Parts, call: OperationCall): OidcService['signIn'] {
+function admitSignIn(parts: Parts, call: OperationCall): ConsoleSignIn {
   const signIn = signInOf(parts, call);
   call.admission?.yieldSlot();
   return signIn;
@@ -115,9 +86,4 @@ function noRole({ roles }: SignedInUser): S3Error {
 function refuse({ sts }: StsSource, call: OperationCall, error: unknown): never {
   sts?.audit.refused(call, error);
   throw error;
-}
-
-function serviceOf({ oidc }: OidcSource): OidcService {
-  if (oidc === undefined) throw invalidRequest('This service has no OIDC providers.');
-  return oidc;
 }

@@ -5,14 +5,20 @@
 // must have those rights already: it is a long-lived key of this store without a policy and without an
 // expiry. No policy and no session grants these operations (docs/decisions/0051-iam-api.md).
 
-import { keyIdOfArn } from '../../../auth/access-keys.ts';
-import { expiryOf } from '../../../auth/identity.ts';
-import type { OperationCall, OperationHandler } from '../../../net/bus/rpc/operation.ts';
-import { operations, type OperationName, type RequestOf } from '../../../contracts/operations.ts';
-import { S3Error } from '../../../contracts/s3-errors.ts';
-import { identityOf } from '../access/access.ts';
-import { isAuthenticated } from '../access/bus-callers.ts';
-import { invalidRequest, mapHandlers, untyped, type Result, type ServiceParts } from '../handler.ts';
+import { keyIdOfArn } from '../../auth/access-keys.ts';
+import { expiryOf } from '../../auth/identity.ts';
+import type { OperationCall, OperationHandler } from '../../net/bus/rpc/operation.ts';
+import { operations, type OperationName, type RequestOf } from '../../contracts/operations.ts';
+import { S3Error } from '../../contracts/s3-errors.ts';
+import { identityOf } from '../../s3/service/access/access.ts';
+import { isAuthenticated } from '../../s3/service/access/bus-callers.ts';
+import {
+  invalidRequest,
+  mapHandlers,
+  untyped,
+  type Result,
+  type ServiceParts,
+} from '../../s3/service/handler.ts';
 import type { IamParts, IamSource } from './iam-parts.ts';
 
 export interface Administrator {

@@ -5,8 +5,8 @@
 //   1. Only a record with the field `iam` is changed. The others belong to the operators.
 //   2. A creation checks its caller and the limits again after its commit, so neither loses a race.
 
-import { IAM_TAGS_MAX, type IamTag } from '../../../contracts/iam.ts';
-import { S3Error } from '../../../contracts/s3-errors.ts';
+import { IAM_TAGS_MAX, type IamTag } from '../../contracts/iam.ts';
+import { S3Error } from '../../contracts/s3-errors.ts';
 import type { Administrator } from './administrator.ts';
 
 const DEFAULT_PAGE_ENTRIES = 100;

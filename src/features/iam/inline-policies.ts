@@ -5,20 +5,20 @@
 //      do for the roles and keys of operators. It is never absent, which would mean every right.
 //   2. No policy grants the admin API.
 
-import { ADMIN_ACTION } from '../../../auth/operator-keys.ts';
+import { ADMIN_ACTION } from '../../auth/operator-keys.ts';
 import {
   openDocument,
   parseIdentityPolicy,
   PolicyProblem,
   VERSION_WITH_VARIABLES,
-} from '../../../auth/policy/document.ts';
-import { openEnforceable } from '../../../auth/policy/enforceable.ts';
-import { refuseDerivedNames } from '../../../auth/policy/snapshot-names.ts';
-import type { TextMatcher } from '../../../auth/policy/statement.ts';
-import { isNestedTooDeeply } from '../../../contracts/document-limits.ts';
-import type { IamIdentity } from '../../../contracts/iam.ts';
-import { S3Error } from '../../../contracts/s3-errors.ts';
-import { POLICY_STATEMENTS_MAX } from '../../../base/core/limits.ts';
+} from '../../auth/policy/document.ts';
+import { openEnforceable } from '../../auth/policy/enforceable.ts';
+import { refuseDerivedNames } from '../../auth/policy/snapshot-names.ts';
+import type { TextMatcher } from '../../auth/policy/statement.ts';
+import { isNestedTooDeeply } from '../../contracts/document-limits.ts';
+import type { IamIdentity } from '../../contracts/iam.ts';
+import { S3Error } from '../../contracts/s3-errors.ts';
+import { POLICY_STATEMENTS_MAX } from '../../base/core/limits.ts';
 import type { Administrator } from './administrator.ts';
 import {
   changeEntity,

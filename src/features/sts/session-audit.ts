@@ -5,14 +5,14 @@
 //   2. A flood of refusals does not flood the log. The metric counts all of them, and the next line says how
 //      many were left out.
 
-import { addressOf, type OperationCall } from '../../../net/bus/rpc/operation.ts';
-import type { OpenedSession } from '../../../auth/sessions/session-tokens.ts';
-import { parseRoleArn } from '../../../contracts/roles.ts';
-import { s3ErrorOf } from '../../../contracts/s3-error-of.ts';
-import type { Clock } from '../../../base/platform/clock.ts';
-import type { LogFields, Logger } from '../../../base/platform/log.ts';
-import type { CounterMetric, Metrics } from '../../../base/platform/metrics.ts';
-import { TokenBucket } from '../../rate-limits/token-bucket.ts';
+import { addressOf, type OperationCall } from '../../net/bus/rpc/operation.ts';
+import type { OpenedSession } from '../../auth/sessions/session-tokens.ts';
+import { parseRoleArn } from '../../contracts/roles.ts';
+import { s3ErrorOf } from '../../contracts/s3-error-of.ts';
+import type { Clock } from '../../base/platform/clock.ts';
+import type { LogFields, Logger } from '../../base/platform/log.ts';
+import type { CounterMetric, Metrics } from '../../base/platform/metrics.ts';
+import { TokenBucket } from '../../s3/rate-limits/token-bucket.ts';
 
 const LOGGED_REFUSALS = { rate: 10, burst: 200 };
 

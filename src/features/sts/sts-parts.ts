@@ -1,10 +1,10 @@
 // The dependencies of the operations that issue sessions.
 
-import type { CredentialSource } from '../../../auth/credentials.ts';
-import type { Sessions } from '../../../auth/sessions/sessions.ts';
-import type { RoleTable } from '../../../contracts/roles.ts';
-import { S3Error } from '../../../contracts/s3-errors.ts';
-import type { VerifyWebIdentity } from '../../../contracts/web-identity.ts';
+import type { CredentialSource } from '../../auth/credentials.ts';
+import type { Sessions } from '../../auth/sessions/sessions.ts';
+import type { RoleTable } from '../../contracts/roles.ts';
+import { S3Error } from '../../contracts/s3-errors.ts';
+import type { VerifyWebIdentity } from '../../contracts/web-identity.ts';
 import type { SessionAudit } from './session-audit.ts';
 
 export interface StsParts {

@@ -1,15 +1,15 @@
 // The handlers of the STS operations. issue.ts makes their decisions.
 
-import type { OpenedSession } from '../../../auth/sessions/session-tokens.ts';
-import type { OperationCall, OperationHandler } from '../../../net/bus/rpc/operation.ts';
-import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
-import { providerArn } from '../../../contracts/roles.ts';
-import { S3Error } from '../../../contracts/s3-errors.ts';
-import { assumedRoleId, federatedUserArn, type FederatedUser } from '../../../contracts/sessions.ts';
-import type { WebIdentity } from '../../../contracts/web-identity.ts';
-import { present } from '../../../base/core/assert.ts';
-import { identityOf } from '../access/access.ts';
-import { resultHandlers, type ServiceParts } from '../handler.ts';
+import type { OpenedSession } from '../../auth/sessions/session-tokens.ts';
+import type { OperationCall, OperationHandler } from '../../net/bus/rpc/operation.ts';
+import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
+import { providerArn } from '../../contracts/roles.ts';
+import { S3Error } from '../../contracts/s3-errors.ts';
+import { assumedRoleId, federatedUserArn, type FederatedUser } from '../../contracts/sessions.ts';
+import type { WebIdentity } from '../../contracts/web-identity.ts';
+import { present } from '../../base/core/assert.ts';
+import { identityOf } from '../../s3/service/access/access.ts';
+import { resultHandlers, type ServiceParts } from '../../s3/service/handler.ts';
 import { assumeRole, assumeRoleAsWebIdentity, federatedSession, keySession, roleNamedBy } from './issue.ts';
 import { sessionPolicyOf } from './session-policy.ts';
 import { requireSts, type StsSource } from './sts-parts.ts';

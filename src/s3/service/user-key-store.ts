@@ -1,7 +1,7 @@
 // Declares what the service needs from the store of the keys that tenants manage (cluster/user-keys.ts).
 
-import type { AccessKeyRecord } from '../../../contracts/records.ts';
-import type { AssumedRole } from '../../../contracts/sessions.ts';
+import type { AccessKeyRecord } from '../../contracts/records.ts';
+import type { AssumedRole } from '../../contracts/sessions.ts';
 
 /** What signed a request: a long-lived key, or the session of a role. */
 export type KeyCaller = { readonly account: string } & (

@@ -1,17 +1,17 @@
-// Handles the replication rules of a bucket and the site operations. src/features/replication/ does the
-// copying.
+// Handles the replication rules of a bucket and the site operations.
 
-import type { ReplicationRule } from '../../../contracts/bucket-settings.ts';
-import type { RequestOf } from '../../../contracts/operations.ts';
-import { destinationOf } from '../../../contracts/replica.ts';
-import { invalidArgument, S3Error } from '../../../contracts/s3-errors.ts';
-import { onBucket, storeSetting, requiredSetting } from '../bucket-settings.ts';
-import { type ServiceParts, type SiteService, resultHandlers, invalidRequest } from '../handler.ts';
-import { requireInstaller } from './permissions.ts';
+import type { ReplicationRule } from '../../contracts/bucket-settings.ts';
+import type { RequestOf } from '../../contracts/operations.ts';
+import { destinationOf } from '../../contracts/replica.ts';
+import { invalidArgument, S3Error } from '../../contracts/s3-errors.ts';
+import { onBucket, storeSetting, requiredSetting } from '../../s3/service/bucket-settings.ts';
+import { type ServiceParts, resultHandlers, invalidRequest } from '../../s3/service/handler.ts';
+import { requireInstaller } from '../../s3/service/replication/permissions.ts';
+import type { Sites } from './sites/replication-sites.ts';
 
 type Given = RequestOf<'PutBucketReplication'>['ReplicationConfiguration'];
 
-export const replicationOperations = (parts: ServiceParts) => ({
+export const replicationOperations = (parts: ServiceParts, sites: Sites) => ({
   ...onBucket(parts, {
     GetBucketReplication: (bucket) => ({
       ReplicationConfiguration: requiredSetting(
@@ -28,7 +28,7 @@ export const replicationOperations = (parts: ServiceParts) => ({
       const given = request.ReplicationConfiguration;
       checkRules(given);
       const installer = await requireInstaller(parts, call, bucket, given);
-      const Rules = await sitesOf(parts).access.admit(bucket, installer, given.Rules);
+      const Rules = await sites.access.admit(bucket, installer, given.Rules);
       // Only now do the ARNs of one destination have the same text.
       requireDistinctPriorities(Rules);
       return storeSetting(parts, bucket, 'replication', { ...given, Rules });
@@ -36,20 +36,15 @@ export const replicationOperations = (parts: ServiceParts) => ({
     DeleteBucketReplication: (bucket) => storeSetting(parts, bucket, 'replication', undefined),
   }),
   ...resultHandlers({
-    AdminAddSite: (request) => sitesOf(parts).admin.add(request),
-    AdminSetSite: (request) => sitesOf(parts).admin.set(request),
-    AdminListSites: () => sitesOf(parts).admin.list(),
+    AdminAddSite: (request) => sites.admin.add(request),
+    AdminSetSite: (request) => sites.admin.set(request),
+    AdminListSites: () => sites.admin.list(),
     AdminRemoveSite: async (request) => {
-      await sitesOf(parts).admin.remove(request);
+      await sites.admin.remove(request);
       return {};
     },
   }),
 });
-
-function sitesOf({ sites }: ServiceParts): SiteService {
-  if (sites === undefined) throw invalidRequest('This service has no replication sites.');
-  return sites;
-}
 
 function checkRules(given: Given): void {
   const ids = new Set<string>();

@@ -1,8 +1,8 @@
 // Finds the record of a user that CreateUser has created (`userRecordId` of contracts/iam.ts).
 
-import { principalArnOf } from '../../../auth/credentials.ts';
-import { userRecordId } from '../../../contracts/iam.ts';
-import type { AccessKeyRecord } from '../../../contracts/records.ts';
+import { principalArnOf } from '../../auth/credentials.ts';
+import { userRecordId } from '../../contracts/iam.ts';
+import type { AccessKeyRecord } from '../../contracts/records.ts';
 import type { Administrator } from './administrator.ts';
 import { alreadyExists, type Slot } from './entities.ts';
 

@@ -1,11 +1,11 @@
 // The dependencies of the IAM operations.
 
-import type { CredentialSource } from '../../../auth/credentials.ts';
-import type { RequestOf } from '../../../contracts/operations.ts';
-import type { AccessKeyRecord } from '../../../contracts/records.ts';
-import type { NameInAccount, ProviderTable, RoleRecord, RoleTable } from '../../../contracts/roles.ts';
-import type { Logger } from '../../../base/platform/log.ts';
-import type { Random } from '../../../base/platform/random.ts';
+import type { CredentialSource } from '../../auth/credentials.ts';
+import type { RequestOf } from '../../contracts/operations.ts';
+import type { AccessKeyRecord } from '../../contracts/records.ts';
+import type { NameInAccount, ProviderTable, RoleRecord, RoleTable } from '../../contracts/roles.ts';
+import type { Logger } from '../../base/platform/log.ts';
+import type { Random } from '../../base/platform/random.ts';
 import type { KeyUses } from './key-uses.ts';
 
 /** The records of access keys and of users (metadata/tables/key-tables.ts). */

@@ -1,17 +1,12 @@
 // Handles the IAM operations on OIDC providers. None of them sends a request to the provider.
 
-import { namesProvider } from '../../../auth/policy/trust-policy.ts';
-import { trustStatementsOf } from '../../../auth/policy/trust.ts';
-import { CLIENT_IDS_MAX } from '../../../contracts/iam.ts';
-import type { RequestOf } from '../../../contracts/operations.ts';
-import {
-  parseProviderArn,
-  providerArn,
-  PROVIDERS_MAX,
-  type ProviderRecord,
-} from '../../../contracts/roles.ts';
-import { isS3Error, S3Error } from '../../../contracts/s3-errors.ts';
-import type { Result, ServiceParts } from '../handler.ts';
+import { namesProvider } from '../../auth/policy/trust-policy.ts';
+import { trustStatementsOf } from '../../auth/policy/trust.ts';
+import { CLIENT_IDS_MAX } from '../../contracts/iam.ts';
+import type { RequestOf } from '../../contracts/operations.ts';
+import { parseProviderArn, providerArn, PROVIDERS_MAX, type ProviderRecord } from '../../contracts/roles.ts';
+import { isS3Error, S3Error } from '../../contracts/s3-errors.ts';
+import type { Result, ServiceParts } from '../../s3/service/handler.ts';
 import { administratorHandlers, type Administrator } from './administrator.ts';
 import {
   changeEntity,

@@ -3,11 +3,11 @@
 // As at AWS, the inline policy and the managed policies add up, and the session gets what both their sum and
 // its role allow.
 
-import { managedStatement } from '../../../auth/iam/grants.ts';
-import { PolicyProblem, VERSION_WITH_VARIABLES } from '../../../auth/policy/document.ts';
-import { openEnforceable } from '../../../auth/policy/enforceable.ts';
-import type { RequestOf } from '../../../contracts/operations.ts';
-import { S3Error } from '../../../contracts/s3-errors.ts';
+import { managedStatement } from '../../auth/iam/grants.ts';
+import { PolicyProblem, VERSION_WITH_VARIABLES } from '../../auth/policy/document.ts';
+import { openEnforceable } from '../../auth/policy/enforceable.ts';
+import type { RequestOf } from '../../contracts/operations.ts';
+import { S3Error } from '../../contracts/s3-errors.ts';
 
 type Policies = Pick<RequestOf<'AssumeRole'>, 'Policy' | 'PolicyArns'>;
 

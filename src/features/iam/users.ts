@@ -1,16 +1,16 @@
-// Handles the IAM operations on users. ../user-keys/ handles those that change their access keys.
+// Handles the IAM operations on users. ../../s3/service/user-keys/ handles those that change their access keys.
 
-import { principalArnOf } from '../../../auth/credentials.ts';
-import type { OperationCall } from '../../../net/bus/rpc/operation.ts';
-import { userIdOf, userRecordId } from '../../../contracts/iam.ts';
-import { isFirstKeyOf } from '../../../contracts/key-derivation.ts';
-import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
-import type { AccessKeyRecord } from '../../../contracts/records.ts';
-import { S3Error } from '../../../contracts/s3-errors.ts';
-import { ACCESS_KEYS_MAX } from '../../../base/core/limits.ts';
-import { identityOf } from '../access/access.ts';
-import { resultHandlers, type Result, type ServiceParts } from '../handler.ts';
-import { authorizedKeys } from '../user-keys/operations.ts';
+import { principalArnOf } from '../../auth/credentials.ts';
+import type { OperationCall } from '../../net/bus/rpc/operation.ts';
+import { userIdOf, userRecordId } from '../../contracts/iam.ts';
+import { isFirstKeyOf } from '../../contracts/key-derivation.ts';
+import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
+import type { AccessKeyRecord } from '../../contracts/records.ts';
+import { S3Error } from '../../contracts/s3-errors.ts';
+import { ACCESS_KEYS_MAX } from '../../base/core/limits.ts';
+import { identityOf } from '../../s3/service/access/access.ts';
+import { resultHandlers, type Result, type ServiceParts } from '../../s3/service/handler.ts';
+import { authorizedKeys } from './access-keys.ts';
 import { administratorHandlers, administratorOf, type Administrator } from './administrator.ts';
 import {
   alreadyExists,

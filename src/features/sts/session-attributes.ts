@@ -7,21 +7,21 @@
 //   1. A session cannot change or drop its source identity or a transitive tag by assuming another role.
 //   2. No message repeats a key or a value, because messages are logged.
 
-import { isObject } from '../../../auth/policy/document.ts';
-import type { RequestValues } from '../../../auth/policy/pattern.ts';
-import { SET_SOURCE_IDENTITY, TAG_SESSION } from '../../../auth/policy/trust-policy.ts';
-import type { RequestOf } from '../../../contracts/operations.ts';
-import { isS3Error, S3Error } from '../../../contracts/s3-errors.ts';
+import { isObject } from '../../auth/policy/document.ts';
+import type { RequestValues } from '../../auth/policy/pattern.ts';
+import { SET_SOURCE_IDENTITY, TAG_SESSION } from '../../auth/policy/trust-policy.ts';
+import type { RequestOf } from '../../contracts/operations.ts';
+import { isS3Error, S3Error } from '../../contracts/s3-errors.ts';
 import {
   SESSION_NAME,
   SESSION_TAGS_MAX,
   sessionTagValue,
   type SessionAttributes,
   type SessionTag,
-} from '../../../contracts/sessions.ts';
-import type { WebIdentity } from '../../../contracts/web-identity.ts';
-import { TAG_KEY_CHARACTERS_MAX, TAG_VALUE_CHARACTERS_MAX } from '../../../base/core/limits.ts';
-import { isTagText } from '../tagging/tags.ts';
+} from '../../contracts/sessions.ts';
+import type { WebIdentity } from '../../contracts/web-identity.ts';
+import { TAG_KEY_CHARACTERS_MAX, TAG_VALUE_CHARACTERS_MAX } from '../../base/core/limits.ts';
+import { isTagText } from '../../s3/service/tagging/tags.ts';
 
 /** Of all keys and values. The access keys and snapshot schedules of a session store its tags. */
 const TAGS_CHARS_MAX = 4_096;

@@ -7,21 +7,25 @@
 //   2. A run has the permissions that the schedule's creator has at that time.
 //   3. A refusal is recorded in the schedule and ends the run of that interval. Any other failure is retried.
 
-import { isS3Error, type S3Error } from '../../../contracts/s3-errors.ts';
-import type { ScheduleRecord, ScheduleRun } from '../../../contracts/snapshot-schedules.ts';
-import type { SnapshotBucket } from '../../../contracts/snapshots.ts';
-import { s3ErrorOf } from '../../../contracts/s3-error-of.ts';
-import { messageOf } from '../../../base/core/errors.ts';
-import { DAY_MS, type Clock } from '../../../base/platform/clock.ts';
-import type { Logger } from '../../../base/platform/log.ts';
-import type { CounterMetric, Metrics } from '../../../base/platform/metrics.ts';
-import { isRefusal } from '../access/current-view.ts';
-import { definedFields, invalidRequest, type ServiceParts } from '../handler.ts';
-import { operatorCaller, tenantCaller, type SnapshotCaller } from './caller.ts';
-import { deleteSnapshot, lockDaysOf, lockLimitMessage } from './locks.ts';
-import { CLOCK_DIFFERENCE_MAX_MS, expiredSnapshots, isDue } from './schedule-rules.ts';
-import { snapshotPartsOf, type SnapshotParts } from './snapshot-parts.ts';
-import { takeSnapshot } from './take-snapshot.ts';
+import { isS3Error, type S3Error } from '../../contracts/s3-errors.ts';
+import type { ScheduleRecord, ScheduleRun } from '../../contracts/snapshot-schedules.ts';
+import type { SnapshotBucket } from '../../contracts/snapshots.ts';
+import { s3ErrorOf } from '../../contracts/s3-error-of.ts';
+import { messageOf } from '../../base/core/errors.ts';
+import { DAY_MS, type Clock } from '../../base/platform/clock.ts';
+import type { Logger } from '../../base/platform/log.ts';
+import type { CounterMetric, Metrics } from '../../base/platform/metrics.ts';
+import { isRefusal } from '../../s3/service/access/current-view.ts';
+import { definedFields, invalidRequest, type ServiceParts } from '../../s3/service/handler.ts';
+import { operatorCaller, tenantCaller, type SnapshotCaller } from '../../s3/service/snapshots/caller.ts';
+import { deleteSnapshot, lockDaysOf, lockLimitMessage } from '../../s3/service/snapshots/locks.ts';
+import {
+  CLOCK_DIFFERENCE_MAX_MS,
+  expiredSnapshots,
+  isDue,
+} from '../../s3/service/snapshots/schedule-rules.ts';
+import { snapshotPartsOf, type SnapshotParts } from '../../s3/service/snapshots/snapshot-parts.ts';
+import { takeSnapshot } from '../../s3/service/snapshots/take-snapshot.ts';
 
 const CHECK_INTERVAL_MS = 5_000;
 /** The pause after this node has found that its clock is wrong. */

@@ -1,0 +1,83 @@
+// Lists the features of a storage node, and starts them.
+
+import { present } from '../base/core/assert.ts';
+import type { StatusFields } from '../cluster/node-status.ts';
+import type { Runtime } from '../contracts/config/node-settings.ts';
+import { startEvents } from '../features/events/start-events.ts';
+import { startFastReads } from '../features/fast-reads/start-fast-reads.ts';
+import type { Feature, FeatureContext, StartFeature } from '../features/feature.ts';
+import { startIam } from '../features/iam/start-iam.ts';
+import { startKeyAdmin } from '../features/keys/operations.ts';
+import { startOidc } from '../features/oidc/start-oidc.ts';
+import { startReplication } from '../features/replication/start-replication.ts';
+import { startRoles } from '../features/roles/start-roles.ts';
+import { startStorageConfig } from '../features/spinifex/start-storage-config.ts';
+import { startSts } from '../features/sts/start-sts.ts';
+import { startWebhooks } from '../features/webhooks/start-webhooks.ts';
+import type { OperationTable, ServiceParts } from '../s3/service/handler.ts';
+import type { Lifecycle } from './lifecycle.ts';
+
+/** The features start in this order, and stop in reverse. */
+const FEATURES = {
+  'key administration': startKeyAdmin,
+  roles: startRoles,
+  replication: startReplication,
+  webhooks: startWebhooks,
+  oidc: startOidc,
+  sts: startSts,
+  iam: startIam,
+  'storage config': startStorageConfig,
+  events: startEvents,
+  'fast reads': startFastReads,
+} satisfies Record<string, StartFeature>;
+
+type HandledBy<Result> = Result extends { handlers: (service: ServiceParts) => infer Table }
+  ? keyof Table
+  : never;
+
+/** The operations that the features handle. `createService` does not compile if one is missing. */
+export type FeatureOperation = HandledBy<ReturnType<(typeof FEATURES)[keyof typeof FEATURES]>>;
+
+export class Features {
+  readonly #lifecycle: Lifecycle;
+  readonly #running = new Map<StartFeature, { readonly name: string; readonly feature: Feature }>();
+
+  constructor(lifecycle: Lifecycle) {
+    this.#lifecycle = lifecycle;
+  }
+
+  async start(node: Omit<FeatureContext, 'started'>, runtime: Runtime): Promise<void> {
+    const context = { ...node, started: this.started };
+    for (const [name, start] of Object.entries<StartFeature>(FEATURES)) {
+      const feature = await this.#lifecycle.start(
+        name,
+        () => start(context, runtime),
+        async (started) => started.stop?.(),
+      );
+      this.#running.set(start, { name, feature });
+    }
+  }
+
+  async afterServing(): Promise<void> {
+    for (const { name, feature } of this.#running.values()) {
+      if (feature.afterServing !== undefined)
+        await this.#lifecycle.start(name, feature.afterServing, async (work) => work?.stop());
+    }
+  }
+
+  readonly started = <Result extends Feature>(start: StartFeature<Result>): Result =>
+    present(this.#running.get(start), `the result of ${start.name}`).feature as Result;
+
+  handlers(service: ServiceParts): Pick<OperationTable, FeatureOperation> {
+    return this.#merge((feature) => feature.handlers?.(service)) as Pick<OperationTable, FeatureOperation>;
+  }
+
+  status(): StatusFields {
+    return this.#merge((feature) => feature.status?.());
+  }
+
+  #merge(fieldsOf: (feature: Feature) => object | undefined): object {
+    const all = [...this.#running.values()].map(({ feature }) => fieldsOf(feature) ?? {});
+    return Object.fromEntries(all.flatMap((fields) => Object.entries(fields)));
+  }
+}
