@@ -4,7 +4,51 @@
 import type { S3ErrorCode } from './s3-errors.ts';
 import { object, type Fitting, type Members, type Shape } from './shape.ts';
 
-interface Declaration {
+/** What the request pipeline (s3/service/pipeline.ts) needs to know. It follows from the declared kind. */
+interface Traits {
+  /** It changes nothing, so a caller may repeat it, also at another node. */
+  readonly readOnly: boolean;
+  /** It accepts the name of a snapshot as its bucket. */
+  readonly readsSnapshots?: true;
+  /** Its reply reveals the objects under `Prefix`. */
+  readonly listsKeys?: true;
+  /** It may wait for long. Its caller is authenticated again afterwards, and its duration is no latency. */
+  readonly longPoll?: true;
+  /** It is refused while the metadata store is full. */
+  readonly addsRecords?: true;
+  /**
+   * Its reply need not wait until the view has this node's commits. PutObject of a write-once key has already
+   * waited (objects/commit/bucket-condition.ts), and UploadPart changes no object.
+   */
+  readonly skipsCommitWait?: true;
+  /** Its reply reveals the state of access keys other than the caller's. */
+  readonly revealsAccessKeys?: true;
+}
+
+const KINDS = {
+  read: { readOnly: true },
+  // For a snapshot, an operation that reads a bucket setting answers with the current one of the source.
+  'read-bucket-or-snapshot': { readOnly: true, readsSnapshots: true },
+  // ListMultipartUploads is one, because an upload that has left the list may have replaced an object.
+  'list-objects': { readOnly: true, readsSnapshots: true, listsKeys: true },
+  watch: { readOnly: true, listsKeys: true, longPoll: true },
+  'read-access-keys': { readOnly: true, revealsAccessKeys: true },
+  change: { readOnly: false },
+  'change-access-keys': { readOnly: false, revealsAccessKeys: true },
+  create: { readOnly: false, addsRecords: true },
+  upload: { readOnly: false, addsRecords: true, skipsCommitWait: true },
+} as const satisfies Record<string, Traits>;
+
+/** An operation that creates something with an owner must say whether anonymous callers may use it. */
+type Declaration = Fields &
+  ({ readonly kind: Exclude<keyof typeof KINDS, 'create'> } | { readonly needsAccount: string | false });
+
+interface Fields {
+  readonly kind: keyof typeof KINDS;
+  /** AWS's message, if anonymous callers are refused first, whatever policies and ACLs allow. */
+  readonly needsAccount?: string | false;
+  /** A gateway calls the node in its own process without a message (docs/decisions/0006-direct-calls.md). */
+  readonly direct?: true;
   /** What it does, in a sentence for callers. */
   readonly about: string;
   /** What S3 clients should know of it, for docs/s3-compatibility.md; `partly`: what is missing. */
@@ -23,12 +67,6 @@ interface Declaration {
   readonly status?: 202 | 204;
   /** The permission that it needs; some requests need more (required-actions.ts). */
   readonly action?: string;
-  /** Changes nothing: may be asked again, and of another node. */
-  readonly readOnly?: true;
-  /**
-   * It may wait for long. Its caller is authenticated again afterwards, and its duration is not a latency.
-   */
-  readonly longPoll?: true;
   /**
    * Its reply contains credentials. They are issued from a current view, and are not stored for idempotent
    * retries. The gateway sends them over plain HTTP only where it also accepts SSE-C keys that way.
@@ -47,7 +85,11 @@ interface Declaration {
   readonly reply: Members;
 }
 
-export interface DescribedOperation<Name extends string = string, Request = unknown, Reply = unknown> {
+export interface DescribedOperation<
+  Name extends string = string,
+  Request = unknown,
+  Reply = unknown,
+> extends Traits {
   /** AWS names in PascalCase, and `AdminStatus`. */
   readonly name: Name;
   readonly about: string;
@@ -63,8 +105,8 @@ export interface DescribedOperation<Name extends string = string, Request = unkn
   readonly replyDocument?: string;
   readonly status: number;
   readonly action?: string;
-  readonly readOnly: boolean;
-  readonly longPoll?: true;
+  readonly needsAccount: string | false;
+  readonly direct: boolean;
   readonly returnsSecret?: true;
   readonly takesBody: boolean;
   readonly returnsBody: boolean;
@@ -104,8 +146,9 @@ export function operation<const Name extends string, const D extends Declaration
     ...(everyNode === true ? {} : { queueGroup: QUEUE_GROUP }),
     ...inHttp(declaration),
     ...(action === undefined ? {} : { action }),
-    readOnly: declaration.readOnly ?? false,
-    ...(declaration.longPoll && { longPoll: true }),
+    ...KINDS[declaration.kind],
+    needsAccount: declaration.needsAccount ?? false,
+    direct: declaration.direct ?? false,
     ...(declaration.returnsSecret && { returnsSecret: true }),
     takesBody: declaration.takesBody ?? false,
     returnsBody: declaration.returnsBody ?? false,

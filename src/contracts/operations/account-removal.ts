@@ -10,9 +10,9 @@ const COUNT = [0, Number.MAX_SAFE_INTEGER] as const;
 const account = text(12, 'The account: twelve digits.', '^[0-9]{12}$');
 
 export const adminAccountRemovals = operation('AdminAccountRemovals', {
+  kind: 'read',
   about: 'Reports what locks keep of the accounts that Spinifex has marked as TERMINATING.',
   subject: 's3.admin.accountremovals',
-  readOnly: true,
   errors: ['ServiceUnavailable'],
   request: {},
   reply: {

@@ -17,6 +17,7 @@ import {
   VERSION_CHANGE_ERRORS,
   GRANT_ERRORS,
   cannedBucketAcl,
+  NO_ANONYMOUS_USE,
 } from './shared.ts';
 
 const owner = object({
@@ -54,17 +55,19 @@ const ofObjectAcl = {
 } as const;
 
 export const getBucketAcl = operation('GetBucketAcl', {
+  kind: 'read-bucket-or-snapshot',
   about: 'Returns the access control list of a bucket.',
   support: { remark: 'canonical ids are account ids' },
   http: 'GET bucket?acl',
   action: 's3:GetBucketAcl',
-  readOnly: true,
   errors: BUCKET_ERRORS,
   request: ofBucket,
   reply: { Owner: owner, Grants: list(100, grant).wrapping('Grant') },
 });
 
 export const putBucketAcl = operation('PutBucketAcl', {
+  kind: 'change',
+  needsAccount: NO_ANONYMOUS_USE,
   about: 'Sets the ACL of a bucket from a canned ACL, grant headers or a document.',
   http: 'PUT bucket?acl',
   action: 's3:PutBucketAcl',
@@ -88,10 +91,10 @@ export const putBucketAcl = operation('PutBucketAcl', {
 });
 
 export const getObjectAcl = operation('GetObjectAcl', {
+  kind: 'read-bucket-or-snapshot',
   about: 'Returns the access control list of an object.',
   http: 'GET object?acl',
   action: 's3:GetObjectAcl',
-  readOnly: true,
   errors: VERSION_READ_ERRORS,
   request: ofObjectAcl,
   reply: {
@@ -103,6 +106,8 @@ export const getObjectAcl = operation('GetObjectAcl', {
 });
 
 export const putObjectAcl = operation('PutObjectAcl', {
+  kind: 'change',
+  needsAccount: NO_ANONYMOUS_USE,
   about: 'Sets the ACL of an object from a canned ACL, grant headers or a document.',
   http: 'PUT object?acl',
   action: 's3:PutObjectAcl',

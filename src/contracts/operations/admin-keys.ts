@@ -53,6 +53,7 @@ const accessKey = {
 };
 
 export const adminCreateKey = operation('AdminCreateKey', {
+  kind: 'change',
   about: 'Creates an S3 access key, valid on every node at once.',
   subject: 's3.admin.createkey',
   errors: ['InsufficientStorage', 'InvalidRequest', 'ServiceUnavailable'],
@@ -72,6 +73,7 @@ export const adminCreateKey = operation('AdminCreateKey', {
 });
 
 export const adminKms = operation('AdminKms', {
+  kind: 'change',
   about: 'Lists or changes the KMS keys that encrypt objects (SSE-KMS).',
   subject: 's3.admin.kms',
   errors: ['InsufficientStorage', 'InvalidRequest', 'NotImplemented', 'ServiceUnavailable'],
@@ -129,10 +131,10 @@ export const adminKms = operation('AdminKms', {
 });
 
 export const adminKmsUse = operation('AdminKmsUse', {
+  kind: 'read',
   about:
     'Counts the data encrypted under a KMS key, which would be lost with the key. Scans all records in pages; add up their counts.',
   subject: 's3.admin.kmsuse',
-  readOnly: true,
   errors: ['InvalidRequest', 'NotImplemented', 'ServiceUnavailable'],
   request: {
     key: text([1, 2048], 'Id, ARN or alias.'),
@@ -156,9 +158,9 @@ export const adminKmsUse = operation('AdminKmsUse', {
 });
 
 export const adminListKeys = operation('AdminListKeys', {
+  kind: 'read',
   about: 'Lists access keys without their secrets. Keys of the configuration file are omitted.',
   subject: 's3.admin.listkeys',
-  readOnly: true,
   errors: ['ServiceUnavailable'],
   request: {
     access_key_id: text(128, 'Only this key, and its policy too.').optional(),
@@ -171,6 +173,7 @@ export const adminListKeys = operation('AdminListKeys', {
 });
 
 export const adminLimitKey = operation('AdminLimitKey', {
+  kind: 'change',
   about: 'Changes the permissions or expiry of an access key. Omitted fields are kept.',
   subject: 's3.admin.limitkey',
   errors: ['InsufficientStorage', 'InvalidRequest', 'ServiceUnavailable'],
@@ -184,6 +187,7 @@ export const adminLimitKey = operation('AdminLimitKey', {
 });
 
 export const adminRevokeKey = operation('AdminRevokeKey', {
+  kind: 'change',
   about: 'Permanently revokes an access key, and the keys that it created, on every node at once.',
   subject: 's3.admin.revokekey',
   errors: ['InsufficientStorage', 'InvalidRequest', 'ServiceUnavailable'],

@@ -77,10 +77,10 @@ const unavailableObjects = counter(
 ).optional();
 
 export const adminStatus = operation('AdminStatus', {
+  kind: 'read',
   about: 'Returns the status of a node, with the field names that Spinifex expects. Every node replies.',
   subject: 's3.admin.status',
   everyNode: true,
-  readOnly: true,
   errors: ['ServiceUnavailable'],
   request: {},
   reply: {
@@ -218,10 +218,10 @@ export const adminStatus = operation('AdminStatus', {
 });
 
 export const adminHealth = operation('AdminHealth', {
+  kind: 'read',
   about:
     'Reports how many more node failures the cluster tolerates right now, and why. Any node answers, after asking all the others.',
   subject: 's3.admin.health',
-  readOnly: true,
   errors: ['ServiceUnavailable'],
   request: {},
   reply: {
@@ -267,10 +267,10 @@ export const adminHealth = operation('AdminHealth', {
 });
 
 export const adminTraffic = operation('AdminTraffic', {
+  kind: 'read',
   about:
     'Reports the HTTP requests and repairs of the whole cluster in the last hour. Any node answers, also for nodes that are down.',
   subject: 's3.admin.traffic',
-  readOnly: true,
   errors: ['ServiceUnavailable'],
   request: {},
   reply: {
@@ -293,6 +293,7 @@ export const adminTraffic = operation('AdminTraffic', {
 });
 
 export const adminMaintenance = operation('AdminMaintenance', {
+  kind: 'change',
   about:
     'Reports on repair, scrubbing, orphan collection, lifecycle rules and metadata backups, and can start one of them. Every node replies.',
   subject: 's3.admin.maintenance',
@@ -350,6 +351,7 @@ export const adminMaintenance = operation('AdminMaintenance', {
 });
 
 export const adminMembership = operation('AdminMembership', {
+  kind: 'change',
   about:
     'Lists or changes the nodes that store shards. Every node replies on the general subject, so send a change to one node.',
   subject: 's3.admin.membership',

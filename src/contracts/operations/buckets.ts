@@ -11,6 +11,7 @@ import {
   continuationToken,
   cannedBucketAcl,
   objectOwnership,
+  NO_ANONYMOUS_USE,
 } from './shared.ts';
 
 const owner = identity('Owner of what is listed.');
@@ -18,11 +19,11 @@ const owner = identity('Owner of what is listed.');
 const bucketArn = text(256, 'Amazon resource name of the bucket.');
 
 export const listBuckets = operation('ListBuckets', {
+  kind: 'read',
   about: 'Lists the buckets of the calling account.',
   support: { remark: 'at most 4000 a page' },
   http: 'GET service',
   action: 's3:ListAllMyBuckets',
-  readOnly: true,
   errors: ['AccessDenied', 'InvalidArgument'],
   replyDocument: 'ListAllMyBucketsResult',
   request: {
@@ -54,6 +55,8 @@ export const listBuckets = operation('ListBuckets', {
 });
 
 export const createBucket = operation('CreateBucket', {
+  kind: 'create',
+  needsAccount: NO_ANONYMOUS_USE,
   about: 'Creates a bucket for the calling account.',
   http: 'PUT bucket',
   action: 's3:CreateBucket',
@@ -107,10 +110,10 @@ export const createBucket = operation('CreateBucket', {
 });
 
 export const headBucket = operation('HeadBucket', {
+  kind: 'read-bucket-or-snapshot',
   about: 'Reports whether a bucket exists and may be used.',
   http: 'HEAD bucket',
   action: 's3:ListBucket',
-  readOnly: true,
   errors: BUCKET_ERRORS,
   request: ofBucket,
   reply: {
@@ -121,6 +124,7 @@ export const headBucket = operation('HeadBucket', {
 });
 
 export const deleteBucket = operation('DeleteBucket', {
+  kind: 'change',
   about: 'Deletes an empty bucket.',
   support: { remark: 'aborts open uploads; configured buckets: 403' },
   http: 'DELETE bucket',
@@ -131,10 +135,10 @@ export const deleteBucket = operation('DeleteBucket', {
 });
 
 export const getBucketLocation = operation('GetBucketLocation', {
+  kind: 'read-bucket-or-snapshot',
   about: 'Returns the region of a bucket.',
   http: 'GET bucket?location',
   action: 's3:GetBucketLocation',
-  readOnly: true,
   errors: BUCKET_ERRORS,
   request: ofBucket,
   reply: { LocationConstraint: text(64, 'Region; absent for us-east-1, as at AWS.').optional() },

@@ -30,10 +30,10 @@ const corsRule = (leastAgeS: number) =>
   );
 
 export const getBucketCors = operation('GetBucketCors', {
+  kind: 'read-bucket-or-snapshot',
   about: 'Reads the CORS configuration of a bucket.',
   http: 'GET bucket?cors',
   action: 's3:GetBucketCORS',
-  readOnly: true,
   errors: [...BUCKET_ERRORS, 'NoSuchCORSConfiguration'],
   request: ofBucket,
   replyDocument: 'CORSConfiguration',
@@ -41,6 +41,7 @@ export const getBucketCors = operation('GetBucketCors', {
 });
 
 export const putBucketCors = operation('PutBucketCors', {
+  kind: 'change',
   about: 'Sets the CORS configuration of a bucket.',
   support: { remark: '100 rules' },
   http: 'PUT bucket?cors',
@@ -59,6 +60,7 @@ export const putBucketCors = operation('PutBucketCors', {
 });
 
 export const deleteBucketCors = operation('DeleteBucketCors', {
+  kind: 'change',
   about: 'Deletes the CORS configuration of a bucket; succeeds if there is none.',
   http: 'DELETE bucket?cors',
   action: 's3:PutBucketCORS',
@@ -68,9 +70,9 @@ export const deleteBucketCors = operation('DeleteBucketCors', {
 });
 
 export const optionsObject = operation('OptionsObject', {
+  kind: 'read',
   about: 'Asks what a browser may do from another origin (CORS preflight). Needs no account.',
   support: { remark: 'the CORS preflight' },
-  readOnly: true,
   errors: [...BUCKET_ERRORS, 'AccessForbidden', 'BadRequest'],
   request: {
     Bucket: bucket,

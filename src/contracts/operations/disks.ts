@@ -7,6 +7,7 @@ import { flag, integer, list, object, oneOf, text } from '../shape.ts';
 const counter = (about: string) => integer(Number.MAX_SAFE_INTEGER, about);
 
 export const adminDisks = operation('AdminDisks', {
+  kind: 'change',
   about:
     'Lists the disks of a node, or adds, drains, removes or replaces one. Send it to the subject of that node.',
   subject: 's3.admin.disks',

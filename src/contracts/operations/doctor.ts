@@ -4,11 +4,11 @@ import { operation } from '../declaration.ts';
 import { flag, integer, list, object, oneOf, text } from '../shape.ts';
 
 export const adminDoctor = operation('AdminDoctor', {
+  kind: 'read',
   about:
     "Has a node check its machine and the ports of the cluster's other nodes. The request cannot name an address or a path. Every node replies.",
   subject: 's3.admin.doctor',
   everyNode: true,
-  readOnly: true,
   errors: ['ServiceUnavailable'],
   request: {
     clock_only: flag('Reply at once, without checks, so that the caller can compare clocks.').optional(),

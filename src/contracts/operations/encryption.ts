@@ -15,11 +15,11 @@ const configurationOf = <const Rule extends Members>(rule: Rule) =>
   ).document('ServerSideEncryptionConfiguration');
 
 export const getBucketEncryption = operation('GetBucketEncryption', {
+  kind: 'read-bucket-or-snapshot',
   about: 'Reads the default encryption of a bucket.',
   support: { remark: 'AES256 by default' },
   http: 'GET bucket?encryption',
   action: 's3:GetEncryptionConfiguration',
-  readOnly: true,
   errors: [...BUCKET_ERRORS, 'ServerSideEncryptionConfigurationNotFoundError'],
   request: ofBucket,
   reply: {
@@ -46,6 +46,7 @@ export const getBucketEncryption = operation('GetBucketEncryption', {
 });
 
 export const putBucketEncryption = operation('PutBucketEncryption', {
+  kind: 'change',
   about: 'Sets the default encryption of a bucket. Every object is encrypted with AES-256 in any case.',
   http: 'PUT bucket?encryption',
   action: 's3:PutEncryptionConfiguration',
@@ -76,6 +77,7 @@ export const putBucketEncryption = operation('PutBucketEncryption', {
 });
 
 export const deleteBucketEncryption = operation('DeleteBucketEncryption', {
+  kind: 'change',
   about: 'Deletes the default encryption of a bucket; succeeds if there is none.',
   support: { remark: 'SSE-C stays blocked if it was' },
   http: 'DELETE bucket?encryption',
@@ -86,6 +88,7 @@ export const deleteBucketEncryption = operation('DeleteBucketEncryption', {
 });
 
 export const updateObjectEncryption = operation('UpdateObjectEncryption', {
+  kind: 'change',
   about: 'Re-encrypts a version under another KMS key. Its ETag, time and other metadata are kept.',
   support: { remark: 'an object without a KMS key is rewritten on the server' },
   http: 'PUT object?encryption',

@@ -9,6 +9,7 @@ const counter = (about: string) => integer(Number.MAX_SAFE_INTEGER, about);
 const limit = (about: string) => number([1, 100_000], about);
 
 export const adminErasure = operation('AdminErasure', {
+  kind: 'change',
   about:
     'Reports the erasure codes in use, changes the code, and controls the re-encoding of stored objects. Any node answers.',
   subject: 's3.admin.erasure',

@@ -14,6 +14,7 @@ const rule = object({
 });
 
 export const adminFastReads = operation('AdminFastReads', {
+  kind: 'change',
   about:
     'Shows, replaces or removes the fast-read options of a bucket. Setting them needs an answer from every node, to verify that its release supports them.',
   subject: 's3.admin.fastreads',
@@ -41,6 +42,7 @@ export const adminFastReads = operation('AdminFastReads', {
 });
 
 export const adminConvertBucket = operation('AdminConvertBucket', {
+  kind: 'change',
   about:
     'Converts the stored objects of a bucket to full copies or to the erasure code, as its fast-read options say. Repeat the request to the same node until the state is `done`; without requests the conversion stops after 15 s.',
   subject: 's3.admin.convertbucket',

@@ -47,7 +47,7 @@ export function iamRead<const Name extends string, Request extends Members, Repl
   name: Name,
   declaration: { readonly about: string; readonly request: Request; readonly reply: Reply },
 ) {
-  return operation(name, { ...declaration, action: `iam:${name}`, readOnly: true, errors: READ_ERRORS });
+  return operation(name, { ...declaration, action: `iam:${name}`, kind: 'read', errors: READ_ERRORS });
 }
 
 /** `errors` are those beside the errors of every change. */
@@ -56,5 +56,10 @@ export function iamChange<const Name extends string, Request extends Members, Re
   declaration: { readonly about: string; readonly request: Request; readonly reply: Reply },
   ...errors: readonly S3ErrorCode[]
 ) {
-  return operation(name, { ...declaration, action: `iam:${name}`, errors: [...CHANGE_ERRORS, ...errors] });
+  return operation(name, {
+    ...declaration,
+    action: `iam:${name}`,
+    kind: 'change',
+    errors: [...CHANGE_ERRORS, ...errors],
+  });
 }

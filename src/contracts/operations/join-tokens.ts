@@ -18,6 +18,7 @@ const token = object({
 });
 
 export const adminCreateJoinToken = operation('AdminCreateJoinToken', {
+  kind: 'change',
   about:
     'Stores the digest of a join token. The caller generates the secret, and needs the cluster key to compute the digest.',
   subject: 's3.admin.createjointoken',
@@ -38,15 +39,16 @@ export const adminCreateJoinToken = operation('AdminCreateJoinToken', {
 });
 
 export const adminJoinTokens = operation('AdminJoinTokens', {
+  kind: 'read',
   about: 'Lists the join tokens, including those that ended in the last seven days.',
   subject: 's3.admin.jointokens',
-  readOnly: true,
   errors: ['ServiceUnavailable'],
   request: {},
   reply: { tokens: list(JOIN_TOKENS_MAX, token, 'The oldest first.') },
 });
 
 export const adminRevokeJoinToken = operation('AdminRevokeJoinToken', {
+  kind: 'change',
   about: 'Revokes a join token. A node that has joined with it stays a member.',
   subject: 's3.admin.revokejointoken',
   errors: ['InsufficientStorage', 'ServiceUnavailable'],

@@ -109,10 +109,10 @@ const minimumSize = text(
   .optional();
 
 export const getBucketLifecycleConfiguration = operation('GetBucketLifecycleConfiguration', {
+  kind: 'read-bucket-or-snapshot',
   about: 'Reads the lifecycle rules of a bucket.',
   http: 'GET bucket?lifecycle',
   action: 's3:GetLifecycleConfiguration',
-  readOnly: true,
   errors: [...BUCKET_ERRORS, 'NoSuchLifecycleConfiguration'],
   request: ofBucket,
   replyDocument: 'LifecycleConfiguration',
@@ -123,6 +123,7 @@ export const getBucketLifecycleConfiguration = operation('GetBucketLifecycleConf
 });
 
 export const putBucketLifecycleConfiguration = operation('PutBucketLifecycleConfiguration', {
+  kind: 'change',
   about: 'Replaces the lifecycle rules of a bucket.',
   support: { partly: 'transitions are stored but move no data' },
   http: 'PUT bucket?lifecycle',
@@ -139,6 +140,7 @@ export const putBucketLifecycleConfiguration = operation('PutBucketLifecycleConf
 });
 
 export const deleteBucketLifecycle = operation('DeleteBucketLifecycle', {
+  kind: 'change',
   about: 'Deletes the lifecycle rules of a bucket; succeeds if there is none.',
   http: 'DELETE bucket?lifecycle',
   action: 's3:PutLifecycleConfiguration',

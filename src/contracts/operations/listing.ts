@@ -49,10 +49,11 @@ const objectPage = {
 } as const;
 
 export const listObjectsV2 = operation('ListObjectsV2', {
+  kind: 'list-objects',
+  direct: true,
   about: 'Lists the objects of a bucket, page by page.',
   http: 'GET bucket?list-type',
   action: 's3:ListBucket',
-  readOnly: true,
   errors: [...BUCKET_ERRORS, 'InvalidArgument', 'ServiceUnavailable'],
   request: {
     ...ofBucket,
@@ -75,10 +76,11 @@ export const listObjectsV2 = operation('ListObjectsV2', {
 });
 
 export const listObjects = operation('ListObjects', {
+  kind: 'list-objects',
+  direct: true,
   about: 'Lists the objects of a bucket, version 1 of the API.',
   http: 'GET bucket',
   action: 's3:ListBucket',
-  readOnly: true,
   errors: [...BUCKET_ERRORS, 'InvalidArgument', 'ServiceUnavailable'],
   request: {
     ...ofBucket,
@@ -102,10 +104,11 @@ const listedVersion = {
 } as const;
 
 export const listObjectVersions = operation('ListObjectVersions', {
+  kind: 'list-objects',
+  direct: true,
   about: 'Lists the versions of all objects: by key, newest first.',
   http: 'GET bucket?versions',
   action: 's3:ListBucketVersions',
-  readOnly: true,
   errors: [...BUCKET_ERRORS, 'InvalidArgument', 'ServiceUnavailable'],
   request: {
     ...ofBucket,

@@ -27,10 +27,10 @@ const enabled = {
 };
 
 export const getBucketLogging = operation('GetBucketLogging', {
+  kind: 'read',
   about: 'Returns the access logging settings of a bucket.',
   http: 'GET bucket?logging',
   action: 's3:GetBucketLogging',
-  readOnly: true,
   errors: BUCKET_ERRORS,
   request: ofBucket,
   replyDocument: 'BucketLoggingStatus',
@@ -38,6 +38,7 @@ export const getBucketLogging = operation('GetBucketLogging', {
 });
 
 export const putBucketLogging = operation('PutBucketLogging', {
+  kind: 'change',
   about:
     'Sends access logs in AWS format to a bucket that the caller may write to. Best effort, within minutes.',
   support: { partly: 'no grants for the logs' },

@@ -48,15 +48,16 @@ const unreadable = {
 };
 
 export const adminListLost = operation('AdminListLost', {
+  kind: 'read',
   about: 'Checks the shards of the stored objects, and lists those that cannot be read. Any node answers.',
   subject: 's3.admin.listlost',
-  readOnly: true,
   errors: ['InvalidRequest', 'NoSuchBucket', 'ServiceUnavailable'],
   request: selection,
   reply: { objects: list(OBJECTS_MAX, object(unreadable), 'One entry for each record.'), next },
 });
 
 export const adminDiscardLost = operation('AdminDiscardLost', {
+  kind: 'change',
   about:
     'Checks the shards again, and permanently removes the objects that are lost, also under Object Lock and from locked snapshots. Any node answers.',
   subject: 's3.admin.discardlost',

@@ -7,6 +7,7 @@ const node = (about: string) => integer([1, 65_535], about);
 const nodes = (about: string) => list(65_535, node('Its id.'), about);
 
 export const adminMetadata = operation('AdminMetadata', {
+  kind: 'change',
   about:
     'Lists or changes the metadata members, which are the nodes that run a NATS server. A change continues in the background.',
   subject: 's3.admin.metadata',

@@ -7,11 +7,11 @@ import { flag, object, oneOf, text } from '../shape.ts';
 import { BUCKET_ERRORS, BUCKET_CHANGE_ERRORS } from './shared.ts';
 
 export const getBucketAccelerateConfiguration = operation('GetBucketAccelerateConfiguration', {
+  kind: 'read-bucket-or-snapshot',
   about: 'Reports that a bucket has no accelerated endpoint.',
   support: { partly: 'there is no accelerated endpoint' },
   http: 'GET bucket?accelerate',
   action: 's3:GetAccelerateConfiguration',
-  readOnly: true,
   errors: BUCKET_ERRORS,
   request: ofBucket,
   replyDocument: 'AccelerateConfiguration',
@@ -19,6 +19,7 @@ export const getBucketAccelerateConfiguration = operation('GetBucketAccelerateCo
 });
 
 export const putBucketAccelerateConfiguration = operation('PutBucketAccelerateConfiguration', {
+  kind: 'change',
   about: 'Accepts only disabled acceleration.',
   support: { partly: 'only `Suspended`' },
   http: 'PUT bucket?accelerate',
@@ -41,10 +42,10 @@ const payer = oneOf(
 );
 
 export const getBucketRequestPayment = operation('GetBucketRequestPayment', {
+  kind: 'read-bucket-or-snapshot',
   about: 'Returns who pays for requests to a bucket.',
   http: 'GET bucket?requestPayment',
   action: 's3:GetBucketRequestPayment',
-  readOnly: true,
   errors: BUCKET_ERRORS,
   request: ofBucket,
   replyDocument: 'RequestPaymentConfiguration',
@@ -52,6 +53,7 @@ export const getBucketRequestPayment = operation('GetBucketRequestPayment', {
 });
 
 export const putBucketRequestPayment = operation('PutBucketRequestPayment', {
+  kind: 'change',
   about: 'Sets who pays for requests to a bucket.',
   support: { remark: 'other accounts need `x-amz-request-payer`; there is no billing' },
   http: 'PUT bucket?requestPayment',
@@ -66,7 +68,7 @@ export const putBucketRequestPayment = operation('PutBucketRequestPayment', {
 
 /** AWS keeps many of these in a bucket, each with an id. Here are none, which is what a list says. */
 const listed = {
-  readOnly: true,
+  kind: 'read',
   errors: [...BUCKET_ERRORS, 'NoSuchConfiguration'],
   request: {
     ...ofBucket,

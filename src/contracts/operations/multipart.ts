@@ -94,6 +94,8 @@ const abortRule = {
 } as const;
 
 export const createMultipartUpload = operation('CreateMultipartUpload', {
+  kind: 'create',
+  needsAccount: 'Anonymous users cannot initiate multipart uploads. Please authenticate.',
   about: 'Starts a multipart upload.',
   aliases: ['s3.multipart.init'],
   http: 'POST object?uploads',
@@ -133,6 +135,8 @@ export const createMultipartUpload = operation('CreateMultipartUpload', {
 });
 
 export const uploadPart = operation('UploadPart', {
+  kind: 'upload',
+  direct: true,
   about: 'Stores one part of an upload, replacing any part with the same number.',
   aliases: ['s3.multipart.upload'],
   http: 'PUT object?uploadId',
@@ -151,6 +155,8 @@ export const uploadPart = operation('UploadPart', {
 });
 
 export const uploadPartCopy = operation('UploadPartCopy', {
+  kind: 'create',
+  needsAccount: false,
   about: 'Stores a part of an upload from an object, or a range of one.',
   http: 'PUT+copy object?uploadId',
   action: 's3:PutObject',
@@ -191,6 +197,7 @@ export const uploadPartCopy = operation('UploadPartCopy', {
 });
 
 export const completeMultipartUpload = operation('CompleteMultipartUpload', {
+  kind: 'change',
   about: 'Assembles uploaded parts into an object.',
   support: { remark: 'repeatable; over NATS an empty list means all parts' },
   aliases: ['s3.multipart.complete'],
@@ -248,6 +255,7 @@ export const completeMultipartUpload = operation('CompleteMultipartUpload', {
 });
 
 export const abortMultipartUpload = operation('AbortMultipartUpload', {
+  kind: 'change',
   about: 'Aborts an upload and deletes its parts.',
   aliases: ['s3.multipart.abort'],
   http: 'DELETE object?uploadId',
@@ -267,10 +275,10 @@ export const abortMultipartUpload = operation('AbortMultipartUpload', {
 });
 
 export const listParts = operation('ListParts', {
+  kind: 'read',
   about: 'Lists the parts of an upload.',
   http: 'GET object?uploadId',
   action: 's3:ListMultipartUploadParts',
-  readOnly: true,
   errors: [...OBJECT_ERRORS, 'NoSuchUpload'],
   request: {
     ...ofObject,
@@ -306,10 +314,10 @@ export const listParts = operation('ListParts', {
 });
 
 export const listMultipartUploads = operation('ListMultipartUploads', {
+  kind: 'list-objects',
   about: 'Lists the open multipart uploads of a bucket.',
   http: 'GET bucket?uploads',
   action: 's3:ListBucketMultipartUploads',
-  readOnly: true,
   errors: [...BUCKET_ERRORS, 'InvalidArgument', 'ServiceUnavailable'],
   request: {
     ...ofBucket,

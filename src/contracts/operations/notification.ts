@@ -48,10 +48,10 @@ const configurations = <Needed extends boolean>(Id: Shape<string, Needed>) => {
 };
 
 export const getBucketNotificationConfiguration = operation('GetBucketNotificationConfiguration', {
+  kind: 'read',
   about: 'Returns the event notifications of a bucket.',
   http: 'GET bucket?notification',
   action: 's3:GetBucketNotification',
-  readOnly: true,
   errors: BUCKET_ERRORS,
   request: ofBucket,
   replyDocument: 'NotificationConfiguration',
@@ -59,6 +59,7 @@ export const getBucketNotificationConfiguration = operation('GetBucketNotificati
 });
 
 export const putBucketNotificationConfiguration = operation('PutBucketNotificationConfiguration', {
+  kind: 'change',
   about: 'Sets the event notifications of a bucket; an empty configuration disables them.',
   support: { remark: '[to NATS and webhooks](events.md); others are refused or only stored' },
   http: 'PUT bucket?notification',

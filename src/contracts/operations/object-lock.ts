@@ -40,10 +40,10 @@ const lockConfiguration = {
 } as const;
 
 export const getObjectLockConfiguration = operation('GetObjectLockConfiguration', {
+  kind: 'read-bucket-or-snapshot',
   about: 'Returns the object lock configuration of a bucket.',
   http: 'GET bucket?object-lock',
   action: 's3:GetBucketObjectLockConfiguration',
-  readOnly: true,
   errors: [...BUCKET_ERRORS, 'ObjectLockConfigurationNotFoundError', 'ServiceUnavailable'],
   request: ofBucket,
   reply: {
@@ -52,6 +52,7 @@ export const getObjectLockConfiguration = operation('GetObjectLockConfiguration'
 });
 
 export const putObjectLockConfiguration = operation('PutObjectLockConfiguration', {
+  kind: 'change',
   about: 'Enables Object Lock on a bucket and sets its default retention.',
   support: { remark: 'also for existing buckets with versioning' },
   http: 'PUT bucket?object-lock',
@@ -77,10 +78,10 @@ export const putObjectLockConfiguration = operation('PutObjectLockConfiguration'
 });
 
 export const getObjectRetention = operation('GetObjectRetention', {
+  kind: 'read-bucket-or-snapshot',
   about: 'Returns the retention of a version.',
   http: 'GET object?retention',
   action: 's3:GetObjectRetention',
-  readOnly: true,
   errors: [...VERSION_READ_ERRORS, 'InvalidRequest', 'NoSuchObjectLockConfiguration'],
   request: { ...ofObject, VersionId: lockedVersion },
   reply: {
@@ -95,6 +96,7 @@ export const getObjectRetention = operation('GetObjectRetention', {
 });
 
 export const putObjectRetention = operation('PutObjectRetention', {
+  kind: 'change',
   about: 'Sets, extends or removes the retention of a version.',
   support: { remark: 'both modes; an empty document removes it' },
   http: 'PUT object?retention',
@@ -119,10 +121,10 @@ export const putObjectRetention = operation('PutObjectRetention', {
 });
 
 export const getObjectLegalHold = operation('GetObjectLegalHold', {
+  kind: 'read-bucket-or-snapshot',
   about: 'Reports whether a version has a legal hold.',
   http: 'GET object?legal-hold',
   action: 's3:GetObjectLegalHold',
-  readOnly: true,
   errors: [...VERSION_READ_ERRORS, 'InvalidRequest', 'NoSuchObjectLockConfiguration'],
   request: { ...ofObject, VersionId: lockedVersion },
   reply: {
@@ -134,6 +136,7 @@ export const getObjectLegalHold = operation('GetObjectLegalHold', {
 });
 
 export const putObjectLegalHold = operation('PutObjectLegalHold', {
+  kind: 'change',
   about: 'Places or lifts the legal hold of a version.',
   http: 'PUT object?legal-hold',
   action: 's3:PutObjectLegalHold',

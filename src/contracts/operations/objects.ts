@@ -49,6 +49,8 @@ const copyObjectResult = object(
 );
 
 export const putObject = operation('PutObject', {
+  kind: 'upload',
+  direct: true,
   about: 'Stores an object under a key, replacing the current one.',
   support: { remark: 'conditions, checksums, tags, ACL, SSE-C and SSE-KMS, object lock' },
   http: 'PUT object',
@@ -88,6 +90,8 @@ export const putObject = operation('PutObject', {
 });
 
 export const copyObject = operation('CopyObject', {
+  kind: 'create',
+  needsAccount: 'Anonymous users cannot copy objects. Please authenticate.',
   about: 'Creates a copy of an object.',
   support: { partly: 'moves no data; keeps ETag and parts' },
   http: 'PUT+copy object',
@@ -137,6 +141,7 @@ export const copyObject = operation('CopyObject', {
 });
 
 export const deleteObject = operation('DeleteObject', {
+  kind: 'change',
   about: 'Deletes an object; succeeds if there is none.',
   support: { remark: 'conditions on entity tag, time and size; no MFA' },
   http: 'DELETE object',
@@ -186,6 +191,7 @@ export const deleteObject = operation('DeleteObject', {
 });
 
 export const deleteObjects = operation('DeleteObjects', {
+  kind: 'change',
   about: 'Deletes up to 1000 objects, each with its own outcome.',
   support: { remark: '1000 keys, with versions and conditions for each' },
   http: 'POST bucket?delete',
@@ -247,12 +253,12 @@ export const deleteObjects = operation('DeleteObjects', {
 });
 
 export const restoreObject = operation('RestoreObject', {
+  kind: 'read',
   about: 'Restores an archived object. Always fails, because no object is archived.',
   support: { partly: 'always 403: archive classes are refused when written' },
   http: 'POST object?restore',
   status: 202,
   action: 's3:RestoreObject',
-  readOnly: true,
   errors: [...VERSION_READ_ERRORS, 'InvalidObjectState'],
   request: {
     ...ofObject,

@@ -70,6 +70,7 @@ const settings = {
 };
 
 export const adminAddOidcProvider = operation('AdminAddOidcProvider', {
+  kind: 'change',
   about: 'Registers an OpenID Connect provider for an account, without contacting it.',
   subject: 's3.admin.addoidcprovider',
   errors: CHANGE_ERRORS,
@@ -78,6 +79,7 @@ export const adminAddOidcProvider = operation('AdminAddOidcProvider', {
 });
 
 export const adminSetOidcProvider = operation('AdminSetOidcProvider', {
+  kind: 'change',
   about: 'Changes the named settings of an OpenID Connect provider. Existing sessions continue.',
   subject: 's3.admin.setoidcprovider',
   errors: CHANGE_ERRORS,
@@ -95,15 +97,16 @@ export const adminSetOidcProvider = operation('AdminSetOidcProvider', {
 });
 
 export const adminListOidcProviders = operation('AdminListOidcProviders', {
+  kind: 'read',
   about: 'Lists the OpenID Connect providers of one account, or of all.',
   subject: 's3.admin.listoidcproviders',
-  readOnly: true,
   errors: ['ServiceUnavailable'],
   request: { account: account.optional() },
   reply: { providers: list(LISTED_MAX, object(settings), 'In the order of their ARNs.') },
 });
 
 export const adminRemoveOidcProvider = operation('AdminRemoveOidcProvider', {
+  kind: 'change',
   about: 'Removes an OpenID Connect provider, and ends all sessions that came from its tokens.',
   subject: 's3.admin.removeoidcprovider',
   errors: CHANGE_ERRORS,
@@ -112,6 +115,7 @@ export const adminRemoveOidcProvider = operation('AdminRemoveOidcProvider', {
 });
 
 export const adminTestOidcProvider = operation('AdminTestOidcProvider', {
+  kind: 'change',
   about: 'Contacts an OpenID Connect provider from the node that answers, and reports what it observed.',
   subject: 's3.admin.testoidcprovider',
   errors: ['InvalidRequest', 'ServiceUnavailable'],

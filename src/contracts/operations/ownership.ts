@@ -12,16 +12,19 @@ const ownershipControlsRule = object({
 const ownershipControls = object({ Rules: list([1, 1], ownershipControlsRule).element('Rule') });
 
 export const getBucketOwnershipControls = operation('GetBucketOwnershipControls', {
+  kind: 'read-bucket-or-snapshot',
+  needsAccount: 's3:GetBucketOwnershipControls does not support Anonymous requests!',
   about: 'Returns who owns new objects of a bucket.',
   http: 'GET bucket?ownershipControls',
   action: 's3:GetBucketOwnershipControls',
-  readOnly: true,
   errors: [...BUCKET_ERRORS, 'OwnershipControlsNotFoundError'],
   request: ofBucket,
   reply: { OwnershipControls: ownershipControls.document('OwnershipControls') },
 });
 
 export const putBucketOwnershipControls = operation('PutBucketOwnershipControls', {
+  kind: 'change',
+  needsAccount: 's3:PutBucketOwnershipControls does not support Anonymous requests!',
   about: 'Sets who owns new objects of a bucket, and whether ACLs apply.',
   http: 'PUT bucket?ownershipControls',
   action: 's3:PutBucketOwnershipControls',
@@ -35,6 +38,8 @@ export const putBucketOwnershipControls = operation('PutBucketOwnershipControls'
 });
 
 export const deleteBucketOwnershipControls = operation('DeleteBucketOwnershipControls', {
+  kind: 'change',
+  needsAccount: 's3:PutBucketOwnershipControls does not support Anonymous requests!',
   about: 'Deletes the ownership controls of a bucket.',
   http: 'DELETE bucket?ownershipControls',
   action: 's3:PutBucketOwnershipControls',

@@ -6,16 +6,17 @@ import { text, flag, object } from '../shape.ts';
 import { BUCKET_ERRORS, BUCKET_CHANGE_ERRORS } from './shared.ts';
 
 export const getBucketPolicy = operation('GetBucketPolicy', {
+  kind: 'read-bucket-or-snapshot',
   about: 'Returns the policy of a bucket as it was put.',
   http: 'GET bucket?policy',
   action: 's3:GetBucketPolicy',
-  readOnly: true,
   errors: [...BUCKET_ERRORS, 'MethodNotAllowed', 'NoSuchBucketPolicy'],
   request: ofBucket,
   reply: { Policy: text(20_480, 'The policy as JSON text.').document('Policy') },
 });
 
 export const putBucketPolicy = operation('PutBucketPolicy', {
+  kind: 'change',
   about: 'Sets a bucket policy.',
   support: { remark: '20 KiB; enforced over HTTP and NATS' },
   http: 'PUT bucket?policy',
@@ -35,6 +36,7 @@ export const putBucketPolicy = operation('PutBucketPolicy', {
 });
 
 export const deleteBucketPolicy = operation('DeleteBucketPolicy', {
+  kind: 'change',
   about: 'Deletes the policy of a bucket.',
   http: 'DELETE bucket?policy',
   action: 's3:DeleteBucketPolicy',
@@ -44,10 +46,10 @@ export const deleteBucketPolicy = operation('DeleteBucketPolicy', {
 });
 
 export const getBucketPolicyStatus = operation('GetBucketPolicyStatus', {
+  kind: 'read-bucket-or-snapshot',
   about: 'Reports whether the policy of a bucket is public.',
   http: 'GET bucket?policyStatus',
   action: 's3:GetBucketPolicyStatus',
-  readOnly: true,
   errors: [...BUCKET_ERRORS, 'NoSuchBucketPolicy'],
   request: ofBucket,
   reply: { PolicyStatus: object({ IsPublic: flag() }).document('PolicyStatus') },

@@ -16,10 +16,10 @@ const publicAccessBlockConfiguration = object(
 );
 
 export const getPublicAccessBlock = operation('GetPublicAccessBlock', {
+  kind: 'read-bucket-or-snapshot',
   about: 'Returns the public access block of a bucket.',
   http: 'GET bucket?publicAccessBlock',
   action: 's3:GetBucketPublicAccessBlock',
-  readOnly: true,
   errors: [...BUCKET_ERRORS, 'NoSuchPublicAccessBlockConfiguration'],
   request: ofBucket,
   reply: {
@@ -28,6 +28,7 @@ export const getPublicAccessBlock = operation('GetPublicAccessBlock', {
 });
 
 export const putPublicAccessBlock = operation('PutPublicAccessBlock', {
+  kind: 'change',
   about: 'Sets the public access block of a bucket.',
   support: { remark: 'per bucket, not per account' },
   http: 'PUT bucket?publicAccessBlock',
@@ -45,6 +46,7 @@ export const putPublicAccessBlock = operation('PutPublicAccessBlock', {
 });
 
 export const deletePublicAccessBlock = operation('DeletePublicAccessBlock', {
+  kind: 'change',
   about: 'Deletes the public access block of a bucket.',
   http: 'DELETE bucket?publicAccessBlock',
   action: 's3:PutBucketPublicAccessBlock',

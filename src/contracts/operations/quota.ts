@@ -20,10 +20,10 @@ const quota = {
 };
 
 export const adminUsage = operation('AdminUsage', {
+  kind: 'read',
   about:
     'Reports bucket usage and quotas. It includes every acknowledged write, unless the metadata is unavailable: the node then answers from its local view.',
   subject: 's3.admin.usage',
-  readOnly: true,
   errors: ['ServiceUnavailable'],
   request: {
     bucket: bucketName.optional(),
@@ -55,6 +55,7 @@ export const adminUsage = operation('AdminUsage', {
 });
 
 export const adminSetQuota = operation('AdminSetQuota', {
+  kind: 'change',
   about: 'Replaces the quota of a bucket or an account. A request without numbers removes it.',
   subject: 's3.admin.setquota',
   errors: ['InsufficientStorage', 'InvalidRequest', 'NoSuchBucket', 'ServiceUnavailable'],
@@ -63,12 +64,12 @@ export const adminSetQuota = operation('AdminSetQuota', {
 });
 
 export const listBucketUsage = operation('ListBucketUsage', {
+  kind: 'read',
   about:
     'Reports the usage of those buckets of the calling account that the caller may list. It includes every acknowledged write.',
   support: { remark: 'an extension: `GET /?usage`' },
   http: 'GET service?usage',
   action: 's3:ListBucket',
-  readOnly: true,
   errors: ['AccessDenied', 'InvalidArgument'],
   replyDocument: 'ListBucketUsageResult',
   request: {

@@ -17,6 +17,7 @@ const limit = {
 };
 
 export const adminSetRateLimit = operation('AdminSetRateLimit', {
+  kind: 'change',
   about: 'Replaces the rate limit of a bucket or an account. A request without numbers lifts it.',
   subject: 's3.admin.setratelimit',
   errors: ['InsufficientStorage', 'InvalidRequest', 'NoSuchBucket', 'OperationAborted', 'ServiceUnavailable'],
@@ -25,9 +26,9 @@ export const adminSetRateLimit = operation('AdminSetRateLimit', {
 });
 
 export const adminRateLimits = operation('AdminRateLimits', {
+  kind: 'read',
   about: 'Lists the rate limits of accounts and buckets. Any node answers, from its own view.',
   subject: 's3.admin.ratelimits',
-  readOnly: true,
   errors: ['ServiceUnavailable'],
   request: { after: text(512, '`next` of the previous page.').optional() },
   reply: {

@@ -132,11 +132,12 @@ const read = {
 } as const;
 
 export const getObject = operation('GetObject', {
+  kind: 'read-bucket-or-snapshot',
+  direct: true,
   about: 'Reads an object or a range of it.',
   support: { remark: 'one range, `partNumber`, conditions, response overrides' },
   http: 'GET object',
   action: 's3:GetObject',
-  readOnly: true,
   returnsBody: true,
   replyHeaders: ['X-Spx-Degraded'],
   errors: [
@@ -154,10 +155,11 @@ export const getObject = operation('GetObject', {
 });
 
 export const headObject = operation('HeadObject', {
+  kind: 'read-bucket-or-snapshot',
+  direct: true,
   about: 'Describes an object.',
   http: 'HEAD object',
   action: 's3:GetObject',
-  readOnly: true,
   errors: [
     ...VERSION_READ_ERRORS,
     'InvalidEncryptionAlgorithmError',
@@ -172,10 +174,10 @@ export const headObject = operation('HeadObject', {
 });
 
 export const getObjectAttributes = operation('GetObjectAttributes', {
+  kind: 'read-bucket-or-snapshot',
   about: 'Returns selected attributes of an object, such as parts.',
   http: 'GET object?attributes',
   action: 's3:GetObjectAttributes',
-  readOnly: true,
   errors: [...VERSION_READ_ERRORS, 'InvalidEncryptionAlgorithmError'],
   request: {
     ...ofObject,

@@ -38,6 +38,7 @@ const bySite = list(
 );
 
 export const adminReplication = operation('AdminReplication', {
+  kind: 'change',
   about:
     'Reports the status of replication, or pauses, resumes or verifies it. Every node answers; one of them replicates.',
   subject: 's3.admin.replication',
@@ -98,10 +99,10 @@ const next = text(
 );
 
 export const adminReplicationList = operation('AdminReplicationList', {
+  kind: 'read',
   about:
     'Lists pending, failed and excluded versions by bucket and key. Only the replicating node knows why a pending version waits.',
   subject: 's3.admin.replicationlist',
-  readOnly: true,
   errors: ['InvalidRequest', 'ServiceUnavailable'],
   request: {
     ...selection,
@@ -130,6 +131,7 @@ export const adminReplicationList = operation('AdminReplicationList', {
 });
 
 export const adminReplicationRetry = operation('AdminReplicationRetry', {
+  kind: 'change',
   about:
     'Makes one page of failed versions pending again. The replicating node also retries delayed versions at once.',
   subject: 's3.admin.replicationretry',

@@ -79,16 +79,17 @@ const configuration = object(
 );
 
 export const getBucketReplication = operation('GetBucketReplication', {
+  kind: 'read-bucket-or-snapshot',
   about: 'Returns the replication rules of a bucket.',
   http: 'GET bucket?replication',
   action: 's3:GetReplicationConfiguration',
-  readOnly: true,
   errors: [...BUCKET_ERRORS, 'ReplicationConfigurationNotFoundError'],
   request: ofBucket,
   reply: { ReplicationConfiguration: configuration.document('ReplicationConfiguration').optional() },
 });
 
 export const putBucketReplication = operation('PutBucketReplication', {
+  kind: 'change',
   about:
     'Replicates objects to a site that serves the bucket. The caller must be allowed to read and decrypt them.',
   support: { partly: 'no time guarantee (`ReplicationTime`)' },
@@ -103,6 +104,7 @@ export const putBucketReplication = operation('PutBucketReplication', {
 });
 
 export const deleteBucketReplication = operation('DeleteBucketReplication', {
+  kind: 'change',
   about: 'Stops replication. Replicas are kept.',
   http: 'DELETE bucket?replication',
   action: 's3:PutReplicationConfiguration',
@@ -156,6 +158,7 @@ const site = {
 };
 
 export const adminAddSite = operation('AdminAddSite', {
+  kind: 'change',
   about: 'Adds a site that buckets may replicate to.',
   subject: 's3.admin.addsite',
   errors: ['InsufficientStorage', 'InvalidRequest', 'ServiceUnavailable'],
@@ -171,6 +174,7 @@ export const adminAddSite = operation('AdminAddSite', {
 });
 
 export const adminSetSite = operation('AdminSetSite', {
+  kind: 'change',
   about:
     'Changes the named settings of a site. Of a `[[site]]`, only `accounts` and `buckets` that the file omits.',
   subject: 's3.admin.setsite',
@@ -192,15 +196,16 @@ export const adminSetSite = operation('AdminSetSite', {
 });
 
 export const adminListSites = operation('AdminListSites', {
+  kind: 'read',
   about: 'Lists the sites and who may use them.',
   subject: 's3.admin.listsites',
-  readOnly: true,
   errors: ['ServiceUnavailable'],
   request: {},
   reply: { sites: list(10_000, object(site), 'Those of the configuration file come first.') },
 });
 
 export const adminRemoveSite = operation('AdminRemoveSite', {
+  kind: 'change',
   about: 'Removes a site that was added at run time. Rules that name it stop, and its replicas are kept.',
   subject: 's3.admin.removesite',
   errors: ['InsufficientStorage', 'InvalidRequest', 'ServiceUnavailable'],

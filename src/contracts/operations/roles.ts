@@ -74,6 +74,7 @@ const scope = object(
 const role = { ...summary, policy, trust_policy: trustPolicy, scope };
 
 export const adminCreateRole = operation('AdminCreateRole', {
+  kind: 'change',
   about:
     'Creates a role. It needs `trust` or `trust_policy`, and `policy` or at least one of `buckets` and `read_only`.',
   subject: 's3.admin.createrole',
@@ -83,6 +84,7 @@ export const adminCreateRole = operation('AdminCreateRole', {
 });
 
 export const adminSetRole = operation('AdminSetRole', {
+  kind: 'change',
   about:
     'Changes the named settings of a role. A new policy applies to its sessions at once; a new trust policy does not end them.',
   subject: 's3.admin.setrole',
@@ -92,9 +94,9 @@ export const adminSetRole = operation('AdminSetRole', {
 });
 
 export const adminListRoles = operation('AdminListRoles', {
+  kind: 'read',
   about: 'Lists roles. With `name`, the reply also has their policies.',
   subject: 's3.admin.listroles',
-  readOnly: true,
   errors: ['InvalidRequest', 'ServiceUnavailable'],
   request: {
     account: account.optional(),
@@ -112,6 +114,7 @@ export const adminListRoles = operation('AdminListRoles', {
 });
 
 export const adminDeleteRole = operation('AdminDeleteRole', {
+  kind: 'change',
   about: 'Deletes a role, and ends its sessions on every node at once.',
   subject: 's3.admin.deleterole',
   errors: CHANGE_ERRORS,
@@ -120,6 +123,7 @@ export const adminDeleteRole = operation('AdminDeleteRole', {
 });
 
 export const adminRevokeRoleSessions = operation('AdminRevokeRoleSessions', {
+  kind: 'change',
   about: 'Ends all present sessions of a role on every node at once. Trusted callers can assume it again.',
   subject: 's3.admin.revokerolesessions',
   errors: CHANGE_ERRORS,
@@ -128,6 +132,7 @@ export const adminRevokeRoleSessions = operation('AdminRevokeRoleSessions', {
 });
 
 export const adminRevokeSession = operation('AdminRevokeSession', {
+  kind: 'change',
   about:
     'Ends one session, or all sessions of a subject, and the keys that they created, on every node at once. Sessions are not stored, so any well-formed id or subject is accepted.',
   subject: 's3.admin.revokesession',

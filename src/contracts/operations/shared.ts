@@ -108,3 +108,6 @@ export const objectOwnership = oneOf(
   ['BucketOwnerEnforced', 'BucketOwnerPreferred', 'ObjectWriter'],
   'Who owns new objects, and whether ACLs apply. BucketOwnerEnforced disables them.',
 );
+
+/** AWS's usual message for `needsAccount`. */
+export const NO_ANONYMOUS_USE = 'Anonymous users cannot invoke this API. Please authenticate.';

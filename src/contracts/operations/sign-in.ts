@@ -17,15 +17,16 @@ const attempt = {
 };
 
 export const listSignInProviders = operation('ListSignInProviders', {
+  kind: 'read',
   about: 'Lists the display names of the providers that users of the console can sign in with.',
   support,
-  readOnly: true,
   errors: [],
   request: {},
   reply: { providers: list(10_000, provider) },
 });
 
 export const startSignIn = operation('StartSignIn', {
+  kind: 'change',
   about:
     'Returns the authorization URL of a provider, and the values that the browser keeps for FinishSignIn.',
   support,
@@ -35,6 +36,7 @@ export const startSignIn = operation('StartSignIn', {
 });
 
 export const finishSignIn = operation('FinishSignIn', {
+  kind: 'change',
   about: 'Exchanges an authorization code, and returns a session for each role that the user may choose.',
   support,
   returnsSecret: true,

@@ -67,6 +67,7 @@ const snapshot = {
 };
 
 export const createSnapshot = operation('CreateSnapshot', {
+  kind: 'change',
   about: 'Takes a consistent snapshot of the current objects of one bucket, several buckets, or all.',
   support: { remark: 'an extension: `POST /?snapshots`' },
   http: 'POST service?snapshots',
@@ -82,11 +83,11 @@ export const createSnapshot = operation('CreateSnapshot', {
 });
 
 export const listSnapshots = operation('ListSnapshots', {
+  kind: 'read',
   about: "Lists the snapshots of the account's buckets, oldest first.",
   support: { remark: 'an extension: `GET /?snapshots`' },
   http: 'GET service?snapshots',
   action: 's3:ListSnapshots',
-  readOnly: true,
   errors: ['AccessDenied', 'InvalidArgument', 'NoSuchSnapshot', 'ServiceUnavailable'],
   replyDocument: 'ListSnapshotsResult',
   request: {
@@ -104,6 +105,7 @@ export const listSnapshots = operation('ListSnapshots', {
 });
 
 export const deleteSnapshot = operation('DeleteSnapshot', {
+  kind: 'change',
   about: 'Deletes a snapshot that is not locked. Its space is reclaimed in the background.',
   support: { remark: 'an extension: `DELETE /?snapshots`' },
   http: 'DELETE service?snapshots',
@@ -114,6 +116,7 @@ export const deleteSnapshot = operation('DeleteSnapshot', {
 });
 
 export const lockSnapshot = operation('LockSnapshot', {
+  kind: 'change',
   about: 'Protects a snapshot from deletion until a time. A lock can be extended, but never shortened.',
   support: { remark: 'an extension: `PUT /?snapshot-lock`' },
   http: 'PUT service?snapshot-lock',
@@ -132,12 +135,12 @@ const version = object({
 const encodingType = oneOf(['url'], 'Over HTTP, keys in the reply are percent-encoded.');
 
 export const diffSnapshots = operation('DiffSnapshots', {
+  kind: 'read',
   about:
     'Lists the keys of a bucket that differ between two snapshots, or between a snapshot and the live bucket. It also needs s3:ListBucket.',
   support: { remark: 'an extension: `GET /?snapshot-diff`' },
   http: 'GET service?snapshot-diff',
   action: 's3:ListSnapshotChanges',
-  readOnly: true,
   errors: [
     ...(['AccessDenied', 'InvalidArgument', 'InvalidRequest', 'NoSuchBucket', 'NoSuchSnapshot'] as const),
     'ServiceUnavailable',
@@ -179,6 +182,7 @@ const keepSeconds = seconds('Snapshots older than this are deleted, except the n
 const lockSeconds = seconds('Each snapshot is locked for this long.');
 
 export const putSnapshotSchedule = operation('PutSnapshotSchedule', {
+  kind: 'change',
   about:
     "Creates or replaces a schedule. It needs KeepCount, KeepSeconds or both. Every run has the caller's permissions at that time.",
   support: { remark: 'an extension: `PUT /?snapshot-schedules`' },
@@ -197,11 +201,11 @@ export const putSnapshotSchedule = operation('PutSnapshotSchedule', {
 });
 
 export const listSnapshotSchedules = operation('ListSnapshotSchedules', {
+  kind: 'read',
   about: 'Lists the schedules of the account with the result of their last run.',
   support: { remark: 'an extension: `GET /?snapshot-schedules`' },
   http: 'GET service?snapshot-schedules',
   action: 's3:ListSnapshots',
-  readOnly: true,
   errors: ['AccessDenied', 'InvalidArgument', 'ServiceUnavailable'],
   replyDocument: 'ListSnapshotSchedulesResult',
   request: { ContinuationToken: continuationToken.query('continuation-token').optional() },
@@ -228,6 +232,7 @@ export const listSnapshotSchedules = operation('ListSnapshotSchedules', {
 });
 
 export const deleteSnapshotSchedule = operation('DeleteSnapshotSchedule', {
+  kind: 'change',
   about: 'Deletes a schedule. Its snapshots are kept.',
   support: { remark: 'an extension: `DELETE /?snapshot-schedules`' },
   http: 'DELETE service?snapshot-schedules',
@@ -263,6 +268,7 @@ function membersOf<Side extends 'request' | 'reply'>(side: Side): MembersOf<Side
 }
 
 export const adminSnapshots = operation('AdminSnapshots', {
+  kind: 'change',
   about:
     'Runs one snapshot operation as an operator, to whom no policy applies. The request and the reply have one member with the name of that operation. Without Account, "all" means all buckets of the cluster.',
   subject: 's3.admin.snapshots',

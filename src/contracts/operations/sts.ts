@@ -56,10 +56,10 @@ const assumedRoleUser = object({
 });
 
 export const assumeRole = operation('AssumeRole', {
+  kind: 'read',
   about: 'Returns temporary credentials for a role whose trust policy admits the caller.',
   support: { partly: 'STS; no MFA' },
   action: 'sts:AssumeRole',
-  readOnly: true,
   returnsSecret: true,
   errors: [...ISSUE_ERRORS, ...POLICY_ERRORS],
   request: {
@@ -78,10 +78,10 @@ export const assumeRole = operation('AssumeRole', {
 });
 
 export const assumeRoleWithWebIdentity = operation('AssumeRoleWithWebIdentity', {
+  kind: 'read',
   about: 'Exchanges an OpenID Connect token for temporary credentials of a role. It needs no signature.',
   support: { partly: 'STS; no OAuth 2.0 access tokens' },
   action: 'sts:AssumeRoleWithWebIdentity',
-  readOnly: true,
   returnsSecret: true,
   errors: [
     'ExpiredTokenException',
@@ -106,10 +106,10 @@ export const assumeRoleWithWebIdentity = operation('AssumeRoleWithWebIdentity', 
 });
 
 export const getSessionToken = operation('GetSessionToken', {
+  kind: 'read',
   about: "Returns temporary credentials with the rights of the caller's long-lived access key.",
   support: { partly: 'STS; no MFA' },
   action: 'sts:GetSessionToken',
-  readOnly: true,
   returnsSecret: true,
   errors: ISSUE_ERRORS,
   request: { DurationSeconds: keyDuration },
@@ -117,10 +117,10 @@ export const getSessionToken = operation('GetSessionToken', {
 });
 
 export const getFederationToken = operation('GetFederationToken', {
+  kind: 'read',
   about: "Returns temporary credentials with what both the caller's access key and a session policy allow.",
   support: { remark: 'STS; a bucket policy that names the federated user can only deny' },
   action: 'sts:GetFederationToken',
-  readOnly: true,
   returnsSecret: true,
   errors: [...ISSUE_ERRORS, ...POLICY_ERRORS],
   request: {
@@ -140,10 +140,10 @@ export const getFederationToken = operation('GetFederationToken', {
 });
 
 export const getCallerIdentity = operation('GetCallerIdentity', {
+  kind: 'read',
   about: 'Returns the account and the principal of the caller. It needs no permission.',
   support: { remark: 'STS; an access key is a user whose name is the id of the key' },
   action: 'sts:GetCallerIdentity',
-  readOnly: true,
   errors: ['ExpiredToken', 'InvalidToken'],
   request: {},
   reply: {

@@ -17,10 +17,10 @@ const objectTag = object({
 });
 
 export const getBucketTagging = operation('GetBucketTagging', {
+  kind: 'read-bucket-or-snapshot',
   about: 'Reads the tags of a bucket.',
   http: 'GET bucket?tagging',
   action: 's3:GetBucketTagging',
-  readOnly: true,
   errors: [...BUCKET_ERRORS, 'NoSuchTagSet'],
   request: ofBucket,
   replyDocument: 'Tagging',
@@ -28,6 +28,7 @@ export const getBucketTagging = operation('GetBucketTagging', {
 });
 
 export const putBucketTagging = operation('PutBucketTagging', {
+  kind: 'change',
   about: 'Replaces the tags of a bucket.',
   support: { remark: '50 tags' },
   http: 'PUT bucket?tagging',
@@ -44,6 +45,7 @@ export const putBucketTagging = operation('PutBucketTagging', {
 });
 
 export const deleteBucketTagging = operation('DeleteBucketTagging', {
+  kind: 'change',
   about: 'Deletes the tags of a bucket; succeeds if there is none.',
   http: 'DELETE bucket?tagging',
   action: 's3:PutBucketTagging',
@@ -53,6 +55,7 @@ export const deleteBucketTagging = operation('DeleteBucketTagging', {
 });
 
 export const tagResource = operation('TagResource', {
+  kind: 'change',
   about: 'Adds tags to a bucket, or changes their values, and keeps its other tags.',
   support: { remark: 'S3 Control, like ListTagsForResource and UntagResource; for buckets only' },
   action: 's3:PutBucketTagging',
@@ -62,6 +65,7 @@ export const tagResource = operation('TagResource', {
 });
 
 export const untagResource = operation('UntagResource', {
+  kind: 'change',
   about: 'Removes some tags of a bucket; succeeds if it does not have them.',
   action: 's3:PutBucketTagging',
   errors: BUCKET_CHANGE_ERRORS,
@@ -70,10 +74,10 @@ export const untagResource = operation('UntagResource', {
 });
 
 export const getObjectTagging = operation('GetObjectTagging', {
+  kind: 'read-bucket-or-snapshot',
   about: 'Returns the tags of an object.',
   http: 'GET object?tagging',
   action: 's3:GetObjectTagging',
-  readOnly: true,
   errors: VERSION_READ_ERRORS,
   request: { ...ofObject, VersionId: chosenVersion },
   replyDocument: 'Tagging',
@@ -81,6 +85,7 @@ export const getObjectTagging = operation('GetObjectTagging', {
 });
 
 export const putObjectTagging = operation('PutObjectTagging', {
+  kind: 'change',
   about: 'Replaces the tags of an object.',
   support: { remark: 'ten tags' },
   http: 'PUT object?tagging',
@@ -99,6 +104,7 @@ export const putObjectTagging = operation('PutObjectTagging', {
 });
 
 export const deleteObjectTagging = operation('DeleteObjectTagging', {
+  kind: 'change',
   about: 'Removes the tags of an object.',
   http: 'DELETE object?tagging',
   action: 's3:DeleteObjectTagging',

@@ -4,6 +4,7 @@ import { operation } from '../declaration.ts';
 import { flag, integer } from '../shape.ts';
 
 export const adminFinalizeUpgrade = operation('AdminFinalizeUpgrade', {
+  kind: 'change',
   about:
     'Raises the cluster version to that of this release, after every node has confirmed that it runs the release. Earlier releases refuse the cluster from then on. It can be repeated.',
   subject: 's3.admin.finalize',

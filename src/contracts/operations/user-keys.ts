@@ -30,6 +30,7 @@ const CHANGE_ERRORS = [
 ] as const;
 
 export const createAccessKey = operation('CreateAccessKey', {
+  kind: 'change',
   about:
     "Creates another access key for a user. It shares that user's permissions and expiry. The key of a role expires after the role's limit.",
   support: { remark: 'IAM; at most 10 for a user' },
@@ -47,9 +48,9 @@ export const createAccessKey = operation('CreateAccessKey', {
 });
 
 export const listAccessKeys = operation('ListAccessKeys', {
+  kind: 'read-access-keys',
   about: 'Lists the access keys of a user, without their secrets.',
   action: 'iam:ListAccessKeys',
-  readOnly: true,
   errors: ['NoSuchEntity', 'ServiceUnavailable'],
   request: {
     UserName: ownName,
@@ -68,6 +69,7 @@ export const listAccessKeys = operation('ListAccessKeys', {
 });
 
 export const updateAccessKey = operation('UpdateAccessKey', {
+  kind: 'change-access-keys',
   about: 'Activates or deactivates an access key of a user, on every node at once.',
   action: 'iam:UpdateAccessKey',
   errors: CHANGE_ERRORS,
@@ -76,6 +78,7 @@ export const updateAccessKey = operation('UpdateAccessKey', {
 });
 
 export const deleteAccessKey = operation('DeleteAccessKey', {
+  kind: 'change-access-keys',
   about: "Deletes an access key of a user. The user's other keys keep working.",
   action: 'iam:DeleteAccessKey',
   errors: CHANGE_ERRORS,

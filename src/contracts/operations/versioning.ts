@@ -7,10 +7,10 @@ import { text, oneOf, object } from '../shape.ts';
 import { BUCKET_ERRORS, BUCKET_CHANGE_ERRORS } from './shared.ts';
 
 export const getBucketVersioning = operation('GetBucketVersioning', {
+  kind: 'read-bucket-or-snapshot',
   about: 'Reports whether a bucket is versioned.',
   http: 'GET bucket?versioning',
   action: 's3:GetBucketVersioning',
-  readOnly: true,
   errors: [...BUCKET_ERRORS, 'ServiceUnavailable'],
   request: ofBucket,
   replyHeaders: [BUCKET_ID_HEADER, BUCKET_CREATED_HEADER],
@@ -19,6 +19,7 @@ export const getBucketVersioning = operation('GetBucketVersioning', {
 });
 
 export const putBucketVersioning = operation('PutBucketVersioning', {
+  kind: 'change',
   about: 'Enables or suspends versioning of a bucket.',
   support: { partly: 'no MFA delete' },
   http: 'PUT bucket?versioning',

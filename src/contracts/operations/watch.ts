@@ -35,11 +35,11 @@ const change = object({
 });
 
 export const watch = operation('Watch', {
+  kind: 'watch',
+  direct: true,
   about: 'Returns the changes of a bucket after a position, in order, and waits if there are none.',
   http: 'GET bucket?watch',
   action: 's3:ListBucket',
-  readOnly: true,
-  longPoll: true,
   errors: [...BUCKET_ERRORS, 'InvalidArgument', 'PositionExpired', 'ServiceUnavailable'],
   request: {
     ...ofBucket,

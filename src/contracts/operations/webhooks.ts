@@ -48,6 +48,7 @@ const counts = {
 const time = (about: string) => text(32, about).optional();
 
 export const adminAddWebhook = operation('AdminAddWebhook', {
+  kind: 'change',
   about: 'Registers an HTTP endpoint for bucket events. Without `secret` it generates one.',
   subject: 's3.admin.addwebhook',
   errors: CHANGE_ERRORS,
@@ -56,6 +57,7 @@ export const adminAddWebhook = operation('AdminAddWebhook', {
 });
 
 export const adminSetWebhook = operation('AdminSetWebhook', {
+  kind: 'change',
   about:
     'Changes the named settings of a webhook, and retries its waiting events at once. After a new secret is set, the old ones also sign until they are unset.',
   subject: 's3.admin.setwebhook',
@@ -72,9 +74,9 @@ export const adminSetWebhook = operation('AdminSetWebhook', {
 });
 
 export const adminListWebhooks = operation('AdminListWebhooks', {
+  kind: 'read',
   about: 'Lists the webhooks with their backlogs and failures.',
   subject: 's3.admin.listwebhooks',
-  readOnly: true,
   errors: ['ServiceUnavailable'],
   request: {},
   reply: {
@@ -100,6 +102,7 @@ export const adminListWebhooks = operation('AdminListWebhooks', {
 });
 
 export const adminRemoveWebhook = operation('AdminRemoveWebhook', {
+  kind: 'change',
   about: 'Removes a webhook and its backlog. Notification configurations that name it receive nothing.',
   subject: 's3.admin.removewebhook',
   errors: CHANGE_ERRORS,
@@ -108,6 +111,7 @@ export const adminRemoveWebhook = operation('AdminRemoveWebhook', {
 });
 
 export const adminTestWebhook = operation('AdminTestWebhook', {
+  kind: 'change',
   about: "Posts AWS's `s3:TestEvent` to a webhook once, signed like any event, from the node that answers.",
   subject: 's3.admin.testwebhook',
   errors: ['InvalidRequest', 'ServiceUnavailable'],
@@ -119,6 +123,7 @@ export const adminTestWebhook = operation('AdminTestWebhook', {
 });
 
 export const adminDiscardWebhookEvents = operation('AdminDiscardWebhookEvents', {
+  kind: 'change',
   about: 'Drops the events that wait for a webhook, and answers when they are gone.',
   subject: 's3.admin.discardwebhookevents',
   errors: CHANGE_ERRORS,
@@ -127,11 +132,11 @@ export const adminDiscardWebhookEvents = operation('AdminDiscardWebhookEvents', 
 });
 
 export const listBucketWebhooks = operation('ListBucketWebhooks', {
+  kind: 'read',
   about: 'Lists the webhooks that the notification configuration of a bucket may name.',
   support: { remark: 'an extension: `GET /BUCKET?webhooks`' },
   http: 'GET bucket?webhooks',
   action: 's3:PutBucketNotification',
-  readOnly: true,
   errors: BUCKET_ERRORS,
   replyDocument: 'ListBucketWebhooksResult',
   request: ofBucket,

@@ -49,10 +49,10 @@ const settings = {
 const websiteConfiguration = object(settings, 'The configuration.');
 
 export const getBucketWebsite = operation('GetBucketWebsite', {
+  kind: 'read',
   about: 'Reads the website configuration of a bucket.',
   http: 'GET bucket?website',
   action: 's3:GetBucketWebsite',
-  readOnly: true,
   errors: [...BUCKET_ERRORS, 'NoSuchWebsiteConfiguration'],
   request: ofBucket,
   replyDocument: 'WebsiteConfiguration',
@@ -60,15 +60,17 @@ export const getBucketWebsite = operation('GetBucketWebsite', {
 });
 
 export const resolveWebsite = operation('ResolveWebsite', {
+  kind: 'read',
+  direct: true,
   about:
     "Gives a gateway's website listener the configuration of a bucket that it is to serve. Other callers are refused.",
-  readOnly: true,
   errors: [...BUCKET_ERRORS, 'NoSuchWebsiteConfiguration'],
   request: { Bucket: ofBucket.Bucket },
   reply: settings,
 });
 
 export const putBucketWebsite = operation('PutBucketWebsite', {
+  kind: 'change',
   about: 'Sets the website configuration of a bucket.',
   support: { remark: 'served where `[website]` is configured' },
   http: 'PUT bucket?website',
@@ -84,6 +86,7 @@ export const putBucketWebsite = operation('PutBucketWebsite', {
 });
 
 export const deleteBucketWebsite = operation('DeleteBucketWebsite', {
+  kind: 'change',
   about: 'Deletes the website configuration of a bucket; succeeds if there is none.',
   http: 'DELETE bucket?website',
   action: 's3:DeleteBucketWebsite',

@@ -34,25 +34,14 @@ export interface DirectCalls {
   direct(name: OperationName, parameters: object, options: DirectOptions): Promise<DirectReply> | undefined;
 }
 
-/** Operations whose round trip through the NATS server is a good part of what the caller waits for. */
-const OF_OBJECTS: ReadonlySet<OperationName> = new Set<OperationName>([
-  'GetObject',
-  'HeadObject',
-  'PutObject',
-  'UploadPart',
-  'ListObjects',
-  'ListObjectsV2',
-  'ListObjectVersions',
-  'ResolveWebsite',
-  // Only a direct call learns that its HTTP client has disconnected.
-  'Watch',
-]);
-
-/** Reads, writes and listings of objects directly, everything else as messages. */
+/**
+ * Calls only the operations that declare `direct`. The NATS round trip is a large part of their latency, and
+ * Watch needs a direct call to learn that its HTTP client has disconnected.
+ */
 export function directObjects(calls: DirectCalls): DirectCalls {
   return {
     direct: (name, parameters, options) =>
-      OF_OBJECTS.has(name) ? calls.direct(name, parameters, options) : undefined,
+      operations[name].direct ? calls.direct(name, parameters, options) : undefined,
   };
 }
 

@@ -11,15 +11,14 @@ import type { ServiceParts } from '../handler.ts';
 import { currentBucket } from '../bucket-settings.ts';
 import { requireSnapshotRead } from '../snapshot-reads/snapshot-names.ts';
 import { accessOf } from './access.ts';
-import { NEEDS_ACCOUNT } from './guards.ts';
 
 export async function admitAnonymousDocument(
   parts: Pick<ServiceParts, 'accounts' | 'buckets'>,
   operation: OperationName,
   bucketName: string,
 ): Promise<void> {
-  const message = NEEDS_ACCOUNT.get(operation);
-  if (message !== undefined) throw new S3Error('AccessDenied', message);
+  const message = operations[operation].needsAccount;
+  if (message !== false) throw new S3Error('AccessDenied', message);
   if (isSnapshotBucketName(bucketName)) requireSnapshotRead(operation, bucketName);
   // Not `resolve`: the policy may have been set a moment ago, through another node.
   const access = accessOf(parts, await currentBucket(parts, bucketName));

@@ -4,38 +4,18 @@
 
 import type { OperationCall } from '../../../net/bus/rpc/operation.ts';
 import { parseCopySource } from '../../../contracts/copy-source.ts';
-import { type OperationName, operations } from '../../../contracts/operations.ts';
+import { operations } from '../../../contracts/operations.ts';
 import { isS3Error, S3Error } from '../../../contracts/s3-errors.ts';
 import { isReadableBucketName } from '../../../contracts/snapshot-buckets.ts';
 import { type ServiceParts, mapHandlers, type OperationTable } from '../handler.ts';
 import { resolveReadable } from '../snapshot-reads/snapshot-names.ts';
 import { concealed, type Hidden } from './access.ts';
 
-const NO_API = 'Anonymous users cannot invoke this API. Please authenticate.';
-/**
- * Operations that require an account regardless of policies and ACLs, because they create something with an
- * owner or change permissions. The messages are AWS's, which checks this first.
- */
-export const NEEDS_ACCOUNT: ReadonlyMap<string, string> = new Map<OperationName, string>([
-  ['CopyObject', 'Anonymous users cannot copy objects. Please authenticate.'],
-  ['CreateBucket', NO_API],
-  ['CreateMultipartUpload', 'Anonymous users cannot initiate multipart uploads. Please authenticate.'],
-  ['DeleteBucketOwnershipControls', ownershipMessage('Put')],
-  ['GetBucketOwnershipControls', ownershipMessage('Get')],
-  ['PutBucketAcl', NO_API],
-  ['PutBucketOwnershipControls', ownershipMessage('Put')],
-  ['PutObjectAcl', NO_API],
-]);
-
-function ownershipMessage(verb: 'Get' | 'Put'): string {
-  return `s3:${verb}BucketOwnershipControls does not support Anonymous requests!`;
-}
-
-/** Rejects anonymous callers of the operations in NEEDS_ACCOUNT. */
+/** Rejects anonymous callers of the operations that declare `needsAccount`. */
 export function requireCallers(table: OperationTable): OperationTable {
   return mapHandlers(table, (handler, name) => {
-    const message = NEEDS_ACCOUNT.get(name);
-    if (message === undefined) return handler;
+    const message = operations[name].needsAccount;
+    if (message === false) return handler;
     return async (call) => {
       if ((call.context.accountId ?? '') === '') throw new S3Error('AccessDenied', message);
       return handler(call);
@@ -111,19 +91,10 @@ export interface RecordCapacity {
   require(use: 'object'): void;
 }
 
-const ADDING: ReadonlySet<OperationName> = new Set<OperationName>([
-  'CopyObject',
-  'CreateBucket',
-  'CreateMultipartUpload',
-  'PutObject',
-  'UploadPart',
-  'UploadPartCopy',
-]);
-
 /** Makes the operations that add records check the capacity first. */
 export function withCapacityCheck(table: OperationTable, capacity: RecordCapacity): OperationTable {
   return mapHandlers(table, (handler, name) => {
-    if (!ADDING.has(name)) return handler;
+    if (operations[name].addsRecords !== true) return handler;
     return async (call) => {
       capacity.require('object');
       return handler(call);

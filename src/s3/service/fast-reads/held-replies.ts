@@ -6,7 +6,7 @@
 
 import type { OperationCall, OperationHandler, OperationReply } from '../../../net/bus/rpc/operation.ts';
 import { parseCopySource } from '../../../contracts/copy-source.ts';
-import { type OperationName, operations, type RequestOf } from '../../../contracts/operations.ts';
+import { isOperationName, operations, type RequestOf } from '../../../contracts/operations.ts';
 import { isS3Error } from '../../../contracts/s3-errors.ts';
 import type { Revealed } from '../../../objects/object-store.ts';
 import { accessKeyIdOf, isRefusal } from '../access/current-view.ts';
@@ -14,26 +14,6 @@ import { mapHandlers, type OperationTable, type ServiceParts } from '../handler.
 import { sourceNameOf } from '../snapshot-reads/snapshot-names.ts';
 
 type ReplyHolds = NonNullable<ServiceParts['leases']>['holds'];
-
-const LISTINGS: ReadonlySet<string> = new Set<OperationName>([
-  'ListObjects',
-  'ListObjectsV2',
-  'ListObjectVersions',
-  'Watch',
-  // An upload that has left the list may have replaced an object.
-  'ListMultipartUploads',
-]);
-/**
- * Other writes wait until the view has the commits of this node. PutObject of a write-once key has done that
- * (objects/commit/bucket-condition.ts), and UploadPart changes no object.
- */
-const ALREADY_NOTED: ReadonlySet<string> = new Set<OperationName>(['PutObject', 'UploadPart']);
-/** They reveal the state of other access keys than the caller's. */
-const KEY_OPERATIONS: ReadonlySet<string> = new Set<OperationName>([
-  'DeleteAccessKey',
-  'ListAccessKeys',
-  'UpdateAccessKey',
-]);
 
 export function withHeldReplies(
   parts: Pick<ServiceParts, 'leases' | 'snapshotBuckets'>,
@@ -48,10 +28,10 @@ export function withHeldReplies(
     return leases.holds.wait(source === bucket ? revealed : { ...revealed, bucket: source });
   };
   return mapHandlers(table, (handler, name) => {
-    const { readOnly, queueGroup } = operations[name];
+    const { readOnly, queueGroup, skipsCommitWait } = operations[name];
     // What is asked of every node is about the node itself.
     if (queueGroup === undefined) return handler;
-    return holding(leases.holds, wait, handler, !readOnly && !ALREADY_NOTED.has(name));
+    return holding(leases.holds, wait, handler, !readOnly && skipsCommitWait !== true);
   });
 }
 
@@ -90,7 +70,8 @@ function isAboutKmsKey(error: unknown): boolean {
 
 function revealedBy(call: OperationCall, kmsKeys: boolean): readonly Revealed[] {
   const { operation, parameters } = call;
-  if (operation.startsWith('Admin') || KEY_OPERATIONS.has(operation)) return [{ settings: true }];
+  const declared = isOperationName(operation) ? operations[operation] : undefined;
+  if (operation.startsWith('Admin') || declared?.revealsAccessKeys === true) return [{ settings: true }];
   const target = {
     accessKeyId: accessKeyIdOf(call),
     // Keys may be bound to a role too.
@@ -98,7 +79,7 @@ function revealedBy(call: OperationCall, kmsKeys: boolean): readonly Revealed[] 
     kmsKeys,
     bucket: textOf(parameters['Bucket']),
     keys: keysOf(call),
-    prefix: LISTINGS.has(operation) ? (textOf(parameters['Prefix']) ?? '') : undefined,
+    prefix: declared?.listsKeys === true ? (textOf(parameters['Prefix']) ?? '') : undefined,
   };
   const source = textOf(parameters['CopySource']);
   return source === undefined ? [target] : [target, revealedOfSource(source)];

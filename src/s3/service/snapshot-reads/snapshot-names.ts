@@ -1,48 +1,17 @@
 // Decides which operations may use the derived bucket name of a snapshot, and resolves the name for them.
 //
 // Invariant: no stored bucket can have a derived name, so `parts.buckets` never finds one. An operation
-// reaches a snapshot only if it is listed here, or as the source of a copy.
+// reaches a snapshot only if its declared kind allows that, or as the source of a copy.
 
-import type { OperationName } from '../../../contracts/operations.ts';
+import { isOperationName, operations } from '../../../contracts/operations.ts';
 import type { BucketRecord } from '../../../contracts/records.ts';
 import { S3Error } from '../../../contracts/s3-errors.ts';
 import { isSnapshotBucketName } from '../../../contracts/snapshot-buckets.ts';
 import type { ServiceParts } from '../handler.ts';
 
-const ALLOWED: ReadonlySet<string> = new Set<OperationName>([
-  'GetObject',
-  'GetObjectAcl',
-  'GetObjectAttributes',
-  'GetObjectLegalHold',
-  'GetObjectRetention',
-  'GetObjectTagging',
-  'HeadObject',
-  'ListMultipartUploads',
-  'ListObjects',
-  'ListObjectsV2',
-  'ListObjectVersions',
-  // Tools ask for these before they read. The answers are the current settings of the source.
-  'GetBucketAccelerateConfiguration',
-  'GetBucketAcl',
-  'GetBucketCors',
-  'GetBucketEncryption',
-  'GetBucketLifecycleConfiguration',
-  'GetBucketLocation',
-  'GetBucketOwnershipControls',
-  'GetBucketPolicy',
-  'GetBucketPolicyStatus',
-  'GetBucketReplication',
-  'GetBucketRequestPayment',
-  'GetBucketTagging',
-  'GetBucketVersioning',
-  'GetObjectLockConfiguration',
-  'GetPublicAccessBlock',
-  'HeadBucket',
-]);
-
 /** Throws unless the operation may read a snapshot. The error does not reveal whether the snapshot exists. */
 export function requireSnapshotRead(operation: string, name: string): void {
-  if (ALLOWED.has(operation)) return;
+  if (isOperationName(operation) && operations[operation].readsSnapshots === true) return;
   throw new S3Error(
     'AccessDenied',
     `${operation} is not available for ${name}, because that is the name of a read-only snapshot. Use the source bucket, or make a writable bucket with "predastore bucket fork".`,
