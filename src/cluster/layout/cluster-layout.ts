@@ -19,6 +19,7 @@ import { messageOf, PredastoreError } from '../../base/core/errors.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import { dataDirectoryOf, type DataDirectory } from '../../storage/data-directory/data-directory.ts';
 import type { MemberTable } from '../../metadata/metadata-store.ts';
+import { compareAndSet } from '../../metadata/tables/record-table.ts';
 import type { Timer } from '../../base/platform/clock.ts';
 import { supervise, type TaskOptions } from '../../base/platform/task.ts';
 import { ringOfConfig } from '../cluster-ring.ts';
@@ -174,25 +175,28 @@ export class ClusterLayout {
 
   async #change(edit: (record: ClusterRecord) => ClusterRecord, keepsTime: boolean): Promise<ClusterRecord> {
     const members = present(this.#members, 'the metadata of the layout');
-    for (let tries = 0; tries < CHANGE_TRIES_MAX; tries += 1) {
-      const stored = await members.readCluster();
+    const place = {
+      what: 'the cluster record',
+      triesMax: CHANGE_TRIES_MAX,
+      read: members.readCluster,
+      write: members.changeCluster,
+    };
+    const record = await compareAndSet(place, async (stored) => {
       this.#take(stored?.record);
       const before = { ...(this.#record ?? this.#seed(members)), erasure: this.config.erasure };
       const result = edit(before);
       const setsCode = result.reencoding !== undefined || !isDeepStrictEqual(result.erasure, before.erasure);
       const edited = setsCode ? withFixedErasure(result) : result;
-      if (isDeepStrictEqual(edited, stored?.record)) return edited;
+      if (stored !== undefined && isDeepStrictEqual(edited, stored.record)) return stored.record;
       // A copy is written back as it is. With a new time, an outdated copy would replace the newer ones.
       const next = isDeepStrictEqual(edited, this.#record)
         ? edited
         : this.#successor(before, edited, keepsTime);
       if (members.ring === undefined) await members.changeRing(ringOfConfig(this.config), 'absent');
-      const expected = stored === undefined ? 'absent' : { revision: stored.revision };
-      if ((await members.changeCluster(next, expected)).kind !== 'committed') continue;
-      this.#take(next);
       return next;
-    }
-    throw new PredastoreError('metadata-unavailable', 'the cluster record keeps changing');
+    });
+    this.#take(record);
+    return record;
   }
 
   /** Takes a record that a peer has passed on. One that is outdated or of another cluster is ignored. */

@@ -6,8 +6,9 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Config } from '../../contracts/config/config.ts';
 import type { RingRecord } from '../../contracts/records.ts';
-import { PredastoreError } from '../../base/core/errors.ts';
-import type { MemberTable } from '../../metadata/metadata-store.ts';
+import { present } from '../../base/core/assert.ts';
+import type { Expectation, MemberTable } from '../../metadata/metadata-store.ts';
+import { compareAndSet } from '../../metadata/tables/record-table.ts';
 import type { Clock } from '../../base/platform/clock.ts';
 import { ringOfConfig } from '../cluster-ring.ts';
 import { withGrowth } from './weights.ts';
@@ -25,20 +26,22 @@ export async function updateRing(
   { config, members, clock }: RingPlace,
   edit: (ring: RingRecord) => RingRecord,
 ): Promise<RingRecord> {
-  for (let tries = 0; tries < TRIES_MAX; tries += 1) {
-    const stored = await members.readRing();
-    const before = stored?.record ?? ringOfConfig(config);
-    const edited = edit(before);
-    if (isDeepStrictEqual(edited, before)) return before;
-    const epoch = before.epoch + 1;
-    const changed = new Date(clock.nowMs()).toISOString();
-    const next = isDeepStrictEqual(placementOf(edited), placementOf(before))
-      ? edited
-      : { ...edited, nodes: withGrowth(before, edited, epoch), epoch, changed };
-    const expected = stored === undefined ? 'absent' : { revision: stored.revision };
-    if ((await members.changeRing(next, expected)).kind === 'committed') return next;
-  }
-  throw new PredastoreError('metadata-unavailable', 'the ring keeps changing');
+  const write = (next: RingRecord | undefined, expected: Expectation) =>
+    members.changeRing(present(next, 'the ring'), expected);
+  const ring = await compareAndSet(
+    { what: 'the ring', triesMax: TRIES_MAX, read: () => members.readRing(), write },
+    (stored) => {
+      const before = stored?.record ?? ringOfConfig(config);
+      const edited = edit(before);
+      if (isDeepStrictEqual(edited, before)) return stored?.record;
+      const epoch = before.epoch + 1;
+      const changed = new Date(clock.nowMs()).toISOString();
+      return isDeepStrictEqual(placementOf(edited), placementOf(before))
+        ? edited
+        : { ...edited, nodes: withGrowth(before, edited, epoch), epoch, changed };
+    },
+  );
+  return ring ?? ringOfConfig(config);
 }
 
 function placementOf({ nodes }: RingRecord): readonly unknown[] {
