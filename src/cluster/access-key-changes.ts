@@ -28,7 +28,7 @@ const LISTED_POLICY_CHARACTERS_MAX = 1000;
 export interface AccessKeyChangesParts {
   readonly keys: AccessKeyTable;
   readonly cipher: SecretCipher;
-  /** Whether a key of the configuration has this id: it would win. */
+  /** Whether a configured key has this id. Such a key would take precedence. */
   readonly isConfigured: (id: string) => boolean;
   /** Whether the user or role of a key that a tenant created is gone. */
   readonly hasEnded: (record: AccessKeyRecord) => boolean;

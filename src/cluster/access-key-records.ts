@@ -20,8 +20,8 @@ import { ACCESS_KEY_PREFIX } from './key-lineage.ts';
 
 export function recordsOfView(keys: AccessKeyTable): AccessKeyRecords {
   return {
-    // A key that was made at another node a moment ago may not have come here yet. Ids of any other form are
-    // not worth a question.
+    // A key that another node has just created may not be in this view yet. Only ids in this store's format
+    // are looked up.
     find: (id) => {
       const viewed = keys.get(id);
       if (viewed === undefined) return id.startsWith(ACCESS_KEY_PREFIX) ? keys.current(id) : undefined;
@@ -61,8 +61,7 @@ export function serveAccessKeys(connection: BusConnection, keys: AccessKeyTable,
 
 const METADATA_BUCKET = 's3';
 /**
- * For this long a revoked key passes the signature check, and no further: nodes with a view judge
- * every request.
+ * For this long a revoked key still passes the signature check. Nodes with a view then refuse its requests.
  */
 const REMEMBERED_MS = 5_000;
 const REMEMBERED_MAX = 10_000;
@@ -93,7 +92,7 @@ export class RemoteAccessKeys implements AccessKeyRecords {
     return this.#cached(id) ?? this.#read(id, true);
   }
 
-  /** Accounts are asked for where requests are judged. */
+  /** Only the nodes that authorize requests look up accounts. */
   hasAccount(): boolean {
     return false;
   }

@@ -67,7 +67,7 @@ export class ClusterRing implements MoveRing {
   }
 }
 
-/** What the configuration says, as if it had been written down. */
+/** Builds the ring record that corresponds to the configuration file. */
 export function ringOfConfig(config: Config): RingRecord {
   const nodes = storageNodes(config).map(({ id, storage: { weight, domain } }) => ({
     id,
@@ -91,7 +91,7 @@ function built(record: RingRecord): {
   byId: ReadonlyMap<NodeId, RingMember>;
 } {
   const active = record.nodes.filter(({ state }) => state === 'active');
-  // A ring without an active node cannot be written (ring-edits.ts); one that came about by hand keeps its
+  // A ring without an active node cannot be written (ring-edits.ts); one that was edited by hand keeps its
   // nodes.
   const ring = createRing({ epoch: record.epoch, nodes: active.length > 0 ? active : record.nodes });
   return { record, ring, byId: new Map(record.nodes.map((node) => [node.id, node])) };

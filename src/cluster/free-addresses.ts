@@ -10,7 +10,7 @@ import { runningProcess } from '../storage/data-directory/process-record.ts';
 import { ownerOf, type SocketAddress, type SocketOwner } from './socket-owner.ts';
 
 export interface ListenerAddress extends SocketAddress {
-  /** What listens there. */
+  /** The service that listens at the address. */
   readonly what: string;
 }
 
@@ -18,7 +18,7 @@ export interface ListenerAddress extends SocketAddress {
 export interface ListenProblem {
   readonly problem: string;
   readonly remedy: string;
-  /** Where the data of the Predastore lies that has the address already. */
+  /** The data directory of the Predastore process that already holds the address. */
   readonly takenFor?: string;
 }
 
@@ -38,12 +38,12 @@ export async function requireFreeAddresses(
   throw new PredastoreError('invalid-config', `${obstacle.problem}. ${obstacle.remedy}`);
 }
 
-/** The first address that the node cannot have. */
+/** Finds the first address that the node cannot bind. */
 export async function findListenProblem(
   listening: ListeningNode,
   directory: DataDirectory,
 ): Promise<ListenProblem | undefined> {
-  // A server that a killed node left behind is ended by the next one.
+  // A NATS server that a killed node left running is stopped at the next start, so its ports do not count.
   const isNatsLeft = (await runningProcess(natsRecordFile(directory.nats))) !== undefined;
   return findAddressProblem(listenAddressesOf(listening, isNatsLeft));
 }
@@ -99,7 +99,7 @@ function isSame(one: ListenerAddress, other: ListenerAddress): boolean {
   return one.host === other.host && one.port === other.port && one.protocol === other.protocol;
 }
 
-/** Listens for a moment; resolves with what stands against it. */
+/** Binds the address briefly, and resolves with the error, if any. */
 function tryToListen({ host, port, protocol }: ListenerAddress): Promise<Error | undefined> {
   return new Promise((resolve) => {
     if (protocol === 'tcp') {
@@ -117,7 +117,7 @@ function tryToListen({ host, port, protocol }: ListenerAddress): Promise<Error |
   });
 }
 
-/** What an error of listening means to who starts the node. */
+/** Explains a listen error to the operator. */
 export async function explainListenError(place: ListenerAddress, error: Error): Promise<ListenProblem> {
   const { host, port, what } = place;
   switch (systemCodeOf(error)) {

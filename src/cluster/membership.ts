@@ -34,10 +34,10 @@ export class ClusterMembership {
     this.#refresh();
   }
 
-  /** Whether an identity may talk to us. */
+  /** Whether a peer with this identity may connect. */
   readonly isMember = (peer: PeerId): boolean => this.#peers.has(peer);
 
-  /** Where a node is and who it must prove to be; undefined while it has not introduced itself. */
+  /** The address and expected identity of a node; undefined until it has registered. */
   readonly locate = (id: NodeId): NodeLocation | undefined => {
     const peerId = this.#keys.get(id);
     const listed = this.#config.nodes.find((node) => node.id === id)?.storage;

@@ -68,7 +68,7 @@ type Counts = ReadonlyMap<NodeId, number>;
 
 export class RingChanges {
   readonly #parts: RingChangeParts;
-  /** A walk takes a minute for a million objects, and most of the thread: one at a time. */
+  /** A scan takes a minute for a million objects and most of the event loop, so only one runs at a time. */
   readonly #walks = new Barrier(() => this.#walk());
   /** The drain checks that the next walk feeds. */
   readonly #checks: DrainCheck[] = [];

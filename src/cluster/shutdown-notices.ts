@@ -13,7 +13,7 @@ export function announceShutdown(connection: BusConnection, self: NodeId): void 
   SHUTDOWN.announce(connection, self, '');
 }
 
-/** The returned function ends it. */
+/** The returned function unsubscribes. */
 export function onShutdownNotice(connection: BusConnection, listener: (node: NodeId) => void): () => void {
   const subscription = SHUTDOWN.listen(connection, (node) => listener(node));
   return () => subscription.unsubscribe();

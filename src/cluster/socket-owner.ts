@@ -16,11 +16,11 @@ export interface SocketOwner {
   readonly command: readonly string[];
 }
 
-/** Columns of /proc/net/tcp and its like. */
+/** Columns of /proc/net/tcp and similar files. */
 const LOCAL_COLUMN = 1;
 const STATE_COLUMN = 3;
 const INODE_COLUMN = 9;
-/** A TCP socket that listens, a UDP socket that is bound. */
+/** The states of a listening TCP socket and of a bound UDP socket. */
 const STATES = { tcp: '0A', udp: '07' } as const;
 const ANY_IPV4 = '00000000';
 
@@ -49,8 +49,8 @@ async function inodesAt({ host, port, protocol }: SocketAddress): Promise<Readon
 }
 
 /**
- * `local` is the address in the order of the machine's bytes. Names and IPv6 addresses are not told apart:
- * the port says enough.
+ * `local` is the address in host byte order. Host names and IPv6 addresses always match, because the port is
+ * enough.
  */
 function overlaps(local: string, host: string): boolean {
   if (!isIPv4(host) || host === '0.0.0.0' || local.length > ANY_IPV4.length || local === ANY_IPV4)
@@ -74,7 +74,7 @@ function read(path: string): Promise<string> {
   return unlessGone(readFile(path, 'utf8'), '');
 }
 
-/** Processes end while they are looked at, and those of other users are closed to us. */
+/** Processes may exit during the scan, and those of other users cannot be inspected. */
 async function unlessGone<T>(work: Promise<T>, instead: T): Promise<T> {
   return (await ifExists(work, ['ESRCH', 'EACCES', 'EPERM', 'EINVAL'])) ?? instead;
 }

@@ -130,7 +130,7 @@ async function closedParent(path: string, user: Account): Promise<Check | undefi
 }
 
 async function permits(path: string, user: Account, bit: number): Promise<boolean> {
-  // The kernel knows better, because it also applies access control lists.
+  // Prefer the kernel's own check, which also applies access control lists.
   if (user.uid === process.getuid?.())
     return (
       (await ifExists(

@@ -8,7 +8,7 @@ import type { NodeObservation } from './shard-state.ts';
 
 type Members = readonly { readonly node: number; readonly address: string }[];
 
-/** What needs an operator, but does not delay a restart. */
+/** Faults that need an operator, but do not delay a restart. */
 export function protectionFaultsOf({ id, status }: NodeObservation): readonly string[] {
   const faults = (status?.disks ?? []).flatMap(({ disk, held }) =>
     held === undefined
@@ -21,7 +21,7 @@ export function protectionFaultsOf({ id, status }: NodeObservation): readonly st
   return state === 'failed' ? [...faults, `Node ${id} cannot mirror its metadata (${problem}).`] : faults;
 }
 
-/** What ends by itself. */
+/** Conditions that resolve without an operator. */
 export function unfinishedMirrorsOf({ id, status }: NodeObservation): readonly string[] {
   return status?.metadata_mirrors?.state === 'writing'
     ? [`The metadata mirror of node ${id} is not up to date yet.`]

@@ -87,7 +87,7 @@ export function fileDecidesErasure(file: Config, record: ClusterRecord): boolean
   return record.erasureFromFiles === true && file.namesErasure && file.clusterId === undefined;
 }
 
-/** Makes the erasure code of the record rule on every node from now on. */
+/** Makes the record's erasure code override the file on every node from now on. */
 export function withFixedErasure(record: ClusterRecord): ClusterRecord {
   const { erasureFromFiles: _, ...fixed } = record;
   return fixed;

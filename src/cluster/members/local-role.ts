@@ -38,10 +38,10 @@ const LOOK_INTERVAL_MS = 1_000;
 const UNTIL_CHANGE_MS = 60_000;
 const FORMING_LOOK_MS = 50;
 /**
- * The members call on the first node this often while it is absent, in case it was restored from a backup.
+ * While the first node is absent, the members contact it this often, in case it was restored from a backup.
  */
 const CALL_INTERVAL_MS = 250;
-/** So a single server has heard from them after this long. */
+/** A single server has therefore been contacted by the members within this time. */
 const CALLED_WITHIN_MS = 3 * CALL_INTERVAL_MS;
 const ROUTE_NOTICE_INTERVAL_MS = 10_000;
 const RESTART_RETRY_MS = 2_000;

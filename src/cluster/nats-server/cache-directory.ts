@@ -22,13 +22,13 @@ function checkoutCache(): readonly string[] {
   return existsSync(join(PROJECT_DIRECTORY, '.git')) ? [join(PROJECT_DIRECTORY, '.cache')] : [];
 }
 
-/** As the XDG base directories have it: relative paths do not count. */
+/** Follows the XDG specification, which ignores relative paths. */
 function userCache({ XDG_CACHE_HOME: cache = '', HOME: home = '' }: Environment): readonly string[] {
   if (isAbsolute(cache)) return [join(cache, 'predastore')];
   return isAbsolute(home) ? [join(home, '.cache', 'predastore')] : [];
 }
 
-/** Makes it where it is missing. */
+/** Whether this process can write to the directory, which is created if it is missing. */
 async function isOurs(directory: string): Promise<boolean> {
   try {
     await mkdir(directory, { recursive: true, mode: DIRECTORY_MODE });

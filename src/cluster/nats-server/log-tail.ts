@@ -5,10 +5,12 @@ import { messageOf, systemCodeOf } from '../../base/core/errors.ts';
 
 const TAIL_BYTES = 2_000;
 const STREAM = /(Starting restore|Restored .*) for stream '([^']+)'/;
-/** Process, time and level: our own log has them already. */
+/** Matches the process id, time and level, which the node's own log already has. */
 const PREFIX = /^\[\d+\] \S+ \S+ \[\w+\]\s*/;
 
-/** The last lines of a file; empty when there is none, and what keeps us from reading it otherwise. */
+/**
+ * Returns the last lines of a file, an empty string if it is missing, or the reason why it cannot be read.
+ */
 export async function tailOf(file: string): Promise<string> {
   try {
     const log = await open(file);

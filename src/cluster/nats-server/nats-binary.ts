@@ -18,7 +18,7 @@ import { unsuitable, versionOf } from './server-program.ts';
 const INCLUDED_SERVER = join(PROJECT_DIRECTORY, 'libexec', 'nats-server');
 
 export interface NatsBinaryOptions {
-  /** A directory of the project's own, e.g. `.cache`; binaries land in `<it>/nats-server/<version>/`. */
+  /** The project's cache directory, such as `.cache`. Binaries are stored in its `nats-server/<version>/`. */
   readonly cacheDirectory: string;
   /** The value of $NATS_SERVER_BIN, when set: used as it is, or refused. */
   readonly environmentPath?: string | undefined;
@@ -68,7 +68,7 @@ async function findOnPath(): Promise<Server | undefined> {
   return isAbsolute(path) ? { path, version: server.version } : undefined;
 }
 
-/** The pinned version first, then any other that a fallback left here, newest name first. */
+/** Prefers the pinned version, and then any other cached version, in descending order of name. */
 async function findInCache(cacheDirectory: string): Promise<Server | undefined> {
   const directory = join(cacheDirectory, 'nats-server');
   const versions = await readdir(directory).catch(() => []);

@@ -33,9 +33,8 @@ const MAX_SUBSCRIPTIONS = 64 * 1024;
 const LOG_FILE_BYTES_MAX = 32 * 1024 * 1024;
 const LOG_FILES_MAX = 4;
 /**
- * A client has this long for each of TLS and login. NATS's own 2 s are missed on a busy machine,
- * where connections of nodes are made by the dozen; a node that was refused so would take its credentials for
- * wrong.
+ * The timeout for each of the TLS handshake and the login. NATS's default of 2 s is too short on a busy
+ * machine, and a node that timed out would conclude that its credentials are wrong.
  */
 const HANDSHAKE_TIMEOUT_S = 30;
 const ROUTE_USER = 'predastore';
@@ -47,7 +46,7 @@ assert(STREAM_CHUNK_BYTES_MAX < MAX_PAYLOAD_BYTES, 'a chunk of a body stream fit
 export interface NatsConfInput {
   readonly config: Config;
   readonly node: NatsNode;
-  /** Where the server keeps JetStream, log and so on. */
+  /** The directory of the server's JetStream store, log and other files. */
   readonly directory: string;
   readonly masterKey: Uint8Array;
   /** Files of the certificate, where connections are encrypted; TLS is then required. */
@@ -145,7 +144,7 @@ function limited(masterKey: Uint8Array, role: NatsRole): string {
   return `    { nkey: ${deriveNkey(masterKey, role).publicKey}, permissions: ${permissionsConf(role, '    ')} }`;
 }
 
-/** A single server is no cluster: JetStream would wait for peers that never come. */
+/** A single server gets no cluster block, because JetStream would wait for peers forever. */
 function cluster({ config, node, masterKey, tls }: NatsConfInput): string {
   const others = natsNodes(config).filter((other) => other.id !== node.id);
   if (others.length === 0) return '';

@@ -41,7 +41,7 @@ export interface DownloadOptions {
   readonly logger: Logger;
 }
 
-/** Where a distribution has a recent server. */
+/** A distribution's package archive that has a recent nats-server. */
 interface Archive {
   readonly name: string;
   readonly mirror: string;

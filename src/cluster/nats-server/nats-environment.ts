@@ -2,26 +2,24 @@
 // has set take precedence.
 
 /**
- * Threads that run Go code at once, at least: with two of them a small message waits behind bulk for Go's
- * time slice of 10 ms, at each of its turns.
+ * The minimum number of Go processors. With two, a small message waits behind bulk transfers for Go's 10 ms
+ * time slice at every step.
  */
 const PROCESSORS_MIN = 4;
-/**
- * Of the memory that the node may use. The rest is for s3d, and for the files that the kernel keeps at hand.
- */
+/** The server's share of the node's memory. The rest is for s3d and the page cache. */
 const MEMORY_SHARE = 1 / 2;
 
 export interface NatsResources {
   readonly cores: number;
-  /** Of the control group where it sets a limit, else of the machine. */
+  /** The limit of the control group if there is one, and otherwise the memory of the machine. */
   readonly memoryBytes: number;
 }
 
 /**
- * The environment of a nats-server. On a small machine the kernel's scheduler, whose slices are shorter,
- * decides between bulk and small messages: with two Go processors a small one waits up to 10 ms behind a
- * body, the slice of Go's scheduler. Its memory is bounded because Go would else let it grow to twice of what
- * is in use, and a server that the kernel kills for its memory reads all streams again (docs/operate.md).
+ * Builds the environment of a nats-server. More Go processors than cores let the kernel, whose time slices
+ * are shorter than Go's 10 ms, schedule small messages between bulk transfers. Memory is limited because Go
+ * would otherwise grow to twice the live heap, and a server that the kernel kills must read all streams again
+ * (docs/operate.md).
  */
 export function natsEnvironment(
   environment: NodeJS.ProcessEnv,

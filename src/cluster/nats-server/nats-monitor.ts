@@ -14,7 +14,7 @@ import type { Logger } from '../../base/platform/log.ts';
 const TIMEOUT_MS = 5_000;
 const ANSWER_BYTES_MAX = 1024 * 1024;
 
-/** As far as we read it. Without JetStream there is no `config`, and nothing that could be lost. */
+/** The fields that are read here. A server without JetStream has no `config`, and stores nothing. */
 interface ServerVariables {
   readonly jetstream?: {
     readonly config?: { readonly sync_always?: boolean; readonly max_storage?: number };
@@ -51,10 +51,7 @@ export async function syncsEveryWrite({ monitorUrls, tls }: NatsConfig, logger: 
   return answers.length > 0 && !answers.includes(undefined);
 }
 
-/**
- * What the servers behind the monitoring ports have in files, and may have. One that does not answer is left
- * out.
- */
+/** The used and permitted file storage of the monitored servers. A server that does not answer is omitted. */
 export async function storageOfServers({ monitorUrls, tls }: NatsConfig): Promise<readonly ServerStorage[]> {
   const ca = tls?.caFile === undefined ? undefined : await readFile(tls.caFile);
   const answers = await Promise.allSettled(monitorUrls.map((url) => variablesAt(url, ca)));

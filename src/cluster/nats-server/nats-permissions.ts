@@ -16,7 +16,7 @@ import { CLIENT_INBOX_PREFIX } from '../../net/client/environment.ts';
 
 export const NATS_ROLES: readonly NatsRole[] = ['node', 'gateway', 'client', 'operator'];
 
-/** Where each role waits for replies. */
+/** The inbox prefix of each role. */
 export const INBOX_PREFIX: Readonly<Record<NatsRole, string>> = {
   node: '_INBOX_node',
   gateway: '_INBOX_gateway',
@@ -29,7 +29,7 @@ interface NatsPermissions {
   readonly subscribe: readonly string[];
 }
 
-/** The streams that nodes make and keep. */
+/** The streams that nodes create and maintain. */
 export const OWN_STREAMS = [
   'KV_s3',
   'KV_s3_answers',
@@ -42,7 +42,7 @@ const IAM_STREAMS = Object.values(IAM_BUCKETS).map((bucket) => `KV_${bucket}`);
 /** Operations and their old names, discovery, and the pieces of body streams. */
 const CALLS = ['s3.*', 's3.multipart.*', 's3.io.>', '$SRV.>'];
 
-/** To look at a stream and to follow it; nothing that changes it. */
+/** The subjects for inspecting and consuming a stream, without changing it. */
 function followed(stream: string): readonly string[] {
   return [
     `$JS.API.STREAM.INFO.${stream}`,
@@ -63,7 +63,7 @@ function owned(stream: string): readonly string[] {
     `$JS.API.STREAM.PURGE.${stream}`,
     `$JS.API.CONSUMER.DURABLE.CREATE.${stream}.>`,
     `$JS.ACK.${stream}.>`,
-    // Since 2.14 with domain and account before the stream.
+    // Since nats-server 2.14, the domain and account precede the stream name.
     `$JS.ACK.*.*.${stream}.>`,
   ];
 }
@@ -79,7 +79,7 @@ const PERMISSIONS: Readonly<Record<NatsRole, NatsPermissions>> = {
       '$KV.s3.>',
       '$KV.s3_answers.>',
       '$KV.s3_events.>',
-      // To ask whether Spinifex answers it.
+      // Lets a node check whether Spinifex answers this subject.
       'spinifex.storage.config',
       '$JS.API.INFO',
       ...OWN_STREAMS.flatMap(owned),
@@ -116,7 +116,7 @@ const PERMISSIONS: Readonly<Record<NatsRole, NatsPermissions>> = {
         `$JS.API.CONSUMER.LIST.${stream}`,
         `$JS.API.CONSUMER.NAMES.${stream}`,
       ]),
-      // Events are there to be worked off.
+      // Consumers of events must be able to acknowledge them.
       '$JS.ACK.S3_EVENTS.>',
       '$JS.ACK.*.*.S3_EVENTS.>',
     ],
@@ -139,7 +139,7 @@ ${indent}  ] }
 ${indent}}`;
 }
 
-/** The command that makes a user of this role in a NATS operated with JWTs. */
+/** The `nsc` command that creates a user of this role in a NATS system that uses JWTs. */
 export function nscCommand(role: NatsRole): string {
   const { publish, subscribe } = PERMISSIONS[role];
   const option = (name: string, subjects: readonly string[]): string => `  --${name} '${subjects.join(',')}'`;

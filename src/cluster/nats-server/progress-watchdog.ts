@@ -14,15 +14,16 @@ import { readFile, readdir } from 'node:fs/promises';
 import type { Clock } from '../../base/platform/clock.ts';
 import { ifExists } from '../../base/platform/if-exists.ts';
 
-/** A process that does nothing for this long will not go on by itself. */
+/** A process that makes no progress for this long counts as hung. */
 export const SILENCE_MAX_MS = 60_000;
 const LOOK_INTERVAL_MS = 1_000;
 const NOTICE_INTERVAL_MS = 10_000;
 /**
- * Work, when it is done within SILENCE_MAX_MS. An idle nats-server of a cluster of three has 0.2 s and 90 KB.
+ * The activity within SILENCE_MAX_MS that counts as progress. An idle nats-server in a cluster of three uses
+ * 0.2 s and 90 KB.
  */
 const WORK = { cpuMs: 1_000, movedBytes: 4 * 1024 * 1024 };
-/** What the kernel counts processor time in, whatever its own tick is (USER_HZ). */
+/** The unit in which the kernel reports CPU time (USER_HZ), independent of its own tick. */
 const CLOCK_TICK_MS = 10;
 /** Fields of a stat file after the command name, which may itself hold blanks and brackets. */
 const FIELDS = { state: 0, userTicks: 11, systemTicks: 12 };
@@ -31,13 +32,13 @@ const WAITS_FOR_DISK = 'D';
 /** What a process has done since it started. */
 export interface Effort {
   readonly cpuMs: number;
-  /** Read and written, files and sockets alike. */
+  /** Bytes read and written, on files and sockets. */
   readonly movedBytes: number;
-  /** One of its threads waits for a disk, and cannot even be killed until that answers. */
+  /** One of its threads is in an uninterruptible wait for a disk. */
   readonly waitsForDisk: boolean;
 }
 
-/** Undefined when there is no such process, or no way to see what it does. */
+/** Undefined if the process does not exist or its activity cannot be read. */
 export async function processActivityOf(pid: number): Promise<Effort | undefined> {
   const directory = `/proc/${pid}`;
   const stat = await readStat(`${directory}/stat`);
@@ -57,13 +58,12 @@ async function readStat(file: string): Promise<readonly string[] | undefined> {
   return stat?.slice(stat.lastIndexOf(')') + 2).split(' ');
 }
 
-/** Processes and threads end while they are looked at, and some of their files are for their owner alone. */
+/**
+ * Processes and threads may exit during the scan, and some of their files are readable only by their owner.
+ */
 const UNREADABLE = ['ESRCH', 'EACCES', 'EPERM'];
 
-/**
- * Watches a process that the caller waits for: says when it is silent for too long, and reports now and
- * then that it has not.
- */
+/** Detects that an awaited process has been inactive for too long, and periodically reports the wait. */
 export class ProgressWatchdog {
   readonly #clock: Clock;
   readonly #onWait: (waitedMs: number) => void;
@@ -82,7 +82,7 @@ export class ProgressWatchdog {
     this.#reportedAtMs = this.#sinceMs;
   }
 
-  /** To be asked often; it looks once a second. A different process resets the watchdog. */
+  /** May be called often, because it samples only once a second. A different process resets the watchdog. */
   async isSilent(pid: number): Promise<boolean> {
     const nowMs = this.#clock.monotonicMs();
     if (nowMs - this.#reportedAtMs >= NOTICE_INTERVAL_MS) {

@@ -48,7 +48,7 @@ export async function startNatsServer(
   return startServer(settings.config, plan.node);
 }
 
-/** Finds the program, or fetches it. */
+/** Finds the nats-server binary, or downloads it. */
 export async function natsBinaryFor(settings: NodeSettings, logger: Logger): Promise<string> {
   return ensureNatsServer({
     cacheDirectory: await cacheDirectoryFor(settings.basePath, settings.natsServerEnvironment ?? {}),

@@ -42,7 +42,7 @@ export interface RecordFileHandlers {
   readonly shard: (shard: FoundShard) => void;
 }
 
-/** Throws `invalid-config` for a file that is not whole. */
+/** Throws `invalid-config` for an incomplete or damaged file. */
 export async function readRecordFile(path: string, handlers: RecordFileHandlers): Promise<void> {
   const input: Readable = createReadStream(path).pipe(createGunzip());
   let node: NodeId | undefined;

@@ -45,12 +45,12 @@ export interface StoppedNode {
 
 export interface ShardMetadataPlan {
   readonly nodes: readonly StoppedNode[];
-  /** The one of them that is to restore the stream. */
+  /** The node that is to restore the stream. */
   readonly target: StoppedNode;
   readonly keys: StoreKeys;
   readonly applies: boolean;
   readonly completesUploads: boolean;
-  /** Begins with the newest copy of the metadata that is whole. */
+  /** Starts from the newest intact metadata backup. */
   readonly fromCopies: boolean;
 }
 
@@ -64,16 +64,16 @@ export interface RebuildSources extends Omit<ShardMetadataPlan, 'fromCopies'> {
 }
 
 export interface ShardMetadataReport extends RebuildReport {
-  /** Nodes whose shards were looked at. */
+  /** The nodes whose shards were scanned. */
   readonly nodes: readonly NodeId[];
-  /** Those of them that had a disk that could not be read. A shard that they lack may still exist. */
+  /** The scanned nodes that had an unreadable disk. A shard that they lack may still exist. */
   readonly partialNodes: readonly NodeId[];
   readonly shards: number;
-  /** Sealed records that cannot be understood. */
+  /** Embedded records that cannot be decoded. */
   readonly unreadableSeals: number;
   /** Bytes of sidecars in which no record can be read. */
   readonly damagedBytes: number;
-  /** Copies that were passed over, newest first. */
+  /** Backups that were rejected, newest first. */
   readonly refusedCopies: readonly RefusedCopy[];
 }
 
@@ -95,7 +95,7 @@ export async function metadataFromShards(plan: ShardMetadataPlan): Promise<Shard
   }
 }
 
-/** Has the next start of the node restore the stream. */
+/** Makes the node restore the stream at its next start. */
 export function markForRestoring(directory: DataDirectory): Promise<void> {
   return replaceFile(directory.restoreMarker, '', PRIVATE_MODE);
 }
@@ -110,7 +110,7 @@ export async function lacksDisk(node: StoppedNode): Promise<boolean> {
   return disks.length === 0 || disks.some(({ problem }) => problem !== undefined);
 }
 
-/** Every shard of a stopped node. `damage` is told of bytes in which no record can be read. */
+/** Yields every shard of a stopped node. `damage` receives the bytes in which no record can be read. */
 export async function* shardsOf(
   node: StoppedNode,
   keys: StoreKeys,
@@ -193,7 +193,7 @@ async function hasDescription(nodes: readonly StoppedNode[]): Promise<boolean> {
   return disks.some(({ path, problem }) => problem === undefined && existsSync(join(path, DESCRIPTION_FILE)));
 }
 
-/** The newest copy that is whole, of every node at hand; or one that was brought. */
+/** Chooses the newest intact backup among those of the local nodes and those that the operator supplied. */
 async function chooseCopy(
   plan: ShardMetadataPlan,
 ): Promise<{ readonly copy: VerifiedBackup; readonly refused: readonly RefusedCopy[] }> {
@@ -212,7 +212,7 @@ async function chooseCopy(
   );
 }
 
-/** Copies that nodes made, and those that were brought to one into `rebuild/`; newest first. */
+/** The backups that the nodes made and those that the operator put into `rebuild/`, newest first. */
 export async function copiesOf(nodes: readonly StoppedNode[]): Promise<readonly BackupFile[]> {
   const directories = new Set(
     nodes.flatMap(({ directory }) => [directory.metadataCopies, join(directory.path, 'rebuild')]),
@@ -255,7 +255,7 @@ async function recordFilesOf({ directory }: StoppedNode): Promise<readonly strin
     .map((name) => join(brought, name));
 }
 
-/** A view knows copies, completions and deletions, of which shards know nothing. */
+/** Refuses to replace a usable view, which records copies, completions and deletions that shards do not. */
 async function refuseKnownView({ id, directory }: StoppedNode): Promise<void> {
   if (!existsSync(directory.view)) return;
   const logger = createLogger('warn', { node: id });

@@ -22,7 +22,7 @@ const UNWRITTEN_BYTES_MAX = 16 * 1024 * 1024;
 const LOOK_MS = 5_000;
 const GATHER_MS = 1_000;
 const GATHERED_BYTES_MAX = 256 * 1024;
-/** What a character takes at most. */
+/** The maximum UTF-8 size of one UTF-16 code unit. */
 const UTF8_BYTES_MAX = 3;
 
 export interface JsonLinesOptions {
@@ -98,7 +98,7 @@ export class JsonLines {
     });
   }
 
-  /** Where the file is gone, or its disk refused it, a new one is begun. */
+  /** Opens a new file if the previous one was removed or a write to it failed. */
   async #reopen(): Promise<void> {
     const isThere = await stat(this.#options.path).then(
       () => true,
@@ -111,7 +111,7 @@ export class JsonLines {
   }
 }
 
-/** What is undefined is left out. */
+/** Undefined fields are omitted. */
 function lineOf(record: AccessRecord): string {
   const source = copySourceOf(record);
   const snapshot = snapshotSourceOf(record.call);

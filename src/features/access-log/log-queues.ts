@@ -21,7 +21,7 @@ const RETRY_FOR_MS = 60 * 60 * 1000;
 const HELD_BYTES_MAX = 64 * 1024 * 1024;
 /** The lines of one queue are delivered early when they take this share of the memory. */
 const BATCH_SHARE = 1 / 16;
-/** The same for the lines of all queues together. */
+/** The corresponding share for the lines of all queues together. */
 const OPEN_SHARE = 1 / 4;
 /** Freed at once, so that the search for the largest account is rare. */
 const EVICTED_SHARE = 1 / 16;

@@ -21,7 +21,7 @@ export interface ObjectChange {
   readonly note?: EventNote;
   /** Absent if the commit does not have it, as before the upgrade is finalized. */
   readonly caller?: EventCaller | undefined;
-  /** Place in the metadata stream: orders the changes of a key. */
+  /** The sequence in the metadata stream, which orders the changes of a key. */
   readonly sequence: number;
   readonly storedMs: number;
 }
@@ -29,10 +29,10 @@ export interface ObjectChange {
 const VERSION = '2.1';
 const SCHEMA_VERSION = '1.0';
 const SEQUENCER_DIGITS = 16;
-/** Parsers of events demand an address. */
+/** Event parsers require an address. */
 const UNKNOWN_ADDRESS = '0.0.0.0';
 
-/** `undefined`: nothing that a client would call an event. */
+/** Returns undefined for a change that is not an S3 event. */
 export function eventNameOf({ record, note }: Pick<ObjectChange, 'record' | 'note'>): EventName | undefined {
   if (note?.kind === 'revised') return undefined;
   if (note?.kind === 'expired') return expiryNameOf(record, note.version);
@@ -46,13 +46,16 @@ function creationNameOf(record: ObjectRecord, note: EventNote | undefined): Even
   return record.upload === undefined ? 'ObjectCreated:Put' : 'ObjectCreated:CompleteMultipartUpload';
 }
 
-/** `version`: the one that went. */
+/** `version` is the version that was removed. */
 function expiryNameOf(record: ObjectRecord | undefined, version: string | undefined): EventName {
   const isMarked = version === undefined && record?.deleteMarker === true;
   return isMarked ? 'LifecycleExpiration:DeleteMarkerCreated' : 'LifecycleExpiration:Delete';
 }
 
-/** `s3.events.photos.created`: a dot in the name of a bucket would begin another token; `_` is in no name. */
+/**
+ * For example `s3.events.photos.created`. A dot in a bucket name would start a new token, so it becomes `_`,
+ * which no name contains.
+ */
 export function eventSubject(bucket: string, name: EventName): string {
   return `s3.events.${bucket.replaceAll('.', '_')}.${kindOf(name)}`;
 }
@@ -105,7 +108,7 @@ export function withoutAddress({ Records }: ObjectEvent): ObjectEvent {
   return { Records: Records.map((record) => ({ ...record, requestParameters })) };
 }
 
-/** A removal has no record of its own: what the commit carries is the version that became current instead. */
+/** The commit of a removal carries no record of its own, but the version that became current. */
 function isRemoval(name: EventName): boolean {
   return name === 'ObjectRemoved:Delete' || name === 'LifecycleExpiration:Delete';
 }
@@ -116,7 +119,7 @@ function objectOf({ key, record, note, sequence }: ObjectChange, name: EventName
   const gone = note?.kind === 'removed' || note?.kind === 'expired' ? note.version : undefined;
   const versionId = isRemoval(name) ? gone : ownVersion;
   return {
-    // As a form would: a space is a plus.
+    // Form encoding: a space becomes a plus.
     key: encodeURIComponent(key).replaceAll('%20', '+').replaceAll('%2F', '/'),
     ...(isMade && record !== undefined && { size: record.size, eTag: record.etag }),
     ...(versionId !== undefined && { versionId }),

@@ -17,7 +17,7 @@ import { withoutAddress } from './event-document.ts';
 /** @internal */
 export const EVENT_STREAM = 'S3_EVENTS';
 const SUBJECTS = 's3.events.>';
-/** Longer than a lease can be in doubt. */
+/** Longer than a failover of the lease can take. */
 const EVENT_DUPLICATE_WINDOW_MS = 120_000;
 const CONSUMERS_MAX = 1_000;
 const EVENT_BYTES_MAX = 16 * 1024;
@@ -44,7 +44,7 @@ export class EventLog {
     this.#client = new StreamClient(connection, EVENT_STREAM);
   }
 
-  /** On a quorum of disks when it resolves; rejects when that is not known. */
+  /** Resolves when a quorum has stored the event, and rejects if that is not known. */
   async publish({ subject, accountSubject, messageId, document }: OutgoingEvent): Promise<void> {
     await this.#open();
     const toLogins = await this.#loginConnection();

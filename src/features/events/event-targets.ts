@@ -16,7 +16,7 @@ export function isNotified(settings: BucketSettings | undefined): boolean {
   return targetsOf(settings).length > 0;
 }
 
-/** A configuration that wants an event, and the name under which it gets it. */
+/** A configuration that matches an event, and the event name that it receives. */
 interface Delivery {
   readonly id: string;
   readonly name: EventName;
@@ -25,8 +25,8 @@ interface Delivery {
 }
 
 /**
- * Who wants this event of this key. Earlier versions published a form upload as `Put`, so a subscriber to
- * `Put` still gets it unless some configuration asks for `Post`.
+ * Returns the configurations that match this event and key. Earlier versions published a form upload as
+ * `Put`, so a subscriber to `Put` still gets it unless some configuration asks for `Post`.
  */
 export function deliveriesOf(settings: BucketSettings | undefined, name: EventName, key: string): Delivery[] {
   const deliveries = targetsOf(settings)
@@ -50,8 +50,8 @@ function passes(filter: NotificationFilter | undefined, key: string): boolean {
   );
 }
 
-// The buckets that want events, by id, kept up to date from the metadata stream itself: a change counts from
-// its place in the stream on.
+// The buckets with notifications, by id. They are updated from the metadata stream itself, so a change
+// applies from its position in the stream.
 
 export class NotifiedBuckets {
   readonly #byId = new Map<string, BucketRecord>();
@@ -73,7 +73,7 @@ export class NotifiedBuckets {
     return this.#byId.get(id);
   }
 
-  /** A bucket was made, changed, or (without a record) removed. */
+  /** Records that a bucket was created, changed, or (without a record) removed. */
   changed(name: string, record: BucketRecord | undefined): void {
     const earlier = this.#idByName.get(name);
     if (earlier !== undefined) this.#byId.delete(earlier);

@@ -14,7 +14,7 @@ import type { NodeId } from '../../base/core/ids.ts';
 import { untilTickMs, type Clock } from '../../base/platform/clock.ts';
 import { KvLease, type LeaseStore } from '../../base/platform/kv-lease.ts';
 
-/** How often the position is written down while it moves, and the lease is renewed. */
+/** How often the lease is renewed and the position is stored. */
 export const LEASE_RENEW_MS = 4_000;
 const LEASE_MS = 16_000;
 const POLL_MS = 2_000;
@@ -23,7 +23,7 @@ const VERSION = 1;
 
 /** Sequence of the metadata stream up to which every event is in the event stream. */
 export interface EventPosition {
-  /** Whether any bucket was notified there. */
+  /** Whether any bucket had notifications at that sequence. */
   readonly active: boolean;
   readonly sequence: number;
 }
@@ -43,9 +43,9 @@ export function leaseSettings(replicas: number): KvSettings {
 export interface LeaseParts {
   readonly values: KvBucket;
   readonly clock: Clock;
-  /** Names this process: the node, a dot, and something new for each start. */
+  /** Identifies this process: the node id, a dot, and a value that is new at each start. */
   readonly holder: string;
-  /** Whose lease it is; absent: that of the publisher. */
+  /** The key of the lease. Default: that of the event publisher. */
   readonly key?: string;
 }
 
@@ -107,8 +107,8 @@ export class LeaderLease {
 }
 
 /**
- * Up to where the publisher needs the metadata stream no more. An inactive position counts too: it advances
- * at every renewal, and the record of the first notified bucket may lie behind it.
+ * The sequence up to which the publisher no longer needs the metadata stream. An inactive position counts
+ * too: it advances at every renewal, and the record of the first notified bucket may lie behind it.
  */
 export async function publishedSequence(values: KvBucket): Promise<number> {
   return recordIn((await values.read(PUBLISHER))?.payload).sequence;
@@ -138,8 +138,8 @@ function nodeOf(holder: string): string {
 }
 
 /**
- * A record that does not read counts as none: every event since the configurations were made is then
- * published again.
+ * An unreadable record counts as absent, so every event since the configurations were made is published
+ * again.
  */
 function recordIn(payload: Uint8Array | undefined): EventPosition & { readonly holder: string } {
   const none = { holder: '', active: false, sequence: 0 };

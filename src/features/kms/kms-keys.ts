@@ -98,7 +98,7 @@ export class KmsKeys implements KmsSecrets, KeyService {
     const found = await this.#find(account, name ?? ALIAS_PREFIX + DEFAULT_ALIAS);
     const record = found ?? (name === undefined ? await this.#createDefault(account) : undefined);
     if (record !== undefined) await permit?.(this.#arnOf(record));
-    // Others do not learn which keys an account has.
+    // Other accounts must not learn which keys an account has.
     else if ((KEY_ARN.exec(name ?? '')?.[2] ?? account) !== account) throw new S3Error('AccessDenied');
     const usable = this.#usable(record, name ?? DEFAULT_ALIAS);
     const generation = usable.secrets.length;
@@ -284,7 +284,7 @@ export class KmsKeys implements KmsSecrets, KeyService {
     if (kind === 'alias') return keys.withAlias(owner, rest);
     if (rest.startsWith(ALIAS_PREFIX)) return keys.withAlias(owner, rest.slice(ALIAS_PREFIX.length));
     const found = keys.get(rest);
-    // An ARN is of one account; operators name keys of all by their ids.
+    // An ARN belongs to one account, but operators can name any account's key by its id.
     if (kind === 'key') return found?.account === owner ? found : undefined;
     return found ?? keys.withAlias(owner, rest);
   }

@@ -52,7 +52,7 @@ export function versionHeadersOf(record: IdentifiedVersion, bucket: BucketRecord
   };
 }
 
-/** The same for a version with a body. */
+/** Like `versionHeadersOf`, for a version with a body. */
 export function replicaHeadersOf(record: IdentifiedVersion, bucket: BucketRecord): Headers {
   return { ...versionHeadersOf(record, bucket), 'x-predastore-replica-etag': record.etag };
 }

@@ -19,7 +19,7 @@ export class TransferGate {
     this.#clock = clock;
   }
 
-  /** Sends when there is room, in the order of asking. */
+  /** Runs `send` when a slot is free, in arrival order. */
   async pass<T>(send: () => Promise<T>): Promise<T> {
     if (this.#busy >= this.#limit) await new Promise<void>((resolve) => this.#waiting.push(resolve));
     else this.#busy += 1;

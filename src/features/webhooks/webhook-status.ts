@@ -14,7 +14,9 @@ export const DROP_REASONS: readonly DropReason[] = ['overflow', 'not-allowed', '
 const statusFields = fields(
   {
     dropped: count,
-    /** The dropped events of each account as `<account>:<count>`; the most recent loser comes last. */
+    /**
+     * The dropped events of each account as `<account>:<count>`; the account with the latest drop comes last.
+     */
     droppedBy: list(text),
   },
   { lastDropMs: count, lastDropReason: text, lastDeliveryMs: count, failure: text },

@@ -18,7 +18,7 @@ const REASON_LENGTH_MAX = 1000;
 /** Fewer checks in a row fail during an election of the stream's leader. */
 const REPORTED_FAILURES = 10;
 
-/** What every disk of the node says about it. */
+/** The facts about the node that the description of each disk contains. */
 export type NodeFacts = Omit<
   DiskDescription,
   'disk' | 'writtenMs' | 'stream' | 'position' | 'positionMs' | 'held'
@@ -36,9 +36,9 @@ export interface HistoriesParts extends HistoryCheckParts {
 
 interface Progress {
   isBusy: boolean;
-  /** What the disk has now. */
+  /** The description that is currently on the disk. */
   description?: DiskDescription | undefined;
-  /** The description is that of this process, and not one that was found. */
+  /** True if this process wrote the description. */
   isOwn: boolean;
   failure?: string | undefined;
   failedChecks: number;

@@ -65,7 +65,8 @@ export async function mountedDisksOf(owner: DiskOwner, mountsFile = MOUNTS_FILE)
   const found = new Set<string>();
   for (const { path } of mounts.filter(({ source, type }) => source.startsWith('/dev/') || type === 'zfs')) {
     const names = (await ifReadable(systemFiles.readdir(path))) ?? [];
-    // Another mount point has its own turn, and may belong to a server that does not answer.
+    // Other mount points are skipped here: each is checked separately, and may belong to an unresponsive
+    // server.
     const below = names.length > ENTRIES_MAX ? [] : names.map((name) => join(path, name));
     for (const one of [path, ...below.filter((entry) => !points.has(entry))]) {
       const label = await ifReadable(readLabel(one));
@@ -131,7 +132,7 @@ async function wasUsed(path: string): Promise<boolean> {
   }
 }
 
-/** The other file systems of a machine may refuse, fail or hang in any way, and then show nothing. */
+/** Other file systems may deny access, fail or hang. They then yield no result. */
 async function ifReadable<T>(work: Promise<T>): Promise<T | undefined> {
   try {
     return await within(

@@ -15,7 +15,7 @@ import { summarizeMirror } from '../mirror/restore-mirror.ts';
 import { readDescription, type DiskDescription } from './disk-description.ts';
 import type { NotedPositions } from './noted-positions.ts';
 
-/** A millisecond or two of the thread. */
+/** Processing a page takes one or two milliseconds. */
 const PAGE_KEYS = 100;
 
 export interface HistoryCheckParts {
