@@ -11,7 +11,7 @@ export interface AclGrant {
   readonly may: AclPermission;
 }
 
-/** Who owns a bucket or an object, and who else may do what with it. */
+/** The owner of a bucket or an object, and the permissions granted to others. */
 export interface AclRecord {
   /** The account that owns it. */
   readonly owner: string;

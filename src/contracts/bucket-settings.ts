@@ -43,7 +43,7 @@ const encryptionRule = fields(
       { KMSMasterKeyID: text },
     ),
     BucketKeyEnabled: flag,
-    /** `SSE-C`: nothing is stored under keys of clients any more. */
+    /** `SSE-C` blocks new objects with customer-provided keys. */
     BlockedEncryptionTypes: fields({ EncryptionType: list(oneOf('SSE-C', 'NONE')) }, {}),
   },
 );
@@ -55,7 +55,7 @@ const lifecycleFilter = fields(
   { ...conditions, Tag: tag, And: fields({}, { ...conditions, Tags: list(tag) }) },
 );
 export type LifecycleFilter = TypeOf<typeof lifecycleFilter>;
-/** Which objects a lifecycle rule is about: all conditions that are given must hold. */
+/** The conditions of a lifecycle rule. An object must meet all of them. */
 export type LifecycleConditions = Pick<LifecycleFilter, keyof typeof conditions>;
 
 const replicationStatus = fields({ Status: oneOf('Enabled', 'Disabled') }, {});
@@ -102,7 +102,7 @@ const lifecycleRule = fields(
     Expiration: fields({}, { Days: count, Date: text, ExpiredObjectDeleteMarker: flag }),
     NoncurrentVersionExpiration: fields({}, { NoncurrentDays: count, NewerNoncurrentVersions: count }),
     AbortIncompleteMultipartUpload: fields({}, { DaysAfterInitiation: count }),
-    /** Kept and given back; this store has one storage class and moves nothing. */
+    /** Stored and returned, but without effect, because this store has one storage class. */
     Transitions: list(fields({ StorageClass: text }, { Days: count, Date: text })),
     NoncurrentVersionTransitions: list(
       fields({ StorageClass: text }, { NoncurrentDays: count, NewerNoncurrentVersions: count }),
@@ -192,12 +192,12 @@ const logging = fields(
 );
 export type LoggingSettings = TypeOf<typeof logging>;
 
-/** What a bucket or an account may have; absent: any number. */
+/** The quota of a bucket or an account. An absent field means no limit. */
 export const quota = fields({}, { bytes: count, objects: count });
 export type Quota = TypeOf<typeof quota>;
 
 const perSecond = that(count, (value) => value > 0);
-/** What a bucket or an account may use per second, on all nodes together; absent: any number. */
+/** The limits per second of a bucket or an account, across all nodes. An absent field means no limit. */
 export const rateLimit = fields({}, { requests: perSecond, bytes: perSecond });
 export type RateLimit = TypeOf<typeof rateLimit>;
 
@@ -217,7 +217,7 @@ export const settings = fields(
     cors: fields({ CORSRules: list(corsRule) }, {}),
     tags: list(tag),
     encryption: fields({ Rules: list(encryptionRule) }, {}),
-    /** The minimum size is as it was set: without transitions it decides nothing. */
+    /** The minimum size is stored as given. It has no effect, because transitions have none. */
     lifecycle: fields({ Rules: list(lifecycleRule) }, { TransitionDefaultMinimumObjectSize: text }),
     notification,
     replication: fields({ Role: text, Rules: list(replicationRule) }, {}),
@@ -225,10 +225,10 @@ export const settings = fields(
     /** JSON, as the client wrote it. */
     policy: policyText,
     publicAccessBlock,
-    /** `Deleted`: taken away, which leaves a bucket of the old kind. Absent: the default. */
+    /** `Deleted`: the controls were removed, so writers own their objects. Absent: the default. */
     ownership: storedOwnership,
     acl,
-    /** Versions can be locked. Once set it is never absent again, and versioning stays `Enabled`. */
+    /** Enables Object Lock. It can never be removed, and versioning then stays `Enabled`. */
     objectLock,
     /** Absent: the owner pays. */
     requestPayment: oneOf('Requester'),

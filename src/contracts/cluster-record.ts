@@ -67,7 +67,9 @@ export const clusterFields = that(
     {
       /** The cluster was created without a file, so its weights follow capacity from the beginning. */
       capacityWeights: flag,
-      /** The `[rs]` of each node's file still rules, and `erasure` is that of the last node to write this. */
+      /**
+       * The `[rs]` of each node's file still applies, and `erasure` is that of the last node to write this.
+       */
       erasureFromFiles: flag,
       /** Present since the first `rs set`: objects that have another code than `erasure` are re-encoded. */
       reencoding: fields({ started: text }, { paused: flag, bytesPerSecond: count }),

@@ -11,9 +11,9 @@ export interface NamedSource {
   readonly versionId: string | undefined;
 }
 
-/** Throws what S3 answers to a source that names no object. */
+/** Throws S3's error for a source that names no object. */
 export function parseCopySource(text: string): NamedSource {
-  // Split before it is decoded: a mark that is encoded belongs to the key.
+  // Split before decoding, because an encoded `?` belongs to the key.
   const [path, versionId] = splitVersion(text).map((part) => decoded(part, text));
   const source = (path ?? '').replace(/^\//, '');
   if (source.startsWith('arn:'))

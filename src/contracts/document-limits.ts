@@ -9,7 +9,7 @@ export interface DocumentLimits {
   readonly bytes: number;
   /** Elements or values in the whole document. */
   readonly nodes: number;
-  /** Elements or values directly inside one other. */
+  /** The direct children of one element or value. */
   readonly children: number;
 }
 

@@ -39,11 +39,11 @@ export function checksumElements(about: string): Checksums {
     `Checksum${name}`,
     text(128, about.replace('%', name)).optional(),
   ]);
-  // The names are made as the type makes them.
+  // The names are built in the same way as in the type.
   return Object.fromEntries(entries) as Checksums;
 }
 
-/** The same as headers. */
+/** One header member for each checksum algorithm. */
 export function checksums(about: string): Checksums {
   const entries = Object.entries(checksumElements(about)).map(([name, shape]) => [
     name,
@@ -57,7 +57,7 @@ export function identity(about: string): Shape<{ ID: string; DisplayName?: strin
   return object({ ID: text(64, 'Account.'), DisplayName: text(64, 'Account.').optional() }, about);
 }
 
-/** What may be wrong with a version that a request is about. */
+/** The errors of a request that names a version. */
 export const VERSION_ERRORS = [
   'AccessDenied',
   'ForkIncomplete',
@@ -88,7 +88,7 @@ export const chosenVersion = text(
 )
   .query('versionId')
   .optional();
-/** The same where SDKs always name one, and mean the current one by nothing. */
+/** A version id for operations in which SDKs always send one, and an empty one means the current version. */
 export const lockedVersion = chosenVersion.emptyIsNone();
 export const ifMatch = text([1, 8192], 'One entity tag, a list of them, or `*`; quoted or bare.')
   .header('if-match')
@@ -138,7 +138,7 @@ export const ofBucket = { Bucket: bucket, ExpectedBucketOwner: expectedBucketOwn
 /** A request about an object. */
 export const ofObject = { ...ofBucket, Key: key, RequestPayer: requestPayer } as const;
 
-/** From the copying of another cluster. */
+/** The members that another cluster sends with a replica. */
 export const replica = {
   ReplicaVersionId: text(64, 'Source version id, which the replica keeps. Needs s3:ReplicateObject.')
     .header('x-predastore-replica-version')
@@ -151,7 +151,7 @@ export const replica = {
     .optional(),
 } as const;
 
-/** A change that was made there. */
+/** The member that another cluster sends with a replicated change. */
 export const replicatedChange = { ReplicaModified: replica.ReplicaModified } as const;
 
 /** A replica with a body. Its ETag and checksum may not follow from the body as it is sent or encrypted. */
@@ -170,7 +170,7 @@ export const replicaInParts = {
     .optional(),
 } as const;
 
-/** A key that the client brings (SSE-C). */
+/** The members of a customer-provided key (SSE-C). */
 export const customerKey = {
   SSECustomerAlgorithm: text(64, '`AES256`, for a customer key (SSE-C).')
     .header('x-amz-server-side-encryption-customer-algorithm')
@@ -183,21 +183,21 @@ export const customerKey = {
     .optional(),
 } as const;
 
-/** What can be wrong with a key of the cluster. */
+/** The errors of a KMS key. */
 export const KMS_ERRORS = [
   'KMS.DisabledException',
   'KMS.KMSInvalidStateException',
   'KMS.NotFoundException',
 ] as const;
 
-/** What the reply to a write says beside `usedKey`. */
+/** The members that the reply to a write has in addition to `usedKey`. */
 export const usedContext = {
   SSEKMSEncryptionContext: text(8192, 'As in the request.')
     .header('x-amz-server-side-encryption-context')
     .optional(),
 } as const;
 
-/** What a reply says of the key of an object. */
+/** The reply members that describe an object's encryption. */
 export const usedKey = {
   ServerSideEncryption: oneOf(
     ['aws:kms', 'aws:kms:dsse'],
@@ -220,7 +220,7 @@ export const usedKey = {
     .optional(),
 } as const;
 
-/** Who gets what, as headers say it. */
+/** The ACL grant headers. */
 export const grants = {
   GrantFullControl: text(
     4096,
@@ -245,7 +245,7 @@ export const grants = {
     .optional(),
 } as const;
 
-/** Headers that are kept with an object and given back. */
+/** The headers that are stored with an object and returned with it. */
 export const contentHeaders = {
   CacheControl: text(8192, 'Stored and returned on reads.', HEADER_TEXT).header('cache-control').optional(),
   ContentDisposition: text(8192, 'Stored and returned on reads.', HEADER_TEXT)
@@ -264,7 +264,7 @@ export const contentHeaders = {
   Expires: text(8192, 'Stored and returned on reads.', HEADER_TEXT).header('expires').optional(),
 } as const;
 
-/** What a client says of an object that it makes, by whatever operation. */
+/** The members of every request that creates an object. */
 export const newObject = {
   ContentType: text(8192, 'Media type.', HEADER_TEXT).header('content-type').optional(),
   ...contentHeaders,
@@ -326,7 +326,7 @@ export const newObject = {
   ...customerKey,
 } as const;
 
-/** What is copied, and on which conditions. */
+/** The source of a copy and its preconditions. */
 export const copySource = {
   CopySource: text(
     [3, 16_384],
@@ -367,7 +367,7 @@ export const copySource = {
     .optional(),
 } as const;
 
-/** A body and what the client says of it. */
+/** The members that describe a request body. */
 export const sentBody = {
   ContentLength: integer(
     Number.MAX_SAFE_INTEGER,
@@ -386,7 +386,7 @@ export const sentBody = {
 /** Checksums of what was stored. */
 export const storedChecksums = { ...checksums('Computed %, base64.') } as const;
 
-/** Which keys a listing is about. */
+/** The members that select the keys of a listing. */
 export const namedKeys = {
   Prefix: text(16_384, 'Only keys that start with this.').query('prefix').optional(),
   Delimiter: text(1024, 'Groups keys by its first occurrence after the prefix.')
@@ -396,7 +396,7 @@ export const namedKeys = {
   RequestPayer: requestPayer,
 } as const;
 
-/** What a listing repeats of its request, and the keys that it rolled up. */
+/** The request members that a listing echoes, and its common prefixes. */
 export const listedKeys = {
   Prefix: text(16_384, 'As requested.'),
   Delimiter: text(1024, 'As requested.').optional(),
@@ -406,7 +406,7 @@ export const listedKeys = {
     .optional(),
 } as const;
 
-/** Of the document in HTTP; a NATS message arrives whole or not at all. */
+/** The digest of the request document, for HTTP only. A NATS message arrives intact or not at all. */
 export const digestOfDocument = {
   ContentMD5: text(64, 'Accepted and ignored, as ChecksumAlgorithm.').optional(),
   ChecksumAlgorithm: oneOf(

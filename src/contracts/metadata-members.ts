@@ -34,7 +34,7 @@ export const memberStateFields = fields(
     automatic: flag,
     /** Present until every stream has up-to-date replicas on the new members. */
     change: changeFields,
-    /** The node that was the only member, and the identity of the stream that it had. */
+    /** The node that was the only member, and the identity of its stream. */
     carriedFrom: fields({ node: count, stream: text }, {}),
   },
 );

@@ -107,17 +107,17 @@ type DeclaredAs<Name extends OperationName> = Extract<Declared, { readonly name:
 
 export type OperationDescription = DescribedOperation<OperationName>;
 
-/** What an operation is asked with. */
+/** The request type of an operation. */
 export type RequestOf<Name extends OperationName> = DeclaredAs<Name>['request']['fitting'];
-/** Whether a body comes with the request, or with the answer. */
+/** Whether the request or the reply has a body. */
 export type TakesBody<Name extends OperationName> = DeclaredAs<Name>['takesBody'];
 export type ReturnsBody<Name extends OperationName> = DeclaredAs<Name>['returnsBody'];
-/** What it answers. */
+/** The reply type of an operation. */
 export type ReplyOf<Name extends OperationName> = DeclaredAs<Name>['reply']['fitting'];
 
 const NODE_ID_TOKEN = '{nodeId}';
 
-// Every declaration stands under its own name.
+// The declarations by operation name.
 export const operations = Object.fromEntries(
   declared.map((operation) => [operation.name, operation]),
 ) as unknown as Readonly<Record<OperationName, OperationDescription>>;
@@ -127,7 +127,7 @@ export function isOperationName(name: string): name is OperationName {
   return Object.hasOwn(operations, name);
 }
 
-/** Where one chosen node answers: `s3.node.3.putobject`. */
+/** The subject of an operation at one node, such as `s3.node.3.putobject`. */
 export function subjectAtNode(operation: OperationDescription, node: NodeId): string {
   assert(operation.nodeSubject.includes(NODE_ID_TOKEN), `${operation.name} has no subject of a node`);
   return operation.nodeSubject.replace(NODE_ID_TOKEN, String(node));

@@ -22,16 +22,17 @@ export interface BucketRecord {
   readonly region: string;
   /** ISO 8601 with milliseconds. */
   readonly created: string;
-  /** `deleting` refuses new commits while emptiness is being proven. */
+  /** `deleting` while DeleteBucket verifies that the bucket is empty. */
   readonly state: 'active' | 'deleting';
   readonly public: boolean;
   /** Declared in the configuration: cannot be deleted through the API, not listed to tenants. */
   readonly declared: boolean;
   /**
-   * Absent: never versioned, and every object is its own version `null`. Once set it is never absent again.
+   * Absent if the bucket was never versioned, so that every object has the version `null`. It is never
+   * removed.
    */
   readonly versioning?: 'Enabled' | 'Suspended';
-  /** What was configured; absent: nothing. Changed by `BucketStore.revise` alone. */
+  /** Absent if nothing is configured. Only `BucketStore.revise` changes it. */
   readonly settings?: BucketSettings;
   /** Present if ForkBucket created the bucket. */
   readonly fork?: ForkRecord;
@@ -40,13 +41,13 @@ export interface BucketRecord {
 /** The stored data of a customer-provided key (SSE-C). The key cannot be derived from it. */
 export interface CustomerKeyRecord {
   readonly algorithm: 'AES256';
-  /** Base64: what keys are derived from, beside the client's. */
+  /** The salt from which keys are derived together with the client's key, in Base64. */
   readonly salt: string;
-  /** Base64: derived from both; tells the key from others. */
+  /** A value derived from the salt and the key, which recognizes a wrong key, in Base64. */
   readonly check: string;
   /**
-   * Base64: what everything is derived from, wrapped under this key, which took the place of the first one.
-   * Absent: it follows from `salt` and the key.
+   * After a key change: the original derivation secret, wrapped under the new key, in Base64. Absent: the
+   * secret is derived from `salt` and the key.
    */
   readonly wrapped?: string;
 }
@@ -56,11 +57,11 @@ export interface KmsUse {
   readonly algorithm: 'aws:kms' | 'aws:kms:dsse';
   /** ARN of the key. */
   readonly key: string;
-  /** Which of its secrets, counted from 1: a rotation adds one. */
+  /** The number of the key's secret, from 1. Each rotation adds one. */
   readonly generation: number;
   /** Encryption context as the client gave it: base64 of JSON. */
   readonly context?: string;
-  /** The client asked for a bucket key, and is told so. */
+  /** The client requested a bucket key, which replies report. */
   readonly bucketKey?: true;
 }
 
@@ -85,17 +86,18 @@ export interface CopyRecord {
   readonly refill?: 'true';
 }
 
-/** Until when a version cannot be deleted. Over at `until`, and kept then, as S3 shows it. */
+/**
+ * A version cannot be deleted before `until`. The record stays after that date, because S3 still reports it.
+ */
 export interface RetentionRecord {
-  /** `GOVERNANCE` may be lifted by those with the permission to; `COMPLIANCE` never. */
+  /** A caller with the bypass permission can lift `GOVERNANCE`. `COMPLIANCE` can never be lifted. */
   readonly mode: 'GOVERNANCE' | 'COMPLIANCE';
   /** ISO 8601 with milliseconds. */
   readonly until: string;
 }
 
 /**
- * What an object has beside its bytes, headers and metadata. An upload carries it to the object that it
- * becomes.
+ * The attributes of an object other than its data, headers and metadata. An upload passes them to its object.
  */
 export interface ObjectProperties {
   readonly tags?: Readonly<Record<string, string>>;
@@ -107,20 +109,17 @@ export interface ObjectProperties {
   readonly kms?: KmsUse;
   /** As AWS names it; echoed, nothing else depends on it. Absent: `STANDARD`. */
   readonly storageClass?: string;
-  /** Where a website sends those who ask for the object. */
+  /** The location to which a website redirects requests for the object. */
   readonly websiteRedirect?: string;
-  /** Only in buckets with object lock. Absent: none was ever set, or it was taken away. */
+  /** Only in buckets with Object Lock. Absent if none was set, or it was removed. */
   readonly retention?: RetentionRecord;
-  /** Absent: the version goes nowhere. `REPLICA`: it came from elsewhere. */
+  /** Absent: the version is not replicated. `REPLICA`: it came from another site. */
   readonly replication?: 'PENDING' | 'COMPLETED' | 'FAILED' | 'REPLICA';
   /** By ARN of the destination. */
   readonly copies?: Readonly<Record<string, CopyRecord>>;
-  /**
-   * When something was changed after the version was made, of versions that travel: ISO 8601 with
-   * milliseconds.
-   */
+  /** For replicated versions: when each property was last changed, in ISO 8601 with milliseconds. */
   readonly revised?: Readonly<Partial<Record<RevisedProperty, string>>>;
-  /** `ON` forbids to delete the version, whatever its retention. Absent: there never was a legal hold. */
+  /** `ON` prevents deletion regardless of the retention. Absent: a legal hold was never set. */
   readonly legalHold?: 'ON' | 'OFF';
 }
 
@@ -139,7 +138,9 @@ export interface BlobRecord {
   readonly epoch: number;
   /** Node of shard 0 … K+M-1. */
   readonly nodes: readonly NodeId[];
-  /** Shard indices that were not durable at commit: owed to the repair journal. Absent when none. */
+  /**
+   * The indices of the shards that were not durable at the commit and need repair. Absent if there are none.
+   */
   readonly missing?: readonly number[];
 }
 
@@ -147,8 +148,8 @@ export interface ObjectRecord extends ObjectProperties {
   /** 2: the object is encrypted and has a re-encoded blob. */
   readonly v: 1 | 2;
   /**
-   * Time-ordered id of this version: given in every bucket that was ever versioned. Absent: version `null`,
-   * older than all.
+   * The time-ordered version id, in any bucket that was ever versioned. Absent: the `null` version, older
+   * than all others.
    */
   readonly versionId?: string;
   /**
@@ -158,7 +159,7 @@ export interface ObjectRecord extends ObjectProperties {
   readonly nullVersion?: true;
   /** Of a replica: the ids of the buckets that it came through, first its origin. Absent: unknown. */
   readonly sources?: readonly string[];
-  /** The object was deleted here; the record has no bytes. */
+  /** The record is a delete marker and has no data. */
   readonly deleteMarker?: true;
   readonly size: number;
   /** Without quotes: 32 hex digits (core/etag.ts), or `md5-of-md5s-N`. */
@@ -188,7 +189,7 @@ export interface ObjectRecord extends ObjectProperties {
 }
 
 /**
- * A member of the cluster, as it introduced itself. `peerId` is the fingerprint of its key and never changes.
+ * A member of the cluster, as it registered itself. `peerId` is the fingerprint of its key and never changes.
  */
 export interface NodeRecord {
   readonly v: 1;
@@ -214,22 +215,22 @@ export interface NodeRecord {
   readonly capabilities?: readonly string[];
 }
 
-/** A key to the S3 API that was made while the cluster ran; those of the configuration have no record. */
+/** An S3 access key that was created at run time. Keys in the configuration have no record. */
 export interface AccessKeyRecord {
   /** 2 if it has `status` or `derived`, which earlier releases would ignore. */
   readonly v: 1 | 2;
   readonly id: string;
   /** Twelve digits. */
   readonly account: string;
-  /** What people call it; empty: nothing. */
+  /** The display name, which may be empty. */
   readonly name: string;
   /** Base64: the secret, sealed under a key of the cluster (auth/secret-cipher.ts). */
   readonly secret: string;
   /** ISO 8601 with milliseconds. */
   readonly created: string;
-  /** ISO 8601 with milliseconds. Absent: it does not end. */
+  /** ISO 8601 with milliseconds. Absent: the key never expires. */
   readonly expires?: string;
-  /** What it may do, as IAM writes policies of users: JSON. Absent: whatever its account may do. */
+  /** An IAM user policy as JSON. Absent: the key has all permissions of its account. */
   readonly policy?: string;
   /** Absent: active. A `deleted` key has no secret; the record holds the limits of its user's other keys. */
   readonly status?: 'inactive' | 'deleted';
@@ -244,7 +245,7 @@ export interface KmsKeyRecord {
   readonly v: 1;
   /** A UUID. */
   readonly id: string;
-  /** Twelve digits: whose it is, and who alone uses it. */
+  /** The twelve-digit id of the owning account, which alone can use the key. */
   readonly account: string;
   /** Without `alias/`; empty: it has none. */
   readonly alias: string;
@@ -261,30 +262,32 @@ export interface KmsKeyRecord {
    * How often a deletion was cancelled. A record with more than a deleted one has is not an ancestor of it.
    */
   readonly cancellations?: number;
-  /** Name of the key of an outside service that seals the secrets; absent: a key of the cluster does. */
+  /** The name of the external (Vault) key that wraps the secrets. Absent: a cluster key wraps them. */
   readonly guard?: string;
   /**
-   * Base64: each sealed (auth/secret-cipher.ts), or what the outside service made of it. The last one
-   * encrypts what is new.
+   * The secrets in Base64, each encrypted (auth/secret-cipher.ts) or wrapped by the external service. The
+   * last one encrypts new objects.
    */
   readonly secrets: readonly string[];
 }
 
-/** Who carries out the lifecycle rules of all buckets, and how far it has come. One record of the cluster. */
+/** The cluster's single record of which node applies the lifecycle rules, and of its progress. */
 export interface LifecycleRecord {
   readonly v: 1;
   /** Names the process that wrote it last. */
   readonly holder: string;
-  /** Of the last pass that ended; absent: none has. */
+  /** The last completed pass, if any. */
   readonly ended?: LifecyclePassEnd;
-  /** Under way. */
+  /** The pass in progress, if any. */
   readonly pass?: LifecyclePass;
 }
 
 export interface LifecyclePassEnd {
-  /** UTC day of its start, counted from 1970: rules become due with days. */
+  /** The UTC day on which the pass started, counted from 1970. Rules become due at day boundaries. */
   readonly day: number;
-  /** Revision of the newest bucket record it knew of: rules of later ones were not looked at. */
+  /**
+   * The revision of the newest bucket record that the pass knew. It did not apply the rules of later ones.
+   */
   readonly newest: number;
   /** ISO 8601 with milliseconds. */
   readonly at: string;
@@ -297,22 +300,20 @@ export interface LifecyclePass {
   readonly since: number;
   /** ISO 8601 with milliseconds. */
   readonly started: string;
-  /** What is done with; absent: nothing. */
+  /** The checkpoint. Absent at the start of a pass. */
   readonly reached?: LifecyclePosition;
 }
 
-/**
- * Buckets in the order of their names, of each the versions and then the uploads, in the order of their keys.
- */
+/** A pass visits buckets in name order, and in each the versions and then the uploads, in key order. */
 export interface LifecyclePosition {
   readonly bucket: string;
   readonly bucketId: string;
   readonly table: 'versions' | 'uploads';
-  /** Every key up to this one, inclusive; empty: none yet. */
+  /** All keys up to and including this one are done. Empty: none is. */
   readonly after: string;
 }
 
-/** In a restored metadata stream: which one it succeeds. */
+/** The record in a restored metadata stream that names the stream it succeeds. */
 export type SuccessionRecord = {
   /** When the lost stream was made. Views of that stream may follow this one. */
   readonly from: string;
@@ -350,8 +351,8 @@ export interface FloorRecord {
 }
 
 /**
- * Which nodes take new shards. Absent until the first change of membership: then the configuration says it.
- * Once it is there it wins over the configuration, on every node at once.
+ * The nodes that take new shards. The configuration decides until the first change of membership. From then
+ * on, this record overrides it on every node.
  */
 export interface RingRecord {
   readonly v: 1;
@@ -371,7 +372,7 @@ export interface RingMember {
   /** An operator has chosen the weight, so it does not follow capacity. */
   readonly fixedWeight?: boolean;
   readonly domain?: string;
-  /** `draining` takes no new shards, and the others take over what it has. */
+  /** A `draining` node takes no new shards, and the other nodes take over its shards. */
   readonly state: 'active' | 'draining';
   /** Epoch in which the node joined: shards written before may move to it. */
   readonly since: number;

@@ -10,7 +10,7 @@ export const REPLICA_SOURCES_MAX = 8;
 const DESTINATION = /^arn:aws[a-z-]*:s3:([^:]*)::([A-Za-z0-9][\w.-]*)$/;
 
 export interface Destination {
-  /** Of the configuration; empty: the only one. */
+  /** The name of a configured site. Empty: the default site. */
   readonly site: string;
   readonly bucket: string;
 }

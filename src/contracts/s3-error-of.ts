@@ -57,7 +57,7 @@ const SENDER_CODES: ReadonlySet<ErrorCode> = new Set<ErrorCode>([
 
 const RETRY_AFTER_S = '1';
 
-/** An S3 error as it is; anything else as the S3 error that stands for it, with the original as its cause. */
+/** Returns an S3 error unchanged, and maps any other error to an S3 error with the original as its cause. */
 export function s3ErrorOf(error: unknown): S3Error {
   if (isS3Error(error)) return error;
   if (isDigestMismatch(error)) return digestErrorOf(error);
@@ -80,7 +80,7 @@ function digestErrorOf(error: DigestMismatchError): S3Error {
     return new S3Error('XAmzContentSHA256Mismatch', undefined, { fields }, error);
   }
   if (algorithm === 'md5' && !error.ofChecksum) {
-    // AWS shows what was sent in hex, and what it made of the bytes in base64.
+    // AWS reports the client's digest in hex, and the computed one in Base64.
     const fields = { ExpectedDigest: theirs.toString('hex'), CalculatedDigest: ours.toString('base64') };
     return new S3Error('BadDigest', undefined, { fields }, error);
   }

@@ -283,7 +283,7 @@ export class S3Error extends Error {
   }
 }
 
-/** Refuses a value, by the name that S3 has for it. */
+/** Builds the error for an invalid value, with the argument name that S3 uses. */
 export function invalidArgument(
   message: string | undefined,
   name?: string,

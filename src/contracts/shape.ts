@@ -9,25 +9,25 @@ export type JsonSchema = Readonly<Record<string, unknown>>;
 /** The HTTP binding of a member. A member without one is an XML element with the member's name. */
 export interface Place {
   readonly header?: string;
-  /** All headers that begin with this: a dictionary. */
+  /** The prefix of the headers that together form a dictionary. */
   readonly headers?: string;
   readonly query?: string;
   /** The member is the whole document, with this root. */
   readonly document?: string;
-  /** How a request without that document is refused; absent: MissingRequestBodyError. */
+  /** The error for a request without that document. Default: MissingRequestBodyError. */
   readonly whenMissing?: 'MalformedXML';
   readonly limitBytes?: number;
-  /** Name of the element, where it is not the member's; of a list: of each of its items. */
+  /** The element name, if it differs from the member's. For a list, the name of each item. */
   readonly element?: string;
-  /** The items of a list stand in an element of their own, named after the member. */
+  /** The items of the list are wrapped in an element that is named after the member. */
   readonly wrapped?: true;
-  /** White space around the text means nothing. */
+  /** Surrounding white space is ignored. */
   readonly trimmed?: true;
-  /** An empty value says nothing. */
+  /** An empty value counts as absent. */
   readonly emptyIsNone?: true;
-  /** The value that is refused because nothing here does what it asks for; `true`: every one. */
+  /** A value that is rejected as unsupported. With `true`, every value is. */
   readonly refused?: string | true;
-  /** Elements in here that AWS knows and this store does not: they are refused by name. */
+  /** Child elements that AWS supports and this store rejects by name. */
   readonly lacking?: readonly string[];
 }
 
@@ -37,13 +37,13 @@ interface Parts {
   readonly items?: AnyShape;
 }
 
-/** What a member looks like. `T` is the type that fits it; `Needed` is false where it may be absent. */
+/** The schema of a member. `T` is its TypeScript type, and `Needed` is false if it is optional. */
 export class Shape<T, Needed extends boolean = true> {
   readonly schema: JsonSchema;
   readonly parts: Parts;
   readonly needed: Needed;
   readonly place: Place;
-  /** Never there: it carries the type. */
+  /** Exists only in the type system. */
   declare readonly fitting: T;
 
   constructor(schema: JsonSchema, parts: Parts, needed: Needed, place: Place = {}) {
@@ -73,17 +73,17 @@ export class Shape<T, Needed extends boolean = true> {
     return this.#at({ ...this.place, document: root, ...more });
   }
 
-  /** Elements of this name; of a list: one for each item, side by side with the other members. */
+  /** Sets the element name. A list becomes one such element for each item, among the other members. */
   element(element: string): Shape<T, Needed> {
     return this.#at({ element });
   }
 
-  /** A list in an element of its own, its items in elements of this name. */
+  /** Wraps a list in its own element, with this name for its items. */
   wrapping(element: string): Shape<T, Needed> {
     return this.#at({ element, wrapped: true });
   }
 
-  /** In a document, white space around it means nothing. */
+  /** Ignores surrounding white space in a document. */
   trimmed(): Shape<T, Needed> {
     return this.#at({ ...this.place, trimmed: true });
   }
@@ -113,14 +113,14 @@ type NamesOf<M, Needed extends boolean> = {
   [Name in keyof M]: M[Name] extends Shape<unknown, Needed> ? Name : never;
 }[keyof M];
 
-/** What fits an object with these members. */
+/** The type of an object with these members. */
 export type Fitting<M extends Members> = Flat<
   { -readonly [Name in NamesOf<M, true>]: M[Name]['fitting'] } & {
     -readonly [Name in NamesOf<M, false>]?: M[Name]['fitting'];
   }
 >;
 
-/** Least and most; a single number is the most. */
+/** A minimum and a maximum, or only a maximum. */
 type Bounds = number | readonly [least: number, most: number];
 
 /** The largest number that messages carry in 32 bits. */

@@ -3,10 +3,12 @@
 
 import { PredastoreError } from '../base/core/errors.ts';
 
-/** Where a value is not what its type says (`.Rules[0].ID`); undefined: it is. */
+/**
+ * Returns the path of the first invalid value, such as `.Rules[0].ID`, or undefined if the value is valid.
+ */
 export interface Check<T> {
   (value: unknown): string | undefined;
-  /** Never there: it carries the type. */
+  /** Exists only in the type system. */
   readonly type?: T;
 }
 type Checks = Readonly<Record<string, Check<unknown>>>;
@@ -79,12 +81,15 @@ export function fields<Needed extends Checks, Others extends Checks>(
   };
 }
 
-/** A value that passes `check`, and of which `holds` says more. */
+/** A value that passes `check` and also satisfies `holds`. */
 export function that<T>(check: Check<T>, holds: (value: T) => boolean): Check<T> {
   return (value) => check(value) ?? (holds(value as T) ? undefined : '');
 }
 
-/** The value, which `check` takes. Throws `metadata-corrupt`: guessing would turn damage into data. */
+/**
+ * Returns the value if it passes `check`. Throws `metadata-corrupt` otherwise, so that damage is never used
+ * as data.
+ */
 export function checked<T>(check: Check<T>, value: unknown, what: string): T {
   const where = check(value);
   if (where === undefined) return value as T;

@@ -6,16 +6,16 @@ import type { Quota } from './bucket-settings.ts';
 import type { BucketRecord } from './records.ts';
 
 export interface Usage {
-  /** Current ones; delete markers are none. */
+  /** Current objects, without delete markers. */
   readonly objects: number;
   readonly bytes: number;
   /** Archived versions. */
   readonly versions: number;
   readonly versionBytes: number;
-  /** Open ones, and the parts that they have. */
+  /** Open uploads, and the bytes of their parts. */
   readonly uploads: number;
   readonly partBytes: number;
-  /** Current and archived ones. */
+  /** Current and archived delete markers. */
   readonly deleteMarkers: number;
   /** Replaced and deleted objects that snapshots retain. */
   readonly snapshotObjects: number;
@@ -34,13 +34,13 @@ export interface UsageTable {
   of(bucketId: string): Usage;
   /** Resolves when the table has every write that was acknowledged before the call. */
   catchUp(): Promise<void>;
-  /** The same for reports that must also work without a quorum: it gives up after a short time. */
+  /** Like `catchUp`, but gives up after a short time, for reports that must work without a quorum. */
   tryCatchUp(): Promise<void>;
   /** Buckets by name. */
   buckets(): readonly BucketRecord[];
   deletedBuckets(): readonly DeletedBucket[];
   quotaOf(account: string): Quota | undefined;
   quotas(): ReadonlyMap<string, Quota>;
-  /** Undefined: any number. In the view when it resolves. */
+  /** `undefined` removes the quota. The change is in the view when this resolves. */
   setQuota(account: string, quota: Quota | undefined): Promise<void>;
 }

@@ -37,7 +37,9 @@ function validatorOf(shape: Shape<unknown>): ValidateFunction {
   return made;
 }
 
-/** Deeper than any message of ours. What lies below is left as it is: its schema refuses it anyway. */
+/**
+ * Deeper than any valid message. Deeper values are left unchanged, because the schema rejects them anyway.
+ */
 const DEPTH_MAX = 8;
 
 /** AWS's enumerations that are declared as text, so that their handlers can answer with S3's own errors. */
@@ -87,7 +89,7 @@ function stripMembers(value: object, members: Members | undefined, depth: number
     changed ||= isAbsent || stripped !== member;
     if (!isAbsent) kept.push([name, stripped]);
   }
-  // fromEntries defines members: a member called __proto__ stays data.
+  // `fromEntries` defines properties, so a member named `__proto__` stays data.
   return changed ? Object.fromEntries(kept) : value;
 }
 

@@ -23,7 +23,7 @@ function isHost(host: string): boolean {
   return HOST_NAME.test(host) && !LOOKS_LIKE_IPV4.test(host);
 }
 
-/** Addresses of this machine only: traffic to them never leaves it. */
+/** Whether traffic to this address stays on this machine. */
 export function isLoopback(host: string): boolean {
   return host === 'localhost' || host === '::1' || (isIPv4(host) && host.startsWith('127.'));
 }

@@ -43,10 +43,7 @@ function checkListeners({ file, nodes, nats }: Topology): void {
   refuseConfig(file, `${twice} is used by two listeners`, 'Give each one an address or a port of its own.');
 }
 
-/**
- * Addresses the file itself fixes. The S3 endpoint may be moved per process by flags, so it is not among
- * them.
- */
+/** The listen addresses that the file fixes. The S3 endpoint is excluded, because flags can move it. */
 function listenersOf(node: NodeConfig, embedded: boolean): readonly string[] {
   const { storage, natsServer } = node;
   const stores = storage === undefined ? [] : [`${storage.host}:${storage.port}`];

@@ -9,7 +9,7 @@ import type { ValueOf } from './schema.ts';
 import type { CONFIG_FILE } from './settings/config-file.ts';
 
 export interface Config extends ValueOf<typeof CONFIG_FILE> {
-  /** What the operator should know of this file: accepted settings that have no effect, doubtful choices. */
+  /** Warnings for the operator about settings that have no effect or are questionable. */
   readonly notices: readonly string[];
 }
 
@@ -29,7 +29,7 @@ export type SiteConfig = Config['sites'][number] & {
   readonly id?: string;
 };
 
-/** The node a process was told to be. */
+/** Returns the node with this id. */
 export function nodeOf(config: Config, id: number): NodeConfig {
   const found = config.nodes.find((node) => node.id === id);
   if (found !== undefined) return found;
@@ -40,7 +40,7 @@ export function nodeOf(config: Config, id: number): NodeConfig {
   );
 }
 
-/** Where a node also answers S3 without TLS; undefined: nowhere. */
+/** The address of a node's additional S3 listener without TLS, if it has one. */
 export function plainListenerOf(
   { nodes, s3 }: Pick<Config, 'nodes' | 's3'>,
   { host: own }: NodeConfig,
@@ -52,7 +52,7 @@ export function plainListenerOf(
   return { host: usual, ...s3.http };
 }
 
-/** The nodes that an `s3d` can be told to be. */
+/** The nodes that can be started as an `s3d` process. */
 export function processNodes({ nodes }: Pick<Config, 'nodes'>): readonly NodeConfig[] {
   return nodes.filter(({ runBy }) => runBy === undefined);
 }
@@ -65,7 +65,7 @@ export function storageNodes(config: Pick<Config, 'nodes'>): readonly StorageNod
   return config.nodes.filter((node): node is StorageNode => node.storage !== undefined);
 }
 
-/** Nodes whose NATS server is ours to run; none when the cluster uses an external one. */
+/** The nodes with an embedded NATS server; none if the cluster uses external servers. */
 export function natsNodes(config: Pick<Config, 'nodes' | 'nats'>): readonly NatsNode[] {
   if (config.nats.urls.length > 0) return [];
   return config.nodes.filter((node): node is NatsNode => node.natsServer !== undefined);

@@ -27,7 +27,7 @@ import { spinifexNotices } from './spinifex-keys.ts';
 import { messageOf } from '../../base/core/errors.ts';
 import { openTextFile, readSecretFile, textIn } from '../../base/platform/text-file.ts';
 
-/** A configuration is written by hand; more than this is another kind of file. */
+/** Configuration files are handwritten, so a larger file is probably the wrong one. */
 const CONFIG_BYTES_MAX = 1024 * 1024;
 /** Characters that come with text from a web page or a word processor, and look like a space or nothing. */
 const INVISIBLE = /[\u00a0\u00ad\u2000-\u200f\u2028-\u202f\u205f\u2060\u3000\ufeff]/;

@@ -11,37 +11,39 @@ import type { Tracer } from '../../base/platform/tracer.ts';
 export interface NodeSettings {
   readonly config: Config;
   readonly node: NodeConfig;
-  /** Data of this node lies in `<basePath>/node-<id>`. */
+  /** The node's data is in `<basePath>/node-<id>`. */
   readonly basePath: string;
-  /** Its metadata lies in `<metadataPath>/node-<id>`; absent: where it was at the last start. */
+  /** The node's metadata is in `<metadataPath>/node-<id>`. Absent: its location at the last start. */
   readonly metadataPath?: string;
   readonly encryptionKeyFile: string;
-  /** The encryption key before, while it is being changed. */
+  /** The previous encryption key, during a key rotation. */
   readonly previousEncryptionKeyFile?: string;
-  /** Where the logins of the embedded NATS servers come from; absent: node-keys.ts chooses. */
+  /**
+   * The key from which the logins of the embedded NATS servers are derived. Absent: node-keys.ts chooses it.
+   */
   readonly clusterKeyFile?: string;
   /** Whether the key of `[iam]` is the cluster key; absent: the data directory decides. */
   readonly usesIamKey?: boolean;
-  /** Start empty although data of the Go version lies in `basePath`. */
+  /** Starts empty even if `basePath` contains data of the Go version. */
   readonly besideGoData?: boolean;
   /** Give Spinifex's volume bucket the fast-read options for Viperblock, if it has none. */
   readonly viperblock?: boolean;
   /** Another NATS system on which the node serves S3 operations. */
   readonly sharedNats?: SharedNatsSettings;
-  /** Of the S3 endpoint. Absent: a local authority makes one in the data directory. */
+  /** The certificate of the S3 endpoint. Absent: a local CA issues one in the data directory. */
   readonly tls?: { readonly certFile: string; readonly keyFile: string };
   /** A nats-server to use instead of the one on PATH or in the cache. */
   readonly natsServerBinary?: string;
-  /** What an embedded nats-server is started with; absent: what this process was. */
+  /** The environment of an embedded nats-server. Default: that of this process. */
   readonly natsServerEnvironment?: NodeJS.ProcessEnv;
 }
 
-/** What every part of the process is handed instead of reaching for globals. */
+/** The shared services that every component receives, instead of using globals. */
 export interface Runtime {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
-  /** The level of `log`, for threads that need a logger of their own. Absent: they log nothing. */
+  /** The log level, for threads that need a logger of their own. Absent: they log nothing. */
   readonly logLevel?: LogLevel;
   readonly metrics: Metrics;
   /** Absent: tracing is disabled. */

@@ -32,7 +32,7 @@ const DIAL_HOST = {
   example: '"<address that other nodes connect to>"',
 } as const;
 
-/** One node: what it runs and where the others find it. Nearly always a process of its own. */
+/** The roles and addresses of one node. A node nearly always has its own process. */
 export interface Node {
   readonly id: NodeId;
   /** The node whose process runs this one as well: a further blob node of a `[[host]]`. */
