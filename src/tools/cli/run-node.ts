@@ -21,7 +21,7 @@ import { supervise } from '../../base/platform/task.ts';
 import type { ResolvedSettings } from './s3d-settings.ts';
 import { EXIT } from './command.ts';
 
-/** A collector that does not answer must not keep the process. */
+/** An unresponsive trace collector must not delay the exit. */
 const LAST_TRACES_MS = 2_000;
 
 export async function runNode(command: ResolvedSettings): Promise<void> {
@@ -78,7 +78,7 @@ export async function runNode(command: ResolvedSettings): Promise<void> {
   logger.info('stopped');
 }
 
-/** Resolves with the first signal to end; the second one ends the process at once. */
+/** Resolves with the first termination signal. A second one ends the process at once. */
 function signalled(): Promise<NodeJS.Signals> {
   return new Promise((resolve) => {
     let asked = false;
@@ -92,9 +92,7 @@ function signalled(): Promise<NodeJS.Signals> {
   });
 }
 
-/**
- * After a bug nothing that this process believes can be trusted: it ends, and its supervisor starts it again.
- */
+/** After a bug the state of the process cannot be trusted, so it exits, and its supervisor restarts it. */
 function exitOnBugs(logger: Logger): void {
   const end = (what: string) => (error: unknown) => {
     logger.error(what, { error });

@@ -128,10 +128,10 @@ export interface Given {
   readonly from: string;
 }
 
-/** What one source says of a flag. */
+/** Looks up the value of a flag in one source. */
 export type Source = (flag: Flag) => Given | undefined;
 
-/** The sources of settings, the stronger one first. */
+/** The sources of settings, in order of precedence. */
 export function sourcesOf(flags: Flags, environment: Environment): readonly Source[] {
   return [
     (flag) => firstOf(spellingsOf(flag), (name) => given(flags[name]?.toString(), `--${name}`)),
@@ -164,7 +164,7 @@ export function unknownVariables(environment: Environment): readonly string[] {
     });
 }
 
-/** What the first of `items` answers that has an answer. */
+/** Returns the first result of `ask` that is not undefined. */
 export function firstOf<T, R>(items: readonly T[], ask: (item: T) => R | undefined): R | undefined {
   for (const item of items) {
     const found = ask(item);
@@ -188,8 +188,8 @@ function given(text: string | undefined, from: string): Given | undefined {
 }
 
 /**
- * An empty variable counts as not set. So does what others put there without meaning us: npm the path of node
- * into NODE, Kubernetes the URL of a service named "predastore" into PREDASTORE_PORT.
+ * An empty variable counts as unset. So do values that other programs set: npm puts the path of node into
+ * NODE, and Kubernetes puts the URL of a service named "predastore" into PREDASTORE_PORT.
  */
 function ofVariable(flag: Flag, name: string, value: string | undefined): Given | undefined {
   const isOfNpm = flag === 'node' && value?.startsWith('/') === true;

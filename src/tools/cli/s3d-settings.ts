@@ -102,8 +102,8 @@ function unusedCertificate({ tls, config }: NodeSettings): readonly string[] {
 }
 
 /**
- * The Go version calls a process a host: there `-host 1` says which one this is. No address is a small
- * number.
+ * In the Go version, `-host 1` selects the process. A small number cannot be an address, so it means the node
+ * id.
  */
 function numberOfNode(source: Source): Given | undefined {
   const [node, host] = [source('node'), source('host')];
@@ -123,7 +123,7 @@ function levelOf(source: Source): Given | undefined {
   return source('log-level') ?? asked;
 }
 
-/** Of a switch: a variable can also say that it is off. */
+/** Parses a switch, which a variable may also set to off. */
 function isOn(text: string | undefined): boolean {
   return text !== undefined && !['false', '0'].includes(text);
 }
@@ -144,8 +144,7 @@ function settingsOf(
   const previousEncryptionKeyFile = textOf('previous-encryption-key-file');
   const clusterKeyFile = textOf('cluster-key-file');
   const metadataPath = textOf('metadata-path') ?? locations.metadataDirectory;
-  // Spinifex keeps a process file there; where its configuration names a directory for data, that one has
-  // them.
+  // Spinifex keeps a pid file in its base path, so a data directory in its configuration takes precedence.
   const basePath =
     textOf('base-path') ?? locations.dataDirectory ?? environment['SPINIFEX_PREDASTORE_BASE_PATH'];
   return {
@@ -189,7 +188,7 @@ function chooseNode(config: Config, id: number | undefined, machineNames: readon
   throw misuse(`${config.file} has several nodes. ${remedy}.`);
 }
 
-/** Loopback addresses are those of every machine. */
+/** Omits loopback addresses, because every machine has them. */
 function namesOfThisMachine(): readonly string[] {
   const addresses = Object.values(networkInterfaces()).flatMap((entries = []) => entries);
   return [hostname(), ...addresses.map(({ address }) => address)].filter((name) => !isLoopback(name));

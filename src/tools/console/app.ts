@@ -11,7 +11,7 @@ export interface App {
   readonly cluster: ClusterWatch | undefined;
 }
 
-/** Places in the page, as they stand after `#` in the address. */
+/** Builds the address of a view: the part of the URL after `#`. */
 export function addressOf(...parts: readonly string[]): string {
   return `#${parts.map(encodeURIComponent).join('/')}`;
 }
@@ -20,7 +20,7 @@ export function partsOf(address: string): readonly string[] {
   return address.replace(/^#/, '').split('/').map(decodedPart);
 }
 
-/** Addresses are typed by hand, too: a lone `%` stands for itself. */
+/** Users may type the address, so a lone `%` is kept literally. */
 function decodedPart(part: string): string {
   try {
     return decodeURIComponent(part);

@@ -33,7 +33,7 @@ async function listOf(app: App, account: string | undefined): Promise<Child> {
   return [choice, buckets.length === 0 ? undefined : bucketTable(app, buckets, usage), nameForm()];
 }
 
-/** A node of an earlier version does not count. */
+/** A node of an earlier release does not report usage. */
 function usageOf({ session, cluster }: App, account: string): Promise<readonly Usage[]> {
   const usage = cluster === undefined ? listUsage(session, account) : listAllUsage(session);
   return usage.catch(() => []);

@@ -8,7 +8,7 @@ export interface Dialog {
   readonly close: () => void;
 }
 
-/** A dialog of the browser's own: Escape closes it, and the keyboard stays inside. */
+/** Opens a native modal dialog, which closes on Escape and traps the keyboard focus. */
 export function openDialog(title: string, content: readonly Child[], kind = ''): Dialog {
   const close = (): void => element.close();
   const head = h('header', {}, h('h2', {}, title), button('Close', close, { class: 'quiet' }));
@@ -25,7 +25,7 @@ export function openDialog(title: string, content: readonly Child[], kind = ''):
 export interface Question {
   readonly title: string;
   readonly text: string;
-  /** What the button says that does it. */
+  /** The label of the confirm button. */
   readonly action: string;
   readonly isHarmful?: boolean;
 }
@@ -86,10 +86,10 @@ export function openForm(
 const NOTE_MS = 6_000;
 const notes = h('div', { class: 'notes', role: 'status', 'aria-live': 'polite' });
 
-/** Says something for a few seconds. */
+/** Shows a notification for a few seconds. */
 export function note(text: string, kind: 'good' | 'bad' = 'good'): void {
   const item = h('p', { class: kind }, text);
-  // Above whatever dialog is open now.
+  // Append to the topmost open dialog, so that the notification appears above it.
   ([...document.querySelectorAll('dialog[open]')].at(-1) ?? document.body).append(notes);
   notes.append(item);
   setTimeout(() => item.remove(), kind === 'bad' ? 2 * NOTE_MS : NOTE_MS);
@@ -100,7 +100,7 @@ export function attempt(work: () => Promise<void>): void {
   work().catch((error: unknown) => note(describeFailure(error), 'bad'));
 }
 
-/** Something that is being fetched: first a word, then the thing or why it is not there. */
+/** Shows a placeholder while `work` runs, and then its result or its error. */
 export function later(work: Promise<Child>, waiting = 'Loading …'): HTMLElement {
   const place = h('div', {}, h('p', { class: 'muted' }, waiting));
   work.then(
@@ -110,7 +110,7 @@ export function later(work: Promise<Child>, waiting = 'Loading …'): HTMLElemen
   return place;
 }
 
-/** A text to take along, with a button that copies it. */
+/** Shows a text with a button that copies it. */
 export function copyable(label: string, value: string): HTMLElement {
   const field = h('input', { value, readonly: true, 'aria-label': label });
   const copy = (): void => {

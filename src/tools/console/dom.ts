@@ -24,12 +24,12 @@ export function svg<Tag extends keyof SVGElementTagNameMap>(
   return filled(document.createElementNS(SVG, tag), props, children);
 }
 
-/** Puts new children in the place of the old ones. */
+/** Replaces the children of an element. */
 export function fill(element: Element, ...children: readonly Child[]): void {
   element.replaceChildren(...flat(children));
 }
 
-/** The same, unless the children are equal already. That keeps the focus and selected text. */
+/** Like `fill`, but does nothing if the children are equal, which preserves the focus and selected text. */
 export function update(element: Element, ...children: readonly Child[]): void {
   const next = element.cloneNode() as Element;
   fill(next, children);

@@ -29,16 +29,14 @@ async function signIn(login: Login): Promise<void> {
   const { region } = (await answer.json()) as { readonly region: string };
   const behindMs = Date.parse(answer.headers.get('date') ?? '') - Date.now();
   const session = new Session(login, region, behindMs || 0);
-  // A key that may not list buckets is a good key all the same.
+  // A key that may not list buckets is still valid.
   await listBuckets(session).catch((error: unknown) => {
     if (!isRefusal(error, 'AccessDenied')) throw error;
   });
   show({ session, uploads: new UploadTray(session), cluster: await watchOf(session) });
 }
 
-/**
- * Of a key that operates the cluster. Nodes that are silent or fenced are a reason to look, not to hide them.
- */
+/** Returns a watch if the key is an operator's. Silent or fenced nodes do not hide the Cluster tab. */
 async function watchOf(session: Session): Promise<ClusterWatch | undefined> {
   try {
     await session.admin('AdminStatus', {});
@@ -67,7 +65,7 @@ function show(app: App): void {
     fill(place, viewOf(app, partsOf(location.hash)));
     arriveAt(place, isInBucket ? bucket : titled(tab));
   };
-  // The tab that is open is a way to look again.
+  // A click on the open tab reloads it.
   tabs.addEventListener('click', ({ target }) => {
     if (target instanceof HTMLAnchorElement && target.hash === location.hash) turn();
   });
@@ -106,10 +104,7 @@ function titled(name: string): string {
   return name.charAt(0).toUpperCase() + name.slice(1);
 }
 
-/**
- * As at a new page: the window bears its name, its beginning is seen, and keyboards and screen readers go on
- * from there.
- */
+/** Behaves like a page load: sets the window title, scrolls to the top and moves the focus there. */
 function arriveAt(place: HTMLElement, title: string): void {
   document.title = `${title} – Predastore`;
   scrollTo(0, 0);
@@ -143,8 +138,7 @@ function viewOf(app: App, [name = '', ...rest]: readonly string[]): HTMLElement 
 }
 
 /**
- * A browser shows a file that is dropped outside the drop area, and the page is gone with the key and running
- * uploads.
+ * A browser opens a file that is dropped outside the drop area, which would lose the key and running uploads.
  */
 function keepPage(event: DragEvent): void {
   if (event.dataTransfer?.types.includes('Files') === true) event.preventDefault();

@@ -11,11 +11,11 @@ export interface Bucket {
 
 export interface BucketList {
   readonly buckets: readonly Bucket[];
-  /** Whose they are: twelve digits. */
+  /** The twelve-digit id of the owning account. */
   readonly account: string;
 }
 
-/** One version of an object, or the mark that it was deleted. */
+/** One version of an object, or a delete marker. */
 export interface Entry {
   readonly key: string;
   readonly bytes: number;
@@ -30,7 +30,7 @@ export interface Entry {
 export interface Page {
   readonly folders: readonly string[];
   readonly entries: readonly Entry[];
-  /** What the next page is asked with; absent: this was the last. */
+  /** The query for the next page. Absent on the last page. */
   readonly next?: Readonly<Record<string, string>>;
 }
 
@@ -70,7 +70,7 @@ export interface Usage {
   readonly quotaBytes: number | undefined;
 }
 
-/** Of one's own buckets, as far as the key may list them. */
+/** The usage of the caller's buckets that the key may list. */
 export async function listUsage(session: Session, account: string): Promise<readonly Usage[]> {
   const usage: Usage[] = [];
   let query: Readonly<Record<string, string>> = { usage: '' };
@@ -127,7 +127,7 @@ export async function listKeys(session: Session): Promise<ReplyOf<'AdminListKeys
   return keys;
 }
 
-/** `locks`: its objects can be kept from being changed or deleted; it keeps versions for that. */
+/** `locks` enables Object Lock, and with it versioning. */
 export async function createBucket(session: Session, bucket: string, locks: boolean): Promise<void> {
   const headers = locks ? { 'x-amz-bucket-object-lock-enabled': 'true' } : {};
   await session.s3({ method: 'PUT', bucket, headers });
@@ -145,7 +145,7 @@ export interface Listing {
   readonly next?: Readonly<Record<string, string>> | undefined;
 }
 
-/** Keys may have characters that XML has not. */
+/** Keys may contain characters that XML cannot represent. */
 const ENCODED = { 'encoding-type': 'url' };
 
 export async function listObjects(session: Session, listing: Listing): Promise<Page> {
@@ -206,7 +206,7 @@ export function decodedKey(text: string): string {
 
 export interface ObjectToDelete {
   readonly key: string;
-  /** Absent or empty: the object, which a bucket with versions only marks. */
+  /** Absent or empty: the current object, which a versioned bucket hides with a delete marker. */
   readonly version?: string;
 }
 
@@ -238,7 +238,7 @@ export interface StoredPart {
   readonly number: number;
   readonly bytes: number;
   readonly tag: string;
-  /** SHA-256 in base64; empty where another program made the upload. */
+  /** The SHA-256 in Base64; empty if another program made the upload. */
   readonly digest: string;
 }
 
@@ -248,7 +248,7 @@ export interface OpenUpload {
   readonly begun: string;
 }
 
-/** Uploads in parts that were begun and neither completed nor given up. */
+/** Lists the multipart uploads that were neither completed nor aborted. */
 export async function listUploads(
   session: Session,
   bucket: string,

@@ -36,22 +36,22 @@ export interface Call {
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: FileBody | string;
   readonly signal?: AbortSignal;
-  /** Bytes of the body that are on their way. */
+  /** Reports how many bytes of the body have been sent. */
   readonly onSent?: (bytes: number) => void;
   readonly as?: 'text' | 'blob';
-  /** A checksum in its headers would be that of the object, and not of the document sent. */
+  /** The request's checksum headers describe the object, not the document that is sent. */
   readonly sumsObject?: true;
 }
 
 export interface Answer {
   readonly text: string;
   readonly blob: Blob;
-  /** What its sender noted on an object: names and values. */
+  /** The object's user metadata, as names and values. */
   readonly metadata: readonly (readonly [string, string])[];
   readonly header: (name: string) => string;
 }
 
-/** A refusal in S3's words, or silence. */
+/** An S3 error response, or a request that got no response. */
 export class Refusal extends Error {
   override readonly name = 'Refusal';
   readonly code: string;
@@ -111,7 +111,7 @@ export class Session {
     return this.#send(pathOf(call.bucket, call.key), call);
   }
 
-  /** Asks what operators ask; of one node, where it is named. */
+  /** Calls an admin operation, on a specific node if one is named. */
   async admin<Name extends OperationName>(
     operation: Name,
     request: RequestOf<Name>,
@@ -132,7 +132,7 @@ export class Session {
     return parseXml((await this.#send('/', { method: 'POST', headers, body }, 'iam')).text);
   }
 
-  /** A link to an object that needs no key. */
+  /** Returns a presigned link to an object. */
   linkTo(bucket: string, key: string, lifeS: number, query: Readonly<Record<string, string>> = {}): string {
     const request = { method: 'GET', path: pathOf(bucket, key), query };
     return location.origin + presigned(request, this.#signer, lifeS);
@@ -218,7 +218,7 @@ async function answerOf(request: XMLHttpRequest, as: 'text' | 'blob'): Promise<A
   const blob = request.response as Blob;
   if (request.status >= 300) throw refusalIn(request.status, await blob.text());
   const text = as === 'text' ? await blob.text() : '';
-  // Completions of uploads are answered 200 before it is known how they end.
+  // CompleteMultipartUpload can report an error in the body of a 200 response.
   if (ERROR_DOCUMENT.test(text)) throw refusalIn(500, text);
   const header = (name: string): string => request.getResponseHeader(name) ?? '';
   return { text, blob, header, metadata: metadataIn(request.getAllResponseHeaders()) };
@@ -229,7 +229,7 @@ function metadataIn(headers: string): readonly (readonly [string, string])[] {
   return [...found].map(([, name = '', value = '']) => [name, withWords(value)]);
 }
 
-/** RFC 2047, in which S3 puts what headers cannot carry. */
+/** Decodes RFC 2047 encoded words, which S3 uses for text that headers cannot carry. */
 function withWords(value: string): string {
   const joined = value.replace(/\?= +=\?/g, '?==?');
   return joined.replace(/=\?utf-8\?([qb])\?([^?]*)\?=/gi, (_, kind: string, word: string) => {
@@ -245,7 +245,7 @@ function refusalIn(status: number, text: string): Refusal {
   const root = text.includes('<Error') ? parseXml(text) : undefined;
   // IAM wraps the element in `ErrorResponse`.
   const error = root?.name === 'ErrorResponse' ? elements(root, 'Error')[0] : root;
-  // Replies to HEAD have a status and no words.
+  // A reply to HEAD has a status but no error document.
   const code = error === undefined ? (CODES[status] ?? '') : textIn(error, 'Code');
   const message = error === undefined ? '' : textIn(error, 'Message');
   return new Refusal(code, status, message === '' ? `The server returned status ${status}.` : message);

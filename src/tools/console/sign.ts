@@ -16,7 +16,7 @@ export interface Keys {
 
 export interface Unsigned {
   readonly method: string;
-  /** As it goes over the wire, and as S3 signs it: `pathOf`. */
+  /** The encoded path that is sent and signed; see `pathOf`. */
   readonly path: string;
   readonly query: Readonly<Record<string, string>>;
   readonly headers: Readonly<Record<string, string>>;

@@ -92,7 +92,7 @@ export function xmlText({ name, text, children }: Xml): string {
   return `<${name}>${escaped(text)}${children.map(xmlText).join('')}</${name}>`;
 }
 
-/** The same with one element on each line. */
+/** Formats a document with one element on each line. */
 export function indentedXml({ name, text, children }: Xml, indent = ''): string {
   if (children.length === 0)
     return text === '' ? `${indent}<${name}/>` : `${indent}<${name}>${escaped(text)}</${name}>`;

@@ -32,7 +32,7 @@ type AccessValues = Input<'ca'>['flags'];
 export type AccessInput = Pick<Input<'ca'>, 'flags' | 'cluster'>;
 
 export class ClusterAccess {
-  /** Absent: only addresses of servers are known, and the cluster has to say who its nodes are. */
+  /** Absent if only server addresses are known. The cluster must then list its nodes. */
   readonly local: LocalCluster | undefined;
   /** The node on this machine through which the cluster was found. */
   readonly node: InstalledNode | undefined;
@@ -48,7 +48,7 @@ export class ClusterAccess {
     return this.local?.config;
   }
 
-  /** The one that is named; else that of the folder, or of the configuration. */
+  /** The key file that the command line names, or else that of the cluster's directory or configuration. */
   get encryptionKeyFile(): string {
     const { local } = this;
     const named = this.#given['encryption-key-file'];
@@ -65,7 +65,7 @@ export class ClusterAccess {
     return found ?? local.encryptionKeyFile;
   }
 
-  /** The seed of an operator's own key, which stands for the cluster's. */
+  /** The seed file of an operator's NATS key, which is used instead of the cluster key. */
   get nkeyFile(): string | undefined {
     return this.#given.nkey;
   }
@@ -81,7 +81,7 @@ export class ClusterAccess {
     return this.config === undefined ? [] : natsUrls(this.config);
   }
 
-  /** Whether connections to its NATS servers are, as far as can be told from here. */
+  /** Whether the NATS connections use TLS, as far as this machine can tell. */
   get natsEncrypted(): boolean {
     if (this.config !== undefined) return natsEncrypted(this.config);
     // The default of the embedded servers.
@@ -92,7 +92,7 @@ export class ClusterAccess {
   async authorities(of: 'nats' | 's3'): Promise<readonly string[]> {
     const { ca, nkey } = this.#given;
     const named = ca === undefined ? [] : [await readAuthority(ca)];
-    // Without the cluster's key they cannot be derived.
+    // The CAs cannot be derived without the cluster key.
     if (nkey !== undefined) return named;
     const pem = await this.withClusterKey(async (key) =>
       of === 'nats'
@@ -114,13 +114,13 @@ export class ClusterAccess {
     }
   }
 
-  /** Whether anything here opens its NATS servers: a key, or the login of the configuration. */
+  /** Whether a key or a configured login for the NATS servers is available. */
   get hasLogin(): boolean {
     const hasOwnServers = (this.config?.nats.urls.length ?? 0) > 0;
     return hasOwnServers || this.nkeyFile !== undefined || existsSync(this.clusterKeyFile);
   }
 
-  /** From which the cluster's logins and authorities come. */
+  /** The key file from which the cluster's logins and CAs are derived. */
   get clusterKeyFile(): string {
     const named = this.#given['cluster-key-file'];
     if (named !== undefined) return named;
@@ -193,8 +193,8 @@ export function accessOfNode(node: InstalledNode, given: AccessValues = {}): Clu
 }
 
 /**
- * `PREDASTORE_ENCRYPTION_KEY_FILE` for `encryption-key-file`, as `s3d` has them; an empty one counts as not
- * set.
+ * Reads the variable for an option as `s3d` does: `PREDASTORE_ENCRYPTION_KEY_FILE` for `encryption-key-file`.
+ * An empty one counts as unset.
  */
 export function variable(option: string, environment: Variables = process.env): string | undefined {
   const name = option.toUpperCase().replaceAll('-', '_');

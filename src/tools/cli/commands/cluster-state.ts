@@ -35,16 +35,16 @@ export interface NodeState extends NodeObservation {
   readonly role?: 'gateway-only' | 'storage-only' | undefined;
   /** What the storage nodes have heard from a gateway without storage. */
   readonly gateway?: GatewayEntry | undefined;
-  /** Why its S3 endpoint could not be looked at from here. */
+  /** Why its S3 endpoint could not be probed from this machine. */
   readonly unseen?: string;
-  /** Of a process that was started on this machine. */
+  /** Set if the process was started on this machine. */
   readonly pid: number | undefined;
   /** Undefined when its metrics cannot be read from here. */
   readonly traffic: Traffic | undefined;
   /** Why `traffic` is undefined, and what to do about it. */
   readonly trafficProblem: string | undefined;
   readonly freeFraction: number | undefined;
-  /** Shards that it should have and has not. */
+  /** The number of shards that the node is missing. */
   readonly pendingRepairShards: number | undefined;
 }
 
@@ -55,10 +55,7 @@ export interface ClusterState {
   readonly membership: Membership | undefined;
 }
 
-/**
- * Looks at a cluster again and again: `s3.admin.<id>.status` over NATS as an operator, and probes of the S3
- * endpoints.
- */
+/** Polls a cluster: it calls `s3.admin.<id>.status` over NATS as an operator, and probes the S3 endpoints. */
 export class ClusterWatcher {
   readonly #access: ClusterAccess;
   #authorities: Promise<readonly string[]> | undefined;
@@ -103,10 +100,10 @@ export class ClusterWatcher {
     return { nodes, health, membership };
   }
 
-  /** What all nodes did in the last hour; undefined where no node tells. */
+  /** The traffic of all nodes in the last hour; undefined if no node reports it. */
   async lookBack(): Promise<ReplyOf<'AdminTraffic'> | undefined> {
     const calls = await this.#connected();
-    // Nodes of an earlier version do not count, and a frozen one may have been asked.
+    // Nodes of an earlier release record no traffic, and the request may have reached a frozen node.
     return calls?.askAny('AdminTraffic', {}, TRAFFIC_TIMEOUT_MS).catch(() => undefined);
   }
 
@@ -125,7 +122,7 @@ export class ClusterWatcher {
     return answer?.kind === 'answer' ? answer.result : answer?.reason;
   }
 
-  /** Why NATS could not be asked at the last look. */
+  /** Why NATS was unavailable at the last poll. */
   get natsProblem(): string | undefined {
     return this.#natsProblem;
   }
@@ -139,7 +136,7 @@ export class ClusterWatcher {
       this.#calls ??= await NodeCalls.connect(this.#access, CONNECT_TIMEOUT_MS);
       this.#natsProblem = undefined;
     } catch (error) {
-      // No NATS, no details: where nodes are known, probes still tell which of them are up.
+      // Without NATS, probes can still show which of the configured nodes are up.
       const isDown = isPredastoreError(error) && error.code === 'peer-unreachable';
       if (!isDown || this.#access.config === undefined) throw error;
       this.#natsProblem = error.message;
@@ -214,9 +211,9 @@ function roleOf(
 }
 
 interface Findings {
-  /** What the node says over NATS; undefined when it is silent there. */
+  /** The node's status over NATS; undefined if it does not answer. */
   readonly status: ReplyOf<'AdminStatus'> | undefined;
-  /** What its S3 endpoint says; undefined when it has none, or none is known. */
+  /** The probe of its S3 endpoint; undefined if no endpoint is known. */
   readonly ready: ProbeOutcome | undefined;
   readonly pid: number | undefined;
   readonly gateway: NodeState['gateway'];
@@ -298,7 +295,7 @@ function pendingWorkOf(status: NodeState['status']): readonly string[] {
   ];
 }
 
-/** Nothing while there is room. */
+/** Warns about a nearly full metadata store. Empty while there is room. */
 function fullnessOf(metadataUsedPercent = 0): readonly string[] {
   if (metadataUsedPercent < METADATA_LOW_FRACTION * 100) return [];
   const isFull = metadataUsedPercent >= 100;
@@ -320,7 +317,7 @@ export function describeCluster(nodes: readonly NodeState[], perSecond: number):
   ].join(' | ');
 }
 
-/** The server that leads the metadata stream, as the first node that knows it has it. */
+/** The leader of the metadata stream, according to the first node that reports one. */
 export function leaderOf(nodes: readonly NodeState[]): string | undefined {
   return nodes.map(({ status }) => status?.leader).find((leader) => leader !== undefined && leader !== '');
 }

@@ -22,7 +22,7 @@ import { clusterAccess, type ClusterAccess } from './cluster-access.ts';
 import { exportLines, type Variables } from './shell-lines.ts';
 
 export async function clientKey(input: Input<'client-key'>): Promise<number> {
-  // The lines are for a shell that may go elsewhere.
+  // Use an absolute path, because the shell may change its directory later.
   const file = resolve(input.args[0] ?? '');
   const role = roleOf(input.flags.role ?? 'client');
   const access = clusterAccess(input);
@@ -53,8 +53,7 @@ function natsVariables(access: ClusterAccess, file: string, role: NatsRole): Var
 }
 
 /**
- * For the commands that look after a cluster, on machines that have neither its configuration nor its
- * encryption key.
+ * The variables for admin commands on a machine that has neither the configuration nor the encryption key.
  */
 function operatorVariables(access: ClusterAccess, file: string): Variables {
   // Without the configuration the scheme has to say that connections are encrypted.

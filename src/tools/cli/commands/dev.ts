@@ -13,7 +13,7 @@ import { untilServing } from './node-readiness.ts';
 import { prepare } from './local.ts';
 import { awsLines, awsVariables } from './shell-lines.ts';
 
-/** On a terminal the line is redrawn; elsewhere it is printed now and then, for a log. */
+/** On a terminal the line is redrawn. Otherwise it is printed periodically, for a log. */
 const TERMINAL_INTERVAL_MS = 1_000;
 const PLAIN_INTERVAL_MS = 30_000;
 const ERASE_LINE = '\r\u001b[2K';
@@ -30,7 +30,7 @@ export async function dev({ flags, cluster: name }: Input<'dev'>): Promise<numbe
   const started: NodeId[] = [];
   try {
     await Promise.race([prepare(cluster, flags), ended]);
-    // Not given up half-way: what has been started has to be known when it is stopped.
+    // The launch is not abandoned midway, because every started node must be known in order to stop it.
     await launch(cluster, started, interrupted.signal, flags);
     await Promise.race([showReady(cluster, started, flags), ended]);
     await watch(cluster, interrupted.signal, flags);

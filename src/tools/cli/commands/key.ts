@@ -51,7 +51,7 @@ async function create(calls: NodeCalls, { flags, account }: Asked): Promise<void
     exportLine('AWS_ACCESS_KEY_ID', made.access_key_id),
     exportLine('AWS_SECRET_ACCESS_KEY', made.secret_access_key),
   ]);
-  // Not among the lines that a shell is to read.
+  // Print this to standard error, because a shell evaluates standard output.
   if (flags.json !== true) process.stderr.write(`${describe(made)}. The secret is shown only once.\n`);
 }
 

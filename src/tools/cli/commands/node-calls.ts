@@ -71,9 +71,7 @@ export class NodeCalls {
     return (await this.members()).ids;
   }
 
-  /**
-   * The same, with the cluster's list. That is undefined if there is a file and none of its nodes answers.
-   */
+  /** Like `storageNodes`, with the cluster's membership, which is undefined if no configured node answers. */
   async members(): Promise<{ readonly ids: readonly NodeId[]; readonly membership: Membership | undefined }> {
     const { config } = this.#access;
     const configured = config === undefined ? [] : storageNodes(config).map(({ id }) => id);
@@ -84,7 +82,7 @@ export class NodeCalls {
     return { ids: membersOf(configured, membership), membership };
   }
 
-  /** Asks one node; a node that does not answer, or refuses, is told with its reason. */
+  /** Asks one node. If it does not answer or refuses, the error names the node and the reason. */
   async ask<T>(
     node: NodeId,
     operation: OperationName,
@@ -157,7 +155,7 @@ async function connectOperator(access: ClusterAccess, connectTimeoutMs: number):
       logger: silentLogger,
     });
   } catch (error) {
-    // Another key gives another login, and another authority. Any other error says itself what is wrong.
+    // A wrong key derives a wrong login and a wrong CA. Other errors explain themselves.
     const isOtherKey =
       isPredastoreError(error) && (error.code === 'invalid-config' || error.message.includes('certificate'));
     if (!isOtherKey) throw error;

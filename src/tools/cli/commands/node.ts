@@ -107,7 +107,7 @@ function domainOf(domain: string | undefined): RequestOf<'AdminMembership'> {
   throw misuse('--domain must be "auto" or a name of 1 to 255 printable characters.');
 }
 
-/** The answer of the first node that gives one; a refusal is an answer too, and thrown. */
+/** Returns the reply of the first node that answers. A refusal counts as a reply, and is thrown. */
 async function first(
   calls: NodeCalls,
   nodes: readonly NodeId[],

@@ -37,8 +37,8 @@ export async function status(input: Input<'status'>): Promise<number> {
 }
 
 /**
- * For scripts: names stay, more may come; what is not known is absent. `status` is the reply of
- * `s3.admin.status`, and `health` has the form of the reply of `s3.admin.health`.
+ * The JSON output for scripts. Field names are stable, more may be added, and unknown values are absent.
+ * `status` is the reply of `s3.admin.status`, and `health` has the form of the reply of `s3.admin.health`.
  */
 function documentOf(findings: StatusFindings): object {
   const { nodes, health, natsProblem, webhooks, removals } = findings;

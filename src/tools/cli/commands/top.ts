@@ -45,7 +45,7 @@ export async function top(input: Input<'top'>): Promise<number> {
       const rates = before && ratesOf(before, now);
       if (rates && input.flags.json === true) reportEvent(input.flags, documentOf(nodes, rates), []);
       else if (rates) draw([...pictureOf(nodes, rates), ...past]);
-      // Rates need two looks: the first picture does not wait a whole interval for them.
+      // Rates need two samples, so the first refresh comes early.
       await systemClock.sleep(
         before === undefined ? Math.min(1_000, intervalMs) : intervalMs,
         interrupted.signal,
@@ -69,7 +69,7 @@ function lookAt(nodes: readonly NodeState[]): Look {
   return { traffic: new Map(seen), atMs: systemClock.monotonicMs() };
 }
 
-/** A terminal shows the newest picture; a file or a pipe gets all. */
+/** A terminal shows only the newest table. A file or a pipe receives every one. */
 function draw(lines: readonly string[]): void {
   const isTerminal = process.stdout.isTTY;
   say(`${isTerminal ? CLEAR_SCREEN : ''}${lines.join('\n')}${isTerminal ? '' : '\n'}`);

@@ -3,14 +3,14 @@
 
 import type { ReplyOf } from '../../../contracts/operations.ts';
 
-/** Since the node started. */
+/** The counters since the node started. */
 export interface Traffic {
   readonly requests: number;
-  /** Answered with 5xx. */
+  /** Requests that were answered with 5xx. */
   readonly errors: number;
   readonly receivedBytes: number;
   readonly sentBytes: number;
-  /** The time of all requests together. */
+  /** The total duration of all requests. */
   readonly busySeconds: number;
 }
 
@@ -19,7 +19,7 @@ export interface Rates {
   readonly errorsPerSecond: number;
   readonly receivedPerSecond: number;
   readonly sentPerSecond: number;
-  /** Of one request; undefined when there was none. */
+  /** The mean duration of a request; undefined if there was none. */
   readonly meanMs: number | undefined;
 }
 

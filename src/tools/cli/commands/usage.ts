@@ -61,7 +61,7 @@ export function numberIn(flag: string, text: string): number {
   return Number(digits) * 1024 ** POWERS.indexOf(unit.toUpperCase());
 }
 
-/** What users are told in the words of S3, as operators have it. */
+/** Converts a tenant's usage reply to the form of the operator's reply. */
 function rowOf(usage: ReplyOf<'ListBucketUsage'>['Buckets'][number]): Row {
   return {
     bucket: usage.Name,

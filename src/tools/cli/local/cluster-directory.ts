@@ -20,9 +20,9 @@ import { natsRecordFile, natsStopOptions } from '../../../cluster/nats-server/na
 import type { Clock } from '../../../base/platform/clock.ts';
 import { ifExists } from '../../../base/platform/if-exists.ts';
 
-/** A node that is told to stop has its own bound; we wait a little longer. */
+/** A stopping node has its own time limit, and this wait is slightly longer. */
 const STOP_GRACE_MS = DRAIN_LIMIT_MS + 5_000;
-/** What is left for it to do once its NATS server has ended. */
+/** The time that a node needs after its NATS server has exited. */
 const LAST_STEPS_MS = 5_000;
 /** The name of a data directory or of a process record. */
 const NODE_ENTRY = /^node-([1-9]\d*)(?:\.json)?$/;
@@ -31,7 +31,7 @@ const MARKERS = ['logs', 'run', 'encryption.key'];
 
 interface ClusterDirectoryOptions {
   readonly clock: Clock;
-  /** Receives a line now and then that says what a long wait is for. */
+  /** Periodically receives a line that explains a long wait. */
   readonly onProgress?: (line: string) => void;
 }
 
@@ -67,8 +67,8 @@ export class ClusterDirectory {
       onProgress?.(`node ${id}: waiting for its nats-server to write its state and exit`),
     );
     let serverEndedMs = Infinity;
-    // A node that is still there after its grace waits for its NATS server, or hangs; either way the server
-    // ends in its own time.
+    // After its grace period, a node either waits for its NATS server or hangs. The server gets the time it
+    // needs.
     const mayGoOn = async (waitedMs: number): Promise<boolean> => {
       if (waitedMs < STOP_GRACE_MS) return true;
       if (serverEndedMs === Infinity) {

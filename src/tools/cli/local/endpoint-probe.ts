@@ -6,9 +6,9 @@ import type { Config, NodeConfig } from '../../../contracts/config/config.ts';
 import { errorOf, messageOf, systemCodeOf } from '../../../base/core/errors.ts';
 import { fetchText, type HttpOptions } from '../../../net/outbound/http.ts';
 
-/** What the endpoint answers when the node can serve requests. */
+/** The path of the readiness probe. */
 export const READY_PATH = '/-/readyz';
-/** A handshake takes seconds where a machine is busy. */
+/** A handshake can take seconds on a busy machine. */
 const PROBE_TIMEOUT_MS = 5_000;
 /** The metrics are the largest answer. */
 const PROBE_BYTES_MAX = 8 * 1024 * 1024;

@@ -31,16 +31,10 @@ type ReadinessTest = (id: NodeId) => Promise<boolean>;
 /** The timeout of the probe that checks whether a port is open. */
 const CONNECT_TIMEOUT_MS = 2_000;
 const POLL_MS = 100;
-/**
- * A node that starts says now and then what it does; one that has not for so long will not be ready by
- * itself.
- */
+/** A starting node logs its progress periodically. One that is silent for this long counts as hung. */
 const SILENCE_MAX_MS = 10 * 60_000;
 const NOTICE_INTERVAL_MS = 10_000;
-/**
- * Settings of s3d that must come from the file and not from the environment: one endpoint cannot be that
- * of every node.
- */
+/** Variables that are not passed to the nodes, because their values must differ between nodes. */
 const OWN_VARIABLES = [
   'PORT',
   ...['HOST', 'PORT', 'BIND_ADDR', 'GATE_BIND_ADDR'].map((name) => `PREDASTORE_${name}`),
@@ -61,22 +55,22 @@ export interface LocalClusterOptions {
   readonly processFlags?: readonly string[];
   readonly environment: Readonly<Record<string, string | undefined>>;
   readonly logLevel?: string;
-  /** Receives a line now and then that says what a long wait is for. */
+  /** Periodically receives a line that explains a long wait. */
   readonly onProgress?: (line: string) => void;
   readonly clock: Clock;
   readonly random: Random;
 }
 
 /**
- * How `node` is started for an s3d, here and in `bin/s3d`. Bodies pass through memory outside the JavaScript
- * heap, and V8 counts it towards the size at which it collects everything: with its own first limit, a node
- * that takes 25 MiB/s does so twice a second, for a sixth of its CPU and pauses of 50 ms. A larger young
- * generation does not help. MiB; nothing is reserved.
+ * The Node.js flags of an s3d, here and in `bin/s3d`. V8 counts body buffers towards the limit that triggers
+ * a full garbage collection. With the default limit, a node that receives 25 MiB/s collects twice a second,
+ * which costs a sixth of its CPU and pauses of 50 ms. A larger young generation does not help. The value is
+ * in MiB, and reserves no memory.
  */
 export const NODE_PROCESS_FLAGS = ['--initial-old-space-size=256'] as const;
 /**
- * Threads for files, unless the operator names a number. Node's four are all taken by syncs and a few writes,
- * and reads from the disk then wait.
+ * The default size of the thread pool. Syncs and writes occupy Node's four threads, so that disk reads would
+ * wait.
  */
 export const NODE_POOL_THREADS = '16';
 
@@ -88,7 +82,7 @@ export class LocalCluster {
   readonly #options: LocalClusterOptions;
   #authority: Buffer | undefined;
 
-  /** Looks at nothing yet: a cluster may be there, running, or not. */
+  /** Does no I/O, so the cluster need not exist or run. */
   constructor(options: LocalClusterOptions) {
     this.config = options.config;
     this.directory = options.directory;
@@ -98,8 +92,8 @@ export class LocalCluster {
   }
 
   /**
-   * Throws when a node that does not run yet has no room or cannot listen: asked before anything is made for
-   * it.
+   * Throws if a stopped node lacks disk space or cannot bind its addresses. Call it before creating any
+   * files.
    */
   async requireSpaceAndAddresses(): Promise<void> {
     const { config, directory } = this;
@@ -108,7 +102,7 @@ export class LocalCluster {
       const data = dataDirectoryOf(directory, node.id);
       // The module loads the native core, which other commands of a cluster do not need.
       const { systemFiles } = await import('../../../base/platform/files.ts');
-      // A node that has been here before may have a reserve to start with.
+      // A node that has run before may have a space reserve with which it can start.
       if (!existsSync(data.path)) await requireStartupSpace(systemFiles, [data.path]);
       const obstacle = await findListenProblem({ config, node }, data);
       if (obstacle === undefined) continue;
@@ -126,7 +120,7 @@ export class LocalCluster {
     const { config, directory, clock, random } = this.#options;
     for (const path of ['', 'logs', 'run']) await ensurePrivateDirectory(join(directory, path));
     if (!existsSync(this.encryptionKeyFile)) await createMasterKey(this.encryptionKeyFile, random);
-    // Loaded here: no other command needs the library behind them.
+    // Loaded on demand, because no other command needs the certificate library.
     const { openS3Authority } = await import('../../../net/pki/s3-authority.ts');
     const { endpointNames, ensureCertificates } = await import('../../../net/pki/certificates.ts');
     const clusterKey = await loadMasterKey(this.encryptionKeyFile);
@@ -295,7 +289,7 @@ export class LocalCluster {
     return Object.entries(flags).flatMap(([name, value]) => [`--${name}`, value]);
   }
 
-  /** The reason in one line; the end of the log is its cause, for who needs more. */
+  /** Builds a one-line error, with the end of the node's log as its cause. */
   async #failure(id: NodeId, what: string): Promise<PredastoreError> {
     const file = this.logFile(id);
     const tail = (await tailOf(file)).trim();
@@ -303,10 +297,7 @@ export class LocalCluster {
   }
 }
 
-/**
- * What a node said last: a line for people when it ended, else an entry of its log without the fields around
- * it.
- */
+/** The last message in a node's log: its exit message, or else the text of its last log entry. */
 export function lastMessageOf(log: string): string {
   const line = log.trimEnd().split('\n').at(-1) ?? '';
   if (line === '') return 'its log is empty';

@@ -21,7 +21,7 @@ import { EXIT, reportEvent } from '../command.ts';
 import type { S3dFlags } from '../s3d-flags.ts';
 import { presentDisks } from './present-disks.ts';
 
-/** How long a running node may take: one small file, but its disk may be busy. */
+/** The time limit for a running node. It writes only one small file, but its disk may be busy. */
 const ANSWER_LIMIT_MS = 30_000;
 const POLL_MS = 100;
 

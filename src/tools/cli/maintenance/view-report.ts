@@ -11,11 +11,11 @@ import { createLogger } from '../../../base/platform/json-logger.ts';
 import { QUOTAS } from '../../../metadata/records/kinds.ts';
 
 export interface ViewReport {
-  /** When the stream was made that the view pictures. */
+  /** The creation time of the stream that the view reflects. */
   readonly stream: string;
-  /** Last change of that stream in the view: restore from the node that has the highest. */
+  /** The last change of that stream in the view. Restore from the node with the highest value. */
   readonly applied: number;
-  /** Why the node does not trust the stream that is there; empty: it does. */
+  /** Why the node does not trust the current stream; empty if it does. */
   readonly fence: string;
   /** Empty for a damaged view. */
   readonly records: Readonly<Record<string, number>>;
@@ -59,7 +59,7 @@ function countRecords(view: View): Record<string, number> {
   return records;
 }
 
-/** Undefined for a record that stands for nothing that a user would count. */
+/** Undefined for internal records, which the report does not count. */
 function kindOf(view: View, { subject, payload }: ViewRecord): string | undefined {
   if (subject === SNAPSHOT_COUNTER_SUBJECT) return undefined;
   if (QUOTAS.nameIn(subject) !== undefined) return 'quota';

@@ -67,7 +67,7 @@ async function getFolder(session: Session, location: Location, target: string): 
     const rest = Key.slice(folder.key.length);
     if (rest === '' || rest.endsWith('/')) return; // a marker of a folder
     const file = resolve(root, rest);
-    // A key may be anything, also `../../.ssh/authorized_keys`.
+    // A key may be any text, including `../../.ssh/authorized_keys`.
     if (!file.startsWith(`${root}${sep}`)) throw misuse(`"${Key}" would be written outside of ${target}`);
     await getFile(session, { bucket: folder.bucket, key: Key }, file);
   });

@@ -24,7 +24,7 @@ export async function* pagesOf(
   } while (token !== undefined);
 }
 
-/** The same of all versions: by key, the newest first. */
+/** Yields the pages of all versions, ordered by key and newest first. */
 export async function* versionPagesOf(
   store: Store,
   { bucket, key: prefix }: Location,
@@ -52,7 +52,7 @@ export async function* objectsBelow(store: Store, location: Location): AsyncGene
   for await (const page of pagesOf(store, location)) yield* page.Contents ?? [];
 }
 
-/** `photos/2026` as the folder that a person means: `photos/2026/`. */
+/** Treats `photos/2026` as the folder `photos/2026/`. */
 export function folderOf({ bucket, key }: Location): Location {
   return { bucket, key: key === '' || key.endsWith('/') ? key : `${key}/` };
 }

@@ -4,12 +4,12 @@
 export interface Output {
   /** Results are JSON lines. */
   readonly json: boolean;
-  /** Words go to a terminal: progress may be drawn. */
+  /** Messages go to a terminal, so a progress bar may be drawn. */
   readonly isTerminal: boolean;
   write(bytes: string | Uint8Array): Promise<void>;
   /** One line for a person. */
   log(line: string): void;
-  /** Draws over the line that was drawn before; empty takes it away. */
+  /** Replaces the previously drawn line. An empty line erases it. */
   draw(line: string): void;
 }
 

@@ -55,7 +55,7 @@ async function* filesBelow(folder: string): AsyncGenerator<string> {
   }
 }
 
-/** The length of a pipe is known at its end: it is kept in a file until then. */
+/** The length of a pipe is known only at its end, so its data is spooled to a file first. */
 async function putStandardInput(session: Session, location: Location): Promise<void> {
   if (location.key === '' || location.key.endsWith('/'))
     throw misuse('standard input needs a key: put - BUCKET/KEY');

@@ -39,7 +39,7 @@ async function removeOne(
   bypass: Bypass,
 ): Promise<void> {
   const asked = { Bucket: object.bucket, Key: object.key, ...version };
-  // AWS answers alike whether there was anything; a person who mistyped wants to know.
+  // S3 reports success for a missing key too, so check first to catch a typing error.
   await store.headObject(asked).catch((error: unknown) => {
     if (!isS3Error(error) || !EXISTS_UNREADABLE.has(error.code)) throw error;
   });
@@ -58,7 +58,7 @@ async function removeBelow(store: Store, folder: Location): Promise<number> {
   return removed;
 }
 
-/** The same for every version and every delete marker. */
+/** Like `removeBelow`, for every version and delete marker. */
 export async function removeVersionsBelow(
   store: Store,
   folder: Location,

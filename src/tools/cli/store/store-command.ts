@@ -116,7 +116,7 @@ export async function openStore(options: ConnectionOptions, environment: Environ
  */
 export function storeOptionsOf(options: ConnectionOptions, environment: Environment): FoundOptions {
   const said: Record<string, string | undefined> = { ...environment };
-  // Of two logins the one on the command line is meant.
+  // A login on the command line overrides one in the environment.
   if (options.creds !== undefined) delete said['NATS_NKEY'];
   for (const name of Object.keys(VARIABLES) as VariableOption[]) {
     const value = options[name];

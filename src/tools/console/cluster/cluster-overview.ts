@@ -6,7 +6,7 @@ import { bytesText, countText, spanText } from '../format.ts';
 
 export type Health = ReplyOf<'AdminHealth'>;
 
-/** What the page knows of a node; absent parts: it did not answer. */
+/** The reports of a node. A part is absent if the node did not answer. */
 export interface ObservedNode {
   readonly id: number;
   readonly state: 'active' | 'draining' | 'outside';

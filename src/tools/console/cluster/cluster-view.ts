@@ -13,7 +13,7 @@ import { hourText, repairCharts, trafficCharts } from './last-hour.ts';
 import { diskTable, nodeTable } from './node-tables.ts';
 
 const DAY_MS = 86_400_000;
-/** Some looks in a row that failed. */
+/** The data counts as stale after several failed polls in a row. */
 const STALE_MS = 20_000;
 const CERTIFICATE_SOON_MS = 21 * DAY_MS;
 const METADATA_LOW_PERCENT = 85;
@@ -118,7 +118,7 @@ function chartsOf(charts: readonly HTMLElement[]): HTMLElement {
   return h('div', { class: 'charts' }, ...charts);
 }
 
-/** Of the nodes that have something to do, or had since they were started. */
+/** Shows the nodes that have background work, or have had any since they started. */
 function progressOf(nodes: readonly ObservedNode[], shardsToMove = 0): Child {
   const lines = nodes.flatMap(({ id, maintenance }) => {
     if (maintenance === undefined) return [];
@@ -166,7 +166,7 @@ function stockText(nodes: readonly ObservedNode[]): string {
   )}.`;
 }
 
-/** What an operator should do something about, though the sentence above may be a good one. */
+/** The conditions that need an operator, even if the health verdict is good. */
 function attentionOf({ id, status, maintenance }: ObservedNode): readonly string[] {
   const percent = status?.metadata_used_percent ?? 0;
   const endsMs = Date.parse(status?.certificate_expires ?? '') - Date.now();

@@ -6,7 +6,7 @@ import type { Health, ObservedNode } from './cluster-overview.ts';
 import type { Session } from '../session.ts';
 
 const LOOK_EVERY_MS = 5_000;
-/** A node that is frozen must not hold up what the others say. */
+/** A frozen node must not delay the reports of the others. */
 const ANSWER_LIMIT_MS = 4_000;
 /** The node that answers waits for the frozen ones first. */
 const HEALTH_LIMIT_MS = 8_000;
@@ -61,7 +61,7 @@ export class ClusterWatch {
 
   async #turn(): Promise<void> {
     if (document.hidden || this.#isStopped) return;
-    // The store may be away: then the last look stands, with its time.
+    // If the store is unreachable, the last result stays on display with its time.
     await this.look().catch(() => this.onChange());
   }
 
@@ -71,7 +71,7 @@ export class ClusterWatch {
       const { nodes } = await this.#session.admin('AdminMembership', {}, { signal });
       return nodes.map(({ node: id, state, address, domain }) => ({ id, state, address, domain }));
     } catch {
-      // A fenced node says how it is, and nothing else.
+      // A fenced node answers only status requests.
       const { node_id: id } = await this.#session.admin('AdminStatus', {}, { signal });
       return this.nodes.length > 0
         ? this.nodes
@@ -89,14 +89,14 @@ export class ClusterWatch {
     return { id, state, address, domain, status, maintenance };
   }
 
-  /** There is something new after every sample, and not before. */
+  /** Fetches the traffic only after a new sample is due. */
   async #lookBack(): Promise<Hour | undefined> {
     const { hour } = this;
     const endedMs = Date.parse(hour?.until ?? '');
     if (hour !== undefined && this.#session.nowMs - endedMs < hour.seconds * 1000 + SAMPLE_SETTLES_MS)
       return hour;
     const signal = AbortSignal.timeout(ANSWER_LIMIT_MS);
-    // Nodes of an earlier version do not count.
+    // Nodes of an earlier release record no traffic.
     return this.#session.admin('AdminTraffic', {}, { signal }).catch(() => hour);
   }
 }

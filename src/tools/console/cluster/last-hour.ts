@@ -42,7 +42,7 @@ export function repairCharts(hour: Hour): readonly HTMLElement[] {
   ].map((series) => chart(hour, series));
 }
 
-/** What the charts show. Nodes that were started within the hour, all of them, know less. */
+/** Describes the period of the charts, which is shorter if all nodes started within the hour. */
 export function hourText(hour: Hour): string {
   const untilMs = Date.parse(hour.until);
   if (Number.isNaN(untilMs)) return 'No traffic has been recorded yet.';
@@ -61,7 +61,7 @@ function speed(hour: Hour, title: string, count: Count, scale: Scale): Series {
   return { title, values, scale, now: format(values.at(-1) ?? 0), summary };
 }
 
-/** Of errors the sum counts, and when the last one was: a single one is worth a look. */
+/** Summarizes errors by their total and the time of the last one, because even one matters. */
 function errors(hour: Hour, title: string, count: Count): Series {
   const values = hour.samples.map((sample) => sample[count]);
   const total = values.reduce((sum, value) => sum + value, 0);

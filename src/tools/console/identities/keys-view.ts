@@ -72,7 +72,7 @@ function revoke(session: Session, { access_key_id: id, name }: Key, reload: () =
   });
 }
 
-/** Makes a key, or changes the one given, beginning with the limits that it has. */
+/** Opens the form that creates a key, or edits the limits of the given one. */
 async function openForm(session: Session, key: Key | undefined, reload: () => void): Promise<void> {
   const limits = new LimitFields(key === undefined ? undefined : await currentOf(session, key));
   const name = h('input', { maxlength: '128', autocomplete: 'off', autofocus: true });
@@ -115,7 +115,7 @@ async function currentOf(session: Session, { access_key_id }: Key): Promise<Key 
   return (await session.admin('AdminListKeys', { access_key_id })).keys[0];
 }
 
-/** What a key may do and until when; a policy that says more than buckets and reading is shown as it is. */
+/** The fields for a key's permissions and expiry. A policy that they cannot express is shown as text. */
 class LimitFields {
   readonly content: Child;
   readonly #rights: () => Rights;

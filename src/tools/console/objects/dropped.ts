@@ -11,7 +11,7 @@ export function chosenFiles(input: HTMLInputElement): readonly NamedFile[] {
 }
 
 export async function droppedFiles(data: DataTransfer | null): Promise<readonly NamedFile[]> {
-  // The browser gives entries and files out only until the event is over.
+  // The entries and files are accessible only during the event.
   const items = [...(data?.items ?? [])].map((item) => ({
     entry: item.webkitGetAsEntry(),
     file: item.getAsFile(),
@@ -27,7 +27,7 @@ async function filesBelow(folder: FileSystemDirectoryEntry): Promise<readonly Na
   const reader = folder.createReader();
   const found: NamedFile[] = [];
   for (;;) {
-    // Some at a time, until there are no more.
+    // `readEntries` returns one batch at a time, and an empty one at the end.
     const entries = await new Promise<FileSystemEntry[]>((resolve, reject) =>
       reader.readEntries(resolve, reject),
     );

@@ -37,7 +37,7 @@ interface Opened {
   readonly entry: Entry;
   /** The object is in a snapshot. */
   readonly isReadOnly: boolean;
-  /** Something about it was changed. */
+  /** Called after the object was changed. */
   readonly changed: () => void;
 }
 
@@ -151,7 +151,7 @@ function picture(blob: Blob): HTMLElement {
   return h('img', { class: 'preview', src: address, alt: '', load: free, error: free });
 }
 
-/** Undefined: it is none. The last character may be cut. */
+/** Returns undefined if the bytes are not text. The last character may be incomplete. */
 function textOf(bytes: Uint8Array): string | undefined {
   try {
     const text = new TextDecoder('utf-8', { fatal: true }).decode(bytes, { stream: true });

@@ -38,7 +38,7 @@ export class ObjectsView {
   #next: Page['next'];
   #pages = 0;
   #isArriving = false;
-  /** Answers to earlier questions come too late. */
+  /** Numbers the requests, so that replies to earlier ones are ignored. */
   #turn = 0;
 
   constructor(app: App, bucket: string, prefix: string) {
@@ -64,7 +64,7 @@ export class ObjectsView {
     this.reload();
   }
 
-  /** From the first page on; what was chosen and is still there stays chosen. */
+  /** Reloads from the first page. Selected entries that still exist stay selected. */
   reload(): void {
     this.#next = undefined;
     this.#pages = 0;

@@ -14,7 +14,9 @@ const PARTS_MAX = 10_000;
 const PARTS_AT_ONCE = 3;
 const TRIES_MAX = 5;
 const PAUSE_MS = 500;
-/** Silence, and answers of a store or proxy that may be different in a moment. Full stores are not. */
+/**
+ * The statuses that are retried: no response (0) and transient server errors. A full store is not retried.
+ */
 const PASSING: ReadonlySet<number> = new Set([0, 500, 502, 503, 504]);
 
 export type UploadState =
@@ -46,7 +48,7 @@ export class Upload {
     return [...this.#sentBytes.values()].reduce((sum, bytes) => sum + bytes, 0);
   }
 
-  /** Begins, or goes on. */
+  /** Starts or resumes the upload. */
   async run(): Promise<void> {
     this.#stopping = new AbortController();
     this.#sentBytes.clear();
@@ -56,7 +58,7 @@ export class Upload {
       else await this.#sendParts();
       this.#become({ kind: 'done' });
     } catch (error) {
-      // One part that fails ends the others.
+      // A failed part aborts the others.
       this.#stopping.abort();
       this.#become(
         isRefusal(error, 'Stopped')
@@ -70,7 +72,7 @@ export class Upload {
     this.#stopping.abort();
   }
 
-  /** Gives up what the store has of it. */
+  /** Aborts the multipart upload on the server. */
   async discard(): Promise<void> {
     this.stop();
     if (this.#id !== undefined && this.#state.kind !== 'done')
@@ -109,11 +111,11 @@ export class Upload {
     await completeUpload(this.#session, this.place, id, parts);
   }
 
-  /** What the store has of this file already, by number; sets the upload that it belongs to. */
+  /** Finds an earlier upload of this file to resume, and returns its parts by number. */
   async #resume(partBytes: number): Promise<ReadonlyMap<number, StoredPart>> {
     const { bucket, key } = this.place;
     const open = await listUploads(this.#session, bucket, key).catch((error: unknown) => {
-      // A key that may write need not be allowed to look: then everything is sent.
+      // A key may be allowed to write but not to list uploads. The whole file is then sent.
       if (isRefusal(error, 'AccessDenied')) return [];
       throw error;
     });
@@ -151,7 +153,7 @@ export class Upload {
     return { number, bytes: piece.size, tag, digest };
   }
 
-  /** Sends bytes, again where the store had no time or the line broke; answers their entity tag. */
+  /** Sends bytes and returns their ETag. Retries after transient errors and broken connections. */
   async #put(
     part: number,
     call: { query?: Record<string, string>; headers?: Record<string, string>; body: FileBody },

@@ -26,7 +26,7 @@ import { SourceError, type S3Source } from './s3-source.ts';
  */
 const WHOLE_BYTES_MAX = 8 * 1024 * 1024;
 
-/** `unchanged`: it was here already; `gone`: deleted there since it was listed. */
+/** `unchanged`: the object was already copied. `gone`: it was deleted at the source after the listing. */
 export type Outcome =
   | { readonly kind: 'copied'; readonly sizeBytes: number; readonly dropsLock: boolean }
   | { readonly kind: 'unchanged' | 'gone' };
@@ -34,14 +34,14 @@ export type Outcome =
 export interface CopierParts {
   readonly source: S3Source;
   readonly journal: Journal;
-  /** Keys that are written once: one that has its size is not read again. */
+  /** Whether a key is written only once, so that an object of the same size need not be read again. */
   readonly isImmutable: (key: string) => boolean;
   readonly overwrites: boolean;
 }
 
 export interface Target {
   readonly bucket: string;
-  /** Asks as the account that the bucket belongs to. */
+  /** Sends requests as the account that owns the bucket. */
   readonly store: Store;
   readonly hasObjectLock: boolean;
   /** The default encryption of the bucket is SSE-KMS. */
@@ -81,7 +81,7 @@ export class Copier {
     const { journal } = this.#parts;
     const { bucket, store } = target;
     const here = await localObject(store, bucket, entry.key);
-    // What is remembered counts only for the object that lies here: it may be another one now, or none.
+    // The journal entry applies only if the local object has not been replaced or deleted since.
     const remembered = journal.get(bucket, entry.key);
     const known = remembered && localEtagOf(remembered) === here?.etag ? remembered : undefined;
     if (known !== undefined && (journal.isDone(known) || this.#isSame(known, entry))) {
@@ -96,7 +96,7 @@ export class Copier {
     }
   }
 
-  /** A time alone proves nothing, nor does a tag: there are stores where either never changes. */
+  /** Neither the time nor the ETag suffices alone, because some stores never change one of them. */
   #isSame(known: Copied, { key, sizeBytes, etag, modifiedMs }: ListedEntry): boolean {
     if (known.sizeBytes !== sizeBytes) return false;
     if (this.#parts.isImmutable(key)) return true;
@@ -179,7 +179,7 @@ export class Copier {
         Body: body(),
       });
       const md5 = hash.digest('hex');
-      // Only what can be read back was stored.
+      // Verify the copy by reading it back.
       const { Body } = await store.getObject({ Bucket: bucket, Key: key, IfMatch: ETag });
       if ((await digestOfBody(Body)) !== md5)
         throw new PredastoreError('shard-corrupt', 'what was read back differs from what was sent');
@@ -240,7 +240,7 @@ async function digestOfBody(body: AsyncIterable<Uint8Array>): Promise<string> {
   return hash.digest('hex');
 }
 
-/** The bytes, all of them: a source that hangs up early is not taken at its word. */
+/** Yields the body, and throws if the source closes the connection before its end. */
 async function* bodyOf({ answer, sizeBytes }: Found): AsyncGenerator<Uint8Array> {
   let received = 0;
   const brokenOff = (cause?: unknown): PredastoreError =>
@@ -266,7 +266,7 @@ function mayBeUnchanged(known: Copied | undefined, properties: string): boolean 
 }
 
 const METADATA_PREFIX = 'x-amz-meta-';
-/** Where rclone keeps it, and looks for it: seconds since 1970. */
+/** The metadata name under which rclone stores the modification time, in seconds since 1970. */
 const TIME_NAME = 'mtime';
 const YEAR_1990_MS = Date.UTC(1990);
 /** `ChecksumCRC32` and the like, each with its header. */
@@ -278,8 +278,7 @@ const CHECKSUM_HEADERS = Object.entries(operations.PutObject.request.parts.membe
 type Properties = Omit<MethodInput<'PutObject'>, 'Bucket' | 'Key' | 'Body' | 'ContentLength'>;
 
 /**
- * Type, metadata and the other headers that belong to an object; its time as metadata, because objects here
- * have that of their writing.
+ * The content headers and metadata of an object. Its time becomes metadata, because the copy gets a new one.
  */
 function contentOf(headers: IncomingHttpHeaders): Properties {
   const metadata = Object.entries(headers)
@@ -330,8 +329,8 @@ function checksumOf(headers: IncomingHttpHeaders): Properties {
 }
 
 /**
- * Of an HTTP date; NaN for anything else. JavaScript by itself takes the year 0001, which some stores send,
- * for 2001.
+ * Parses an HTTP date, or returns NaN. JavaScript alone would read the year 0001, which some stores send, as
+ * 2001.
  */
 function timeOf(date = ''): number {
   const timeMs = Date.parse(date);

@@ -22,7 +22,7 @@ export interface ImportParts {
   readonly copier: Copier;
   readonly report: ImportReport;
   readonly atOnce: number;
-  /** What is gone there goes here as well. */
+  /** Deletes the objects that were deleted at the source. */
   readonly deletes: boolean;
 }
 
@@ -79,7 +79,7 @@ async function importObject(target: Target, entry: ListedEntry, parts: ImportPar
   }
 }
 
-/** Only after a listing that came to its end; only what was copied and has not been written here since. */
+/** Runs only after a complete listing, and only for imported objects that were not overwritten since. */
 async function handleDeletedAtSource({ bucket, store }: Target, parts: ImportParts): Promise<void> {
   const { journal, report, deletes } = parts;
   for (const { key, etag } of journal.vanished(bucket)) {

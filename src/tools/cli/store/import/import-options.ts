@@ -79,7 +79,7 @@ interface SourceKey {
 }
 
 function sourceKeyOf({ source }: ImportOptions, environment: Environment): SourceKey {
-  // Before the environment, where keys of other stores may lie around.
+  // Prefer this to the environment, which may hold the keys of other stores.
   const configured = systemKeyOf(source);
   if (configured !== undefined) return configured;
   const { AWS_ACCESS_KEY_ID: accessKeyId, AWS_SECRET_ACCESS_KEY: secretAccessKey } = environment;
@@ -91,12 +91,12 @@ function sourceKeyOf({ source }: ImportOptions, environment: Environment): Sourc
   );
 }
 
-/** The key of the source's own configuration that may do most. */
+/** The most privileged key in the source's configuration. */
 export function systemKeyOf(config: Config | undefined): Config['credentials'][number] | undefined {
   return config?.credentials.find(({ everyAccount }) => everyAccount === true) ?? config?.credentials[0];
 }
 
-/** Whose buckets are to be copied in addition to those that the source lists by itself. */
+/** The accounts whose buckets are copied in addition to those that the source lists. */
 export async function tenantsOf({ accounts, bucket, source }: ImportOptions): Promise<readonly string[]> {
   if (accounts !== undefined) return accounts.split(',').map((account) => account.trim());
   if (bucket !== undefined || source?.iam === undefined) return [];
@@ -108,7 +108,7 @@ function immutableKeys(globs: readonly string[]): (key: string) => boolean {
   return (key) => patterns.some((pattern) => matchesUnits(pattern, key));
 }
 
-/** The same for the same two stores, wherever the command is started. */
+/** The directory depends only on the two stores, not on the working directory. */
 export function stateDirectory(
   { state, endpoint }: ImportOptions,
   target: ConnectOptions,

@@ -7,10 +7,10 @@ import { systemClock } from '../../../../base/platform/clock.ts';
 import type { Output } from '../output.ts';
 import { isTransientFailure, type Outcome } from './copier.ts';
 
-/** On a terminal the line is redrawn, elsewhere one is written now and then. */
+/** On a terminal the line is redrawn. Otherwise a line is printed periodically. */
 const DRAWN_EVERY_MS = 200;
 const LOGGED_EVERY_MS = 30_000;
-/** More of them are in the file. */
+/** Further failures appear only in the file. */
 const SHOWN_FAILURES_MAX = 20;
 const LOCKS_DROPPED =
   'are locked at the source but NOT here: to keep locks, import into a bucket that has Object Lock';
@@ -31,7 +31,7 @@ export class ImportReport {
     this.#failureFile = failureFile;
   }
 
-  /** `failureFile`: takes one JSON line for everything that was not copied. */
+  /** `failureFile` receives one JSON line for each object that was not copied. */
   static async open(output: Output, failureFile: string): Promise<ImportReport> {
     return new ImportReport(output, await open(failureFile, 'w', 0o600), failureFile);
   }
@@ -41,8 +41,7 @@ export class ImportReport {
   }
 
   /**
-   * Something failed that may work in a moment: the next import goes on with this pass instead of looking at
-   * everything again.
+   * True after a transient failure. The next import then continues this pass instead of starting a new one.
    */
   get isUnfinished(): boolean {
     return this.#isUnfinished;
@@ -55,7 +54,7 @@ export class ImportReport {
     this.#show(bucket);
   }
 
-  /** Objects that are gone at the source and lay here: removed, or left. */
+  /** Counts an imported object that was deleted at the source, and whether it was removed here too. */
   countVanished(isRemoved: boolean): void {
     this.#counts[isRemoved ? 'removed' : 'vanished'] += 1;
   }

@@ -6,25 +6,25 @@
 import { mkdir } from 'node:fs/promises';
 import { open, type Database, type RootDatabase } from 'lmdb';
 
-/** One object that lies here as it lay there. */
+/** An object that was copied from the source. */
 export interface Copied {
   readonly sizeBytes: number;
-  /** As the source listed it. */
+  /** The ETag in the source's listing. */
   readonly etag: string;
   readonly modifiedMs?: number;
-  /** Hex; of the bytes that were sent. */
+  /** The MD5 of the bytes that were sent, in hex. */
   readonly md5: string;
   /**
    * The ETag in this store, without quotes. Absent in journals of earlier versions, which assumed the MD5.
    */
   readonly localEtag?: string;
-  /** Hex; of its type, metadata, tags, encryption and lock. */
+  /** A digest of its type, metadata, tags, encryption and lock, in hex. */
   readonly properties: string;
 }
 
-/** What is remembered of it. */
+/** The journal entry of a copied object. */
 interface Entry extends Copied {
-  /** The pass in which it was last the same here as there, and the one in which the source last listed it. */
+  /** The last pass in which the copy matched the source, and the last one in which the source listed it. */
   readonly copiedPass: number;
   readonly listedPass: number;
 }
@@ -36,7 +36,7 @@ export class Journal {
   readonly #root: RootDatabase;
   readonly #objects: Database<Entry, string>;
   readonly #about: Database<number, string>;
-  /** Grows with every import that came to its end. */
+  /** Incremented by every import that completes. */
   readonly pass: number;
 
   readonly directory: string;
@@ -62,28 +62,28 @@ export class Journal {
     return this.#objects.get(nameOf(bucket, key));
   }
 
-  /** Whether this pass, perhaps before it was interrupted, has dealt with it. */
+  /** Whether the current pass has handled the object, possibly before an interruption. */
   isDone({ copiedPass }: Entry): boolean {
     return copiedPass === this.pass;
   }
 
-  /** Written in the background, many at once. */
+  /** Records a copied object. Entries are written in batches in the background. */
   async note(bucket: string, key: string, copied: Copied): Promise<void> {
     const entry: Entry = { ...copied, copiedPass: this.pass, listedPass: this.pass };
     await this.#objects.put(nameOf(bucket, key), entry);
   }
 
-  /** It is still there, though it could not be copied this time. */
+  /** Records that the source still lists the object, although this pass could not copy it. */
   async keep(bucket: string, key: string): Promise<void> {
     const name = nameOf(bucket, key);
     const known = this.#objects.get(name);
     if (known !== undefined) await this.#objects.put(name, { ...known, listedPass: this.pass });
   }
 
-  /** What was copied once and is not listed any more. */
+  /** Yields the objects that were copied earlier and that the source no longer lists. */
   *vanished(bucket: string): Generator<{ readonly key: string; readonly etag: string }> {
     const start = nameOf(bucket, '');
-    // `0` is the character behind `/`.
+    // `0` is the character after `/`.
     for (const { key, value } of this.#objects.getRange({ start, end: `${bucket}0` })) {
       if (value.listedPass !== this.pass) yield { key: key.slice(start.length), etag: localEtagOf(value) };
     }
@@ -93,7 +93,7 @@ export class Journal {
     return this.#objects.remove(nameOf(bucket, key));
   }
 
-  /** The pass has seen every bucket to its end. */
+  /** Call it when the pass has finished every bucket. */
   async complete(): Promise<void> {
     await this.#about.put(DONE, this.pass);
   }

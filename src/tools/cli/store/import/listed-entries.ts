@@ -8,20 +8,17 @@ export interface ListedEntry {
   readonly key: string;
   readonly sizeBytes: number;
   readonly etag: string;
-  /**
-   * When it was written, if that can be believed: some stores answer with the time of the question, or with
-   * none.
-   */
+  /** The modification time, if it is plausible. Some stores report the time of the request, or none. */
   readonly modifiedMs: number | undefined;
 }
 
 const ENTRY_START = '<Contents>';
 const ENTRY_END = '</Contents>';
-/** A key, an owner and some figures. What surrounds the entries is not longer either. */
+/** The maximum length of an entry, and of the text around the entries. */
 const ENTRY_CHARS_MAX = 64 * 1024;
 /**
- * Written so shortly before the question, an object may have been written again within the same second, or
- * the time is made up.
+ * A time this close to the request is unreliable: it may be invented, or hide a second write in the same
+ * second.
  */
 const DOUBTFUL_MS = 60_000;
 const YEAR_1990_MS = Date.UTC(1990);
@@ -30,7 +27,7 @@ export class ListedEntries {
   readonly #decoder = new TextDecoder();
   readonly #askedMs: number;
   #text = '';
-  /** Everything but the entries. */
+  /** The text of the listing without its entries. */
   #frame = '';
 
   /** `date`: when the source answered, by its own clock. */
@@ -53,7 +50,7 @@ export class ListedEntries {
     if (this.#text.length > ENTRY_CHARS_MAX || this.#frame.length > ENTRY_CHARS_MAX) throw notAListing();
   }
 
-  /** After the last piece: the token of the next page, if there is one. */
+  /** Call it after the last chunk. Returns the token of the next page, if any. */
   next(): string | undefined {
     const root = parseXml(this.#frame + this.#text + this.#decoder.decode(), 'ListBucketResult');
     if (root.child('IsTruncated')?.text.trim() !== 'true') return undefined;

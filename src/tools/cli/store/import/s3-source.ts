@@ -17,9 +17,9 @@ import { ListedEntries, type ListedEntry } from './listed-entries.ts';
 export interface SourceOptions extends SigningIdentity {
   /** `https://10.0.0.1:8443` */
   readonly endpoint: URL;
-  /** Authorities of its certificate, as PEM. */
+  /** The CA certificates of the source, as PEM. */
   readonly authorities: string;
-  /** Connections at once. */
+  /** The maximum number of concurrent connections. */
   readonly connectionsMax: number;
 }
 
@@ -56,9 +56,7 @@ export class S3Source {
     return buckets.map((bucket) => bucket.child('Name')?.text ?? '').filter((name) => name !== '');
   }
 
-  /**
-   * Everything in a bucket, in the order of the source, never more than a page or a piece of one in memory.
-   */
+  /** Yields all objects of a bucket in the source's order, holding at most one page in memory. */
   async *objects(bucket: string): AsyncGenerator<ListedEntry> {
     for (let token: string | undefined = undefined; ;) {
       const query = { 'list-type': '2', ...(token && { 'continuation-token': token }) };
@@ -72,7 +70,7 @@ export class S3Source {
     }
   }
 
-  /** An object as it comes: headers, and a body that must be read or destroyed. */
+  /** Returns the response for an object. Its body must be read or destroyed. */
   object(bucket: string, key: string): Promise<IncomingMessage> {
     return this.#get({ bucket, key, headers: { 'x-amz-checksum-mode': 'ENABLED' } });
   }
