@@ -39,10 +39,10 @@ function hashOfSources(): string {
 }
 
 const built = join(CACHE, hashOfSources());
-/** What runs on other machines, too. */
+/** The binaries that also run on other machines. */
 const portable = join(built, 'portable');
 
-/** The binary for a platform that was made of these sources. */
+/** The binary for a platform, if it was built from the current sources. */
 function madeFor(platform: string): string | undefined {
   return [portable, built].map((folder) => join(folder, `${platform}.node`)).find((path) => existsSync(path));
 }
@@ -61,7 +61,7 @@ function withChecksum(directory: string): Buffer {
   return Buffer.concat([binary, checksumOf(binary)]);
 }
 
-/** Runs cargo; the last line it complained with, when it failed. */
+/** Runs cargo, and returns its last error line if it fails. */
 function cargo(command: string, target?: string): string | undefined {
   const where = ['--manifest-path', join(SOURCES, 'Cargo.toml'), '--target-dir', join(CACHE, 'target')];
   const options = [
@@ -120,7 +120,7 @@ const [mode] = process.argv.slice(2);
 if (mode === '--all') buildAll();
 else if (mode === '--beside') buildBeside();
 else if (mode !== '--cached') buildHere();
-// What other sources made must not be loaded.
+// A binary that was built from other sources must not be loaded.
 for (const platform of Object.keys(PLATFORMS)) {
   const name = `${platform}.node`;
   const path = madeFor(platform);

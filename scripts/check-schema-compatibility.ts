@@ -28,7 +28,7 @@ function tryGit(...parameters: string[]): string | undefined {
   }
 }
 
-/** What callers were last promised; undefined outside a repository. */
+/** The git ref of the last published contracts; undefined outside a repository. */
 function publishedRef(): string | undefined {
   const release = tryGit('describe', '--tags', '--abbrev=0', '--match', 'v*');
   if (release !== undefined) return release;

@@ -121,7 +121,10 @@ async function smallCalls(client: Client, concurrency: number, calls: number): P
 const quantile = (sorted: number[], q: number): string =>
   (sorted[Math.floor(sorted.length * q)] ?? 0).toFixed(2);
 
-/** The processes that take part, and what they have used of the machine: it counts on a busy one, time does not. */
+/**
+ * Tracks the CPU and memory of the participating processes. On a busy machine, CPU time is more reliable than
+ * wall time.
+ */
 class Watched {
   readonly #pids: readonly (readonly [string, number])[];
 
@@ -212,7 +215,7 @@ async function measureStreams(client: Client, watched: Watched, other: OtherClie
   }
 }
 
-/** Small calls of another process while `stream` runs, over and over until they are done. */
+/** Measures small calls from another process, repeating `stream` until they are done. */
 async function beside(other: OtherClient, what: string, stream: () => Promise<void>): Promise<void> {
   const enough = new AbortController();
   const streaming = (async () => {
@@ -249,7 +252,7 @@ async function callOnDemand(url: string): Promise<void> {
 }
 
 async function forkedRole(role: string, url: string): Promise<ChildProcess> {
-  // A node runs as an s3d does, a client as a client's program would.
+  // A node gets the process flags of s3d, and a client gets none.
   const execArgv = role === '--node' ? [...NODE_PROCESS_FLAGS] : [];
   const more = IS_QUIC ? ['--quic'] : [];
   const child = fork(fileURLToPath(import.meta.url), [role, url, ...more], { execArgv });

@@ -45,7 +45,7 @@ export interface Site {
 
 const started: LocalCluster[] = [];
 
-/** `syncs` false: filling would else take an hour. */
+/** With `syncs` false, writes are not synced. Filling the cluster would otherwise take an hour. */
 export async function startCluster(
   { directory, network }: Site,
   { syncs = true, copies: makesCopies = false } = {},
@@ -57,7 +57,7 @@ export async function startCluster(
   );
   const file = join(directory, 'cluster.toml');
   await mkdir(directory, { recursive: true, mode: 0o700 });
-  // All three nodes would make their first copy during the turns, and the next one in six hours.
+  // Otherwise all three nodes would make their first metadata backup during the measurement.
   const copies = `[metadata_copies]\nenabled = ${makesCopies}\n`;
   await writeFile(file, (syncs ? usual : hasty) + copies, { mode: 0o600 });
   const cluster = new LocalCluster({
@@ -85,7 +85,7 @@ export async function secondsToStart(cluster: LocalCluster, ids: readonly NodeId
   return Math.round((performance.now() - beganMs) / 100) / 10;
 }
 
-/** Of each node that runs: its process, and that of its NATS server. */
+/** The pids of each running node and of its NATS server. */
 export async function pidsOf(cluster: LocalCluster): Promise<(readonly [string, string])[]> {
   const pids = await Promise.all(NODES.map((id) => cluster.pidOf(id)));
   const childOf = async (pid: number): Promise<string> =>

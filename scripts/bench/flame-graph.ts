@@ -80,7 +80,7 @@ function box(call: Call, x: number, depth: number, totalUs: number): string {
   return `<g><title>${escaped(call.name)} ${percent} %</title>${rect}${text}</g>`;
 }
 
-/** The engine warm, Node and V8 grey. */
+/** Warm colours for the engine, grey for Node and V8. */
 function colourOf(name: string): string {
   return name.includes('.js:') && !name.includes('node:') ? '#f2b179' : '#cdd3da';
 }

@@ -65,7 +65,7 @@ rmSync(folder, { recursive: true });
 
 // A byte between nodes is encrypted and copied at one end, and copied and decrypted at the other.
 const link = 2 * tls + copyIn + copyOut;
-// In from the client; half as much again is stored; two shards of half the size go to others.
+// A PUT receives the body, stores 1.5 times its size, and sends two half-size shards to other nodes.
 const put = copyOut + tls + md5 + erasure + 1.5 * (sealing + copyIn) + link;
 // Two shards of half the size are read, one of them at another node, and all goes out to the client.
 const get = copyOut + sealing + 0.5 * link + tls + copyIn;

@@ -42,7 +42,7 @@ import { keyOf, report } from './metadata-bench.ts';
 
 const FEW = 10_000;
 const STREAMED = 1.5 * STREAM_MESSAGES_DEFAULT;
-/** By a node that is away: the stream still has them. */
+/** The changes that a stopped node misses. The stream still holds all of them. */
 const MISSED = STREAM_MESSAGES_DEFAULT;
 const WARM_UP_MS = 15_000;
 /** Longer than any request waits. */
@@ -86,7 +86,10 @@ async function fill(site: Site): Promise<void> {
   await cluster.stopAll();
 }
 
-/** As a node does after its start. Some kernels take back what was not used for a minute or two, however much memory is free. */
+/**
+ * Reads the views into the page cache, as a node does after its start. Some kernels evict pages that were
+ * unused for a minute or two, even with free memory.
+ */
 async function warmViews(site: Site, ids: readonly NodeId[]): Promise<void> {
   const { signal } = new AbortController();
   await Promise.all(ids.map((id) => warmView({ path: join(viewOf(site, id), VIEW_FILE), logger, signal })));
@@ -105,7 +108,7 @@ async function killAll(cluster: LocalCluster, site: Site): Promise<void> {
   });
 }
 
-/** What clients of another node feel when a machine goes, and how long that needs after its start. */
+/** Measures how losing a machine affects the clients of another node, and how long its restart takes. */
 async function restartOne(
   cluster: LocalCluster,
   site: Site,
@@ -156,7 +159,9 @@ async function comeBack(cluster: LocalCluster, site: Site): Promise<void> {
   }
 }
 
-/** Writes of the whole cluster; while a node fetches its view; and before and after that, while it is away with its NATS server. */
+/**
+ * Measures the cluster's writes while a node fetches its view, and before and after, while that node is down.
+ */
 async function joinEmpty(cluster: LocalCluster, site: Site): Promise<void> {
   const write = await prepareTurns({ ...(await storeOf(cluster, site)), pids: [] }, PUT, 5_000);
   const rateDuring = async (work: Promise<unknown>): Promise<number> => {

@@ -43,11 +43,11 @@ const FEW = 10_000;
 const TURNS = 3;
 /** The node that joins. */
 const JOINER = 2;
-/** What the view may lack while records are written: they lie in memory until then. */
+/** The maximum lag of the view while records are written. They stay in memory until they are applied. */
 const LAG_MAX = 20_000;
 const BURST = 1_000;
 const REPORT_MS = 60_000;
-/** For the code of a write to be compiled. */
+/** The time that V8 needs to compile the write path. */
 const WARM_UP_MS = 15_000;
 const BUCKET = '1f6e2c9a4b7d4e5f';
 const MASTER_KEY = new Uint8Array(32);
@@ -174,7 +174,7 @@ async function timed<T>(work: () => Promise<T>): Promise<{ readonly result: T; r
   return { result, seconds: Number(((performance.now() - began) / 1000).toFixed(1)) };
 }
 
-/** What a process of its own does, as a node on another machine would: takes the view of the first node. */
+/** Runs in a separate process, and fetches the view of the first node as a joining node would. */
 async function joinEmpty(directory: string): Promise<void> {
   const bench = new Bench(directory);
   const bus = await bench.connect();
@@ -207,7 +207,7 @@ async function writeBesideJoiner(bench: Bench, plane: MetadataPlane): Promise<vo
   const beside = await rateDuring(async () => {
     const self = fileURLToPath(import.meta.url);
     const joiner = spawn(process.execPath, [self, 'join', bench.directory], { stdio: 'inherit' });
-    // It has a machine of its own elsewhere: here it gets the CPU that the others leave.
+    // A real joining node has its own machine, so this one gets only the CPU that the others leave.
     setPriority(present(joiner.pid, 'a node that joins'), constants.priority.PRIORITY_LOW);
     await once(joiner, 'exit');
   });

@@ -23,7 +23,7 @@ import { measure, record, report, startServers } from './metadata-bench.ts';
 
 const KEYS = Number(process.argv[2] ?? '1000000');
 const BUCKET = 'bench';
-/** Messages in flight: the server drops what it cannot take in. */
+/** The maximum number of messages in flight. The server drops those that it cannot take. */
 const BURST = 2_000;
 const PATIENCE_MS = 600_000;
 
@@ -41,7 +41,7 @@ async function fill(nats: Publisher, plane: MetadataPlane): Promise<void> {
     const key = at % 2 === 0 ? flat(at) : tree(at);
     const subject = objectSubject(BUCKET, key);
     const payload = encodeObject(record());
-    // Every burst ends with one that is waited for.
+    // The last message of each burst waits for its reply.
     if (at % BURST === BURST - 1) await nats.request(subject, payload, { timeout: PATIENCE_MS });
     else nats.publish(subject, payload);
   }

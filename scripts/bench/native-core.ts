@@ -30,7 +30,7 @@ const extent = {
 } as const;
 const seal = { kind: 'seal', nonce: randomBytes(12) } as const;
 
-/** Milliseconds for a MiB in the best round: others that use the machine do not count. */
+/** Milliseconds per MiB in the fastest round, which excludes interference from other processes. */
 function costMs(works: readonly (() => unknown)[], bytes: number): string {
   const least = works.map(() => Infinity);
   for (let round = 0; round < ROUNDS; round += 1) {

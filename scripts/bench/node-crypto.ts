@@ -10,7 +10,7 @@ const NONCE = randomBytes(12);
 const FRAGMENT = randomBytes(8 * 1024);
 const MESSAGE = randomBytes(64);
 
-/** CPU time of a call in the best round: others that use the machine do not count. */
+/** The CPU time of a call in the fastest round, which excludes interference from other processes. */
 function costUs(call: () => unknown): string {
   let least = Infinity;
   for (let round = 0; round < ROUNDS; round += 1) {

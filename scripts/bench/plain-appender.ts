@@ -54,7 +54,7 @@ export class PlainAppender {
     cipher.getAuthTag().copy(target, offset + 32 + BODY);
   }
 
-  /** Everything written before the call is durable; callers share. */
+  /** Makes everything written before the call durable. Concurrent callers share one sync. */
   async #durable(): Promise<void> {
     const done = new Promise<void>((resolve) => this.#waiting.push(resolve));
     if (!this.#syncing) {

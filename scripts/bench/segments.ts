@@ -178,10 +178,7 @@ class MovedBytes {
   };
 }
 
-/**
- * Appends of 1 MiB while half-dead segments are compacted at the usual pace, in turns with appends alone, each of the two first in
- * every other round.
- */
+/** Measures appends of 1 MiB with and without the compaction of half-dead segments, in alternating order. */
 async function compaction(directory: string): Promise<void> {
   const path = join(directory, 'store');
   const options = { segmentBytesMax: 64 * MIB };

@@ -20,10 +20,10 @@ import { systemRandom as random } from '../../src/base/platform/random.ts';
 import { HttpQuicServer } from '../../src/net/transport/quic/http-over-quic.ts';
 
 const MIB = 1024 * 1024;
-/** As large objects travel, and as many workers as send small ones. */
+/** The part size and the number of workers that replication uses. */
 const PART_MIB = 8;
 const WORKERS = 8;
-/** As the gateway has it. */
+/** The same timeouts as in the gateway. */
 const PATIENCE = { keepAliveTimeout: 75_000, requestTimeout: 0 };
 const CLUSTER_KEY = Buffer.alloc(32, 1);
 

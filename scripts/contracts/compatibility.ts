@@ -10,7 +10,7 @@ export type Direction = 'request' | 'reply';
 const LOWER_BOUNDS = ['minimum', 'minLength', 'minItems', 'minProperties'];
 const UPPER_BOUNDS = ['maximum', 'maxLength', 'maxItems', 'maxProperties'];
 
-/** Every way in which `after` breaks a user of `before`, in words. */
+/** Describes every way in which `after` breaks a user of `before`. */
 export function incompatibilities(
   before: JsonObject,
   after: JsonObject,

@@ -39,7 +39,7 @@ const ERROR = {
   'S3-Error-Detail': text('JSON: `fields` of the XML error document and `headers` of the HTTP response.'),
 };
 
-/** Operators' questions name no account. */
+/** Admin operations name no account. */
 export function messageTraits(isAdmin: boolean): JsonObject {
   return {
     request: headers(isAdmin ? TRACED : { ...OF_S3, ...TRACED }),

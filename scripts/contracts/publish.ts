@@ -23,7 +23,7 @@ const CONVENTIONS = '`null` counts as absent; unknown fields are refused; names 
 const QUESTIONS =
   'No queue group: on the general subject every node answers. Guard these subjects with NATS permissions.';
 
-/** The documents, by their names in subjects/. The last takes what no other has. */
+/** The documents by their names in subjects/. The last one takes all remaining operations. */
 const FAMILIES: Readonly<Record<string, Family>> = {
   's3-access': {
     title: 'access to buckets and objects',
@@ -66,7 +66,7 @@ const FAMILIES: Readonly<Record<string, Family>> = {
   },
 };
 
-/** What every operation may answer. */
+/** The errors that every operation may return. */
 const COMMON_ERRORS: readonly S3ErrorCode[] = [
   'AccessDenied',
   'InternalError',
@@ -77,7 +77,7 @@ const COMMON_ERRORS: readonly S3ErrorCode[] = [
   'ValidationError',
 ];
 
-/** File below the root → its text. */
+/** Maps each path below the root to the text of the file. */
 export async function renderPublished(): Promise<ReadonlyMap<string, string>> {
   const files = new Map<string, JsonObject>();
   for (const name of operationNames) {

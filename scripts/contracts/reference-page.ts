@@ -37,7 +37,7 @@ document.addEventListener('keydown', (event) => {
 export interface PageEntry {
   readonly id: string;
   readonly title: string;
-  /** What the search looks in. */
+  /** The text that the search matches. */
   readonly words: string;
   readonly html: string;
 }

@@ -133,12 +133,12 @@ function addressOf(document: SubjectDocument, channel: string): string {
   return address;
 }
 
-/** What every operation of a document may answer beside its own errors. */
+/** The errors that every operation of a document may return in addition to its own. */
 function commonErrors(document: SubjectDocument): readonly string[] {
   return document.components.messages[ERROR_MESSAGE]?.['x-predastore']?.errors ?? [];
 }
 
-/** What an idempotency key may be answered with: only operations that change something heed it. */
+/** The errors that an idempotency key can cause. Only mutating operations use such a key. */
 function keyErrors(readOnly: boolean): readonly string[] {
   return readOnly ? [] : ['IdempotentParameterMismatch', 'OperationAborted'];
 }

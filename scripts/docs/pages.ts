@@ -68,7 +68,7 @@ function defaultOf(options: Options): string {
   return ` (default ${/^["[\d]|^(true|false)$/.test(text) ? `\`${text}\`` : text})`;
 }
 
-/** Names alone where all of an operation is there, then a list of what there is to say of the others. */
+/** Lists the names of the fully supported operations, and then the remarks on the others. */
 function operationLists(): string {
   const names = operationNames.filter((name) => !name.startsWith('Admin')).sort();
   const plain = names.filter((name) => operations[name].support === undefined);
@@ -104,7 +104,7 @@ function list(items: readonly string[]): string {
 
 const COLUMNS = 100;
 
-/** As many words in a line as have room; what stands between backticks stays whole, so that it can be searched for. */
+/** Wraps text to the line width. Text in backticks is never split, so that it can be searched for. */
 function wrapped(text: string, indent = ''): string {
   const lines = [''];
   for (const word of text.match(/[^\s`]*`[^`]*`[^\s`]*|\S+/g) ?? []) {

@@ -4,7 +4,7 @@ import { on, once } from 'node:events';
 import { parentPort, Worker, workerData } from 'node:worker_threads';
 import { prepareLoad, type LoadOptions, type LoadResult } from './workload.ts';
 
-/** What can be sent to a thread. */
+/** The options that can be passed to a worker thread. */
 type Order = Omit<LoadOptions, 'endpoints' | 'ca' | 'keyOf' | 'onBegin' | 'onEnd'> & {
   readonly endpoint: string;
   readonly ca: string | undefined;

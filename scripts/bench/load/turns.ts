@@ -7,7 +7,10 @@ import { prepareLoad, type LoadOptions } from './workload.ts';
 
 export const BUCKET = 'bench';
 const MIB = 1024 * 1024;
-/** Before the first turn of a row, for code to be compiled; before the others, for connections to be made. */
+/**
+ * The warm-up lets V8 compile the code before the first turn of a row, and opens connections before the
+ * others.
+ */
 const FIRST_WARM_UP_MS = 4_000;
 const WARM_UP_MS = 400;
 /** Linux counts CPU time in hundredths of a second. */
@@ -15,7 +18,7 @@ const TICK_MS = 10;
 
 export type Work = Pick<LoadOptions, 'operation' | 'sizeBytes' | 'objects'> &
   Partial<Pick<LoadOptions, 'rangeBytes' | 'order' | 'connections'>> & {
-    /** What goes on meanwhile. */
+    /** A background load that runs during the measurement. */
     readonly beside?: Pick<LoadOptions, 'operation' | 'sizeBytes' | 'objects' | 'connections'>;
   };
 
@@ -24,9 +27,9 @@ export interface Store extends Pick<LoadOptions, 'ca' | 'identity'> {
   readonly endpoint: URL;
   /** Default: BUCKET. */
   readonly bucket?: string;
-  /** Of its server processes. */
+  /** The pids of the server processes. */
   readonly pids: readonly string[];
-  /** Objects that it has already: the loads use these. */
+  /** Existing objects, which the loads then use. */
   readonly stored?: Required<Pick<LoadOptions, 'objects' | 'keyOf'>>;
 }
 
@@ -35,9 +38,9 @@ interface Sample {
   readonly p50Ms: number;
   readonly p99Ms: number;
   readonly maxMs: number;
-  /** Of the server processes, for a request. */
+  /** The CPU time of the server processes for one request. */
   readonly cpuMs: number;
-  /** Of what goes on beside them. */
+  /** The request rate of the background load. */
   readonly besidePerSecond: number;
 }
 
@@ -51,7 +54,7 @@ function cpuMsOf(pids: readonly string[]): number {
   return TICK_MS * ticks.reduce((sum, count) => sum + count, 0);
 }
 
-/** The function that it answers with measures one turn. */
+/** Returns a function that measures one turn. */
 export async function prepareTurns(
   { endpoint, pids, ca, identity, stored, bucket = BUCKET }: Store,
   { beside, ...work }: Work,
@@ -87,7 +90,7 @@ export function median(numbers: readonly number[]): number {
   return numbers.toSorted((a, b) => a - b)[Math.floor(numbers.length / 2)] ?? NaN;
 }
 
-/** How much in a second, as people say it. */
+/** Formats the throughput for people to read. */
 function speedOf({ operation, sizeBytes, rangeBytes = sizeBytes }: Work, perSecond: number): string {
   const isLarge = operation !== 'list' && rangeBytes >= MIB;
   return isLarge ? `${Math.round((perSecond * rangeBytes) / MIB)} MiB/s` : `${Math.round(perSecond)}/s`;
@@ -95,7 +98,7 @@ function speedOf({ operation, sizeBytes, rangeBytes = sizeBytes }: Work, perSeco
 
 function cell(work: Work, samples: readonly Sample[], first: readonly Sample[]): string {
   const usual = (field: keyof Sample): number => median(samples.map((sample) => sample[field]));
-  // Of turns that followed each other: the speed of a shared machine changes from minute to minute.
+  // Compares adjacent turns, because the speed of a shared machine changes from minute to minute.
   const times = (field: keyof Sample): string => {
     const ratios = samples.map((sample, turn) => sample[field] / (first[turn]?.[field] ?? NaN));
     return samples === first ? '' : ` (${median(ratios).toFixed(2)})`;

@@ -26,12 +26,12 @@ export interface LoadOptions {
   readonly warmUpMs: number;
   /** Keys prepared for reading and listing, and rotated through by writing. */
   readonly objects: number;
-  /** Names objects that are there already, all empty. Those with even numbers are read, the others overwritten, by chance. */
+  /** Names existing empty objects. Randomly chosen even ones are read, and odd ones are overwritten. */
   readonly keyOf?: (number: number) => string;
   /** Share of reads in a mixed run. */
   readonly readShare: number;
   readonly signedPayload: boolean;
-  /** Called when the warm-up is over, and when the time is. */
+  /** Called when the warm-up ends, and when the run ends. */
   readonly onBegin?: () => void;
   readonly onEnd?: () => void;
 }
@@ -58,7 +58,7 @@ export async function runLoad(options: LoadOptions): Promise<LoadResult> {
   return (await prepareLoad(options))(options.warmUpMs);
 }
 
-/** Stores what the load reads. The function that it answers with runs the load, as often as it is called. */
+/** Stores the objects that the load reads. Returns a function that runs the load each time it is called. */
 export async function prepareLoad(options: LoadOptions): Promise<(warmUpMs: number) => Promise<LoadResult>> {
   const prefix = `load-${randomBytes(3).toString('hex')}/`;
   const first = new LoadRun(options, prefix);

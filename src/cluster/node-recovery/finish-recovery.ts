@@ -242,7 +242,7 @@ class Recovery {
       applied,
       views,
     });
-    // The records of the shards of other nodes are not at hand.
+    // The shard records of other nodes are not available here.
     const copy = this.#reports.length === 1 ? await this.#backUpOutdatedMirror() : undefined;
     await (copy ? this.#rebuildFrom({ copy, recordFiles: [] }) : markForRestoring(this.#plan.directory));
   }
