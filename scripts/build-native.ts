@@ -1,14 +1,11 @@
-// Builds the native core (src/base/native/core) into dist/native, where src/base/native/addon.ts looks for
-// it.
+// Builds the native core (src/base/native/core) into dist/native, where src/base/native/addon.ts loads it.
 //
 // Usage: node dist/scripts/build-native.js [--beside | --all | --cached]
-//   (nothing)  for this machine, once for each state of the sources; without cargo the TypeScript fallbacks
-//   do its work
-//   --beside   the same, but the build does not wait for it
-//   --all      for Linux on x64 and arm64, with glibc and musl, as `npm pack` carries them; wants rustup, and
-//   zig from PyPI:
-//              pip install ziglang cargo-zigbuild
-//   --cached   builds nothing: takes what was built of these sources
+//   (nothing)  builds for this machine if the sources changed; without cargo, the TypeScript fallbacks run
+//   --beside   the same, in the background
+//   --all      builds for Linux on x64 and arm64, with glibc and musl, for `npm pack`; needs rustup and
+//              `pip install ziglang cargo-zigbuild`
+//   --cached   builds nothing, and uses an earlier build of these sources
 
 import { spawn, spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';

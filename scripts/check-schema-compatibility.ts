@@ -1,8 +1,8 @@
-// Holds schemas/ and subjects/ against what was published before, and fails when a promise to callers was broken:
+// Compares schemas/ and subjects/ with their published versions, and fails for an incompatible change:
 //   node dist/scripts/check-schema-compatibility.js [git ref]
 //
-// Without a ref: the version that programs in use were written against, and what came last: the newest release (a tag v*), else main for
-// work on a branch, else the commit before.
+// Without a ref, it compares with the release that existing programs were written against, and with the
+// latest published state: the newest tag v*, or else main when on a branch, or else the previous commit.
 
 import { execFileSync } from 'node:child_process';
 import { mkdtemp, rm } from 'node:fs/promises';

@@ -1,6 +1,6 @@
-// What a MiB must cost, in any server: CPU time of TLS, MD5, sealing, erasure code and copies into and out of
-// the kernel, and their sum for a write and a read with RS(2,1) where two of three nodes are others. `node
-// dist/scripts/bench/floors.js`; scripts/bench/s3-table.ts has what nodes really take.
+// Measures the minimum CPU time for a MiB in any server: TLS, MD5, encryption, erasure coding and kernel
+// copies, and their sum for a write and a read with RS(2,1) on three nodes. scripts/bench/s3-table.ts
+// measures real nodes. Usage: node dist/scripts/bench/floors.js
 
 import { createCipheriv, createHash, createSecretKey, randomBytes } from 'node:crypto';
 import { closeSync, mkdtempSync, openSync, readSync, rmSync, writeSync } from 'node:fs';

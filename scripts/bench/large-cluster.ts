@@ -1,10 +1,12 @@
-// A real cluster of three nodes with many objects, beside one with few: requests over S3, a start after kill -9, a node that was away, one that has lost its view.
+// Compares a three-node cluster that has many objects with one that has few: S3 requests, a start after kill
+// -9, the return of a stopped node, and a node that has lost its view.
 //
 //   node dist/scripts/bench/large-cluster.js OBJECTS DIRECTORY [fill] [requests [copies] [warm]] [kill] [restarts] [away] [join]
 //
-// Without names of steps it takes all of them; what `fill` leaves in DIRECTORY serves later runs. 20 million objects take 15 GB of disk.
-// The objects are empty, and have the record of one of 4 KiB. The newest go through the stream, more than it keeps. The older ones are written
-// into the views, where they would be after leaving it: large-metadata.ts sends all through a single server.
+// Without step names, it runs all steps. Later runs reuse what `fill` leaves in DIRECTORY. 20 million objects
+// take 15 GB of disk. The objects are empty, with the record of a 4 KiB object. The newest go through the
+// stream, more than it retains, and the older ones are written directly into the views. large-metadata.ts
+// instead sends all of them through a single server.
 
 import { readFile, rm, stat } from 'node:fs/promises';
 import { join } from 'node:path';

@@ -1,11 +1,11 @@
-// What many objects cost the metadata of a node: memory and start of its NATS server, reads, writes and listings, and how fast a node with an
-// empty disk has all of it. One JSON line per case.
+// Measures the metadata of a node with many objects: the memory and start time of its NATS server, reads,
+// writes, listings, and how fast a node with an empty disk catches up. Prints one JSON line per case.
 //
 //   npm run build && node dist/scripts/bench/large-metadata.js [records] [directory]
 //
-// One server, started and stopped as a node does it, and the metadata plane over it; beside it, in turns, the same with few objects. What lies in
-// `directory` already is used as it is; without one everything is removed at the end. 20 million records (the default) take 20 GB of disk, and a
-// quarter of an hour to write.
+// It runs one NATS server and a metadata plane as a node does, and alternates with a second pair that has few
+// objects. Existing data in `directory` is reused. Without a directory, everything is removed at the end. 20
+// million records (the default) take 20 GB of disk and a quarter of an hour to write.
 
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';

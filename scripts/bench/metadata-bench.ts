@@ -1,4 +1,4 @@
-// What the benches of the metadata plane share: servers of their own, a record, and a stopwatch.
+// Helpers for the metadata benchmarks: private NATS servers, a sample record and a timer.
 
 import { spawn, type ChildProcess } from 'node:child_process';
 import { randomBytes } from 'node:crypto';

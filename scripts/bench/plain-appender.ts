@@ -1,5 +1,5 @@
-// What a store of shards cannot be faster than: the same bytes sealed in the same fragments, written to one file with plain writes, and
-// made durable by shared fdatasyncs. No index, no sidecar, no names.
+// An upper bound for the speed of a shard store. It encrypts the same fragments, writes them to one file, and
+// shares its fdatasync calls. It has no index and no sidecar.
 
 import { createCipheriv, createSecretKey, randomBytes, type KeyObject } from 'node:crypto';
 import { open, type FileHandle } from 'node:fs/promises';

@@ -1,4 +1,4 @@
-// What a line between two sites carries over HTTPS and over QUIC, with the code that sends copies.
+// Measures the throughput between two sites over HTTPS and over QUIC, with replication's own sending code.
 //
 // Usage: node dist/scripts/bench/site-line.js receive IP PORT                       at one end, and at the other
 //        node dist/scripts/bench/site-line.js send IP PORT quic|https COUNT MIB     copies so many objects

@@ -1,4 +1,5 @@
-// What may not change in a published schema: whatever was valid stays valid, and what readers of replies count on stays there.
+// Finds incompatible changes of a published schema. Every valid message must stay valid, and replies must
+// keep the members that readers rely on.
 //
 // Looks at the keywords our schemas use. Anything it cannot compare (a changed pattern) counts as narrowed.
 

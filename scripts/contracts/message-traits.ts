@@ -1,4 +1,4 @@
-// The headers of the messages around an operation, as subjects/ tells them.
+// Describes the headers of an operation's messages for the documents in subjects/.
 
 import type { JsonObject } from './sources.ts';
 

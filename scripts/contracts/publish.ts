@@ -1,5 +1,6 @@
-// Writes what callers are promised, from the declarations of the operations: a JSON Schema for each message (schemas/), and who hears
-// what as AsyncAPI (subjects/). Subjects of no operation (streams, events, Spinifex) are written by hand beside them.
+// Generates the published contracts from the declarations of the operations: a JSON Schema for each message
+// (schemas/), and AsyncAPI documents for the subjects (subjects/). The documents of streams, events and
+// Spinifex are handwritten.
 
 import { format } from 'prettier';
 import { MESSAGES } from '../../src/contracts/messages.ts';

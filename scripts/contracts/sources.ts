@@ -1,4 +1,4 @@
-// Reads what contracts are made of: schemas/*.json (one message each) and subjects/*.asyncapi.json (who hears what).
+// Reads the contracts: schemas/*.json (one message each) and subjects/*.asyncapi.json (the subjects).
 //
 // Refuses sources that do not fit together: a subject without a schema, a schema without a subject, two subjects that clash.
 

@@ -1,4 +1,4 @@
-// A load beside the one that is measured. It has a thread of its own: its bodies would hold up the other one's answers in the client.
+// Runs a background load on its own thread, so that its bodies do not delay the measured load's replies.
 
 import { on, once } from 'node:events';
 import { parentPort, Worker, workerData } from 'node:worker_threads';

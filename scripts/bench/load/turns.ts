@@ -1,4 +1,5 @@
-// Stores under the same loads, in turns: rate, CPU and latency of each, as a table in Markdown. The first is what the others are compared with.
+// Runs the same loads on several stores in turns, and prints their rate, CPU time and latency as a Markdown
+// table. The first store is the baseline.
 
 import { readFileSync } from 'node:fs';
 import { prepareBeside } from './beside.ts';
