@@ -43,7 +43,7 @@ const BEFORE_THE_END = { endsEarly: true };
 const NO_ORDER = /no order explains it|was refused and took place/;
 /** Commits are on their way for long, while records leave. */
 const LATE = {
-  misfortunes: ['held-up'],
+  faults: ['held-up'],
   operations: 300,
   clients: 12,
   paceMs: 400,
@@ -78,7 +78,7 @@ test('a refusal is believed, and the writer does not check whether the commit to
     gaps: 0,
     end: () => undefined,
   });
-  expect(await caught([[ViewFeed, 'watch', blind]], { seed: 3, misfortunes: ['losses'] })).toMatch(NO_ORDER);
+  expect(await caught([[ViewFeed, 'watch', blind]], { seed: 3, faults: ['losses'] })).toMatch(NO_ORDER);
 });
 
 test('what the stream said once is believed although the log of its leader went on', async () => {
@@ -92,7 +92,7 @@ test('what the stream said once is believed although the log of its leader went 
 
 test('a leader is believed without a quorum', async () => {
   const plane = { system: undefined, believesLeader: true };
-  expect(await caught([], { plane, misfortunes: ['cut-off-leader'] })).toMatch(NO_ORDER);
+  expect(await caught([], { plane, faults: ['cut-off-leader'] })).toMatch(NO_ORDER);
 });
 
 test('records leave before the views have them', async () => {
@@ -114,7 +114,7 @@ test('records leave before the views have them', async () => {
     [ViewComparison, 'compare', () => async () => 1e9],
     [ViewWriter, 'flush', flush],
   ];
-  expect(await caught(plants, { misfortunes: ['kill-all'], keep: 5, truncationMs: 300 })).toMatch(
+  expect(await caught(plants, { faults: ['kill-all'], keep: 5, truncationMs: 300 })).toMatch(
     /no node comes up|no order/,
   );
 });
@@ -123,14 +123,14 @@ test('a view goes on though what it lacks has left the stream', async () => {
   expect(
     await caught(
       lookingAt(() => undefined),
-      { misfortunes: ['absence'], endsEarly: false },
+      { faults: ['absence'], endsEarly: false },
     ),
   ).toMatch(/no order explains it|the view of node/);
 });
 
 test('a view is fetched that is older than what has left the stream', async () => {
   const early = (found) => ({ ...found, payload: encodeRecord({ v: 1, upTo: 1 }) });
-  expect(await caught(lookingAt(early), { seed: 14, misfortunes: ['old-giver'], endsEarly: false })).toMatch(
+  expect(await caught(lookingAt(early), { seed: 14, faults: ['old-giver'], endsEarly: false })).toMatch(
     /no order explains it|the view of node/,
   );
 });
@@ -197,7 +197,7 @@ test('a guard is relied on that the view has not passed', async () => {
   expect(
     await caught(plants, {
       seed: 32,
-      misfortunes: ['freeze'],
+      faults: ['freeze'],
       keep: 3,
       truncationMs: 500,
       clients: 12,
@@ -207,7 +207,7 @@ test('a guard is relied on that the view has not passed', async () => {
 });
 
 test('a read does not ask how far the stream goes', async () => {
-  expect(await caught([[MetadataLog, 'extent', () => async () => 0]], { misfortunes: ['slow'] })).toMatch(
+  expect(await caught([[MetadataLog, 'extent', () => async () => 0]], { faults: ['slow'] })).toMatch(
     NO_ORDER,
   );
 });
@@ -219,9 +219,7 @@ test('a commit that is sent again has another id', async () => {
       sent += 1;
       return append.call(this, { ...message, messageId: `${message.messageId}.${sent}` }, timeoutMs);
     };
-  expect(await caught([[StreamClient, 'append', rename]], { seed: 4, misfortunes: ['losses'] })).toMatch(
-    NO_ORDER,
-  );
+  expect(await caught([[StreamClient, 'append', rename]], { seed: 4, faults: ['losses'] })).toMatch(NO_ORDER);
 });
 
 /** Write-once keys that are read often, on nodes whose views fall behind. */
@@ -229,7 +227,7 @@ const LEASED = { leaseMs: 1_000, operations: 400, clients: 16, paceMs: 400, keys
 
 test('leases: no reply waits', async () => {
   const plants = [[ChangeHolds, 'wait', () => () => undefined]];
-  expect(await caught(plants, { ...LEASED, misfortunes: ['held-up'] })).toMatch(NO_ORDER);
+  expect(await caught(plants, { ...LEASED, faults: ['held-up'] })).toMatch(NO_ORDER);
 });
 
 test('leases: a write waits, but a read or listing that shows it does not', async () => {
@@ -246,7 +244,7 @@ test('leases: a write waits, but a read or listing that shows it does not', asyn
     [LeasedBucket, 'write', write],
     [ChangeHolds, 'wait', wait],
   ];
-  expect(await caught(plants, { ...LEASED, seed: 3, misfortunes: ['held-up'] })).toMatch(NO_ORDER);
+  expect(await caught(plants, { ...LEASED, seed: 3, faults: ['held-up'] })).toMatch(NO_ORDER);
 });
 
 test('leases: a lease counts from the end of its barrier', async () => {
@@ -256,12 +254,10 @@ test('leases: a lease counts from the end of its barrier', async () => {
       return honest.call(this, { monotonicMs: clock.monotonicMs(), wallMs: clock.nowMs() }, sequence);
     };
   const plants = [[ReadLease, 'grant', fromEnd]];
-  expect(await caught(plants, { ...LEASED, seed: 4, leaseMs: 100, misfortunes: ['distant'] })).toMatch(
-    NO_ORDER,
-  );
+  expect(await caught(plants, { ...LEASED, seed: 4, leaseMs: 100, faults: ['distant'] })).toMatch(NO_ORDER);
 });
 
 test('leases: one clock runs at a tenth of the rate of the others', async () => {
-  const shape = { ...LEASED, leaseMs: 100, clockRates: [1, 1, 0.1], misfortunes: ['distant'] };
+  const shape = { ...LEASED, leaseMs: 100, clockRates: [1, 1, 0.1], faults: ['distant'] };
   expect(await caught([], shape)).toMatch(NO_ORDER);
 });

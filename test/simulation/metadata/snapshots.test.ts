@@ -28,7 +28,7 @@ test('canary: a view that retains nothing on deletions is caught', async () => {
     .mockImplementation(function (name, object, message) {
       return message.payload.length === 0 ? undefined : honest.call(this, name, object, message);
     });
-  const world = new World({ seed: 1, snapshots: true, misfortunes: [], endsEarly: true });
+  const world = new World({ seed: 1, snapshots: true, faults: [], endsEarly: true });
   const { violations } = await world.run().finally(() => planted.mockRestore());
   expect(violations[0]).toMatch(/^snapshot \d+ (lists|has)/);
 }, 600_000);

@@ -26,7 +26,7 @@ import {
 import { SeededChance } from '../../support/seeded-chance.ts';
 import { SimTime } from '../protocol/sim-time.ts';
 import { LeasedBucket } from './leased-bucket.ts';
-import { LEASE_MISFORTUNES, Nemesis, type MisfortuneName } from './misfortunes.ts';
+import { LEASE_FAULTS, Nemesis, type FaultName } from './nemesis.ts';
 import { closeAll, onWork, settled } from './real-io.ts';
 import { SimBus } from './sim-bus.ts';
 import { EPOCH_MS } from './sim-jetstream.ts';
@@ -66,7 +66,7 @@ export interface WorldOptions {
   /** When the stream is truncated for the first time. Default: as soon as there is enough. */
   readonly truncatedAfterMs?: number;
   /** What may happen to the cluster; absent: everything. */
-  readonly misfortunes?: readonly MisfortuneName[];
+  readonly faults?: readonly FaultName[];
   /** Ends with the last operation: nothing is healed and compared. For canaries that are caught before. */
   readonly endsEarly?: boolean;
   /** All keys are write-once, and are also listed. The lease begins with this length, and clients change it. */
@@ -204,8 +204,8 @@ export class World {
     await this.#allReady();
     await this.#leased?.setLease(this.nodes[0]!.plane!, this.#options.leaseMs!);
     let isQuiet = false;
-    const { misfortunes = this.#leased && LEASE_MISFORTUNES } = this.#options;
-    const nemesis = new Nemesis(this, this.#chance.fork('nemesis'), misfortunes).run(() => isQuiet);
+    const { faults = this.#leased && LEASE_FAULTS } = this.#options;
+    const nemesis = new Nemesis(this, this.#chance.fork('nemesis'), faults).run(() => isQuiet);
     const truncation = this.#truncate(() => isQuiet);
     let isHealed = false;
     const watching = this.#watched?.run(() => isHealed);

@@ -16,7 +16,7 @@ import { World } from './world.ts';
 const HISTORIES_MAX = 60;
 /** For bugs that show while clients are at work. */
 const BEFORE_THE_END = { endsEarly: true } as const;
-const WITHOUT_QUORUM = { misfortunes: ['no-quorum'], operations: 120, keys: 2, ...BEFORE_THE_END } as const;
+const WITHOUT_QUORUM = { faults: ['no-quorum'], operations: 120, keys: 2, ...BEFORE_THE_END } as const;
 
 /** What the first history that notices the bug says. `shape.seed`: where one is known to; it is only faster. */
 async function caught(plant: Plant, shape: Partial<WorldOptions> = {}): Promise<string> {
@@ -166,7 +166,7 @@ test('a reader is given a shard of an older generation', async () => {
       return stale ?? store.read(key, range);
     },
   }));
-  expect(await caught(plant, { misfortunes: [], ...BEFORE_THE_END })).toMatch(/bytes of nobody/);
+  expect(await caught(plant, { faults: [], ...BEFORE_THE_END })).toMatch(/bytes of nobody/);
 });
 
 test('metadata is read from a view that lags', async () => {
@@ -181,7 +181,7 @@ test('metadata is read from a view that lags', async () => {
       },
     }),
   };
-  const shape = { misfortunes: ['no-quorum'], operations: 120, keys: 2, ...BEFORE_THE_END } as const;
+  const shape = { faults: ['no-quorum'], operations: 120, keys: 2, ...BEFORE_THE_END } as const;
   expect(await caught(plant, shape)).toMatch(/no order explains it/);
 });
 
@@ -189,12 +189,12 @@ test('a conditional write forgets its condition at the commit', async () => {
   const plant = overObjects((metadata) => ({
     put: (address, record) => metadata.objects.put(address, record, 'any'),
   }));
-  const shape = { keys: 1, clients: 8, operations: 150, misfortunes: ['slow'], ...BEFORE_THE_END } as const;
+  const shape = { keys: 1, clients: 8, operations: 150, faults: ['slow'], ...BEFORE_THE_END } as const;
   expect(await caught(plant, shape)).toMatch(/no order explains it/);
 });
 
 test('a write is acknowledged with fewer shards than K', async () => {
-  const shape = { misfortunes: ['crash', 'partition'], operations: 150, ...BEFORE_THE_END } as const;
+  const shape = { faults: ['crash', 'partition'], operations: 150, ...BEFORE_THE_END } as const;
   expect(await caught({ floor: 1 }, shape)).toMatch(/^I2: .* was committed with 1 shards/);
 });
 
@@ -239,7 +239,7 @@ test('a node that waits for ever is noticed', async () => {
     get: (node, key, range) =>
       node === nodeId(2) ? new Promise(() => undefined) : client.get(node, key, range),
   }));
-  expect(await caught(plant, { misfortunes: ['slow'] })).toMatch(/^I7/);
+  expect(await caught(plant, { faults: ['slow'] })).toMatch(/^I7/);
 });
 
 test('no node repairs', async () => {
@@ -247,13 +247,13 @@ test('no node repairs', async () => {
     ...plan,
     repair: { ...plan.repair, enabled: false },
   });
-  const misfortunes = ['crash', 'new-disk'] as const;
-  expect(await caught({ maintenance }, { misfortunes })).toMatch(/^I3: .*(was not repaired|misses a shard)/);
+  const faults = ['crash', 'new-disk'] as const;
+  expect(await caught({ maintenance }, { faults })).toMatch(/^I3: .*(was not repaired|misses a shard)/);
 });
 
 test('no node scrubs', async () => {
   const maintenance: Plant['maintenance'] = (plan) => ({ ...plan, scrub: { ...plan.scrub, enabled: false } });
-  expect(await caught({ maintenance }, { misfortunes: ['rot'] })).toMatch(/^I3: .* was not repaired/);
+  expect(await caught({ maintenance }, { faults: ['rot'] })).toMatch(/^I3: .* was not repaired/);
 });
 
 test('no node collects orphans', async () => {
@@ -261,7 +261,7 @@ test('no node collects orphans', async () => {
     ...plan,
     orphans: { ...plan.orphans, enabled: false },
   });
-  expect(await caught({ maintenance }, { misfortunes: ['crash'] })).toMatch(/^I3: .* is nobody's and stays/);
+  expect(await caught({ maintenance }, { faults: ['crash'] })).toMatch(/^I3: .* is nobody's and stays/);
 });
 
 test.each([1, 2, 3])(
@@ -272,7 +272,7 @@ test.each([1, 2, 3])(
       reclaimIntervalMs: 10,
       maintenance: (plan) => ({ ...plan, orphans: { enabled: true, graceMs: 0, intervalMs: 20 } }),
     };
-    const shape = { keys: 2, clients: 8, operations: 150, misfortunes: ['slow'], ...BEFORE_THE_END } as const;
+    const shape = { keys: 2, clients: 8, operations: 150, faults: ['slow'], ...BEFORE_THE_END } as const;
     expect((await new World({ ...shape, seed, plant }).run()).violations).toEqual([]);
   },
 );
@@ -287,8 +287,8 @@ test('a rebuilt shard has other bytes', async () => {
       return { ...bound(code), encode };
     },
   });
-  const misfortunes = ['crash', 'rot', 'new-disk'] as const;
-  expect(await caught({ repair }, { misfortunes })).toMatch(
+  const faults = ['crash', 'rot', 'new-disk'] as const;
+  expect(await caught({ repair }, { faults })).toMatch(
     /committed twice with different bytes|bytes of nobody/,
   );
 });
@@ -300,14 +300,14 @@ test('a record stops calling a shard missing before it is there', async () => {
       truth.set(name, { record: { ...record, blobs }, revision });
     }
   };
-  expect(await caught({ everySecond }, { misfortunes: ['crash', 'partition'] })).toMatch(/^I2: shard/);
+  expect(await caught({ everySecond }, { faults: ['crash', 'partition'] })).toMatch(/^I2: shard/);
 });
 
 test('a node that drains lets its shards go before others have them', async () => {
   const everySecond: Plant['everySecond'] = ({ metadata: { ring }, disks }) => {
     for (const { id, state } of ring.nodes) if (state !== 'active') disks.get(id)!.shards.clear();
   };
-  expect(await caught({ everySecond }, { misfortunes: ['ring-change'] })).toMatch(/^I2: shard/);
+  expect(await caught({ everySecond }, { faults: ['ring-change'] })).toMatch(/^I2: shard/);
 });
 
 test('a ring that some nodes do not hear of leaves shards behind', async () => {
@@ -317,7 +317,7 @@ test('a ring that some nodes do not hear of leaves shards behind', async () => {
         view.ring = { ...view.ring, epoch: 1, nodes: firstRing([1, 2, 3, 4, 5]).nodes };
     },
   };
-  expect(await caught(plant, { misfortunes: ['ring-change'] })).toMatch(/^I3: .* on a node that drains/);
+  expect(await caught(plant, { faults: ['ring-change'] })).toMatch(/^I3: .* on a node that drains/);
 });
 
 test('rot is handed out as data', async () => {
@@ -333,13 +333,13 @@ test('rot is handed out as data', async () => {
       },
     }),
   };
-  const shape = { misfortunes: ['rot'], operations: 150, ...BEFORE_THE_END } as const;
+  const shape = { faults: ['rot'], operations: 150, ...BEFORE_THE_END } as const;
   expect(await caught(plant, shape)).toMatch(/bytes of nobody|different bytes/);
 });
 
 test('the real engine on a disk that lies about fsync', async () => {
   const engine: Plant['engine'] = (disk) => (disk.liesAboutSync = true);
-  const shape = { engine: 'real', misfortunes: ['crash'], ...BEFORE_THE_END } as const;
+  const shape = { engine: 'real', faults: ['crash'], ...BEFORE_THE_END } as const;
   expect(await caught({ engine }, shape)).toMatch(/after a restart|does not start: .*the state file/);
 });
 

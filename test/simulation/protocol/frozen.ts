@@ -3,7 +3,7 @@
 import type { Plant, WorldOptions } from './world-options.ts';
 
 export const FROZEN = {
-  misfortunes: ['freeze'],
+  faults: ['freeze'],
   operations: 150,
   clients: 8,
   keys: 3,

@@ -27,6 +27,6 @@ test('canary: views that do not count retained records as references are caught'
     everySecond,
     maintenance: (plan) => ({ ...plan, orphans: { enabled: true, graceMs: 0, intervalMs: 500 } }),
   };
-  const { violations } = await new World({ seed: 1, snapshots: true, misfortunes: [], plant }).run();
+  const { violations } = await new World({ seed: 1, snapshots: true, faults: [], plant }).run();
   expect(violations[0]).toMatch(/^I2: shard/);
 }, 600_000);

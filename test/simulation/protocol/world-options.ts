@@ -5,7 +5,7 @@ import type { MetadataPlane } from '../../../src/metadata/metadata-store.ts';
 import type { ObjectContext } from '../../../src/objects/object-context.ts';
 import type { ShardStore } from '../../../src/storage/segments/shard-store.ts';
 import type { ShardClient } from '../../../src/storage/shards/shard-client.ts';
-import type { MisfortuneName } from './misfortunes.ts';
+import type { FaultName } from './nemesis.ts';
 import type { EngineDisk } from './sim-engine.ts';
 import type { NodeDisk, SimDisk } from './sim-store.ts';
 import type { Inventory } from './inventory.ts';
@@ -28,7 +28,7 @@ export interface WorldOptions {
   /** `real`: the storage engine itself on a simulated disk, with small bodies; absent: one that keeps its promises, faster. */
   readonly engine?: 'real';
   /** What may happen to the cluster; absent: everything. */
-  readonly misfortunes?: readonly MisfortuneName[];
+  readonly faults?: readonly FaultName[];
   /** Ends with the last operation: nothing is healed, waited for and read again. For canaries that are caught before. */
   readonly endsEarly?: boolean;
   /** Snapshots are taken, read and deleted meanwhile. */

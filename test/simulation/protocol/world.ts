@@ -3,10 +3,9 @@
 // driven from one seed, judged after every step.
 //
 // Invariants that are checked (I1 … of docs/architecture.md):
-//   I1  a reader gets exactly the bytes of one write, the one its record names; a shard never changes under
-//   its name. I2  whatever the truth names can be read: every shard that is not recorded as missing and that
-//   no misfortune destroyed is on its
-//       node, K whole ones are there, and a restart finds them.
+//   I1  a reader gets exactly the bytes of the write that its record names; a shard never changes.
+//   I2  every committed record is readable: each shard that is not recorded as missing, and that no fault
+//       destroyed, is on its node, K of them are intact, and a restart finds them.
 //   I3  once all is healed everything owed is repaired, and nothing is stored that no record references.
 //   I7  every operation ends within a bound of simulated time.
 //   and every key is a linearizable register.
@@ -44,7 +43,7 @@ import { SeededChance } from '../../support/seeded-chance.ts';
 import { BODY_BYTES_LIMIT, bodyBytes, md5 } from './bodies.ts';
 import { SnapshotClient } from './snapshot-client.ts';
 import { Inventory, K, M } from './inventory.ts';
-import { Nemesis, type TroubledWorld } from './misfortunes.ts';
+import { Nemesis, type TroubledWorld } from './nemesis.ts';
 import { EngineDisk } from './sim-engine.ts';
 import type { HistoryReport, PlantedWorld, WorldOptions } from './world-options.ts';
 import { SimMetadata } from './sim-metadata.ts';
@@ -154,7 +153,7 @@ export class World implements PlantedWorld, TroubledWorld {
     const clients = Array.from({ length: this.#options.clients ?? 4 }, (_, n) => this.#client(n));
     let isQuiet = false;
     const chance = this.chance.fork('nemesis');
-    const nemesis = new Nemesis(this, chance, this.#options.misfortunes).run(() => isQuiet);
+    const nemesis = new Nemesis(this, chance, this.#options.faults).run(() => isQuiet);
     const everySecond = this.#everySecond(() => isQuiet);
     const snapshots = this.#options.snapshots === true && this.#snapshotClient().run(() => isQuiet);
     const over = { is: false };

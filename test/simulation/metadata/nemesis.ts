@@ -1,4 +1,4 @@
-// What happens to a simulated cluster: one misfortune after another, each with an end.
+// What happens to a simulated cluster: one fault after another, each with an end.
 
 import type { SeededChance } from '../../support/seeded-chance.ts';
 import { GIVEN_UP_MS } from './real-io.ts';
@@ -7,7 +7,7 @@ import type { SimBus } from './sim-bus.ts';
 import type { SimNode } from './sim-node.ts';
 import type { SimServers } from './sim-servers.ts';
 
-export const MISFORTUNES = [
+export const FAULTS = [
   'losses',
   'late',
   'held-up',
@@ -26,17 +26,10 @@ export const MISFORTUNES = [
   'slow',
 ] as const;
 /** Histories with read leases also have a node whose view is steadily behind. */
-export const LEASE_MISFORTUNES = [
-  ...MISFORTUNES,
-  'distant',
-  'distant',
-  'distant',
-  'held-up',
-  'freeze',
-] as const;
-export type MisfortuneName = (typeof LEASE_MISFORTUNES)[number];
+export const LEASE_FAULTS = [...FAULTS, 'distant', 'distant', 'distant', 'held-up', 'freeze'] as const;
+export type FaultName = (typeof LEASE_FAULTS)[number];
 
-/** What a misfortune may reach of the world. */
+/** What a fault may reach of the world. */
 interface TroubledWorld {
   readonly time: SimTime;
   readonly servers: SimServers;
@@ -49,9 +42,9 @@ type End = () => void | Promise<void>;
 export class Nemesis {
   readonly #world: TroubledWorld;
   readonly #chance: SeededChance;
-  readonly #from: readonly MisfortuneName[];
+  readonly #from: readonly FaultName[];
 
-  constructor(world: TroubledWorld, chance: SeededChance, from: readonly MisfortuneName[] = MISFORTUNES) {
+  constructor(world: TroubledWorld, chance: SeededChance, from: readonly FaultName[] = FAULTS) {
     this.#world = world;
     this.#chance = chance;
     this.#from = from;
@@ -70,7 +63,7 @@ export class Nemesis {
     }
   }
 
-  readonly #beginnings: Readonly<Record<MisfortuneName, () => End | Promise<End>>> = {
+  readonly #beginnings: Readonly<Record<FaultName, () => End | Promise<End>>> = {
     losses: () => {
       const { bus } = this.#world;
       bus.loss = 0.2 * this.#chance.fraction();

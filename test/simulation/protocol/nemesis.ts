@@ -1,4 +1,4 @@
-// What happens to a simulated cluster: one misfortune after another, each with an end.
+// What happens to a simulated cluster: one fault after another, each with an end.
 //
 // Invariant: data is destroyed only as far as M nodes' worth: a shard rots, or a disk is replaced by an empty one, only where every other
 // shard of its blobs is whole and nothing is being written that may still refer to it.
@@ -13,7 +13,7 @@ import type { SimNetwork } from './sim-network.ts';
 import type { SimTime } from './sim-time.ts';
 import type { Inventory } from './inventory.ts';
 
-export const MISFORTUNES = [
+export const FAULTS = [
   'crash',
   'crash',
   'crash-all',
@@ -30,9 +30,9 @@ export const MISFORTUNES = [
   'ring-change',
 ] as const;
 /** `freeze` lasts longer than a grace for orphans: only where that is short. */
-export type MisfortuneName = (typeof MISFORTUNES)[number] | 'freeze';
+export type FaultName = (typeof FAULTS)[number] | 'freeze';
 
-/** What a misfortune may do to the world. */
+/** What a fault may do to the world. */
 export interface TroubledWorld {
   readonly time: SimTime;
   readonly ids: readonly number[];
@@ -58,10 +58,10 @@ const SKEW_MAX_MS = 60_000;
 export class Nemesis {
   readonly #world: TroubledWorld;
   readonly #chance: SeededChance;
-  readonly #from: readonly MisfortuneName[];
+  readonly #from: readonly FaultName[];
   #heldUpMs = -Infinity;
 
-  constructor(world: TroubledWorld, chance: SeededChance, from: readonly MisfortuneName[] = MISFORTUNES) {
+  constructor(world: TroubledWorld, chance: SeededChance, from: readonly FaultName[] = FAULTS) {
     this.#world = world;
     this.#chance = chance;
     this.#from = from;
@@ -76,17 +76,17 @@ export class Nemesis {
       const end = await this.#begin(chance.pick(this.#from));
       await time.sleep(end === undefined ? 0 : lastsMs);
       end?.();
-      if (this.#world.metadata.cutOff.size > 0) throw new Error('a misfortune did not end');
+      if (this.#world.metadata.cutOff.size > 0) throw new Error('a fault did not end');
     }
   }
 
-  async #begin(name: MisfortuneName): Promise<(() => void) | undefined> {
+  async #begin(name: FaultName): Promise<(() => void) | undefined> {
     const [node, other] = this.#chance.shuffled(this.#world.ids) as [number, number];
     this.#world.time.note(`${name} ${node}`);
     return this.#beginnings[name](node, other);
   }
 
-  readonly #beginnings: Readonly<Record<MisfortuneName, Beginning>> = {
+  readonly #beginnings: Readonly<Record<FaultName, Beginning>> = {
     crash: (node) => {
       this.#world.crash(node);
       return () => this.#world.startAgain(node);
