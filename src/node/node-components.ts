@@ -9,7 +9,7 @@ import { startAloneReader } from '../storage/data-directory/rollback-evidence.ts
 import type { ShardStore } from '../storage/segments/shard-store.ts';
 import { DRAIN_LIMIT_MS, Lifecycle } from './lifecycle.ts';
 import { NodeParts } from './node-parts.ts';
-import type { Ground } from './node-services.ts';
+import type { ProcessResources } from './node-services.ts';
 import { S3Endpoint } from './start/start-gateway.ts';
 import type { RequestGate } from '../s3/gateway/request-gate.ts';
 
@@ -19,7 +19,7 @@ export class NodeComponents implements Components {
   isFenced = false;
   readonly #settings: NodeSettings;
   readonly #runtime: Runtime;
-  readonly #ground: Ground;
+  readonly #resources: ProcessResources;
   /** For the first start. The caller zeroes them afterwards, so a restart reads the files again. */
   #keys: NodeKeys | undefined;
   #parts: Lifecycle | undefined;
@@ -28,25 +28,28 @@ export class NodeComponents implements Components {
   constructor(
     settings: NodeSettings,
     runtime: Runtime,
-    { gate, ...ground }: Omit<Ground, 'endpoint' | 'startsAlone'> & { readonly gate: RequestGate },
+    {
+      gate,
+      ...resources
+    }: Omit<ProcessResources, 'endpoint' | 'startsAlone'> & { readonly gate: RequestGate },
     keys: NodeKeys,
   ) {
     this.#settings = settings;
     this.#runtime = runtime;
-    const startsAlone = startAloneReader(ground.directory, runtime.clock);
-    this.#ground = { ...ground, endpoint: new S3Endpoint(gate), startsAlone };
+    const startsAlone = startAloneReader(resources.directory, runtime.clock);
+    this.#resources = { ...resources, endpoint: new S3Endpoint(gate), startsAlone };
     this.#keys = keys;
   }
 
   async start(): Promise<void> {
-    const { directory, layout, endpoint } = this.#ground;
+    const { directory, layout, endpoint } = this.#resources;
     const keys = this.#keys ?? (await loadNodeKeys(this.#settings, directory));
     this.#keys = undefined;
     try {
       if (this.#isStopped) throw new PredastoreError('store-closed', 'the process is stopping');
       this.#parts = new Lifecycle(this.#runtime.clock, this.#runtime.logger);
       const settings = { ...this.#settings, node: layout.node };
-      const parts = new NodeParts(this.#parts, settings, this.#runtime, this.#ground);
+      const parts = new NodeParts(this.#parts, settings, this.#runtime, this.#resources);
       this.store = await parts.start(keys);
       this.isFenced = parts.isFenced;
       endpoint.isRestarting = false;
@@ -56,7 +59,7 @@ export class NodeComponents implements Components {
   }
 
   async stopForRestart(notReady?: string): Promise<void> {
-    const { endpoint, certificate } = this.#ground;
+    const { endpoint, certificate } = this.#resources;
     if (notReady !== undefined) await endpoint.showWaiting(notReady, { ...this.#settings, certificate });
     endpoint.isRestarting = true;
     this.store = undefined;
@@ -65,8 +68,8 @@ export class NodeComponents implements Components {
 
   async stop(): Promise<void> {
     this.#isStopped = true;
-    this.#ground.role.halt();
+    this.#resources.role.halt();
     await this.#parts?.stop(DRAIN_LIMIT_MS);
-    await this.#ground.endpoint.close();
+    await this.#resources.endpoint.close();
   }
 }

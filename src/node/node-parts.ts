@@ -49,7 +49,7 @@ import {
   observeThroughPeers,
   observeThroughView,
 } from '../features/spinifex/node-status/leader-observers.ts';
-import { NodeServices, type Ground, type Planes } from './node-services.ts';
+import { NodeServices, type ProcessResources, type StorageParts } from './node-services.ts';
 
 /** What a storage node has once its metadata is open. */
 interface Base {
@@ -66,30 +66,30 @@ export class NodeParts {
   readonly #settings: NodeSettings;
   readonly #runtime: Runtime;
   readonly #directory: DataDirectory;
-  readonly #ground: Ground;
+  readonly #resources: ProcessResources;
   readonly #layout: ClusterLayout;
   readonly #role: LocalRole;
   readonly #weights: CapacityPublisher;
-  readonly #lines: ShardViewTransport;
+  readonly #viewTransport: ShardViewTransport;
   #members: MetadataMembers | undefined;
   #recovery: FinishedRecovery | undefined;
 
-  constructor(parts: Lifecycle, settings: NodeSettings, runtime: Runtime, ground: Ground) {
+  constructor(parts: Lifecycle, settings: NodeSettings, runtime: Runtime, resources: ProcessResources) {
     this.#parts = parts;
     this.#settings = settings;
     this.#runtime = runtime;
-    this.#directory = ground.directory;
-    this.#ground = ground;
-    this.#layout = ground.layout;
-    this.#role = ground.role;
-    this.#weights = new CapacityPublisher(ground.layout, runtime);
-    this.#lines = new ShardViewTransport(settings.config, runtime);
+    this.#directory = resources.directory;
+    this.#resources = resources;
+    this.#layout = resources.layout;
+    this.#role = resources.role;
+    this.#weights = new CapacityPublisher(resources.layout, runtime);
+    this.#viewTransport = new ShardViewTransport(settings.config, runtime);
   }
 
   /** Resolves when the node answers requests: with its store, if it has opened one. */
   async start(keys: NodeKeys): Promise<ShardStore | undefined> {
     const { storage, gateway } = this.#settings.node;
-    if ((storage ?? gateway ?? this.#ground.statusPort) === undefined) return undefined;
+    if ((storage ?? gateway ?? this.#resources.statusPort) === undefined) return undefined;
     const bus = await this.#withClusterKeyCheck(keys, () => this.#connectBus(keys.clusterKey));
     const traffic = await this.#parts.start(
       'traffic',
@@ -97,7 +97,7 @@ export class NodeParts {
       (started) => started.stop(),
     );
     const services = new NodeServices(this.#parts, this.#settings, this.#runtime, {
-      ...this.#ground,
+      ...this.#resources,
       traffic,
     });
     if (storage === undefined) {
@@ -129,7 +129,7 @@ export class NodeParts {
     const { bus, metadata, keys } = base;
     await this.#parts.start(
       'rollback evidence',
-      () => keepRollbackEvidence(this.#ground, this.#runtime),
+      () => keepRollbackEvidence(this.#resources, this.#runtime),
       (stop) => stop(),
     );
     await this.#parts.start(
@@ -137,8 +137,8 @@ export class NodeParts {
       () => startUsageGauges(metadata.usage, this.#runtime),
       (gauges) => gauges.stop(),
     );
-    const planes = await this.#startPlanes(base);
-    const { outdatedMirrors } = planes.disks;
+    const storageParts = await this.#startStorage(base);
+    const { outdatedMirrors } = storageParts.disks;
     const keysPlan = {
       ...this.#settings,
       bus,
@@ -155,7 +155,7 @@ export class NodeParts {
       ...keysPlan,
       settings: this.#settings,
       layout: this.#layout,
-      certificate: this.#ground.certificate,
+      certificate: this.#resources.certificate,
     };
     const enrollment = await this.#parts.start(
       'enrollment',
@@ -169,23 +169,23 @@ export class NodeParts {
       (started) => started.stop(),
     );
     await services.start(
-      { ...planes, members, gateways },
+      { ...storageParts, members, gateways },
       { keys: made, identities, enrollment, clusterKey: keys.clusterKey },
     );
     const leader = observeThroughView(metadata, this.#layout);
     await this.#answerProbes(leader, {
-      checks: checksOfStorageNode({ layout: this.#layout, leader }, planes),
+      checks: checksOfStorageNode({ layout: this.#layout, leader }, storageParts),
       repair: () =>
         this.#settings.config.maintenance.repair.enabled ? services.maintenance?.report.repair : undefined,
     });
-    return planes.disks.store;
+    return storageParts.disks.store;
   }
 
   async #startWithoutStorage(services: NodeServices, bus: Bus, { clusterKey }: NodeKeys): Promise<void> {
     if (this.#settings.node.gateway !== undefined) {
       const link = await this.#parts.start(
         'gateway link',
-        () => startGatewayLink({ ...this.#ground, bus }, this.#runtime),
+        () => startGatewayLink({ ...this.#resources, bus }, this.#runtime),
         async (started) => started?.stop(),
       );
       await services.startGatewayOnly(bus, await this.#startIdentities({ bus, clusterKey }), link);
@@ -197,12 +197,12 @@ export class NodeParts {
   async #answerProbes(observer: LeaderObserver, host: HostObserver): Promise<void> {
     await this.#parts.start(
       'readiness checks',
-      () => this.#ground.adminPort?.observe(host),
+      () => this.#resources.adminPort?.observe(host),
       (end) => Promise.resolve().then(end),
     );
     await this.#parts.start(
       'leader reports',
-      () => this.#ground.statusPort?.observe(observer),
+      () => this.#resources.statusPort?.observe(observer),
       (end) => Promise.resolve().then(end),
     );
   }
@@ -214,10 +214,10 @@ export class NodeParts {
 
   #rollbackPlan(clusterKey: Uint8Array): ReturnType<typeof rollbackPlanOf> {
     const { config, node } = this.#settings;
-    const { endpoint, certificate } = this.#ground;
+    const { endpoint, certificate } = this.#resources;
     const showWaiting = (reason: string): Promise<void> =>
       endpoint.showWaiting(reason, { config, node, certificate });
-    return rollbackPlanOf({ ...this.#ground, clusterKey, showWaiting });
+    return rollbackPlanOf({ ...this.#resources, clusterKey, showWaiting });
   }
 
   async #finishRecovery({ control: connection }: Bus, keys: NodeKeys): Promise<FinishedRecovery | undefined> {
@@ -241,7 +241,7 @@ export class NodeParts {
     const history = { rollback, earlierData, hasLostNodes: this.#recovery?.hasLostNodes === true };
     const metadata = await this.#parts.start(
       'metadata',
-      () => startMetadata({ ...plan, ...history, natsServer: nats, lines: this.#lines }, runtime),
+      () => startMetadata({ ...plan, ...history, natsServer: nats, lines: this.#viewTransport }, runtime),
       (plane) => plane.close(),
     );
     const links = { connection: bus.control, system: system?.control, participant: this.#role.participant };
@@ -278,7 +278,7 @@ export class NodeParts {
   }
 
   /** Shards, ours and those of others: from here on the node is a member. */
-  async #startPlanes(base: Base): Promise<Omit<Planes, 'members' | 'gateways'>> {
+  async #startStorage(base: Base): Promise<Omit<StorageParts, 'members' | 'gateways'>> {
     const { bus, metadata, keys, own } = base;
     const { config, node } = this.#settings;
     const self = node.id;
@@ -288,7 +288,7 @@ export class NodeParts {
     await withStartupRetry(this.#runtime, 'checking the id', () =>
       requireUnreservedId(metadata, self, nodeKey.peerId),
     );
-    const mayConnect: Membership = (peer) => this.#lines.admits(peer, membership.isMember(peer));
+    const mayConnect: Membership = (peer) => this.#viewTransport.admits(peer, membership.isMember(peer));
     const transport = await this.#parts.start(
       'transport',
       () => startTransport({ config, nodeKey, membership: mayConnect }, this.#runtime),
@@ -315,7 +315,7 @@ export class NodeParts {
     const { host, port } = own.storage;
     await this.#parts.start(
       'shard listener',
-      () => transport.listen({ host, port }, this.#lines.before(server.onStream)),
+      () => transport.listen({ host, port }, this.#viewTransport.before(server.onStream)),
       (listener) => {
         announceShutdown(bus.control, self);
         return listener.close();
@@ -323,7 +323,7 @@ export class NodeParts {
     );
     const startedAt = new Date(this.#runtime.clock.nowMs()).toISOString();
     const record = { v: 1, id: self, host, port, peerId: nodeKey.peerId, startedAt } as const;
-    this.#lines.door = record;
+    this.#viewTransport.door = record;
     const member = {
       ...keys,
       layout: this.#layout,
@@ -344,7 +344,7 @@ export class NodeParts {
   #startShardClient(
     transport: Transport,
     server: ShardServer,
-    { bus, membership }: Pick<Planes, 'bus' | 'membership'>,
+    { bus, membership }: Pick<StorageParts, 'bus' | 'membership'>,
   ): Promise<ShardClient> {
     const { clock, random, logger, metrics, tracer } = this.#runtime;
     const options = {

@@ -46,7 +46,11 @@ import {
 import type { Identities } from '../cluster/start-identities.ts';
 import type { ClusterKeys } from '../features/keys/start-keys.ts';
 import { startLostObjects } from '../cluster/health/start-lost-objects.ts';
-import { maintenanceHandler, startMaintenance, type MaintenanceParts } from './start/start-maintenance.ts';
+import {
+  maintenanceHandler,
+  startMaintenance,
+  type MaintenanceParts,
+} from '../objects/maintenance/start-maintenance.ts';
 import { RingChanges } from '../cluster/ring-changes.ts';
 import { createStores, declareBuckets, startObjects, type Stores } from './start/start-objects.ts';
 import {
@@ -77,7 +81,7 @@ const SERVICE_DRAIN_MS = 10_000;
 const RECLAIM_INTERVAL_MS = 5_000;
 
 /** The running components that the services of a storage node use. */
-export interface Planes {
+export interface StorageParts {
   readonly bus: Bus;
   readonly metadata: MetadataPlane;
   readonly membership: ClusterMembership;
@@ -106,7 +110,7 @@ interface GatewayParts {
 }
 
 /** What the process provides. It outlives a restart of the components. */
-export interface Ground {
+export interface ProcessResources {
   readonly directory: DataDirectory;
   readonly load: RunningAdmission;
   readonly certificate: ServedCertificate | undefined;
@@ -130,7 +134,7 @@ export class NodeServices {
   readonly #parts: Lifecycle;
   readonly #settings: NodeSettings;
   readonly #runtime: Runtime;
-  readonly #ground: Ground;
+  readonly #resources: ProcessResources;
   readonly #refusals: Refusals;
   readonly #traffic: TrafficExchange;
   readonly #features: Features;
@@ -139,12 +143,12 @@ export class NodeServices {
     parts: Lifecycle,
     settings: NodeSettings,
     runtime: Runtime,
-    { traffic, ...ground }: Ground & { readonly traffic: TrafficExchange },
+    { traffic, ...resources }: ProcessResources & { readonly traffic: TrafficExchange },
   ) {
     this.#parts = parts;
     this.#settings = settings;
     this.#runtime = runtime;
-    this.#ground = ground;
+    this.#resources = resources;
     this.#traffic = traffic;
     this.#features = new Features(parts);
     this.#refusals = new Refusals(runtime);
@@ -169,10 +173,10 @@ export class NodeServices {
       'metadata is fenced: this node serves nothing until the stream is restored (docs/recovery.md)',
     );
     const membership = new ClusterMembership(config, metadata.members);
-    const { layout, certificate, statusPort } = this.#ground;
+    const { layout, certificate, statusPort } = this.#resources;
     const sources = { config, layout, self, metadata, membership, certificate, statusPort };
     const reports = await this.#startReports(bus, new ClusterRing(config, metadata.members), sources);
-    const { admission } = this.#ground.load;
+    const { admission } = this.#resources.load;
     const plan = { config, layout, self, bus, identities, admission, metadata, ...reports };
     await this.#parts.start(
       'service',
@@ -185,12 +189,12 @@ export class NodeServices {
   }
 
   /** Starts everything that a storage node serves. */
-  async start(planes: Planes, authorities: Authorities): Promise<void> {
-    const { bus, metadata, shards } = planes;
+  async start(storageParts: StorageParts, authorities: Authorities): Promise<void> {
+    const { bus, metadata, shards } = storageParts;
     const { identities, keys, clusterKey, enrollment } = authorities;
     const { config, node } = this.#settings;
     const self = node.id;
-    const { layout, load } = this.#ground;
+    const { layout, load } = this.#resources;
     const ring = new ClusterRing(config, metadata.members);
     const stored = { config, self, metadata, shards, ring, kmsSecrets: keys.keyService, load };
     const freeSpace = createFreeSpaceSurvey({ config, bus, ring }, this.#runtime);
@@ -199,11 +203,15 @@ export class NodeServices {
     await withStartupRetry(this.#runtime, 'declaring buckets', () => declareBuckets(config, stores.buckets));
     const accessLog = await this.#startAccessLog({ bus, metadata });
     const expiring = { ...stores, objects: withLoggedExpiry(stores.objects, accessLog) };
-    const { nodeHandlers, changeRing, readiness } = await this.#startAdministration(planes, authorities, {
-      objects,
-      ring,
-      stores: expiring,
-    });
+    const { nodeHandlers, changeRing, readiness } = await this.#startAdministration(
+      storageParts,
+      authorities,
+      {
+        objects,
+        ring,
+        stores: expiring,
+      },
+    );
     const tickets = await this.#startTickets();
     const features = this.#features;
     const common = { config, self, bus, metadata, identities, keys, accessLog };
@@ -232,18 +240,18 @@ export class NodeServices {
       await this.#startGateway({ client, identities, ...local });
     }
     await features.afterServing();
-    await this.#startReclaimer(planes);
+    await this.#startReclaimer(storageParts);
     enrollment.enterRing(changeRing);
   }
 
   /** Starts the background tasks, and returns the handlers of the operations that report and control them. */
   async #startAdministration(
-    { bus, metadata, membership, disks, members, shards, gateways }: Planes,
+    { bus, metadata, membership, disks, members, shards, gateways }: StorageParts,
     { enrollment, identities }: Authorities,
     data: Pick<MaintenanceParts, 'objects'> & { readonly stores: Stores; readonly ring: ClusterRing },
   ): Promise<Administration> {
     const { config, node } = this.#settings;
-    const { layout, certificate, statusPort } = this.#ground;
+    const { layout, certificate, statusPort } = this.#resources;
     const { clock } = this.#runtime;
     const { ring } = data;
     const self = node.id;
@@ -306,7 +314,7 @@ export class NodeServices {
     const { desk } = await this.#parts.start(
       'tickets',
       () => startTickets(place, this.#runtime),
-      (door) => door.close(),
+      (started) => started.close(),
     );
     return { tickets: desk };
   }
@@ -314,7 +322,7 @@ export class NodeServices {
   async #startRateLimits({
     bus,
     metadata,
-  }: Pick<Planes, 'bus' | 'metadata'>): Promise<ServicePlan['rateLimits']> {
+  }: Pick<StorageParts, 'bus' | 'metadata'>): Promise<ServicePlan['rateLimits']> {
     const plan = { self: this.#settings.node.id, bus, table: metadata.rateLimits, refusals: this.#refusals };
     const { limiter } = await this.#parts.start(
       'rate limits',
@@ -324,7 +332,7 @@ export class NodeServices {
     return limiter;
   }
 
-  async #startReclaimer({ metadata, shards, disks }: Planes): Promise<void> {
+  async #startReclaimer({ metadata, shards, disks }: StorageParts): Promise<void> {
     const { config, node } = this.#settings;
     const { clock, metrics } = this.#runtime;
     const self = node.id;
@@ -353,21 +361,21 @@ export class NodeServices {
   }
 
   async #startMaintenance(
-    peers: Pick<Planes, 'bus' | 'membership'>,
-    planes: Omit<MaintenanceParts, 'config' | 'stateFile' | 'copiesDirectory'> & {
+    peers: Pick<StorageParts, 'bus' | 'membership'>,
+    storageParts: Omit<MaintenanceParts, 'config' | 'stateFile' | 'copiesDirectory'> & {
       readonly ring: ClusterRing;
     },
   ): Promise<{ readonly maintenance: Maintenance } & Required<Pick<StatusSources, 'sweeps'>>> {
     const { config } = this.#settings;
-    const { maintenanceFile: stateFile, metadataCopies: copiesDirectory } = this.#ground.directory;
+    const { maintenanceFile: stateFile, metadataCopies: copiesDirectory } = this.#resources.directory;
     const maintenance = await this.#parts.start(
       'maintenance',
-      () => startMaintenance({ config, stateFile, copiesDirectory, ...planes }, this.#runtime),
+      () => startMaintenance({ config, stateFile, copiesDirectory, ...storageParts }, this.#runtime),
       (started) => started.stop(),
     );
     const coverage = await this.#parts.start(
       'sweep coverage',
-      () => startSweepCoverage({ config, maintenance, ...peers, ...planes }, this.#runtime),
+      () => startSweepCoverage({ config, maintenance, ...peers, ...storageParts }, this.#runtime),
       (started) => started.stop(),
     );
     return {
@@ -379,17 +387,17 @@ export class NodeServices {
   #startReencoding(plan: Omit<ReencodingPlan, 'layout'>): Promise<Reencoding> {
     return this.#parts.start(
       're-encoding',
-      () => startReencoding({ layout: this.#ground.layout, ...plan }, this.#runtime),
+      () => startReencoding({ layout: this.#resources.layout, ...plan }, this.#runtime),
       (started) => started.stop(),
     );
   }
 
-  #startAccessLog(planes?: Pick<Planes, 'bus' | 'metadata'>): Promise<AccessLog> {
+  #startAccessLog(storageParts?: Pick<StorageParts, 'bus' | 'metadata'>): Promise<AccessLog> {
     const { config, node } = this.#settings;
     const nodes = (): readonly NodeId[] => storageNodes(config).map(({ id }) => id);
-    const ofBuckets = planes && {
-      metadata: planes.metadata,
-      peers: { connection: planes.bus.control, self: node.id, nodes },
+    const ofBuckets = storageParts && {
+      metadata: storageParts.metadata,
+      peers: { connection: storageParts.bus.control, self: node.id, nodes },
     };
     return this.#parts.start(
       'access log',
@@ -416,18 +424,18 @@ export class NodeServices {
         return Promise.resolve();
       },
     );
-    const pressure = this.#ground.load.admission.checkPressure;
-    const readiness = (): Promise<Readiness> => this.#ground.load.readiness(others);
+    const pressure = this.#resources.load.admission.checkPressure;
+    const readiness = (): Promise<Readiness> => this.#resources.load.readiness(others);
     const logging = accessLog === undefined ? loggedByNodes(ours) : ours;
     const sending = node.storage === undefined ? withMd5Always(logging) : logging;
     const client = withGatewayLimit(sending, { config, refusals: this.#refusals }, this.#runtime);
-    const certificate = this.#ground.certificate;
+    const certificate = this.#resources.certificate;
     const access = accessLog ?? (await this.#startAccessLog());
     const hooks = { onAccess: access.add, isLogged: access.isLogged, traffic: this.#traffic.meter, join };
     const plan = { config, node, at, client, ...identities, certificate, readiness, pressure, ...hooks };
     await this.#parts.start(
       'gateway',
-      () => this.#ground.endpoint.serve({ ...plan, buckets }, this.#runtime),
+      () => this.#resources.endpoint.serve({ ...plan, buckets }, this.#runtime),
       (gateway) => gateway.stop(),
     );
   }

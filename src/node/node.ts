@@ -167,10 +167,10 @@ class NodeBuilder {
     // Loading the rest of the program takes a second, and the NATS servers need longer to elect their
     // leaders.
     const { NodeComponents } = await import('./node-components.ts');
-    const ground = { ...base, load, certificate: this.#certificate, statusPort, adminPort, role };
+    const resources = { ...base, load, certificate: this.#certificate, statusPort, adminPort, role };
     this.#components = await this.#parts.start(
       'components',
-      () => new NodeComponents(settings, runtime, ground, keys),
+      () => new NodeComponents(settings, runtime, resources, keys),
       (components) => components.stop(),
       // They have a deadline of their own.
       { hasWatchdog: true },

@@ -5,19 +5,20 @@ import { storageNodes, type Config } from '../../contracts/config/config.ts';
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import type { NodeId, WriteId } from '../../base/core/ids.ts';
 import { DAMAGED_WRITES_MAX } from '../../base/core/limits.ts';
-import { Maintenance, type MaintenanceReport } from '../../objects/maintenance/maintenance.ts';
-import { MetadataBackups, type BackupReport } from '../../objects/maintenance/metadata-backups.ts';
-import type { MaintenanceContext } from '../../objects/maintenance/maintenance-context.ts';
-import { MaintenanceState } from '../../objects/maintenance/maintenance-state.ts';
+import { Maintenance, type MaintenanceReport } from './maintenance.ts';
+import { MetadataBackups, type BackupReport } from './metadata-backups.ts';
+import type { MaintenanceContext } from './maintenance-context.ts';
+import { MaintenanceState } from './maintenance-state.ts';
 import { Throttle } from '../../base/platform/throttle.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import { systemFiles } from '../../base/platform/files.ts';
 import { cpuUtilization } from '../../base/platform/process-usage.ts';
-import type { BlobContext } from '../../objects/object-context.ts';
-import type { MoveRing } from '../../objects/repair/shard-moves.ts';
+import type { BlobContext } from '../object-context.ts';
+import type { MoveRing } from '../repair/shard-moves.ts';
 import type { ShardStore } from '../../storage/segments/shard-store.ts';
 import type { Runtime } from '../../contracts/config/node-settings.ts';
-import type { Stores } from './start-objects.ts';
+import type { ObjectStore } from '../object-store.ts';
+import type { MultipartStore } from '../multipart/multipart-store.ts';
 
 export interface MaintenanceParts {
   readonly config: Config;
@@ -30,7 +31,7 @@ export interface MaintenanceParts {
   readonly objects: BlobContext;
   readonly ring: MoveRing;
   /** What lifecycle rules end things through. */
-  readonly stores: Pick<Stores, 'objects' | 'multipart'>;
+  readonly stores: { readonly objects: ObjectStore; readonly multipart: MultipartStore };
 }
 
 export async function startMaintenance(parts: MaintenanceParts, runtime: Runtime): Promise<Maintenance> {
