@@ -3,12 +3,17 @@
 
 import { isReplySubject } from '../../net/bus/body/body-stream.ts';
 import type { BusConnection } from '../../net/bus/connection.ts';
+import { PeerEndpoint, plainText } from '../../net/bus/peer-endpoint.ts';
 import type { NodeId } from '../../base/core/ids.ts';
-import type { Logger } from '../../base/platform/log.ts';
-import { supervise } from '../../base/platform/task.ts';
 
-/** Only nodes may publish there. */
-const SUBJECT = 's3.logflush.';
+/** A target that does not answer must leave the other parts time to stop. */
+export const FLUSH_LIMIT_MS = 8_000;
+const FLUSH = new PeerEndpoint({
+  subject: 's3.logflush',
+  request: plainText,
+  reply: plainText,
+  timeoutMs: FLUSH_LIMIT_MS,
+});
 
 export interface Peers {
   readonly connection: BusConnection;
@@ -18,23 +23,15 @@ export interface Peers {
 }
 
 /** Answers each request when `flush` has ended. The returned function stops answering. */
-export function answerFlushRequests(
-  { connection, self }: Peers,
-  flush: () => Promise<void>,
-  logger: Logger,
-): () => void {
-  const subscription = connection.subscribe(`${SUBJECT}${self}`, {
-    onMessage: ({ reply }) => {
-      if (!isReplySubject(reply)) return;
-      const answering = flush().then(() => connection.publish(reply, ''));
-      supervise(answering, logger, 'delivering bucket logs for a node that stops');
-    },
-  });
+export function answerFlushRequests({ connection, self }: Peers, flush: () => Promise<void>): () => void {
+  const subscription = FLUSH.at(self).serve(connection, (_request, { reply }) =>
+    isReplySubject(reply) ? flush().then(() => '') : undefined,
+  );
   return () => subscription.unsubscribe();
 }
 
 /** Failures are expected: a node that is down, or of an earlier version, has no subscriber. */
-export async function flushPeers({ connection, self, nodes }: Peers, timeoutMs: number): Promise<void> {
+export async function flushPeers({ connection, self, nodes }: Peers): Promise<void> {
   const others = nodes().filter((node) => node !== self);
-  await Promise.allSettled(others.map((node) => connection.ask(`${SUBJECT}${node}`, '', timeoutMs)));
+  await Promise.allSettled(others.map((node) => FLUSH.at(node).ask(connection, '')));
 }

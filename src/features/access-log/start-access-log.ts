@@ -4,7 +4,7 @@
 import { bucketLogWriter } from './bucket-logs.ts';
 import { JsonLines } from './json-lines.ts';
 import { LogQueues } from './log-queues.ts';
-import { answerFlushRequests, flushPeers, type Peers } from './peer-flush.ts';
+import { answerFlushRequests, FLUSH_LIMIT_MS, flushPeers, type Peers } from './peer-flush.ts';
 import type { AccessSink } from './service-calls.ts';
 import { createSnapshotBuckets } from '../../objects/buckets/snapshot-buckets.ts';
 import type { LogDelivery } from '../../contracts/access-log.ts';
@@ -14,9 +14,6 @@ import { isPredastoreError, PredastoreError } from '../../base/core/errors.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import { settledWithin } from '../../base/platform/clock.ts';
 import type { Runtime } from '../../contracts/config/node-settings.ts';
-
-/** A target that does not answer must leave the other parts time to stop. */
-const FLUSH_LIMIT_MS = 8_000;
 
 export interface AccessLogPlan {
   /** A path, or `-` for standard output; absent: none. */
@@ -50,11 +47,11 @@ export function startAccessLog({ file, metadata, peers }: AccessLogPlan, runtime
   const bucketOf = metadata && loggedBuckets(metadata);
   const addToBuckets = bucketOf && bucketLogWriter(bucketOf, queues, (id) => metadata.snapshots.viewedOf(id));
   const flush = (): Promise<void> => settledWithin(clock, FLUSH_LIMIT_MS, queues.flush());
-  const stopAnswering = peers && answerFlushRequests(peers, flush, logger);
+  const stopAnswering = peers && answerFlushRequests(peers, flush);
   const flushCluster = async (): Promise<void> => {
     // Without any bucket log, a peer that hangs need not delay the stop.
     const isUsed = metadata?.usage.buckets().some(({ settings }) => settings?.logging !== undefined);
-    if (peers !== undefined && isUsed === true) await flushPeers(peers, FLUSH_LIMIT_MS);
+    if (peers !== undefined && isUsed === true) await flushPeers(peers);
   };
   return {
     clock,

@@ -6,24 +6,31 @@
 //
 // Nodes without storage answer no requests, so a header of these messages is what shows their release.
 
-import type { Bus, SubscribeOptions } from '../../net/bus/connection.ts';
+import type { Bus } from '../../net/bus/connection.ts';
+import { json, PeerEndpoint, PeerNotice, plainText, type Subscription } from '../../net/bus/peer-endpoint.ts';
 import { singleHeader } from '../../net/bus/rpc/envelope.ts';
 import { CLUSTER_VERSION } from '../../contracts/cluster-version.ts';
 import type { ReplyOf } from '../../contracts/operations.ts';
+import { is } from '../../contracts/stored-fields.ts';
 import { messageOf } from '../../base/core/errors.ts';
-import { nodeId, type NodeId } from '../../base/core/ids.ts';
+import type { NodeId } from '../../base/core/ids.ts';
 import { TrafficMeter } from '../../s3/gateway/traffic-meter.ts';
 import type { ShardRepairTotals } from '../../objects/maintenance/shard-repairer.ts';
 import type { Runtime } from '../../contracts/config/node-settings.ts';
 import { SAMPLE_MS, slotAt, TrafficHistory, type TimedSample } from './traffic-history.ts';
 
-const SUBJECT = 's3.traffic.';
-const HOUR = `${SUBJECT}hour.any`;
+const sampleList = json<readonly TimedSample[]>(is(Array.isArray));
+const SAMPLES = new PeerNotice('s3.traffic', sampleList);
+const HOUR = new PeerEndpoint({
+  subject: 's3.traffic.hour.any',
+  request: plainText,
+  reply: sampleList,
+  timeoutMs: 2_000,
+});
 /** The last samples go along with each new one, for those who were not connected. */
 const TOLD_AGAIN = 8;
 /** By then what all nodes did in a sample has been heard. */
 const SETTLED_MS = 2_000;
-const ANSWER_LIMIT_MS = 2_000;
 /** The highest cluster version that the sender supports. Releases before 0.4.0 do not send it. */
 const VERSION_HEADER = 'Predastore-Cluster-Version';
 /** A node that has sent nothing for this long has stopped. */
@@ -44,7 +51,7 @@ export class TrafficExchange {
   readonly #runtime: Runtime;
   readonly #hour: TrafficHistory;
   readonly #stopping = new AbortController();
-  readonly #subscriptions: { unsubscribe(): void }[];
+  readonly #subscriptions: Subscription[];
   readonly #running: Promise<unknown>;
   readonly #startedMs: number;
   /** When each node of an earlier release last sent a message. */
@@ -59,13 +66,12 @@ export class TrafficExchange {
     this.#runtime = runtime;
     this.#hour = new TrafficHistory(clock.nowMs());
     this.#startedMs = clock.monotonicMs();
-    const onMessage: SubscribeOptions['onMessage'] = ({ subject, data, headers: sent }) => {
-      const node = nodeId(Number(subject.slice(SUBJECT.length)));
+    const listening = SAMPLES.listen(bus.control, (node, samples, { headers: sent }) => {
       if (Number(sent?.get(VERSION_HEADER)) >= CLUSTER_VERSION) this.#earlier.delete(node);
       else this.#earlier.set(node, clock.monotonicMs());
-      if (node !== self) this.#hour.add(node, samplesIn(data), clock.nowMs());
-    };
-    this.#subscriptions = [bus.control.subscribe(`${SUBJECT}*`, { onMessage })];
+      if (node !== self) this.#hour.add(node, samples, clock.nowMs());
+    });
+    this.#subscriptions = [listening];
     this.#running = Promise.all([this.#tell(), this.#inherit()]);
     // The others learn at once that this node was upgraded.
     this.#publish();
@@ -134,7 +140,7 @@ export class TrafficExchange {
 
   #publish(): void {
     const headers = singleHeader(VERSION_HEADER, String(CLUSTER_VERSION));
-    this.#bus.control.publish(SUBJECT + String(this.#self), JSON.stringify(this.#recent), { headers });
+    SAMPLES.announce(this.#bus.control, this.#self, this.#recent, { headers });
   }
 
   #repairs(): { readonly repairedBytes: number; readonly failedRepairs: number } {
@@ -155,23 +161,15 @@ export class TrafficExchange {
     await clock.sleep(SETTLED_MS, signal);
     if (signal.aborted) return;
     try {
-      this.#hour.inherit(samplesIn(await control.ask(HOUR, '', ANSWER_LIMIT_MS)), clock.nowMs());
+      this.#hour.inherit(await HOUR.ask(control, ''), clock.nowMs());
     } catch (error) {
       logger.debug('no other node sent the traffic history', { reason: messageOf(error) });
     }
     if (this.#isStopping()) return;
-    const onMessage = (question: { respond(payload: string): boolean }): void => {
-      question.respond(JSON.stringify(this.#samples));
-    };
-    this.#subscriptions.push(control.subscribe(HOUR, { queue: 'predastore', onMessage }));
+    this.#subscriptions.push(HOUR.serveInQueue(control, () => this.#samples));
   }
 
   #isStopping(): boolean {
     return this.#stopping.signal.aborted;
   }
-}
-
-function samplesIn(data: Uint8Array): readonly TimedSample[] {
-  const samples: unknown = JSON.parse(Buffer.from(data).toString('utf8'));
-  return Array.isArray(samples) ? (samples as readonly TimedSample[]) : [];
 }
