@@ -5,19 +5,11 @@
 
 import type { BusConnection } from '../../net/bus/connection.ts';
 import type { Runtime } from '../../contracts/config/node-settings.ts';
-import { checked } from '../../contracts/stored-fields.ts';
 import { RUNNING_RELEASE } from '../../base/platform/version.ts';
 import { Task } from '../../base/platform/task.ts';
 import { followingRecord, type ClusterLayout } from '../layout/cluster-layout.ts';
 import { machineOf } from '../layout/machines.ts';
-import {
-  REPORT_INTERVAL_MS,
-  REPORT_SUBJECT,
-  reportReplyFields,
-  type GatewayReport,
-} from './gateway-messages.ts';
-
-const REPLY_TIMEOUT_MS = 2_000;
+import { GATEWAY_REPORT, REPORT_INTERVAL_MS, type GatewayReport } from './gateway-messages.ts';
 
 interface LinkParts extends Pick<Runtime, 'clock' | 'logger'> {
   readonly layout: ClusterLayout;
@@ -74,8 +66,7 @@ export class GatewayLink {
       announces: !this.#hasAnnounced || !this.#isListed,
       ...(own && { copy: { id: own.id, epoch: own.epoch, changed: own.changed } }),
     };
-    const answer = await connection.ask(REPORT_SUBJECT, JSON.stringify(report), REPLY_TIMEOUT_MS);
-    const { record, problem } = checked(reportReplyFields, JSON.parse(answer.toString('utf8')), 'reply');
+    const { record, problem } = await GATEWAY_REPORT.ask(connection, report);
     if (problem !== undefined && problem !== this.#refusal)
       logger.error('the cluster does not accept this gateway', { reason: problem });
     this.#refusal = problem;

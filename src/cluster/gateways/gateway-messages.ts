@@ -1,13 +1,13 @@
 // Declares the report that a gateway without storage sends every second, and the reply of a storage node.
 // Only nodes may publish on its subject. Nodes of earlier releases do not subscribe to it.
 
+import { json, PeerEndpoint } from '../../net/bus/peer-endpoint.ts';
 import { clusterFields, machineFields } from '../../contracts/cluster-record.ts';
 import { count, fields, flag, text, type TypeOf } from '../../contracts/stored-fields.ts';
 
-export const REPORT_SUBJECT = 's3.gateways.report';
 export const REPORT_INTERVAL_MS = 1_000;
 
-export const reportFields = fields(
+const reportFields = fields(
   {
     machine: machineFields,
     peerId: text,
@@ -22,7 +22,7 @@ export const reportFields = fields(
   },
 );
 
-export const reportReplyFields = fields(
+const reportReplyFields = fields(
   {},
   {
     /** Present if it differs from the gateway's copy. */
@@ -31,6 +31,13 @@ export const reportReplyFields = fields(
     problem: text,
   },
 );
+
+export const GATEWAY_REPORT = new PeerEndpoint({
+  subject: 's3.gateways.report',
+  request: json(reportFields),
+  reply: json(reportReplyFields),
+  timeoutMs: 2_000,
+});
 
 export type GatewayReport = TypeOf<typeof reportFields>;
 export type ReportReply = TypeOf<typeof reportReplyFields>;

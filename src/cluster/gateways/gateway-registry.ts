@@ -9,22 +9,20 @@
 //      change of the metadata members while the record lists a node without storage.
 
 import type { BusConnection } from '../../net/bus/connection.ts';
-import type { BusMessage } from '../../net/bus/rpc/reply-inbox.ts';
+import type { Subscription } from '../../net/bus/peer-endpoint.ts';
 import type { Runtime } from '../../contracts/config/node-settings.ts';
 import { withoutUndefined } from '../../contracts/config/schema.ts';
 import { isGatewayOnly } from '../../contracts/config/settings/topology.ts';
 import type { ClusterRecord, Machine } from '../../contracts/cluster-record.ts';
 import type { ReplyOf } from '../../contracts/operations.ts';
-import { checked } from '../../contracts/stored-fields.ts';
 import { isPredastoreError, messageOf } from '../../base/core/errors.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import type { MemberTable } from '../../metadata/metadata-store.ts';
 import type { ClusterLayout } from '../layout/cluster-layout.ts';
 import { machineOf, withMachine } from '../layout/machines.ts';
 import {
+  GATEWAY_REPORT,
   REPORT_INTERVAL_MS,
-  REPORT_SUBJECT,
-  reportFields,
   type GatewayReport,
   type ReportReply,
 } from './gateway-messages.ts';
@@ -45,8 +43,8 @@ export class GatewayRegistry {
   readonly #parts: RegistryParts;
   readonly #heard = new Map<NodeId, { readonly report: GatewayReport; readonly atMs: number }>();
   /** At most one for each gateway. */
-  readonly #answers = new Map<NodeId, Promise<void>>();
-  #subscriptions: readonly { unsubscribe(): void }[] = [];
+  readonly #answers = new Map<NodeId, Promise<unknown>>();
+  #subscriptions: readonly Subscription[] = [];
 
   constructor(parts: RegistryParts) {
     this.#parts = parts;
@@ -54,8 +52,11 @@ export class GatewayRegistry {
 
   serveOn(connection: Pick<BusConnection, 'subscribe'>): this {
     this.#subscriptions = [
-      connection.subscribe(REPORT_SUBJECT, { onMessage: (message) => this.note(reportIn(message)) }),
-      connection.subscribe(REPORT_SUBJECT, { queue: 'predastore', onMessage: (one) => this.#respond(one) }),
+      GATEWAY_REPORT.serve(connection, (report) => {
+        this.note(report);
+        return undefined;
+      }),
+      GATEWAY_REPORT.serveInQueue(connection, (report) => this.#respond(report)),
     ];
     return this;
   }
@@ -93,17 +94,17 @@ export class GatewayRegistry {
     return record === undefined || isKnown ? {} : { record };
   }
 
-  #respond(message: BusMessage): void {
-    const report = reportIn(message);
+  #respond(report: GatewayReport): Promise<ReportReply | undefined> | undefined {
     const { id } = report.machine;
-    if (this.#answers.has(id)) return;
+    if (this.#answers.has(id)) return undefined;
     const answered = this.answer(report)
-      .then((reply) => void message.respond(JSON.stringify(reply)))
-      .catch((error: unknown) =>
-        this.#parts.logger.warn('cannot register a gateway', { member: id, reason: messageOf(error) }),
-      )
+      .catch((error: unknown) => {
+        this.#parts.logger.warn('cannot register a gateway', { member: id, reason: messageOf(error) });
+        return undefined;
+      })
       .finally(() => this.#answers.delete(id));
     this.#answers.set(id, answered);
+    return answered;
   }
 
   #problemOf({ machine: { id }, copy }: GatewayReport): string | undefined {
@@ -142,10 +143,6 @@ function withGateway(record: ClusterRecord, machine: Machine): ClusterRecord {
   if (known === undefined) return record.removed.includes(machine.id) ? record : withMachine(record, machine);
   const isSame = known.host === machine.host && known.s3Port === machine.s3Port;
   return isSame || (known.shardPort ?? known.nats) !== undefined ? record : withMachine(record, machine);
-}
-
-function reportIn(message: BusMessage): GatewayReport {
-  return checked(reportFields, JSON.parse(message.string()), 'report of a gateway');
 }
 
 function entryOf({ id, host, s3Port }: Machine, report?: GatewayReport): Entry {
