@@ -13,10 +13,10 @@ use std::time::{Duration, Instant};
 
 use rustls::server::UnbufferedServerConnection;
 use rustls::unbuffered::{ConnectionState, UnbufferedStatus, WriteTraffic};
+use rustls::ProtocolVersion;
 
 use super::buffers::{limit_unsent, set_send_buffer, BufferSize, Unmerged};
 use super::failure::{is_closed, needs_openssl, Failure, Reason};
-use super::line::Line;
 use crate::panics::{contain, Site};
 
 /// The most that is read or encrypted at once.
@@ -45,6 +45,21 @@ const HEAVY: usize = 160 * 1024;
 const LIGHT_EXCHANGES: u32 = 3;
 /// Then it is the turn of other connections.
 const ROUNDS_AT_ONCE: usize = 4;
+
+/// What a connection needs from the `Line` that holds it.
+pub trait Owner {
+    /// The response for a client that does not use TLS.
+    fn refusal(&self) -> &[u8];
+    /// Reports a refused client to JavaScript.
+    fn refuse(&self, peer: SocketAddr, failure: Failure);
+    /// Opens the socket to JavaScript after the handshake.
+    fn admit(&self, peer: SocketAddr, version: Option<ProtocolVersion>) -> io::Result<UnixStream>;
+    /// Lets `send` continue the lent reply, and gives it back once `send` returns true. False if there is none.
+    fn continue_reply(
+        &self,
+        send: impl FnOnce(&[u8], &[u8], &mut usize) -> Result<bool, Failure>,
+    ) -> Result<bool, Failure>;
+}
 
 /// Room to work in, for all connections of a thread.
 pub struct Memory {
@@ -328,7 +343,7 @@ impl Connection {
     }
 
     /// Moves what can be moved, for a while. Err: the client is gone, or speaks no TLS that we know.
-    pub fn pump(&mut self, memory: &mut Memory, line: &Line, now: Instant) -> Result<Turn, Failure> {
+    pub fn pump(&mut self, memory: &mut Memory, line: &impl Owner, now: Instant) -> Result<Turn, Failure> {
         for _ in 0..ROUNDS_AT_ONCE {
             // In this order: who has heard of the end of JavaScript finds what it lent before.
             let mut has_moved = self.flush()? | self.hear_node() | self.reply(memory, line)?;
@@ -373,7 +388,7 @@ impl Connection {
     }
 
     /// From the client towards JavaScript.
-    fn receive(&mut self, memory: &mut Memory, line: &Line, now: Instant) -> Result<bool, Failure> {
+    fn receive(&mut self, memory: &mut Memory, line: &impl Owner, now: Instant) -> Result<bool, Failure> {
         let kept = self.partial.len();
         memory.wire[..kept].copy_from_slice(&self.partial);
         let room = &mut memory.wire[kept..kept + self.inbound.bytes().min(WINDOW)];
@@ -389,9 +404,9 @@ impl Connection {
             return Ok(true);
         }
         if !std::mem::replace(&mut self.has_begun, true) && memory.wire[0] != HANDSHAKE_RECORD {
-            self.to_client.push(&line.gate.shared.refusal);
+            self.to_client.push(line.refusal());
             self.node.has_ended = true;
-            line.gate.refuse(self.peer, Failure::new(Reason::NotTls, "the client does not use TLS"));
+            line.refuse(self.peer, Failure::new(Reason::NotTls, "the client does not use TLS"));
             return Ok(true);
         }
         self.hello.take_if(|hello| hello.len() > PARTIAL_MAX);
@@ -406,7 +421,7 @@ impl Connection {
             return Err(Failure::new(Reason::Other, "a record is too long"));
         }
         if was_shaking && !self.tls.is_handshaking() {
-            let socket = line.gate.admit(line.number, self.peer, self.tls.protocol_version())?;
+            let socket = line.admit(self.peer, self.tls.protocol_version())?;
             set_send_buffer(socket.as_raw_fd(), self.inbound.bytes());
             self.socket = Some(socket);
             self.deadline = None;
@@ -479,7 +494,7 @@ impl Connection {
     }
 
     /// From JavaScript towards the client.
-    fn reply(&mut self, memory: &mut Memory, line: &Line) -> Result<bool, Failure> {
+    fn reply(&mut self, memory: &mut Memory, line: &impl Owner) -> Result<bool, Failure> {
         if !self.has_sent_all() {
             return Ok(false);
         }

@@ -5,10 +5,15 @@
 //!   2. JavaScript hears once of all that it lent, whatever becomes of the connection.
 
 use std::cell::RefCell;
+use std::io;
+use std::net::SocketAddr;
+use std::os::unix::net::UnixStream;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, MutexGuard};
 
-use super::connection::{guarded, Connection, SEALED_MAX};
+use rustls::ProtocolVersion;
+
+use super::connection::{guarded, Connection, Owner, SEALED_MAX};
 use super::failure::Failure;
 use super::{Event, Gate};
 use crate::node::{Call, Lent, Refusal};
@@ -81,8 +86,28 @@ impl Line {
         Ok(Written::Lent)
     }
 
-    /// Lets `send` continue the lent reply, and gives it back once `send` returns true. False if there is none.
-    pub fn continue_reply(
+    fn give_back(&self, is_sent: bool) {
+        let reply = lock(&self.reply).take();
+        if let Some(Reply { body, .. }) = reply {
+            self.gate.tell(Event::Written { line: self.number, body, is_sent });
+        }
+    }
+}
+
+impl Owner for Line {
+    fn refusal(&self) -> &[u8] {
+        &self.gate.shared.refusal
+    }
+
+    fn refuse(&self, peer: SocketAddr, failure: Failure) {
+        self.gate.refuse(peer, failure);
+    }
+
+    fn admit(&self, peer: SocketAddr, version: Option<ProtocolVersion>) -> io::Result<UnixStream> {
+        self.gate.admit(self.number, peer, version)
+    }
+
+    fn continue_reply(
         &self,
         send: impl FnOnce(&[u8], &[u8], &mut usize) -> Result<bool, Failure>,
     ) -> Result<bool, Failure> {
@@ -95,13 +120,6 @@ impl Line {
             self.give_back(true);
         }
         Ok(true)
-    }
-
-    fn give_back(&self, is_sent: bool) {
-        let reply = lock(&self.reply).take();
-        if let Some(Reply { body, .. }) = reply {
-            self.gate.tell(Event::Written { line: self.number, body, is_sent });
-        }
     }
 }
 

@@ -349,7 +349,7 @@ impl Worker {
         };
         let mut connection = line.connection();
         let had_node = connection.node().is_some();
-        let turn = guarded(|| connection.pump(&mut self.memory, &line, now));
+        let turn = guarded(|| connection.pump(&mut self.memory, &*line, now));
         if let (false, Some(socket)) = (had_node, connection.node()) {
             if self.poll.watch(socket, id << 1 | 1, BYTES).is_err() {
                 return self.forget(id);
