@@ -8,8 +8,8 @@
 //   s.<bucket id>.<snapshot number>.<key>        _m.snapshot.<number>, _m.snapshot-counter
 //   _x.<write id> (orphan marks)                 _w.<store id> (earlier versions only)
 //   _m.last-policy.<bucket id>
-//   _m.floor, _m.succession, _m.truncation, _m.lifecycle, _m.cluster, _m.version
-//   _m.<prefix>, _m.<prefix>.<name> (record kinds: records/record-kind.ts)
+//   _m.floor, _m.succession, _m.truncation, _m.lifecycle, _m.cluster, _m.version, _m.revocation-clock
+//   _m.<prefix>, _m.<prefix>.<name> (record kinds, such as _m.join: records/record-kind.ts)
 //
 // In a name, '/' becomes '.', `[A-Za-z0-9_-]` stay as they are, every other UTF-8 byte becomes `=HH`, and an
 // empty segment becomes `=`. The encoding is injective and keeps directories as subject prefixes. It turns

@@ -1,5 +1,6 @@
 // A lease that is stored in one record and changes hands by compare-and-set. The event publisher, the
-// replicator, the lifecycle pass and idempotent requests use it, each with its own record format.
+// replicator, the webhook dispatcher, the lifecycle pass and idempotent requests use it. Each caller supplies
+// the format of its record.
 //
 // Invariants:
 //   1. The holder renews the lease by rewriting the record. The lease has expired when a node has seen the
