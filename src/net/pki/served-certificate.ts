@@ -12,6 +12,7 @@ import { open } from 'node:fs/promises';
 import { createSecureContext } from 'node:tls';
 import { PredastoreError, messageOf } from '../../base/core/errors.ts';
 import type { GaugeMetric } from '../../base/platform/metrics.ts';
+import { Task } from '../../base/platform/task.ts';
 import type { CertificateFiles } from './certificate-files.ts';
 import { endpointNames, ensureCertificates } from './certificates.ts';
 import type { NodeSettings, Runtime } from '../../contracts/config/node-settings.ts';
@@ -46,9 +47,8 @@ export class ServedCertificate {
   readonly #runtime: Runtime;
   readonly #expires: GaugeMetric;
   readonly #followers = new Set<(certificate: TlsMaterial) => void>();
-  readonly #stopping = new AbortController();
   #current: TlsMaterial;
-  #running: Promise<void> = Promise.resolve();
+  #task: Task | undefined;
   #looking: Promise<void> = Promise.resolve();
   /** The problem found by the last check, so that it is logged only once. */
   #problem = '';
@@ -67,7 +67,13 @@ export class ServedCertificate {
   /** Throws `invalid-config` if the initial certificate cannot be loaded. */
   static async start(source: CertificateSource, runtime: Runtime): Promise<ServedCertificate> {
     const served = new ServedCertificate(source, await load(source), runtime);
-    served.#running = served.#watch();
+    served.#task = new Task({
+      name: 'renewing the certificate',
+      clock: runtime.clock,
+      firstAfterMs: source.intervalMs,
+      intervalMs: source.intervalMs,
+      step: () => served.look(),
+    }).start(runtime.logger);
     return served;
   }
 
@@ -93,17 +99,7 @@ export class ServedCertificate {
   }
 
   async stop(): Promise<void> {
-    this.#stopping.abort();
-    await this.#running;
-  }
-
-  async #watch(): Promise<void> {
-    const { signal } = this.#stopping;
-    for (;;) {
-      await this.#runtime.clock.sleep(this.#source.intervalMs, signal);
-      if (signal.aborted) return;
-      await this.look();
-    }
+    await this.#task?.stop();
   }
 
   async #look(): Promise<void> {

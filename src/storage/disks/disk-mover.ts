@@ -18,7 +18,7 @@ import type { ShardKey } from '../../base/core/shard-key.ts';
 import { nextTurn, type Clock } from '../../base/platform/clock.ts';
 import type { Logger } from '../../base/platform/log.ts';
 import type { CounterMetric, Metrics } from '../../base/platform/metrics.ts';
-import { supervise } from '../../base/platform/task.ts';
+import { Task } from '../../base/platform/task.ts';
 import { Throttle } from '../../base/platform/throttle.ts';
 import { compareKeys } from '../segments/index/shard-index.ts';
 import type { Disk } from './disk.ts';
@@ -81,9 +81,7 @@ export class DiskMover {
   readonly #parts: MoverParts;
   readonly #throttle: Throttle;
   readonly #movedBytes: CounterMetric;
-  readonly #stopping = new AbortController();
-  readonly #running: Promise<void>;
-  #changed = new AbortController();
+  readonly #task: Task;
   readonly #progress = new WeakMap<Disk, MoveProgress>();
   /** Where the next pass over a read-only disk begins. Its bad shards may fail it at every attempt. */
   readonly #resumeAfter = new WeakMap<Disk, ShardKey>();
@@ -98,8 +96,12 @@ export class DiskMover {
       'predastore_disk_moved_bytes_total',
       'Bytes of shards copied between the disks of the node',
     );
-    this.#running = this.#run();
-    supervise(this.#running, parts.logger, 'moving shards between disks');
+    this.#task = new Task({
+      name: 'moving shards between disks',
+      clock: parts.clock,
+      step: () => this.#step(),
+    });
+    this.#task.start(parts.logger);
   }
 
   /** Undefined unless the disk is being emptied. The counts begin with this process. */
@@ -116,33 +118,30 @@ export class DiskMover {
     }
     this.#nextBalanceMs = new WeakMap();
     this.#uncopied = new WeakMap();
-    this.#changed.abort();
+    this.#task.wake();
   }
 
-  async stop(): Promise<void> {
-    this.#stopping.abort();
-    this.#changed.abort();
-    await this.#running;
+  stop(): Promise<void> {
+    return this.#task.stop();
   }
 
-  async #run(): Promise<void> {
-    const { disks, clock, tickMs, logger } = this.#parts;
-    while (!this.#stopping.signal.aborted) {
-      this.#changed = new AbortController();
-      const { signal } = this.#changed;
-      const forEachDisk = async (work: (disk: Disk) => Promise<void> | undefined): Promise<void> => {
-        for (const disk of disks()) {
-          if (signal.aborted) return;
-          await work(disk)?.catch((error: unknown) =>
-            logger.warn('moving shards was interrupted', { disk: disk.id, reason: messageOf(error) }),
-          );
-        }
-      };
-      await forEachDisk((disk) => (this.#hasWork(disk) ? this.#pass(disk, undefined, signal) : undefined));
-      await forEachDisk((disk) => this.#balance(disk, signal));
-      const awaitsWriters = disks().some((disk) => isLeaving(disk) && this.#awaitsWriters(disk));
-      await clock.sleep((awaitsWriters ? 1 : RETRY_TICKS) * tickMs, signal);
-    }
+  /** Resolves with the pause before the next step. */
+  async #step(): Promise<number> {
+    const { disks, tickMs, logger } = this.#parts;
+    const signal = this.#task.interrupted;
+    const forEachDisk = async (work: (disk: Disk) => Promise<void> | undefined): Promise<void> => {
+      for (const disk of disks()) {
+        if (signal.aborted) return;
+        await work(disk)?.catch((error: unknown) => {
+          this.#task.noteFailure(messageOf(error));
+          logger.warn('moving shards was interrupted', { disk: disk.id, reason: messageOf(error) });
+        });
+      }
+    };
+    await forEachDisk((disk) => (this.#hasWork(disk) ? this.#pass(disk, undefined, signal) : undefined));
+    await forEachDisk((disk) => this.#balance(disk, signal));
+    const awaitsWriters = disks().some((disk) => isLeaving(disk) && this.#awaitsWriters(disk));
+    return (awaitsWriters ? 1 : RETRY_TICKS) * tickMs;
   }
 
   #awaitsWriters(disk: Disk): boolean {

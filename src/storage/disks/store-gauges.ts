@@ -1,6 +1,6 @@
 // Periodically publishes the size and free space of the shard store as gauges.
 
-import { messageOf } from '../../base/core/errors.ts';
+import { Task } from '../../base/platform/task.ts';
 import type { ShardStore } from '../segments/shard-store.ts';
 import type { Runtime } from '../../contracts/config/node-settings.ts';
 
@@ -23,25 +23,17 @@ export function startStoreGauges(store: ShardStore, { clock, logger, metrics }: 
     liveBytes: metrics.gauge('predastore_segments_live_bytes', 'Bytes of committed shards on disk'),
     deadBytes: metrics.gauge('predastore_segments_dead_bytes', 'Bytes on disk that nothing references'),
   };
-  const stopping = new AbortController();
-  const loop = async (): Promise<void> => {
-    while (!stopping.signal.aborted) {
-      try {
-        const status = await store.status();
-        for (const name of Object.keys(gauges) as (keyof typeof gauges)[]) {
-          gauges[name].set(status[name]);
-        }
-      } catch (error) {
-        logger.warn('failed to read the status of the shard store', { reason: messageOf(error) });
-      }
-      await clock.sleep(INTERVAL_MS, stopping.signal);
-    }
+  const step = async (): Promise<void> => {
+    const status = await store.status();
+    for (const name of Object.keys(gauges) as (keyof typeof gauges)[]) gauges[name].set(status[name]);
   };
-  const running = loop();
-  return {
-    stop: () => {
-      stopping.abort();
-      return running;
-    },
-  };
+  const onFailure = (reason: string): void =>
+    logger.warn('failed to read the status of the shard store', { reason });
+  return new Task({
+    name: 'measuring the shard store',
+    clock,
+    intervalMs: INTERVAL_MS,
+    step,
+    onFailure,
+  }).start(logger);
 }

@@ -9,6 +9,7 @@
 import { messageOf } from '../../../base/core/errors.ts';
 import type { Clock } from '../../../base/platform/clock.ts';
 import type { Logger } from '../../../base/platform/log.ts';
+import { Task } from '../../../base/platform/task.ts';
 import type { StreamAdmin } from './stream-admin.ts';
 
 /** Some streams are created on first use, possibly by a node of an earlier version. */
@@ -44,7 +45,7 @@ export async function reconcileReplicas(
 ): Promise<void> {
   const { clock, logger } = options;
   const lastFailures = new Map<string, string>();
-  const isSettled = async (stream: string): Promise<boolean> => {
+  const isSettled = async (stream: string, task: Task): Promise<boolean> => {
     try {
       return await adjustReplicas(options, stream);
     } catch (error) {
@@ -52,13 +53,15 @@ export async function reconcileReplicas(
       if (!signal.aborted && lastFailures.get(stream) !== reason)
         logger.warn('the replicas of a stream cannot be checked or changed yet', { stream, reason });
       lastFailures.set(stream, reason);
+      task.noteFailure(reason);
       return false;
     }
   };
-  while (!signal.aborted) {
-    const settled = await Promise.all(options.streams.map(isSettled));
-    await clock.sleep(settled.every(Boolean) ? IDLE_INTERVAL_MS : BUSY_INTERVAL_MS, signal);
-  }
+  const step = async (task: Task): Promise<number> => {
+    const settled = await Promise.all(options.streams.map((stream) => isSettled(stream, task)));
+    return settled.every(Boolean) ? IDLE_INTERVAL_MS : BUSY_INTERVAL_MS;
+  };
+  await new Task({ name: 'keeping stream replicas', clock, signal, step }).run();
 }
 
 /** Takes at most one step. Returns true if there is nothing to do. */
