@@ -21,6 +21,7 @@ import { messageOf } from '../../base/core/errors.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import { untilTickMs, type Clock } from '../../base/platform/clock.ts';
 import type { Logger } from '../../base/platform/log.ts';
+import { Task } from '../../base/platform/task.ts';
 import type { StreamTruncation } from '../space/stream-truncation.ts';
 import { METADATA_STREAM, snapshotSubject } from '../subjects.ts';
 import type { View } from '../view/view.ts';
@@ -73,9 +74,9 @@ export class CompleteHistory {
   }
 
   /** Lifts the limit whenever that is needed and allowed, until `signal` fires. */
-  async run(signal: AbortSignal): Promise<void> {
+  run(signal: AbortSignal): Promise<void> {
     const { clock, logger } = this.#parts;
-    while (!signal.aborted) {
+    const step = async (): Promise<number> => {
       if (this.completeFrom() === undefined && this.#isSupported()) await this.#attempt(signal);
       const isComplete = this.completeFrom() !== undefined;
       if (isComplete) {
@@ -86,11 +87,10 @@ export class CompleteHistory {
             reason: obstacle,
           });
       }
-      await clock.sleep(
-        isComplete ? untilTickMs(clock, COMPLETE_INTERVAL_MS) : INCOMPLETE_INTERVAL_MS,
-        signal,
-      );
-    }
+      return isComplete ? untilTickMs(clock, COMPLETE_INTERVAL_MS) : INCOMPLETE_INTERVAL_MS;
+    };
+    const progress = (): string | undefined => this.#failure;
+    return new Task({ name: 'keeping the metadata history complete', clock, signal, step, progress }).run();
   }
 
   /** Establishes H4. Returns what prevents that for now, if anything. */

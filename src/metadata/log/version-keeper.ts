@@ -14,8 +14,9 @@
 import type { StreamAdmin } from '../../net/bus/jetstream/stream-admin.ts';
 import { CLUSTER_VERSION, requireKnownVersion } from '../../contracts/cluster-version.ts';
 import { messageOf, PredastoreError } from '../../base/core/errors.ts';
-import { untilTickMs, type Clock } from '../../base/platform/clock.ts';
+import type { Clock } from '../../base/platform/clock.ts';
 import type { Logger } from '../../base/platform/log.ts';
+import { Task } from '../../base/platform/task.ts';
 import { encodeRecord } from '../records/record-codec.ts';
 import { ANY_BUCKET, ANY_NODE, METADATA_STREAM, TRUNCATION_SUBJECT, VERSION_SUBJECT } from '../subjects.ts';
 import { commitAndAwaitView, type TableParts } from '../tables/table-parts.ts';
@@ -53,13 +54,16 @@ export class VersionKeeper {
   }
 
   /** Keeps V3 until `signal` fires. It sends no request while the settings are right. */
-  async run(signal: AbortSignal): Promise<void> {
-    const { clock } = this.#parts;
-    for (;;) {
-      await clock.sleep(untilTickMs(clock, INTERVAL_MS), signal);
-      if (signal.aborted) return;
-      await this.#keepSettings();
-    }
+  run(signal: AbortSignal): Promise<void> {
+    return new Task({
+      name: 'keeping the cluster version of the stream',
+      clock: this.#parts.clock,
+      signal,
+      firstAfterMs: INTERVAL_MS,
+      intervalMs: INTERVAL_MS,
+      sharedTickMs: INTERVAL_MS,
+      step: () => this.#keepSettings(),
+    }).run();
   }
 
   async #isNew(): Promise<boolean> {

@@ -5,6 +5,7 @@ import type { Quota } from '../../contracts/bucket-settings.ts';
 import type { UsageTable } from '../../contracts/usage.ts';
 import { bucketCharge } from './charge.ts';
 import type { GaugeMetric, Labels, Metrics } from '../../base/platform/metrics.ts';
+import { Task } from '../../base/platform/task.ts';
 import type { Runtime } from '../../contracts/config/node-settings.ts';
 
 const INTERVAL_MS = 30_000;
@@ -21,23 +22,14 @@ type Sample = readonly [value: number, labels: Labels];
 
 export function startUsageGauges(
   usage: UsageTable,
-  { clock, metrics }: Pick<Runtime, 'clock' | 'metrics'>,
+  { clock, logger, metrics }: Pick<Runtime, 'clock' | 'logger' | 'metrics'>,
 ): UsageGauges {
   const gauges = gaugesOf(metrics);
-  const stopping = new AbortController();
-  const loop = async (): Promise<void> => {
-    while (!stopping.signal.aborted) {
-      update(gauges, usage);
-      await clock.sleep(INTERVAL_MS, stopping.signal);
-    }
+  const step = (): Promise<void> => {
+    update(gauges, usage);
+    return Promise.resolve();
   };
-  const running = loop();
-  return {
-    stop: () => {
-      stopping.abort();
-      return running;
-    },
-  };
+  return new Task({ name: 'publishing the usage', clock, intervalMs: INTERVAL_MS, step }).start(logger);
 }
 
 type Gauges = Readonly<

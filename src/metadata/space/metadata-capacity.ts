@@ -17,7 +17,7 @@ import { METADATA_LOW_FRACTION as LOW } from '../../base/core/limits.ts';
 import type { Clock } from '../../base/platform/clock.ts';
 import type { Logger } from '../../base/platform/log.ts';
 import type { GaugeMetric, Metrics } from '../../base/platform/metrics.ts';
-import { supervise } from '../../base/platform/task.ts';
+import { supervise, Task } from '../../base/platform/task.ts';
 import { Barrier } from '../log/barrier.ts';
 
 const MIB = 1024 * 1024;
@@ -166,11 +166,9 @@ export class MetadataCapacity {
   }
 
   /** Looks until `signal` fires. */
-  async run(signal: AbortSignal): Promise<void> {
-    while (!signal.aborted) {
-      await this.look();
-      await this.#options.clock.sleep(LOOK_INTERVAL_MS, signal);
-    }
+  run(signal: AbortSignal): Promise<void> {
+    const schedule = { clock: this.#options.clock, signal, intervalMs: LOOK_INTERVAL_MS };
+    return new Task({ ...schedule, name: 'measuring the space for metadata', step: () => this.look() }).run();
   }
 
   get #wasRefused(): boolean {

@@ -11,9 +11,9 @@ import {
   SESSION_SECONDS_MAX,
   type RevokedSessionTable,
 } from '../../contracts/roles.ts';
-import { messageOf } from '../../base/core/errors.ts';
 import type { Clock } from '../../base/platform/clock.ts';
 import type { Logger } from '../../base/platform/log.ts';
+import { Task } from '../../base/platform/task.ts';
 import { REVOCATIONS } from '../records/kinds.ts';
 import { decoded, encodeRecord } from '../records/record-codec.ts';
 import { REVOCATION_CLOCK_SUBJECT } from '../subjects.ts';
@@ -78,15 +78,19 @@ export class RevokedSessions implements RevokedSessionTable {
   }
 
   /** Advances the revocation clock and removes old revocations until `signal` fires. */
-  async run(signal: AbortSignal): Promise<void> {
+  run(signal: AbortSignal): Promise<void> {
     const { clock, logger } = this.#parts;
-    for (;;) {
-      await clock.sleep(POLL_MS, signal);
-      if (signal.aborted) return;
-      await this.#expire().catch((error: unknown) => {
-        if (!signal.aborted) logger.warn('cannot remove old revocations yet', { reason: messageOf(error) });
-      });
-    }
+    return new Task({
+      name: 'removing old session revocations',
+      clock,
+      signal,
+      firstAfterMs: POLL_MS,
+      intervalMs: POLL_MS,
+      step: () => this.#expire(),
+      onFailure: (reason, isStopping) => {
+        if (!isStopping) logger.warn('cannot remove old revocations yet', { reason });
+      },
+    }).run();
   }
 
   async #expire(): Promise<void> {

@@ -7,6 +7,7 @@ import { messageOf } from '../../base/core/errors.ts';
 import { DAY_MS, type Clock } from '../../base/platform/clock.ts';
 import { systemFiles, type Files } from '../../base/platform/files.ts';
 import type { Logger } from '../../base/platform/log.ts';
+import { Task } from '../../base/platform/task.ts';
 import type { View } from './view.ts';
 
 /**
@@ -82,31 +83,41 @@ export class ViewMaintenance {
     await this.#checking;
   }
 
-  async #checkDaily(signal: AbortSignal): Promise<void> {
-    for (let pauseMs = this.#firstCheckMs; ; pauseMs = CHECK_INTERVAL_MS) {
-      await this.#parts.clock.sleep(pauseMs, signal);
-      if (signal.aborted) return;
-      if (!this.isRecentlyChecked) await this.check(signal);
-    }
+  #checkDaily(signal: AbortSignal): Promise<void> {
+    return new Task({
+      name: 'checking the metadata view',
+      clock: this.#parts.clock,
+      signal,
+      firstAfterMs: this.#firstCheckMs,
+      intervalMs: CHECK_INTERVAL_MS,
+      step: async () => {
+        if (!this.isRecentlyChecked) await this.check(signal);
+      },
+    }).run();
   }
 
   async #keepReserve(signal: AbortSignal): Promise<void> {
     const { view, viewReserveBytes = 0, clock, logger } = this.#parts;
     let hasFailed = false;
-    while (viewReserveBytes > 0 && !signal.aborted) {
-      try {
+    if (viewReserveBytes <= 0) return;
+    await new Task({
+      name: 'reserving space for the metadata view',
+      clock,
+      signal,
+      intervalMs: RESERVE_INTERVAL_MS,
+      step: async () => {
         const { totalBytes } = await systemFiles.statfs(dirname(view.path));
         await view.reserve(Math.min(viewReserveBytes, Math.floor(totalBytes * RESERVE_FRACTION_MAX)));
         hasFailed = false;
-      } catch (error) {
+      },
+      onFailure: (reason) => {
         if (!hasFailed)
           logger.warn('Cannot reserve disk space for the metadata view. Free some space on its disk.', {
-            reason: messageOf(error),
+            reason,
           });
         hasFailed = true;
-      }
-      await clock.sleep(RESERVE_INTERVAL_MS, signal);
-    }
+      },
+    }).run();
   }
 }
 
