@@ -85,7 +85,11 @@ export class SnapshotService {
       counter: () => ({ add: (_amount, { code }) => this.failures.push(code) }),
     };
     node.bench = new ServiceBench(parts);
-    node.scheduler = new SnapshotScheduler(parts, { clock: { sleep }, logger: silentLogger, metrics });
+    node.scheduler = new SnapshotScheduler(parts, {
+      clock: { sleep, nowMs: () => this.nowMs },
+      logger: silentLogger,
+      metrics,
+    });
     return node;
   }
 

@@ -15,6 +15,7 @@ import { messageOf } from '../../base/core/errors.ts';
 import { DAY_MS, type Clock } from '../../base/platform/clock.ts';
 import type { Logger } from '../../base/platform/log.ts';
 import type { CounterMetric, Metrics } from '../../base/platform/metrics.ts';
+import { Task } from '../../base/platform/task.ts';
 import { isRefusal } from '../../s3/service/access/current-view.ts';
 import { definedFields, invalidRequest, type ServiceParts } from '../../s3/service/handler.ts';
 import { operatorCaller, tenantCaller, type SnapshotCaller } from '../../s3/service/snapshots/caller.ts';
@@ -36,7 +37,7 @@ const DELETIONS_PER_RUN_MAX = 100;
 const RUN_SESSION_SECONDS = 3_600;
 
 interface SchedulerRuntime {
-  readonly clock: Pick<Clock, 'sleep'>;
+  readonly clock: Clock;
   readonly logger: Logger;
   readonly metrics: Metrics;
 }
@@ -58,7 +59,7 @@ export class SnapshotScheduler {
   readonly #runtime: SchedulerRuntime;
   readonly #failures: CounterMetric;
   readonly #stopping = new AbortController();
-  readonly #running: Promise<void>;
+  readonly #task: Task;
 
   constructor(parts: ServiceParts, runtime: SchedulerRuntime) {
     this.#parts = parts;
@@ -69,24 +70,21 @@ export class SnapshotScheduler {
       'Runs of snapshot schedules that failed on this node, completely or in part, by error code',
       ['code'],
     );
-    this.#running = this.#loop();
+    this.#task = new Task({
+      name: 'running snapshot schedules',
+      clock: runtime.clock,
+      firstAfterMs: CHECK_INTERVAL_MS,
+      step: () =>
+        this.#runDue().catch((error: unknown) => {
+          this.#report(s3ErrorOf(error).code, { reason: messageOf(error) });
+          return CHECK_INTERVAL_MS;
+        }),
+    }).start(runtime.logger);
   }
 
   stop(): Promise<void> {
     this.#stopping.abort();
-    return this.#running;
-  }
-
-  async #loop(): Promise<void> {
-    const { signal } = this.#stopping;
-    for (let pauseMs = CHECK_INTERVAL_MS; ;) {
-      await this.#runtime.clock.sleep(pauseMs, signal);
-      if (signal.aborted) return;
-      pauseMs = await this.#runDue().catch((error: unknown) => {
-        this.#report(s3ErrorOf(error).code, { reason: messageOf(error) });
-        return CHECK_INTERVAL_MS;
-      });
-    }
+    return this.#task.stop();
   }
 
   /** Returns the pause before the next check. */
@@ -206,6 +204,7 @@ export class SnapshotScheduler {
 
   #report(code: string, fields: Readonly<Record<string, unknown>>): void {
     this.#failures.add(1, { code });
+    this.#task.noteFailure(code);
     this.#runtime.logger.warn('a snapshot schedule failed', { code, ...fields });
   }
 }

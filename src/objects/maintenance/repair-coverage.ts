@@ -8,9 +8,9 @@
 
 import { messageOf } from '../../base/core/errors.ts';
 import type { WriteId } from '../../base/core/ids.ts';
-import { untilTickMs, type Clock } from '../../base/platform/clock.ts';
+import type { Clock } from '../../base/platform/clock.ts';
 import type { Logger } from '../../base/platform/log.ts';
-import { supervise } from '../../base/platform/task.ts';
+import { supervise, Task } from '../../base/platform/task.ts';
 import type { SweepReport } from './repair-sweep.ts';
 
 const TICK_MS = 500;
@@ -106,15 +106,23 @@ export class SweepCoverage {
   }
 
   async #run(): Promise<void> {
-    const { signal } = this.#stopping;
-    while (this.#parts.isRepairEnabled) {
-      await this.#parts.clock.sleep(untilTickMs(this.#parts.clock, TICK_MS), signal);
-      if (signal.aborted) return;
+    if (!this.#parts.isRepairEnabled) return;
+    const step = (): Promise<void> => {
       this.#noticeAbsence();
       if (!this.#wasObstructed) this.#retryIfDue();
       if (this.#isJournalDue())
         supervise(this.#askJournal(), this.#parts.logger, 'reading the repair journal');
-    }
+      return Promise.resolve();
+    };
+    await new Task({
+      name: 'scheduling repair sweeps',
+      clock: this.#parts.clock,
+      signal: this.#stopping.signal,
+      firstAfterMs: TICK_MS,
+      intervalMs: TICK_MS,
+      sharedTickMs: TICK_MS,
+      step,
+    }).run();
   }
 
   #isJournalDue(): boolean {

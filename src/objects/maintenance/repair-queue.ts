@@ -10,7 +10,7 @@
 import { errorCodeOf, messageOf } from '../../base/core/errors.ts';
 import type { WriteId } from '../../base/core/ids.ts';
 import type { QueuedRepair } from '../../metadata/metadata-store.ts';
-import { settled, supervise } from '../../base/platform/task.ts';
+import { AT_ONCE, settled, supervise, Task } from '../../base/platform/task.ts';
 import type { MaintenanceContext } from './maintenance-context.ts';
 import { LargeRecordRepair } from './large-record-repair.ts';
 import type { ShardRepairer } from './shard-repairer.ts';
@@ -90,10 +90,16 @@ export class RepairQueue {
     this.hurry();
   }
 
-  async #work(records: LargeRecordRepair): Promise<void> {
+  #work(records: LargeRecordRepair): Promise<void> {
     const { clock, logger, metadata } = this.#context;
-    while (!this.#isStopping()) {
-      try {
+    return new Task({
+      name: 'repairing from the journal',
+      clock,
+      // Node.js warns if more than ten listeners share a signal.
+      signal: AbortSignal.any([this.#stopping]),
+      intervalMs: AT_ONCE,
+      retryMs: RETRY_MS,
+      step: async () => {
         const next = metadata.nextRepair(WAIT_MS);
         const queued = await this.#unlessStopping(next);
         // A worker that is told to stop does not wait for the journal. What is handed out meanwhile goes
@@ -104,12 +110,11 @@ export class RepairQueue {
             'the journal hands it out again',
           );
         else await this.#process(queued, records);
-      } catch (error) {
-        if (this.#isStopping()) return;
-        logger.debug('the repair journal does not answer', { reason: messageOf(error) });
-        await clock.sleep(RETRY_MS, this.#stopping);
-      }
-    }
+      },
+      onFailure: (reason, isStopping) => {
+        if (!isStopping) logger.debug('the repair journal does not answer', { reason });
+      },
+    }).run();
   }
 
   async #process(queued: QueuedRepair, records: LargeRecordRepair): Promise<void> {
@@ -174,10 +179,6 @@ export class RepairQueue {
     } finally {
       this.#stopping.removeEventListener('abort', stop);
     }
-  }
-
-  #isStopping(): boolean {
-    return this.#stopping.aborted;
   }
 }
 
