@@ -8,7 +8,7 @@ import type { ClusterRecord } from '../../contracts/cluster-record.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import { settledWithin } from '../../base/platform/clock.ts';
 import { systemFiles } from '../../base/platform/files.ts';
-import { supervise } from '../../base/platform/task.ts';
+import { supervise, Task } from '../../base/platform/task.ts';
 import { DiskCipher } from '../../storage/disks/disk-cipher.ts';
 import { deviceOf } from '../../storage/disks/disk-probe.ts';
 import { encryptNodeKey } from './history/disk-description.ts';
@@ -72,24 +72,22 @@ export async function startDiskMetadata(plan: DiskMetadataPlan, runtime: Runtime
     home: { path: directory.metadata, device: deviceOf(await systemFiles.identityOf(directory.metadata)) },
   });
   const updates = new Set<Promise<void>>();
-  const run = async (): Promise<void> => {
-    while (!stopping.signal.aborted) {
-      const update = histories.update().finally(() => updates.delete(update));
-      updates.add(update);
-      supervise(update, logger, 'describing the disks');
-      await settledWithin(clock, tickMs / 4, update);
-      mirrors.tick();
-      currentMirrors = mirrors.status?.disks ?? [];
-      await clock.sleep(tickMs, stopping.signal);
-    }
+  const step = async (): Promise<void> => {
+    const update = histories.update().finally(() => updates.delete(update));
+    updates.add(update);
+    supervise(update, logger, 'describing the disks');
+    await settledWithin(clock, tickMs / 4, update);
+    mirrors.tick();
+    currentMirrors = mirrors.status?.disks ?? [];
   };
-  const running = run();
-  supervise(running, logger, 'keeping the metadata on the disks');
+  const task = new Task({ name: 'keeping the metadata on the disks', clock, intervalMs: tickMs, step }).start(
+    logger,
+  );
   const stop = async (): Promise<void> => {
     if (!stopping.signal.aborted) await completeMirrors(mirrors, metadata, runtime);
     const wasRunning = !stopping.signal.aborted;
     stopping.abort();
-    await running;
+    await task.stop();
     if (wasRunning) currentMirrors = mirrors.status?.disks ?? [];
     const lastUpdate = Promise.allSettled(updates).then(() => histories.update());
     await Promise.all([mirrors.stop(), settledWithin(clock, STOP_WAIT_MS, lastUpdate)]);

@@ -6,7 +6,7 @@ import { Barrier } from '../../metadata/log/barrier.ts';
 import { settledWithin, type Clock } from '../../base/platform/clock.ts';
 import type { Logger } from '../../base/platform/log.ts';
 import type { GaugeMetric, Metrics } from '../../base/platform/metrics.ts';
-import { supervise } from '../../base/platform/task.ts';
+import { supervise, Task } from '../../base/platform/task.ts';
 import { membersOf, observeNode, type AskNode } from './observe.ts';
 import { healthOf, type Health, type Membership } from './verdict.ts';
 
@@ -34,14 +34,13 @@ export class HealthMonitor {
   readonly #parts: MonitorParts;
   /** Concurrent callers share one round of questions. */
   readonly #rounds = new Barrier(() => this.#round());
-  readonly #stopping = new AbortController();
   readonly #tolerated: GaugeMetric;
   readonly #toleratedMax: GaugeMetric;
   readonly #caughtUp: GaugeMetric;
   readonly #unreachable: GaugeMetric;
   readonly #lost: GaugeMetric;
   readonly #unavailable: GaugeMetric;
-  readonly #running: Promise<void>;
+  readonly #task: Task;
   readonly #stopRefreshing: (() => void) | undefined;
   #scrapedMs = -Infinity;
   #judgedMs = -Infinity;
@@ -76,8 +75,7 @@ export class HealthMonitor {
     );
     this.#publish({ caught_up: false });
     this.#stopRefreshing = metrics.beforeRender?.(() => this.#noteScrape());
-    this.#running = this.#run();
-    supervise(this.#running, logger, 'monitoring the health of the cluster');
+    this.#task = this.#createTask().start(logger);
   }
 
   /** The verdict from reports that were requested after this call. */
@@ -86,9 +84,8 @@ export class HealthMonitor {
   }
 
   async stop(): Promise<void> {
-    this.#stopping.abort();
     this.#stopRefreshing?.();
-    await this.#running;
+    await this.#task.stop();
   }
 
   get #isScraped(): boolean {
@@ -107,15 +104,20 @@ export class HealthMonitor {
     return this.#resumed;
   }
 
-  async #run(): Promise<void> {
+  #createTask(): Task {
     const { clock, configured, membership } = this.#parts;
-    const { signal } = this.#stopping;
-    for (;;) {
-      const nodes = membersOf(configured, membership()).length;
-      await clock.sleep(Math.max(INTERVAL_MIN_MS, nodes * INTERVAL_PER_NODE_MS), signal);
-      if (signal.aborted) return;
+    const intervalMs = (): number =>
+      Math.max(INTERVAL_MIN_MS, membersOf(configured, membership()).length * INTERVAL_PER_NODE_MS);
+    const step = async (): Promise<void> => {
       if (this.#isScraped) await this.health();
-    }
+    };
+    return new Task({
+      name: 'monitoring the health of the cluster',
+      clock,
+      firstAfterMs: intervalMs(),
+      intervalMs,
+      step,
+    });
   }
 
   async #round(): Promise<Health> {

@@ -17,7 +17,7 @@ import type { Clock } from '../../base/platform/clock.ts';
 import type { Logger } from '../../base/platform/log.ts';
 import { PRIVATE_MODE, replaceFile } from '../../base/platform/atomic-file.ts';
 import { backoffMs, type Random } from '../../base/platform/random.ts';
-import { supervise } from '../../base/platform/task.ts';
+import { AT_ONCE, supervise, Task } from '../../base/platform/task.ts';
 import { SILENCE_MAX_MS, ProgressWatchdog } from './progress-watchdog.ts';
 import { greetingAt } from './port-probes.ts';
 import { currentActivityIn, tailOf } from './log-tail.ts';
@@ -160,21 +160,23 @@ export class NatsSupervisor {
     this.#child?.kill('SIGHUP');
   }
 
-  async #guard(): Promise<void> {
+  #guard(): Promise<void> {
     const { clock, random, logger } = this.#options;
     let attempt = 0;
-    while (!this.#stopping.signal.aborted) {
+    const step = async (task: Task): Promise<number> => {
       const startedMs = clock.monotonicMs();
       const ending = await this.#runOnce().catch((error: unknown) => messageOf(error));
-      if (this.#isStopping()) return;
+      if (this.#isStopping()) return AT_ONCE;
+      task.noteFailure(ending);
       this.#exits += 1;
       this.#lastEnding = ending;
       attempt = clock.monotonicMs() - startedMs > HEALTHY_UPTIME_MS ? 0 : attempt + 1;
       const { least, base, max } = RESTART_DELAY_MS;
       const delayMs = least + backoffMs(random, attempt, base, max);
       logger.error('nats-server exited; restarting it', { ending, delayMs, output: await this.#logTail() });
-      await clock.sleep(delayMs, this.#stopping.signal);
-    }
+      return delayMs;
+    };
+    return new Task({ name: 'watching nats-server', clock, signal: this.#stopping.signal, step }).run();
   }
 
   /** Runs the server until it ends; resolves with how. */

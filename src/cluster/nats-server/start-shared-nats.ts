@@ -7,7 +7,7 @@ import type { Runtime } from '../../contracts/config/node-settings.ts';
 import type { SharedNatsSettings } from '../../contracts/config/shared-nats-settings.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import { loginOf } from './start-bus.ts';
-import { supervise } from '../../base/platform/task.ts';
+import { Task } from '../../base/platform/task.ts';
 
 interface SharedNatsPlan {
   readonly bus: Bus;
@@ -33,15 +33,13 @@ export function startSharedNats(
   let failedChecks = 0;
   // On the cluster's own NATS system, a node that is cut off receives no requests. Here it still would.
   const checkMetadata = async (): Promise<void> => {
-    while (!stopping.signal.aborted) {
-      const status = await metadata
-        .status()
-        .catch((error: unknown) => logger.debug('no metadata status', { error }));
-      failedChecks = status?.reachable === true ? 0 : failedChecks + 1;
-      await clock.sleep(METADATA_CHECK_MS, stopping.signal);
-    }
+    const status = await metadata
+      .status()
+      .catch((error: unknown) => logger.debug('no metadata status', { error }));
+    failedChecks = status?.reachable === true ? 0 : failedChecks + 1;
   };
-  supervise(checkMetadata(), logger, 'checking the metadata');
+  const schedule = { clock, signal: stopping.signal, intervalMs: METADATA_CHECK_MS };
+  new Task({ ...schedule, name: 'checking the metadata', step: checkMetadata }).start(logger);
   const cannotServe = (): string | undefined =>
     failedChecks >= FAILED_CHECKS_MAX ? 'it cannot reach the metadata' : service.cannotServe?.();
   const system = new SharedSystem({

@@ -13,7 +13,7 @@ import { messageOf } from '../../base/core/errors.ts';
 import type { NodeId, WriteId } from '../../base/core/ids.ts';
 import { settledWithin } from '../../base/platform/clock.ts';
 import type { Metrics } from '../../base/platform/metrics.ts';
-import { supervise } from '../../base/platform/task.ts';
+import { Task } from '../../base/platform/task.ts';
 import { obstacleOf, workersOf, type Observation } from './cluster-checks.ts';
 import type { Amount, CodeCensus } from './code-census.ts';
 import { CodeCounter, type CounterParts } from './code-counter.ts';
@@ -73,14 +73,13 @@ export class Reencoder {
   readonly #counter: CodeCounter;
   readonly #estimate = new ProgressEstimate();
   readonly #metrics: ReencodingMetrics;
-  readonly #running: Promise<void>;
+  readonly #ticks: Task;
   #observed: { readonly observation: Observation; readonly atMs: number } | undefined;
   /** The count or pass that is under way. */
   #task: { readonly ended: Promise<void>; readonly abort: AbortController; readonly job: Job } | undefined;
   #lastPass: { readonly plan: Plan; readonly endedMs: number } | undefined;
   #lastProgress = { bytes: 0, atMs: -Infinity };
   #retryMs = RETRY_MIN_MS;
-  #waking = new AbortController();
   #failure: string | undefined;
   #hasSeenWork = false;
   /** The last tick began with the job done. */
@@ -91,8 +90,13 @@ export class Reencoder {
     this.#parts = parts;
     this.#counter = new CodeCounter(parts, this.#stopping.signal);
     this.#metrics = new ReencodingMetrics(parts.metrics);
-    this.#running = this.#run();
-    supervise(this.#running, parts.objects.logger, 're-encoding');
+    this.#ticks = new Task({
+      name: 're-encoding',
+      clock: parts.clock,
+      step: () => this.#step(),
+      progress: () => this.progress?.state,
+    });
+    this.#ticks.start(parts.objects.logger);
   }
 
   /** Undefined without a job. */
@@ -131,13 +135,12 @@ export class Reencoder {
 
   /** Call it when the job may have changed. */
   wake(): void {
-    this.#waking.abort();
+    this.#ticks.wake();
   }
 
   async stop(): Promise<void> {
     this.#stopping.abort();
-    this.wake();
-    await this.#running;
+    await this.#ticks.stop();
     await Promise.all([this.#task?.ended, this.#counter.idle()]);
     this.#counter.close();
   }
@@ -163,24 +166,26 @@ export class Reencoder {
     return metadata.viewProblem === undefined && metadata.blobs.complete;
   }
 
-  async #run(): Promise<void> {
-    const { clock, objects } = this.#parts;
-    const { signal } = this.#stopping;
-    while (!signal.aborted) {
-      this.#waking = new AbortController();
-      let isIdle = false;
-      try {
-        const job = this.#parts.job();
-        if (job !== undefined) await this.#tick(job);
-        const { progress } = this;
-        this.#metrics.publish(progress);
-        isIdle = progress === undefined || (progress.state === 'done' && this.#hasFinished);
-      } catch (error) {
-        objects.logger.warn('re-encoding was interrupted', { reason: messageOf(error) });
-        await clock.sleep(OBSERVE_INTERVAL_MS, signal);
-      }
-      await clock.sleep(isIdle ? IDLE_TICK_MS : TICK_MS, this.#waking.signal);
+  /** Resolves with the pause before the next tick. */
+  async #step(): Promise<number> {
+    try {
+      const job = this.#parts.job();
+      if (job !== undefined) await this.#tick(job);
+      const { progress } = this;
+      this.#metrics.publish(progress);
+      const isIdle = progress === undefined || (progress.state === 'done' && this.#hasFinished);
+      return isIdle ? IDLE_TICK_MS : TICK_MS;
+    } catch (error) {
+      await this.#pauseAfter(error);
+      return TICK_MS;
     }
+  }
+
+  #pauseAfter(error: unknown): Promise<void> {
+    const { clock, objects } = this.#parts;
+    this.#ticks.noteFailure(messageOf(error));
+    objects.logger.warn('re-encoding was interrupted', { reason: messageOf(error) });
+    return clock.sleep(OBSERVE_INTERVAL_MS, this.#stopping.signal);
   }
 
   async #tick(job: Job): Promise<void> {
@@ -260,13 +265,11 @@ export class Reencoder {
   }
 
   #begin(job: Job, work: (signal: AbortSignal) => Promise<void>): void {
-    const { clock, objects } = this.#parts;
     const abort = new AbortController();
     const ended = work(AbortSignal.any([abort.signal, this.#stopping.signal]))
       .catch((error: unknown) => {
         this.#failure = `The scan of the metadata failed: ${messageOf(error)}`;
-        objects.logger.warn('re-encoding was interrupted', { reason: messageOf(error) });
-        return clock.sleep(OBSERVE_INTERVAL_MS, this.#stopping.signal);
+        return this.#pauseAfter(error);
       })
       .finally(() => (this.#task = undefined));
     this.#task = { ended, abort, job };
