@@ -40,7 +40,7 @@ import type { Clock } from '../../base/platform/clock.ts';
 import type { Logger } from '../../base/platform/log.ts';
 import type { CounterMetric, Metrics } from '../../base/platform/metrics.ts';
 import type { Random } from '../../base/platform/random.ts';
-import { supervise } from '../../base/platform/task.ts';
+import { AT_ONCE, supervise, Task } from '../../base/platform/task.ts';
 import { notifiedAt, wasNotifiedAfter } from './bucket-history.ts';
 import {
   accountEventSubject,
@@ -104,7 +104,7 @@ export class EventPublisher {
   readonly #stopping = new AbortController();
   readonly #published: CounterMetric;
   readonly #missed: CounterMetric;
-  #running: Promise<void> = Promise.resolve();
+  #task: Task | undefined;
   #endsWithStream = false;
 
   constructor(parts: EventPublisherParts) {
@@ -123,8 +123,22 @@ export class EventPublisher {
   }
 
   start(): void {
-    this.#running = this.#run();
-    supervise(this.#running, this.#parts.logger, 'publishing events');
+    const { clock, logger, lease } = this.#parts;
+    const { signal } = this.#stopping;
+    this.#task = new Task({
+      name: 'publishing events',
+      clock,
+      signal,
+      intervalMs: AT_ONCE,
+      retryMs: AFTER_FAILURE_MS,
+      step: async (task) => {
+        const position = await task.whenChosen(lease.take(signal, (known) => this.#isIdle(known)));
+        if (position !== undefined) await this.#serve(position);
+      },
+      onFailure: (reason, isStopping) => {
+        if (!isStopping) logger.warn('publishing events was interrupted', { reason });
+      },
+    }).start(logger);
   }
 
   /**
@@ -138,22 +152,7 @@ export class EventPublisher {
 
   async stop(): Promise<void> {
     this.#stopping.abort();
-    await this.#running;
-  }
-
-  async #run(): Promise<void> {
-    const { clock, logger, lease } = this.#parts;
-    const { signal } = this.#stopping;
-    while (!this.#isStopping()) {
-      try {
-        const position = await lease.take(signal, (known) => this.#isIdle(known));
-        if (position !== undefined) await this.#serve(position);
-      } catch (error) {
-        if (!this.#isStopping())
-          logger.warn('publishing events was interrupted', { reason: messageOf(error) });
-        await clock.sleep(AFTER_FAILURE_MS, signal);
-      }
-    }
+    await this.#task?.stop();
   }
 
   #isStopping(): boolean {

@@ -4,7 +4,7 @@ import { messageOf } from '../../base/core/errors.ts';
 import type { Clock } from '../../base/platform/clock.ts';
 import type { Logger } from '../../base/platform/log.ts';
 import type { GaugeMetric, Metrics } from '../../base/platform/metrics.ts';
-import { supervise } from '../../base/platform/task.ts';
+import { Task } from '../../base/platform/task.ts';
 import type { VaultServer } from './vault-server.ts';
 
 const CHECK_INTERVAL_MS = 15_000;
@@ -43,7 +43,9 @@ export class VaultHealth {
   }
 
   start(): void {
-    supervise(this.#run(), this.#parts.logger, 'checking Vault');
+    const { clock, logger } = this.#parts;
+    const schedule = { clock, signal: this.#stopping.signal, intervalMs: CHECK_INTERVAL_MS };
+    new Task({ ...schedule, name: 'checking Vault', step: (task) => this.#check(task) }).start(logger);
   }
 
   stop(): void {
@@ -63,17 +65,13 @@ export class VaultHealth {
     this.#publish();
   }
 
-  async #run(): Promise<void> {
-    const { server, clock } = this.#parts;
-    const { signal } = this.#stopping;
-    while (!signal.aborted) {
-      const problem = await server.checkHealth();
-      // The outage that made requests fail is over.
-      if (problem === undefined && this.#checkProblem !== undefined) this.#failure = undefined;
-      this.#checkProblem = problem;
-      this.#publish();
-      await clock.sleep(CHECK_INTERVAL_MS, signal);
-    }
+  async #check(task: Task): Promise<void> {
+    const problem = await this.#parts.server.checkHealth();
+    if (problem !== undefined) task.noteFailure(problem);
+    // The outage that made requests fail is over.
+    else if (this.#checkProblem !== undefined) this.#failure = undefined;
+    this.#checkProblem = problem;
+    this.#publish();
   }
 
   #publish(): void {

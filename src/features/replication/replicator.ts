@@ -10,7 +10,7 @@
 import { messageOf } from '../../base/core/errors.ts';
 import { LEASE_RENEW_MS, type LeaderLease } from '../events/leader-lease.ts';
 import { untilTickMs } from '../../base/platform/clock.ts';
-import { supervise } from '../../base/platform/task.ts';
+import { AT_ONCE, supervise, Task } from '../../base/platform/task.ts';
 import { LeaderTerm, type LeaderTermParts } from './leader-term.ts';
 import type { StatusReport } from './status/status-report.ts';
 
@@ -27,7 +27,7 @@ export class Replicator {
   readonly #stopping = new AbortController();
   #term: LeaderTerm | undefined;
   #hasRules = false;
-  #running: Promise<void> = Promise.resolve();
+  #task: Task | undefined;
 
   constructor(parts: ReplicatorParts) {
     this.#parts = parts;
@@ -40,14 +40,21 @@ export class Replicator {
 
   start(): void {
     supervise(this.#findRules(), this.#parts.logger, 'reading the replication rules');
-    this.#running = this.#run();
-    supervise(this.#running, this.#parts.logger, 'replication');
+    const { clock, logger } = this.#parts;
+    this.#task = new Task({
+      name: 'replication',
+      clock,
+      signal: this.#stopping.signal,
+      step: (task) => this.#step(task),
+      retryMs: AFTER_FAILURE_MS,
+      onFailure: (reason) => logger.warn('replication was interrupted', { reason }),
+    }).start(logger);
   }
 
   async stop(): Promise<void> {
     this.#stopping.abort();
     this.#term?.abort();
-    await this.#running;
+    await this.#task?.stop();
   }
 
   /** Rules whose sites were all removed still need a leader, who counts their versions as excluded. */
@@ -67,25 +74,15 @@ export class Replicator {
     }
   }
 
-  async #run(): Promise<void> {
-    const { clock, logger, lease, sites, report } = this.#parts;
-    const { signal } = this.#stopping;
-    while (!signal.aborted) {
-      try {
-        const current = await sites.refresh();
-        // A cluster that does not replicate holds no lease.
-        if (current.length === 0 && !this.#hasRules) {
-          await clock.sleep(untilTickMs(clock, SITES_POLL_MS), signal);
-          continue;
-        }
-        report.follow(current);
-        const position = await lease.take(signal);
-        if (position !== undefined) await this.#lead(position.sequence);
-      } catch (error) {
-        logger.warn('replication was interrupted', { reason: messageOf(error) });
-        await clock.sleep(AFTER_FAILURE_MS, signal);
-      }
-    }
+  async #step(task: Task): Promise<number> {
+    const { clock, lease, sites, report } = this.#parts;
+    const current = await sites.refresh();
+    // A cluster that does not replicate holds no lease.
+    if (current.length === 0 && !this.#hasRules) return untilTickMs(clock, SITES_POLL_MS);
+    report.follow(current);
+    const position = await task.whenChosen(lease.take(this.#stopping.signal));
+    if (position !== undefined) await this.#lead(position.sequence);
+    return AT_ONCE;
   }
 
   async #lead(verifiedRequest: number): Promise<void> {

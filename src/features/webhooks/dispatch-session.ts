@@ -12,7 +12,7 @@ import { StreamTail, type TailBatch, type TailPosition } from '../../net/bus/jet
 import type { WebhookTable } from '../../contracts/webhooks.ts';
 import { messageOf } from '../../base/core/errors.ts';
 import { Barrier } from '../../metadata/log/barrier.ts';
-import { untilTickMs } from '../../base/platform/clock.ts';
+import { Task } from '../../base/platform/task.ts';
 import { enforceLimits } from './backlog-limits.ts';
 import { addressOf, BACKLOG_STREAM, BACKLOG_SUBJECTS, queuedEventOf } from './backlog-stream.ts';
 import { WebhookSender, type SenderParts } from './webhook-sender.ts';
@@ -74,10 +74,15 @@ export class DispatchSession {
       this.#ending.abort();
       await Promise.all([tail.stop(), ...[...this.#senders.values()].map((sender) => sender.stop())]);
     });
-    while (!ended.aborted) {
-      await this.#upkeep().catch((error: unknown) => this.#report(error));
-      await clock.sleep(untilTickMs(clock, UPKEEP_INTERVAL_MS), ended);
-    }
+    await new Task({
+      name: 'updating the webhook backlogs',
+      clock,
+      signal: ended,
+      intervalMs: UPKEEP_INTERVAL_MS,
+      sharedTickMs: UPKEEP_INTERVAL_MS,
+      step: () => this.#upkeep(),
+      onFailure: (reason) => this.#report(reason),
+    }).run();
     await Promise.all([stopping, following]);
     metrics.setBacklogs([]);
   }

@@ -6,7 +6,7 @@
 import { messageOf } from '../../base/core/errors.ts';
 import { LEASE_RENEW_MS, type LeaderLease } from '../events/leader-lease.ts';
 import { untilTickMs } from '../../base/platform/clock.ts';
-import { supervise } from '../../base/platform/task.ts';
+import { Task, type TaskOptions } from '../../base/platform/task.ts';
 import { DispatchSession, type SessionParts } from './dispatch-session.ts';
 
 /** The key of the lease in the KV bucket `s3_events`. */
@@ -23,32 +23,35 @@ export interface DispatcherParts extends SessionParts {
 export class WebhookDispatcher {
   readonly #parts: DispatcherParts;
   readonly #stopping = new AbortController();
-  #running: Promise<void> = Promise.resolve();
+  #task: Task | undefined;
+  #hasSeenWebhook = false;
 
   constructor(parts: DispatcherParts) {
     this.#parts = parts;
   }
 
   start(): void {
-    this.#running = this.#run(this.#stopping.signal);
-    supervise(this.#running, this.#parts.logger, 'delivering to webhooks');
+    const { signal } = this.#stopping;
+    this.#task = this.#taskOf('holding the webhook lease', signal, (task) => this.#lead(task, signal));
+    this.#task.start(this.#parts.logger);
   }
 
   async stop(): Promise<void> {
     this.#stopping.abort();
-    await this.#running;
+    await this.#task?.stop();
   }
 
-  async #run(signal: AbortSignal): Promise<void> {
+  async #lead(task: Task, signal: AbortSignal): Promise<number | undefined> {
     const { clock, lease } = this.#parts;
-    while (!signal.aborted && this.#isIdle()) await clock.sleep(untilTickMs(clock, IDLE_POLL_MS), signal);
-    await this.#repeat(signal, async () => {
-      if ((await lease.take(signal, () => this.#isIdle())) === undefined) return;
-      const term = new AbortController();
-      const renewing = this.#renew(signal).finally(() => term.abort());
-      await this.#repeat(term.signal, () => new DispatchSession(this.#parts).run(term.signal));
-      await renewing;
-    });
+    this.#hasSeenWebhook ||= !this.#isIdle();
+    if (!this.#hasSeenWebhook) return untilTickMs(clock, IDLE_POLL_MS);
+    if ((await task.whenChosen(lease.take(signal, () => this.#isIdle()))) === undefined) return undefined;
+    const term = new AbortController();
+    const renewing = this.#renew(signal).finally(() => term.abort());
+    const deliver = (): Promise<void> => new DispatchSession(this.#parts).run(term.signal);
+    await this.#taskOf('delivering to webhooks', term.signal, deliver).run();
+    await renewing;
+    return undefined;
   }
 
   #isIdle(): boolean {
@@ -69,15 +72,11 @@ export class WebhookDispatcher {
     }
   }
 
-  async #repeat(signal: AbortSignal, work: () => Promise<void>): Promise<void> {
+  #taskOf(name: string, signal: AbortSignal, step: TaskOptions['step']): Task {
     const { clock, logger } = this.#parts;
-    const interrupted = (error: unknown): void => {
-      if (!signal.aborted)
-        logger.warn('delivering to webhooks was interrupted', { reason: messageOf(error) });
+    const onFailure = (reason: string, isStopping: boolean): void => {
+      if (!isStopping) logger.warn('delivering to webhooks was interrupted', { reason });
     };
-    while (!signal.aborted) {
-      await work().catch(interrupted);
-      await clock.sleep(AFTER_FAILURE_MS, signal);
-    }
+    return new Task({ name, clock, signal, step, intervalMs: AFTER_FAILURE_MS, onFailure });
   }
 }

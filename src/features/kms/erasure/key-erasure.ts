@@ -14,7 +14,7 @@ import type { DeletedKeys, KeyErasureSteps } from '../../../metadata/space/key-e
 import { settledWithin, type Clock } from '../../../base/platform/clock.ts';
 import type { Logger } from '../../../base/platform/log.ts';
 import type { GaugeMetric, Metrics } from '../../../base/platform/metrics.ts';
-import { supervise } from '../../../base/platform/task.ts';
+import { Task } from '../../../base/platform/task.ts';
 import { FileErasure, type ErasedDirectories, type Remainder } from './file-erasure.ts';
 import { StreamErasure } from './stream-erasure.ts';
 
@@ -56,6 +56,7 @@ interface Observation {
 export class KeyErasure {
   readonly #parts: KeyErasureParts;
   readonly #stopping = new AbortController();
+  #task: Task | undefined;
   readonly #files: FileErasure;
   readonly #stream: StreamErasure;
   readonly #gauge: GaugeMetric;
@@ -76,7 +77,14 @@ export class KeyErasure {
   }
 
   start(): void {
-    supervise(this.#run(), this.#parts.logger, 'erasing deleted KMS keys');
+    this.#task = new Task({
+      name: 'erasing deleted KMS keys',
+      clock: this.#parts.clock,
+      signal: this.#stopping.signal,
+      firstAfterMs: TICK_MS,
+      intervalMs: TICK_MS,
+      step: () => this.#pass({ onlyIfDue: true }),
+    }).start(this.#parts.logger);
   }
 
   async stop(): Promise<void> {
@@ -101,20 +109,12 @@ export class KeyErasure {
       .map(({ text }) => text.slice(0, REPORTED_CHARACTERS_MAX));
   }
 
-  async #run(): Promise<void> {
-    const { signal } = this.#stopping;
-    for (;;) {
-      await this.#parts.clock.sleep(TICK_MS, signal);
-      if (signal.aborted) return;
-      await this.#pass({ onlyIfDue: true });
-    }
-  }
-
   #pass({ onlyIfDue = false } = {}): Promise<void> {
     this.#passing ??= this.#erase(onlyIfDue)
       .catch((error: unknown) => {
         if (this.#stopping.signal.aborted) return;
         this.#last = undefined;
+        this.#task?.noteFailure(messageOf(error));
         this.#parts.logger.warn('Cannot check for secrets of deleted KMS keys', { reason: messageOf(error) });
       })
       .finally(() => {

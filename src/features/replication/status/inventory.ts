@@ -10,6 +10,7 @@ import { assert } from '../../../base/core/assert.ts';
 import { messageOf } from '../../../base/core/errors.ts';
 import { settledWithin, type Clock } from '../../../base/platform/clock.ts';
 import type { Logger } from '../../../base/platform/log.ts';
+import { Task } from '../../../base/platform/task.ts';
 import type { ReplicationSites } from '../sites/replication-sites.ts';
 import type { ScanOptions, VersionReader } from '../version-reader.ts';
 import { countState, mergeCounts, type SiteCounts } from './counts.ts';
@@ -132,15 +133,16 @@ export class Inventory {
   }
 
   /** Counts in the background until `signal` fires. */
-  async run(signal: AbortSignal): Promise<void> {
+  run(signal: AbortSignal): Promise<void> {
     const { clock } = this.#parts;
-    while (!signal.aborted) {
+    const step = async (): Promise<number> => {
       const startMs = clock.monotonicMs();
       const hasCounted = await this.#countNext();
       const factor = this.isComplete ? RECOUNT_REST_FACTOR : FIRST_SCAN_REST_FACTOR;
       const restMs = Math.min(IDLE_MS, (clock.monotonicMs() - startMs) * factor);
-      await clock.sleep(hasCounted ? restMs : IDLE_MS, signal);
-    }
+      return hasCounted ? restMs : IDLE_MS;
+    };
+    return new Task({ name: 'counting the versions to replicate', clock, signal, step }).run();
   }
 
   /**
