@@ -36,7 +36,7 @@ export type { ListEntry, ListPage, ListQuery } from './view/listing.ts';
 export type { PartPage, UploadAddress, UploadEntry, UploadPage, UploadQuery } from './view/upload-listing.ts';
 export type { ListedVersion, VersionEntry, VersionPage, VersionQuery } from './view/version-listing.ts';
 
-/** What `objects/` and `buckets/` may ask. */
+/** The operations that `objects/` and `buckets/` may use. */
 export type MetadataStore = Pick<
   StreamMetadata,
   | 'objects'

@@ -41,27 +41,27 @@ export interface MetadataOptions
   readonly believesLeader?: boolean;
   /** Directory of the view; belongs to this process alone. */
   readonly directory: string;
-  /** How it is known that the server syncs every write. */
+  /** The evidence that the server syncs every write. */
   readonly durability: Durability;
   readonly lines?: ViewTransport;
   readonly metrics: Metrics;
   /**
-   * What streams may take on each NATS server before new objects are refused; the servers take `reserveOf` it
-   * more. Default: not known.
+   * The storage that streams may use on each NATS server before new objects are refused. The servers allow
+   * `reserveOf` this much more. Default: unknown.
    */
   readonly fileStoreBytes?: number;
   /** The storage of external NATS servers, as far as they report it. */
   readonly serverStorage?: () => Promise<readonly ServerStorage[]>;
   /** The disk under the NATS server of this node, if it has one. */
   readonly serverDisk?: () => Promise<SpaceStat>;
-  /** Messages that the stream keeps; older records are in the views of the nodes only. */
+  /** The number of messages that the stream keeps. Older records exist only in the nodes' views. */
   readonly streamMessages?: number;
 }
 
 /**
- * Resolves when the plane answers. The view may still be catching up: listings wait for it by themselves.
- * Rejects with `server-unsuitable` when the server or an existing stream would break a promise; a fenced
- * plane opens.
+ * Resolves when the metadata plane answers. The view may still be catching up, and listings wait for it.
+ * Rejects with `server-unsuitable` if the server or an existing stream would break a guarantee. A fenced node
+ * opens normally.
  */
 export async function openMetadata(options: MetadataOptions): Promise<StreamMetadata> {
   const { connection, logger, metrics, servers } = options;
@@ -162,8 +162,7 @@ function repairJournal(options: MetadataOptions, admin: StreamAdmin): RepairJour
 }
 
 /**
- * Who leads the stream can be asked where there are several servers and the operator gave us their system
- * account.
+ * The leader can be proven if there are several servers and the operator has configured their system account.
  */
 async function proofOfLeader({
   connection,

@@ -45,20 +45,19 @@ import { METADATA_STREAM, METADATA_SUBJECTS } from './subjects.ts';
 import type { View } from './view/view.ts';
 
 /**
- * Longer than any operation goes on trying (METADATA_RETRY_TIMEOUT_MS); the server keeps the ids of this long
- * in memory.
+ * Longer than any operation retries (METADATA_RETRY_TIMEOUT_MS). The server keeps the message ids of this
+ * period in memory.
  */
 const DUPLICATE_WINDOW_MS = 30_000;
-/** Pause between two looks at a stream that is being restored. */
+/** The polling interval for a stream that is being restored. */
 const RESTORATION_LOOK_MS = 200;
 const LOOKS_PER_NOTICE = 50;
 /**
- * An empty stream in the place of the one we know may be about to be replaced by a restore; past this it is a
- * loss.
+ * An empty stream in place of the known one may be about to be restored. After this time it counts as lost.
  */
 const EMPTY_STREAM_MS = 3_000;
 const RECONNECT_LOOK_MS = 100;
-/** Pause between two questions to the peers, once the node has had to wait for them. */
+/** The polling interval for the peers, once the node has had to wait for them. */
 const WAITING_LOOK_MS = 500;
 /** A restore waits this long for a third server. The stream then starts with two replicas. */
 const THIRD_SERVER_MS = 6_000;
@@ -73,7 +72,7 @@ export interface StreamsOptions {
   readonly servers: number;
   /** Replicas of the streams. Default: min(3, servers). */
   readonly replicas?: number;
-  /** How long metadata may seem to be lost before that is believed. */
+  /** How long metadata may appear lost before the start fails. */
   readonly startTimeoutMs?: number;
   /**
    * Restores the lost stream from this node's view. An operator requests this for one start, and may do so
@@ -102,7 +101,7 @@ export interface StreamsOptions {
   readonly logger: Logger;
 }
 
-/** Afterwards the streams are there, and the view is of them, or fenced, or empty. */
+/** Afterwards the streams exist, and the view either follows them, is fenced, or is empty. */
 export async function openStreams(options: StreamsOptions, admin: StreamAdmin, view: View): Promise<void> {
   const { connection, self, peers, holdsShards = false, rollback: plan, clock, logger } = options;
   const parts = { log: unjudgedLog(options), view, logger };
@@ -179,8 +178,8 @@ function streamSettings(replicas: number): StreamSettings {
 }
 
 /**
- * Makes the streams where this cluster is new. A view that knows a stream proves that it is not: then a
- * missing stream is a loss, and making an empty one would hide it.
+ * Creates the streams if the cluster is new. A view that knows a stream proves that it is not. A missing
+ * stream is then a loss, which an empty one would hide.
  */
 async function prepareStreams(options: StreamsOptions, admin: StreamAdmin, view: View): Promise<void> {
   if (view.fence !== '') return;
@@ -195,7 +194,7 @@ async function prepareStreams(options: StreamsOptions, admin: StreamAdmin, view:
 }
 
 /**
- * Its election may end seconds after the others, and no request needs it. What is wrong with it at once is
+ * The journal's election may end seconds after the others, and no request needs it. Immediate errors are
  * still thrown.
  */
 function ensureJournalInBackground(options: StreamsOptions, admin: StreamAdmin): Promise<void> {
@@ -256,7 +255,7 @@ async function judge(
   const seen = await follow(parts, state);
   const isLost = state?.created !== view.stream || view.fence !== '';
   if (seen === 'followed' || !isLost) return seen;
-  // A restoration that was interrupted is gone on with by the node that began it.
+  // An interrupted restore is continued by the node that began it.
   return seen === 'underway' && options.restores !== true ? seen : 'lost';
 }
 
@@ -349,7 +348,7 @@ function objectionToDamaged(view: View, { id, isRequired, stored }: PeerAnswer):
   return `the view of this node is damaged, and that of node ${id} is intact. Stop every node, run "predastore recover --apply" on each, and start them.`;
 }
 
-/** JetStream answers, and what this node knows is not there. It may just be about to be restored. */
+/** JetStream answers, but lacks the metadata that this node knows. A restore may be about to begin. */
 class MetadataLoss extends PredastoreError {
   constructor(what: string) {
     const remedy =

@@ -76,20 +76,20 @@ import type { View, ViewSnapshot } from './view/view.ts';
 
 /** Each waits for a barrier. */
 const SNAPSHOT_ATTEMPTS = 5;
-/** An election takes less. A stream that is without a leader for longer is one that does not answer. */
+/** An election takes less time. A stream without a leader for longer counts as unreachable. */
 const ELECTION_MS = 15_000;
-/** The rest of the start has the disk first. */
+/** Delays the warming, so that the rest of the startup can use the disk first. */
 const WARMING_AFTER_MS = 3_000;
 const REPLACEMENT_LOOK_MS = 200;
 
 /**
- * How it is known that NATS syncs every write before it acknowledges (`sync_interval: always` is invisible to
- * clients).
+ * The evidence that NATS syncs every write before acknowledging it. Clients cannot see `sync_interval:
+ * always`.
  */
 export type Durability =
   /** We wrote the server's configuration and started it. */
   | 'supervised'
-  /** The monitoring ports of the operator's servers say so. */
+  /** The monitoring ports of the external servers report it. */
   | 'seen'
   /** The operator says so: `sync_interval_always = true`. */
   | 'asserted'
@@ -176,7 +176,7 @@ export class StreamMetadata {
   readonly lineage: StreamLineage;
   readonly viewExport: ViewExport;
   readonly leases: { readonly records: LeasedRecords; readonly holds: ChangeHolds };
-  /** Whether there is room for more metadata: asked before a body is taken. */
+  /** The capacity for more metadata. It is checked before a body is accepted. */
   readonly room: MetadataCapacity;
   readonly #parts: PlaneParts;
   readonly #follower: ViewFollower;
@@ -184,7 +184,7 @@ export class StreamMetadata {
   readonly #reclaimClock: ReclaimClock;
   readonly #closing = new AbortController();
   readonly #tail: StreamTail;
-  /** All that goes on until the node closes. */
+  /** The background work, which runs until the node closes. */
   readonly #running: Promise<unknown>;
   #fetchedBytes = 0;
 
@@ -289,7 +289,7 @@ export class StreamMetadata {
     return { records, holds: new ChangeHolds(this.#parts) };
   }
 
-  /** Feeds the view, keeps it whole, and keeps the stream small. */
+  /** Feeds and repairs the view, and truncates the stream. */
   #run(healing: HealerParts): Promise<unknown> {
     const { logger, room, truncation, upkeep, comparison, view, feed, clock } = this.#parts;
     const { signal } = this.#closing;
@@ -381,7 +381,7 @@ export class StreamMetadata {
     await this.#parts.journal.enqueue(entry);
   }
 
-  /** Of this node; undefined: the journal does not say. */
+  /** The number of this node's journal entries; undefined if the journal does not answer. */
   pendingRepairCount(): Promise<number | undefined> {
     return this.#parts.journal.pendingCountOf(this.#parts.self);
   }
@@ -392,8 +392,8 @@ export class StreamMetadata {
   }
 
   /**
-   * Entries queued at least `graceMs` ago, oldest first, after a barrier: nothing committed before the call
-   * names them. Crash-safe: an entry stays until `reclaimed`.
+   * The entries queued at least `graceMs` ago, oldest first. No commit before the call references them. An
+   * entry stays until `reclaimed`, so a crash loses none.
    */
   async reclaimable(graceMs: number, limit: number): Promise<readonly ReclaimEntry[]> {
     const { trust, view } = this.#parts;
@@ -416,8 +416,8 @@ export class StreamMetadata {
   }
 
   /**
-   * Has old records leave the stream, where there are too many and it is this node's turn; true when there
-   * may be more to do at once.
+   * Truncates the stream if it is too long and it is this node's turn. Returns true if more may be truncated
+   * at once.
    */
   truncate(): Promise<boolean> {
     return this.#parts.truncation.look();
@@ -467,16 +467,16 @@ export class StreamMetadata {
   }
 
   /**
-   * Everything that was acknowledged before this call, to be copied; the caller closes it. Throws
-   * `metadata-unavailable`, `metadata-fenced`.
+   * A snapshot with every commit acknowledged before the call. The caller closes it. Throws
+   * `metadata-unavailable` or `metadata-fenced`.
    */
   async snapshot(): Promise<ViewSnapshot> {
     for (let attempt = 1; ; attempt += 1) {
       await this.#catchUpWritten();
       const snapshot = this.#parts.view.snapshot();
       const { applied, safe } = snapshot.state.position;
-      // A view that skipped superseded messages may miss what replaced them: for a moment, unless it is still
-      // catching up.
+      // A view that skipped superseded messages may lack their replacements. That is brief, unless it is
+      // still catching up.
       if (safe >= applied) return snapshot;
       snapshot.close();
       if (attempt === SNAPSHOT_ATTEMPTS)
@@ -503,7 +503,10 @@ export class StreamMetadata {
     await view.close();
   }
 
-  /** Waits until the view was delivered every commit acknowledged before now, anywhere, up to the result. */
+  /**
+   * Waits until every commit acknowledged on any node has been delivered to the view. Returns the sequence
+   * that it waited for.
+   */
   async #catchUp(): Promise<number> {
     const { trust, log, feed } = this.#parts;
     const extent = await log.extent();
@@ -512,7 +515,7 @@ export class StreamMetadata {
     return extent;
   }
 
-  /** The same for what is listed. */
+  /** Like `#catchUp`, but waits until the commits are written, so that listings show them. */
   async #catchUpWritten(): Promise<void> {
     const { trust, log, feed } = this.#parts;
     await feed.reachWritten(await log.extent());

@@ -42,7 +42,7 @@ export interface HolderQuery {
 export interface HolderPage {
   readonly rows: readonly {
     readonly blobs: readonly BlobRecord[];
-    /** The record that is in this place by now, if any. */
+    /** Reads the record that is now at this position, if there is one. */
     readonly read: () => BlobHolder | undefined;
   }[];
   /** The index of a table and a row key; undefined after the last page. */

@@ -26,7 +26,7 @@ import { scanRecords, type ScannedRecord } from './record-scan.ts';
 import { ViewBlobs } from './view-blobs.ts';
 import { withBlobs } from '../records/record-codec.ts';
 
-/** How often a record that others keep changing is tried. */
+/** The limit on attempts to change a record that other writers keep changing. */
 const REVISE_TRIES_MAX = 8;
 /** The repair sweep finds holders that appear later. */
 const HOLDER_LOOKUPS_MAX = 3;
@@ -60,9 +60,9 @@ export class BlobLedger extends ViewBlobs {
   }
 
   /**
-   * Applies `change` to these blobs in every record that names one, with one commit for each record. `change`
-   * returns what it was given where nothing is to do. Resolves with how many records say so now, and how many
-   * others kept changing.
+   * Applies `change` to these blobs in every record that references one, with one commit per record. `change`
+   * returns its argument to leave a blob unchanged. Resolves with the number of records that now have the
+   * change, and the number that other writers kept changing.
    */
   async revise(
     writes: ReadonlySet<WriteId>,

@@ -36,7 +36,7 @@ export class BlobRecords {
     this.changes = view.changes;
   }
 
-  /** The next writes that are named or wait to be reclaimed. */
+  /** The next writes that are referenced or queued for reclaim. */
   references(
     after: WriteId | undefined,
     limit: number,

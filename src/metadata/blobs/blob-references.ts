@@ -30,17 +30,17 @@ import type { BlobChange } from './record-changes.ts';
 
 const COUNT_BYTES = 4;
 const DIGEST_BYTES = 16;
-/** More than what follows the write id in the row key of a holder. */
+/** Longer than what follows the write id in the row key of a holder. */
 const HOLDER_BYTES = DIGEST_BYTES + 1;
 const QUEUE_KEY_BYTES = 20;
-/** Counts the records that cannot be read: no write has this id. */
+/** The id under which unreadable records are counted. No write has it. */
 export const UNREADABLE = 'f'.repeat(32) as WriteId;
 
 export interface Reference {
   readonly count: number;
   /** Key of the row in the reclaim queue. */
   readonly queued?: Buffer;
-  /** Subject of the only record that names it; absent: the table of holders says. */
+  /** The subject of the only referencing record. If it is absent, the `holders` table lists them. */
   readonly holder?: string;
 }
 
@@ -57,7 +57,7 @@ export function referenceIn(row: Buffer | undefined): Reference {
   return { count: row.readUInt32BE() };
 }
 
-/** Subjects of the records that name a blob with a count, from behind the subject `after`. */
+/** The subjects of the records that reference a counted blob, starting after the subject `after`. */
 export function holdersOf(
   holders: RowGroups,
   write: WriteId,
@@ -102,7 +102,7 @@ export function queuedBlob(row: Buffer): BlobRecord {
 
 type Tables = Pick<ChangedTables, 'holders' | 'references' | 'reclaim'>;
 
-/** What a batch does to them. */
+/** The changes that one batch makes to the reference tables. */
 export class ReferenceChanges {
   readonly #tables: Tables;
   readonly #nowMs: number;
@@ -114,12 +114,15 @@ export class ReferenceChanges {
     this.#nowMs = nowMs;
   }
 
-  /** The record at `subject` was `before` and is `after` now, with the message of this revision. */
+  /**
+   * Updates the counts when the message with this revision changes the record at `subject` from `was` to
+   * `is`.
+   */
   *replace(subject: string, was: Naming, is: Naming, revision: number): Steps<BlobChange> {
     const [before, after] = [blobsOf(was), blobsOf(is)];
     if (nameTheSame(before, after)) return { before, after, keepsWrites: true, added: [], released: [] };
-    // Adding first would count a blob twice under one subject. What both name leaves the queue before anybody
-    // sees it there.
+    // Adding first would count a blob twice under one subject. A blob that both records reference leaves the
+    // queue again within the same transaction.
     const dropped = yield* this.#drop(subject, was, revision);
     const counted = yield* this.#add(subject, is);
     return {
@@ -137,7 +140,7 @@ export class ReferenceChanges {
     yield* this.#drop(subject, naming, revision);
   }
 
-  /** Returns the blobs that had no name. */
+  /** Returns the blobs that were unreferenced before. */
   *#add(subject: string, naming: Naming): Steps<readonly BlobRecord[]> {
     if (naming === 'unreadable') this.#count(UNREADABLE, subject);
     const added: BlobRecord[] = [];
@@ -164,7 +167,7 @@ export class ReferenceChanges {
     return released;
   }
 
-  /** True when that was the first one. */
+  /** Returns true if this is the first reference. */
   #count(write: WriteId, subject: string): boolean {
     const { references, holders, reclaim } = this.#tables;
     const key = writeIdBytes(write);
@@ -177,12 +180,13 @@ export class ReferenceChanges {
     return false;
   }
 
-  /** True when that was the last one. */
+  /** Returns true if this was the last reference. */
   #uncount(write: WriteId, subject: string): boolean {
     const { references, holders } = this.#tables;
     const key = writeIdBytes(write);
     const { count, holder } = referenceIn(references.get(key));
-    // Never counted: leaving it alone costs space, queueing it could cost data.
+    // This reference was never counted. Keeping the blob only costs space, whereas queueing it could lose
+    // data.
     if (count === 0 || (holder !== undefined && holder !== subject)) return false;
     if (holder === undefined) holders.set(holderKey(write, subject), undefined);
     references.set(key, count === 1 ? undefined : countRow(count - 1));

@@ -19,7 +19,7 @@ import { withBlobs } from '../records/record-codec.ts';
 import { uploadIdOfPart } from '../subjects.ts';
 import type { TableParts } from '../tables/table-parts.ts';
 
-/** How often a record that others keep changing is tried. */
+/** The limit on attempts to change a record that other writers keep changing. */
 const TRIES_MAX = 8;
 
 export interface Replacement {
@@ -31,15 +31,15 @@ export interface Replacement {
 }
 
 export interface ReplacementOutcome {
-  /** Those that a record was changed to name. */
+  /** The replacements that at least one record was changed to reference. */
   readonly committed: ReadonlySet<Replacement>;
-  /** Those that no record has named or ever will. Their shards can be deleted. */
+  /** The replacements that no record has referenced or ever will. Their shards can be deleted. */
   readonly unused: readonly Replacement[];
   /** What ended the work early. The blobs of a commit with an unknown outcome are in neither list. */
   readonly failure: Error | undefined;
 }
 
-/** A record that names a new blob, at the revision that made it do so. */
+/** A record that references a new blob, and the revision that added the reference. */
 interface Holder {
   readonly subject: string;
   readonly revision: number;
@@ -119,7 +119,10 @@ export class BlobReplacement {
     return commits;
   }
 
-  /** Those whose shards the local view shows to be safe from deletion. Each holder is looked up once. */
+  /**
+   * The replacements whose shards are safe from deletion according to the local view. Each holder is looked
+   * up once.
+   */
   #usable(replacements: readonly Replacement[]): readonly Replacement[] {
     const holders = [...new Set(replacements.flatMap((one) => this.#holders.get(one) ?? []))];
     const changed = holders.filter(

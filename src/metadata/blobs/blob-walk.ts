@@ -22,10 +22,10 @@ const MERGED_BLOBS_MAX = 20_000;
 const REPORTED_MAX = 200_000;
 const VISITS_MAX = 3;
 
-/** A blob as the records that name it have it. */
+/** A blob, as the records that reference it describe it. */
 export interface ReferencedBlob {
   readonly write: WriteId;
-  /** Different ways in which records name it; usually one. */
+  /** The distinct descriptions of the blob in those records; usually there is one. */
   readonly blobs: readonly BlobRecord[];
   /** It was reported together with all other blobs of a large record, out of order. */
   readonly isOfLargeRecord: boolean;

@@ -79,7 +79,10 @@ export class ReclaimQueue {
     return [];
   }
 
-  /** Takes entries out for good. One that left the queue meanwhile is in use again: its count stays. */
+  /**
+   * Removes entries permanently. A blob that has left the queue meanwhile is in use again, and keeps its
+   * count.
+   */
   remove(ids: readonly string[]): Promise<void> {
     const keys = ids.filter((id) => ID_PATTERN.test(id)).map((id) => Buffer.from(id, 'hex'));
     return this.#view.update(({ reclaim, references }) => {
@@ -121,9 +124,9 @@ export class ReclaimQueue {
 export class ReclaimClock {
   readonly #clock: Clock;
   readonly #logger: Logger;
-  /** Wall time minus monotonic time at the last look. */
+  /** Wall time minus monotonic time at the last call. */
   #offsetMs: number;
-  /** When the wall clock was last set, as far as is known: on the monotonic clock. */
+  /** The monotonic time of the last detected jump of the wall clock. */
   #setAtMs: number;
 
   constructor(clock: Clock, logger: Logger) {

@@ -32,7 +32,7 @@ import { REPAIR_STREAM, REPAIR_SUBJECTS, repairSubject } from '../subjects.ts';
 const APPEND_TIMEOUT_MS = 60_000;
 /** The limit on concurrent writes. Further repairs are left to the sweep. */
 const WAITING_MAX = 1_000;
-/** The status of a node waits for it. */
+/** The timeout for counting entries. It is short, because a status request waits for it. */
 const PENDING_COUNT_TIMEOUT_MS = 1_000;
 const RETRY_BASE_MS = 50;
 const RETRY_MAX_MS = 2_000;
@@ -55,7 +55,7 @@ export interface RepairEntry {
   readonly damaged?: readonly number[];
 }
 
-/** An entry of the journal for this node. One that is neither `done` nor postponed comes again. */
+/** A journal entry for this node. It is redelivered unless it is marked `done` or postponed. */
 export interface QueuedRepair extends Omit<WorkItem, 'payload'> {
   readonly entry: RepairEntry;
 }
@@ -87,7 +87,7 @@ export function repairStreamSettings(replicas: number): StreamSettings {
 
 export interface JournalParts {
   readonly client: StreamClient;
-  /** What other nodes wrote for this one. */
+  /** The entries that were written for this node. */
   readonly queue: WorkQueue;
   readonly clock: Clock;
   readonly random: Random;
@@ -124,14 +124,14 @@ export class RepairJournal {
     }
   }
 
-  /** How many entries a node has; undefined: the journal does not say. */
+  /** The number of entries for a node; undefined if the journal does not answer. */
   async pendingCountOf(node: NodeId): Promise<number | undefined> {
     const subject = repairSubject(node);
     const outcome = await this.#parts.client.info(PENDING_COUNT_TIMEOUT_MS, subject);
     return outcome.kind === 'info' ? (outcome.info.state.subjects?.[subject] ?? 0) : undefined;
   }
 
-  /** The next entry for this node; one that cannot be read is removed, the sweep finds what it was about. */
+  /** The next entry for this node. An unreadable entry is removed, and the repair sweep finds its shards. */
   async next(limitMs: number): Promise<QueuedRepair | undefined> {
     const item = await this.#parts.queue.next(limitMs);
     if (item === undefined) return undefined;

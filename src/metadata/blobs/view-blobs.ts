@@ -54,7 +54,7 @@ export class ViewBlobs {
     });
   }
 
-  /** Blobs that are named or wait to be reclaimed, about. */
+  /** The approximate number of blobs that are referenced or queued for reclaim. */
   get count(): number {
     return this.#view.read(({ references }) => references.count);
   }
@@ -64,7 +64,9 @@ export class ViewBlobs {
     return this.#view.read(({ references }) => hasUnreadable(references));
   }
 
-  /** Named by a record, waiting to be reclaimed, or neither: then it never was committed, or is gone. */
+  /**
+   * Whether a blob is referenced, queued for reclaim, or `unknown`: never committed, or already reclaimed.
+   */
   fateOf(write: WriteId): 'named' | 'queued' | 'unknown' {
     const { count, queued } = this.#view.read(({ references }) => readReference(references, write));
     if (count > 0) return 'named';
@@ -89,7 +91,7 @@ export class ViewBlobs {
   }
 
   /**
-   * The blob as some record names it for which `matches` holds. Throws `metadata-unavailable` if its records
+   * The first description of the blob for which `matches` holds. Throws `metadata-unavailable` if its records
    * keep changing.
    */
   async find(write: WriteId, matches: (blob: BlobRecord) => boolean): Promise<BlobRecord | undefined> {
@@ -106,8 +108,8 @@ export class ViewBlobs {
   }
 
   /**
-   * Every blob that a record names, in pages, some of which may be empty. What is written behind the walk is
-   * not seen by it.
+   * Every referenced blob, in pages that may be empty. The walk misses blobs that are written behind its
+   * position.
    */
   *pages(): Generator<readonly ReferencedBlob[], void> {
     const walk = this.walk();

@@ -26,7 +26,7 @@ export class Attempt {
   readonly #options: AttemptOptions;
   readonly #deadlineMs: number;
   readonly #wallDeadlineMs: number;
-  /** Whether a try was not answered: it may still be on its way. */
+  /** Whether an attempt went unanswered, so that it may still be stored. */
   isUnsure = false;
   #tries = 0;
 

@@ -5,7 +5,7 @@
 // `headStart` allows several where latency is high. View comparisons and capacity checks are coalesced
 // likewise.
 
-/** `Answer`: what the stream says of itself, usually a sequence. */
+/** `Answer` is the result of the query, usually a sequence. */
 export class Barrier<Answer = number> {
   readonly #mark: () => Promise<Answer>;
   readonly #gather: (waiting: number) => Promise<void> | undefined;
@@ -15,9 +15,9 @@ export class Barrier<Answer = number> {
   #next: Promise<Answer> | undefined;
 
   /**
-   * `mark` asks the stream leader, or appends to the stream. `gather` may let more callers come before the
-   * next question: it is given the number of waiters. After `headStart` the next question does not wait for
-   * the answer to the last.
+   * `mark` queries the stream leader, or appends to the stream. `gather` receives the number of waiters, and
+   * may delay the next query so that more callers share it. Once `headStart` resolves, the next query starts
+   * without waiting for the previous one.
    */
   constructor(
     mark: () => Promise<Answer>,
@@ -29,7 +29,10 @@ export class Barrier<Answer = number> {
     this.#gather = gather;
   }
 
-  /** An answer given after this call: it covers every commit acknowledged, anywhere, before. */
+  /**
+   * Resolves with the answer to a query that was sent after this call, so it covers every commit acknowledged
+   * earlier on any node.
+   */
   pass(): Promise<Answer> {
     if (this.#next === undefined && this.#inFlight === undefined) return this.#start();
     this.#waiting += 1;
@@ -42,7 +45,7 @@ export class Barrier<Answer = number> {
       const headStart = this.#headStart();
       await (headStart === undefined ? previous : Promise.race([previous, headStart]));
     } catch {
-      // Its own callers are told; this one makes its own try.
+      // The callers of that query receive its error. This caller sends its own.
     }
     const gathering = this.#gather(this.#waiting);
     if (gathering !== undefined) await gathering;

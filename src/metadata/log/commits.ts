@@ -9,7 +9,9 @@ export interface Versioned<T> {
   readonly revision: number;
 }
 
-/** A message of the stream. Its time tells it from one with the same sequence in a restored stream. */
+/**
+ * A message of the stream. Its time distinguishes it from one with the same sequence in a restored stream.
+ */
 export interface StreamPoint {
   readonly sequence: number;
   /** When the stream stored it; 0 if that is not known. */
@@ -17,8 +19,8 @@ export interface StreamPoint {
 }
 
 /**
- * What must be there for a commit: a revision, nothing (`absent`), or whatever there is (`any`: last writer
- * wins).
+ * The precondition of a commit: a specific revision, no record (`absent`), or none at all (`any`: the last
+ * writer wins).
  */
 export type Expectation = { readonly revision: number } | 'absent' | 'any';
 

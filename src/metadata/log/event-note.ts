@@ -3,7 +3,7 @@
 
 import type { EventCaller } from '../../contracts/event-caller.ts';
 
-/** Header value, written into the stream: published once, its meanings stay. */
+/** This header value is stored in the stream, so its meaning must not change. */
 const NONE = 'none';
 const COPIED = 'copied';
 const POSTED = 'posted';
@@ -15,20 +15,16 @@ export type EventNote = Cause & { readonly caller?: EventCaller };
 type Cause =
   /** The record shows what happened. */
   | { readonly kind?: undefined }
-  /**
-   * The record was written again: tags, grants, places of shards. Nothing happened that a client would call
-   * an event.
-   */
+  /** The record was rewritten for tags, grants or shard locations. That causes no event. */
   | { readonly kind: 'revised' }
-  /** Made from another object. */
+  /** The object was copied from another one. */
   | { readonly kind: 'copied' }
   /** Uploaded by a browser form. */
   | { readonly kind: 'posted' }
-  /** This version (an id or `null`) went for good. */
+  /** This version (an id or `null`) was deleted permanently. */
   | { readonly kind: 'removed'; readonly version: string }
   /**
-   * A lifecycle rule did it: took this version away, or (without one) wrote a delete marker or left nothing
-   * of the key.
+   * A lifecycle rule removed this version. Without `version`, it wrote a delete marker or removed the key.
    */
   | { readonly kind: 'expired'; readonly version?: string };
 
@@ -44,7 +40,7 @@ export function encodeNote(note: EventNote): string | undefined {
   return note.version === undefined ? EXPIRED : `${EXPIRED} ${note.version}`;
 }
 
-/** A note of a later version says nothing to us: the record speaks for itself. */
+/** An unknown note from a later release is ignored, and the event is derived from the record. */
 export function decodeNote(text: string | undefined): EventNote | undefined {
   if (text === NONE) return REVISED;
   if (text === COPIED) return { kind: 'copied' };

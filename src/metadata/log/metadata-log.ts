@@ -58,7 +58,7 @@ export interface LogOptions extends Omit<ExtentOptions, 'client' | 'trust'> {
   readonly self: NodeId;
   readonly trust: Pick<StreamTrust, 'applied' | 'check' | 'pictures' | 'throwIfFenced'>;
   readonly room: Pick<MetadataCapacity, 'refuses' | 'require' | 'refused'>;
-  /** Absent: the stream is being made, and has no other writer. */
+  /** Absent while the stream is being created, when it has no other writer. */
   readonly feed?: Pick<ViewFeed, 'position' | 'reach' | 'recordAt' | 'truncatedTo' | 'watch'>;
   readonly clock: Clock;
   readonly random: Random;
@@ -73,14 +73,16 @@ export class MetadataLog {
   readonly #answers = new SharedBarriers();
   readonly #retries: CounterMetric;
   readonly #closing = new AbortController();
-  /** Message ids are this and a number: unique to this process, whatever a caller uses for request ids. */
+  /**
+   * The prefix of message ids. It is unique to this process, regardless of the request ids that callers use.
+   */
   readonly #instance: string;
   #commits = 0;
   #committedTo = 0;
 
   constructor(options: LogOptions) {
     this.#options = options;
-    // As many as there are operations that wait to try again: Node warns of a leak above ten.
+    // Every operation that waits to retry adds a listener, and Node.js would warn of a leak above ten.
     setMaxListeners(0, this.#closing.signal);
     this.#instance = options.random.bytes(12).toString('base64url');
     this.#extent = new StreamExtent(options, {
@@ -102,8 +104,8 @@ export class MetadataLog {
   }
 
   /**
-   * How far the stream goes: no commit acknowledged anywhere before the call has a higher sequence. One
-   * question serves all who wait.
+   * The stream's last sequence, which covers every commit acknowledged on any node before the call.
+   * Concurrent callers share one query.
    */
   extent(): Promise<number> {
     return this.#answers.offerExtent(this.#extent.ask());
@@ -148,8 +150,8 @@ export class MetadataLog {
   }
 
   /**
-   * Commits several records in one step: all or none, in this order, one revision after the other;
-   * `committed` has that of the first.
+   * Commits several records atomically, in this order and with consecutive revisions. `committed` has the
+   * revision of the first.
    */
   async commitAll(commits: readonly Commit[]): Promise<CommitOutcome> {
     const { room, feed } = this.#options;
@@ -276,8 +278,8 @@ export class MetadataLog {
       guard?.revision ?? this.extent(),
       ...places.map((place) => this.#nextPlace(place)),
     ]);
-    // Whatever the next try takes into account has to be in the view: one of our tries may have come before
-    // it.
+    // The view must contain every revision that the next attempt expects, because an earlier attempt of this
+    // commit may precede it.
     const upTo = Math.max(extent, ...next.map(({ over = 0 }) => over));
     const found = await this.#find(places, watch, upTo);
     if (typeof found === 'number') return { kind: 'committed', revision: found };
@@ -302,8 +304,8 @@ export class MetadataLog {
     await feed?.reach(upTo);
     const [first] = own;
     if (first === undefined) return this.#areAsExpected(commits) ? 'open' : 'nowhere';
-    // The others follow at once. A server of one replica that lost power may have kept the first ones only:
-    // the reader repairs that.
+    // The other messages of the batch follow immediately. A single server that lost power may have kept only
+    // the first ones, which the reader repairs.
     await feed?.reach(first + commits.length - 1);
     return own.length === commits.length ? first : 'nowhere';
   }
@@ -328,7 +330,10 @@ export class MetadataLog {
     return { ...commit, over: hasLeft ? 0 : expected.revision };
   }
 
-  /** After a refusal: a tombstone is in the way, or the expected record has left the stream, or has not. */
+  /**
+   * Computes the expectation for the next attempt after a refusal. The subject may have a tombstone, or the
+   * expected record may have been truncated.
+   */
   async #nextPlace(place: Place): Promise<Place> {
     const { subject, expected } = place;
     if (expected === 'any') return place;
@@ -345,10 +350,7 @@ export class MetadataLog {
     return this.#last(subject);
   }
 
-  /**
-   * Appends a message that says nothing: its sequence is above that of every commit acknowledged before the
-   * call.
-   */
+  /** Appends an empty message, whose sequence is above that of every commit acknowledged before the call. */
   async mark(subject = barrierSubject(this.#options.self)): Promise<number> {
     const { client, trust, room } = this.#options;
     const attempt = this.#begin('barrier');
@@ -369,8 +371,8 @@ export class MetadataLog {
   }
 
   /**
-   * Where nothing can be appended: the stream's last sequence, from a leader that has just carried out a
-   * purge, for which it needs a quorum as well. What it removes are older barriers of ours.
+   * The barrier for a full stream. It purges this node's older barriers, which also needs a quorum, and then
+   * returns the leader's last sequence.
    */
   async #passWithoutRoom(subject: string, attempt: Attempt): Promise<number | undefined> {
     const { client, trust } = this.#options;
@@ -408,12 +410,9 @@ export class MetadataLog {
   }
 }
 
-/** A record on its way into the stream. */
+/** A record that is being committed. */
 interface Place extends Commit {
-  /**
-   * The message that it takes the place of, the last one of its subject; 0: there is none. Absent: whatever
-   * there is.
-   */
+  /** The expected last sequence of its subject; 0 if the subject has no message. Absent: no expectation. */
   readonly over?: number;
 }
 

@@ -7,7 +7,9 @@
 
 import type { AppendOutcome } from '../../net/bus/jetstream/stream-client.ts';
 
-/** After so many consecutive commits of this node, another writer is unlikely to come before the next one. */
+/**
+ * After this many consecutive commits of this node, another writer is unlikely to come before the next one.
+ */
 const SOLE_WRITER_COMMITS = 16;
 
 /** Shared by the requests that began between two operations on the stream. */
@@ -42,8 +44,8 @@ export class SharedBarriers {
   }
 
   /**
-   * The same for an extent query. Its answer also serves earlier tickets, so that a read never waits for a
-   * commit.
+   * Like `offer`, for an extent query. Its answer also serves earlier tickets, so that a read never waits for
+   * a commit.
    */
   async offerExtent(query: Promise<number>): Promise<number> {
     const ticket = this.#issued;

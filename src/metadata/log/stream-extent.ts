@@ -49,7 +49,7 @@ export interface ExtentOptions {
 export interface ExtentRetryHooks {
   readonly begin: () => Attempt;
   readonly refuse: () => void;
-  /** Where no leader is believed: appends a message, which proves as much. */
+  /** Appends a barrier message. It replaces the query if the leader's answer cannot be proven. */
   readonly mark: () => Promise<number>;
 }
 
@@ -62,9 +62,9 @@ export class StreamExtent {
   readonly #contradictions: CounterMetric;
   #quickestMs: number | undefined;
   #underWay = 0;
-  /** Who led the stream when that was last asked. */
+  /** The stream's leader at the last query. */
   #led: (Partial<Leadership> & { readonly group: string }) | undefined;
-  /** What the stream said between two answers of a leader whose log stood still. */
+  /** The last sequence that the stream reported between two proofs in which the leader's log did not grow. */
   #still: (Leadership & { readonly group: string; readonly lastSequence: number }) | undefined;
 
   constructor(options: ExtentOptions, tries: ExtentRetryHooks) {
@@ -83,13 +83,14 @@ export class StreamExtent {
   }
 
   /**
-   * No commit acknowledged anywhere before the call has a higher sequence. One question serves all who wait.
+   * Resolves with a sequence that covers every commit acknowledged on any node before the call. Concurrent
+   * callers share one query.
    */
   ask(): Promise<number> {
     return this.#barrier.pass();
   }
 
-  /** After which the next question may follow those under way. */
+  /** Resolves when the next query may start although others are in flight. */
   #headStart(): Promise<void> | undefined {
     const quickestMs = this.#quickestMs ?? 0;
     if (quickestMs < FAR_MS || this.#underWay > QUESTIONS_AT_ONCE) return undefined;
@@ -117,12 +118,12 @@ export class StreamExtent {
       this.#tries.refuse();
       const answer = await this.#askLeader(attempt.timeoutMs());
       if (typeof answer === 'number') return answer;
-      // The first question, and the first one after an election, only tell who leads.
+      // The first query, and the first one after an election, only identify the leader.
       if (answer.isFinal || rounds > 2) await attempt.again(answer.reason);
     }
   }
 
-  /** How far the stream goes, or why that is not known. */
+  /** Resolves with the stream's last sequence, or with the reason why it is unknown. */
   async #askLeader(
     timeoutMs: number,
   ): Promise<number | { readonly reason: string; readonly isFinal: boolean }> {
@@ -147,7 +148,7 @@ export class StreamExtent {
     return { reason: 'the leader of the metadata stream is behind the view of this node', isFinal: true };
   }
 
-  /** Undefined: something was appended since, or may have been. */
+  /** Resolves with the cached last sequence, or with undefined if the log may have grown since. */
   async #askStill(): Promise<number | undefined> {
     const { trust, leadership } = this.#options;
     const still = this.#still;
@@ -165,12 +166,12 @@ function isSameTerm(before: Partial<Leadership> | undefined, now: Leadership | u
   return now !== undefined && before?.leader === now.leader && before.term === now.term;
 }
 
-/** A leader's log only grows, so one that has the same end had it all the time. */
+/** A leader's log only grows, so an equal end means that nothing was appended in between. */
 function isSameLog(before: Partial<Leadership> | undefined, now: Leadership | undefined): now is Leadership {
   return isSameTerm(before, now) && before?.logEnd === now.logEnd;
 }
 
-/** All that was in the log had been carried out before the stream was asked. */
+/** The answer can be reused only if the leader had applied its whole log before the query. */
 function stillOf(
   { group, lastSequence }: Extent,
   before: Partial<Leadership> | undefined,

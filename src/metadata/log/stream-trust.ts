@@ -47,7 +47,7 @@ export class StreamTrust {
       await this.fence(
         `the stream went backwards: it assigned sequence ${sequence}, but the view is at ${appliedBefore}`,
       );
-    // An append that was sent at the same time may have found that.
+    // A concurrent append may have raised the fence.
     this.throwIfFenced();
   }
 

@@ -24,13 +24,13 @@ const TRACKED_UPLOADS_MAX = 10_000;
 /** The messages that were delivered on the subjects of a commit since before it was sent. */
 export interface CommitWatch {
   readonly messageId: string;
-  /** Where its messages are. */
+  /** The sequences of the commit's own messages. */
   readonly own: number[];
-  /** Messages of others. */
+  /** The number of messages from other commits. */
   others: number;
   /**
-   * How often messages were left out: the stream drops a message when METADATA_HISTORY newer ones of its
-   * subject are there.
+   * How often messages were skipped. The stream drops a message once its subject has METADATA_HISTORY newer
+   * ones.
    */
   gaps: number;
   readonly end: () => void;
@@ -42,7 +42,7 @@ export interface FeedListener {
   readonly onReplaced: () => void;
 }
 
-/** The same for whole batches, which any number of followers may receive. */
+/** Like FeedListener, for whole batches. There may be any number of followers. */
 export interface BatchFollower {
   readonly onBatch: (batch: TailBatch) => void;
   readonly onReplaced: () => void;
@@ -56,9 +56,9 @@ export interface FeedParts {
 }
 
 export class ViewFeed {
-  /** For what was delivered: buckets, members and the records of single subjects. */
+  /** Waits for delivery, after which buckets, members and single records can be read. */
   readonly delivered: RevisionWaiters;
-  /** For what was written: objects can be listed. */
+  /** Waits for the write to LMDB, after which objects can be listed. */
   readonly written: RevisionWaiters;
   listener: FeedListener | undefined;
   readonly followers = new Set<BatchFollower>();
@@ -101,7 +101,7 @@ export class ViewFeed {
     );
   }
 
-  /** Tells the gauges where the view is. */
+  /** Updates the gauges of the view's position. */
   measure(): void {
     this.#appliedGauge.set(this.#view.position.applied);
     this.#reclaimGauge.set(this.#view.reclaim.length);
@@ -112,7 +112,7 @@ export class ViewFeed {
     return this.#writer.delivered.applied;
   }
 
-  /** Where a tail goes on. */
+  /** The position at which the tail continues. */
   get start(): TailPosition {
     return this.#writer.delivered;
   }
@@ -132,7 +132,7 @@ export class ViewFeed {
     return this.#writer.stall;
   }
 
-  /** Up to here records may have left the stream, as far as the view knows. */
+  /** Records up to this sequence may have been truncated from the stream, as far as the view knows. */
   get truncatedTo(): number {
     return this.#view.truncatedTo ?? 0;
   }
@@ -203,7 +203,7 @@ export class ViewFeed {
     return reaching;
   }
 
-  /** Takes a batch. Resolves at once, or when there is room again. */
+  /** Accepts a batch. Resolves at once, or when the buffer has room again. */
   async apply(batch: TailBatch): Promise<void> {
     const isWhole = batch.messages.length === batch.applied - this.position;
     for (const message of batch.messages) {
@@ -237,14 +237,14 @@ export class ViewFeed {
     return this.#view.position;
   }
 
-  /** The tail need not wait for room, this once. */
+  /** Lifts the backpressure on the tail for one batch. */
   release(): void {
     this.#writer.release();
   }
 
   /**
-   * Looks out for a commit, from before it is sent until `end`. Throws if the view could not apply the
-   * commit.
+   * Watches for a commit. Call it before the commit is sent, and end the watch afterwards. Throws if the view
+   * could not apply the commit.
    */
   watch(subjects: readonly string[], messageId: string): CommitWatch {
     for (const subject of subjects) this.#view.requireWritable(subject);
@@ -274,12 +274,12 @@ export class ViewFeed {
     this.written.dismiss();
   }
 
-  /** Writes what is gathered and ends. */
+  /** Writes the buffered messages and stops. */
   close(): Promise<void> {
     return this.#writer.close();
   }
 
-  /** Messages were left out, and so many of every subject may be among them. */
+  /** Records that messages were skipped, which may include `others` messages of any subject. */
   #miss(others: number): void {
     for (const watches of this.#watches.values())
       for (const watch of watches) {

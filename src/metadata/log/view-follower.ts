@@ -69,10 +69,9 @@ export class ViewFollower implements TailFollower {
 
   async accept(state: StreamState | undefined): Promise<TailPosition | undefined> {
     const { trust, log, view, feed, logger } = this.#parts;
-    // Not that of the tail: the view may be another one by now.
+    // The tail's own position is not used, because the view may have been replaced since.
     const position = feed.start;
-    // A stream that cannot be found may be one that is not loaded yet; only one that is there can be a wrong
-    // one.
+    // A missing stream may just not be loaded yet. Only an existing stream can prove to be the wrong one.
     if (state === undefined) return trust.fenced ? undefined : position;
     if (!(await trust.isSame(state))) return undefined;
     // A new leader may report less than it knows. An append is decided by a quorum, and fences if it went
@@ -113,7 +112,7 @@ export class ViewFollower implements TailFollower {
     );
   }
 
-  /** Up to where records may have left the stream, from the leader. */
+  /** Reads from the leader up to which sequence records may have been truncated. */
   async #departedTo(): Promise<number> {
     const last = await this.#parts.log.last(TRUNCATION_SUBJECT);
     return last === undefined ? 0 : decodeTruncation(last.payload);
@@ -194,14 +193,14 @@ export class ViewFollower implements TailFollower {
     if (applied < purgedTo) return `deletions up to ${purgedTo}`;
     if (!view.knowsNotes) await view.learnNotes(await this.#notes());
     if (view.knowsAccessKeys) return undefined;
-    // It was filled by a version that passed over them. Keys are newer than that version, so that most
-    // clusters have none.
+    // An earlier release that ignored access keys filled this view. Most such clusters have none, because
+    // that release could not create them.
     if ((await log.last(ANY_ACCESS_KEY)) !== undefined) return 'access keys';
     await view.learnAccessKeys();
     return undefined;
   }
 
-  /** What the cluster noted of itself, from the leader. */
+  /** Reads the cluster's own records (notes) from the leader. */
   async #notes(): Promise<readonly TailMessage[]> {
     const { admin, log } = this.#parts;
     const subjects = await Promise.all(ALL_NOTES.map((filter) => admin.subjects(METADATA_STREAM, filter)));

@@ -3,7 +3,7 @@
 import type { ObjectRecord } from '../../contracts/records.ts';
 import type { Usage } from '../../contracts/usage.ts';
 
-/** An amount of what quotas limit. As a difference, its members can be negative. */
+/** An amount of the resources that quotas limit. In a difference, its members can be negative. */
 export interface Charge {
   /** Of objects, versions and parts, and of the records that snapshots retain. */
   readonly bytes: number;
@@ -49,7 +49,7 @@ export function minus(one: Charge, other: Charge): Charge {
   };
 }
 
-/** The same without its negative members. */
+/** Replaces the negative members by zero. */
 export function positivePart({ bytes, objects, markersAndUploads }: Charge): Charge {
   return {
     bytes: Math.max(0, bytes),

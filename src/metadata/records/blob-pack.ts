@@ -24,10 +24,10 @@ import { isWriteId, NODE_ID_MAX, parseWriteId, type NodeId, type WriteId } from 
 import { METADATA_PACK_BYTES_MAX, SHARDS_MAX } from '../../base/core/limits.ts';
 import type { Steps } from '../../base/platform/steps.ts';
 
-/** Random hex and base64 do not get smaller with more effort, only slower. */
+/** A higher level is slower, and does not compress random hex and base64 any better. */
 const DEFLATE_LEVEL = 1;
 /**
- * Matches by chance in a wide window make random digits larger. The narrowest window saves 7 %, which a pack
+ * Accidental matches in a wide window enlarge random digits. The narrowest window saves 7 %, which a pack
  * with origins needs.
  */
 const NARROW_WINDOW = { windowBits: 9 };
@@ -136,7 +136,7 @@ function layoutColumns(blobs: readonly BlobRecord[]): Pick<Columns, 'layouts' | 
   return { layouts, layout };
 }
 
-/** Throws what does not come from `packBlobs`; never inflates past METADATA_PACK_BYTES_MAX. */
+/** Throws for input that `packBlobs` did not produce. Never inflates beyond METADATA_PACK_BYTES_MAX. */
 export function unpackBlobs(packed: string): PackedFields {
   const pack = recent.find((known) => known.packed === packed) ?? { packed, unpacked: decodePack(packed) };
   recent = [pack, ...recent.filter((other) => other !== pack)].slice(0, RECENT_PACKS_MAX);
@@ -208,7 +208,7 @@ function unpackParts(parts: PartColumns, blobSizes: readonly number[]): PartSumm
   });
 }
 
-/** Columns have as many rows each. */
+/** Checks that all columns have the same number of rows. */
 function requireRows(rows: number, ...others: readonly number[]): void {
   if (others.every((count) => count === rows)) return;
   throw new PredastoreError('metadata-corrupt', 'packed columns of different lengths');

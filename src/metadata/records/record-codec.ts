@@ -52,11 +52,11 @@ import { runAtOnce, type Steps } from '../../base/platform/steps.ts';
 import { parseSubject } from '../subjects.ts';
 import { blob, node, packBlobs, part, unpackBlobs } from './blob-pack.ts';
 
-/** What a listing needs of an object: everything but where its bytes lie. */
+/** The fields of an object that a listing needs: all but the location of its bytes. */
 export type ObjectSummary = Omit<ObjectRecord, 'blobs' | 'parts'>;
 
 const RECORD_PLAIN_BYTES_MAX = 16 * 1024;
-/** More blobs than this are above it for certain. */
+/** A record with more blobs always exceeds RECORD_PLAIN_BYTES_MAX. */
 const PLAIN_BLOBS_MAX = 200;
 
 /** Encodes a record; refuses one that no NATS message could carry. */
@@ -80,7 +80,9 @@ export function encodeRecord(
   return encodeJson('blobs' in record ? withFormatVersion(record) : record);
 }
 
-/** As `encodeRecord`, for those that name blobs: an object may have so many that they have to be packed. */
+/**
+ * Like `encodeRecord`, for records that reference blobs. An object may have so many that they must be packed.
+ */
 export function encodeObject(record: ObjectRecord | PartRecord): Buffer {
   return runAtOnce(encoding(record));
 }
@@ -110,7 +112,7 @@ export function encodeJson(record: object): Buffer {
 
 const texts = mapOf(text);
 const yes: Check<true> = is((value) => value === true);
-/** One that cannot be read would never be over, or be over at once. */
+/** With an unparsable time, a period would either never end or end at once. */
 const time: Check<string> = is((value) => typeof value === 'string' && !Number.isNaN(Date.parse(value)));
 
 /** What objects and uploads have in common. */
@@ -275,7 +277,7 @@ export const decodeVersion = (bytes: Uint8Array) =>
 export const decodeFloor = (bytes: Uint8Array) =>
   (decode('floor', fields({ floor: count }, {}), bytes) as FloorRecord).floor;
 
-/** The record in these bytes: `check` takes it, and `read` makes something of it. */
+/** Parses a record, validates it with `check`, and converts it with `read`. */
 export function decode(
   what: string,
   check: Check<unknown>,
@@ -308,7 +310,7 @@ function parse(what: string, bytes: Uint8Array, read: (record: Fields) => unknow
   }
 }
 
-/** A record of the stream in the form of its kind. */
+/** Decodes a stored record, and keeps its revision. */
 export function decoded<T>(
   kept: { readonly record: Buffer; readonly revision: number } | undefined,
   decode: (bytes: Buffer) => T,
@@ -319,8 +321,8 @@ export function decoded<T>(
 const MARKER_TEXT = '"deleteMarker":true';
 
 /**
- * Whether an object record is a delete marker, without decoding it: in no text of a JSON document are these
- * quotes bare.
+ * Detects a delete marker without decoding the record. The search is safe, because quotes inside JSON strings
+ * are escaped.
  */
 export function isDeleteMarker(bytes: Uint8Array): boolean {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).includes(MARKER_TEXT);
@@ -330,13 +332,13 @@ export function isDeleteMarker(bytes: Uint8Array): boolean {
 // some; the code that counts, repairs and moves blobs relies on it alone.
 
 /**
- * What is under a subject: a record that names blobs, one that cannot be read and may name any, or nothing.
+ * The content of a subject: a record that references blobs, an unreadable one that may reference any, or
+ * nothing.
  */
 export type Naming = ObjectRecord | PartRecord | 'unreadable' | undefined;
 
 /**
- * The record at `subject`. Throws `metadata-corrupt` for one that cannot be read or that names none by its
- * kind.
+ * Decodes the record at `subject`. Throws `metadata-corrupt` if it is unreadable or of a kind without blobs.
  */
 export function namingRecord(subject: string, payload: Uint8Array): ObjectRecord | PartRecord {
   const { kind } = parseSubject(subject);
@@ -345,15 +347,12 @@ export function namingRecord(subject: string, payload: Uint8Array): ObjectRecord
   throw new PredastoreError('metadata-corrupt', `a record of kind ${kind} names no blobs`);
 }
 
-/** What is known to be named. */
+/** The blobs of a readable record; otherwise none. */
 export function blobsOf(naming: Naming): readonly BlobRecord[] {
   return typeof naming === 'object' ? naming.blobs : [];
 }
 
-/**
- * The record at `subject` with every blob replaced by what `change` makes of it; `undefined` when that
- * changes nothing.
- */
+/** Applies `change` to every blob of the record at `subject`. Returns `undefined` if nothing changes. */
 export function* withBlobs(
   subject: string,
   payload: Uint8Array,

@@ -156,7 +156,7 @@ export class RollbackCheck {
     return true;
   }
 
-  /** Says nothing at first, because every start of a whole cluster waits for a moment. */
+  /** Logs nothing at first, because every start of a whole cluster waits briefly. */
   async #wait(state: 'waiting' | 'behind', reason: string): Promise<false> {
     const { plan, clock, logger } = this.#parts;
     if (!this.hasWaited) return false;

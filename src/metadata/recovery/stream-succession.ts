@@ -99,8 +99,8 @@ export async function canFollow(parts: SuccessionParts): Promise<boolean> {
 }
 
 /**
- * A restored stream that someone has created again with the same settings begins within the view, not after
- * it.
+ * A restored stream that an operator has created again with the same settings begins within the view, not
+ * after it.
  */
 function mayBecomeSuccessor(state: StreamState, view: View): boolean {
   return isUnfinishedSuccessor(state) && view.position.applied < (state.startSequence ?? 0);

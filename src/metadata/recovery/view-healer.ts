@@ -21,9 +21,12 @@ import type { View } from '../view/view.ts';
 import { fetchOnce, type ViewSender } from './view-transfer.ts';
 
 const LOOK_MS = 1_000;
-/** A try may cost another node gigabytes of reading. */
+/** An attempt may cost another node gigabytes of reading. */
 const PAUSE_MS_MAX = 10 * 60_000;
-/** The same while the node does not serve and no node has offered a view, which costs the others nothing. */
+/**
+ * The longest pause while this node cannot serve and no node has offered a view. Asking costs the others
+ * nothing.
+ */
 const UNUSABLE_PAUSE_MS_MAX = 5_000;
 
 export interface HealerParts extends FollowerParts, Omit<TailOptions, 'start'> {
@@ -33,7 +36,7 @@ export interface HealerParts extends FollowerParts, Omit<TailOptions, 'start'> {
   readonly metrics: Metrics;
 }
 
-/** Until the node closes. */
+/** Runs until the node closes. */
 export async function healView(parts: HealerParts): Promise<void> {
   const { view, sender, trust, follower, self, clock, logger, metrics, signal } = parts;
   const gauge = metrics.gauge(
@@ -60,7 +63,7 @@ export async function healView(parts: HealerParts): Promise<void> {
       logger.error('Cannot replace the damaged metadata view yet (docs/recovery.md)', {
         reason: messageOf(error),
       });
-      // Theirs may have healed since.
+      // The views of those nodes may have been repaired since.
       if (not.length === asked) not = [self];
       const isUrgent = view.unusable !== undefined && not.length === 1;
       pauseMs = Math.min(isUrgent ? UNUSABLE_PAUSE_MS_MAX : PAUSE_MS_MAX, 2 * pauseMs);
@@ -70,7 +73,7 @@ export async function healView(parts: HealerParts): Promise<void> {
   }
 }
 
-/** The node that gave its view is added to those that are `not` asked. */
+/** Adds the node that sent its view to `not`, so that it is not asked again. */
 async function exchange(parts: HealerParts, not: NodeId[]): Promise<void> {
   const { view, signal } = parts;
   const path = view.fetchedPath;

@@ -42,14 +42,14 @@ const COPY_FILE = 'view.sent.lmdb';
 const IDLE_MS = 30_000;
 /** An open snapshot makes the file grow, so a transfer that takes longer continues from a copy. */
 const COPIED_AFTER_MS = 3 * 60_000;
-/** Pieces on their way at once: more gain nothing, and make others wait. */
+/** Chunks in flight. More would not speed up the transfer, and would delay other traffic. */
 const PIECES_AT_ONCE = 2;
 const LOOK_MS = 200;
 const SPACE_MARGIN = 1.1;
 const PIECE_TRIES_MAX = 5;
 /** Enough for half a megabit a second, and less than IDLE_MS. */
 const PIECE_TIMEOUT_MS_MAX = 20_000;
-/** Gigabytes that are synced at once would hold up the NATS server on the same disk. */
+/** Syncing gigabytes at once would stall the NATS server on the same disk. */
 const SYNC_BYTES = 16 * VIEW_CHUNK_BYTES;
 const PROGRESS_BYTES = 1024 ** 3;
 export const VIEW_CHUNK_REPLY_BYTES_MAX = 4 + VIEW_CHUNK_BYTES;
@@ -86,7 +86,7 @@ export type ViewTransferRequest =
       readonly stream: string;
       readonly upTo: number;
       readonly reads?: readonly string[];
-      /** Nodes that do not answer. */
+      /** The nodes that must not answer this request. */
       readonly not?: readonly NodeId[];
     }
   | { readonly ask: 'read'; readonly offset: number; readonly applied: number };
@@ -95,7 +95,7 @@ export interface ViewPosition {
   readonly node: NodeId;
   /** The creation time of the stream that the view follows. */
   readonly stream: string;
-  /** Durable, and whole up to here. */
+  /** The position up to which the view is complete and durable. */
   readonly applied: number;
   /** The remaining fields are absent in the answers of earlier versions. This one is the size of the view. */
   readonly bytes?: number;
@@ -118,7 +118,7 @@ export interface ViewSenderOptions {
   readonly connection: BusConnection;
   readonly self: NodeId;
   readonly view: View;
-  /** Absent: the view has all that was delivered. */
+  /** If this is absent, the view already has every delivered message. */
   readonly feed?: Pick<ViewFeed, 'delivered' | 'reachWritten'>;
   readonly allowsHandover: () => Promise<boolean>;
   readonly progress: () => Pick<ViewPosition, 'fetchedBytes' | 'isStalled'>;
@@ -137,8 +137,8 @@ export class ViewSender {
   #readMs = -Infinity;
   #copying: Timer | undefined;
   /**
-   * What comes after this has to stay in the stream, however far our view is: the one that replaces it needs
-   * that.
+   * The stream must keep the messages after this sequence, whatever the position of the current view, because
+   * its replacement needs them.
    */
   neededFrom = Infinity;
 
@@ -173,7 +173,7 @@ export class ViewSender {
     }
   }
 
-  /** During a copy, what was delivered waits for seconds until it is written. */
+  /** During a copy, delivered messages are buffered for seconds before they are written. */
   async #writeUpTo(revision: number): Promise<void> {
     const { feed } = this.#options;
     if (this.#position.applied < revision && (await feed?.delivered.reached(revision, 0)) === true)
@@ -196,7 +196,7 @@ export class ViewSender {
     return { node: self, stream: view.stream, applied: view.isDurable ? Math.min(safe, applied) : 0 };
   }
 
-  /** What was begun earlier may serve others as well, unless more has left the stream since. */
+  /** An earlier snapshot can serve this receiver too, unless the stream has been truncated past it. */
   async #begin({ upTo, guest }: ViewTransferRequest & { readonly ask: 'write' }): Promise<WrittenView> {
     const earlier = await this.#handed;
     const isOutdated = earlier?.generation !== this.#options.view.generation || earlier.applied < upTo;
@@ -246,7 +246,7 @@ export class ViewSender {
     return join(this.#options.directory, COPY_FILE);
   }
 
-  /** Never rejects: without room for a copy the view is not held any longer. */
+  /** Never rejects. If there is no space for a copy, the snapshot is released. */
   async #copyAway(image: ViewImage): Promise<void> {
     try {
       await image.copyAway(this.#copyPath);
@@ -261,7 +261,7 @@ export class ViewSender {
     }
   }
 
-  /** The view as it was stays for a while longer. */
+  /** Restarts the idle timeout of the snapshot. */
   #stay(): void {
     this.#idle?.cancel();
     this.#idle = this.#options.clock.after(IDLE_MS, () =>
@@ -282,9 +282,9 @@ export class ViewSender {
 export interface FetchOptions {
   readonly connection: BusConnection;
   readonly lines?: ViewTransport;
-  /** Of which stream. */
+  /** The stream that the view must follow. */
   readonly stream: string;
-  /** The view has to hold everything up to here. */
+  /** The view must contain every message up to this sequence. */
   readonly upTo: number;
   readonly not: readonly NodeId[];
   readonly path: string;
@@ -295,7 +295,7 @@ export interface FetchOptions {
   readonly signal: AbortSignal;
 }
 
-/** From the node that answers first; returns which one that was. */
+/** Fetches the view of the node that answers first, and returns that node. */
 export async function fetchOnce(options: FetchOptions): Promise<NodeId> {
   const visit = options.lines?.visit();
   try {

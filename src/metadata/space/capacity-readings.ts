@@ -13,8 +13,8 @@ export interface ReadingSources {
   /** The number of replicas that the stream should have. */
   readonly replicas: number;
   /**
-   * What the operator allows on each server of ours, which takes a little more (`reserveOf`); Infinity: they
-   * are not ours.
+   * The storage that the operator allows on each embedded server, which accepts `reserveOf` this much more.
+   * Infinity for external servers.
    */
   readonly fileStoreBytes: number;
   readonly disks: ServerDisks;
@@ -36,8 +36,8 @@ export async function readCapacity(sources: ReadingSources): Promise<readonly Ca
     serverStorage?.(),
   ]);
   const readings = disk === undefined ? [] : [disk];
-  // Without a leader the stream says nothing, and may be without one because it is full: the account still
-  // tells.
+  // A stream without a leader reports nothing, and may have lost its leader because it is full. The account's
+  // usage is still available.
   const streamBytes = typeof stream === 'string' ? 0 : stream.bytes;
   if (typeof stream !== 'string' && Number.isFinite(stream.bytesMax))
     readings.push(readingOf('stream', streamBytes, stream.bytesMax));

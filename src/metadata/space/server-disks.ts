@@ -14,10 +14,7 @@ import { reserveOf, type CapacityReading } from './metadata-capacity.ts';
 
 const size: Check<number> = is((value) => typeof value === 'number');
 const DISK_USAGE = new PeerNotice('s3.room', json(fields({ usedBytes: size, limitBytes: size }, {})));
-/**
- * Three looks of metadata-capacity.ts: a node that is silent for longer is one whose server may be gone as
- * well.
- */
+/** Three checks of metadata-capacity.ts. If a node is silent for longer, its server may be gone too. */
 const REPORT_TTL_MS = 30_000;
 
 export interface ServerDisksOptions {
@@ -25,11 +22,11 @@ export interface ServerDisksOptions {
   readonly self: NodeId;
   /** How many servers there are. */
   readonly servers: number;
-  /** Where servers come and go: how many there are now, and whether this node has one. */
+  /** If the set of servers can change: returns their current number, and whether this node runs one. */
   readonly members?: (() => { readonly servers: number; readonly hasOwn: boolean }) | undefined;
   /** The disk under the server of this node, if it has one. */
   readonly ownDisk: (() => Promise<SpaceStat>) | undefined;
-  /** What metadata may grow to: a disk that has more to spare is not looked at closely. */
+  /** The size limit of the metadata. Free disk space beyond it is ignored. */
   readonly limitBytes: number;
   readonly clock: Clock;
 }
@@ -49,7 +46,10 @@ export class ServerDisks {
     });
   }
 
-  /** Measures our disk and tells the others; the reading that counts, where enough servers are known. */
+  /**
+   * Measures this node's disk and publishes the result. Returns the deciding reading, if enough servers have
+   * reported.
+   */
   async read(): Promise<CapacityReading | undefined> {
     const { connection, self, limitBytes, clock, members } = this.#options;
     const { servers, hasOwn } = members?.() ?? { servers: this.#options.servers, hasOwn: true };
@@ -65,7 +65,7 @@ export class ServerDisks {
     const deciding = known[Math.floor(servers / 2)];
     if (deciding === undefined) return undefined;
     const { usedBytes, limitBytes: limit } = deciding;
-    // Deletions make room on a disk, too: only new objects are kept off its last part.
+    // Deletions free disk space too, so only new objects are refused near the limit.
     return { of: 'disk', usedBytes, limitBytes: limit, reserveBytes: Infinity };
   }
 
@@ -74,7 +74,10 @@ export class ServerDisks {
   }
 }
 
-/** A disk as if nothing but metadata were on it: what others take of the room for it counts as used. */
+/**
+ * Models a disk that holds only metadata. Space that other files take from the metadata's allowance counts as
+ * used.
+ */
 function diskOf({ totalBytes, availableBytes }: SpaceStat, metadataBytes: number): Disk {
   const limitBytes = Math.min(metadataBytes, totalBytes);
   const reserveBytes = Math.min(reserveOf(metadataBytes), totalBytes / 20);

@@ -31,13 +31,13 @@ import { METADATA_STREAM, SUCCESSION_SUBJECT, TRUNCATION_SUBJECT } from '../subj
 import type { ViewComparison } from '../quorum/view-comparison.ts';
 import type { MetadataCapacity } from './metadata-capacity.ts';
 
-/** What is written between two looks lies in the memory of the servers, on top of what they keep. */
+/** Messages written between two checks stay in the servers' memory, in addition to those that they keep. */
 const INTERVAL_MS = 10_000;
-/** What is more than a tenth too much is worth the work. */
+/** Truncation starts when the stream exceeds its target by a tenth. */
 const SLACK = 0.1;
 /**
- * Messages that go in one step, and the pause after it. The stream answers nothing meanwhile, for 0.2 to 0.4
- * s however few they are.
+ * The messages removed in one step, and the pause after it. The stream is unresponsive for 0.2 to 0.4 s per
+ * step, however small the step is.
  */
 const STEP_MESSAGES = 100_000;
 const PAUSE_MS = 1_000;
@@ -57,9 +57,9 @@ export interface TruncationOptions {
   readonly room: Pick<MetadataCapacity, 'isLow'>;
   /** The last message that the local view has applied. */
   readonly applied?: () => number;
-  /** Messages that stay. */
+  /** The number of messages to keep. */
   readonly keep: number;
-  /** Messages that stay for those who are behind. Default: `keep`. */
+  /** The number of messages to keep for nodes that lag. Default: `keep`. */
   readonly keepForStragglers?: number;
   /** Up to where the events of commits are published. Absent if no events are published. */
   readonly publishedSequence?: () => Promise<number>;
@@ -87,7 +87,7 @@ export class StreamTruncation {
     );
   }
 
-  /** Looks again and again until `signal` fires. */
+  /** Checks periodically until `signal` fires. */
   async run(signal: AbortSignal): Promise<void> {
     const { clock, logger } = this.#options;
     while (!signal.aborted) {
@@ -106,7 +106,7 @@ export class StreamTruncation {
     return this.#shortAt === undefined || this.#shortAt !== applied?.() || room.isLow;
   }
 
-  /** One look; true when there may be more to do at once. */
+  /** Runs one check. Returns true if more may be truncated at once. */
   async look(signal?: AbortSignal): Promise<boolean> {
     const { admin, log, room, keep } = this.#options;
     const applied = this.#options.applied?.();
@@ -294,7 +294,7 @@ function withinByteLimit({ messages, bytes }: StreamState, keep: number): number
 }
 
 /**
- * The sequence behind which about `wanted` messages lie: between the first and the last one there are gaps.
+ * The sequence after which about `wanted` messages remain. It is an estimate, because sequences have gaps.
  */
 function boundaryOf({ firstSequence, lastSequence, messages }: StreamState, wanted: number): number {
   return Math.floor(lastSequence - (lastSequence - firstSequence + 1) * (wanted / messages));

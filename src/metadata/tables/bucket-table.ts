@@ -14,13 +14,13 @@ export type BucketTable = ReturnType<typeof bucketTable>;
 
 interface BucketTableParts extends Pick<TableParts, 'log' | 'view'> {
   readonly holds: ChangeHolds;
-  /** With what was delivered. */
+  /** Waits until every earlier commit has been delivered. */
   readonly catchUp: () => Promise<unknown>;
 }
 
 export function bucketTable(parts: BucketTableParts) {
   const { log, view, catchUp } = parts;
-  /** With every commit acknowledged before the call. */
+  /** Reflects every commit acknowledged before the call. */
   const get = async (name: string): Promise<Versioned<BucketRecord> | undefined> => {
     await catchUp();
     return view.decoded.buckets.get(name);
@@ -28,7 +28,9 @@ export function bucketTable(parts: BucketTableParts) {
   return {
     get,
 
-    /** From the local view where it knows the bucket, else as `get`. May be a moment old. */
+    /**
+     * Answers from the local view if it has the bucket, and may then be slightly stale. Otherwise like `get`.
+     */
     lookup: async (name: string): Promise<Versioned<BucketRecord> | undefined> =>
       view.decoded.buckets.get(name) ?? (await get(name)),
 

@@ -22,7 +22,10 @@ export function accessKeyTable(parts: TableParts, holds: Pick<ChangeHolds, 'wait
   const records = writtenRecords(parts, accessKeySubject, decodeAccessKey);
   return {
     ...records,
-    /** As of now. The gateway refuses a revoked or inactive key itself, so this waits for read leases. */
+    /**
+     * The current record. The gateway itself refuses a revoked or inactive key, so this waits for read
+     * leases.
+     */
     current: async (id: string): Promise<AccessKeyRecord | undefined> => {
       const record = await records.current(id);
       if (record === undefined || record.status !== undefined) await holds.wait({ accessKeyId: id });
@@ -56,12 +59,12 @@ export function kmsKeyTable(parts: TableParts, admin: Pick<StreamAdmin, 'forget'
     list: (): readonly KmsKeyRecord[] => [...kmsKeys.records().values()],
     /** Resolves when the view has every key that was made before. */
     caughtUp: async (): Promise<void> => {
-      // Reading any record as it is now brings the view as far.
+      // A current read of any record makes the view catch up.
       await read(kmsKeySubject('none'));
     },
     /**
-     * What is encrypted under a key: a page of it, after the place where the page before ended (empty: from
-     * the first).
+     * One page of the count of what a key encrypts. `after` is the end of the previous page, or empty for the
+     * first.
      */
     use: async (id: string, after: string): Promise<KeyUsePage> => {
       await parts.catchUp();
@@ -75,7 +78,7 @@ export function kmsKeyTable(parts: TableParts, admin: Pick<StreamAdmin, 'forget'
       const now = await read(kmsKeySubject(id));
       if (now !== undefined) await admin.forget(METADATA_STREAM, kmsKeySubject(id), now.revision - 1);
     },
-    /** The time by the clock of the stream's leader, which stamps a message that this commits. */
+    /** Returns the time of the stream's leader, by committing a message and reading its timestamp. */
     streamTimeMs: async (): Promise<number> => {
       await log.commit({ subject: PADDING_SUBJECT, record: Buffer.from('time'), expected: 'any' });
       const last = await log.last(PADDING_SUBJECT);
@@ -99,16 +102,16 @@ function writtenRecords<Kept extends AccessKeyRecord | KmsKeyRecord>(
 ) {
   const at = (id: string) => storedAt(parts, subjectOf(id), decode, `key ${id}`);
   return {
-    /** As of now: also one that was made a moment ago at another node. */
+    /** The current record, even if another node has only just created it. */
     current: async (id: string): Promise<Kept | undefined> => (await at(id).read())?.record,
 
-    /** False when there is one with this id. In the view when it resolves. */
+    /** Returns false if the id exists. The record is in the view when this resolves. */
     add: async (record: Kept): Promise<boolean> =>
       (await at(record.id).write(record, 'absent')).kind === 'committed',
 
     /**
-     * Replaces a record by what is made of it, or removes it where that is nothing. Returns what is kept now,
-     * or was removed; undefined: there is none. In the view when it resolves.
+     * Replaces a record by the result of `changed`, or removes it if that is undefined. Returns the new or
+     * the removed record, or undefined if there is none. The change is in the view when this resolves.
      */
     change: async (id: string, changed: (before: Kept) => Kept | undefined): Promise<Kept | undefined> => {
       let last: Kept | undefined;

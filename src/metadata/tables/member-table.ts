@@ -24,8 +24,8 @@ export function memberTable(parts: TableParts) {
   const listeners = new Set<() => void>();
   return {
     /**
-     * Introduces this node, or brings its record up to date; in the view when it resolves. Rejects with
-     * `peer-rejected` when a member with this id has another key, unless `isRecovered`.
+     * Creates or updates this node's record, which is in the view when this resolves. Rejects with
+     * `peer-rejected` if a member with this id has another key, unless `isRecovered`.
      */
     register: (record: NodeRecord, isRecovered = false): Promise<void> =>
       changeMember(parts, record.id, async (last) => {
@@ -64,11 +64,11 @@ export function memberTable(parts: TableParts) {
       return view.decoded.ring;
     },
 
-    /** The same with every commit that was acknowledged before the call. */
+    /** The ring, with every commit that was acknowledged before the call. */
     readRing: async (): Promise<Versioned<RingRecord> | undefined> =>
       decoded(await read(RING_SUBJECT), decodeRing),
 
-    /** Changes it; in the view when it resolves with `committed`. */
+    /** Changes the ring. If the outcome is `committed`, the change is in the view. */
     changeRing: (record: RingRecord, expected: Expectation): Promise<CommitOutcome> =>
       commitAndAwaitView(parts, { subject: RING_SUBJECT, record: encodeRecord(record), expected }),
 
@@ -77,7 +77,7 @@ export function memberTable(parts: TableParts) {
       return view.decoded.cluster;
     },
 
-    /** The same with every commit that was acknowledged before the call. */
+    /** The cluster record, with every commit that was acknowledged before the call. */
     readCluster: async (): Promise<Versioned<ClusterRecord> | undefined> =>
       decoded(await read(CLUSTER_SUBJECT), decodeCluster),
 

@@ -22,20 +22,21 @@ const USAGE_CATCH_UP_TIMEOUT_MS = 2_000;
 
 export interface StoredLifecycle extends Versioned<LifecycleRecord> {
   /**
-   * When it was written, by the clock of the stream's leader: milliseconds since 1970; 0: so long ago that it
-   * has left the stream.
+   * When the stream's leader stored it, in milliseconds since 1970; 0 if it has been truncated from the
+   * stream.
    */
   readonly storedMs: number;
 }
 
 export type LifecycleTable = ReturnType<typeof lifecycleTable>;
 
-/** Who carries out lifecycle rules. maintenance/lifecycle-lease.ts interprets the record. */
+/** The lease of the node that runs lifecycle rules. maintenance/lifecycle-lease.ts interprets the record. */
 export function lifecycleTable({ log, read }: TableParts) {
   return {
     /** Undefined if no node has held the lease yet. */
     get: async (): Promise<StoredLifecycle | undefined> => {
-      // From the leader, which knows when it was written; the compare-and-set decides.
+      // Reads from the leader, which knows when the record was written. A stale read is harmless, because
+      // writes use compare-and-set.
       const last = await log.last(LIFECYCLE_SUBJECT);
       if (last?.payload.length === 0) return undefined;
       const kept = last && { record: last.payload, revision: last.sequence };

@@ -25,32 +25,32 @@ export interface ObjectAddress {
   readonly key: string;
 }
 
-/**
- * What becomes of the current version of a key in a bucket that is or was versioned: one step, all of it or
- * nothing.
- */
+/** An atomic change of a key's current version, in a bucket that is or was versioned. */
 export interface HeadChange {
-  /** What becomes current; absent: nothing is left of the key. */
+  /** The new current version. If it is absent, the key is removed. */
   readonly head?: ObjectRecord;
-  /** What is current now. */
+  /** The expected current version. */
   readonly expected: Exclude<Expectation, 'any'>;
-  /** The record that is current now, where it is to be kept: it goes to the archive. */
+  /** The current record, if it is to be archived. */
   readonly archived?: ObjectRecord;
-  /** What is current now is a delete marker, or there is nothing. */
+  /** The key is absent now, or its current version is a delete marker. */
   readonly wasAbsent?: boolean;
   /** `archived` was never current here: it is a replica of an older version. */
   readonly isArchivedNew?: true;
-  /** What followers of the stream are told of the new head, or of its absence. */
+  /** The event note for the new head, or for its removal. */
   readonly note?: EventNote;
   readonly condition?: ViewCondition | undefined;
-  /** Leaves the archive: promoted to be current, or the `null` version that another one replaces. */
+  /**
+   * A version that leaves the archive: it is promoted to current, or it is the `null` version and is
+   * replaced.
+   */
   readonly dropped?: { readonly version: string; readonly revision: number };
 }
 
 export type ObjectTable = ReturnType<typeof objectTable>;
 
 export function objectTable({ log, view, read, peek, catchUp }: TableParts) {
-  // The feed gives the same one again while it remembers an object: who reads it range by range has it
+  // The feed returns the same buffer while it caches a record, so an object that is read range by range is
   // decoded once.
   const known = new WeakMap<Versioned<Buffer>, Versioned<ObjectRecord>>();
   const objectOf = (kept: Versioned<Buffer> | undefined): Versioned<ObjectRecord> | undefined => {
@@ -64,8 +64,8 @@ export function objectTable({ log, view, read, peek, catchUp }: TableParts) {
       objectOf(await read(subjectOf(address))),
 
     /**
-     * What the local view has, perhaps of long ago: a hint of what `get` will say, never an answer.
-     * `version`: its name, if it is archived.
+     * The record in the local view, which may be stale. It is only a hint of what `get` will return.
+     * `version` names an archived version.
      */
     peek: (address: ObjectAddress, version?: string): Versioned<ObjectRecord> | undefined => {
       try {
@@ -76,7 +76,7 @@ export function objectTable({ log, view, read, peek, catchUp }: TableParts) {
     },
 
     /**
-     * Retries after an ambiguous timeout happen inside and are recognised; a `conflict` is another writer's
+     * Retries after a timeout are internal and deduplicated, so `conflict` always means another writer's
      * record.
      */
     put: (
@@ -152,7 +152,8 @@ async function changeHead(
   if (archived !== undefined) {
     refuseUnlistable(bucketId, key);
     const version = versionSubject(bucketId, versionName(archived), key);
-    // Before the head moves: the view never counts the blobs of the archived record to nothing in between.
+    // The version is archived before the head changes, so that the reference count of its blobs never drops
+    // to zero in between.
     commits.unshift({
       subject: version,
       record: encodeObject(archived),

@@ -24,7 +24,7 @@ export interface TableParts {
    * or is fenced.
    */
   readonly catchUp: () => Promise<void>;
-  /** For what was delivered: small records are in memory then. */
+  /** Waits for delivery, after which small records are in memory. */
   readonly delivered: RevisionWaiters;
 }
 

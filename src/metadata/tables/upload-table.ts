@@ -80,8 +80,8 @@ export function uploadTable(parts: TableParts) {
       isUnchanged(parts, address, uploaded),
 
     /**
-     * Whether the upload was still open at the stream position of a part's commit: waits for the view, else
-     * asks the leader.
+     * Whether the upload was still open at the stream position of a part's commit. It waits for the view, or
+     * else asks the leader.
      */
     wasOpenAt: (address: UploadAddress, revision: number): Promise<boolean> =>
       isUploadId(address.uploadId) ? wasOpenAt(parts, address, revision) : Promise.resolve(false),
@@ -165,7 +165,7 @@ async function wasOpenAt(
   // The view is behind, or has forgotten the end: the last message is the upload's own, or its tombstone.
   const last = await log.last(subject);
   if (last === undefined) {
-    // It never was, or has left the stream: the view knows.
+    // The upload never existed or was truncated from the stream, so the view decides.
     await catchUp();
     return isInView();
   }

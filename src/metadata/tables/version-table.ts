@@ -72,7 +72,7 @@ export function versionTable({ log, view, read, catchUp }: TableParts) {
         condition,
       }),
 
-    /** For good. `note`: where it was not a client who asked for it. */
+    /** Deletes a version permanently. `note` is given if no client requested the deletion. */
     remove: (
       address: VersionAddress,
       expected: Revision,

@@ -9,9 +9,9 @@ export interface DecodedRowsOptions<Kept> {
   readonly decode: (record: Buffer) => Kept;
   /** Called after a record was added, replaced or removed, except by `clear`. */
   readonly onChange?: (before: Kept | undefined, after: Kept | undefined) => void;
-  /** What else it is found by; undefined: nothing. */
+  /** Returns a secondary name by which the record can be found, if it has one. */
   readonly nameOf?: (record: Kept) => string | undefined;
-  /** Where a record cannot be read the last one stays in force. Otherwise there is none then. */
+  /** If a record is unreadable, the previous one stays in force. By default it counts as absent. */
   readonly keepsLastOnDamage?: boolean;
 }
 
@@ -25,7 +25,7 @@ export function rowsOfKind<Kept>(
 export class DecodedRows<Kept> {
   readonly #options: DecodedRowsOptions<Kept>;
   readonly #byId = new Map<string, Versioned<Kept>>();
-  /** The last id of each name is the one that got it last. */
+  /** The ids under each name, in the order in which they took the name. */
   readonly #ids = new Map<string, Set<string>>();
 
   constructor(options: DecodedRowsOptions<Kept>) {
@@ -63,12 +63,12 @@ export class DecodedRows<Kept> {
     return this.#sorted().map(([, kept]) => kept);
   }
 
-  /** By id, likewise. */
+  /** The records by id, in the order of their ids. */
   records(): ReadonlyMap<string, Kept> {
     return new Map(this.#sorted().map(([id, { record }]) => [id, record]));
   }
 
-  /** `row`: undefined where there is none any more. */
+  /** `row` is undefined if the record was removed. */
   take(id: string, row: Buffer | undefined): void {
     const { decode, onDamage, onChange, keepsLastOnDamage = false } = this.#options;
     const before = this.#byId.get(id)?.record;

@@ -19,7 +19,7 @@ export interface KeyUsePage extends KeyUse {
 }
 
 const TABLES = ['objects', 'versions', 'uploads', 'retained'] as const;
-/** Requests wait for as long as these take. */
+/** The rows scanned without yielding to the event loop. */
 const ROWS_PER_TURN = 1_000;
 const ROWS_PER_PAGE = 200_000;
 const ZERO = Buffer.from([0]);
@@ -49,7 +49,7 @@ function placeOf(text: string): Place {
 
 type Counts = { -readonly [Name in keyof KeyUse]: number };
 
-/** Undefined: there is no more. */
+/** Returns undefined at the end of the scan. */
 function countTurn(
   tables: ViewTables,
   keyId: string,
@@ -68,7 +68,7 @@ function countTurn(
     rows += 1;
     last = key;
     const record = storedRecord(value);
-    // Cheaper than reading it; the mark may still be in some text of a client.
+    // A substring search is cheaper than decoding. A match may be in a client's text, so `count` checks it.
     if (record.includes(mark)) count(name === 'retained' ? 'versions' : name, record, keyId, use);
   }
   if (rows < ROWS_PER_TURN) return { table: table + 1, start: Buffer.alloc(0) };

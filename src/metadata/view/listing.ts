@@ -26,7 +26,7 @@ export interface ListQuery {
   readonly bucketId: string;
   /** Only keys that start with this. */
   readonly prefix: string;
-  /** Rolls keys up to the first occurrence of this after the prefix; empty: no roll-up. */
+  /** Groups keys up to the first occurrence of this after the prefix. Empty: no grouping. */
   readonly delimiter: string;
   /**
    * Only entries after this key or common prefix, in UTF-8 byte order; empty: from the start. A key inside a
@@ -60,7 +60,7 @@ export const NUL = Buffer.from([0]);
 /** A table whose rows lie in the order of S3 keys. */
 export interface Source {
   readonly rows: RowGroups;
-  /** Where the rows of a key begin; of a prefix likewise. */
+  /** The first row key for an S3 key or prefix. */
   readonly startOf: (key: Buffer) => Buffer;
   readonly keyOf: (rowKey: string) => string;
 }
@@ -79,9 +79,9 @@ export interface Scan<Entry> extends Pick<ListQuery, 'prefix' | 'delimiter' | 'l
   readonly marker: string;
   /** The page also ends once its rows have this many bytes. */
   readonly bytesMax?: number;
-  /** Row keys at which the sources go on behind a marker that is a key. */
+  /** The row key at which each source continues after a marker that is a key. */
   readonly behind: (marker: Buffer) => readonly Buffer[];
-  /** Whether a row shows what another one has shown. */
+  /** Whether a row duplicates one that was already listed. */
   readonly isRepeated?: (found: FoundRow) => boolean;
   readonly entryOf: (found: FoundRow) => Entry;
 }
@@ -123,7 +123,7 @@ export function singleRowSource(rows: RowGroups, bucketId: string): Source {
   };
 }
 
-/** One with several rows for each key, whose `tailBytes` after it tell them apart. */
+/** A table with several rows for each key, which differ in the `tailBytes` after the key. */
 export function multiRowSource(rows: RowGroups, bucketId: string, tailBytes: number): Source {
   const headBytes = viewKey(bucketId, Buffer.alloc(0)).length;
   return {
@@ -134,7 +134,7 @@ export function multiRowSource(rows: RowGroups, bucketId: string, tailBytes: num
 }
 
 export function scanPage<Entry>(scan: Scan<Entry>): Page<Entry> {
-  // A prefix may be any text; no row is as long as this.
+  // A client may send any prefix, but no row key is this long.
   if (scan.limit <= 0 || Buffer.byteLength(scan.prefix) >= ROW_KEY_BYTES_MAX)
     return { entries: [], truncated: false };
   const page = new PageScan(scan);
@@ -188,7 +188,7 @@ class PageScan<Entry> {
     for (const cursor of this.#cursors) cursor.close();
   }
 
-  /** Where the next row of all tables is. */
+  /** The cursor with the lowest next row. */
   #first(): Cursor | undefined {
     let first: Cursor | undefined;
     for (const cursor of this.#cursors) {
@@ -207,7 +207,7 @@ class PageScan<Entry> {
 
   #start(): void {
     const marker = Buffer.from(this.#scan.marker);
-    // A marker of a shorter or smaller key than the prefix leaves the whole prefix ahead.
+    // If the marker sorts before the prefix, the scan starts at the prefix.
     if (marker.length === 0 || marker.compare(this.#prefix) < 0) this.#seek(this.#prefix);
     else if (this.#groupOf(textOf(marker))?.length === marker.length)
       this.#seek(Buffer.concat([marker, GROUP_END]));
@@ -217,13 +217,13 @@ class PageScan<Entry> {
     }
   }
 
-  /** To the first row of a key at or after this. */
+  /** Moves every cursor to the first row at or after `key`. */
   #seek(key: Buffer): void {
     for (const cursor of this.#cursors) cursor.seek(cursor.source.startOf(key));
   }
 }
 
-/** A place in one table. */
+/** A position in one table. */
 class Cursor {
   readonly source: Source;
   readonly end: Buffer;
@@ -266,7 +266,7 @@ class Cursor {
   }
 }
 
-/** A marker may be any text; what LMDB would not take lies behind every row that begins like it. */
+/** A client's marker may exceed LMDB's key limit. Truncating it is safe, because no row key is that long. */
 function bounded(rowKey: Buffer): Buffer {
   return rowKey.subarray(0, ROW_KEY_BYTES_MAX);
 }

@@ -66,7 +66,7 @@ const CODES: readonly (readonly number[])[] = Array.from({ length: 256 }, (_, by
 interface Alphabet {
   readonly code: number;
   readonly digits: Buffer;
-  /** Of each byte; `NO_DIGIT` for what is none. */
+  /** The digit value of each byte, or `NO_DIGIT`. */
   readonly values: Uint8Array;
 }
 
@@ -79,8 +79,8 @@ const UPPER = alphabet(3, '0123456789ABCDEF');
 const MOMENT_CHARACTERS = 24;
 const MOMENT_BYTES = 6;
 /**
- * How many digits a field has, what it stays below, and what follows it. Together they are one number of six
- * bytes.
+ * For each field of a timestamp: its digits, its exclusive upper bound and the byte after it. Together the
+ * fields form one six-byte number.
  */
 const DATE_FIELDS = [
   { digits: 4, below: 7_000, next: 0x2d },
@@ -115,17 +115,17 @@ export function unpackMoment(number: number): string {
   return momentText.toString('latin1');
 }
 
-/** Takes any bytes; what is not like a record gets no shorter. */
+/** Accepts any bytes, but only those that resemble a record get shorter. */
 export function packRecord(record: Uint8Array): Buffer {
   return new Packer(record).pack();
 }
 
-/** What `packRecord` took. Throws `metadata-corrupt`. */
+/** The inverse of `packRecord`. Throws `metadata-corrupt`. */
 export function unpackRecord(packed: Buffer): Buffer {
   const [list = FIRST_PLAIN] = packed;
   if (list >= FIRST_PLAIN) return packed;
   if (list !== FIRST_LIST || packed.length < HEAD_BYTES) throw damaged();
-  // Scans do this for every row: fields of an object, and iterators, would take twice as long.
+  // Scans unpack every row, and object fields or iterators would double the time of this loop.
   const record = Buffer.allocUnsafe(packed.readUIntBE(1, LENGTH_BYTES));
   let from = HEAD_BYTES;
   let to = 0;
@@ -164,7 +164,7 @@ class Packer {
   pack(): Buffer {
     while (this.#from < this.#record.length) {
       if (!this.#takesPhrase()) this.#takeByte();
-      // What is written shorter stands between quotes.
+      // Only values that follow a quote have a shorter encoding.
       if (this.#record[this.#from - 1] !== QUOTE || this.#takesMoment()) continue;
       if (!this.#takesDigits(LOWER) && !this.#takesDigits(UPPER)) this.#takeLongText();
     }
@@ -246,14 +246,14 @@ class Packer {
   }
 }
 
-/** How many bytes belong to a code that is none of a phrase, of which the first is `next`. */
+/** The number of argument bytes after a code that is not a phrase. `next` is the first of them. */
 function argumentBytes(code: number, next = 0): number {
   if (code === MOMENT) return MOMENT_BYTES;
   return code === LITERAL ? 1 : 1 + next;
 }
 
-// What writes to a record returns where it goes on. Past the end a buffer takes nothing, and the length
-// tells.
+// The functions that write to a record return the next offset. Writes past the end are ignored, and the
+// length check detects them.
 
 function writePhrase(phrase: Buffer, record: Buffer, to: number): number {
   for (let at = 0; at < phrase.length; at += 1) record[to + at] = phrase[at] ?? 0;
@@ -286,7 +286,7 @@ function writeDigits(code: number, value: Buffer, record: Buffer, to: number): n
 }
 
 function writeMoment(number: number, record: Buffer, to: number): number {
-  // Halves that are small integers are taken apart much faster than the whole.
+  // Two small integers are much faster to divide than one large number.
   const date = Math.floor(number / DAY_MS);
   const end = to + MOMENT_CHARACTERS;
   const middle = writeFields(TIME_FIELDS, number - date * DAY_MS, record, end);
@@ -294,7 +294,7 @@ function writeMoment(number: number, record: Buffer, to: number): number {
   return end;
 }
 
-/** Writes them so that they end at `end`, and returns where they begin. */
+/** Writes the fields so that they end at `end`, and returns their start offset. */
 function writeFields(fields: typeof DATE_FIELDS, number: number, record: Buffer, end: number): number {
   let rest = number | 0;
   let at = end;
@@ -313,7 +313,7 @@ function writeFields(fields: typeof DATE_FIELDS, number: number, record: Buffer,
   return at;
 }
 
-/** Of a code that is one of a phrase. */
+/** The phrase that a code stands for. */
 function phraseOf(code: number): Buffer {
   const phrase = PHRASES[code - FIRST_PHRASE];
   if (phrase === undefined) throw damaged();
@@ -321,7 +321,7 @@ function phraseOf(code: number): Buffer {
 }
 
 function isAt(record: Uint8Array, at: number, phrase: Buffer): boolean {
-  // They are told apart by the third byte, most of the time.
+  // Most phrases differ in their third byte.
   if (record[at + 2] !== phrase[2]) return false;
   for (let index = 1; index < phrase.length; index += 1)
     if (record[at + index] !== phrase[index]) return false;
@@ -330,7 +330,7 @@ function isAt(record: Uint8Array, at: number, phrase: Buffer): boolean {
 
 function alphabet(code: number, text: string): Alphabet {
   const digits = Buffer.from(text);
-  // What is not found is -1, and `NO_DIGIT` as a byte.
+  // `indexOf` returns -1 for other bytes, which is stored as `NO_DIGIT`.
   const values = Uint8Array.from({ length: 256 }, (_, byte) => digits.indexOf(byte));
   return { code, digits, values };
 }

@@ -9,7 +9,7 @@ import { DecodedRows, rowsOfKind } from './decoded-rows.ts';
 export class SessionNotes {
   /** By `ACCOUNT/NAME`. */
   readonly roles: DecodedRows<RoleRecord>;
-  /** Likewise. */
+  /** By `ACCOUNT/NAME`. */
   readonly providers: DecodedRows<ProviderRecord>;
   /** By access key id: the revocation clock at the time of the revocation. */
   readonly revocations: DecodedRows<RevocationRecord>;

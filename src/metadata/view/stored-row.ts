@@ -74,7 +74,7 @@ export function storedRow(tables: ViewTables, subject: string): Buffer | undefin
   return table && rowKey && tables[table].getBinary(rowKey);
 }
 
-/** Table and row key of what has few rows, each under its own name. */
+/** The table and row key of a record in one of the small tables. */
 export function smallTableLocation(
   name: RecordName,
   subject: string,
@@ -138,7 +138,10 @@ export function* allRecordsOf(tables: ViewTables, transaction?: Transaction): Ge
   }
 }
 
-/** The same without the notes that describe one particular stream. Quotas, rate limits and sites remain. */
+/**
+ * Like `allRecordsOf`, without the notes that describe one particular stream. Quotas, rate limits and sites
+ * remain.
+ */
 export function* recordsOf(tables: ViewTables, transaction?: Transaction): Generator<ViewRecord> {
   for (const record of allRecordsOf(tables, transaction))
     if (!isNoteSubject(record.subject) || isOperatorNote(record.subject)) yield record;
@@ -150,8 +153,8 @@ function currentSubject(rowKey: Buffer): string {
 }
 
 /**
- * The key lies escaped in the row key, followed by two bytes and the inverted id; which version is named
- * `null` the record knows.
+ * The row key has the escaped key, two separator bytes and the inverted id. Only the record shows whether the
+ * version is named `null`.
  */
 function archivedSubject(rowKey: Buffer, record: Buffer): string {
   const { bucketId, rest } = split(rowKey);

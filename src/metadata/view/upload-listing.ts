@@ -11,9 +11,9 @@ import { bytesOf } from './row-group.ts';
 import { escapedKey, partRowKey, partsEnd, decodedRow, UPLOAD_TAIL_BYTES } from './view-rows.ts';
 import type { ViewTables } from './view-tables.ts';
 
-/** Behind a key: above the separator and the id of any upload, below a longer key. */
+/** Appended to a key, this sorts after all of its uploads and before any longer key. */
 const AFTER_ALL_IDS = Buffer.from([0, 0x80]);
-/** A client may send any text as a marker; ids are decided within half of this. */
+/** A client may send any text as a marker. Half of this length decides its order among the ids. */
 const ID_MARKER_BYTES_MAX = 64;
 
 export interface UploadAddress {

@@ -25,7 +25,7 @@ const NOTHING = Buffer.alloc(NUMBERS.length * NUMBER_BYTES);
 const MARKERS_AT = NUMBERS.indexOf('deleteMarkers') * NUMBER_BYTES;
 const SNAPSHOTS_AT = NUMBERS.indexOf('snapshotObjects') * NUMBER_BYTES;
 
-/** As what a record of each kind counts. */
+/** The counters to which each kind of record contributes. */
 const COUNTED = {
   object: { count: 'objects', bytes: 'bytes' },
   version: { count: 'versions', bytes: 'versionBytes' },
@@ -33,7 +33,7 @@ const COUNTED = {
   retained: { count: 'snapshotObjects', bytes: 'snapshotBytes' },
 } as const;
 
-/** Where a record counts, and as what. */
+/** The bucket and the kind of a counted record. */
 export interface Counted {
   readonly bucketId: string;
   readonly kind: keyof typeof COUNTED;
@@ -45,7 +45,7 @@ export function usageIn(row: Buffer | undefined): Usage {
   return Object.fromEntries(numbers) as Record<(typeof NUMBERS)[number], number>;
 }
 
-/** A record was `before` and is `after` now. */
+/** Updates the counters for a record that changes from `before` to `after`. */
 export function countRecord(
   rows: RowChanges,
   { bucketId, kind }: Counted,
@@ -71,7 +71,8 @@ export function addUsage(
   const row = padded(rows.get(key));
   const at = NUMBERS.indexOf(name) * NUMBER_BYTES;
   row.writeDoubleBE(row.readDoubleBE(at) + amount, at);
-  // A row that was written without the number of markers does not know those of that time.
+  // A row of an earlier release did not count its delete markers, so removing one could make the count
+  // negative.
   if (row.readDoubleBE(MARKERS_AT) < 0) row.writeDoubleBE(0, MARKERS_AT);
   const isZeroFrom = (start: number): boolean => NOTHING.compare(row, start, row.length, start) === 0;
   const length = [MARKERS_AT, SNAPSHOTS_AT].find(isZeroFrom) ?? row.length;
@@ -79,7 +80,7 @@ export function addUsage(
   rows.set(key, kept.equals(NOTHING.subarray(0, length)) ? undefined : kept);
 }
 
-/** A copy that has all numbers. */
+/** A copy of the row, padded with zeros to its full length. */
 function padded(row: Buffer | undefined): Buffer {
   return Buffer.concat([row ?? NOTHING], NOTHING.length);
 }
@@ -88,7 +89,7 @@ function isMarker(naming: Naming): boolean {
   return typeof naming === 'object' && 'deleteMarker' in naming;
 }
 
-/** Bytes that a client sees. Undefined: nothing is there, or a delete marker, or what cannot be read. */
+/** The size that a client sees. Undefined for an absent or unreadable record, and for a delete marker. */
 function sizeOf(naming: Naming): number | undefined {
   return typeof naming !== 'object' || isMarker(naming) ? undefined : naming.size;
 }

@@ -44,10 +44,7 @@ export interface VersionQuery extends Omit<ListQuery, 'after'> {
    * start.
    */
   readonly keyMarker: string;
-  /**
-   * An id or `null`; a `null` version that is gone has no place any more, and its key is listed from its
-   * newest version on.
-   */
+  /** An id or `null`. If the `null` version no longer exists, its key is listed from the newest version. */
   readonly versionMarker: string;
   /** Ends the page early, once its records have about this many bytes. */
   readonly bytesMax?: number;
@@ -140,8 +137,8 @@ function currentOf(tables: ViewTables, bucketId: string, key: Buffer): ObjectSum
 }
 
 /**
- * Where objects, markers and archive go on behind a key, or, with the name of a version, behind that version
- * of it.
+ * The row keys at which objects, markers and archived versions continue after a key, or after the named
+ * version of it.
  */
 function startsBehind(
   tables: ViewTables,

@@ -18,7 +18,7 @@ import { blobsOf, decodeObject } from '../records/record-codec.ts';
 import { parseSubject } from '../subjects.ts';
 import { storedRecord, viewKey } from './view-rows.ts';
 
-/** Half of the threads that a node has for files. */
+/** Half of a node's file system threads. */
 const READERS = 8;
 const MESSAGES_AT_ONCE = 256;
 /** The references of a large object mostly share their pages, so its first blobs stand for all. */
@@ -106,8 +106,8 @@ export async function prefetchFor(tables: ViewTables, messages: readonly TailMes
   for (let at = 0; at < messages.length; at += MESSAGES_AT_ONCE) {
     const names = messages.slice(at, at + MESSAGES_AT_ONCE).map(({ subject }) => parseSubject(subject));
     const keys = names.flatMap((name) => (name.kind === 'object' ? [viewKey(name.bucketId, name.key)] : []));
-    // Each page says which one is next: the keys of groups, the group, and the counts of the blobs that are
-    // replaced.
+    // Each step needs the result of the previous one: the keys of the groups, the groups, and the counts of
+    // the replaced blobs.
     await prefetch(objects.groups, keys);
     await prefetch(
       objects.groups,

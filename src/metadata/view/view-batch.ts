@@ -131,7 +131,7 @@ export class ViewBatch {
     yield* this.#rename(name, before, message);
   }
 
-  /** The record at `subject` was `before` (a row) and becomes what the message says. */
+  /** Replaces the row `before` of a record by the content of the message. */
   *#rename(
     at: Counted,
     before: Buffer | undefined,
@@ -168,7 +168,7 @@ export class ViewBatch {
     yield* this.#rename(name, before, message);
   }
 
-  /** Of an archived record, or of the tombstone of one with an id of its own. */
+  /** The row key for an archived record, or for the tombstone of a version with its own id. */
   #versionRowKey(
     { bucketId, version, key }: NameOf<'version'>,
     { payload }: TailMessage,
@@ -212,12 +212,12 @@ export class ViewBatch {
     }
     const { payload, sequence, subject } = message;
     const naming = payload.length === 0 ? undefined : this.#naming(subject, () => payload);
-    // The upload has ended: what the part brought is garbage.
+    // The upload has ended, so the part's blob is garbage.
     if (naming === 'unreadable') return;
     yield* this.#references.discard(subject, naming, sequence);
   }
 
-  /** Unpacking a row may fail as well as reading a record: neither must hold up the view. */
+  /** Both unpacking a row and decoding a record can fail. Neither may block the view. */
   #naming(subject: string, record: () => Uint8Array): Naming {
     try {
       const payload = record();
@@ -239,7 +239,7 @@ export function rowOf(message: TailMessage): Buffer | undefined {
   return message.payload.length === 0 ? undefined : stored(message.sequence, message.payload);
 }
 
-/** One that cannot be read is reported where its blobs are asked for; it lies with the oldest. */
+/** An unreadable record sorts as the oldest version. It is reported when its blobs are read. */
 function versionIdOf(payload: Uint8Array): string | undefined {
   try {
     return decodeSummary(payload).versionId;

@@ -15,14 +15,14 @@ import { VIEW_PAGE_BYTES } from './view-tables.ts';
 
 export const VIEW_VERSION = 10;
 /**
- * Earlier versions throw away a view that they do not understand, which may be the only place of its records.
- * So a format that they cannot read has a name that they do not look for.
+ * Earlier releases discard a view that they cannot read, although it may hold the only copy of its records.
+ * Each new format therefore has a file name that they do not look for.
  */
 export const VIEW_FILE = `view-${VIEW_VERSION}.lmdb`;
 
 /**
- * A transaction that took pages at the end of the file, and gave them back, does not write them. One seldom
- * is left over, several never were seen.
+ * LMDB does not write pages that a transaction allocated at the end of the file and freed again. One such
+ * page is rare, and several have never been observed.
  */
 const UNWRITTEN_BYTES_MAX = 256 * VIEW_PAGE_BYTES;
 const META_PAGES = 2;
@@ -38,9 +38,9 @@ interface Meta {
 }
 
 /**
- * True for a file that LMDB may open, one that is empty, and one that is not there. Where the end may be
- * missing without harm it is made up: reaching past the end would kill the process, and what is zero there,
- * but was more, is an error.
+ * Returns true for a file that LMDB can open safely, an empty file or a missing one. A harmlessly short file
+ * is extended with zeros, because reading past its end would kill the process. If those pages held data,
+ * reading them is then an ordinary error.
  */
 export async function canBeOpened(path: string): Promise<boolean> {
   // Other errors, such as a lack of descriptors or permissions, are no evidence against the file.
@@ -58,14 +58,14 @@ export async function canBeOpened(path: string): Promise<boolean> {
   }
 }
 
-/** What a short file lacks is zeros, which are no meta page. */
+/** A short file is padded with zeros, which are not a valid meta page. */
 export async function readMetaPages(file: Pick<OpenFile, 'pread'>): Promise<Buffer> {
   const pages = Buffer.alloc(META_PAGES * VIEW_PAGE_BYTES);
   await file.pread(pages, 0);
   return pages;
 }
 
-/** How long the file is that has these meta pages; undefined: they are none. */
+/** The file length that the meta pages declare; undefined if they are invalid. */
 export function declaredFileBytes(metaPages: Buffer): bigint | undefined {
   const first = readMeta(metaPages.subarray(0, VIEW_PAGE_BYTES));
   const second = readMeta(metaPages.subarray(VIEW_PAGE_BYTES));

@@ -26,7 +26,7 @@ export class ViewImage {
     this.#release = release;
   }
 
-  /** `release` closes a snapshot of the view at `path`, which is open since before the call. */
+  /** `release` closes a snapshot of the view at `path`, which must have been opened before the call. */
   static async open(path: string, release: () => void): Promise<ViewImage> {
     const file = await systemFiles.open(path, 'read');
     try {
@@ -46,10 +46,13 @@ export class ViewImage {
     return part.length;
   }
 
-  /** Goes on from a copy, which needs a free `path` for a moment. The snapshot is closed then. */
+  /**
+   * Copies the image, closes the snapshot and continues from the copy. `path` is used briefly and must not
+   * exist.
+   */
   async copyAway(path: string): Promise<void> {
     const copy = await systemFiles.open(path, 'create');
-    // An open file stays until it is closed, and no crash leaves it behind.
+    // An unlinked file stays readable until it is closed, and a crash cannot leave it behind.
     await systemFiles.unlink(path);
     const piece = Buffer.allocUnsafeSlow(COPIED_AT_ONCE_BYTES);
     try {
@@ -60,7 +63,7 @@ export class ViewImage {
       if (this.#isClosed) return;
       throw error;
     }
-    // Who was closed meanwhile needs no copy.
+    // If the image was closed meanwhile, the copy is not needed.
     const unused = this.#isClosed ? copy : this.#file;
     if (!this.#isClosed) this.#file = copy;
     await unused.close();

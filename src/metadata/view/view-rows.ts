@@ -22,16 +22,19 @@ const SEPARATOR = Buffer.from([0]);
 export const UPLOAD_ID_BYTES = 32;
 /** Bytes after the key in the row key of an upload. */
 export const UPLOAD_TAIL_BYTES = SEPARATOR.length + UPLOAD_ID_BYTES;
-/** LMDB takes 1978 bytes with our page size. Only an upload whose key has some 800 zero bytes gets there. */
+/**
+ * LMDB allows keys of 1978 bytes with this page size. Only an upload whose key has about 800 zero bytes
+ * reaches the limit.
+ */
 export const ROW_KEY_BYTES_MAX = 1_900;
 
-/** In front of a version id, so that no byte of it can be taken for that of an escaped zero. */
+/** Precedes a version id, so that none of its bytes can be mistaken for part of an escaped zero. */
 const VERSION_SEPARATOR = Buffer.from([0, 1]);
 const VERSION_ID_BYTES = 24;
 /** Bytes after the key in the row key of a version. */
 export const VERSION_TAIL_BYTES = VERSION_SEPARATOR.length + VERSION_ID_BYTES;
 
-/** Row key of the ring, among the nodes: those have numbers. */
+/** The row key of the ring in the table of nodes, whose other keys are numbers. */
 export const RING_ROW = Buffer.from('ring');
 
 /** The disk returned other bytes than were written. */
@@ -67,12 +70,12 @@ export function viewKey(bucketId: string, key: Uint8Array): Buffer {
   return Buffer.concat([Buffer.from(bucketId, 'latin1'), SEPARATOR, key]);
 }
 
-/** Where the row keys of uploads, or versions, of this key begin; of a prefix likewise. */
+/** The first row key of the uploads or versions of a key or prefix. */
 export function escapedKey(bucketId: string, key: Buffer): Buffer {
   return viewKey(bucketId, escapeZeros(key));
 }
 
-/** `versionId` absent: the version that is older than all. */
+/** Without `versionId`, the row sorts as the oldest version. */
 export function versionRowKey(bucketId: string, key: Buffer, versionId: string | undefined): Buffer {
   const inverted = versionIdBytes(versionId).map((byte) => 0xff - byte);
   return Buffer.concat([escapedKey(bucketId, key), VERSION_SEPARATOR, inverted]);
@@ -120,7 +123,7 @@ function escapeZeros(bytes: Buffer): Buffer {
   return Buffer.from(escaped);
 }
 
-/** The key, or the part of it, that `escapeZeros` wrote. */
+/** The inverse of `escapeZeros`. */
 export function unescapeZeros(bytes: Buffer): Buffer {
   return bytes.includes(0xff) ? Buffer.from(bytes.filter((byte) => byte !== 0xff)) : bytes;
 }
@@ -133,7 +136,7 @@ export function stored(revision: number, record: Uint8Array): Buffer {
   return row;
 }
 
-/** What `decode` makes of the record of a row, and its revision. */
+/** Decodes the record of a row, and returns it with its revision. */
 export function decodedRow<T>(row: Buffer, decode: (record: Buffer) => T): Versioned<T> {
   const record = decode(storedRecord(row));
   return { record, revision: row.readUIntBE(0, REVISION_BYTES) };

@@ -80,13 +80,14 @@ export function openRows<Name extends string>(
     maxDbs: DATABASES_MAX,
     encoding: 'binary',
     keyEncoding: 'binary',
-    // Neighbours in the file are none in a table: the kernel would read hundreds of KiB for each page that is
-    // not in memory. The types lack it.
+    // Adjacent pages of the file are unrelated, so read-ahead would waste hundreds of KiB for each page
+    // fault. The library's types lack this option.
     ...{ noReadAhead: true },
-    // One sync per transaction, and its error reaches us; overlapping syncs drop the error of the last step.
+    // Syncs once per transaction and reports its error. Overlapping syncs would drop the error of the last
+    // step.
     overlappingSync: false,
-    // As in segments/index/lmdb-tables.ts: the promise of such a batch cannot be heard, and a failed commit
-    // would end the process.
+    // As in segments/index/lmdb-tables.ts: the promise of an automatic batch cannot be handled, so a failed
+    // commit would crash the process.
     eventTurnBatching: false,
   });
   const table = (name: string): Rows =>

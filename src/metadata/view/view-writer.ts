@@ -68,7 +68,7 @@ export class ViewWriter {
     this.#position = options.view.position;
   }
 
-  /** Takes a batch. Resolves at once, or when there is room again. */
+  /** Accepts a batch. Resolves at once, or when the buffer has room again. */
   async add(batch: TailBatch): Promise<void> {
     this.#noteIncomplete(batch);
     this.#lastMessage = batch.messages.at(-1);
@@ -105,7 +105,7 @@ export class ViewWriter {
     this.#isReleased = true;
   }
 
-  /** How far the view goes with what is gathered. */
+  /** The position of the view including the buffered messages. */
   get delivered(): TailPosition {
     return this.#position;
   }
@@ -169,10 +169,10 @@ export class ViewWriter {
     this.#failures = 0;
   }
 
-  /** Writes what is gathered and ends. */
+  /** Writes the buffered messages and stops. */
   async close(): Promise<void> {
     this.#closing.abort();
-    // What came since it began is not in it.
+    // Messages that arrived after the running transaction began are not part of it.
     await this.#writing;
     this.flush();
     await this.#writing;

@@ -64,8 +64,8 @@ const COLD_WAITS_MIN = 16;
 const COLD_WAITS_PER_MESSAGE = 0.5;
 
 /**
- * The view as it was at one moment. Pages that it sees are not reused until `close`, so the file may grow:
- * a copy has to end.
+ * The view at one moment. Its pages are not reused until `close`, so the file grows for as long as it is
+ * open.
  */
 export interface ViewSnapshot {
   readonly state: Pick<ViewState, 'stream' | 'position'>;
@@ -88,9 +88,9 @@ export class View {
   readonly reclaim: ReclaimQueue;
   readonly accountTotals = new AccountTotals(this);
   readonly decoded: DecodedTables;
-  /** Of the snapshots that are open: resolve when they are closed. */
+  /** One promise for each open snapshot, which resolves when it is closed. */
   readonly #snapshots = new Set<Promise<void>>();
-  /** The last batch found its pages on the disk. */
+  /** The last batch had to read its pages from disk. */
   #isCold = false;
   #isDurable = true;
   #compactedGeneration: number | undefined;
@@ -184,7 +184,9 @@ export class View {
     return this.#store.usedBytes;
   }
 
-  /** As of now: LMDB would go on showing what was there at the last look of this turn. */
+  /**
+   * The current tables. Without the reset, LMDB would keep the read snapshot of this event loop iteration.
+   */
   get tables(): ViewTables {
     this.#store.tables.root.resetReadTxn();
     return this.#store.tables;
@@ -249,7 +251,7 @@ export class View {
     return count;
   }
 
-  /** How much is in a bucket. */
+  /** The usage of a bucket. */
   usage(bucketId: string): Usage {
     return this.read(({ usage }) => usageIn(usage.getBinary(Buffer.from(bucketId, 'latin1'))));
   }
@@ -409,12 +411,12 @@ export class View {
     }
   }
 
-  /** Where the rows lie. */
+  /** The path of the view's file. */
   get path(): string {
     return join(this.#place.directory, VIEW_FILE);
   }
 
-  /** Where a view may be written that `replaceWith` takes. */
+  /** A temporary path for a new view that `replaceWith` will install. */
   get fetchedPath(): string {
     return temporaryPath(this.#place);
   }
@@ -533,19 +535,19 @@ export class View {
   }
 
   /**
-   * Up to where records may have left the stream, where the view knows of any. A hint: commits find out by
-   * themselves.
+   * The sequence up to which records may have been truncated, if the view knows of a truncation. It is only a
+   * hint: commits detect truncation themselves.
    */
   get truncatedTo(): number | undefined {
     return this.decoded.truncation;
   }
 
-  /** Whether the view has everything that the cluster noted of itself. */
+  /** Whether the view has all of the cluster's own records (notes). */
   get knowsNotes(): boolean {
     return this.#store.state.knowsNotes === true;
   }
 
-  /** Takes notes that an earlier version passed over, as the leader has them now. */
+  /** Stores the notes that an earlier release ignored, as the leader has them now. */
   async learnNotes(notes: readonly TailMessage[]): Promise<void> {
     this.#learnedTo = Infinity;
     await this.update((tables) => {
