@@ -30,11 +30,13 @@ import { parseIdentityPolicy, type Policy } from './policy/document.ts';
 import { accountCaller } from './policy/principal.ts';
 import type { SecretCipher } from './secret-cipher.ts';
 
-/** Where records come from. */
+/** The source of access key records. */
 export interface AccessKeyRecords {
-  /** At once if the key is known here to be active. */
+  /** Returns synchronously if the local view shows the key as active. */
   find(id: string): MaybePromise<AccessKeyRecord | undefined>;
-  /** The record of a user's first key. At once if it is known here, whatever its status. */
+  /**
+   * The record of a user's first key. Returns synchronously if the local view has it, whatever its status.
+   */
   findUser(id: string): MaybePromise<AccessKeyRecord | undefined>;
   hasAccount(account: string): boolean;
 }
@@ -50,7 +52,7 @@ export interface AccessKeysOptions {
 }
 
 const PRINCIPAL = /^arn:aws:iam::(\d{12}):user\/([^/]+)$/;
-/** Of a policy that cannot be read: it may have been a refusal. */
+/** Replaces an unreadable policy. It allows nothing, because that policy may have contained a Deny. */
 const NOTHING: readonly Policy[] = [];
 
 /** The id of the key that signs under this ARN; undefined if the ARN has another form. */
@@ -70,7 +72,7 @@ export class AccessKeys implements CredentialSource, IdentitySource {
     this.#options = options;
   }
 
-  /** These keys are permanent: one that comes with a session token is not ours. */
+  /** These keys are permanent, so a request with a session token belongs to another source. */
   find(id: string, sessionToken?: string): MaybePromise<Credential | undefined> {
     if (sessionToken !== undefined) return undefined;
     return whenResolved(this.#options.records.find(id), (record) => record && this.#credential(record));

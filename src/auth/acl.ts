@@ -9,7 +9,7 @@ export const ALL_USERS = 'AllUsers';
 export const AUTHENTICATED_USERS = 'AuthenticatedUsers';
 export const LOG_DELIVERY = 'LogDelivery';
 
-/** The group of an ACL document's URI. */
+/** Maps the group URIs of ACL documents to grantees. */
 export const GROUP_URIS: ReadonlyMap<string, string> = new Map([
   ['http://acs.amazonaws.com/groups/global/AllUsers', ALL_USERS],
   ['http://acs.amazonaws.com/groups/global/AuthenticatedUsers', AUTHENTICATED_USERS],
@@ -50,8 +50,8 @@ export function isCannedAcl(name: string, of: 'bucket' | 'object'): name is Cann
 }
 
 /**
- * The list that a canned ACL stands for. AWS grants `aws-exec-read` to EC2, which has no counterpart here.
- * Groups stand first: AWS promises no order, and some programs take the first grant for the one to AllUsers.
+ * Expands a canned ACL. AWS grants `aws-exec-read` to EC2, which has no counterpart here. Groups come first:
+ * AWS promises no order, but some programs assume that the first grant is the one to AllUsers.
  */
 export function cannedAcl(name: CannedAcl, owner: string, bucketOwner: string): AclRecord {
   const own: AclGrant = { to: owner, may: 'FULL_CONTROL' };
@@ -76,7 +76,7 @@ export function cannedAcl(name: CannedAcl, owner: string, bucketOwner: string): 
   return { owner, grants: [...grants.filter(isGroup), own, ...grants.filter((grant) => !isGroup(grant))] };
 }
 
-/** What all callers, or all with an account, may do is public. */
+/** An ACL is public if it grants anything to all users or to all authenticated users. */
 export function isPublicAcl(acl: AclRecord): boolean {
   return acl.grants.some(({ to }) => to === ALL_USERS || to === AUTHENTICATED_USERS);
 }
@@ -98,12 +98,14 @@ export function aclGrants(acl: AclRecord, { accountId, permission, ignorePublic 
   });
 }
 
-/** What a bucket's list must grant for an action in lower case; undefined: no list grants it. */
+/**
+ * The permission that a bucket's ACL must grant for a lower-case action; undefined if no ACL can grant it.
+ */
 export function bucketPermissionFor(action: string): AclPermission | undefined {
   return BUCKET_PERMISSIONS.get(action);
 }
 
-/** The same of an object's list. */
+/** Like `bucketPermissionFor`, for an object's ACL. */
 export function objectPermissionFor(action: string): AclPermission | undefined {
   return OBJECT_PERMISSIONS.get(action);
 }

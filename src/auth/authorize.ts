@@ -26,7 +26,7 @@ import { evaluate, evaluateStatements, type Policy, type PolicyVerdict } from '.
 import type { RequestValues } from './policy/pattern.ts';
 import type { Caller } from './policy/principal.ts';
 
-/** What ownership is decided by; a `BucketRecord` fits. */
+/** The fields of a bucket that decide ownership. A `BucketRecord` has them. */
 export interface OwnedBucket {
   readonly name: string;
   readonly account: string;
@@ -34,7 +34,7 @@ export interface OwnedBucket {
   readonly public: boolean;
 }
 
-/** The stored object that a request is about, as far as access is concerned. */
+/** The fields of a stored object that access decisions read. */
 export interface StoredObject {
   /** Absent: the bucket's account owns it and has granted nothing. */
   readonly acl?: AclRecord | undefined;
@@ -44,15 +44,18 @@ export interface AccessRequest {
   /** `s3:GetObject` and so on, as AWS names the permission. */
   readonly action: string;
   readonly caller: Caller;
-  /** Policies of the identity; absent: nothing narrows what its account may do. */
+  /** The identity's policies. If they are absent, it may do whatever its account may. */
   readonly identity?: readonly Policy[] | undefined;
   /** The existing bucket, or only the name of one that is to be created; absent for `s3:ListAllMyBuckets`. */
   readonly bucket?: OwnedBucket | { readonly name: string } | undefined;
   readonly access?: BucketAccess | undefined;
   readonly key?: string | undefined;
-  /** ARN of what is no bucket's. */
+  /** The ARN of a resource that is not a bucket or an object. */
   readonly resource?: string | undefined;
-  /** `new`: the request is about to make it. `unknown`: ask again with the object when the answer says so. */
+  /**
+   * `new`: the request creates the object. `unknown`: if the verdict is `ask-object`, repeat the call with
+   * the object.
+   */
   readonly object?: StoredObject | 'new' | 'unknown' | undefined;
   readonly values: RequestValues;
   /** Set if the request came through a VPC endpoint that has a policy. */
@@ -83,12 +86,12 @@ const PUBLIC_ACTIONS: ReadonlySet<string> = new Set(['s3:getobject', 's3:listbuc
 const OWNERLESS_ACTIONS: ReadonlySet<string> = new Set([
   's3:listallmybuckets',
   's3:createbucket',
-  // What a new bucket brings along.
+  // Settings that CreateBucket can include.
   's3:putbucketacl',
   's3:putbucketownershipcontrols',
   's3:putbucketobjectlockconfiguration',
   's3:putbucketversioning',
-  // Keys belong to accounts.
+  // KMS keys belong to accounts, not to buckets.
   'kms:decrypt',
   'kms:encrypt',
   'kms:generatedatakey',
@@ -102,7 +105,7 @@ const POLICY_ACTIONS: ReadonlySet<string> = new Set([
   's3:deletebucketpolicy',
 ]);
 
-/** Decides; pure, so that both planes decide alike. */
+/** A pure function, so that HTTP and NATS requests get the same decision. */
 export function authorize(question: AccessRequest): AccessVerdict {
   if (question.endpoint === undefined) return authorizeCaller(question);
   const isOfObject =
@@ -123,7 +126,7 @@ export function endpointVerdict(question: AccessRequest): PolicyVerdict {
 function authorizeCaller(question: AccessRequest): AccessVerdict {
   const { bucket, access, caller, identity } = question;
   const owned = bucket !== undefined && 'account' in bucket ? bucket : undefined;
-  // The path of nearly every request: the own bucket, no policy, no lists.
+  // The fast path of nearly every request: the caller's own bucket, without a policy or ACLs.
   const own = owned !== undefined && caller.accountId === owned.account;
   if (own && identity === undefined && access?.plain === true) return 'allow';
   const action = question.action.toLowerCase();
@@ -134,13 +137,13 @@ function authorizeCaller(question: AccessRequest): AccessVerdict {
 }
 
 /**
- * Why the answer is no: a policy says so, or no policy of the identity or the endpoint says yes. `ungranted`:
- * anything else.
+ * Why a request is denied: by an explicit Deny (`deny`), for lack of an Allow (`silent`), or for any other
+ * reason (`ungranted`).
  */
 export type Denial =
   `${'identity' | 'session' | 'endpoint'}-${'deny' | 'silent'}` | 'resource-deny' | 'ungranted';
 
-/** The reason of a `deny`, for people; asked after the decision, never in its place. */
+/** Explains a `deny` for error messages. Call it after `authorize`, never instead of it. */
 export function denialOf(question: AccessRequest): Denial {
   const { access } = question;
   const action = question.action.toLowerCase();
@@ -216,7 +219,7 @@ function policiesSay(decision: Decision): Said | 'deny' {
   return { identity, policy: policySpeaks(decision) ? policy : 'none' };
 }
 
-/** What the policies of both sides say, nothing being denied. */
+/** The verdicts of the identity's and the bucket's policies, when neither denies. */
 interface Said {
   readonly identity: PolicyVerdict;
   readonly policy: PolicyVerdict;
@@ -226,13 +229,13 @@ function insideAccount(decision: Decision, { identity, policy }: Said, isRoot: b
   return policy === 'allow' || (identity === 'allow' && ownerMay(decision, isRoot));
 }
 
-/** The account of the caller must let it go out, and the bucket must let it in. */
+/** Access from another account needs an Allow from both the caller's account and the bucket. */
 function fromOutside(decision: Decision, { identity, policy }: Said): boolean {
   const mayLeave = decision.caller.accountId === undefined || identity === 'allow';
   return mayLeave && (policy === 'allow' || policy === 'allow-account' || listGrants(decision));
 }
 
-/** Whether what the bucket's policy allows counts for this object and this caller. */
+/** Whether an Allow of the bucket policy applies to this object and this caller. */
 function policySpeaks(decision: Decision): boolean {
   const { access, own } = decision;
   const isRestricted = access.policyIsPublic && access.block.RestrictPublicBuckets && !own;
@@ -278,15 +281,18 @@ export function resourceOf({ bucket, key, resource }: AccessRequest, action: str
 }
 
 /**
- * An object that another account than the bucket's owns: neither the bucket's policy nor its owner speaks for
- * it.
+ * Whether an account other than the bucket's owns the object. Neither the bucket policy nor the bucket's
+ * owner can grant access to it.
  */
 function isForeign({ object, access, bucket, action }: Decision): boolean {
   if (!access.aclsEnabled || objectPermissionFor(action) === undefined) return false;
   return typeof object === 'object' && object.acl !== undefined && object.acl.owner !== bucket.account;
 }
 
-/** Inside the owning account, with the permission of the identity: may the account itself? */
+/**
+ * For a caller of the owning account whose identity allows the request: whether the account itself has the
+ * permission.
+ */
 function ownerMay(decision: Decision, isRoot: boolean): boolean {
   const { access, object, action, caller } = decision;
   if (!access.aclsEnabled) return true;
@@ -298,16 +304,16 @@ function ownerMay(decision: Decision, isRoot: boolean): boolean {
     return listGrants(decision);
   }
   const ofBucket = bucketPermissionFor(action);
-  // An account without any grant of its own list still owns it: it can always read and change the list.
+  // An owner without any grant in its ACL can still read and change that ACL.
   if (!isRoot || access.acl === undefined || (ofBucket !== 'READ' && ofBucket !== 'WRITE')) return true;
   return listGrants(decision);
 }
 
-/** Whether the access control list that counts for the action grants it. */
+/** Whether the ACL that governs the action grants it. */
 function listGrants(decision: Decision): boolean {
   const { access, object, action, caller } = decision;
   if (!access.aclsEnabled) return false;
-  // The creator of an object owns it, and sets its list.
+  // The creator of an object owns it, and may set its ACL.
   if (object === 'new' && CREATION_EXTRAS.has(action)) return grantedBy(access.acl, 'WRITE', decision);
   const ofObject = objectPermissionFor(action);
   if (ofObject === undefined) return grantedBy(access.acl, bucketPermissionFor(action), decision);

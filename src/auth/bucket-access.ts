@@ -11,7 +11,7 @@ import { parseBucketPolicy, type Policy } from './policy/document.ts';
 import type { PrincipalAliases } from './policy/principal.ts';
 import { isPublicPolicy } from './policy/public-policy.ts';
 
-/** What is stored, as far as access is concerned. */
+/** The stored settings of a bucket that affect access. */
 export interface BucketAccessSettings {
   /** The text of the policy as it was put. */
   readonly policy?: string | undefined;
@@ -27,9 +27,9 @@ export interface BucketAccess {
   readonly block: PublicAccessBlock;
   readonly ownership: ObjectOwnership;
   readonly aclsEnabled: boolean;
-  /** Absent: the owner alone. */
+  /** If it is absent, only the owner has access. */
   readonly acl: AclRecord | undefined;
-  /** Nothing of all this was ever set. */
+  /** None of these settings was ever set. */
   readonly plain: boolean;
 }
 
@@ -50,7 +50,7 @@ const PLAIN: BucketAccess = {
   plain: true,
 };
 
-/** A bucket whose controls were deleted is one of the old kind, where writers own their objects. */
+/** A bucket whose ownership controls were deleted has the legacy behaviour: writers own their objects. */
 function ownershipOf(stored: ObjectOwnership | 'Deleted' | undefined): ObjectOwnership {
   return stored === 'Deleted' ? 'ObjectWriter' : (stored ?? OWNERSHIP_DEFAULT);
 }
@@ -91,7 +91,7 @@ function readPolicy(
   try {
     return parseBucketPolicy(text, aliases === undefined ? { bucket } : { bucket, aliases });
   } catch {
-    // Whatever is wrong with it: the decision treats it as a denial, and an operator sees the text with
+    // Any parse error makes the policy deny everything. An operator can still read its text with
     // GetBucketPolicy.
     return 'unreadable';
   }

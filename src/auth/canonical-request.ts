@@ -66,10 +66,9 @@ export function canonicalRequest(parts: CanonicalParts): string {
   return `${parts.method}\n${parts.path}\n${parts.query}\n${parts.headers}\n${parts.signedHeaders}\n${parts.payload}`;
 }
 
-// Signing keys of Signature Version 4 and a bounded memory of them: four HMACs are saved on every request of
-// the day.
+// Derives the signing keys of Signature Version 4 and caches them, which saves four HMACs per request.
 
-/** Keys remembered: one for each (access key, day, region). A few thousand clients at midnight fit. */
+/** The cache has one key per access key, day and region. It fits a few thousand clients across midnight. */
 const SIGNING_KEYS_MAX = 4096;
 
 export function deriveSigningKey(secret: string, date: string, region: string, service = 's3'): Buffer {
@@ -81,7 +80,7 @@ export function deriveSigningKey(secret: string, date: string, region: string, s
 export class SigningKeyCache {
   readonly #keys = new LRUCache<string, { secret: string; key: Buffer }>({ max: SIGNING_KEYS_MAX });
 
-  /** A changed secret is noticed: the entry is then derived anew. */
+  /** The key is derived again if the secret has changed. */
   keyFor(accessKeyId: string, secret: string, date: string, region: string): Buffer {
     const name = `${date}/${region}/${accessKeyId}`;
     const known = this.#keys.get(name);

@@ -49,7 +49,7 @@ export class AwsChunkedDecoder {
   #chunkRemaining = 0;
   #decoded = 0;
   #isLastChunk = false;
-  /** The chunk goes on past the declared length: its bytes are no payload. */
+  /** The chunk extends beyond the declared length, so its bytes are not payload. */
   #isSurplus = false;
   #payloadHash: Hash | undefined;
   #chunkSignature = '';
@@ -68,7 +68,7 @@ export class AwsChunkedDecoder {
     return this.#trailers;
   }
 
-  /** Takes bytes as they came and returns the payload among them, as slices. */
+  /** Consumes received bytes, and returns the payload in them as slices. */
   push(bytes: Uint8Array): readonly Uint8Array[] {
     const buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
     const payload: Uint8Array[] = [];
@@ -203,10 +203,7 @@ export class AwsChunkedDecoder {
     this.#trailers.set(name, value);
   }
 
-  /**
-   * Where the signature of the trailers has to come, anything else means that the body does not end as it
-   * should.
-   */
+  /** If the trailer signature is due, any other line means that the body ends incorrectly. */
   #unannounced(): PredastoreError {
     const { signing, trailerNames } = this.#framing;
     const count = this.#trailers.size;
@@ -258,7 +255,7 @@ function checkLink(signing: ChunkSigning, text: string, signature: string): void
 const TERMINATED = 'The request body terminated unexpectedly';
 const MISCOUNTED = S3_ERRORS.IncompleteBody.message;
 
-/** S3's words for what is wrong; ours, which say it exactly, go beneath them. */
+/** S3's message for each error. Our more precise message becomes its cause. */
 const WORDS = {
   'body-incomplete': MISCOUNTED,
   'body-too-long': MISCOUNTED,

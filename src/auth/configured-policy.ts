@@ -36,7 +36,7 @@ class BucketMatcher implements TextMatcher {
     return bucket !== undefined && matchesUnits(this.#pattern, bucket);
   }
 
-  /** A beginning that does not hold a whole bucket name could continue as any bucket. */
+  /** A prefix without a complete bucket name could continue as any bucket. */
   couldBegin(beginning: string): boolean {
     return !beginning.includes('/') || this.matches(beginning);
   }

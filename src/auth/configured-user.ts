@@ -7,7 +7,10 @@ import type { Random } from '../base/platform/random.ts';
 import type { ConfiguredCredentials, Credential } from './credentials.ts';
 import type { SecretCipher } from './secret-cipher.ts';
 
-/** The `userSecret` of the keys of this entry. It is encrypted, so a backup gives no test for a guess. */
+/**
+ * The `userSecret` of this entry's keys. It is encrypted, so that a backup cannot be used to test guesses of
+ * the secret.
+ */
 export function encryptUserSecret(entry: Credential, cipher: SecretCipher, random: Random): string {
   return cipher.encrypt(entry.principalArn, digestOf(entry), random);
 }

@@ -15,7 +15,7 @@ import {
 import { accountCaller } from './policy/principal.ts';
 import { PredastoreError } from '../base/core/errors.ts';
 
-/** An access key with everything a request signed with it acts as. */
+/** An access key, and the identity of the requests that it signs. */
 export interface Credential {
   readonly accessKeyId: string;
   readonly secretAccessKey: string;
@@ -41,7 +41,7 @@ export interface CredentialEntry {
   readonly secretAccessKey: string;
   readonly accountId: string;
   readonly displayName?: string | undefined;
-  /** By which access control lists may name the account. */
+  /** An address by which ACLs may name the account. */
   readonly email?: string | undefined;
   /** What the key may do. Absent: whatever the account may do. */
   readonly policy?: readonly ConfiguredGrant[] | undefined;
@@ -53,7 +53,7 @@ export interface CredentialSource {
 }
 
 const ACCOUNT_ID_PATTERN = /^[0-9]{12}$/;
-/** What `Credential=<key>/<date>/…` can carry without doubt about where the key ends. */
+/** The ids that `Credential=<key>/<date>/…` can carry unambiguously. */
 const ACCESS_KEY_ID_PATTERN = /^[A-Za-z0-9._@+-]{3,128}$/;
 
 /** The credentials of the configuration file; they never change while the process runs. */
@@ -79,7 +79,7 @@ export class ConfiguredCredentials implements CredentialSource, IdentitySource, 
     }
   }
 
-  /** Configured keys are permanent: one that comes with a session token is not ours. */
+  /** Configured keys are permanent, so a request with a session token belongs to another source. */
   find(accessKeyId: string, sessionToken?: string): Credential | undefined {
     return sessionToken === undefined ? this.#byAccessKey.get(accessKeyId) : undefined;
   }
@@ -163,7 +163,7 @@ export class IdentityChain implements CredentialSource, IdentitySource {
   }
 }
 
-/** The first answer, without a turn of the event loop while sources answer at once. */
+/** Returns the first answer. It stays synchronous as long as the sources do. */
 function firstOf<Answer extends object | string>(
   sources: readonly (CredentialSource & IdentitySource)[],
   ask: (source: CredentialSource & IdentitySource) => Answer | undefined | Promise<Answer | undefined>,

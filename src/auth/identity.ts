@@ -10,12 +10,15 @@ import type { Policy } from './policy/document.ts';
 /** A principal of an account, resolved. */
 export interface Identity {
   readonly caller: Caller;
-  /** Absent: nothing narrows what its account may do. Empty: it may do nothing on its own. */
+  /**
+   * If they are absent, the identity may do whatever its account may. If the list is empty, it grants
+   * nothing.
+   */
   readonly policies?: readonly Policy[];
-  /** Of a user; sessions have none. */
+  /** Set for a user, not for a session. */
   readonly userName?: string;
   readonly userId?: string;
-  /** Of a key that was created at run time: the id of the record that holds its user's policy. */
+  /** For a key that was created at run time: the id of the record that holds its user's policy. */
   readonly userRecordId?: string;
   /** The tags of its user or role. A session tag with the same key takes precedence. */
   readonly tags?: readonly IamTag[];
@@ -36,9 +39,7 @@ export interface Identity {
 /** `suspended`: its account may do nothing now. */
 export type ResolvedIdentity = Identity | 'suspended';
 
-/**
- * Finds out what a principal may do; a failure of the source itself is thrown. Answers at once where it can.
- */
+/** Resolves a principal to its identity, synchronously if possible. It throws if the source itself fails. */
 export interface IdentitySource {
   /** Without an ARN: the account itself. `undefined`: not a principal of this source. */
   identityOf(
@@ -47,12 +48,12 @@ export interface IdentitySource {
   ): ResolvedIdentity | undefined | Promise<ResolvedIdentity | undefined>;
 }
 
-/** Whose name it is that policies and access control lists write. */
+/** Resolves the names that policies and ACLs use for principals and accounts. */
 export interface AccountDirectory {
   /** The principal that an access key of the configuration stands for. */
   principalOf(accessKeyId: string): string | undefined;
   /**
-   * The account behind a canonical user id, an access key of the configuration or an address; undefined:
+   * The account of a canonical user id, a configured access key or an email address; undefined if it is
    * unknown.
    */
   accountOf(name: string): string | undefined;

@@ -7,7 +7,7 @@ import { mayAllowAnonymous } from './policy/statement.ts';
 
 /** The operator's account, here and in Spinifex. */
 export const OPERATOR_ACCOUNT = '000000000000';
-/** `predastore:Admin`, as policies are compared. */
+/** `predastore:Admin` in lower case, which is how actions are compared. */
 export const ADMIN_ACTION = 'predastore:admin';
 
 /** Whether the key may call the admin API under some condition. True if its policy cannot be read. */

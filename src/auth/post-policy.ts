@@ -93,7 +93,7 @@ function needsCover(name: string): boolean {
 
 function holds(match: Match, field: string, value: string, wanted: string): boolean {
   if (match === 'eq') return value === wanted;
-  // AWS: a content type may be a list, each entry of which has to fit.
+  // AWS: a content type may be a list, and every entry must match.
   const values = field === 'content-type' ? value.split(',').map(trimmed) : [value];
   return values.every((entry) => entry.startsWith(wanted));
 }
@@ -127,12 +127,15 @@ function parseListCondition(condition: readonly unknown[]): Condition {
   return fieldCondition(kind, textOf(first), textOf(second));
 }
 
-/** AWS reports which condition failed: a list as most encoders write it, an object as a list of its own. */
+/**
+ * AWS's error quotes the failed condition: a list as most encoders write it, and an object converted to a
+ * list.
+ */
 function fieldCondition(kind: Match, name: string, value: string, comma = ','): Condition {
   const shown = lowerCased(name) === '$x-amz-security-token' ? 'XXXX' : value;
   return {
     kind,
-    // A name without `$` is that of no field, and what is asked of it never holds.
+    // A name without `$` refers to no field, so its condition never holds.
     field: name.startsWith('$') ? lowerCased(name.slice(1)) : '',
     value,
     source: `[${[kind, name, shown].map((entry) => JSON.stringify(entry)).join(comma)}]`,

@@ -18,7 +18,7 @@ export class SecretCipher {
     return encryptBytes(this.#key, [Buffer.from(secret)], Buffer.from(name), random).toString('base64');
   }
 
-  /** Undefined: encrypted under another key or name, or changed since. */
+  /** Returns undefined if the text was changed, or was encrypted under another key or name. */
   decrypt(name: string, encrypted: string): string | undefined {
     return decryptBytes(this.#key, Buffer.from(encrypted, 'base64'), Buffer.from(name))?.toString();
   }

@@ -9,16 +9,13 @@ export interface ReceivedRequest {
   readonly method: string;
   /** Path and query as received, still percent-encoded, beginning with a slash. */
   readonly target: string;
-  /**
-   * Header values by lower-case name, repeated headers joined by commas, characters standing for bytes
-   * (latin1).
-   */
+  /** Header values by lower-case name, as byte strings (latin1). Repeated headers are joined by commas. */
   readonly headers: ReadonlyMap<string, string>;
   /** The bucket, when the host names it and not the path; version 2 signs it. */
   readonly hostBucket?: string;
 }
 
-/** Whose signature over what, as the request claims. */
+/** The signature fields of a request, before verification. */
 export interface SignatureClaim {
   readonly accessKeyId: string;
   /** `YYYYMMDD` of the credential scope. */
@@ -28,7 +25,7 @@ export interface SignatureClaim {
   readonly scope: string;
   /** Lower-case names in the order given. */
   readonly signedHeaders: readonly string[];
-  /** As it was sent: right ones are 64 lower-case hex digits. */
+  /** As it was sent. A valid one has 64 lower-case hex digits. */
   readonly signature: string;
   /** `YYYYMMDDTHHMMSSZ`, the second line of the string to sign. */
   readonly timestamp: string;
@@ -39,7 +36,7 @@ export interface SignatureClaim {
 }
 
 export const ALGORITHM = 'AWS4-HMAC-SHA256';
-/** AWS knows it, and here it is not supported. */
+/** AWS supports this algorithm; Predastore does not. */
 const ASYMMETRIC = 'AWS4-ECDSA-P256-SHA256';
 const TIMESTAMP_PATTERN = /^(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)Z$/;
 /** AWS: seven days. */
@@ -58,7 +55,7 @@ export function claimOf(
   return undefined;
 }
 
-/** Throws when a request is signed in more than one way: which of them counts is undefined. */
+/** Throws if a request is signed in more than one way, because it would be ambiguous which one counts. */
 export function requireOneMechanism(
   headers: ReadonlyMap<string, string>,
   query: ReadonlyMap<string, string>,
@@ -134,7 +131,7 @@ function authorizationFields(text: string): { credential: string; signedHeaders:
   };
 }
 
-/** The signing time: `x-amz-date`, or `Date` in either of its forms. */
+/** The signing time: `x-amz-date`, or `Date` in either of its formats. */
 function signingTime(headers: ReadonlyMap<string, string>): { timestamp: string; signedAtMs: number } {
   const amzDate = headers.get('x-amz-date');
   const given = amzDate ?? headers.get('date') ?? '';
@@ -145,7 +142,7 @@ function signingTime(headers: ReadonlyMap<string, string>): { timestamp: string;
   return { timestamp: basicTimestamp(httpDate), signedAtMs: httpDate };
 }
 
-/** Milliseconds since 1970 of the time in a request of version 2, where `x-amz-date` has either form too. */
+/** Parses the time of a version 2 request, in either format, to milliseconds since 1970. */
 export function signingTimeMs(text: string): number {
   const timeMs = parseTimestamp(text) ?? Date.parse(text);
   // S3 has no times before 1970.
@@ -224,7 +221,7 @@ export function formClaim(fields: ReadonlyMap<string, string>, expected: Expecte
     signedAtMs,
     signature,
     signedHeaders: [],
-    // AWS: a signing key is good for seven days; the policy usually ends sooner.
+    // AWS: a signing key is valid for seven days. The policy usually expires sooner.
     expiresInS: EXPIRES_MAX_S,
     ...(token === undefined ? {} : { sessionToken: token }),
   };
@@ -238,8 +235,8 @@ export interface LegacyFormClaim {
 }
 
 /**
- * Reads the claim of a form that is signed in the old way, as AWS goes on taking it in its older regions;
- * `undefined` for others.
+ * Reads the claim of a form with a legacy signature, which AWS still accepts in its older regions. Returns
+ * `undefined` for other forms.
  */
 export function legacyFormClaim(fields: ReadonlyMap<string, string>): LegacyFormClaim | undefined {
   if (!isLegacyForm(fields)) return undefined;
@@ -251,7 +248,7 @@ export function legacyFormClaim(fields: ReadonlyMap<string, string>): LegacyForm
   };
 }
 
-/** Whether a form is signed in the old way. */
+/** Whether a form has a legacy signature. */
 export function isLegacyForm(fields: ReadonlyMap<string, string>): boolean {
   if (fields.has('x-amz-signature') || fields.has('x-amz-algorithm')) return false;
   return fields.has('awsaccesskeyid') || fields.has('signature');
@@ -292,7 +289,7 @@ export interface ExpectedRegions {
   readonly globalService?: string;
 }
 
-/** `<access key>/<date>/<region>/s3/aws4_request`, judged in the order in which S3 does. */
+/** Parses `<access key>/<date>/<region>/s3/aws4_request`, and checks its parts in the same order as S3. */
 function parseScope(
   credential: string,
   expected: ExpectedRegions,
@@ -331,8 +328,8 @@ function judgeScope(
 
 function parseSignedHeaders(text: string, complain: Complaint): readonly string[] {
   const names = lowerCased(text).split(';');
-  // A name that comes a thousand times would have its value signed, and shown to the client, a thousand
-  // times.
+  // A name that is repeated a thousand times would have its value signed, and echoed to the client, a
+  // thousand times.
   if (names.includes('') || new Set(names).size < names.length)
     throw complain('the SignedHeaders are malformed');
   return names;
@@ -345,8 +342,8 @@ function malformedHeader(what: string, fields: Readonly<Record<string, string>> 
 }
 
 /**
- * Throws when a credential is of another day than the request; asked once it is clear that the request is of
- * now.
+ * Throws if the credential's date differs from the request's. Call it after the request's time has been
+ * checked.
  */
 export function requireSameDate({ date, timestamp }: SignatureClaim): void {
   if (!timestamp.startsWith(date))
@@ -359,7 +356,7 @@ function incomplete(): S3Error {
   );
 }
 
-/** Of the credential in a query. */
+/** The error for a malformed credential in a query. */
 function malformedCredential(what: string, fields: Readonly<Record<string, string>> = {}): S3Error {
   return malformedQuery(`Error parsing the X-Amz-Credential parameter; ${what}`, fields);
 }
@@ -368,7 +365,7 @@ function malformedQuery(what: string, fields: Readonly<Record<string, string>> =
   return new S3Error('AuthorizationQueryParametersError', what, { fields });
 }
 
-/** The answer to signatures of version 2 where they are not taken. */
+/** The error for a version 2 signature where that is not accepted. */
 export function versionTwoRefused(): S3Error {
   return new S3Error(
     'InvalidRequest',

@@ -14,10 +14,12 @@ import type { ReceivedRequest } from './signature-claim.ts';
 import { explained, unknownDomain } from './signature-mistakes.ts';
 import { withoutSessionToken } from './token-redaction.ts';
 
-/** Where such signatures are taken: nowhere, in presigned URLs, or in the Authorization header too. */
+/**
+ * Where version 2 signatures are accepted: nowhere, in presigned URLs, or also in the Authorization header.
+ */
 export type SignatureV2Use = 'none' | 'presigned' | 'all';
 
-/** Whose signature, as the request claims, and until when it is good. */
+/** The signature fields of a version 2 request, before verification. */
 export interface VersionTwoClaim {
   readonly accessKeyId: string;
   /** 20 bytes in base64. */
@@ -33,8 +35,8 @@ const SIGNATURE_PATTERN = /^[A-Za-z0-9+/]{27}=$/;
 const AUTHORIZATION_PATTERN = /^AWS ([^: ]{1,128}):([^: ]{1,128})$/;
 
 /**
- * Parameters that a signature need not cover: they say which part of a listing is wanted, belong to the
- * signature itself, or are repeated from headers that the text has lines for.
+ * Parameters that a signature need not cover: they select a part of a listing, belong to the signature
+ * itself, or repeat headers that are signed anyway.
  */
 const NO_RESOURCE: ReadonlySet<string> = new Set([
   ...['awsaccesskeyid', 'signature', 'expires', 'content-type', 'content-md5'],
@@ -117,7 +119,7 @@ export function checkVersionTwo(
   throw holds({ ...request, hostBucket }) ? explained(error, unknownDomain(hostBucket, domain)) : error;
 }
 
-/** Whether `signature` is that of these bytes. */
+/** Whether `signature` is the version 2 signature of these bytes. */
 export function macsVersionTwo(secretAccessKey: string, bytes: Uint8Array, signature: string): boolean {
   if (!SIGNATURE_PATTERN.test(signature)) return false;
   const expected = createHmac('sha1', secretAccessKey).update(bytes).digest();
@@ -125,7 +127,7 @@ export function macsVersionTwo(secretAccessKey: string, bytes: Uint8Array, signa
   return given.length === expected.length && timingSafeEqual(given, expected);
 }
 
-/** Headers of our own say what a request means, and this version has no way to cover them. */
+/** Predastore's own headers change the meaning of a request, and version 2 cannot sign them. */
 function refuseUncovered({ headers }: ReceivedRequest): void {
   const names = [...headers.keys()].filter((name) => name.startsWith('x-predastore-'));
   if (names.length === 0) return;
@@ -134,7 +136,10 @@ function refuseUncovered({ headers }: ReceivedRequest): void {
   });
 }
 
-/** The text that is signed; more than one where the same bucket is written in more than one way. */
+/**
+ * The strings that the client may have signed. There are several if the bucket can be written in several
+ * ways.
+ */
 function stringsToSign(request: ReceivedRequest, { time }: VersionTwoClaim): readonly string[] {
   const { method, headers, hostBucket } = request;
   const { path, parameters } = partsOf(request.target);
@@ -152,12 +157,12 @@ function stringsToSign(request: ReceivedRequest, { time }: VersionTwoClaim): rea
 }
 
 /**
- * The resource as signers write it; a key's path goes as it was sent. A bucket goes with a slash and without:
- * boto3 signs `/bucket/` and sends `/bucket`. For ListObjectsV2 boto3 1.26 (Debian 12) signs
+ * The resource as signers write it; a key's path is used as it was sent. A bucket is tried with and without a
+ * slash: boto3 signs `/bucket/` and sends `/bucket`. For ListObjectsV2 boto3 1.26 (Debian 12) signs
  * `/bucket?list-type=2`.
  *
- * That text is safe to take: `list-type` is no sub-resource, so that no other signer covers it, and it goes
- * with a listing alone, which the shorter text allows as well.
+ * Accepting that is safe: `list-type` is not a sub-resource, so no other signer covers it, and it applies
+ * only to a listing, which the shorter string also allows.
  */
 function resourcesOf(path: string, query: string, parameters: readonly Parameter[]): readonly string[] {
   const [, bucket] = /^\/([^/%]+)\/?$/.exec(path) ?? [];
@@ -167,7 +172,7 @@ function resourcesOf(path: string, query: string, parameters: readonly Parameter
   return lists ? [...resources, `/${bucket}?list-type=2`] : resources;
 }
 
-/** The time that the text has a line for; `x-amz-date` is among the headers and leaves it empty. */
+/** The date line of the string to sign. It is empty if `x-amz-date` is among the headers. */
 function timeLine(time: VersionTwoClaim['time'], headers: ReadonlyMap<string, string>): string {
   if (time.kind === 'presigned') return time.expires;
   return headers.has('x-amz-date') ? '' : time.date;
@@ -175,7 +180,7 @@ function timeLine(time: VersionTwoClaim['time'], headers: ReadonlyMap<string, st
 
 interface Parameter {
   readonly name: string;
-  /** Decoded, characters standing for bytes; undefined without an equals sign. */
+  /** The decoded value as a byte string; undefined if the parameter has no equals sign. */
   readonly value?: string;
 }
 
@@ -207,7 +212,7 @@ function amzHeaders(
   for (const { name, value = '' } of parameters) {
     const lower = lowerCased(name);
     if (!lower.startsWith('x-amz-')) continue;
-    // Two values for one name: whichever counts, both have to be signed.
+    // If a name has two values, both must be signed, whichever one is used.
     all.set(lower, all.has(lower) ? `${all.get(lower) ?? ''},${value}` : value);
   }
   for (const [name, value] of headers) if (name.startsWith('x-amz-')) all.set(name, trimmed(value));
@@ -219,7 +224,7 @@ function byName(a: string, b: string): number {
   return a < b ? -1 : 1;
 }
 
-/** Everything in the query that may say what is done, and to what. */
+/** The query parameters that may select the operation or its target. */
 function resourceQuery(parameters: readonly Parameter[]): string {
   const named = parameters.filter(({ name }) => isOfResource(lowerCased(name)));
   if (named.length === 0) return '';
@@ -229,16 +234,16 @@ function resourceQuery(parameters: readonly Parameter[]): string {
 }
 
 /**
- * `lower` in lower case. What begins with `x-` means nothing to S3, unless it is a header that moved (and has
- * a line of its own).
+ * `lower` is in lower case. S3 ignores `x-` parameters, except headers that were moved into the query, which
+ * are signed as headers.
  */
 function isOfResource(lower: string): boolean {
   return !NO_RESOURCE.has(lower) && (!lower.startsWith('x-') || lower.startsWith('x-predastore-'));
 }
 
 /**
- * Values are signed without their encoding, so that an override whose value holds `&tagging` reads like one
- * beside `?tagging`. A file name that another party chose must not become another operation.
+ * Values are signed decoded, so an override whose value contains `&tagging` has the same signature as one
+ * next to `?tagging`. A file name that a third party chose must not turn into another operation.
  */
 function refuseAmbiguous(named: readonly Parameter[]): void {
   const isOverride = ({ name }: Parameter): boolean => name.startsWith('response-');

@@ -48,7 +48,7 @@ import {
 } from './sigv2.ts';
 import { withoutSessionToken } from './token-redaction.ts';
 
-/** What signed chunks chain on to. */
+/** The starting point of the chain of chunk signatures. */
 export interface ChunkSigning {
   readonly signingKey: Buffer;
   readonly scope: string;
@@ -66,7 +66,7 @@ export type Authentication =
       readonly signedAtMs: number;
       /** `x-amz-content-sha256`: 64 hex digits, `UNSIGNED-PAYLOAD` or one of the `STREAMING-…` names. */
       readonly payload: string;
-      /** Absent for Signature Version 2, which knows no signed chunks. */
+      /** Absent for Signature Version 2, which has no signed chunks. */
       readonly chunkSigning?: ChunkSigning;
       /** Present for Signature Version 2 alone. */
       readonly version?: 2;
@@ -76,7 +76,7 @@ export interface SignatureVerifierOptions {
   readonly credentials: CredentialSource;
   readonly region: string;
   readonly clock: Clock;
-  /** Where Signature Version 2 is taken; nowhere when absent. */
+  /** Where Signature Version 2 is accepted. Default: nowhere. */
   readonly signatureV2?: SignatureV2Use;
 }
 
@@ -93,7 +93,7 @@ export class SignatureVerifier {
   }
 
   /**
-   * Finds out who sent a request. Throws the S3 error to answer with when its signature does not hold.
+   * Identifies the sender of a request. Throws the S3 error for the reply if the signature is invalid.
    * `query` has decoded names and values; `otherRegion` is accepted as well as the configured region.
    */
   async authenticate(
@@ -149,8 +149,8 @@ export class SignatureVerifier {
   }
 
   /**
-   * Finds out who signed the policy of a browser upload; fields by lower-case name. Throws the S3 error to
-   * answer with when the signature does not hold.
+   * Identifies the signer of a browser upload's policy. `fields` have lower-case names. Throws the S3 error
+   * for the reply if the signature is invalid.
    */
   async authenticateForm(fields: ReadonlyMap<string, string>): Promise<Credential> {
     const policy = fields.get('policy') ?? '';
@@ -227,7 +227,7 @@ export class SignatureVerifier {
     return credential;
   }
 
-  /** Whether a key is good without the token that came with it. */
+  /** Whether the key is valid without the session token that came with it. */
   async #isPermanent(accessKeyId: string): Promise<boolean> {
     return (await this.#options.credentials.find(accessKeyId)) !== undefined;
   }
@@ -256,8 +256,8 @@ function checkSkew(timestamp: string, signedAtMs: number, nowMs: number): void {
 }
 
 /**
- * When a request of version 2 was signed, once it is clear that it is good now. A presigned URL names only
- * its end: it may be of any age, and policies that ask for it (`s3:signatureAge`) read the oldest there is.
+ * Checks that a version 2 request is valid now, and returns its signing time. A presigned URL names only its
+ * expiry, so its age is unknown, and `s3:signatureAge` sees the time 0.
  */
 function versionTwoTimeMs({ time }: VersionTwoClaim, nowMs: number): number {
   if (time.kind === 'header') {
@@ -289,7 +289,7 @@ function checkExpiry(claim: SignatureClaim, expiresInS: number, nowMs: number): 
   });
 }
 
-/** What stands for the body in the canonical request. */
+/** The value that represents the body in the canonical request. */
 function payloadOf(
   request: ReceivedRequest,
   query: ReadonlyMap<string, string>,
@@ -308,8 +308,8 @@ function payloadOf(
 const PAYLOAD_NAME = /^([0-9a-fA-F]{64}|UNSIGNED-PAYLOAD|STREAMING-[A-Z0-9-]+)$/;
 
 /**
- * Refuses what is neither a digest nor a name for a way to send a body; which names there are is the reader's
- * to say.
+ * Refuses a value that is neither a digest nor shaped like the name of a payload mode. The body reader checks
+ * which names exist.
  */
 function requirePayloadName(payload: string): void {
   if (!PAYLOAD_NAME.test(payload)) throw invalidPayloadName(payload);
@@ -323,7 +323,7 @@ export function invalidPayloadName(payload: string): S3Error {
   );
 }
 
-/** Refuses requests that carry what their signature does not cover. */
+/** Refuses a request with headers that must be signed and are not. */
 function checkCoverage(request: ReceivedRequest, claim: SignatureClaim): void {
   const unsigned: string[] = [];
   for (const name of request.headers.keys()) {
@@ -336,7 +336,7 @@ function checkCoverage(request: ReceivedRequest, claim: SignatureClaim): void {
   });
 }
 
-/** Whatever says what a request means. */
+/** Every header that affects the meaning of a request. */
 function mustBeSigned(name: string): boolean {
   if (name.startsWith('x-amz-')) return name !== 'x-amz-content-sha256';
   return name === 'host' || name.startsWith('x-predastore-');
@@ -370,7 +370,7 @@ function checkSignature(
 
 function signsEitherPath(parts: CanonicalParts, claim: SignatureClaim, signingKey: Buffer): boolean {
   if (signs(parts, claim, signingKey)) return true;
-  // Some clients encode the slashes of a key on the wire but sign them bare, as the key is.
+  // Some clients encode the slashes of a key on the wire, but sign them unencoded.
   const slashed = { ...parts, path: parts.path.replaceAll('%2F', '/') };
   return slashed.path !== parts.path && signs(slashed, claim, signingKey);
 }
@@ -388,7 +388,7 @@ function macs(signingKey: Buffer, text: string, signature: string): boolean {
 }
 
 function stringToSign(parts: CanonicalParts, claim: SignatureClaim): string {
-  // latin1 gives back the very bytes of the headers.
+  // latin1 restores the original bytes of the headers.
   const digest = hash('sha256', Buffer.from(canonicalRequest(parts), 'latin1'), 'hex');
   return `${ALGORITHM}\n${claim.timestamp}\n${claim.scope}\n${digest}`;
 }
@@ -408,7 +408,7 @@ function mismatch(parts: CanonicalParts, claim: SignatureClaim): S3Error {
   });
 }
 
-/** Characters that stand for bytes, in hex: what differs and cannot be seen, can be seen here. */
+/** Formats a byte string as hex, which reveals invisible differences. */
 function bytesText(text: string): string {
   return Buffer.from(text, 'latin1')
     .toString('hex')

@@ -23,7 +23,7 @@ export interface SnapshotRequest extends AccessRequest {
   readonly access: BucketAccess;
 }
 
-/** What a request for the contents of a snapshot is judged by, besides the request itself. */
+/** The facts besides the request that decide a read of a snapshot. */
 export interface SnapshotRead {
   /** The same request for an old version, if that has another action. */
   readonly ofVersion: SnapshotRequest | undefined;

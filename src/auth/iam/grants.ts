@@ -48,7 +48,7 @@ export class GrantReader {
   }
 }
 
-// Policies that AWS manages, as far as they grant something of S3. Every other one grants nothing here.
+// The AWS managed policies that grant S3 permissions. All other managed policies grant nothing here.
 //
 // Source: https://docs.aws.amazon.com/aws-managed-policy/latest/reference/ (AdministratorAccess,
 // AmazonS3FullAccess, AmazonS3ReadOnlyAccess).
@@ -78,7 +78,7 @@ export function isManagedByAws(arn: string): boolean {
   return arn.startsWith(PREFIX);
 }
 
-/** Undefined for one that grants nothing of S3. */
+/** Undefined for a policy that grants no S3 permission. */
 export function managedPolicy(arn: string): Policy | undefined {
   return POLICIES.get(arn);
 }
@@ -91,7 +91,10 @@ const PRINCIPAL = /^arn:aws:iam::(\d{12}):(user|role)\/(?:[\x20-\x7e]*\/)?([^/]+
 const POLICY = /^arn:aws:iam::(\d{12}):policy\/(?:.*\/)?([^/]+)$/s;
 const ASSUMED_ROLE = /^arn:aws:sts::(\d{12}):assumed-role\/([^/]+)\/([^/]+)$/;
 
-/** Whose ARN it is. Its record must say the same ARN: the key alone does not tell paths apart. */
+/**
+ * The principal that an ARN names. Its record must contain the same ARN, because the record's key omits the
+ * path.
+ */
 export type PrincipalName =
   | { readonly kind: 'user'; readonly accountId: string; readonly name: string }
   | { readonly kind: 'role'; readonly accountId: string; readonly name: string }

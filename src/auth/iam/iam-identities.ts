@@ -71,7 +71,7 @@ export class IamIdentities implements CredentialSource, IdentitySource {
     for (const cache of this.#caches()) cache.follow(() => this.#resolved.clear());
   }
 
-  /** A newer Spinifex may mean something else by a field: operators are warned. */
+  /** Warns operators of unknown record versions, in which a field may have another meaning. */
   async warnOfVersions(): Promise<void> {
     for (const source of Object.values(this.#sources)) {
       const version = await source.unknownVersion();
@@ -110,7 +110,7 @@ export class IamIdentities implements CredentialSource, IdentitySource {
     return [this.#accessKeys, this.#users, this.#groups, this.#roles, this.#policies, this.#accounts];
   }
 
-  // --- Whose a key is
+  // --- Resolving keys to principals
 
   async #ofAccessKey(accessKeyId: string): Promise<Credential | undefined> {
     const key = await this.#accessKeys.get(accessKeyId);

@@ -33,7 +33,7 @@ export class RecordCache<Record> {
     return this.#live;
   }
 
-  /** Begins to remember; `onChange` is called after every change, when this cache has forgotten. */
+  /** Starts caching. `onChange` is called after every change, once the cache has been invalidated. */
   follow(onChange: () => void): void {
     this.#source.bucket.watch({
       onLive: () => {

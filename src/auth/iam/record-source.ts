@@ -78,7 +78,7 @@ export class RecordSource<Kind extends IamBucket> {
     return version === '' || Number(version) === KNOWN_VERSION ? undefined : version;
   }
 
-  /** Reads the refused records again, and the newest ones, which are the first to show a new form. */
+  /** Reads the refused records again, and the newest ones, which are the first to show a new format. */
   async inspect(): Promise<BucketInspection> {
     const [recent, unknownVersion] = await Promise.all([
       this.bucket.recentKeys(INSPECTED_MAX),

@@ -1,5 +1,5 @@
-// Declares the records of Spinifex's IAM buckets, as far as access to S3 depends on them. The samples in
-// test/support/spinifex-records.json show what Spinifex 1.17 writes.
+// Declares the records of Spinifex's IAM buckets, limited to the fields that affect access to S3. The samples
+// in test/support/spinifex-records.json show what Spinifex 1.17 writes.
 
 import { isRootArn } from '../identity.ts';
 import { parsePrincipalArn, type GrantSource, type PolicyRecord, type PrincipalName } from './grants.ts';
@@ -18,7 +18,7 @@ export const IAM_BUCKETS = {
 
 export type IamBucket = keyof typeof IAM_BUCKETS;
 
-/** In every bucket: the version of its records, a decimal number. Not a record. */
+/** The key that holds a bucket's format version as a decimal number. It is not a record. */
 export const VERSION_KEY = '_version';
 /** The newest version that is known here. */
 export const KNOWN_VERSION = 1;

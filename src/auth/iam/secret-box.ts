@@ -26,7 +26,7 @@ export class SecretBox {
     return secret === '' ? undefined : secret;
   }
 
-  /** Whether a session token is the one that `mark` was made of. Constant time. */
+  /** Checks in constant time whether `mark` is the HMAC of a session token. */
   marks(token: string, mark: string): boolean {
     const expected = createHmac('sha256', this.#key).update(token).digest();
     const given = Buffer.from(mark, 'base64');

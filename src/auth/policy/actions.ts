@@ -52,7 +52,7 @@ const LEVELS: ReadonlyMap<string, ActionLevel> = new Map([
   ...table('object', OBJECT_ACTIONS),
 ]);
 
-/** What an action (in lower case) is done to; undefined: unknown. */
+/** The resource level of a lower-case action; undefined if the action is unknown. */
 export function levelOfAction(action: string): ActionLevel | undefined {
   return LEVELS.get(action);
 }

@@ -162,7 +162,7 @@ const RULES: ReadonlyMap<string, KeyRule> = new Map([
   ...known(false, undefined, 's3:accesspointnetworkorigin', 's3:inventoryaccessibleoptionalfields'),
 ]);
 
-/** Keys that go on with a name of the caller's choice. */
+/** Key prefixes that are followed by a name of the caller's choice. */
 const FAMILIES: readonly (readonly [string, KeyRule])[] = [
   ['s3:existingobjecttag/', { supported: true }],
   ['s3:requestobjecttag/', { supported: true, actions: TAG_WRITES }],
@@ -198,7 +198,7 @@ export function isSupportedInSts(key: string): boolean {
   return rule?.supported === true || rule?.ofSts === true;
 }
 
-/** Whether AWS lets a key go with an action in lower case. */
+/** Whether AWS allows a key to be used with a lower-case action. */
 export function keyAppliesTo(rule: KeyRule, action: string): boolean {
   return rule.actions === undefined || rule.actions.some((pattern) => matchesWildcard(pattern, action));
 }

@@ -20,7 +20,7 @@ export interface Condition {
   /** Lower case. */
   readonly key: string;
   readonly unsupported: boolean;
-  /** The operator as written, for those who judge policies. */
+  /** The operator as written, for the checks that analyse policies. */
   readonly operator: string;
   readonly wanted: readonly string[];
   /** The names of the variables in `wanted`, in lower case. */
@@ -47,7 +47,7 @@ const byPattern =
       : (given, values) => pattern.matches(given, values);
   };
 
-/** Values that are compared as numbers; a request that has none of that kind satisfies nothing. */
+/** Builds an ordering comparison. A request value that cannot be parsed satisfies no condition. */
 const byOrder =
   (parse: (text: string) => number | undefined, holds: (given: number, wanted: number) => boolean): Compile =>
   (wanted, variables) => {
@@ -140,7 +140,7 @@ interface OperatorName {
 const QUANTIFIED = /^(ForAllValues|ForAnyValue):(.+)$/;
 const IF_EXISTS = 'IfExists';
 
-/** Takes the name of an operator apart; undefined for a name that AWS does not have. */
+/** Parses the name of an operator; undefined for a name that AWS does not have. */
 export function parseOperator(name: string): OperatorName | undefined {
   const [, quantifier, quantified] = QUANTIFIED.exec(name) ?? [];
   const rest = quantified ?? name;
@@ -159,7 +159,7 @@ export interface ConditionText {
   readonly wanted: readonly string[];
 }
 
-/** Compiles one key of one operator. `variables`: the policy's version has them. */
+/** Compiles one key of one operator. `variables` says whether the policy's version supports variables. */
 export function compileCondition(
   text: ConditionText,
   variables: boolean,
@@ -180,8 +180,7 @@ export function compileCondition(
     return { ...described, unsupported: false, holds: (values) => absent.includes(isAbsent(values(key))) };
   }
   const tests = text.wanted.map((wanted) => operator.compile(wanted, variables));
-  // Of several values one may be nonsense: the others still say what they say, but the whole is not
-  // understood.
+  // A single invalid value makes the whole condition unsupported.
   if (tests.includes(undefined)) return unsupported;
   const known = tests.filter((test) => test !== undefined);
   return {
@@ -219,6 +218,6 @@ function holdsFor(values: RequestValues, key: string, comparison: Comparison): b
   const satisfies = (value: string): boolean =>
     tests.some((test) => test(value, values)) !== operator.negated;
   if (quantifier === 'ForAllValues') return list.every(satisfies);
-  // Without a quantifier a key of many values must not satisfy a negated operator by just one of them.
+  // Without a quantifier, a negated operator must hold for every value of a multi-valued key.
   return quantifier === undefined && operator.negated ? list.every(satisfies) : list.some(satisfies);
 }

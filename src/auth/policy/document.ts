@@ -19,7 +19,7 @@ import { Pattern } from './pattern.ts';
 import { Principals, type PrincipalAliases } from './principal.ts';
 import { reachOfStatement, type Matcher, type PolicyRequest, type Statement } from './statement.ts';
 
-/** What a policy says of a request. `account`: it hands the decision to the account of the caller. */
+/** A policy's verdict on a request. `allow-account` delegates the decision to the caller's account. */
 export type PolicyVerdict = 'deny' | 'allow' | 'allow-account' | 'none';
 
 /** The kind of a policy that must allow every request. */
@@ -33,7 +33,7 @@ export interface Policy {
   readonly boundary?: Boundary | undefined;
 }
 
-/** Why a document is no policy, in AWS's words. */
+/** Why a document is not a valid policy, with AWS's message. */
 export class PolicyProblem extends Error {
   override readonly name = 'PolicyProblem';
 }
@@ -65,7 +65,7 @@ export function evaluate(policy: Policy, question: PolicyRequest): PolicyVerdict
   return verdict === 'none' && policy.boundary !== undefined ? 'deny' : verdict;
 }
 
-/** What all statements together say: an explicit Deny wins over every Allow. */
+/** Combines the verdicts of all statements. An explicit Deny wins over every Allow. */
 export function evaluateStatements(policy: Policy, question: PolicyRequest): PolicyVerdict {
   let verdict: PolicyVerdict = 'none';
   for (const statement of policy.statements) {
@@ -83,7 +83,7 @@ export interface BucketPolicyRules {
   readonly aliases?: PrincipalAliases;
 }
 
-/** Reads the policy of a bucket; throws PolicyProblem with AWS's words where it is none. */
+/** Parses a bucket policy. Throws PolicyProblem with AWS's message if it is invalid. */
 export function parseBucketPolicy(text: string, rules: BucketPolicyRules): Policy {
   const { version, statements } = openDocument(text);
   return policyOf(
@@ -94,7 +94,7 @@ export function parseBucketPolicy(text: string, rules: BucketPolicyRules): Polic
   );
 }
 
-/** Reads the policy of an identity; throws PolicyProblem for what is no policy document at all. */
+/** Parses an identity policy. Throws PolicyProblem only if the text is not a policy document at all. */
 export function parseIdentityPolicy(text: string): Policy {
   const { version, statements } = openDocument(text);
   return policyOf(
@@ -177,7 +177,7 @@ function parseJson(text: string): Json {
     const value: unknown = JSON.parse(text);
     if (isObject(value)) return value;
   } catch {
-    // Said below: the position of a JSON error means nothing in an S3 error.
+    // Reported below without the parser's message, whose position means nothing in an S3 error.
   }
   throw new PolicyProblem('This policy contains invalid Json');
 }
@@ -267,9 +267,7 @@ export function oneOf(
   return { inverted, value };
 }
 
-/**
- * An action that is done to objects needs a resource that can be an object, any other one the bucket itself.
- */
+/** An object action needs a resource that can match an object. Any other action needs the bucket itself. */
 function checkLevels(actions: readonly string[], resources: readonly Pattern[], bucket: string): void {
   const nothing = (): undefined => undefined;
   const namesBucket = resources.some((entry) => entry.matches(`arn:aws:s3:::${bucket}`, nothing));
@@ -299,7 +297,10 @@ function checkCondition({ operator, key, wanted }: ConditionText, actions: reado
   }
 }
 
-/** What cannot be understood here is kept as `unsupported`: an identity's policy is not ours to refuse. */
+/**
+ * Anything that is not understood is marked `unsupported`, because this store cannot refuse an identity's
+ * policy.
+ */
 function identityStatement(statement: Json, variables: boolean): Statement {
   const effect = statement['Effect'] === 'Allow' ? 'Allow' : 'Deny';
   let unsupported = Object.keys(statement).some(
@@ -316,7 +317,7 @@ function identityStatement(statement: Json, variables: boolean): Statement {
     const clear = entries.filter((entry) => !isUnclear(entry));
     if (clear.length === entries.length && entries.length > 0) return { inverted, entries };
     doubt();
-    // For a Deny the doubtful part counts as true.
+    // In a Deny, the part that is not understood counts as true.
     return inverted && clear.length > 0 ? { inverted, entries: clear } : EVERYTHING;
   };
   const actions = list('Action', actionPattern);
@@ -360,7 +361,7 @@ function lenientConditions(value: unknown): readonly ConditionText[] | undefined
   try {
     return conditionTexts(value);
   } catch {
-    // The one thing it throws is PolicyProblem; the caller marks the statement.
+    // Only PolicyProblem is thrown here. The caller marks the statement as unsupported.
     return undefined;
   }
 }
@@ -381,7 +382,7 @@ export function conditionTexts(value: unknown): readonly ConditionText[] {
   return texts;
 }
 
-/** Texts, numbers and booleans alone or in a list, as texts. */
+/** Converts a string, number or boolean, or a list of them, to a list of strings. */
 function scalarsOf(value: unknown): readonly string[] | undefined {
   const list: unknown[] = Array.isArray(value) ? value : [value];
   const isScalar = (one: unknown): boolean => ['string', 'number', 'boolean'].includes(typeof one);

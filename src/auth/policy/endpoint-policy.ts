@@ -1,4 +1,4 @@
-// Caches the compiled policies of VPC endpoints by their text. Every connection brings its policy along, and
+// Caches the compiled policies of VPC endpoints by their text. Every connection carries its policy, and
 // so does every request that reaches a node over NATS.
 
 import { LRUCache } from 'lru-cache';

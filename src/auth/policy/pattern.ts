@@ -8,7 +8,7 @@
 
 import { ANY_ONE, ANY_RUN, matchesUnits, patternUnits, type PatternUnits } from '../../base/core/wildcard.ts';
 
-/** What a request says of one condition key; absent when it says nothing. Keys are lower case. */
+/** The request's value of one condition key; undefined if it has none. Keys are in lower case. */
 export type RequestValue = string | readonly string[] | undefined;
 export type RequestValues = (key: string) => RequestValue;
 
@@ -37,7 +37,7 @@ const ESCAPES: ReadonlySet<string> = new Set(['*', '?', '$']);
 export class Pattern {
   /** Names of the variables, lower case. */
   readonly variables: readonly string[];
-  /** It names a variable that nothing could ever fill. */
+  /** The pattern names a variable that can never have a value. */
   readonly malformed: boolean;
   readonly #pieces: readonly Piece[];
   readonly #ignoreCase: boolean;
@@ -69,7 +69,7 @@ export class Pattern {
     return units !== undefined && matchesUnits(units, subject);
   }
 
-  /** The same by the parts of ARNs: a wildcard does not reach over a colon, but in the last part. */
+  /** Matches an ARN part by part. A wildcard cannot span a colon, except in the last part. */
   matchesArn(text: string, values: RequestValues): boolean {
     const units = this.units(values);
     if (units === undefined) return false;

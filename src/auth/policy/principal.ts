@@ -29,7 +29,7 @@ export function accountCaller(accountId: string, arns: readonly string[] = []): 
   return { accountId, arns, actsAsAccount: true };
 }
 
-/** How a statement means a caller: not at all, through its account, or itself. */
+/** How a statement applies to a caller: not at all, through its account, or directly. */
 export type Reach = 'none' | 'account' | 'principal';
 
 type Wanted =
@@ -37,7 +37,7 @@ type Wanted =
   | { readonly kind: 'account'; readonly accountId: string }
   | { readonly kind: 'arn'; readonly arn: string }
   | { readonly kind: 'service'; readonly name: string }
-  /** Foreign identity providers: none of them ever calls this store. */
+  /** External identity providers, which never call this store. */
   | { readonly kind: 'none' };
 
 const ACCOUNT_ID = /^\d{12}$/;

@@ -22,10 +22,10 @@ const FIXING_KEYS: ReadonlySet<string> = new Set([
   ...['aws:sourceaccount', 'aws:sourceowner', 'aws:sourcevpc', 'aws:sourcevpce', 'aws:principalorgpaths'],
   ...['s3:dataaccesspointarn', 's3:dataaccesspointaccount', 's3:x-amz-server-side-encryption-aws-kms-key-id'],
 ]);
-/** Operators that let only the values named through. */
+/** Operators that accept only the listed values. */
 const FIXING_OPERATOR =
   /^(ForAnyValue:)?(StringEquals|StringLike|StringEqualsIgnoreCase|ArnEquals|ArnLike|IpAddress)$/;
-/** Wider ranges of addresses than these are the public. */
+/** Address ranges that are wider than these count as public. */
 const PREFIX_BITS_MIN = { 4: 8, 6: 32 } as const;
 
 export function isPublicPolicy(policy: Policy): boolean {

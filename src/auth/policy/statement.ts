@@ -8,7 +8,7 @@ import type { Condition } from './condition.ts';
 import { UNKNOWN_VALUE, type RequestValues } from './pattern.ts';
 import { ANONYMOUS, type Caller, type Principals, type Reach } from './principal.ts';
 
-/** What is asked of a policy. */
+/** The request that a policy is evaluated for. */
 export interface PolicyRequest {
   /** Lower case: `s3:getobject`. */
   readonly action: string;
@@ -18,7 +18,7 @@ export interface PolicyRequest {
   readonly values: RequestValues;
 }
 
-/** Something that a text of the request is compared with. */
+/** A pattern that a text of the request is matched against. */
 export interface TextMatcher {
   /** The names of its variables, in lower case. */
   readonly variables?: readonly string[];
@@ -31,7 +31,7 @@ export interface TextMatcher {
   matchesAllBeginning(beginning: string, values: RequestValues): boolean;
 }
 
-/** A list that must, or with `inverted` must not, have the subject in it. */
+/** Matches if any entry matches or, with `inverted`, if none does. */
 export interface Matcher {
   readonly inverted: boolean;
   readonly entries: readonly TextMatcher[];
@@ -49,7 +49,9 @@ export interface Statement {
   readonly unsupported: boolean;
 }
 
-/** How a statement speaks of a request: not at all, of its caller's account, or of its caller. */
+/**
+ * How a statement applies to a request: not at all, through the caller's account, or directly to the caller.
+ */
 export function reachOfStatement(statement: Statement, question: PolicyRequest): Reach {
   if (statement.unsupported && statement.effect === 'Allow') return 'none';
   const reach = reachOfPrincipals(statement, question.caller);
@@ -66,7 +68,7 @@ const isSpinifexSessionKey: KeyTest = (key) => isSessionKey(key) || isChosenKey(
 
 /**
  * The keys that are unsupported for this caller. The store does not know the attributes of Spinifex's
- * sessions. Any account can tag its own sessions, so a statement for everyone believes only the owner's.
+ * sessions. Any account can tag its own sessions, so a statement for everyone trusts only the owner's tags.
  */
 function unknownKeysOf({ principals }: Statement, { caller, values }: PolicyRequest): KeyTest | undefined {
   if (caller.ofSpinifex === true) return isSpinifexSessionKey;
@@ -143,7 +145,7 @@ function includes(
   const { inverted, entries } = statement[list];
   const subject = list === 'actions' ? action : resource;
   if (!inverted) return entries.some((entry) => entry.matches(subject, values));
-  // "Everything but" something that the request cannot name: only a Deny may take that for everything.
+  // An inverted list may have a variable without a value. Only a Deny may treat that as matching everything.
   const nameless = entries.some((entry) => !entry.isKnown(values));
   if (nameless) return statement.effect === 'Deny';
   return !entries.some((entry) => entry.matches(subject, values));

@@ -17,7 +17,7 @@ export function userHolder(id: string): string {
   return digestOf(['key', id]);
 }
 
-/** The holder as far as the role shows it, which is all that a token from before finalize has. */
+/** Derives the holder from the assumed role, which is all that a token issued before finalize contains. */
 export function holderOfRole({ webIdentity, assumedBy = '' }: AssumedRole): string {
   if (webIdentity !== undefined) return subjectHolder(webIdentity.providerId, webIdentity.subject);
   return userHolder(keyIdOfArn(assumedBy) ?? assumedBy);

@@ -69,7 +69,7 @@ interface RoleSessionRequest {
 export type SessionRequest = {
   readonly account: string;
   readonly durationSeconds: number;
-  /** Who asks for it. Absent for a web identity and for the node itself. */
+  /** The caller that requests the session. Absent for a web identity and for the node itself. */
   readonly caller?: Identity | undefined;
 } & (RoleSessionRequest | KeySessionRequest);
 

@@ -1,4 +1,5 @@
-// Handles the IAM operations on users. ../../s3/service/user-keys/ handles those that change their access keys.
+// Handles the IAM operations on users. ../../s3/service/user-keys/ handles those that change their access
+// keys.
 
 import { principalArnOf } from '../../auth/credentials.ts';
 import type { OperationCall } from '../../net/bus/rpc/operation.ts';
