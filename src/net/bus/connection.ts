@@ -58,14 +58,14 @@ export interface BusTls {
   readonly ca?: string;
   readonly certFile?: string;
   readonly keyFile?: string;
-  /** TLS before the server's INFO line, for servers that want it so. */
+  /** Starts TLS before the server's INFO line, for servers that require it. */
   readonly handshakeFirst?: boolean;
 }
 
 export interface BusOptions {
   /** May be a getter: it is read at every attempt to connect, and by `Bus.refreshServers`. */
   readonly servers: readonly string[];
-  /** Tries them as they stand; otherwise by chance. */
+  /** Tries the servers in the given order instead of at random. */
   readonly inOrder?: boolean;
   /** Shown by `nats server report connections`. */
   readonly name: string;
@@ -111,7 +111,7 @@ const RECONNECT_WAIT_MS = 250;
 const LOGIN_RECONNECT_WAIT_MS = 2_000;
 const RECONNECT_JITTER_MS = 250;
 const RETRY_MAX_MS = 5_000;
-/** A server that answers no ping for two of these is taken for dead. */
+/** A server that answers no ping for two of these intervals counts as failed. */
 const PING_INTERVAL_MS = 5_000;
 const LAG_ALLOWANCE_MS = 30_000;
 const timedOut = (): Error => new PredastoreError('peer-stalled', 'timeout');
@@ -128,7 +128,7 @@ export class BusConnection {
   readonly login: AccessKeyLogin | undefined;
   /** For small messages of many requests. */
   readonly outbox = new Outbox();
-  /** Resolves when the connection is closed for good; with an error when `close` was not called. */
+  /** Resolves when the connection is closed permanently; with an error if `close` was not called. */
   readonly closed: Promise<Error | undefined>;
   /** The last error that a server has reported since the connection was last made. */
   lastError: string | undefined;
@@ -158,7 +158,7 @@ export class BusConnection {
     supervise(this.#watchStatus(), options.logger, 'watching a NATS connection');
   }
 
-  /** False while the client is looking for a server; what is published then is lost. */
+  /** False while the client is reconnecting. Messages published during that time are lost. */
   get connected(): boolean {
     return this.#connected;
   }
@@ -196,13 +196,14 @@ export class BusConnection {
     await this.whenConnected(limitMs);
   }
 
-  /** What the server takes in one message, headers included. */
+  /** The largest message that the server accepts, including headers. */
   get maxPayloadBytes(): number {
     return this.#maxPayloadBytes;
   }
 
   /**
-   * Calls `listener` every time messages may have been lost, and once when the connection is closed for good.
+   * Calls `listener` every time messages may have been lost, and once when the connection is closed
+   * permanently.
    */
   onLost(listener: LostListener): () => void {
     this.#lostListeners.add(listener);
@@ -250,7 +251,7 @@ export class BusConnection {
     return within(this.#clock, timeout, reply, timedOut);
   }
 
-  /** The first answer to a message, however many hear it. Rejects when none comes in time. */
+  /** Resolves with the first reply, however many subscribers there are. Rejects if none arrives in time. */
   async ask(subject: string, payload: Uint8Array | string, timeoutMs: number): Promise<Buffer> {
     try {
       const { data } = await this.request(subject, payload, { timeout: timeoutMs });
@@ -332,7 +333,7 @@ function drainTooSlow(): Error {
   return new PredastoreError('peer-stalled', `not drained within ${CLOSE_TIMEOUT_MS} ms`);
 }
 
-/** The process's way to NATS: the control connection, and bulk connections on demand. */
+/** The NATS connections of a process: the control connection, and bulk connections on demand. */
 export class Bus {
   readonly control: BusConnection;
   readonly clock: Clock;
@@ -351,7 +352,7 @@ export class Bus {
     this.#options = options;
   }
 
-  /** One more connection, for body streams, whose chunks go by `wire`; closed together with the bus. */
+  /** Opens a connection for body streams, whose chunks use `wire`. It is closed together with the bus. */
   async openBulk(wire: ChunkWire): Promise<BusConnection> {
     const connection = await openConnection({ ...this.#options, name: `${this.#options.name} bulk` }, wire);
     if (this.#closed) {
@@ -399,7 +400,7 @@ export class Bus {
     );
   }
 
-  /** Closes every connection. Servers and clients on the bus are stopped before. */
+  /** Closes every connection. Stop the servers and clients that use the bus first. */
   async close(): Promise<void> {
     this.#closed = true;
     await Promise.all([...this.#bulk, ...this.#paced].map((opened) => opened.close()));
@@ -455,7 +456,7 @@ async function connectOnce(options: BusOptions, wire?: ChunkWire): Promise<BusCo
   );
 }
 
-/** A login that came too late for a busy server has the same name as a wrong one. */
+/** A login that timed out on a busy server has the same error name as a wrong one. */
 function isRefusal(error: unknown): boolean {
   const isAboutLogin =
     typeof error === 'object' && error !== null && 'name' in error && error.name === 'AuthorizationError';
@@ -484,7 +485,8 @@ function connectionOptions(options: BusOptions): WiredOptions {
     reconnectTimeWait: login === undefined ? RECONNECT_WAIT_MS : LOGIN_RECONNECT_WAIT_MS,
     reconnectJitter: RECONNECT_JITTER_MS,
     reconnectJitterTLS: RECONNECT_JITTER_MS,
-    // Credentials may be refused for a moment while a server reloads; giving up then would be for ever.
+    // A server may refuse credentials briefly while it reloads. Without this option the client would never
+    // reconnect.
     ignoreAuthErrorAbort: true,
     pingInterval: PING_INTERVAL_MS,
     maxPingOut: PINGS_OUT_MAX,
@@ -510,7 +512,7 @@ function authenticatorOf(auth: Exclude<BusAuth, AccessKeyLogin>): Authenticator 
 }
 
 const ANSWER_LIMIT_MS = 2_000;
-/** What TLS says of a server whose certificate another authority has signed. */
+/** The TLS error codes for a server certificate that an untrusted CA has signed. */
 const UNTRUSTED_CA_CODES: ReadonlySet<unknown> = new Set([
   'CERT_SIGNATURE_FAILURE',
   'DEPTH_ZERO_SELF_SIGNED_CERT',
@@ -525,8 +527,7 @@ export type LoginProbeResult = 'accepted' | 'refused' | 'silent';
 /**
  * Checks whether a NATS server accepts our credentials, with one attempt and no retry.
  *
- * `refused`: the server knows other logins, or is of another authority; `silent`: there was no answer of a
- * NATS server.
+ * `refused`: the server rejects the login or has another CA; `silent`: no NATS server answered.
  */
 export async function probeLogin(options: BusOptions): Promise<LoginProbeResult> {
   const once = { timeout: ANSWER_LIMIT_MS, reconnect: false, maxReconnectAttempts: 0 };
