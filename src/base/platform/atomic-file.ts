@@ -40,7 +40,7 @@ async function writeNewFile(path: string, data: string | Uint8Array, mode: numbe
     await file.writeFile(data);
     await file.sync();
   } catch (error) {
-    await rm(path, { force: true }); // a part of it would be taken for the whole
+    await rm(path, { force: true }); // a partial file could be mistaken for a complete one
     throw error;
   } finally {
     await file.close();

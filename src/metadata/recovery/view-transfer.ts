@@ -69,7 +69,7 @@ export interface ViewTransport {
 export interface ViewTransportClient {
   readonly guest: string;
   /** Undefined if the direct connection does not work. */
-  ask(door: ViewEndpoint, question: string): Promise<Buffer | undefined>;
+  ask(endpoint: ViewEndpoint, question: string): Promise<Buffer | undefined>;
   close(): Promise<void>;
 }
 
@@ -109,6 +109,7 @@ export interface ViewPosition {
 interface WrittenView {
   readonly applied: number;
   readonly bytes?: number;
+  /** The endpoint for a direct transfer. Earlier releases send and read this field name. */
   readonly door?: ViewEndpoint | undefined;
 }
 
@@ -207,11 +208,11 @@ export class ViewSender {
     this.#stay();
     this.#handed ??= this.#hand();
     const { applied, image } = await this.#handed;
-    const door =
+    const endpoint =
       guest === undefined
         ? undefined
         : this.#options.lines?.invite(guest, (bytes) => this.#read(read(bytes)));
-    return { applied, bytes: image.bytes, door };
+    return { applied, bytes: image.bytes, door: endpoint };
   }
 
   async #hand(): Promise<Handed> {
@@ -319,14 +320,16 @@ async function fetchOn(options: FetchOptions, visit: ViewTransportClient | undef
     await clock.sleep(LOOK_MS, signal);
     written = read(await ask(node, { ask: 'write', upTo })) as WrittenView;
   }
-  const { bytes = 0, applied, door } = written;
+  const { bytes = 0, applied, door: endpoint } = written;
   if (applied < upTo) throw new PredastoreError('peer-protocol', `a view up to ${applied} is too old`);
   logger.info('fetching the metadata view of another node', { from: node, applied, bytes });
   const file = await systemFiles.open(path, 'create');
   try {
     await fetchPieces(file, bytes, options, async (offset, timeoutMs) => {
       const question = { ask: 'read', offset, applied } as const;
-      return (door && (await visit?.ask(door, JSON.stringify(question)))) ?? ask(node, question, timeoutMs);
+      return (
+        (endpoint && (await visit?.ask(endpoint, JSON.stringify(question)))) ?? ask(node, question, timeoutMs)
+      );
     });
     await file.datasync();
     return node;

@@ -133,7 +133,7 @@ function writesAt({ objects }: ViewTables, key: Buffer): readonly Buffer[] {
       .slice(0, BLOBS_PER_RECORD)
       .map(({ write }) => writeIdBytes(write));
   } catch {
-    return []; // the batch meets it again, and reports it
+    return []; // the batch reads the row again and reports the error
   }
 }
 

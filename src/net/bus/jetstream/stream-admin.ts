@@ -157,7 +157,7 @@ export class StreamAdmin {
       if (this.#clock !== undefined) this.#ledMs.set(stream, this.#clock.monotonicMs());
       return this.#observe(stream, outcome.info);
     } catch {
-      return 'unknown'; // a closed connection, a refused subject: the user of the stream throws it
+      return 'unknown'; // operations on the stream report a closed connection or refused subject
     }
   }
 

@@ -173,7 +173,7 @@ export class Committer {
     try {
       return this.#parts.index.has(key);
     } catch {
-      return false; // an index that cannot be read: the publication meets it again, where it fails its tasks
+      return false; // the publisher reads the index again, and fails the tasks on an error
     }
   }
 
