@@ -28,9 +28,9 @@ export interface DirectReply {
   readonly headers: Readonly<Record<string, string>>;
 }
 
-/** What a client of the same process asks before it sends a message. */
+/** The interface that a client in the same process tries before it sends a message. */
 export interface DirectCalls {
-  /** Undefined: not served in this process; ask over the bus. */
+  /** Returns undefined if this process does not serve the operation. The caller then uses the bus. */
   direct(name: OperationName, parameters: object, options: DirectOptions): Promise<DirectReply> | undefined;
 }
 
