@@ -442,7 +442,7 @@ assert(
 );
 assert(
   IDEMPOTENCY_LEASE_MS > IDEMPOTENCY_RENEW_MS + METADATA_RETRY_TIMEOUT_MS - METADATA_REQUEST_TIMEOUT_MS,
-  'a claim that is renewed with some patience is not taken over',
+  'a claim that is renewed in time is not taken over',
 );
 assert(
   IDEMPOTENCY_WAIT_MS > IDEMPOTENCY_LEASE_MS + IDEMPOTENCY_RENEW_MS,

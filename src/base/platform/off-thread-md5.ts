@@ -27,7 +27,7 @@ class Thread {
   constructor(core: NativeCore) {
     this.#core = core;
     this.#handle = core.md5Start((ticket) => {
-      const done = present(this.#waiting.get(ticket), 'somebody who waits for a hash');
+      const done = present(this.#waiting.get(ticket), 'the waiter of a hash');
       this.#waiting.delete(ticket);
       done();
     });

@@ -4,7 +4,8 @@
 // Invariants:
 //   1. A malformed message, or one whose handler fails, gets no reply. The connection logs and drops it.
 //   2. A missing responder and a timeout both reject with `peer-unreachable`, whose cause tells them apart.
-//      A reply that cannot be decoded rejects with another error, so nobody takes that node for absent.
+//      A reply that cannot be decoded rejects with another error, so callers do not treat that node as
+//      absent.
 
 import { checked, type Check } from '../../contracts/stored-fields.ts';
 import { errorCodeOf } from '../../base/core/errors.ts';
