@@ -189,7 +189,7 @@ function stateOf(status: PlaneStatus, isLeader: boolean): string {
   return isLeader ? 'Leader' : 'Follower';
 }
 
-/** Whether requests sent here have a chance. */
+/** Whether this node can serve requests. */
 export async function readinessOf(sources: StatusSources): Promise<Readiness> {
   return judge(await sources.metadata.status(), sources);
 }

@@ -49,21 +49,21 @@ interface Fields {
   readonly needsAccount?: string | false;
   /** A gateway calls the node in its own process without a message (docs/decisions/0006-direct-calls.md). */
   readonly direct?: true;
-  /** What it does, in a sentence for callers. */
+  /** One sentence that describes the operation to callers. */
   readonly about: string;
-  /** What S3 clients should know of it, for docs/s3-compatibility.md; `partly`: what is missing. */
+  /** A note for docs/s3-compatibility.md. `partly` says what is missing. */
   readonly support?: { readonly remark: string } | { readonly partly: string };
-  /** `s3.<name>` unless it is said here. */
+  /** Default: `s3.<name>`. */
   readonly subject?: string;
-  /** Other subjects, from older documents. */
+  /** Additional subjects that earlier documentation named. */
   readonly aliases?: readonly string[];
-  /** Every node answers on the general subject; else one of them does. */
+  /** Every node answers on the general subject. Otherwise only one does. */
   readonly everyNode?: true;
-  /** Method, level and sub-resource; absent: it is asked over NATS only. */
+  /** The HTTP method, level and sub-resource. Absent: the operation is available only over NATS. */
   readonly http?: string;
-  /** Root of the document that it answers with, where that is not one member. */
+  /** The root element of the reply document, unless a single member is the document. */
   readonly replyDocument?: string;
-  /** Of a reply over HTTP; absent: 200, and 204 for a deletion. */
+  /** The HTTP status of a successful reply. Default: 200, or 204 for a deletion. */
   readonly status?: 202 | 204;
   /** The permission that it needs; some requests need more (required-actions.ts). */
   readonly action?: string;
@@ -74,12 +74,9 @@ interface Fields {
   readonly returnsSecret?: true;
   readonly takesBody?: true;
   readonly returnsBody?: true;
-  /** Headers beside the usual ones that a reply may carry. */
+  /** Additional headers that a reply may carry. */
   readonly replyHeaders?: readonly string[];
-  /**
-   * What it may answer beside the errors of every operation (`COMMON_ERRORS` of
-   * scripts/contracts/publish.ts).
-   */
+  /** Its errors in addition to `COMMON_ERRORS` of scripts/contracts/publish.ts. */
   readonly errors: readonly S3ErrorCode[];
   readonly request: Members;
   readonly reply: Members;
@@ -114,7 +111,7 @@ export interface DescribedOperation<
   readonly errors: readonly S3ErrorCode[];
   readonly request: Shape<Request>;
   readonly reply: Shape<Reply>;
-  /** Their names in schemas/. */
+  /** The names of the request and reply schemas in schemas/. */
   readonly requestSchema: string;
   readonly replySchema: string;
 }
@@ -159,7 +156,7 @@ export function operation<const Name extends string, const D extends Declaration
     requestSchema: `${kebabCase(name)}.request.v1`,
     replySchema: `${kebabCase(name)}.reply.v1`,
   };
-  // What the declaration says is what its types say.
+  // The cast is safe because the types are derived from the same declaration.
   return description as DeclaredOperation<Name, D>;
 }
 
@@ -183,7 +180,7 @@ function inHttp({
   };
 }
 
-/** `list-objects-v2` of `ListObjectsV2`. */
+/** Converts `ListObjectsV2` to `list-objects-v2`. */
 function kebabCase(name: string): string {
   return name.replace(/(?<=[a-z])(?=[A-Z])|(?<=[A-Z])(?=[A-Z][a-z])/g, '-').toLowerCase();
 }

@@ -95,7 +95,7 @@ export class ClusterLayout {
     });
   }
 
-  /** Undefined while the file rules. */
+  /** Undefined while the configuration file defines the layout. */
   get record(): ClusterRecord | undefined {
     return this.#record;
   }

@@ -5,7 +5,7 @@ import { bucket, ofBucket } from '../members.ts';
 import { text, integer, flag, list, object, INT32_MAX } from '../shape.ts';
 import { BUCKET_ERRORS, BUCKET_CHANGE_ERRORS } from './shared.ts';
 
-/** `leastAgeS`: what is asked for may be less than what is kept. */
+/** `leastAgeS` is a parameter because a request may have a lower age than a stored rule. */
 const corsRule = (leastAgeS: number) =>
   object(
     {

@@ -71,7 +71,7 @@ const lifecycleRuleFilter = object(
 
 const id = text(1024, 'Name of the rule, at most 255 characters.');
 
-/** What is asked for need not have an id, what is kept has one. */
+/** A rule's id is optional in a request and required in a reply. */
 const lifecycleRule = <Needed extends boolean>(ID: Shape<string, Needed>) =>
   object(
     {

@@ -21,7 +21,7 @@ const enabled = {
     TargetPrefix: text(1024, 'Key prefix of the logs.'),
     TargetObjectKeyFormat: keyFormat.optional(),
   })
-    // The policy of the target says who may read logs.
+    // The policy of the target bucket decides who may read the logs.
     .lacking('TargetGrants')
     .optional(),
 };

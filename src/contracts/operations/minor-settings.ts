@@ -66,7 +66,7 @@ export const putBucketRequestPayment = operation('PutBucketRequestPayment', {
   reply: {},
 });
 
-/** AWS keeps many of these in a bucket, each with an id. Here are none, which is what a list says. */
+/** AWS stores several of these configurations in a bucket, each with an id. Here the list is always empty. */
 const listed = {
   kind: 'read',
   errors: [...BUCKET_ERRORS, 'NoSuchConfiguration'],

@@ -24,7 +24,9 @@ const notificationConfigurationFilter = object(
 
 const id = text(1024, 'Name of the configuration, at most 255 characters.');
 
-/** Every kind of destination; what is asked for need not have an id, what is kept has one. */
+/**
+ * The configurations of every kind of destination. An id is optional in a request and required in a reply.
+ */
 const configurations = <Needed extends boolean>(Id: Shape<string, Needed>) => {
   const notified = {
     Events: list(100, text(128, 'An event type.'), '`s3:ObjectCreated:*`, …').element('Event'),

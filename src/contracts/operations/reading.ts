@@ -42,7 +42,7 @@ const getObjectAttributesParts = object(
   'Parts of an object that was uploaded in parts; absent for any other.',
 );
 
-/** What a read says of the object. */
+/** The reply members that describe an object. */
 const objectHead = {
   AcceptRanges: oneOf(['bytes']).header('accept-ranges'),
   ContentLength: integer(Number.MAX_SAFE_INTEGER, 'Bytes of the body, or of the range.').header(
@@ -108,7 +108,7 @@ const readVersion = text(
   .query('versionId')
   .optional();
 
-/** Which bytes of which version, and on which conditions. */
+/** The request members that select a version and a range, and the preconditions. */
 const read = {
   ...ofObject,
   Range: text(1024, 'As the HTTP header: `bytes=0-99`. Several or malformed ranges are ignored.')

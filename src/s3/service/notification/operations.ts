@@ -43,7 +43,7 @@ type GivenNotification = RequestOf<'PutBucketNotificationConfiguration'>['Notifi
 type GivenTarget = Omit<NonNullable<GivenNotification['TopicConfigurations']>[number], 'TopicArn'>;
 type Named<T> = T & { readonly Id: string };
 
-/** Families of events and what AWS lists in each; a family stands for all of its events with `*`. */
+/** AWS's event families and their events. A family followed by `*` selects all of its events. */
 const EVENT_FAMILIES: Readonly<Record<string, readonly string[]>> = {
   ObjectCreated: ['Put', 'Post', 'Copy', 'CompleteMultipartUpload'],
   ObjectRemoved: ['Delete', 'DeleteMarkerCreated'],
