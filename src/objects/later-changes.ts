@@ -1,9 +1,9 @@
-// Tags, lists and locks that are changed after a version was made, where it lies at several sites.
+// Replicates changes of the tags, ACL and lock of a version that is stored at several sites.
 //
-//   1. Each of them has the time of its last change; at every site the latest one wins, and of two at the
-//      same time the same one.
-//   2. A client's change is sent to every destination that has the version. One that came from another site
-//      is not, because it would circulate forever.
+//   1. Each property has the time of its last change, and the latest change wins. Every site breaks a tie in
+//      the same way.
+//   2. A client's change is sent to every destination that has the version. A change from another site is
+//      not forwarded, because it would circulate forever.
 
 import type { ReplicationRule } from '../contracts/bucket-settings.ts';
 import type {

@@ -1,5 +1,5 @@
-// Elects the event publisher and, under another key, the replicator. One KV record holds both the lease and
-// the leader's checkpoint.
+// Elects the event publisher and, under other keys, the replicator and the webhook dispatcher. One KV record
+// holds both the lease and the leader's checkpoint.
 //
 // Invariants:
 //   1. The leader rewrites the record with its checkpoint every LEASE_RENEW_MS, and its successor resumes

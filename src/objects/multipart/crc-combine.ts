@@ -1,4 +1,4 @@
-// The CRC of a whole from the CRCs and lengths of its parts, without a look at the bytes.
+// Computes the CRC of an object from the CRCs and lengths of its parts, without reading the data.
 //
 // A CRC is arithmetic on polynomials over GF(2): crc(A ‖ B) = crc(A) · x^(8·|B|) mod P ⊕ crc(B), as long as
 // the CRC begins and ends with all bits set, which CRC32, CRC32C and CRC64NVME do. Multiplying by a fixed

@@ -339,10 +339,7 @@ class MetadataRebuild {
     return copy !== undefined && timeMs < copy.summary.takenMs - slackMs;
   }
 
-  /**
-   * Whether the bucket predates the backup. It was then either deleted, or is in the backup under its own
-   * name.
-   */
+  /** Whether the bucket predates the backup and is not in the view, which means that it had been deleted. */
   #wasBucketBefore({ id, created }: EmbeddedBucket & { readonly id: string }): boolean {
     const known = this.#plan.view.decoded.buckets.list().some(({ record }) => record.id === id);
     return !known && this.#precedesCopy(Date.parse(created), CLOCK_SLACK_MS);
@@ -533,7 +530,7 @@ class MetadataRebuild {
     return { ...object, versionId: composeVersionId(Date.parse(modified), chance, undefined) };
   }
 
-  /** Whether the upload ended before the backup, which would otherwise list it as open. */
+  /** Whether the upload began before the backup, which would list it if it had still been open. */
   #hadEnded(seals: readonly FoundEmbeddedRecord[]): boolean {
     const [first] = seals;
     const initiated = uploadOf(seals)?.initiated;
