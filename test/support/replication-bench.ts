@@ -48,7 +48,10 @@ export class ReplicationBench {
     position: async () => this.#position,
     hold: async (position) => Boolean((this.#position = position)),
   };
-  controls = new Controls(this.values, this.clock, this.#lease);
+  controls = new Controls(this.values, this.clock, this.#lease, {
+    members: { isFinalized: false },
+    records: () => ({ read: async () => undefined, change: async () => undefined }),
+  });
   /** Replace it to reconfigure the site. */
   site = { name: 'far', endpoint: 'https://far.invalid' };
   /** `bucket/key` of every object that the destination stored, in order. */

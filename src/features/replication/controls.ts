@@ -1,8 +1,14 @@
 // What operators have requested of replication in the whole cluster: a pause, or a verification.
+//
+// Requests are stored in a KV bucket that backups omit. Once the upgrade is finalized, the pause is also a
+// metadata record. Replication is paused while either says so.
 
 import type { KvBucket } from '../../net/bus/jetstream/kv-bucket.ts';
 import type { RequestOf } from '../../contracts/operations.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
+import { fields, flag } from '../../contracts/stored-fields.ts';
+import type { MetadataPlane } from '../../metadata/metadata-store.ts';
+import { recordKind, SINGLE } from '../../metadata/records/record-kind.ts';
 import type { LeaderLease } from '../events/leader-lease.ts';
 import type { Clock } from '../../base/platform/clock.ts';
 
@@ -16,6 +22,14 @@ const SCOPES_KEY = 'replication-scopes';
 const SCOPES_MAX = 20;
 const WRITE_TRIES_MAX = 10;
 const WRITE_AGAIN_MS = 50;
+
+const PAUSE = recordKind({
+  what: 'replication pause',
+  prefix: 'replication-pause',
+  fields: fields({ paused: flag }, {}),
+  inBackups: true,
+  onDamage: 'keep-last',
+});
 
 /** What a verification covers. Without `site` or `bucket` it covers all of them. */
 export interface Scope {
@@ -37,39 +51,41 @@ export interface ControlState {
 }
 
 type Values = Pick<KvBucket, 'read' | 'write'>;
+type Metadata = Pick<MetadataPlane, 'records' | 'members'>;
 type Stored = Awaited<ReturnType<Values['read']>>;
 
 export class Controls {
   readonly #values: Values;
   readonly #clock: Clock;
   readonly #lease: Pick<LeaderLease, 'position'>;
+  readonly #metadata: Metadata;
 
   /** The position of `lease` is the last request that is done. */
-  constructor(values: Values, clock: Clock, lease: Pick<LeaderLease, 'position'>) {
+  constructor(values: Values, clock: Clock, lease: Pick<LeaderLease, 'position'>, metadata: Metadata) {
     this.#values = values;
     this.#clock = clock;
     this.#lease = lease;
+    this.#metadata = metadata;
   }
 
   async read(): Promise<ControlState> {
-    const [paused, scopes] = await Promise.all([
-      this.#values.read(PAUSED_KEY),
-      this.#values.read(SCOPES_KEY),
-    ]);
+    const [isPaused, scopes] = await Promise.all([this.#isPaused(), this.#values.read(SCOPES_KEY)]);
     const verify = await this.#values.read(VERIFY_KEY);
     // A request that arrived between the reads must not count as done together with a later one.
     if ((await this.#values.read(SCOPES_KEY))?.sequence !== scopes?.sequence) return this.read();
     const verifications = [{ request: verify?.sequence ?? 0 }, ...verificationsIn(scopes)];
     const verifyRequest = Math.max(...verifications.map(({ request }) => request));
-    return { isPaused: (paused?.payload.length ?? 0) > 0, verifyRequest, verifications };
+    return { isPaused, verifyRequest, verifications };
   }
 
   async request({ action, refill }: RequestOf<'AdminReplication'>): Promise<void> {
     if (refill !== undefined && action !== 'verify')
       throw new S3Error('InvalidRequest', '`refill` needs the action `verify`.');
     if (action === 'verify') await this.#write(VERIFY_KEY, Buffer.from('requested'));
-    else if (action !== undefined)
+    else if (action !== undefined) {
       await this.#write(PAUSED_KEY, action === 'pause' ? Buffer.from('paused') : undefined);
+      await this.#recordPause();
+    }
     // Written last: a leader of an earlier release records the revision of VERIFY_KEY as done, but does not
     // refill.
     if (refill !== undefined && !(await this.#addScope({ ...refill, refill: true })))
@@ -82,6 +98,28 @@ export class Controls {
   /** Requests a verification of `scope`, or of everything if too many requests are unfinished. */
   async verify(scope: Scope): Promise<void> {
     if (!(await this.#addScope(scope))) await this.request({ action: 'verify' });
+  }
+
+  async #isPaused(): Promise<boolean> {
+    const record = await this.#metadata.records(PAUSE).read(SINGLE);
+    if (record?.paused === true) return true;
+    const isPaused = await this.#hasPausedKey();
+    // The pause was requested before the upgrade was finalized.
+    if (isPaused && record === undefined && this.#metadata.members.isFinalized) await this.#recordPause();
+    return isPaused;
+  }
+
+  async #hasPausedKey(): Promise<boolean> {
+    return ((await this.#values.read(PAUSED_KEY))?.payload.length ?? 0) > 0;
+  }
+
+  /** Copies the key into the record. Each attempt reads the key, so a slow node repeats no old request. */
+  #recordPause(): Promise<void> {
+    return this.#metadata.records(PAUSE).change(SINGLE, async (before) => {
+      if (!this.#metadata.members.isFinalized) return before;
+      const paused = await this.#hasPausedKey();
+      return before?.paused === paused ? before : { v: 1, paused };
+    });
   }
 
   /** Returns false if the list is full. */

@@ -53,7 +53,7 @@ function startReplicator(node: FeatureContext, sites: ReplicationSites, runtime:
   const reader = new VersionReader(metadata.versions);
   const common = { buckets: metadata.buckets, reader, objects, sites, newRequestId, clock, random, logger };
   const lease = new LeaderLease({ values, clock, holder, key: LEASE_KEY });
-  const controls = new Controls(values, clock, lease);
+  const controls = new Controls(values, clock, lease, metadata);
   const report = new StatusReport({ ...common, saved: new SavedCounts(values), metrics });
   const replicator = new Replicator({
     ...common,

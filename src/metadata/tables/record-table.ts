@@ -63,7 +63,10 @@ export interface RecordTable<Kept> {
   /** Stores a record whatever was there, or removes it. The change is in the view when this resolves. */
   readonly put: (name: string, record: Kept | undefined) => Promise<void>;
   /** Likewise, by `compareAndSet`. */
-  readonly change: (name: string, edit: (before: Kept | undefined) => Kept | undefined) => Promise<void>;
+  readonly change: (
+    name: string,
+    edit: (before: Kept | undefined) => Kept | undefined | Promise<Kept | undefined>,
+  ) => Promise<void>;
 }
 
 export function recordTable<Kept extends object>(

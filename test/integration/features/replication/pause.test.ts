@@ -1,0 +1,54 @@
+// A pause of replication outlasts a loss of the metadata and of the KV bucket that also holds it.
+
+import { readFileSync } from 'node:fs';
+import { afterEach, beforeEach, expect, test } from '@jest/globals';
+import { jetstreamManager } from '@nats-io/jetstream';
+import { Kvm } from '@nats-io/kv';
+import { systemClock } from '../../../../src/base/platform/clock.ts';
+import { Controls } from '../../../../src/features/replication/controls.ts';
+import { isOperatorNote } from '../../../../src/metadata/subjects.ts';
+import { MetadataPlanes, removeClusterVersion } from '../../../support/metadata-planes.ts';
+import { startNats } from '../../../support/nats-server.ts';
+import { memoryValues } from '../../../support/replication-bench.ts';
+
+const KEY = '_m.replication-pause';
+const planes = new MetadataPlanes();
+let nats;
+let node;
+
+beforeEach(async () => {
+  nats = await startNats();
+  node = await planes.open(nats.urls, 1);
+});
+afterEach(async () => {
+  await planes.closeAll();
+  await nats.stop();
+});
+
+/** Without `values`, the KV bucket is empty, as it is after a loss. */
+const controls = (values = memoryValues()) => new Controls(values, systemClock, {}, node.plane);
+const isPaused = async (values) => (await controls(values).read()).isPaused;
+const stored = async () => (await (await new Kvm(node.bus.control.nats).open('s3')).get(KEY))?.json();
+
+test('a pause holds in restored metadata until it is lifted', async () => {
+  await controls().request({ action: 'pause' });
+  expect(isOperatorNote(`$KV.s3.${KEY}`)).toBe(true);
+  await (await jetstreamManager(node.bus.control.nats)).streams.delete('KV_s3');
+  await planes.close(node);
+  node = await planes.open(nats.urls, 1, node.directory, { restores: true });
+  expect(await isPaused()).toBe(true);
+  await controls().request({ action: 'resume' });
+  expect(await isPaused()).toBe(false);
+}, 60_000);
+
+test('a pause from before the upgrade was finalized holds, and becomes a record only afterwards', async () => {
+  await removeClusterVersion(node);
+  const values = memoryValues();
+  await controls(values).request({ action: 'pause' });
+  expect([await isPaused(values), await stored()]).toEqual([true, undefined]);
+  await node.plane.version.finalize();
+  const golden = JSON.parse(readFileSync('test/golden/replication-pause/pause-v1.json', 'utf8'));
+  expect([await isPaused(values), await stored(), await isPaused()]).toEqual([true, golden, true]);
+  await controls(values).request({ action: 'resume' });
+  expect(await isPaused(values)).toBe(false);
+}, 60_000);
