@@ -5,17 +5,16 @@
 import { LRUCache } from 'lru-cache';
 import type { AccessKeyRecords } from '../auth/access-keys.ts';
 import type { BusConnection } from '../net/bus/connection.ts';
+import { json, PeerEndpoint } from '../net/bus/peer-endpoint.ts';
 import type { KvReader } from '../net/bus/jetstream/kv-reader.ts';
 import type { AccessKeyRecord } from '../contracts/records.ts';
-import { checked, fields, flag, text } from '../contracts/stored-fields.ts';
-import { messageOf, PredastoreError } from '../base/core/errors.ts';
+import { fields, flag, text } from '../contracts/stored-fields.ts';
+import { errorCodeOf, messageOf, PredastoreError } from '../base/core/errors.ts';
 import { METADATA_REQUEST_TIMEOUT_MS } from '../base/core/limits.ts';
 import type { AccessKeyTable } from '../metadata/metadata-store.ts';
 import { decodeAccessKey, encodeRecord } from '../metadata/records/record-codec.ts';
 import { encodeName } from '../metadata/subjects.ts';
 import type { Clock } from '../base/platform/clock.ts';
-import type { Logger } from '../base/platform/log.ts';
-import { supervise } from '../base/platform/task.ts';
 import { ACCESS_KEY_PREFIX } from './key-lineage.ts';
 
 export function recordsOfView(keys: AccessKeyTable): AccessKeyRecords {
@@ -34,27 +33,24 @@ export function recordsOfView(keys: AccessKeyTable): AccessKeyRecords {
 }
 
 /** Only nodes may publish here. The secret in a record is encrypted, as it is in the stream. */
-const LOOKUP_SUBJECT = 's3.gateways.key';
-const lookupFields = fields({ id: text, isUser: flag }, {});
-/** `record` is base64. Without either field, there is no such key. */
-const lookupReplyFields = fields({}, { record: text, problem: text });
+const LOOKUP = new PeerEndpoint({
+  subject: 's3.gateways.key',
+  request: json(fields({ id: text, isUser: flag }, {})),
+  // `record` is base64. Without either field, there is no such key.
+  reply: json(fields({}, { record: text, problem: text })),
+  timeoutMs: METADATA_REQUEST_TIMEOUT_MS,
+});
 
 /** Answers the gateways without a view, until the returned function is called. */
-export function serveAccessKeys(connection: BusConnection, keys: AccessKeyTable, logger: Logger): () => void {
+export function serveAccessKeys(connection: BusConnection, keys: AccessKeyTable): () => void {
   const records = recordsOfView(keys);
-  const lookUp = async (request: string): Promise<object> => {
-    const { id, isUser } = checked(lookupFields, JSON.parse(request), 'lookup of an access key');
-    const record = await (isUser ? records.findUser(id) : records.find(id));
-    return record === undefined ? {} : { record: Buffer.from(encodeRecord(record)).toString('base64') };
-  };
-  const subscription = connection.subscribe(LOOKUP_SUBJECT, {
-    queue: 'predastore',
-    onMessage: (message) => {
-      const answered = lookUp(message.string())
-        .catch((error: unknown) => ({ problem: messageOf(error) }))
-        .then((reply) => connection.connected && message.respond(JSON.stringify(reply)));
-      supervise(answered, logger, 'looking up an access key for a gateway');
-    },
+  const subscription = LOOKUP.serveInQueue(connection, async ({ id, isUser }) => {
+    try {
+      const record = await (isUser ? records.findUser(id) : records.find(id));
+      return record === undefined ? {} : { record: Buffer.from(encodeRecord(record)).toString('base64') };
+    } catch (error) {
+      return { problem: messageOf(error) };
+    }
   });
   return () => subscription.unsubscribe();
 }
@@ -112,16 +108,16 @@ export class RemoteAccessKeys implements AccessKeyRecords {
   }
 
   async #askNode(id: string, isUser: boolean): Promise<Uint8Array | undefined> {
-    const request = JSON.stringify({ id, isUser });
-    const answer = await this.#connection.ask(LOOKUP_SUBJECT, request, METADATA_REQUEST_TIMEOUT_MS);
+    const { record, problem } = await LOOKUP.ask(this.#connection, { id, isUser });
     this.#wasAnswered = true;
-    const { record, problem } = checked(lookupReplyFields, JSON.parse(answer.toString('utf8')), 'reply');
     if (problem !== undefined) throw new PredastoreError('metadata-unavailable', problem);
     return record === undefined ? undefined : Buffer.from(record, 'base64');
   }
 
   /** A key of ours that the stream lacks may still exist, so the client is told to retry. */
   async #readStream(id: string, failure: unknown): Promise<Uint8Array | undefined> {
+    // A malformed reply is an answer too.
+    this.#wasAnswered ||= errorCodeOf(failure) !== 'peer-unreachable';
     const bytes = await this.#reader.read(METADATA_BUCKET, `k.${encodeName(id)}`);
     if (bytes !== undefined || !this.#wasAnswered || !id.startsWith(ACCESS_KEY_PREFIX)) return bytes;
     throw new PredastoreError(

@@ -29,7 +29,7 @@ export function startGatewayRegistry(
     clock: runtime.clock,
     logger,
   }).serveOn(bus.control);
-  const stopLookups = serveAccessKeys(bus.control, metadata.accessKeys, logger);
+  const stopLookups = serveAccessKeys(bus.control, metadata.accessKeys);
   return {
     describe: () => registry.describe(),
     stop: () => {
