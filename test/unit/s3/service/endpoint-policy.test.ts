@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs';
 import { expect, test } from '@jest/globals';
 import { parseBucketPolicy } from '../../../../src/auth/policy/document.ts';
 import { isPublicPolicy } from '../../../../src/auth/policy/public-policy.ts';
-import { operationNames } from '../../../../src/contracts/operations.ts';
+import { operationNames, operations } from '../../../../src/contracts/operations.ts';
 import { ENDPOINT, GUEST, policyOf } from '../../../support/proxy-header.ts';
 import { ACCOUNT, benchWithBucket } from '../../../support/service-bench.ts';
 
@@ -28,8 +28,8 @@ const UNUSUAL =
   /^(Admin|\w+SignIn|AssumeRole|GetCallerIdentity$|Get(Session|Federation)Token$|OptionsObject$|DeleteObjects$|ListBucketUsage$|ForkBucket$|(Create|List|Delete|Lock|Diff|Put|Restore)Snapshot)/;
 
 test.each(operationNames.filter((name) => !UNUSUAL.test(name)))('%s needs an Allow', async (name) => {
-  const file = name.replace(/(?<=[a-z])(?=[A-Z])/g, '-').toLowerCase();
-  const example = JSON.parse(readFileSync(`schemas/examples/${file}.request.v1.valid.json`, 'utf8'));
+  const file = operations[name].requestSchema;
+  const example = JSON.parse(readFileSync(`schemas/examples/${file}.valid.json`, 'utf8'));
   const request = 'Bucket' in example ? { ...example, Bucket: 'photos' } : example;
   const asked = through({ Action: 'ec2:*' });
   const bench = await start();

@@ -461,7 +461,7 @@ describe('replica headers', () => {
 test('a session installs a rule only if its role and its session policy both let it read everything', async () => {
   const everything = policyOf([allow('s3:*')]);
   const part = policyOf([
-    allow('s3:PutReplicationConfiguration'),
+    allow(['s3:PutReplicationConfiguration', 's3:ListBucket']),
     allow('s3:Get*', 'arn:aws:s3:::photos/a/*'),
   ]);
   const installs = async (rolePolicy, policy) => {
