@@ -130,7 +130,10 @@ export type RecordName =
   | { readonly kind: 'node'; readonly id: string }
   | { readonly kind: 'accessKey'; readonly id: string }
   | { readonly kind: 'ring' }
-  /** A write whose shards are given up because no record named it: a mark, which ends like a tombstone. */
+  /**
+   * The mark of a write whose shards are deleted because no record referenced it. It is removed like a
+   * tombstone.
+   */
   | { readonly kind: 'orphanMark' }
   /** The cluster's own records: everything under `_m.`, and the `_w.` records of earlier versions. */
   | { readonly kind: 'note' }
@@ -156,7 +159,7 @@ export function versionSubject(bucketId: string, version: string, key: string): 
   return `${VERSIONS}${bucketId}.${version}.${encodeName(key)}`;
 }
 
-/** How clients name the version that this record is. */
+/** The name by which clients address this version: its id, or `null`. */
 export function versionName({
   versionId,
   nullVersion,
@@ -230,7 +233,9 @@ export function accessKeySubject(id: string): string {
   return ACCESS_KEYS + encodeName(id);
 }
 
-/** A key of the key service: no access key has a slash in its id. */
+/**
+ * KMS keys share the subjects of access keys. They cannot collide, because no access key id contains a slash.
+ */
 export function kmsKeySubject(id: string): string {
   return accessKeySubject(kmsKeyRow(id));
 }
@@ -240,7 +245,7 @@ export function kmsKeyRow(id: string): string {
   return KMS_KEYS + id;
 }
 
-/** Which key of the key service the id of an access key stands for. */
+/** The KMS key id in a row key of the access key table; undefined for an access key. */
 export function kmsKeyOf(id: string): string | undefined {
   return id.startsWith(KMS_KEYS) ? id.slice(KMS_KEYS.length) : undefined;
 }

@@ -9,7 +9,7 @@
 //       then on.
 //   H2. From `completeFrom` on, only truncation removes a record of a bucket, an object or a snapshot. Other
 //       messages (barriers, guards, earlier records of KMS keys) may be purged, so sequences can have gaps.
-//   H3. If someone lowers the limit, it is lifted again and `completeFrom` moves forward.
+//   H3. If an operator lowers the limit, it is lifted again and `completeFrom` moves forward.
 //   H4. A view that read the shortened history would retain the wrong records for a snapshot. If a snapshot
 //       is older than `completeFrom`, the stream is therefore truncated up to there, and such a node fetches
 //       a view instead.

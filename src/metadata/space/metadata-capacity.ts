@@ -33,7 +33,7 @@ const REFUSAL_MS = 30_000;
 const MESSAGE_OVERHEAD_BYTES = 160;
 const LOOK_AFTER_BYTES_MIN = 256 * 1024;
 
-/** What room is asked for: a new record, another version of one, the removal of one. */
+/** What the space is needed for: a new record, a new version of a record, or a deletion. */
 export type CapacityUse = 'object' | 'change' | 'deletion';
 
 /**
@@ -42,32 +42,29 @@ export type CapacityUse = 'object' | 'change' | 'deletion';
  */
 const FULLNESS_MAX = { change: 1.6, deletion: 1.9 } as const;
 
-/** One of the limits there are. */
+/** One storage limit, and the usage against it. */
 export interface CapacityReading {
-  /**
-   * Whose: of a NATS server, of our account on it, of the stream itself, or that of the disks under the
-   * servers.
-   */
+  /** What the limit applies to: a NATS server, our account, the stream, or the disks of the servers. */
   readonly of: 'server' | 'account' | 'stream' | 'disk';
   readonly usedBytes: number;
-  /** Here new objects are refused … */
+  /** New objects are refused at this usage. */
   readonly limitBytes: number;
-  /** … and this much further everything. */
+  /** Every write is refused this far beyond the limit. */
   readonly reserveBytes: number;
 }
 
 export interface CapacityReport {
-  /** Used part of the limit that is nearest; at 1 new objects are refused. */
+  /** The used fraction of the nearest limit. At 1, new objects are refused. */
   readonly usedFraction: number;
   readonly of: CapacityReading['of'] | 'unknown';
-  /** Operators should look. */
+  /** Operators should be warned. */
   readonly isLow: boolean;
   /** New objects are refused. */
   readonly isFull: boolean;
 }
 
 export interface MetadataCapacityOptions {
-  /** Every limit that can be seen; none when none is known. */
+  /** Reads every visible limit. The list is empty if none is known. */
   readonly read: () => Promise<readonly CapacityReading[]>;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -75,8 +72,8 @@ export interface MetadataCapacityOptions {
 }
 
 /**
- * What is kept behind a limit, of 1 GiB and more a twentieth: new objects stop at 95 % of what the servers
- * take.
+ * The reserve beyond a limit. For large limits it is a twentieth, so new objects stop at 95 % of what the
+ * servers accept.
  */
 export function reserveOf(limitBytes: number): number {
   return Math.ceil(Math.max(limitBytes / 20, Math.min(64 * MIB, limitBytes / 4)));
@@ -92,7 +89,7 @@ export class MetadataCapacity {
   readonly #options: MetadataCapacityOptions;
   readonly #gauge: GaugeMetric;
   readonly #looks = new Barrier<void>(() => this.#look());
-  /** The one that is nearest to its limit. */
+  /** The reading that is nearest to its limit. */
   #nearest: CapacityReading | undefined;
   #fullness = 0;
   #isLow = false;
@@ -130,7 +127,7 @@ export class MetadataCapacity {
     };
   }
 
-  /** Whether the room that is left is kept for something else. */
+  /** Whether the remaining space is reserved for other uses. */
   refuses(use: CapacityUse): boolean {
     if (use === 'object') return this.isFull;
     return this.#fullness >= FULLNESS_MAX[use] || (use === 'change' && this.#wasRefused);
@@ -144,7 +141,7 @@ export class MetadataCapacity {
     throw new PredastoreError('metadata-full', 'there is no room for more metadata');
   }
 
-  /** The stream refused something for lack of room. */
+  /** Records that the stream refused a write for lack of space. */
   refused(reason: string): void {
     const { clock, logger } = this.#options;
     if (!this.#wasRefused)
@@ -152,7 +149,7 @@ export class MetadataCapacity {
     this.#refusedMs = clock.monotonicMs();
   }
 
-  /** The stream took a message of that many bytes, subject and payload. */
+  /** Records that the stream stored a message whose subject and payload have this size. */
   grown(bytes: number): void {
     this.#grownBytes += bytes + MESSAGE_OVERHEAD_BYTES;
     if (this.#grownBytes < this.#lookAfterBytes) return;
@@ -160,12 +157,12 @@ export class MetadataCapacity {
     supervise(this.look(), this.#options.logger, 'looking at the room for metadata');
   }
 
-  /** Looks now. What cannot be read stays as it was seen last. */
+  /** Reads the limits now. If that fails, the previous readings stay in effect. */
   look(): Promise<void> {
     return this.#looks.pass();
   }
 
-  /** Looks until `signal` fires. */
+  /** Reads the limits periodically until `signal` fires. */
   run(signal: AbortSignal): Promise<void> {
     const schedule = { clock: this.#options.clock, signal, intervalMs: LOOK_INTERVAL_MS };
     return new Task({ ...schedule, name: 'measuring the space for metadata', step: () => this.look() }).run();
@@ -185,7 +182,7 @@ export class MetadataCapacity {
       logger.debug('the room for metadata cannot be read', { reason: messageOf(error) });
       return;
     }
-    // Of several servers the fullest comes last, and stays.
+    // With several servers, the fullest comes last, so the gauge keeps its value.
     for (const { of, usedBytes, limitBytes } of readings)
       this.#gauge.set(usedBytes / limitBytes, { limit: of });
     this.#nearest = readings.at(-1);
@@ -213,7 +210,7 @@ function fullnessOf({ usedBytes, limitBytes, reserveBytes }: CapacityReading): n
   return usedBytes < limitBytes ? usedBytes / limitBytes : 1 + (usedBytes - limitBytes) / reserveBytes;
 }
 
-/** How much may be added before something else is refused, or told. */
+/** The bytes that can be added before the next warning or refusal threshold. */
 function bytesToNextMark({ usedBytes, limitBytes, reserveBytes }: CapacityReading): number {
   const marks = [
     LOW * limitBytes,

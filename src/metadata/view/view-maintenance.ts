@@ -15,7 +15,7 @@ import type { View } from './view.ts';
  * afterwards.
  */
 const CHECKED_AT_START_BYTES = 64 * 1024 * 1024;
-/** The rest of the start has the disk first. */
+/** Delays the check, so that the rest of the startup can use the disk first. */
 const FIRST_CHECK_MS = 30_000;
 const CHECK_INTERVAL_MS = DAY_MS;
 /** Routine verifications that are due within this time of one another count as one. */
@@ -23,7 +23,7 @@ const RECENT_MS = 10 * 60_000;
 const RESERVE_INTERVAL_MS = 5_000;
 const RESERVE_FRACTION_MAX = 0.02;
 const PIECE_BYTES = 1024 * 1024;
-/** Of the free memory. */
+/** The largest share of the free memory that a preloaded view may take. */
 const SHARE_MAX = 0.75;
 
 export interface ViewMaintenanceParts {
@@ -133,8 +133,8 @@ interface WarmingOptions {
  * Reads the file of the view once after startup to warm the page cache.
  *
  * A cold lookup waits for several disk reads in sequence, while reading the whole file takes seconds. The
- * file is not read if it is larger than three quarters of the free memory. Bytes read. Never rejects: without
- * it everything works, slower.
+ * file is not read if it is larger than three quarters of the free memory. Returns the bytes read. Never
+ * rejects, because warming only improves speed.
  */
 export async function warmView(options: WarmingOptions): Promise<number> {
   const { path, logger, signal, files = systemFiles, freeBytes = freemem } = options;
@@ -150,8 +150,8 @@ export async function warmView(options: WarmingOptions): Promise<number> {
         return 0;
       }
       const piece = Buffer.allocUnsafeSlow(PIECE_BYTES);
-      // From the end: what Linux reads ahead it keeps in pages of up to 2 MiB, and each later write of 4 KiB
-      // pays for all of one.
+      // Reads backwards to avoid read-ahead. Linux caches read-ahead data in pages of up to 2 MiB, and each
+      // later 4 KiB write would pay for a whole one.
       for (let at = size - (size % PIECE_BYTES); at >= 0 && !signal.aborted; at -= PIECE_BYTES)
         read += await file.pread(piece, at);
     } finally {
