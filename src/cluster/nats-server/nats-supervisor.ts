@@ -30,16 +30,16 @@ import {
 } from '../../storage/data-directory/process-record.ts';
 
 const READY_POLL_MS = 50;
-/** A server that dies this often before it was ever ready cannot be started by trying again. */
+/** After this many exits before the server was ever ready, the supervisor gives up. */
 const EARLY_EXITS_MAX = 3;
 const RESTART_DELAY_MS = { least: 200, base: 400, max: 15_000 };
-/** A server that ran this long was healthy: the delays start over. */
+/** A server that ran this long was healthy, so the restart delay is reset. */
 const HEALTHY_UPTIME_MS = 60_000;
 const DIRECTORY_MODE = 0o700;
 
 export interface NatsSupervisorOptions {
   readonly binary: string;
-  /** What it is started with; absent: what this process was. */
+  /** The environment of the server. Default: that of this process. */
   readonly environment?: NodeJS.ProcessEnv | undefined;
   /** Configuration, process record, log and JetStream store live here. */
   readonly directory: string;
@@ -53,7 +53,7 @@ export interface NatsSupervisorOptions {
   readonly logger: Logger;
 }
 
-/** Where the record of the server's process lies in its directory. */
+/** The path of the server's process record. */
 export function natsRecordFile(directory: string): string {
   return join(directory, 'nats.process.json');
 }
@@ -104,7 +104,7 @@ export class NatsSupervisor {
     this.#conf = options.conf;
   }
 
-  /** Resolves when the server answers, however long it has to read before. */
+  /** Resolves when the server answers, however long it takes to restore its streams. */
   static async start(options: NatsSupervisorOptions): Promise<NatsSupervisor> {
     const { directory } = options;
     await mkdir(directory, { recursive: true, mode: DIRECTORY_MODE });
@@ -139,9 +139,7 @@ export class NatsSupervisor {
     await Promise.all([...living].map((supervisor) => supervisor.stop()));
   }
 
-  /**
-   * Ends the server and the watch over it, however long it has to write before. Calling it twice is harmless.
-   */
+  /** Stops the server and its supervision, however long the server takes to flush. It is idempotent. */
   async stop(): Promise<void> {
     this.#stopping.abort();
     const child = this.#child?.pid === undefined ? undefined : await recordOf(this.#child.pid);
@@ -179,12 +177,12 @@ export class NatsSupervisor {
     return new Task({ name: 'watching nats-server', clock, signal: this.#stopping.signal, step }).run();
   }
 
-  /** Runs the server until it ends; resolves with how. */
+  /** Runs the server until it exits, and resolves with a description of the exit. */
   async #runOnce(): Promise<string> {
     const { binary, directory, environment } = this.#options;
     const output = await open(join(directory, 'nats.out'), 'w', PRIVATE_MODE);
     try {
-      // A session of its own: Ctrl-C at a terminal reaches s3d only, which then stops the server in order.
+      // Use a separate session, so that Ctrl-C reaches only s3d, which then stops the server cleanly.
       const child = spawn(binary, ['-c', natsConfFile(directory)], {
         stdio: ['ignore', output.fd, output.fd],
         detached: true,
@@ -202,7 +200,7 @@ export class NatsSupervisor {
     }
   }
 
-  /** A server without a record runs all the same: only one that outlives a killed s3d would not be found. */
+  /** A failure is not fatal: the record is needed only to find a server that outlives a killed s3d. */
   async #record(pid: number): Promise<void> {
     try {
       await writeRecord(natsRecordFile(this.#options.directory), pid);
@@ -248,7 +246,7 @@ export class NatsSupervisor {
     return join(this.#options.directory, 'nats.log');
   }
 
-  /** The last lines that the server wrote, for the one who has to find out why. */
+  /** The last lines of the server's log, for error messages. */
   async #logTail(): Promise<string> {
     const files = [join(this.#options.directory, 'nats.out'), this.#logFile];
     return (await Promise.all(files.map(tailOf))).join('');

@@ -54,7 +54,7 @@ import { deliveriesOf, NotifiedBuckets } from './event-targets.ts';
 import { LEASE_RENEW_MS, type EventPosition, type LeaderLease } from './leader-lease.ts';
 
 const AFTER_FAILURE_MS = 1_000;
-/** Events on their way to the stream at once; of one key at most one. */
+/** The maximum number of events being published at once. At most one of them is for each key. */
 const IN_FLIGHT_MAX = 64;
 
 export interface WebhookEvent {
@@ -93,7 +93,7 @@ export interface EventPublisherParts {
   readonly metrics: Metrics;
 }
 
-/** Changes of one key leave one after the other. */
+/** The events of one key are published in order. */
 type OrderedEvent = (OutgoingEvent | WebhookEvent) & {
   readonly orderedBy: string;
   readonly change: ObjectChange;
@@ -178,7 +178,7 @@ export class EventPublisher {
     }
   }
 
-  /** Follows the stream while there is anything to publish, else notes how far there was nothing. */
+  /** Follows the stream while there is anything to publish, and otherwise only advances the position. */
   async #step(position: EventPosition): Promise<EventPosition | 'lease lost'> {
     const { admin, buckets, connection } = this.#parts;
     const state = await (await admin()).state(METADATA_STREAM);
@@ -196,7 +196,7 @@ export class EventPublisher {
     return reached === 'lease lost' ? reached : { active: false, sequence: reached };
   }
 
-  /** Publishes from a position on, at least up to `until`, and on while any bucket is notified. */
+  /** Publishes from `from` at least up to `until`, and continues while any bucket has notifications. */
   async #follow(notified: NotifiedBuckets, from: number, until: number): Promise<number | 'lease lost'> {
     const count = (events: number): void => this.#published.add(events);
     const countMissed = (commits: number): void => this.#missed.add(commits);
@@ -219,7 +219,7 @@ interface Stretch {
   readonly countMissed: (commits: number) => void;
 }
 
-/** One run along the metadata stream. */
+/** One continuous run of reading the metadata stream. */
 class Following {
   readonly #parts: EventPublisherParts;
   readonly #stretch: Stretch;
@@ -325,7 +325,7 @@ class Following {
     if ((endsThere || this.#notified.size === 0) && applied >= until) this.#stop();
   }
 
-  /** Different keys at once, the events of one key after each other. */
+  /** Publishes different keys concurrently, and the events of one key in order. */
   async #publish(waiting: readonly OrderedEvent[]): Promise<void> {
     const { events, webhooks, holds } = this.#parts;
     await holds.noted(waiting.at(-1)?.change.sequence ?? 0);
@@ -357,7 +357,8 @@ class Following {
       const change = bucket && this.#changeOf(message, bucket, name);
       return change === undefined ? [] : outgoing(change);
     } catch (error) {
-      // Written by hand or by a later version: everything behind it must not wait for ever.
+      // The record was written by hand or by a later release. Skip it, so that it does not block later
+      // events.
       const fields = { subject: message.subject, revision: message.sequence, reason: messageOf(error) };
       this.#parts.logger.error('skipped the event of a metadata record that cannot be decoded', fields);
       return [];
@@ -370,8 +371,8 @@ class Following {
     name: { readonly kind: 'object' | 'version'; readonly key: Buffer },
   ): ObjectChange | undefined {
     const note = decodeNote(message.note);
-    // Versions come to the archive and leave it with a commit of the current one; only what is removed there
-    // is an event.
+    // Versions enter and leave the archive in commits of the current version. Only removals from it are
+    // events.
     if (name.kind === 'version' && note?.kind !== 'removed' && note?.kind !== 'expired') return undefined;
     const record = message.payload.length === 0 ? undefined : decodeObject(message.payload);
     const { sequence, storedMs = this.#parts.clock.nowMs() } = message;
