@@ -322,7 +322,7 @@ function forOperators(
   };
 }
 
-/** Listens, and names the setting when somebody else does so there. */
+/** Starts a listener. If the address is in use, the error names the setting. */
 async function listen(
   gateway: Gateway,
   setting: string,
