@@ -1,4 +1,5 @@
 // Checks the text of the project: the width of comments, the files that comments name, and discouraged words.
+// Words are checked in the manual, and in the names, comments and test titles of all TypeScript files.
 //
 // Usage: node dist/scripts/check-prose.js
 
@@ -7,6 +8,9 @@ import { basename, join } from 'node:path';
 
 const COLUMNS_MAX = 110;
 const COMMENT = /^\s*(\/\/|\/\*|\*)/;
+const TRAILING_COMMENT = / \/\/ .*/;
+/** The first string after `test(`, `describe(` or the table of an `each`, which may be on the next line. */
+const TEST_TITLE = /(?:\b(?:test|describe)[\w.]*|\))\(\s*(['"`])((?:\\.|(?!\1).)*)\1,/g;
 const FILE_NAME = /[\w.-]+\.(?:ts|rs|md)\b/g;
 
 /** Words that the project once used instead of the standard terms, each with its replacement. */
@@ -32,9 +36,8 @@ function filesIn(directory: string): string[] {
 
 const PAGES = ['README.md', 'CONTRIBUTING.md', 'SECURITY.md', ...filesIn('docs')];
 const SOURCES = filesIn('src');
-const KNOWN = new Set(
-  [...PAGES, ...SOURCES, ...filesIn('test'), ...filesIn('scripts')].map((path) => basename(path)),
-);
+const SUPPORT = [...filesIn('test'), ...filesIn('scripts')];
+const KNOWN = new Set([...PAGES, ...SOURCES, ...SUPPORT].map((path) => basename(path)));
 
 /** Text in backticks is exempt, because released names stay. */
 function wordFaults(text: string): string[] {
@@ -52,26 +55,29 @@ function commentFaults(line: string): string[] {
   return line.length > COLUMNS_MAX ? [...faults, `the comment exceeds ${COLUMNS_MAX} columns`] : faults;
 }
 
-/** Words are checked in the file's name and header. Other comments are reworded when their code changes. */
-function sourceFaults(path: string): string[] {
-  const lines = readFileSync(path, 'utf8').split('\n');
-  const headerLines = lines.findIndex((line) => !/^(\/\/|#!)/.test(line));
-  const inLines = lines.flatMap((line, at) =>
-    [...commentFaults(line), ...(at < headerLines ? wordFaults(line) : [])].map(
-      (fault) => `${path}:${at + 1}: ${fault}`,
-    ),
-  );
-  return [...wordFaults(path).map((fault) => `${path}: ${fault}`), ...inLines];
+function commentWordFaults(line: string): string[] {
+  return wordFaults(COMMENT.test(line) ? line : (TRAILING_COMMENT.exec(line)?.[0] ?? ''));
 }
 
-function pageFaults(path: string): string[] {
+function lineFaults(path: string, faultsOf: (line: string) => string[]): string[] {
   const lines = readFileSync(path, 'utf8').split('\n');
-  return lines.flatMap((line, at) => wordFaults(line).map((fault) => `${path}:${at + 1}: ${fault}`));
+  return lines.flatMap((line, at) => faultsOf(line).map((fault) => `${path}:${at + 1}: ${fault}`));
 }
 
+/** Checks the name of a file and, in a test, its titles. */
+function titleFaults(path: string): string[] {
+  const matches = path.startsWith('test/') ? [...readFileSync(path, 'utf8').matchAll(TEST_TITLE)] : [];
+  const titles = [path, ...matches.map(([, , title = '']) => title)];
+  return titles.flatMap((title) => wordFaults(title).map((fault) => `${path}: ${fault} in "${title}"`));
+}
+
+const isTypeScript = (path: string): boolean => path.endsWith('.ts');
 const faults = [
-  ...SOURCES.filter((path) => path.endsWith('.ts')).flatMap(sourceFaults),
-  ...PAGES.flatMap(pageFaults),
+  ...SOURCES.filter(isTypeScript).flatMap((path) => lineFaults(path, commentFaults)),
+  ...[...SOURCES, ...SUPPORT]
+    .filter(isTypeScript)
+    .flatMap((path) => [...titleFaults(path), ...lineFaults(path, commentWordFaults)]),
+  ...PAGES.flatMap((path) => lineFaults(path, wordFaults)),
 ];
 for (const fault of faults) process.stderr.write(`${fault}\n`);
 process.exitCode = faults.length === 0 ? 0 : 1;
