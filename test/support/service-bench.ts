@@ -4,6 +4,7 @@ import { loadSources } from '../../scripts/contracts/sources.ts';
 import type { CallContext, OperationReply } from '../../src/net/bus/rpc/operation.ts';
 import { operationNames, type OperationName, type ReplyOf } from '../../src/contracts/operations.ts';
 import { S3Error } from '../../src/contracts/s3-errors.ts';
+import { LOCK_DAYS_MAX } from '../../src/contracts/snapshot-schedules.ts';
 import { validateReply, validateRequest, withoutAbsent } from '../../src/contracts/validators.ts';
 import { policyOfGrants, type ConfiguredGrant } from '../../src/auth/configured-policy.ts';
 import { ConfiguredCredentials } from '../../src/auth/credentials.ts';
@@ -115,6 +116,28 @@ function otherHandlers(parts) {
   };
 }
 
+/** The view of stores that never lag. */
+export const CURRENT_VIEW = {
+  barrier: () => ({ pass: async () => undefined, isSoleWriter: () => true, probableEnd: () => undefined }),
+  accessState: () => '',
+};
+
+/** Stand-ins for the required parts that restrict nothing. */
+const UNRESTRICTED = {
+  view: CURRENT_VIEW,
+  leases: {
+    records: { find: () => undefined },
+    holds: { isHolding: false, wait: () => undefined, noted: () => undefined },
+  },
+  snapshotBuckets: { viewed: () => undefined, resolve: async () => undefined },
+  rateLimits: { limiting: (table) => table, admitTo: () => undefined, copyPacing: () => ({}) },
+  nodesKnowCrcEtags: () => true,
+  explicitReplicaPermission: false,
+  blockPublicAccess: false,
+  blockCustomerKeys: false,
+  maxSnapshotLockDays: LOCK_DAYS_MAX,
+};
+
 /** These need parts of a running node. A test that wants one wraps `table` itself. */
 const OMITTED_STAGES = new Set([
   'access log',
@@ -135,6 +158,7 @@ export class ServiceBench {
 
   constructor(options: Partial<ServiceParts> = {}) {
     this.parts = {
+      ...UNRESTRICTED,
       objects: this.objects,
       multipart: new ObjectBench().multipart,
       buckets: this.buckets,
@@ -151,7 +175,10 @@ export class ServiceBench {
       region: REGION,
       ...options,
     };
-    const pipeline = requestPipeline(this.parts, {}).filter(([name]) => !OMITTED_STAGES.has(name));
+    const omitted = new Set(OMITTED_STAGES);
+    if (this.parts.view === CURRENT_VIEW) omitted.add('current view');
+    if (this.parts.leases === UNRESTRICTED.leases) omitted.add('held reply');
+    const pipeline = requestPipeline(this.parts, {}).filter(([name]) => !omitted.has(name));
     this.table = createService(this.parts, otherHandlers(this.parts), pipeline);
   }
 

@@ -34,7 +34,7 @@ export const userKeyOperations = (parts: ServiceParts) =>
     },
     ListAccessKeys: async ({ UserName, Marker = '', MaxItems = DEFAULT_PAGE_KEYS }, call) => {
       // A read is answered before its barrier, and is not repeated for a change of the user's other keys.
-      await parts.view?.barrier().pass();
+      await parts.view.barrier().pass();
       const keys = await authorizedKeys(parts, call, UserName);
       const rest = keys.list().filter(({ id }) => id > Marker);
       const page = rest.slice(0, MaxItems);

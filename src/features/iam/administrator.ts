@@ -69,7 +69,7 @@ export async function administratorOf(
     if (!(await hasAllRights(parts, iam, call, keyId))) throw denied(call);
   };
   // A read is not repeated when the record of another user changes, so it passes its barrier first.
-  if (readOnly) await parts.view?.barrier().pass();
+  if (readOnly) await parts.view.barrier().pass();
   await confirm();
   if (!readOnly && !iam.isFinalized())
     throw invalidRequest(

@@ -130,7 +130,7 @@ async function getLastUse(
   id: string,
 ): Promise<Result<'GetAccessKeyLastUsed'>> {
   const { iam, view, region } = parts;
-  await view?.barrier().pass();
+  await view.barrier().pass();
   const user = iam?.keys.get(iam.keys.get(id)?.derived?.user ?? '');
   const isNamed = user?.iam !== undefined && user.account === call.context.accountId;
   const keys = await authorizedKeys(parts, call, isNamed ? user.name : undefined);

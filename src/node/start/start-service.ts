@@ -75,7 +75,7 @@ export interface ServicePlan extends ServerPlan {
   readonly accessLog: AccessLog;
   readonly keys: ClusterKeys;
   readonly changeFeed: ChangeFeed;
-  readonly rateLimits: NonNullable<ServiceParts['rateLimits']>;
+  readonly rateLimits: ServiceParts['rateLimits'];
   readonly sharedNats: NodeSettings['sharedNats'];
 }
 

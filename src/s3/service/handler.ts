@@ -63,17 +63,15 @@ export interface LocalView {
   accessState(bucketName: string, accessKeyId: string): string;
 }
 
-/** Everything the operations need. */
+/** Everything the operations need. A part is required if its absence would skip a check. */
 export interface ServiceParts {
   readonly objects: ObjectStore;
   readonly multipart: MultipartStore;
   readonly buckets: BucketStore;
-  /** Absent: there are no snapshots to read. */
-  readonly snapshotBuckets?: SnapshotBuckets;
-  /** Absent: `buckets` and `identities` never lag. */
-  readonly view?: LocalView;
-  /** Reads of write-once keys without a barrier, and the waits that they need. Absent: there are none. */
-  readonly leases?: {
+  readonly snapshotBuckets: SnapshotBuckets;
+  readonly view: LocalView;
+  /** Reads of write-once keys without a barrier, and the waits that they need. */
+  readonly leases: {
     readonly records: Pick<LeasedRecords, 'find'>;
     readonly holds: Pick<ChangeHolds, 'isHolding' | 'wait' | 'noted'>;
   };
@@ -101,25 +99,24 @@ export interface ServiceParts {
   /** Counts those pages that held more than AWS would give: whether they are still needed. */
   readonly unlimitedPages?: CounterMetric;
   /** Replica headers need a policy that names the action, even in the bucket's own account. */
-  readonly explicitReplicaPermission?: boolean;
-  /** Whether every node knows ETags that are made of a CRC (core/etag.ts). Absent: they all do. */
-  readonly nodesKnowCrcEtags?: () => boolean;
+  readonly explicitReplicaPermission: boolean;
+  /** Whether every node knows ETags that are made of a CRC (core/etag.ts). */
+  readonly nodesKnowCrcEtags: () => boolean;
   /** New buckets begin with all four switches of a public-access block on. */
-  readonly blockPublicAccess?: boolean;
+  readonly blockPublicAccess: boolean;
   /** New buckets block SSE-C by default. */
-  readonly blockCustomerKeys?: boolean;
+  readonly blockCustomerKeys: boolean;
   /** Of new buckets whose client names none; absent: AWS's default. */
   readonly objectOwnership?: ObjectOwnership;
   /** Usage and quotas. Absent: usage is not tracked. */
   readonly usage?: UsageTable;
   /** Absent: the snapshot operations are refused. */
   readonly snapshots?: SnapshotParts;
-  /** The longest lock that a tenant may set on a snapshot. Absent: as long as an operator. */
-  readonly maxSnapshotLockDays?: number;
+  /** The longest lock that a tenant may set on a snapshot. */
+  readonly maxSnapshotLockDays: number;
   /** Present if `snapshots` is. */
   readonly restorer?: Restorer;
-  /** Absent: no account or bucket has a rate limit. */
-  readonly rateLimits?: RateLimiter;
+  readonly rateLimits: RateLimiter;
   /** Absent: tenants cannot manage their keys. */
   readonly userKeys?: UserKeyStore;
   /** Absent: nothing is encrypted under keys of the cluster. */

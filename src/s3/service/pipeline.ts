@@ -53,7 +53,7 @@ export function requestPipeline(parts: ServiceParts, own: PipelineParts): readon
     // Adds a header to a successful reply if a part of the request had no effect.
     ['no-effect warning', (table) => withNoEffectWarnings(table, own.warnings)],
     // Before the barrier, so that a read that is repeated on a newer view counts once.
-    ['rate limit', (table) => parts.rateLimits?.limiting(table) ?? table],
+    ['rate limit', (table) => parts.rateLimits.limiting(table)],
     // Refuses anonymous callers. This reads no metadata, so it needs neither a barrier nor a hold.
     ['account', requireCallers],
     // Encloses everything that reads metadata, because a refusal can reveal a change too.

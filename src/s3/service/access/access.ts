@@ -249,7 +249,7 @@ export async function refusedKeys(
   const isOwn = accountOf(call.context) === bucket.account;
   if (!isOwn && refused.every(Boolean)) throw new S3Error('AccessDenied');
   requireFinished(bucket);
-  parts.rateLimits?.admitTo(call, bucket, actsAsOwner(parts, call.context, bucket));
+  parts.rateLimits.admitTo(call, bucket, actsAsOwner(parts, call.context, bucket));
   return refused;
 }
 
@@ -311,7 +311,7 @@ async function admit(parts: ServiceParts, call: OperationCall, entrance: Entranc
   }
   requireExpectedOwner(bucket, request);
   if (action !== 's3:DeleteBucket') requireFinished(bucket);
-  parts.rateLimits?.admitTo(call, bucket, actsAsOwner(parts, call.context, bucket));
+  parts.rateLimits.admitTo(call, bucket, actsAsOwner(parts, call.context, bucket));
   return bucket;
 }
 

@@ -28,11 +28,10 @@ const SMALL_PUT_BYTES_MAX = 512 * 1024;
 
 export function withCurrentView(parts: ServiceParts, table: OperationTable): OperationTable {
   const { view, leases } = parts;
-  if (view === undefined) return table;
   return mapHandlers(table, (handler, name) => {
     const { readOnly, queueGroup, longPoll, returnsSecret } = operations[name];
     if (longPoll === true || returnsSecret === true) return writing(view, handler);
-    if (leases !== undefined && (name === 'GetObject' || name === 'HeadObject'))
+    if (name === 'GetObject' || name === 'HeadObject')
       return leasing(leases.records, handler, reading(parts, view, handler));
     if (!name.startsWith('Admin')) return readOnly ? reading(parts, view, handler) : writing(view, handler);
     // Reports and calls to all nodes must also work while the metadata is unavailable.
@@ -101,7 +100,7 @@ function accessStateOf({ snapshotBuckets }: ServiceParts, view: LocalView, call:
   const { Bucket: bucket } = call.parameters;
   const name = typeof bucket === 'string' ? bucket : '';
   if (!isSnapshotBucketName(name)) return view.accessState(name, accessKeyIdOf(call));
-  const source = snapshotBuckets?.viewed(name);
+  const source = snapshotBuckets.viewed(name);
   return `${source?.id ?? ''} ${view.accessState(source?.name ?? '', accessKeyIdOf(call))}`;
 }
 

@@ -67,7 +67,7 @@ export class NatsLogins implements LoginCallers {
     let credential = await credentials.find(id, token);
     if (credential === undefined) {
       // The key may be newer than this node's view.
-      await parts.view?.barrier().pass();
+      await parts.view.barrier().pass();
       credential = await credentials.find(id, token);
     }
     if (credential === undefined) {

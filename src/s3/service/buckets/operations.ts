@@ -168,8 +168,8 @@ function ownershipOf(
 /** The settings that every new bucket begins with. */
 export function defaultSettings({ blockPublicAccess, blockCustomerKeys }: ServiceParts): BucketSettings {
   return {
-    ...(blockPublicAccess === true && { publicAccessBlock: BLOCKED }),
-    encryption: blockCustomerKeys === true ? ENCRYPTION_WITHOUT_CUSTOMER_KEYS : ENCRYPTION_DEFAULT,
+    ...(blockPublicAccess && { publicAccessBlock: BLOCKED }),
+    encryption: blockCustomerKeys ? ENCRYPTION_WITHOUT_CUSTOMER_KEYS : ENCRYPTION_DEFAULT,
   };
 }
 

@@ -82,7 +82,7 @@ function updateObjectEncryption(parts: ServiceParts): TypedHandler<'UpdateObject
       permitKms: (use: KmsUse) => permit(OF_PRESENT, use),
       requestId: call.context.requestId,
       admission: call.admission,
-      ...parts.rateLimits?.copyPacing(call),
+      ...parts.rateLimits.copyPacing(call),
     };
     const outcome = await parts.multipart.reencrypt(change, call.signal);
     if (outcome.kind !== 'reencrypted') throw refusalOf(outcome, request);

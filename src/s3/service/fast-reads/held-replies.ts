@@ -13,14 +13,13 @@ import { accessKeyIdOf, isRefusal } from '../access/current-view.ts';
 import { mapHandlers, type OperationTable, type ServiceParts } from '../handler.ts';
 import { sourceNameOf } from '../snapshot-reads/snapshot-names.ts';
 
-type ReplyHolds = NonNullable<ServiceParts['leases']>['holds'];
+type ReplyHolds = ServiceParts['leases']['holds'];
 
 export function withHeldReplies(
   parts: Pick<ServiceParts, 'leases' | 'snapshotBuckets'>,
   table: OperationTable,
 ): OperationTable {
   const { leases } = parts;
-  if (leases === undefined) return table;
   // A snapshot reveals the objects and settings of its source, and the holds are on the name of the source.
   const wait: ReplyHolds['wait'] = (revealed) => {
     const { bucket } = revealed;

@@ -47,7 +47,7 @@ export async function authorizeCopySource(
     admission: call.admission,
     ...sourceKeyOf(request),
     ...kmsPermit(parts, call, { bucketName: bucket.name, key }),
-    ...parts.rateLimits?.copyPacing(call),
+    ...parts.rateLimits.copyPacing(call),
   };
 }
 

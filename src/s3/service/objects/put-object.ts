@@ -52,7 +52,7 @@ interface Asked {
 export function putObject(parts: ServiceParts): TypedHandler<'PutObject'> {
   let running = 0;
   return async (request, call) => {
-    const barrier = defersBarrier(call) ? parts.view?.barrier() : undefined;
+    const barrier = defersBarrier(call) ? parts.view.barrier() : undefined;
     running += 1;
     try {
       const needsQuery = barrier !== undefined && running === 1 && !barrier.isSoleWriter();

@@ -23,7 +23,7 @@ export function withMd5Choice(
   if (sentDigest(request) !== 'crc64nvme')
     throw invalidRequest('SkipMD5 needs a CRC64NVME checksum. Add ChecksumCRC64NVME, or leave SkipMD5 out.');
   if (request.ContentMD5 !== undefined || body.lengthBytes === 0) return body;
-  return parts.nodesKnowCrcEtags?.() === false ? body : { skipsMd5: true, ...body };
+  return parts.nodesKnowCrcEtags() ? { skipsMd5: true, ...body } : body;
 }
 
 /**

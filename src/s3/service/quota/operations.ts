@@ -67,7 +67,7 @@ interface Selection {
 function reportedBuckets(parts: ServiceParts, { name, account, after }: Selection): readonly Reported[] {
   const source = sourceOf(parts);
   const deleted = source.deletedBuckets().flatMap(({ alias }) => {
-    const bucket = parts.snapshotBuckets?.viewed(alias);
+    const bucket = parts.snapshotBuckets.viewed(alias);
     return bucket === undefined ? [] : [{ name: alias, bucket }];
   });
   return [...source.buckets().map((bucket) => ({ name: bucket.name, bucket })), ...deleted]

@@ -3,7 +3,6 @@
 import type { RateLimit } from '../../../contracts/bucket-settings.ts';
 import type { ReplyOf } from '../../../contracts/operations.ts';
 import type { RateLimitTable } from '../../../contracts/rate-limits.ts';
-import { present } from '../../../base/core/assert.ts';
 import { USAGE_PER_PAGE_MAX } from '../../../base/core/limits.ts';
 import { storeSetting, currentBucket } from '../bucket-settings.ts';
 import { definedFields, type ServiceParts, resultHandlers, invalidRequest } from '../handler.ts';
@@ -18,21 +17,17 @@ export const rateLimitOperations = (parts: ServiceParts) =>
         throw invalidRequest('A rate limit is for a bucket or for an account: name one of them.');
       const limit =
         (requests ?? bytes) === undefined ? undefined : definedFields<RateLimit>({ requests, bytes });
-      if (account !== undefined) await tableOf(parts).setOfAccount(account, limit);
+      if (account !== undefined) await parts.rateLimits.table.setOfAccount(account, limit);
       if (name !== undefined) await storeSetting(parts, await currentBucket(parts, name), 'rateLimit', limit);
       return {};
     },
     AdminRateLimits: ({ after = '' }) => {
-      const rest = entriesOf(tableOf(parts)).filter((entry) => positionOf(entry) > after);
+      const rest = entriesOf(parts.rateLimits.table).filter((entry) => positionOf(entry) > after);
       const limits = rest.slice(0, USAGE_PER_PAGE_MAX);
       const last = rest.length > limits.length ? limits.at(-1) : undefined;
       return { limits, next: last === undefined ? '' : positionOf(last) };
     },
   });
-
-function tableOf({ rateLimits }: ServiceParts): RateLimitTable {
-  return present(rateLimits, 'the rate limits of a node').table;
-}
 
 /** In the order of their positions. */
 function entriesOf(table: RateLimitTable): readonly Entry[] {

@@ -183,7 +183,7 @@ export async function requireReplicaPermission(
   const bucket = await authorizeBucket(parts, call, request, action);
   const { identity, account, values } = await callerIn(parts, call, bucket, 'write replicas');
   const isOwn = account === bucket.account;
-  if (isOwn && parts.explicitReplicaPermission !== true) return bucket;
+  if (isOwn && !parts.explicitReplicaPermission) return bucket;
   const { policy } = accessOf(parts, bucket);
   const policies = [
     ...(typeof policy === 'object' ? [policy] : []),

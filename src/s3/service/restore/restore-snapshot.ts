@@ -102,7 +102,7 @@ async function authorizedRestore(
     const message = `The bucket in snapshot ${snapshot.number} was deleted. Fork the snapshot to get it back.`;
     throw new S3Error('NoSuchBucket', message, { fields: { BucketName: name } });
   }
-  if (caller.call !== undefined) parts.rateLimits?.admitTo(caller.call, bucket, true);
+  if (caller.call !== undefined) parts.rateLimits.admitTo(caller.call, bucket, true);
   const undo = undoName === undefined ? undefined : await findSnapshot(parts, caller, undoName);
   if (
     undo !== undefined &&
@@ -129,8 +129,8 @@ async function waitForLeases(
   { bucket, prefix }: Restore,
   call: OperationCall,
 ): Promise<void> {
-  await leases?.holds.noted();
-  const waiting = leases?.holds.wait({ bucket: bucket.name, prefix });
+  await leases.holds.noted();
+  const waiting = leases.holds.wait({ bucket: bucket.name, prefix });
   if (waiting === undefined) return;
   call.admission?.yieldSlot();
   await waiting;

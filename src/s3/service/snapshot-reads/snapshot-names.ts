@@ -24,7 +24,7 @@ export function resolveReadable(
   name: string,
 ): Promise<BucketRecord | undefined> {
   if (!isSnapshotBucketName(name)) return buckets.resolve(name);
-  return snapshotBuckets?.resolve(name) ?? Promise.resolve(undefined);
+  return snapshotBuckets.resolve(name);
 }
 
 /** The name of the source if `name` is that of a snapshot in the local view. Otherwise `name` itself. */
@@ -32,5 +32,5 @@ export function sourceNameOf(
   { snapshotBuckets }: Pick<ServiceParts, 'snapshotBuckets'>,
   name: string,
 ): string {
-  return isSnapshotBucketName(name) ? (snapshotBuckets?.viewed(name)?.name ?? name) : name;
+  return isSnapshotBucketName(name) ? (snapshotBuckets.viewed(name)?.name ?? name) : name;
 }

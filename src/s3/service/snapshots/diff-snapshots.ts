@@ -40,7 +40,7 @@ export async function diffSnapshots(
   });
   if (page === 'gone') throw noSuchSnapshot(request.From);
   // Like a listing, a diff must not show a change while a node may still serve the old object under a lease.
-  const held = parts.leases?.holds.wait({ bucket: bucket.name, prefix });
+  const held = parts.leases.holds.wait({ bucket: bucket.name, prefix });
   if (held !== undefined) caller.call?.admission?.yieldSlot();
   await held;
   return fittingPage(page.entries.map(changeOf), page.next);
@@ -59,7 +59,7 @@ async function authorizedSides(
     listsLive: request.To === undefined,
   });
   const to = request.To === undefined ? undefined : await findSnapshot(parts, caller, request.To);
-  if (caller.call !== undefined) parts.rateLimits?.admitTo(caller.call, bucket, true);
+  if (caller.call !== undefined) parts.rateLimits.admitTo(caller.call, bucket, true);
   if (to === undefined && bucket.deleted !== undefined)
     throw new S3Error('NoSuchBucket', 'The bucket was deleted. Compare two of its snapshots instead.', {
       fields: { BucketName: bucket.name },

@@ -5,7 +5,7 @@ import { operationNames, operations } from '../../../../src/contracts/operations
 import { bodyOf } from '../../../../src/base/core/body.ts';
 import { createMultipartStore } from '../../../../src/objects/multipart/stored-uploads.ts';
 import { ENDPOINT, GUEST, policyOf } from '../../../support/proxy-header.ts';
-import { ACCOUNT, OTHER_ACCOUNT } from '../../../support/service-bench.ts';
+import { ACCOUNT, OTHER_ACCOUNT, CURRENT_VIEW } from '../../../support/service-bench.ts';
 import { SnapshotReadBench } from '../../../support/snapshot-read-bench.ts';
 import { verifiableBytes } from '../../../support/verifiable-bytes.ts';
 
@@ -105,7 +105,7 @@ describe('the contents of a snapshot', () => {
     ]) {
       const { alias, remove } = await bench.snapshot(Bucket);
       const late = { ...objects, [method]: (request) => remove().then(() => objects[method](request)) };
-      const service = bench.serviceWith({ objects: late, view: undefined });
+      const service = bench.serviceWith({ objects: late, view: CURRENT_VIEW });
       expect(await service.refusalCode(operation, { Bucket: alias, ...more })).toBe('NoSuchBucket');
     }
   });

@@ -37,6 +37,7 @@ test.each([
     buckets: { head: async () => bucket },
     identities: { identityOf: () => undefined },
     accounts: { principalOf: () => undefined },
+    rateLimits: { admitTo: () => undefined },
     sts: { missingSupport: () => 'Upgrade every node.' },
   });
   const Policy = document({ ...ALL, Principal: { AWS: ACCOUNT }, ...more });
