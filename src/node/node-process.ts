@@ -2,7 +2,9 @@
 // Each has its own data directory.
 
 import { RemovedNodeError } from '../cluster/layout/cluster-layout.ts';
+import { aliasOf } from '../base/platform/clock.ts';
 import { createMetrics } from '../base/platform/prometheus.ts';
+import { publishTaskMetrics } from '../base/platform/task-metrics.ts';
 import { dataDirectoryOf } from '../storage/data-directory/data-directory.ts';
 import { rejectGoData } from '../storage/data-directory/go-data.ts';
 import { clusterKeyFileOf } from '../storage/data-directory/node-keys.ts';
@@ -28,12 +30,15 @@ export async function startNodes(settings: NodeSettings, runtime: Runtime): Prom
   const directory = dataDirectoryOf(basePath, node.id);
   // All of a process have the cluster key of the first one, whatever their own directories would choose.
   const shared = { ...settings, clusterKeyFile: clusterKeyFileOf(settings, directory) };
+  publishTaskMetrics(runtime.clock, runtime.metrics);
   const starting = [
     startNode(settings, runtime),
     ...further.map(async (own) => {
       const logger = runtime.logger.child({ blobNode: own.id });
+      const [clock, metrics] = [aliasOf(runtime.clock), createMetrics()];
+      publishTaskMetrics(clock, metrics);
       try {
-        return await startNode({ ...shared, node: own }, { ...runtime, logger, metrics: createMetrics() });
+        return await startNode({ ...shared, node: own }, { ...runtime, clock, logger, metrics });
       } catch (error) {
         if (!(error instanceof RemovedNodeError)) throw error;
         logger.warn('this blob node was removed from the cluster and is not started');

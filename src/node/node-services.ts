@@ -280,7 +280,7 @@ export class NodeServices {
     const nodeHandlers = resultHandlers<keyof Administration['nodeHandlers']>({
       AdminStatus: () => statusWithReach(reach, reports.adminStatus()),
       AdminHealth: reports.adminHealth,
-      AdminMaintenance: maintenanceHandler(self, maintenance),
+      AdminMaintenance: maintenanceHandler(self, maintenance, this.#runtime.clock),
       AdminMembership: changeRing,
       AdminTraffic: () => this.#traffic.answer(),
       ...enrollment.admin,

@@ -462,3 +462,7 @@ assert(
   STORAGE_IDLE_TIMEOUT_MS > BODY_IDLE_TIMEOUT_MS,
   'gateways drop slow clients before storage drops gateways',
 );
+
+/** The background tasks that a node lists, and the length of each text about them. */
+export const TASKS_LISTED_MAX = 512;
+export const TASK_TEXT_MAX = 512;

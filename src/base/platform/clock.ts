@@ -133,6 +133,17 @@ class SystemClock implements Clock {
 
 export const systemClock: Clock = new SystemClock();
 
+/** Another object for the same time and timers. A second node of a process lists its tasks under it. */
+export function aliasOf(clock: Clock): Clock {
+  return {
+    nowMs: () => clock.nowMs(),
+    monotonicMs: () => clock.monotonicMs(),
+    after: (delayMs, action) => clock.after(delayMs, action),
+    sleep: (delayMs, signal) => clock.sleep(delayMs, signal),
+    withoutLag: lagFree(clock),
+  };
+}
+
 /** A timer may fire this much before its time, and must not be due again at once. */
 const EARLY_MS_MAX = 2;
 

@@ -1,7 +1,13 @@
 // Declares the admin operations for status, health, traffic, maintenance and membership.
 
 import { operation } from '../declaration.ts';
-import { DAMAGED_WRITES_MAX, SHARDS_MAX, TRAFFIC_SAMPLES_MAX } from '../../base/core/limits.ts';
+import {
+  DAMAGED_WRITES_MAX,
+  SHARDS_MAX,
+  TASK_TEXT_MAX,
+  TASKS_LISTED_MAX,
+  TRAFFIC_SAMPLES_MAX,
+} from '../../base/core/limits.ts';
 import { diskStatus, mirrorsStatus } from '../disk-status.ts';
 import { blockedPorts, unreachableNodes, unreachablePorts } from '../peer-ports.ts';
 import { reencodingStatus } from '../reencoding-status.ts';
@@ -292,6 +298,21 @@ export const adminTraffic = operation('AdminTraffic', {
   },
 });
 
+const task = object({
+  name: text(TASK_TEXT_MAX, 'What the task does.'),
+  state: text(
+    32,
+    '`running`, `waiting`, `standby` (this node is not chosen for it) or `failed` (it has ended).',
+  ),
+  runs: counter('Steps that have ended.'),
+  failures: counter('Failures since the task started.'),
+  progress: text(TASK_TEXT_MAX, 'How far the work is.').optional(),
+  last_error: object({
+    time: text(64, 'When it happened. ISO 8601.'),
+    reason: text(TASK_TEXT_MAX, 'What went wrong.'),
+  }).optional(),
+});
+
 export const adminMaintenance = operation('AdminMaintenance', {
   kind: 'change',
   about:
@@ -347,6 +368,7 @@ export const adminMaintenance = operation('AdminMaintenance', {
       },
       'Metadata backups on this node.',
     ).optional(),
+    tasks: list(TASKS_LISTED_MAX, task, 'Every background task of this node, by name.').optional(),
   },
 });
 

@@ -4,11 +4,13 @@
 import { storageNodes, type Config } from '../../contracts/config/config.ts';
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import type { NodeId, WriteId } from '../../base/core/ids.ts';
-import { DAMAGED_WRITES_MAX } from '../../base/core/limits.ts';
+import { DAMAGED_WRITES_MAX, TASK_TEXT_MAX, TASKS_LISTED_MAX } from '../../base/core/limits.ts';
 import { Maintenance, type MaintenanceReport } from './maintenance.ts';
 import { MetadataBackups, type BackupReport } from './metadata-backups.ts';
 import type { MaintenanceContext } from './maintenance-context.ts';
 import { MaintenanceState } from './maintenance-state.ts';
+import type { Clock } from '../../base/platform/clock.ts';
+import { tasksOf } from '../../base/platform/task.ts';
 import { Throttle } from '../../base/platform/throttle.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import { systemFiles } from '../../base/platform/files.ts';
@@ -76,11 +78,34 @@ function shareOf(config: Config, self: NodeId): number {
 export function maintenanceHandler(
   self: NodeId,
   maintenance: Maintenance,
+  clock: Clock,
 ): (request: RequestOf<'AdminMaintenance'>) => Promise<ReplyOf<'AdminMaintenance'>> {
   return ({ start, accept }) => {
     if (start !== undefined) maintenance.ask(start, accept === true);
-    return Promise.resolve(replyOf(self, maintenance.report, maintenance.damagedWrites));
+    return Promise.resolve({
+      ...replyOf(self, maintenance.report, maintenance.damagedWrites),
+      tasks: listTasks(clock),
+    });
   };
+}
+
+function listTasks(clock: Clock): NonNullable<ReplyOf<'AdminMaintenance'>['tasks']> {
+  return tasksOf(clock)
+    .sort((one, other) => Number(one.name > other.name) - Number(one.name < other.name))
+    .slice(0, TASKS_LISTED_MAX)
+    .map(({ name, state, runs, failures, progress, lastError }) => ({
+      name,
+      state,
+      runs,
+      failures,
+      ...(progress !== undefined && { progress: progress.slice(0, TASK_TEXT_MAX) }),
+      ...(lastError !== undefined && {
+        last_error: {
+          time: new Date(lastError.atMs).toISOString(),
+          reason: lastError.reason.slice(0, TASK_TEXT_MAX),
+        },
+      }),
+    }));
 }
 
 function replyOf(

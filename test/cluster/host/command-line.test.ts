@@ -75,6 +75,19 @@ test.each([
   ['orphans', { nodes: [{ node: 1, orphans: { collected: 0 } }] }],
   ['lifecycle', { nodes: [{ node: 1, lifecycle: { expired: 0 } }] }],
   ['copies', { nodes: [{ node: 1, copies: { failures: 0 } }] }],
+  [
+    'tasks',
+    {
+      nodes: [
+        {
+          node: 1,
+          tasks: expect.arrayContaining([
+            expect.objectContaining({ name: 'monitoring the health of the cluster' }),
+          ]),
+        },
+      ],
+    },
+  ],
   ['env', { environment: { AWS_ACCESS_KEY_ID: TEST_CREDENTIALS.accessKeyId } }],
   ['env --endpoints', { endpoints: [expect.stringMatching(/^https:/)] }],
   ['certs', { ca_file: expect.stringMatching(/ca\.pem$/) }],

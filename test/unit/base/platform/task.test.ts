@@ -2,6 +2,8 @@
 
 import { expect, test } from '@jest/globals';
 import { silentLogger } from '../../../../src/base/platform/log.ts';
+import { createMetrics } from '../../../../src/base/platform/prometheus.ts';
+import { publishTaskMetrics } from '../../../../src/base/platform/task-metrics.ts';
 import { AT_ONCE, Task, tasksOf } from '../../../../src/base/platform/task.ts';
 import { ManualClock } from '../../../support/manual-clock.ts';
 
@@ -84,4 +86,18 @@ test('a task is on standby while its node is not chosen', async () => {
   expect(task.status.state).toBe('standby');
   await clock.advance(100);
   expect(task.status.state).toBe('waiting');
+});
+
+test('every scrape has the runs and failures of each task', async () => {
+  const step = async (count, task) => void (count === 1 && task.noteFailure('no disk'));
+  const { clock } = started({ name: 'checking nats-server', step });
+  const metrics = createMetrics();
+  publishTaskMetrics(clock, metrics);
+  await clock.advance(100);
+  await metrics.render();
+  await clock.advance(100);
+  expect((await metrics.render()).match(/^predastore_task_.*/gm)).toEqual([
+    'predastore_task_runs_total{task="checking_nats_server"} 3',
+    'predastore_task_failures_total{task="checking_nats_server"} 1',
+  ]);
 });
