@@ -9,13 +9,13 @@
 //   2. A task with `onFailure` continues after a failed step. Any other task ends and stays listed as failed.
 
 import { messageOf } from '../core/errors.ts';
-import { DAY_MS, untilTickMs, type Clock } from './clock.ts';
+import { untilTickMs, type Clock } from './clock.ts';
 import type { Logger } from './log.ts';
 
 /** A pause that sets no timer. */
 export const AT_ONCE = -1;
-/** Timers end at 2^31 ms, so no pause is longer. A step that is not due yet must do nothing. */
-const PAUSE_MAX_MS = DAY_MS;
+/** Node.js has no longer timers. */
+const PAUSE_MAX_MS = 2 ** 31 - 1;
 
 export interface TaskOptions {
   /** A constant, because it labels metrics. It reads well before "failed". */
@@ -25,7 +25,7 @@ export interface TaskOptions {
   readonly signal?: AbortSignal;
   /** May resolve with the pause that follows it, for example to throttle itself. */
   readonly step: (task: Task) => Promise<number | undefined> | Promise<void>;
-  /** The pause after any other step. Absent: the task waits for a wake-up. */
+  /** The pause after any other step. Absent: the longest, almost 25 days. */
   readonly intervalMs?: number | (() => number);
   /** The pause before the first step. Absent: the first step begins within `run`. */
   readonly firstAfterMs?: number;

@@ -18,12 +18,12 @@
 
 import type { BusConnection } from '../../net/bus/connection.ts';
 import type { StreamAdmin, StreamState } from '../../net/bus/jetstream/stream-admin.ts';
-import { messageOf } from '../../base/core/errors.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import { METADATA_HISTORY, VIEW_ABSENCE_TIMEOUT_MS } from '../../base/core/limits.ts';
 import type { Clock } from '../../base/platform/clock.ts';
 import type { Logger } from '../../base/platform/log.ts';
 import type { GaugeMetric, Metrics } from '../../base/platform/metrics.ts';
+import { AT_ONCE, Task } from '../../base/platform/task.ts';
 import type { MetadataLog } from '../log/metadata-log.ts';
 import { decodeTruncation, encodeRecord } from '../records/record-codec.ts';
 import { VIEW_TRANSFER, type ViewPosition } from '../recovery/view-transfer.ts';
@@ -88,16 +88,16 @@ export class StreamTruncation {
   }
 
   /** Checks periodically until `signal` fires. */
-  async run(signal: AbortSignal): Promise<void> {
+  run(signal: AbortSignal): Promise<void> {
     const { clock, logger } = this.#options;
-    while (!signal.aborted) {
-      try {
-        if (this.#mayBeTooLong && (await this.look(signal))) continue;
-      } catch (error) {
-        logger.warn('the metadata stream could not be truncated', { reason: messageOf(error) });
-      }
-      await clock.sleep(INTERVAL_MS, signal);
-    }
+    return new Task({
+      name: 'truncating the metadata stream',
+      clock,
+      signal,
+      intervalMs: INTERVAL_MS,
+      step: async () => (this.#mayBeTooLong && (await this.look(signal)) ? AT_ONCE : undefined),
+      onFailure: (reason) => logger.warn('the metadata stream could not be truncated', { reason }),
+    }).run();
   }
 
   /** The stream of an idle cluster does not grow, so the servers need not be asked. */

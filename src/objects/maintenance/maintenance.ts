@@ -3,6 +3,7 @@
 
 import type { BlobRecord } from '../../contracts/records.ts';
 import { AWS_CALENDAR } from '../expiry.ts';
+import { DAY_MS } from '../../base/platform/clock.ts';
 import { supervise, Task, type TaskOptions } from '../../base/platform/task.ts';
 import type { WriteId } from '../../base/core/ids.ts';
 import { RepairQueue } from './repair-queue.ts';
@@ -98,7 +99,6 @@ export class Maintenance {
     this.#tasks = this.#createTasks(context, plan);
     this.#counting = taskOf(context, {
       name: 'the count of lost objects',
-      firstAfterMs: Infinity,
       step: async () => (this.#isCountDue ? this.losses?.update(stopping) : undefined),
     });
     const enabled = TASKS.filter((task) => plan[task].enabled);
@@ -213,10 +213,14 @@ export class Maintenance {
   }
 }
 
+/** No pause is longer than a day. A pass that is not due yet does nothing. */
 function taskOf({ clock, logger }: MaintenanceContext, options: Omit<TaskOptions, 'clock'>): Task {
+  const { firstAfterMs = DAY_MS, intervalMs = DAY_MS } = options;
   return new Task({
     ...options,
     clock,
+    firstAfterMs: Math.min(firstAfterMs, DAY_MS),
+    intervalMs: () => Math.min(typeof intervalMs === 'number' ? intervalMs : intervalMs(), DAY_MS),
     onFailure: (reason, isStopping) => {
       if (!isStopping) logger.warn(`${options.name} was interrupted`, { reason });
     },

@@ -19,7 +19,7 @@ import { settledWithin, type Clock } from '../../base/platform/clock.ts';
 import type { Files, SpaceStat } from '../../base/platform/files.ts';
 import { ifExists } from '../../base/platform/if-exists.ts';
 import type { Logger } from '../../base/platform/log.ts';
-import { supervise } from '../../base/platform/task.ts';
+import { Task } from '../../base/platform/task.ts';
 import type { DiskStore, StoreTotals } from '../segments/shard-store.ts';
 import type { SegmentStoreOptions } from '../segments/store-options.ts';
 import { DiskFiles } from './disk-files.ts';
@@ -195,7 +195,9 @@ export class Disk {
   /** Resolves when the disk is open, failed or hung. With `isNew`, a store is created if there is none. */
   async start(isNew: boolean): Promise<void> {
     this.#isNew = isNew;
-    supervise(this.#watch(), this.#logger, 'watching a disk');
+    const { clock, tickMs } = this.#parts;
+    const schedule = { clock, signal: this.#stopping.signal, firstAfterMs: tickMs, intervalMs: tickMs };
+    new Task({ ...schedule, name: 'watching a disk', step: () => this.#watch() }).start(this.#logger);
     await Promise.allSettled([this.guard(this.#check())]); // `condition` has the outcome
   }
 
@@ -281,21 +283,18 @@ export class Disk {
   async #watch(): Promise<void> {
     const { clock, tickMs } = this.#parts;
     const { signal } = this.#stopping;
-    for (;;) {
-      await clock.sleep(tickMs, signal);
-      // The pool runs its jobs in order. When this one returns, the disk's operations have had a thread.
-      if (this.#files.isBusy)
-        await settledWithin(clock, POOL_WAIT_TICKS * tickMs, this.#baseFiles.identityOf('/'));
-      if (signal.aborted) return;
-      this.#tick += 1;
-      this.#files.tick();
-      if (this.#files.stalledTicks >= HUNG_TICKS && this.#condition !== 'failed') {
-        const seconds = Math.round((HUNG_TICKS * tickMs) / 1000);
-        this.#become('hung', `${this.path} has not answered for ${seconds} s. ${this.#replaceRemedy()}`);
-      }
-      void this.#check();
-      if (this.#tick >= this.#nextCacheTick) void this.#cacheIndex();
+    // The pool runs its jobs in order. When this one returns, the disk's operations have had a thread.
+    if (this.#files.isBusy)
+      await settledWithin(clock, POOL_WAIT_TICKS * tickMs, this.#baseFiles.identityOf('/'));
+    if (signal.aborted) return;
+    this.#tick += 1;
+    this.#files.tick();
+    if (this.#files.stalledTicks >= HUNG_TICKS && this.#condition !== 'failed') {
+      const seconds = Math.round((HUNG_TICKS * tickMs) / 1000);
+      this.#become('hung', `${this.path} has not answered for ${seconds} s. ${this.#replaceRemedy()}`);
     }
+    void this.#check();
+    if (this.#tick >= this.#nextCacheTick) void this.#cacheIndex();
   }
 
   /** Never rejects. */

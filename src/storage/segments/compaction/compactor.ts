@@ -8,14 +8,9 @@
 //   P3. A segment that cannot be emptied is skipped for an hour, so it never blocks the others.
 
 import { PredastoreError, messageOf } from '../../../base/core/errors.ts';
-import type { Clock } from '../../../base/platform/clock.ts';
 import type { Logger } from '../../../base/platform/log.ts';
-import { supervise } from '../../../base/platform/task.ts';
-import {
-  CompactionThrottle,
-  type CompactionSettings,
-  type CompactionThrottleParts,
-} from './compaction-throttle.ts';
+import { Task } from '../../../base/platform/task.ts';
+import { CompactionThrottle, type CompactionThrottleParts } from './compaction-throttle.ts';
 import type { OpenWriters } from '../write/open-writers.ts';
 import type { Segment } from '../write/segment.ts';
 import type { SegmentSet } from '../write/segment-set.ts';
@@ -52,21 +47,33 @@ export class Compactor {
   /** Segments that could not be emptied, and when they may be tried again. */
   readonly #setAside = new Map<number, number>();
   #pass: Promise<CompactionReport> | undefined;
-  #loop: Promise<void> = Promise.resolve();
-  #wake = new AbortController();
+  readonly #task: Task;
   #kickableAtMs = -Infinity;
 
   constructor(parts: CompactorParts) {
     this.#parts = parts;
     this.#pace = new CompactionThrottle(parts);
+    const configuredMs = parts.settings?.intervalMs ?? 0;
+    const intervalMs = configuredMs === 0 ? Infinity : configuredMs;
+    this.#task = new Task({
+      name: 'compaction',
+      clock: parts.clock,
+      signal: this.#stopping.signal,
+      firstAfterMs: intervalMs,
+      intervalMs,
+      step: async () => {
+        await this.#sharedPass();
+      },
+      onFailure: (reason, isStopping) => {
+        if (!isStopping) parts.logger.error('compaction pass failed', { reason });
+      },
+    });
   }
 
   /** Starts background compaction, if it is configured. */
   start(): void {
     const { settings, logger } = this.#parts;
-    if (settings === undefined) return;
-    this.#loop = this.#runLoop(settings);
-    supervise(this.#loop, logger, 'compaction');
+    if (settings !== undefined) this.#task.start(logger);
   }
 
   /** Starts a pass because of disk pressure, at most once per KICK_PAUSE_MS. */
@@ -74,7 +81,7 @@ export class Compactor {
     const nowMs = this.#parts.clock.monotonicMs();
     if (nowMs < this.#kickableAtMs) return;
     this.#kickableAtMs = nowMs + KICK_PAUSE_MS;
-    this.#wake.abort();
+    this.#task.wake();
   }
 
   /**
@@ -97,32 +104,9 @@ export class Compactor {
   /** Ends within one step of moving. */
   async stop(): Promise<void> {
     this.#stopping.abort();
-    this.#wake.abort();
     this.#pace.hurry();
-    await this.#loop;
+    await this.#task.stop();
     await this.#pass?.catch(() => undefined);
-  }
-
-  async #runLoop({ intervalMs }: CompactionSettings): Promise<void> {
-    const { clock, logger } = this.#parts;
-    const pauseMs = intervalMs === 0 ? Number.MAX_SAFE_INTEGER : intervalMs;
-    for (;;) {
-      await this.#sleep(pauseMs, clock);
-      if (this.#isStopping()) return;
-      try {
-        await this.#sharedPass();
-      } catch (error) {
-        if (this.#isStopping()) return;
-        logger.error('compaction pass failed', { reason: messageOf(error) });
-      }
-    }
-  }
-
-  /** Node.js timers are limited to 2^31 ms. */
-  async #sleep(pauseMs: number, clock: Clock): Promise<void> {
-    const wake = this.#isStopping() ? this.#stopping : this.#wake;
-    await clock.sleep(Math.min(pauseMs, 2 ** 31 - 1), wake.signal);
-    if (!this.#isStopping()) this.#wake = new AbortController();
   }
 
   #isStopping(): boolean {
