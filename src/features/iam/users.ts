@@ -1,4 +1,4 @@
-// Handles the IAM operations on users. ../../s3/service/user-keys/ handles those that change their access
+// Handles the IAM operations on users. access-keys.ts handles those that change their access
 // keys.
 
 import { principalArnOf } from '../../auth/credentials.ts';
