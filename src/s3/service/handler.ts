@@ -32,7 +32,7 @@ export interface AdminKeys {
   readonly revoke: AdminAnswer<'AdminRevokeKey'>;
 }
 
-/** A key that encrypts what is new, with its newest secret. */
+/** The KMS key for a new object, with its newest secret. */
 export interface ChosenKey {
   readonly arn: string;
   readonly generation: number;
@@ -92,11 +92,11 @@ export interface ServiceParts {
   readonly unlimitedListAccounts?: ReadonlySet<string>;
   /** Credentials with unlimited listings, by principal ARN. */
   readonly unlimitedListPrincipals?: ReadonlySet<string>;
-  /** Credentials that act in the buckets of every account, by the ARN of whom they stand for. */
+  /** Credentials that act in the buckets of every account, by principal ARN. */
   readonly everyAccountPrincipals?: ReadonlySet<string>;
   /** Absent: no Spinifex manages accounts. */
   readonly accountRemoval?: AccountRemoval | undefined;
-  /** Counts those pages that held more than AWS would give: whether they are still needed. */
+  /** Counts the pages that exceeded AWS's limit, which shows whether unlimited listings are still needed. */
   readonly unlimitedPages?: CounterMetric;
   /** Replica headers need a policy that names the action, even in the bucket's own account. */
   readonly explicitReplicaPermission: boolean;
@@ -106,7 +106,7 @@ export interface ServiceParts {
   readonly blockPublicAccess: boolean;
   /** New buckets block SSE-C by default. */
   readonly blockCustomerKeys: boolean;
-  /** Of new buckets whose client names none; absent: AWS's default. */
+  /** The ownership of new buckets whose request names none. Absent: AWS's default. */
   readonly objectOwnership?: ObjectOwnership;
   /** Usage and quotas. Absent: usage is not tracked. */
   readonly usage?: UsageTable;
@@ -123,7 +123,7 @@ export interface ServiceParts {
   readonly keyService?: KeyService;
 }
 
-/** Replies are only read from here on, so that parts of records may stand in them as they are. */
+/** Replies are never modified, so they can contain parts of records without copying. */
 type DeepReadonly<T> = T extends object ? { readonly [Field in keyof T]: DeepReadonly<T[Field]> } : T;
 
 export type Result<Name extends OperationName> = DeepReadonly<ReplyOf<Name>>;

@@ -28,7 +28,7 @@ export function withHeldReplies(
   };
   return mapHandlers(table, (handler, name) => {
     const { readOnly, queueGroup, skipsCommitWait } = operations[name];
-    // What is asked of every node is about the node itself.
+    // A call to all nodes concerns only the node itself.
     if (queueGroup === undefined) return handler;
     return holding(leases.holds, wait, handler, !readOnly && skipsCommitWait !== true);
   });
