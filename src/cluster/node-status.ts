@@ -236,8 +236,8 @@ function judge(status: PlaneStatus, { config, layout, membership, metadata }: St
   return readyDespite(status);
 }
 
-function readyDespite({ rotten, room }: PlaneStatus): Readiness {
-  if (rotten) return { ready: true, reason: 'ready, but part of the metadata view is corrupt' };
+function readyDespite({ isViewDamaged, room }: PlaneStatus): Readiness {
+  if (isViewDamaged) return { ready: true, reason: 'ready, but part of the metadata view is corrupt' };
   return room.isLow ? { ready: true, reason: `ready, but ${describeRoom(room)}` } : { ready: true };
 }
 

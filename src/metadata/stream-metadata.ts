@@ -101,7 +101,7 @@ export interface PlaneStatus {
   /** Empty while the stream is trusted. */
   readonly fenceReason: string;
   /** The view is corrupt or differs from the majority, and has not been replaced yet. */
-  readonly rotten: boolean;
+  readonly isViewDamaged: boolean;
   readonly durability: Durability;
   /** Whether the stream answered just now. */
   readonly reachable: boolean;
@@ -441,7 +441,7 @@ export class StreamMetadata {
     return {
       fenced: trust.fenced,
       fenceReason: view.fence,
-      rotten: view.damage !== undefined,
+      isViewDamaged: view.damage !== undefined,
       durability,
       reachable,
       appliedRevision: view.position.applied,

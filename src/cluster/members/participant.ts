@@ -179,7 +179,7 @@ export class Participant implements PeerHandler {
     const { layout, gate, keeper, runtime } = this.#parts;
     // The restart reads the key again, and the carry-over needs an intact view.
     await keeper.withClusterKey(() => Promise.resolve());
-    if (layout.node.natsServer !== undefined && (await this.metadata?.status())?.rotten === true)
+    if (layout.node.natsServer !== undefined && (await this.metadata?.status())?.isViewDamaged === true)
       throw new PredastoreError('metadata-corrupt', 'its metadata view is damaged');
     const release = gate.hold();
     this.#endPause();

@@ -100,9 +100,9 @@ async function completeView(plan: CarryOverPlan, directory: string, runtime: Run
       metrics: noMetrics,
     });
     cleanups.push(() => plane.close());
-    const { fenced, fenceReason, rotten } = await plane.status();
+    const { fenced, fenceReason, isViewDamaged } = await plane.status();
     if (fenced) throw refusal(`the metadata is fenced (${fenceReason})`);
-    if (rotten) throw refusal('the view of this node is damaged, so the new nodes could not fetch it');
+    if (isViewDamaged) throw refusal('the view of this node is damaged, so the new nodes could not fetch it');
     await plan.readLastMessages(
       { connection: bus.control, self: node.id, metadata: plane },
       { ...runtime, metrics: noMetrics },

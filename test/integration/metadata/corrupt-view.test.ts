@@ -20,8 +20,8 @@ let one;
 let two;
 
 const at = (key, bucketId = 'old') => ({ bucketId, key });
-const isRotten = async ({ plane }) => (await plane.status()).rotten;
-const healed = (node) => until(async () => !(await isRotten(node)), 30_000);
+const isDamaged = async ({ plane }) => (await plane.status()).isViewDamaged;
+const healed = (node) => until(async () => !(await isDamaged(node)), 30_000);
 
 async function open(id, directory) {
   const opened = await planes.open(nats.urls, id, directory, { streamMessages: 100 });
@@ -75,7 +75,7 @@ test.each([
     expect(two.plane.blobs.complete).toBe(false);
     let count = 0;
     const write = async () => {
-      while (await isRotten(two)) {
+      while (await isDamaged(two)) {
         const address = at(`${what} ${(count += 1)}`, `z${what.length}`);
         const { revision } = await one.plane.objects.put(address, someObject(), 'any');
         expect(await two.plane.objects.get(address)).toMatchObject({ revision });
@@ -93,7 +93,7 @@ test('a view that cannot be written for its rot is replaced, however much waits 
   await one.plane.objects.put(at('a rare kez'), someObject(), 'any');
   for (let n = 0; n < 6_000; n += 1)
     one.bus.control.publish(objectSubject('many', `${n}`), encodeObject(someObject()));
-  await until(() => isRotten(two));
+  await until(() => isDamaged(two));
   await healed(two);
   await one.plane.objects.put(at('last', 'many'), someObject(), 'any');
   expect(await keysOf(two.plane, 'old', { prefix: 'a' })).toEqual(['a rare key', 'a rare kez']);
@@ -109,7 +109,7 @@ test('a node whose note of the truncation is corrupt replaces its view before it
   expect(await two.plane.objects.put(at('n0'), someObject(), { revision })).toMatchObject({
     kind: 'committed',
   });
-  expect(await isRotten(two)).toBe(false);
+  expect(await isDamaged(two)).toBe(false);
 });
 
 test('it is not given up for one that is corrupt elsewhere', async () => {

@@ -188,6 +188,9 @@ test('a single node with a corrupt retained row heals when the snapshot is delet
   const { plane } = await planes.open(nats.urls, 1, before.directory);
   await expect(read(plane, number, 'key')).rejects.toMatchObject({ code: 'metadata-corrupt' });
   await remove(plane, number);
-  await until(async () => !(await plane.status()).rotten && (await retainedCount(plane)) === 0, 40_000);
+  await until(
+    async () => !(await plane.status()).isViewDamaged && (await retainedCount(plane)) === 0,
+    40_000,
+  );
   expect((await plane.objects.get(at('key'))).record.size).toBe(5);
 }, 60_000);

@@ -228,6 +228,6 @@ test('a node that is alone rebuilds corrupt derived tables from its records', as
   await tamper(1, ({ references }) => references.setCorrupt(writeIdBytes(write), Buffer.from('garbage')));
   const plane = await open(1);
   expect(() => plane.blobs.fateOf(write)).toThrow(ViewCorruptionError);
-  await until(async () => !(await plane.status()).rotten);
+  await until(async () => !(await plane.status()).isViewDamaged);
   expect(plane.blobs.fateOf(write)).toBe('named');
 });
