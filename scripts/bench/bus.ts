@@ -99,8 +99,8 @@ async function serveNode(bus: Bus, { tickets }: { tickets?: TicketRegistry } = {
 async function openDoor(): Promise<{ tickets?: TicketRegistry }> {
   if (!IS_QUIC) return {};
   const runtime = { clock: systemClock, random: systemRandom, logger: silentLogger, metrics: noMetrics };
-  const { desk } = await startTickets({ host: '127.0.0.1', port: await freePort() }, runtime);
-  return { tickets: desk };
+  const { registry } = await startTickets({ host: '127.0.0.1', port: await freePort() }, runtime);
+  return { tickets: registry };
 }
 
 async function smallCalls(client: Client, concurrency: number, calls: number): Promise<number[]> {

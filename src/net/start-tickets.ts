@@ -11,7 +11,7 @@ import { generateNodeKey } from './transport/node-key.ts';
 import type { Runtime } from '../contracts/config/node-settings.ts';
 
 export interface TicketListener {
-  readonly desk: TicketRegistry;
+  readonly registry: TicketRegistry;
   close(): Promise<void>;
 }
 
@@ -23,22 +23,22 @@ export async function startTickets(
   const logger = root.child({ part: 'tickets' });
   const nodeKey = generateNodeKey();
   const address = host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`;
-  const desk = new TicketRegistry({ clock, random, logger, metrics, address, peer: nodeKey.peerId });
+  const registry = new TicketRegistry({ clock, random, logger, metrics, address, peer: nodeKey.peerId });
   const transport = createTransport({
     kind: 'quic',
     nodeKey,
-    membership: (peer) => desk.isExpected(peer),
+    membership: (peer) => registry.isExpected(peer),
     clock,
     logger,
     connectionsMax: TICKET_CONNECTIONS_MAX,
   });
   try {
     await transport.listen({ host, port }, (stream, peer) => {
-      desk.receive(stream, peer);
+      registry.receive(stream, peer);
     });
   } catch (error) {
     await transport.close();
     throw error;
   }
-  return { desk, close: () => transport.close() };
+  return { registry, close: () => transport.close() };
 }

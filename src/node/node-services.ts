@@ -311,12 +311,12 @@ export class NodeServices {
     const { config, node } = this.#settings;
     if (config.quicTickets === undefined) return {};
     const place = { host: node.host, port: config.quicTickets.port };
-    const { desk } = await this.#parts.start(
+    const { registry } = await this.#parts.start(
       'tickets',
       () => startTickets(place, this.#runtime),
       (started) => started.close(),
     );
-    return { tickets: desk };
+    return { tickets: registry };
   }
 
   async #startRateLimits({

@@ -1,4 +1,4 @@
-// Bodies past NATS: a real nats-server, real QUIC on loopback, and the node's own door for clients.
+// Bodies past NATS: a real nats-server, real QUIC on loopback, and the node's own listener for clients.
 
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
@@ -31,7 +31,7 @@ const runtime = { clock: systemClock, random: systemRandom, logger: silentLogger
 
 let nats: TestNats;
 let fixture: BusFixture;
-let door: TicketListener;
+let listener: TicketListener;
 let way: QuicBodyClient;
 let client: Client;
 
@@ -41,15 +41,15 @@ beforeAll(async () => {
 afterAll(async () => nats.stop());
 beforeEach(async () => {
   fixture = new BusFixture(nats.urls);
-  door = await startTickets({ host: HERE, port: await freeUdpPort() }, runtime);
-  await fixture.node(1, { tickets: door.desk });
+  listener = await startTickets({ host: HERE, port: await freeUdpPort() }, runtime);
+  await fixture.node(1, { tickets: listener.registry });
   way = await QuicBodyClient.open(systemClock, silentLogger);
   client = await fixture.client({ quic: way });
 });
 afterEach(async () => {
   await way.close();
   await fixture.close();
-  await door.close();
+  await listener.close();
 });
 
 async function freeUdpPort(): Promise<number> {
@@ -98,7 +98,7 @@ describe('a client with QUIC and a node that grants tickets', () => {
     await put('small', bytes.subarray(0, 1000));
     expect((await get('small')).equals(bytes.subarray(0, 1000))).toBe(true);
     expect((await bytesOverNats()) - before).toBeLessThan(MIB);
-    expect(door.desk.open).toBe(0);
+    expect(listener.registry.open).toBe(0);
     expect(fixture.store.openReads).toBe(0);
   });
 
@@ -107,7 +107,7 @@ describe('a client with QUIC and a node that grants tickets', () => {
     const keys = Array.from({ length: TICKETS_PER_CLIENT_MAX + 8 }, (_, at) => `k${at}`);
     await Promise.all(keys.map((key) => put(key, bytes)));
     for (const read of await Promise.all(keys.map(get))) expect(read.equals(bytes)).toBe(true);
-    expect(door.desk.open).toBe(0);
+    expect(listener.registry.open).toBe(0);
   });
 
   test('a slow reader holds the node back, and one that stops lets it go', async () => {
@@ -146,7 +146,7 @@ describe('a client with QUIC and a node that grants tickets', () => {
   });
 
   test('a node that is not reached past NATS costs a pause, once: the body goes over NATS', async () => {
-    await door.close();
+    await listener.close();
     const bytes = patternBytes(2 * MIB);
     await put('k', bytes);
     expect((await get('k')).equals(bytes)).toBe(true);
@@ -263,6 +263,6 @@ describe('a client that', () => {
       await stream.write(frame);
       await expect(stream.read()).rejects.toMatchObject({ code: 'stream-aborted' });
     }
-    expect(door.desk.open).toBe(1);
+    expect(listener.registry.open).toBe(1);
   });
 });
