@@ -48,7 +48,7 @@ export type KeyUse = TypeOf<typeof keyUseFields>;
 
 /** The last uses of the access keys of one group, by their ids. */
 export const keyUsesFields = fields({ uses: mapOf(keyUseFields) }, {});
-export type KeyUsesRecord = TypeOf<typeof keyUsesFields> & { readonly v: 1 };
+type KeyUsesRecord = TypeOf<typeof keyUsesFields> & { readonly v: 1 };
 
 /** One of 256 groups. Their number limits both the size of a record and the writes of a node. */
 export function keyUseGroupOf(accessKeyId: string): string {
