@@ -96,7 +96,7 @@ async function serveNode(bus: Bus, { tickets }: { tickets?: TicketRegistry } = {
   });
 }
 
-async function openDoor(): Promise<{ tickets?: TicketRegistry }> {
+async function openTickets(): Promise<{ tickets?: TicketRegistry }> {
   if (!IS_QUIC) return {};
   const runtime = { clock: systemClock, random: systemRandom, logger: silentLogger, metrics: noMetrics };
   const { registry } = await startTickets({ host: '127.0.0.1', port: await freePort() }, runtime);
@@ -317,7 +317,7 @@ async function main(): Promise<void> {
 }
 
 const [role, url = ''] = process.argv.slice(2);
-if (role === '--node') await serveNode(await openBus(url, 'bench node'), await openDoor());
+if (role === '--node') await serveNode(await openBus(url, 'bench node'), await openTickets());
 else if (role === '--calls') await callOnDemand(url);
 else await main();
 if (role === '--node' || role === '--calls') process.send?.('ready');

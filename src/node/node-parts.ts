@@ -323,7 +323,7 @@ export class NodeParts {
     );
     const startedAt = new Date(this.#runtime.clock.nowMs()).toISOString();
     const record = { v: 1, id: self, host, port, peerId: nodeKey.peerId, startedAt } as const;
-    this.#viewTransport.door = record;
+    this.#viewTransport.endpoint = record;
     const member = {
       ...keys,
       layout: this.#layout,

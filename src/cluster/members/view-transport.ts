@@ -49,7 +49,7 @@ export class ShardViewTransport implements ViewTransport {
   /** Their connections stay open while our own view is refilled and lists no nodes. */
   readonly #members = new Set<PeerId>();
   /** Absent until this node listens. */
-  door: ViewEndpoint | undefined;
+  endpoint: ViewEndpoint | undefined;
 
   constructor(config: Config, runtime: Runtime) {
     this.#config = config;
@@ -59,7 +59,7 @@ export class ShardViewTransport implements ViewTransport {
 
   invite(guest: PeerId, read: PieceReader): ViewEndpoint | undefined {
     this.#guests.set(guest, read);
-    return this.door;
+    return this.endpoint;
   }
 
   dismiss(): void {
@@ -103,12 +103,12 @@ export class ShardViewTransport implements ViewTransport {
     );
     let connection: Promise<TransportConnection> | undefined;
     let hasFailed = false;
-    const ask: ViewTransportClient['ask'] = async (door, question) => {
+    const ask: ViewTransportClient['ask'] = async (endpoint, question) => {
       if (hasFailed) return undefined;
       try {
         // This node may reach the others at addresses of its own.
-        const address = storageNodes(config).find(({ id }) => id === door.id)?.storage ?? door;
-        connection ??= transport.connect(address, door.peerId);
+        const address = storageNodes(config).find(({ id }) => id === endpoint.id)?.storage ?? endpoint;
+        connection ??= transport.connect(address, endpoint.peerId);
         const stream = await (await connection).openStream();
         await stream.end(Buffer.from(question));
         return await this.#receive(stream, VIEW_CHUNK_REPLY_BYTES_MAX);
