@@ -10,7 +10,7 @@ test('a core that is missing, damaged or no library is left out, and the reason 
   inTemporaryDirectory(async (directory) => {
     await transpileSources(directory, ['src/base/native']);
     const script =
-      "import('./src/native/addon.js').then((addon) => console.log(addon.nativeCoreAbsence?.reason))";
+      "import('./src/base/native/addon.js').then((addon) => console.log(addon.nativeCoreAbsence?.reason))";
     const { PREDASTORE_NATIVE: _switch, ...env } = process.env;
     const start = () =>
       spawnSync(process.execPath, ['-e', script], { cwd: directory, env, encoding: 'utf8' });
