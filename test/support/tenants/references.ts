@@ -27,6 +27,7 @@ export const MEMBERS_WITHOUT_ROW = {
   Account: 'of a replication destination: the other site authorizes each replica',
   LambdaFunctionArn: 'nothing is delivered to functions',
   ObjectLockEnabledForBucket: 'a flag',
+  OpenIDConnectProviderArn: 'tested with the IAM operations (iam.test.ts)',
   OwnerAccountId: 'tested with ListBuckets',
   QueueArn: 'tested with notification targets',
   ReplicaChecksum: 'tested with replica headers',
