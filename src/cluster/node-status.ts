@@ -51,7 +51,7 @@ export interface StatusSources {
 }
 
 export async function adminStatusOf(sources: StatusSources): Promise<ReplyOf<'AdminStatus'>> {
-  const { config, self, metadata, disks, certificate } = sources;
+  const { config, self, metadata, disks } = sources;
   // The gauges report a store that cannot answer; the rest of the status is still returned.
   const space = disks?.store.status().catch(() => undefined);
   const [status, pending] = await Promise.all([metadata.status(), metadata.pendingRepairCount()]);
@@ -90,10 +90,14 @@ export async function adminStatusOf(sources: StatusSources): Promise<ReplyOf<'Ad
     ...webhooksOf(sources),
     ...conflictsOf(sources),
     ...(viewProblem !== undefined && { view_problem: viewProblem }),
-    ...(certificate === undefined
-      ? {}
-      : { certificate_expires: new Date(certificate.expiresMs).toISOString() }),
+    ...certificateOf(sources),
   };
+}
+
+function certificateOf({ certificate }: StatusSources): StatusFields {
+  return certificate === undefined
+    ? {}
+    : { certificate_expires: new Date(certificate.expiresMs).toISOString() };
 }
 
 export type StatusFields = Partial<ReplyOf<'AdminStatus'>>;

@@ -45,11 +45,13 @@ export const WEBHOOKS = recordKind({
   onDamage: 'keep-last',
 });
 
+const storedSchedule = scheduleFields as Check<Omit<ScheduleRecord, 'v'>>;
+
 /** By `ACCOUNT/NAME`, like roles and providers. */
 export const SCHEDULES = recordKind({
   what: 'snapshot schedule',
   prefix: 'schedule.',
-  fields: scheduleFields as Check<Omit<ScheduleRecord, 'v'>>,
+  fields: storedSchedule,
   inBackups: true,
   onDamage: 'drop',
 });

@@ -165,7 +165,10 @@ export class DecodedTables {
     if (subject === CLUSTER_SUBJECT) this.#cluster.take(subject, row);
     if (subject === VERSION_SUBJECT) this.#version.take(subject, row);
     const snapshot = snapshotNumberOf(subject);
-    if (snapshot !== undefined) return this.snapshots.take(snapshot, row);
+    if (snapshot !== undefined) {
+      this.snapshots.take(snapshot, row);
+      return;
+    }
     this.sessions.take(subject, row);
     if (this.#takeOfKind(subject, row)) return;
     if (row === undefined) this.#otherNotes.delete(subject);

@@ -370,12 +370,8 @@ describe('every read and deletion is logged', () => {
 
   test('without a log file, a NATS call makes a record only for a bucket with logging', async () => {
     const metadata = { viewedBucket: (name) => stores.metadata.heldBuckets.get(name) };
-    const runtime = {
-      clock: systemClock,
-      random: systemRandom,
-      logger: silentLogger,
-      metrics: createMetrics(),
-    };
+    const [clock, random] = [systemClock, systemRandom];
+    const runtime = { clock, random, logger: silentLogger, metrics: createMetrics() };
     const sink = startAccessLog({ file: undefined, metadata }, runtime);
     const recorded = [];
     const table = withAccessLog(bench.table, { ...sink, add: ({ bucket }) => recorded.push(bucket) });
