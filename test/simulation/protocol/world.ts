@@ -6,7 +6,7 @@
 //   I1  a reader gets exactly the bytes of the write that its record names; a shard never changes.
 //   I2  every committed record is readable: each shard that is not recorded as missing, and that no fault
 //       destroyed, is on its node, K of them are intact, and a restart finds them.
-//   I3  once all is healed everything owed is repaired, and nothing is stored that no record references.
+//   I3  after all faults end, every pending repair is done, and nothing is stored that no record references.
 //   I7  every operation ends within a bound of simulated time.
 //   and every key is a linearizable register.
 

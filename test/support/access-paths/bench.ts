@@ -49,7 +49,7 @@ export class AccessBench {
   /** The key that runs the histories, and its ARN. */
   owner;
   ownerArn;
-  stranger;
+  foreign;
   /** The webhook and the site. Nothing is delivered: a rule counts as a disclosure once it is accepted. */
   #receiver = createServer((_request, response) => response.writeHead(503).end());
   #ownerLogin;
@@ -66,7 +66,7 @@ export class AccessBench {
     this.#ownerLogin = await this.login(TEST_CREDENTIALS);
     this.owner = this.#ownerLogin.call;
     this.ownerArn = (await this.owner('GetCallerIdentity', {})).Arn;
-    this.stranger = await this.createKey({ account: OTHER_ACCOUNT });
+    this.foreign = await this.createKey({ account: OTHER_ACCOUNT });
     await this.owner('CreateBucket', { Bucket: SINK });
     const open = { ...IN_SINKS, Principal: '*', Resource: `arn:aws:s3:::${SINK}/*` };
     await this.owner('PutBucketPolicy', { Bucket: SINK, Policy: documentOf([open]) });

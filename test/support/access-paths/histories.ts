@@ -9,7 +9,7 @@ import { SeededChance } from '../seeded-chance.ts';
 export const OWNER_ACCOUNT = '111111111111';
 export const OTHER_ACCOUNT = '222222222222';
 export const FOLDERS = ['a/', 'b/'];
-export const CALLERS = ['key', 'session', 'stranger', 'anonymous'];
+export const CALLERS = ['key', 'session', 'foreign', 'anonymous'];
 const KEYS = ['a/name-1', 'a/name-2', 'b/name-3'];
 
 /** Only the wildcard closes both kinds of listing, so it is drawn more often. */

@@ -6,7 +6,7 @@ import { CALLERS, OTHER_ACCOUNT, policyOf } from './histories.ts';
 import { Attempt, markersIn, PATHS, readBucket, readObjects } from './paths.ts';
 
 const DELETIONS = ['put', 'delete', 'purge', 'deleteBucket', 'createBucketAgain'];
-const OUTSIDERS = ['stranger', 'anonymous'];
+const OUTSIDERS = ['foreign', 'anonymous'];
 const POLICIES_OF = { key: ['key'], session: ['role', 'session'] };
 
 export class Violation extends Error {}
@@ -101,7 +101,7 @@ export class World {
     const keys = {
       key: await bench.keyWith(this.#policy('key')),
       session: await bench.sessionWith(this.#policy('role'), this.#policy('session')),
-      stranger: bench.stranger,
+      foreign: bench.foreign,
     };
     this.#callers = CALLERS.map((name) => ({ name, keys: keys[name], http: bench.http(keys[name]) }));
   }
@@ -308,7 +308,7 @@ export class World {
   #checkSnapshot(name, attempt, ifCurrent) {
     const statements = this.#statements.filter((one) =>
       one.in === 'bucket'
-        ? one.to === '*' || (one.to === OTHER_ACCOUNT && name === 'stranger')
+        ? one.to === '*' || (one.to === OTHER_ACCOUNT && name === 'foreign')
         : POLICIES_OF[name]?.includes(one.in),
     );
     const grants = statements.filter(({ effect, when }) => effect === 'Allow' && when === 'snapshot');

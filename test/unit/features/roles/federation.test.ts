@@ -179,6 +179,6 @@ describe('trust in a shared provider', () => {
     await trusting(GITHUB, sound);
     const open = statement(arnOf(GITHUB), { StringEquals: { [`${GITHUB}:aud`]: 'app' } });
     role = { ...role, trustPolicy: policyOf(open, statement(arnOf(GITHUB), sound)) };
-    expect([admits('repo:acme/app:ref:main'), admits('repo:stranger/app:ref:main')]).toEqual([true, false]);
+    expect([admits('repo:acme/app:ref:main'), admits('repo:other/app:ref:main')]).toEqual([true, false]);
   });
 });
