@@ -10,6 +10,13 @@
 // https://docs.aws.amazon.com/kms/latest/developerguide/conditions-kms.html
 
 import { matchesWildcard } from '../../base/core/wildcard.ts';
+import {
+  BUCKET_TAG_PREFIX,
+  EXISTING_TAG_PREFIX,
+  isTagKeyOfIdentities,
+  PRINCIPAL_TAG_KEYS_KEY,
+  RESOURCE_TAG_PREFIX,
+} from './tag-keys.ts';
 
 interface KeyRule {
   readonly supported: boolean;
@@ -164,13 +171,13 @@ const RULES: ReadonlyMap<string, KeyRule> = new Map([
 
 /** Key prefixes that are followed by a name of the caller's choice. */
 const FAMILIES: readonly (readonly [string, KeyRule])[] = [
-  ['s3:existingobjecttag/', { supported: true }],
+  [EXISTING_TAG_PREFIX, { supported: true }],
   ['s3:requestobjecttag/', { supported: true, actions: TAG_WRITES }],
   ['kms:encryptioncontext:', { supported: true, actions: KEY_USES }],
   [PRINCIPAL_TAG_PREFIX, SUPPORTED],
   ['aws:requesttag/', OF_STS],
   ['aws:resourcetag/', { supported: false }],
-  ['s3:buckettag/', { supported: false }],
+  [BUCKET_TAG_PREFIX, { supported: false }],
 ];
 
 /** The rule of a key in lower case; undefined for a key that AWS does not have either. */
@@ -189,7 +196,13 @@ export function isSessionKey(key: string): boolean {
 
 /** Whether the caller's account chooses the value of a key when it obtains a session. */
 export function isChosenKey(key: string): boolean {
-  return key === SOURCE_IDENTITY_KEY || key.startsWith(PRINCIPAL_TAG_PREFIX);
+  return (
+    key === SOURCE_IDENTITY_KEY || key === PRINCIPAL_TAG_KEYS_KEY || key.startsWith(PRINCIPAL_TAG_PREFIX)
+  );
+}
+
+export function isSupportedForIdentities(key: string): boolean {
+  return ruleOfKey(key)?.supported === true || isTagKeyOfIdentities(key);
 }
 
 /** Whether a key has a value in the requests of STS. */
@@ -205,5 +218,5 @@ export function keyAppliesTo(rule: KeyRule, action: string): boolean {
 
 /** Keys whose value is a property of the stored object: it has to be looked up before a decision. */
 export function needsStoredObject(key: string): boolean {
-  return key.startsWith('s3:existingobjecttag/');
+  return key.startsWith(EXISTING_TAG_PREFIX) || key.startsWith(RESOURCE_TAG_PREFIX);
 }

@@ -8,6 +8,7 @@ import { BUCKET_POLICY_BYTES_MAX, POLICY_STATEMENTS_MAX, POLICY_VALUES_MAX } fro
 import { actionsNamedBy, levelOfAction } from './actions.ts';
 import {
   isChosenKey,
+  isSupportedForIdentities,
   isSupportedInSts,
   keyAppliesTo,
   needsStoredObject,
@@ -324,7 +325,11 @@ function identityStatement(statement: Json, variables: boolean): Statement {
   const resources = list('Resource', (text) => new Pattern(text, { wildcards: true, variables }));
   const texts = lenientConditions(statement['Condition']) ?? doubt();
   const isOfSts = textsOf(statement['Action'])?.every((action) => /^sts:/i.test(action)) === true;
-  const compiled = compiledConditions(texts, variables, isOfSts ? isSupportedInSts : undefined);
+  const compiled = compiledConditions(
+    texts,
+    variables,
+    isOfSts ? isSupportedInSts : isSupportedForIdentities,
+  );
   return {
     ...sidOf(statement),
     effect,

@@ -7,6 +7,7 @@ import { isChosenKey, isSessionKey } from './condition-keys.ts';
 import type { Condition } from './condition.ts';
 import { UNKNOWN_VALUE, type RequestValues } from './pattern.ts';
 import { ANONYMOUS, type Caller, type Principals, type Reach } from './principal.ts';
+import { RESOURCE_TAG_PREFIX, resourceTagValue } from './tag-keys.ts';
 
 /** The request that a policy is evaluated for. */
 export interface PolicyRequest {
@@ -86,8 +87,15 @@ function appliesWith(isUnknown: KeyTest | undefined, statement: Statement, quest
   const holds = (condition: Condition): boolean =>
     condition.unsupported || (isUnknown && (isUnknown(condition.key) || condition.variables.some(isUnknown)))
       ? statement.effect === 'Deny'
-      : condition.holds(question.values);
+      : holdsFor(condition, statement, question);
   return includesResource(isUnknown, statement, question) && statement.conditions.every(holds);
+}
+
+function holdsFor(condition: Condition, { effect }: Statement, { action, values }: PolicyRequest): boolean {
+  if (!condition.key.startsWith(RESOURCE_TAG_PREFIX)) return condition.holds(values);
+  const tag = resourceTagValue(condition.key, action, values);
+  if (tag === UNKNOWN_VALUE) return effect === 'Deny';
+  return condition.holds((key) => (key === condition.key ? tag : values(key)));
 }
 
 /** Whether an Allow applies through an action pattern that is too narrow to match any of `ordinary`. */

@@ -115,7 +115,7 @@ export function hasAllowFor(role: RoleRecord, action: string): boolean {
 
 /** Whether one of the role's policies reads the tags or the source identity of its sessions. */
 export function dependsOnAttributes(role: RoleRecord): boolean {
-  if (/aws:(principaltag|sourceidentity)/i.test(role.policy)) return true;
+  if (/(aws|predastore):(principaltag|sourceidentity)/i.test(role.policy)) return true;
   const conditions = trustStatementsOf(role).flatMap((statement) => statement.conditions);
   return conditions.some(({ key }) => ruleOfKey(key)?.ofSts === true);
 }

@@ -36,7 +36,7 @@ export function startIam(plan: FeatureContext, runtime: Runtime) {
     roles,
     roleRules: createRoleAdmin(plan, runtime),
     providers,
-    checkIssuer,
+    checkIssuer: (issuer) => checkIssuer(issuer, config.s3.internalOidcHosts),
     keys,
     ownKeys: identities.ownKeys,
     keyUses,

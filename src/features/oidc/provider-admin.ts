@@ -88,9 +88,11 @@ export class ProviderAdmin {
 
   async #find(name: Name): Promise<ProviderRecord> {
     const { providers } = this.#parts;
-    checkIssuer(name.issuer);
     await providers.catchUp();
-    return existing(name, providers.get(name.account, providerName(name.issuer)));
+    const found = providers.get(name.account, providerName(name.issuer));
+    // A tenant may have registered an `http` issuer.
+    if (found?.issuer !== name.issuer) checkIssuer(name.issuer);
+    return existing(name, found);
   }
 
   #withUniqueName(record: ProviderRecord): ProviderRecord {

@@ -1,12 +1,12 @@
-// Sends requests to an OpenID Connect provider: only over HTTPS, with a deadline and a size limit, and
-// without following redirects.
+// Sends requests to an OpenID Connect provider: with a deadline and a size limit, and without following
+// redirects. It uses HTTPS, except for an `http` issuer whose host the operator has listed as such.
 
 import type { ProviderRecord } from '../../contracts/roles.ts';
 import { messageOf, PredastoreError } from '../../base/core/errors.ts';
 import { fetchText, type HttpOptions, type TextResponse } from '../../net/outbound/http.ts';
 import { lagFree, type Clock } from '../../base/platform/clock.ts';
 import { trustedContext } from '../../base/platform/trusted-authorities.ts';
-import { publicOnly } from './public-addresses.ts';
+import { isListedAsPlain, publicOnly } from './public-addresses.ts';
 
 /** For the whole exchange, from the connection to the end of the response. */
 export const PROVIDER_TIMEOUT_MS = 5_000;
@@ -31,16 +31,22 @@ export class ProviderHttp {
   readonly #clock: Clock;
   /** Undefined for the provider of an operator, which may have any address. */
   readonly #internalHosts: readonly string[] | undefined;
+  readonly #plainHosts: readonly string[];
 
   /** Without `ca` it trusts the CAs of the system. */
-  constructor({ ca, iam }: Pick<ProviderRecord, 'ca' | 'iam'>, { clock, internalHosts = [] }: HttpParts) {
+  constructor(
+    { ca, iam, issuer }: Pick<ProviderRecord, 'ca' | 'iam' | 'issuer'>,
+    { clock, internalHosts = [] }: HttpParts,
+  ) {
     this.#ca = ca;
     this.#clock = clock;
     this.#internalHosts = iam && internalHosts;
+    this.#plainHosts = isListedAsPlain(issuer, internalHosts) ? internalHosts : [];
   }
 
   async send(address: string, { method, headers, body }: ProviderRequest): Promise<TextResponse> {
-    if (!isHttpsUrl(address)) throw badAnswer('the provider names an endpoint that is not an https URL');
+    if (!isHttpsUrl(address) && !isListedAsPlain(address, this.#plainHosts))
+      throw badAnswer('the provider names an endpoint that is not an https URL');
     const url = new URL(address);
     const limited = this.#internalHosts && publicOnly(url, this.#internalHosts);
     const trust = this.#ca === undefined ? { secureContext: await trustedContext() } : { ca: this.#ca };

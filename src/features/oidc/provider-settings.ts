@@ -8,6 +8,7 @@ import { checkCaCertificates } from '../../net/outbound/ca-setting.ts';
 import type { Random } from '../../base/platform/random.ts';
 import { parseKeySet, type KeySet } from './key-set.ts';
 import { isHttpsUrl, reasonOf } from './provider-http.ts';
+import { isListedAsPlain } from './public-addresses.ts';
 
 export type Settings = Omit<RequestOf<'AdminSetOidcProvider'>, 'account' | 'issuer'>;
 export type ConsoleSettings = NonNullable<ProviderRecord['console']>;
@@ -36,8 +37,9 @@ export function redirectPathOf({ name }: Pick<ConsoleSettings, 'name'>): string 
   return `/-/console/sign-in/${encodeURIComponent(words.join('-'))}`;
 }
 
-export function checkIssuer(issuer: string): void {
-  if (!issuer.startsWith('https://') || !isHttpsUrl(issuer) || /[^!-~]|[?#*]/.test(issuer))
+export function checkIssuer(issuer: string, internalHosts: readonly string[] = []): void {
+  const isHttps = issuer.startsWith('https://') && isHttpsUrl(issuer);
+  if (!(isHttps || isListedAsPlain(issuer, internalHosts)) || /[^!-~]|[?#*]/.test(issuer))
     throw invalid('The issuer must be an https URL without a query, as in the iss claim of its tokens.');
   if (issuer.includes('/.well-known/'))
     throw invalid('The issuer is not the URL of the discovery document. Remove /.well-known/ and the rest.');
@@ -67,7 +69,9 @@ export function withSettings(before: ProviderRecord, settings: Settings, parts: 
   return record;
 }
 
-function checkKeySource({ ca, keys, jwksUrl, console }: ProviderRecord): void {
+function checkKeySource({ issuer, ca, keys, jwksUrl, console }: ProviderRecord): void {
+  if (console !== undefined && !isHttpsUrl(issuer))
+    throw invalid('Console sign-in sends secrets to the provider, so it needs an https issuer.');
   if (ca !== undefined) checkCaCertificates(ca);
   if (jwksUrl !== undefined && !isHttpsUrl(jwksUrl))
     throw invalid('The JWKS URL must be an https URL without a user name or password.');

@@ -32,12 +32,7 @@ export function isPublicAddress(address: string): boolean {
  * Throws if the URL itself has another address, because sockets look up only names.
  */
 export function publicOnly(url: URL, internalHosts: readonly string[]): { readonly lookup?: LookupFunction } {
-  if (
-    internalHosts.some(
-      (host) => URL.canParse(`https://${host}`) && new URL(`https://${host}`).host === url.host,
-    )
-  )
-    return {};
+  if (isListed(url, internalHosts)) return {};
   const literal = url.hostname.replace(/^\[|\]$/g, '');
   if (isIP(literal) !== 0 && !isPublicAddress(literal)) throw notPublic(url);
   return {
@@ -48,6 +43,19 @@ export function publicOnly(url: URL, internalHosts: readonly string[]): { readon
         else done(notPublic(url, error ?? undefined), []);
       }),
   };
+}
+
+/** Whether the operator has listed the host of a URL with `http://`, which allows requests without TLS. */
+export function isListedAsPlain(address: string, internalHosts: readonly string[]): boolean {
+  if (!address.startsWith('http://') || !URL.canParse(address)) return false;
+  const url = new URL(address);
+  return url.username + url.password === '' && isListed(url, internalHosts);
+}
+
+function isListed({ origin }: URL, internalHosts: readonly string[]): boolean {
+  return internalHosts
+    .map((host) => (host.startsWith('http://') ? host : `https://${host}`))
+    .some((listed) => URL.canParse(listed) && new URL(listed).origin === origin);
 }
 
 function addressesIn(found: string | readonly LookupAddress[]): readonly string[] {

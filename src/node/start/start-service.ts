@@ -26,6 +26,7 @@ import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import { BusCallers } from '../../s3/service/access/bus-callers.ts';
 import { requireValidSessions } from '../../s3/service/access/session-guard.ts';
 import { IdempotencyStore, openIdempotencyBucket } from '../../s3/service/idempotency/idempotency-store.ts';
+import { withCephDialect } from '../../features/iam/ceph-dialect.ts';
 import type { KeyUses } from '../../features/iam/key-uses.ts';
 import { requestPipeline, type Stage } from '../../s3/service/pipeline.ts';
 import { createService, type OperationTable, type ServiceParts } from '../../s3/service/service.ts';
@@ -87,7 +88,9 @@ export async function startService(
   const parts = servicePartsOf(plan, runtime);
   const { keyUses } = features.started(startIam);
   const handlers = { ...plan.nodeHandlers, ...features.handlers(parts) };
-  const table = createService(parts, handlers, pipelineOf(plan, parts, keyUses, runtime));
+  const service = createService(parts, handlers, pipelineOf(plan, parts, keyUses, runtime));
+  const { cephAccount } = plan.config.s3;
+  const table = cephAccount === undefined ? service : withCephDialect(service, cephAccount);
   const logins = natsLoginsOf(plan, parts);
   const server = await serveEverywhere({ ...plan, logins }, table, runtime);
   const scheduler = startScheduler(parts, runtime);

@@ -41,7 +41,7 @@ const SETTINGS = {
   host: text('Listen address.', { check: listenHost, defaultText: "the node's address" }),
   // The default is where Spinifex expects S3.
   port: integer('Listen port.', { ...PORT, default: 8443 }),
-  tls: flag('Serve HTTPS. Use plain HTTP only on loopback addresses and trusted networks.', {
+  tls: flag('Serve HTTPS. Use plain HTTP only on trusted networks.', {
     default: true,
   }),
   min_tls_version: choice(
@@ -83,26 +83,28 @@ const SETTINGS = {
   console: flag('Serve the web console at /-/console and the operator API over HTTP (docs/security.md).', {
     default: true,
   }),
-  block_public_access: flag('Enable Block Public Access on new buckets, as AWS does.', { default: false }),
-  block_customer_keys: flag(
-    'New buckets reject SSE-C until PutBucketEncryption allows it, as on AWS since 2026.',
-    { default: false },
-  ),
+  block_public_access: flag('Enable Block Public Access on new buckets.', { default: false }),
+  block_customer_keys: flag('New buckets reject SSE-C until PutBucketEncryption allows it.', {
+    default: false,
+  }),
   explicit_replica_permission: flag(
     'Only a policy that names s3:ReplicateObject or s3:ReplicateDelete allows replicas; s3:* does not.',
     { default: false },
   ),
   internal_oidc_hosts: list(
-    'HOST or HOST:PORT without a public address that OIDC providers of tenants may use (docs/iam.md).',
+    'Private hosts for OIDC providers of tenants, as [http://]HOST[:PORT] (docs/iam.md).',
     {
       default: [],
       check: each(
-        /^([a-z0-9._-]+|\[[0-9a-f:]+\])(:\d{1,5})?$/,
+        /^(http:\/\/)?([a-z0-9._-]+|\[[0-9a-f:]+\])(:\d{1,5})?$/,
         'a host in lower case, with or without a port',
         'Write it like "id.example.org:8443".',
       ),
     },
   ),
+  ceph_account: text('Account that uses the ARNs and policies of Ceph (docs/ceph.md).', {
+    check: each(ACCOUNT_ID, 'an account id', 'Write twelve digits in quotes.'),
+  }),
   validate_notifications: choice(
     'When unreachable event targets are refused: "always", "with-webhooks" or "never" (docs/events.md).',
     ['always', 'with-webhooks', 'never'],
@@ -126,7 +128,7 @@ const SETTINGS = {
   plain_customer_keys: flag('Accept SSE-C keys over plain HTTP.', {
     defaultText: 'true only if tls is false',
   }),
-  unlimited_list_accounts: list('Accounts that get complete listings, for clients that cannot paginate.', {
+  unlimited_list_accounts: list('Accounts whose keys all have `unlimited_list`.', {
     default: [],
     check: each(ACCOUNT_ID, 'an account id', 'Write twelve digits in quotes.'),
   }),

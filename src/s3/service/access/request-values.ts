@@ -8,7 +8,7 @@ import { parseCopySource } from '../../../contracts/copy-source.ts';
 import type { RequestOf } from '../../../contracts/operations.ts';
 import type { BucketRecord, ObjectRecord } from '../../../contracts/records.ts';
 import { sessionTagValue } from '../../../contracts/sessions.ts';
-import { isSnapshotBucket } from '../../../contracts/snapshot-buckets.ts';
+import { isSnapshotBucket, type SourceRecord } from '../../../contracts/snapshot-buckets.ts';
 import type { Identity } from '../../../auth/identity.ts';
 import {
   IS_SNAPSHOT_KEY,
@@ -17,6 +17,11 @@ import {
   TOKEN_ISSUE_TIME_KEY,
 } from '../../../auth/policy/condition-keys.ts';
 import { UNKNOWN_VALUE, type RequestValue, type RequestValues } from '../../../auth/policy/pattern.ts';
+import {
+  BUCKET_TAG_PREFIX,
+  EXISTING_TAG_PREFIX,
+  PRINCIPAL_TAG_KEYS_KEY,
+} from '../../../auth/policy/tag-keys.ts';
 import { claimOfKey } from '../../../auth/policy/trust-policy.ts';
 import { parseTagging } from '../tagging/tags.ts';
 import { DAY_MS } from '../../../base/platform/clock.ts';
@@ -51,7 +56,6 @@ export interface KeyUse {
 type Reader = (sources: ValueSources) => RequestValue;
 
 const REQUEST_TAG = 's3:requestobjecttag/';
-const EXISTING_TAG = 's3:existingobjecttag/';
 const KEY_CONTEXT = 'kms:encryptioncontext:';
 const YEAR_DAYS = 365;
 
@@ -102,6 +106,7 @@ const READERS: ReadonlyMap<string, Reader> = new Map<string, Reader>([
   ['aws:userid', unlessService(({ identity }) => identity?.userId ?? identity?.caller.accountId)],
   [TOKEN_ISSUE_TIME_KEY, ({ identity }) => timeText(identity?.session?.issuedMs ?? identity?.keyIssuedMs)],
   [SOURCE_IDENTITY_KEY, ({ identity }) => identity?.assumedRole?.sourceIdentity],
+  [PRINCIPAL_TAG_KEYS_KEY, ({ identity }) => principalTagKeys(identity)],
   ['aws:requestedregion', ({ region }) => region],
   ['aws:resourceaccount', ({ bucket }) => bucket?.account],
   ['s3:resourceaccount', ({ bucket }) => bucket?.account],
@@ -156,14 +161,27 @@ export function requestValuesOf(sources: ValueSources): RequestValues {
       return tagValue(requestTags(sources.request), key.slice(REQUEST_TAG.length));
     if (key.startsWith(KEY_CONTEXT))
       return tagValue(sources.keyUse?.context ?? new Map(), key.slice(KEY_CONTEXT.length));
-    if (key.startsWith(EXISTING_TAG)) {
+    if (key.startsWith(EXISTING_TAG_PREFIX)) {
       const tags = new Map(Object.entries(sources.object?.tags ?? {}));
-      return tagValue(tags, key.slice(EXISTING_TAG.length));
+      return tagValue(tags, key.slice(EXISTING_TAG_PREFIX.length));
     }
+    if (key.startsWith(BUCKET_TAG_PREFIX))
+      return bucketTag(sources.bucket, key.slice(BUCKET_TAG_PREFIX.length));
     if (key.startsWith(PRINCIPAL_TAG_PREFIX))
       return principalTag(sources.identity, key.slice(PRINCIPAL_TAG_PREFIX.length));
     return webIdentityValue(sources.identity, key);
   };
+}
+
+/** The snapshots of a deleted bucket do not have its tags. */
+function bucketTag(bucket: SourceRecord | undefined, lowerCaseKey: string): RequestValue {
+  if (bucket?.deleted !== undefined) return UNKNOWN_VALUE;
+  return bucket?.settings?.tags?.find(({ Key }) => Key.toLowerCase() === lowerCaseKey)?.Value;
+}
+
+function principalTagKeys(identity: Identity | undefined): readonly string[] {
+  const { tags = [] } = identity?.assumedRole ?? identity?.session?.key?.federatedUser ?? {};
+  return [...tags.map(({ key }) => key), ...(identity?.tags ?? []).map(({ Key }) => Key)];
 }
 
 function principalTag(identity: Identity | undefined, lowerCaseKey: string): string | undefined {

@@ -12,6 +12,8 @@ import { policyForPrefix, type ResourcePrefix } from '../../../auth/policy/prefi
 import type { OperationCall } from '../../../net/bus/rpc/operation.ts';
 import type { ReplicationRule } from '../../../contracts/bucket-settings.ts';
 import type { BucketRecord } from '../../../contracts/records.ts';
+import { needsStoredObject } from '../../../auth/policy/condition-keys.ts';
+import { EXISTING_TAG_PREFIX } from '../../../auth/policy/tag-keys.ts';
 import { S3Error } from '../../../contracts/s3-errors.ts';
 import { prefixOf, tagsOf } from '../../../objects/expiry.ts';
 import {
@@ -35,9 +37,9 @@ const READ_ACTIONS = [
   's3:GetObjectVersionTagging',
 ];
 const WRITE_ACTIONS = ['s3:putobject', 's3:deleteobject'];
-const EXISTING_TAG = 's3:existingobjecttag/';
-/** Condition keys whose value depends on the object or on its KMS key. */
-const VARYING_KEY = /^(s3:existingobjecttag\/|s3:versionid$|kms:encryptioncontext|kms:resourcealiases$)/;
+/** Whether the value of a condition key depends on the object or on its KMS key. */
+const isVarying = (key: string): boolean =>
+  needsStoredObject(key) || /^(s3:versionid$|kms:encryptioncontext|kms:resourcealiases$)/.test(key);
 
 interface Installer {
   readonly identity: Identity;
@@ -90,7 +92,7 @@ function requireRead(parts: ServiceParts, installer: Installer, rule: Replicatio
   const scope: ResourcePrefix = {
     prefix: `arn:aws:s3:::${bucket.name}/${key}`,
     values: (name) => tags.get(name) ?? values(name),
-    varies: (name) => VARYING_KEY.test(name) && !tags.has(name),
+    varies: (name) => isVarying(name) && !tags.has(name),
   };
   const access = accessOf(parts, bucket);
   const policy = typeof access.policy === 'object' ? policyForPrefix(access.policy, scope) : access.policy;
@@ -116,13 +118,13 @@ function endpointOver(
 
 /** By condition key. Every object that the rule copies has these tags. */
 function tagsRequiredBy(rule: ReplicationRule): ReadonlyMap<string, string> {
-  return new Map(tagsOf(rule).map(({ Key, Value }) => [EXISTING_TAG + Key.toLowerCase(), Value]));
+  return new Map(tagsOf(rule).map(({ Key, Value }) => [EXISTING_TAG_PREFIX + Key.toLowerCase(), Value]));
 }
 
 function requireDecrypt(installer: Installer, region: string): void {
   const { identity, bucket, values } = installer;
   const prefix = `arn:aws:kms:${region}:${bucket.account}:key/`;
-  const caller = callerOver(installer, { prefix, values, varies: (name) => VARYING_KEY.test(name) });
+  const caller = callerOver(installer, { prefix, values, varies: isVarying });
   const isAllowed = authorize({ ...caller, action: 'kms:Decrypt', resource: prefix }) === 'allow';
   if (!isAllowed || identity.caller.accountId !== bucket.account)
     throw new S3Error(

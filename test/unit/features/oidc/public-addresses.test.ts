@@ -1,7 +1,11 @@
 // Which addresses a tenant's OIDC provider may have. Nothing here opens a connection.
 
 import { expect, test } from '@jest/globals';
-import { isPublicAddress, publicOnly } from '../../../../src/features/oidc/public-addresses.ts';
+import {
+  isListedAsPlain,
+  isPublicAddress,
+  publicOnly,
+} from '../../../../src/features/oidc/public-addresses.ts';
 
 test('only global unicast addresses are public', () => {
   const internal = [
@@ -31,4 +35,13 @@ test.each([true, false])('a name with an internal address is refused (all addres
   const { lookup } = publicOnly(new URL('https://localhost/'), []);
   const error = await new Promise((resolve) => lookup('localhost', { all }, resolve));
   expect(error.message).toContain('has no public address');
+});
+
+test.each([
+  ['http://id.internal:8080/realm', 'http://id.internal:8080', true],
+  ['http://id.internal:8080/realm', 'id.internal:8080', false],
+  ['http://id.internal:8081/realm', 'http://id.internal:8080', false],
+  ['http://user@id.internal:8080', 'http://id.internal:8080', false],
+])('whether %s may go without TLS if %s is listed: %s', (address, listed, isAllowed) => {
+  expect(isListedAsPlain(address, [listed])).toBe(isAllowed);
 });
