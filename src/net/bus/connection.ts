@@ -30,7 +30,13 @@ import { within, type Clock } from '../../base/platform/clock.ts';
 import type { Logger } from '../../base/platform/log.ts';
 import { backoffMs, type Random } from '../../base/platform/random.ts';
 import { supervise } from '../../base/platform/task.ts';
-import { connectWired, type ChunkWire, type DialedServer, type WiredOptions } from './body/chunk-wire.ts';
+import {
+  connectWired,
+  type ChunkWire,
+  type DialedServer,
+  type Pacing,
+  type WiredOptions,
+} from './body/chunk-wire.ts';
 import {
   isEmbeddedServer,
   loginOptions,
@@ -40,7 +46,7 @@ import {
 import { inboxPrefixOf, loginOf } from './logins/login-subjects.ts';
 import { signChallenge } from './nkey.ts';
 import { Outbox } from './outbox.ts';
-import type { ReadPacer } from './read-pacer.ts';
+import type { FloodGuard } from './logins/floods.ts';
 
 export type BusAuth =
   | { readonly kind: 'token'; readonly token: string }
@@ -79,6 +85,8 @@ export interface BusOptions {
   readonly connectTimeoutMs?: number;
   /** For connections that untrusted senders reach (read-pacer.ts). */
   readonly isPaced?: true;
+  /** For paced connections to which logins publish (logins/login-queues.ts). */
+  readonly floods?: FloodGuard | undefined;
   /** For a NATS system that is not the cluster's own. */
   readonly shared?: {
     /** A peer may have us publish only to subjects that begin with one of these. */
@@ -95,11 +103,6 @@ export interface SubscribeOptions {
   readonly queue?: string;
   readonly onMessage: (msg: Msg) => unknown;
   readonly onError?: (error: Error) => void;
-}
-
-/** The pacer of a connection's current socket. */
-interface Pacing {
-  pacer?: ReadPacer;
 }
 
 type LostListener = (reason: PredastoreError) => void;
@@ -137,14 +140,14 @@ export class BusConnection {
   readonly #logger: Logger;
   readonly #clock: Clock;
   readonly #replyPrefixes: readonly string[] | undefined;
-  readonly #pacing: Pacing;
+  readonly #pacing: Pacing | undefined;
   readonly #lostListeners = new Set<LostListener>();
   readonly #reconnectWaiters = new Set<() => void>();
   #connected = true;
   #closing = false;
   #maxPayloadBytes: number;
 
-  constructor(nats: NatsConnection, options: BusOptions, pacing: Pacing = {}) {
+  constructor(nats: NatsConnection, options: BusOptions, pacing?: Pacing) {
     this.nats = nats;
     this.#replyPrefixes = options.shared?.replyPrefixes;
     this.#pacing = pacing;
@@ -165,7 +168,12 @@ export class BusConnection {
 
   /** Whether the server of a paced connection has left much unread. */
   get isBacklogged(): boolean {
-    return this.#pacing.pacer?.isBacklogged === true;
+    return this.#pacing?.pacer?.isBacklogged === true;
+  }
+
+  /** Whether the logins of `account` have more messages waiting here than a node serves. */
+  isCrowdedBy(account: string): boolean {
+    return this.#pacing?.queues?.isCrowded(account) === true;
   }
 
   /** Whether this NATS system's own rule lets a peer name `subject`. `isReplySubject` applies as well. */
@@ -365,12 +373,13 @@ export class Bus {
   }
 
   /** Another bus to the same servers, whose reads are paced. It moves and closes together with this one. */
-  async openPaced(purpose: string): Promise<Bus> {
+  async openPaced(purpose: string, floods?: FloodGuard): Promise<Bus> {
     const options = this.#options;
     const bus = await connectBus({
       ...options,
       name: `${options.name} ${purpose}`,
       isPaced: true,
+      floods,
       get servers() {
         return options.servers;
       },
@@ -442,12 +451,11 @@ async function openConnection(options: BusOptions, wire?: ChunkWire): Promise<Bu
 }
 
 async function connectOnce(options: BusOptions, wire?: ChunkWire): Promise<BusConnection> {
-  const { shared, isPaced, clock } = options;
-  const pacing: Pacing = {};
-  const onSocket = (pacer: ReadPacer): void => void (pacing.pacer = pacer);
+  const { shared, isPaced, clock, floods } = options;
+  const pacing: Pacing = { clock, floods };
   const guards = {
     ...(shared && { checkServer: shared.checkServer }),
-    ...(isPaced && { pacing: { clock, onSocket } }),
+    ...(isPaced && { pacing: () => pacing }),
   };
   return new BusConnection(
     await connectWired({ ...connectionOptions(options), ...guards }, wire),

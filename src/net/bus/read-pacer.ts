@@ -19,7 +19,10 @@ const PAUSE_MAX_MS = 100;
 const UNSENT_BYTES_MAX = 8 * 1024 * 1024;
 const UNSENT_POLL_MS = 5;
 
-export type PacedSocket = Pick<Socket, 'pause' | 'resume' | 'writableLength' | 'destroyed'>;
+export interface PacedSocket extends Pick<Socket, 'writableLength' | 'destroyed'> {
+  pause(): void;
+  resume(): void;
+}
 
 export class ReadPacer {
   readonly #socket: PacedSocket;

@@ -73,7 +73,7 @@ interface Liveness {
   readonly silenceTimeoutMs: number;
 }
 
-/** A login has at most 1,024 requests or 8 MiB of inline bodies unanswered (bus/logins/floods.ts). */
+/** A login has at most 1,024 requests or 8 MiB of inline bodies unanswered (logins/login-queues.ts). */
 const LOGIN_SLOTS = 1024;
 const SLOT_BYTES = 8 * 1024;
 

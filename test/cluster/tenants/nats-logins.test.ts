@@ -352,10 +352,12 @@ describe('events', () => {
 describe('a flood', () => {
   const CHUNK = Buffer.alloc(512 * 1024);
 
-  /** Never has more than a few messages unsent, and ends when the server closes the connection. */
+  /** Ends when the server closes the connection. A fast node keeps up with large messages alone. */
   async function floodUntilClosed(connection, subject, options) {
     while (!connection.isClosed()) {
       for (let count = 0; count < 16; count += 1) connection.publish(subject, CHUNK, options);
+      for (let count = 0; count < 20_000; count += 1)
+        connection.publish(subject, 'x', { reply: options.reply });
       await Promise.race([Promise.allSettled([connection.flush()]), connection.closed()]);
     }
   }
@@ -380,6 +382,16 @@ describe('a flood', () => {
       ['$SYS', '$SYS'],
       [undefined, undefined],
     ]);
+  });
+
+  test('is not what thousands of parallel requests are', async () => {
+    const key = await createKey('666666666666');
+    const connection = await plain(key);
+    const [subject, inbox] = [`s3.as.${key.id}.listbuckets`, `s3.inbox.${key.id}.many`];
+    const heard = await listen(connection, inbox);
+    for (let count = 0; count < 4000; count += 1) connection.publish(subject, '{}', { reply: inbox });
+    await until(async () => heard.messages.length >= 4000, 40_000);
+    expect(connection.isClosed()).toBe(false);
   });
 
   test('of requests disconnects its sender, and neither a node nor another tenant', async () => {
@@ -409,7 +421,9 @@ describe('a flood', () => {
       headers: headersOf({ 'S3-Send': send }),
       timeout: 10_000,
     });
-    await floodUntilClosed(loud, `${JSON.parse(grant.headers.get('S3-Grant')).to}unknown`, {});
+    await floodUntilClosed(loud, `${JSON.parse(grant.headers.get('S3-Grant')).to}unknown`, {
+      reply: `s3.inbox.${key.id}.ack.1`,
+    });
     await until(async () => (await cluster.log(2)).includes('555555555555'), 10_000);
   });
 

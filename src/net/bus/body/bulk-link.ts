@@ -9,7 +9,8 @@
 //   K2. A message for an unknown stream is answered with an abort, which stops replays and late chunks.
 //   K3. When the connection is lost, every stream on it fails.
 //   K4. On a node's link for logins, the id of a stream begins with its login, which alone may publish there.
-//       Such a stream accepts only subjects in the inbox of that login. Whatever no window limits is metered.
+//       Such a stream accepts only subjects in the inbox of that login. Whatever no window limits waits in
+//       the queue of its account (logins/login-queues.ts).
 
 import type { Msg, MsgHdrs } from '@nats-io/transport-node';
 
@@ -28,16 +29,12 @@ import {
 } from './body-stream.ts';
 import { LOGIN_STREAMS } from '../logins/login-subjects.ts';
 import { HEADER, errorPayload, singleHeader } from '../rpc/envelope.ts';
-import { sizeOf } from '../rpc/held-requests.ts';
 import { StreamWindows } from './stream-windows.ts';
 import { Sweep } from '../sweep.ts';
 
 const TICK_MS = 500;
 const RECONNECT_TIMEOUT_MS = 2_000;
 const UNKNOWN_STREAM = new S3Error('InvalidRequest', 'There is no such stream here, or it has ended.');
-
-/** Returns the function that counts the messages of each login on a connection. */
-export type LoginMeter = (connection: BusConnection) => (login: string, bytes: number) => void;
 
 /** An opened bulk connection. */
 export class BulkLink {
@@ -52,7 +49,6 @@ export class BulkLink {
   readonly #sweep: Sweep;
   /** Set when the subscription has ended, for example because a permission was revoked. */
   #subscriptionError: PredastoreError | undefined;
-  #count: ReturnType<LoginMeter> | undefined;
   #lastId = 0;
   #whenIdle: (() => void)[] = [];
 
@@ -62,17 +58,17 @@ export class BulkLink {
     this.#base = wire.base;
     this.clock = clock;
     wire.onPiece = (piece) => this.#takePiece(piece);
+    if (wire.idTokens > 1) wire.isWanted = (subject) => this.#streams.has(subject.slice(this.#base.length));
     this.#sweep = new Sweep(clock, TICK_MS, (nowMs) => this.#tick(nowMs));
     connection.onLost((error) => this.abortAll(error));
   }
 
   /** Opens a connection whose streams live under `<prefix>.<random>.`. */
-  static async open(bus: Bus, prefix: string, meter?: LoginMeter): Promise<BulkLink> {
+  static async open(bus: Bus, prefix: string): Promise<BulkLink> {
     const base = `${prefix}.${bus.random.bytes(12).toString('hex')}.`;
     const wire = new ChunkWire(base, base.startsWith(`${LOGIN_STREAMS}.`) ? 2 : 1);
     const connection = await bus.openBulk(wire);
     const link = new BulkLink(connection, wire, lagFree(bus.clock));
-    link.#count = meter?.(connection);
     connection.subscribe(`${base}>`, {
       onMessage: (msg) => link.#dispatch(msg),
       onError: (error) => link.#failSubscription(error),
@@ -154,7 +150,6 @@ export class BulkLink {
   }
 
   #dispatch(msg: Msg): void {
-    this.#count?.(this.#loginOf(msg.subject), sizeOf(msg));
     const path = msg.subject.slice(this.#base.length);
     const dot = path.indexOf('.', this.#wire.idTokens > 1 ? path.indexOf('.') + 1 : 0);
     const id = dot < 0 ? path : path.slice(0, dot);
@@ -167,10 +162,7 @@ export class BulkLink {
   #takePiece(piece: ChunkPiece): void {
     const stream = this.#streams.get(piece.subject.slice(this.#base.length));
     if (stream !== undefined) stream.onPiece(piece);
-    else if (piece.isFirst) {
-      this.#count?.(this.#loginOf(piece.subject), piece.sizeBytes);
-      this.#refuse(piece, undefined);
-    }
+    else if (piece.isFirst) this.#refuse(piece, undefined);
   }
 
   #refuse(
@@ -214,12 +206,10 @@ export class BulkLink {
 export class LazyBulkLink {
   readonly #bus: Bus;
   readonly #prefix: string;
-  readonly #meter: LoginMeter | undefined;
   #opening: Promise<BulkLink> | undefined;
   #link: BulkLink | undefined;
 
-  constructor(bus: Bus, prefix: string, meter?: LoginMeter) {
-    this.#meter = meter;
+  constructor(bus: Bus, prefix: string) {
     this.#bus = bus;
     this.#prefix = prefix;
   }
@@ -248,7 +238,7 @@ export class LazyBulkLink {
 
   async #open(): Promise<BulkLink> {
     try {
-      this.#link = await BulkLink.open(this.#bus, this.#prefix, this.#meter);
+      this.#link = await BulkLink.open(this.#bus, this.#prefix);
       return this.#link;
     } catch (error) {
       this.#opening = undefined;

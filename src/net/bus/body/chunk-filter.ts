@@ -38,6 +38,8 @@ export interface ChunkFilterOptions {
   readonly idTokens?: number;
   /** Larger messages are passed to the library. */
   readonly chunkBytesMax: number;
+  /** The chunks of other subjects are passed to the library. Default: all are wanted. */
+  readonly isWanted?: (subject: string) => boolean;
   readonly pass: (bytes: Uint8Array) => void;
   readonly piece: (piece: ChunkPiece) => void;
 }
@@ -123,9 +125,9 @@ export class ChunkFilter {
   }
 
   #isChunk(subject: string, sizeBytes: number): boolean {
-    const { base, idTokens = 1, chunkBytesMax } = this.#options;
+    const { base, idTokens = 1, chunkBytesMax, isWanted } = this.#options;
     if (sizeBytes === 0 || sizeBytes > chunkBytesMax || !subject.startsWith(base)) return false;
-    return subject.slice(base.length).split('.').length === idTokens;
+    return subject.slice(base.length).split('.').length === idTokens && (isWanted?.(subject) ?? true);
   }
 
   /** Keeps the beginning of a line for the next read. */

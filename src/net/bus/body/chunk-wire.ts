@@ -26,6 +26,8 @@ import { NodeTransport, nodeResolveHost } from '@nats-io/transport-node/lib/node
 import { STREAM_CHUNK_BYTES_MAX } from '../../../base/core/limits.ts';
 import type { TimeoutClock } from '../../../base/platform/clock.ts';
 import { trustedAuthorities, trustedContext } from '../../../base/platform/trusted-authorities.ts';
+import type { FloodGuard } from '../logins/floods.ts';
+import { LoginQueues } from '../logins/login-queues.ts';
 import { ReadPacer } from '../read-pacer.ts';
 import { ChunkFilter, type ChunkPiece } from './chunk-filter.ts';
 
@@ -37,6 +39,8 @@ export class ChunkWire {
   readonly idTokens: number;
   /** Receives the pieces of every chunk whose subject is `base` plus `idTokens` tokens. It must not throw. */
   onPiece: (piece: ChunkPiece) => void = () => undefined;
+  /** The chunks of other subjects arrive through the subscription. */
+  isWanted: (subject: string) => boolean = () => true;
   #socket: Socket | undefined;
   #isCorked = false;
 
@@ -70,7 +74,9 @@ export class ChunkWire {
   attach(socket: Socket, pass: (bytes: Uint8Array) => void): void {
     const piece = (arrived: ChunkPiece): void => this.onPiece(arrived);
     const { base, idTokens } = this;
-    const filter = new ChunkFilter({ base, idTokens, chunkBytesMax: STREAM_CHUNK_BYTES_MAX, pass, piece });
+    const isWanted = (subject: string): boolean => this.isWanted(subject);
+    const chunkBytesMax = STREAM_CHUNK_BYTES_MAX;
+    const filter = new ChunkFilter({ base, idTokens, chunkBytesMax, isWanted, pass, piece });
     this.#socket = socket;
     this.#isCorked = false;
     socket.on('data', (frame: Buffer) => filter.take(frame));
@@ -84,13 +90,22 @@ export interface DialedServer {
   readonly address: string;
 }
 
+/** Paces the reads of a connection. The transport sets `pacer` and `queues` for each new socket. */
+export interface Pacing {
+  readonly clock: TimeoutClock;
+  /** Set if logins publish to the connection. */
+  readonly floods: FloodGuard | undefined;
+  pacer?: ReadPacer | undefined;
+  queues?: LoginQueues;
+}
+
 /** Options of the library, which hands unknown ones through to the transport. */
 export type WiredOptions = NodeConnectionOptions & {
   chunkWire?: ChunkWire;
   /** Called at every attempt to connect. It throws to end the attempt. */
   checkServer?: (server: DialedServer) => void;
-  /** If present, reads are paced. `onSocket` receives the pacer of each new socket. */
-  pacing?: { readonly clock: TimeoutClock; readonly onSocket: (pacer: ReadPacer) => void };
+  /** A function, because the library copies the objects among its options. */
+  pacing?: () => Pacing;
 };
 
 class WiredTransport extends NodeTransport {
@@ -126,7 +141,8 @@ class WiredTransport extends NodeTransport {
 
   override setupHandlers(): void {
     super.setupHandlers();
-    const { chunkWire, checkServer, pacing } = this.options as WiredOptions;
+    const { chunkWire, checkServer } = this.options as WiredOptions;
+    const pacing = (this.options as WiredOptions).pacing?.();
     checkServer?.({
       info: this.#info,
       isEncrypted: this.isEncrypted(),
@@ -134,7 +150,7 @@ class WiredTransport extends NodeTransport {
     });
     const pacer = pacing && new ReadPacer(this.socket, pacing.clock);
     this.#pacer = pacer;
-    if (pacer !== undefined) pacing?.onSocket(pacer);
+    if (pacing !== undefined) pacing.pacer = pacer;
     if (chunkWire === undefined) return;
     this.socket.removeAllListeners('data');
     chunkWire.attach(this.socket, (bytes) => {
@@ -147,7 +163,11 @@ class WiredTransport extends NodeTransport {
   }
 
   override [Symbol.asyncIterator](): AsyncIterableIterator<Uint8Array> {
-    return this.#pacer === undefined ? this.iterate() : paced(this.iterate(), this.#pacer);
+    const pacing = (this.options as WiredOptions).pacing?.();
+    if (pacing?.floods === undefined)
+      return this.#pacer === undefined ? this.iterate() : paced(this.iterate(), this.#pacer);
+    pacing.queues = new LoginQueues(pacing.floods);
+    return pacing.queues.pace(this.iterate(), this.socket, pacing.clock);
   }
 
   /** The library first waits for what is unsent, which a server that has stopped reading never takes. */

@@ -1,12 +1,5 @@
-// Finds the login that sends faster than a node reads, and reports it to the processes that run the NATS
-// servers, which disconnect it (nats-server/logins/lockouts.ts).
-//
-// A server answers a ping after everything that it has queued for the connection. What arrives between a
-// ping and its pong was therefore waiting at the same time. A client that awaits its replies never has more
-// waiting than it has requests in flight, however fast it is.
-//
-// Other tenants' requests wait behind a backlog, so the node gets through it quickly: it refuses the requests
-// of an account that has many waiting, and drops those of a reported login.
+// Reports a login that floods to the processes that run the NATS servers, which disconnect it
+// (nats-server/logins/lockouts.ts), and to the nodes, which drop what it has already sent.
 
 import type { Subscription } from '@nats-io/transport-node';
 import type { Clock } from '../../../base/platform/clock.ts';
@@ -15,15 +8,6 @@ import { parseObject, textOf } from '../rpc/envelope.ts';
 
 const SUBJECT = 's3.logins.flood';
 const VERSION = 1;
-const MIB = 1024 * 1024;
-/** For one account. The server closes a connection for which 64 MiB wait. */
-const WAITING_BYTES_MAX = 16 * MIB;
-/** Small messages cost a node more than their size suggests. */
-const MESSAGE_BYTES_MIN = 1024;
-/** The limit on the requests that one account has waiting at the same time. */
-const SERVED_MESSAGES_MAX = 1024;
-/** A node sends at most one ping for this much traffic. */
-const PING_AFTER_BYTES = MIB / 8;
 /** The backlog of a reported login has ended after a silence this long. It is shorter than a lockout. */
 const SILENCE_MS = 2_000;
 
@@ -74,69 +58,45 @@ export class SenderTotals {
   }
 }
 
-export type Treatment = 'serve' | 'refuse' | 'drop';
-
-/** Measures the backlog of one connection of a node. */
-export class BacklogMeter {
-  readonly #ping: () => Promise<void>;
-  readonly #report: (flood: Flood) => void;
+/** What the queues of one node (login-queues.ts) know about senders. */
+export class FloodGuard {
+  readonly senderOf: (login: string) => Sender;
+  readonly #publish: (flood: Flood) => void;
   readonly #clock: Pick<Clock, 'monotonicMs'>;
-  /** For each reported access key, when it was reported or last seen. */
-  readonly #dropped = new Map<string, number>();
-  readonly #messages = new Map<string, number>();
-  #waiting = new SenderTotals();
-  #bytesSincePong = 0;
-  #isPinging = false;
+  /** For each reported access key, when it was reported and last seen. */
+  readonly #dropped = new Map<string, { readonly reportedMs: number; seenMs: number }>();
 
-  constructor(ping: () => Promise<void>, report: (flood: Flood) => void, clock: Pick<Clock, 'monotonicMs'>) {
+  constructor(
+    senderOf: (login: string) => Sender,
+    publish: (flood: Flood) => void,
+    clock: Pick<Clock, 'monotonicMs'>,
+  ) {
+    this.senderOf = senderOf;
+    this.#publish = publish;
     this.#clock = clock;
-    this.#ping = ping;
-    this.#report = report;
   }
 
-  count(sender: Sender, messageBytes: number): Treatment {
-    this.#measure(sender, Math.max(messageBytes, MESSAGE_BYTES_MIN));
-    const seenMs = this.#dropped.get(sender.user);
-    if (seenMs !== undefined && this.#clock.monotonicMs() - seenMs < SILENCE_MS) {
-      this.#dropped.set(sender.user, this.#clock.monotonicMs());
-      return 'drop';
-    }
-    return (this.#messages.get(sender.account) ?? 0) > SERVED_MESSAGES_MAX ? 'refuse' : 'serve';
+  report(flood: Flood): void {
+    this.dropBacklogOf(flood);
+    this.#publish(flood);
   }
 
   dropBacklogOf({ user }: Sender): void {
     const nowMs = this.#clock.monotonicMs();
-    for (const [other, seenMs] of this.#dropped)
+    for (const [other, { seenMs }] of this.#dropped)
       if (nowMs - seenMs >= SILENCE_MS) this.#dropped.delete(other);
-    this.#dropped.set(user, nowMs);
+    this.#dropped.set(user, { reportedMs: nowMs, seenMs: nowMs });
   }
 
-  #measure(sender: Sender, bytes: number): void {
-    this.#bytesSincePong += bytes;
-    if (this.#bytesSincePong < PING_AFTER_BYTES) return;
-    if (!this.#isPinging) this.#startPing();
-    this.#messages.set(sender.account, (this.#messages.get(sender.account) ?? 0) + 1);
-    if (this.#waiting.add(sender, bytes) <= WAITING_BYTES_MAX) return;
-    const { user, account } = this.#waiting.largest(0) ?? sender;
-    this.#waiting = new SenderTotals();
-    const reason = `its account had more than ${WAITING_BYTES_MAX / MIB} MiB of messages waiting for one node`;
-    this.#report({ user, account, reason });
-  }
-
-  #startPing(): void {
-    this.#isPinging = true;
-    this.#ping().then(
-      () => {
-        this.#isPinging = false;
-        this.#bytesSincePong = 0;
-        this.#messages.clear();
-        this.#waiting = new SenderTotals();
-      },
-      // The sums are kept, because the server may have closed the connection for its backlog.
-      () => {
-        this.#isPinging = false;
-        this.#messages.clear();
-      },
-    );
+  /** A report can be lost, so it is repeated for as long as the sender's messages arrive. */
+  drops(sender: Sender): boolean {
+    const dropped = this.#dropped.get(sender.user);
+    if (dropped === undefined) return false;
+    const nowMs = this.#clock.monotonicMs();
+    if (nowMs - dropped.seenMs >= SILENCE_MS) return false;
+    dropped.seenMs = nowMs;
+    if (nowMs - dropped.reportedMs >= SILENCE_MS)
+      this.report({ ...sender, reason: 'it kept sending after it was reported' });
+    return true;
   }
 }

@@ -64,6 +64,11 @@ export function ownerOf(subject: string): string | undefined {
   return subject.split('.', 3)[2]?.split(BEFORE_ADDRESS, 1)[0];
 }
 
+/** The login that has published a request or a message of a body stream. */
+export function publisherOf(subject: string): string {
+  return ownerOf(subject) ?? subject.split('.', 5)[4] ?? '';
+}
+
 /**
  * `s3.account.<account>.events.photos`, which the kind of the event follows. With the owner in the subject, a
  * permission does not extend to a bucket that another account creates under the same name.

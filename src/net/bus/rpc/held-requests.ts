@@ -53,6 +53,6 @@ export class HeldRequests {
 }
 
 /** Unlike `data`, the size includes the headers. */
-export function sizeOf(msg: Msg): number {
+function sizeOf(msg: Msg): number {
   return msg instanceof MsgImpl ? msg.size() : msg.data.length;
 }

@@ -51,10 +51,10 @@ import {
   type ServerParts,
 } from './operation-parts.ts';
 import type { Bus, BusConnection } from '../connection.ts';
-import { BacklogMeter, onFloodReport, reportFlood, type Treatment } from '../logins/floods.ts';
+import { FloodGuard, onFloodReport, reportFlood } from '../logins/floods.ts';
 import { LOGIN_STREAMS, ownerOf, requestSubjectOf } from '../logins/login-subjects.ts';
 import { callDirectly, type DirectCalls, type DirectOptions, type DirectReply } from './direct-call.ts';
-import { HeldRequests, LOGIN_LIMITS, sizeOf } from './held-requests.ts';
+import { HeldRequests, LOGIN_LIMITS } from './held-requests.ts';
 import { MicroService, type EndpointStats } from './micro-service.ts';
 import { OperationExchange } from './operation-exchange.ts';
 import { Sweep } from '../sweep.ts';
@@ -103,8 +103,6 @@ interface Channel {
   readonly connection: BusConnection;
   readonly parts: ServerParts;
   readonly held: HeldRequests | undefined;
-  /** Set on the channel of logins. */
-  readonly count?: (login: string, bytes: number) => Treatment;
 }
 
 export class OperationServer implements DirectCalls {
@@ -215,16 +213,13 @@ export class OperationServer implements DirectCalls {
 
   async #openLoginChannel(logins: LoginCallers): Promise<Channel> {
     const { bus: own, node, metrics = noMetrics } = this.#options;
-    const bus = await own.openPaced('tenants');
-    const meter = ({ nats }: BusConnection): NonNullable<Channel['count']> => {
-      const backlog = new BacklogMeter(
-        () => nats.flush(),
-        (flood) => reportFlood(own.control, flood),
-        bus.clock,
-      );
-      this.#subscriptions.push(onFloodReport(own.control, (flood) => backlog.dropBacklogOf(flood)));
-      return (login, bytes) => backlog.count(logins.senderOf(login), bytes);
-    };
+    const floods = new FloodGuard(
+      (login) => logins.senderOf(login),
+      (flood) => reportFlood(own.control, flood),
+      own.clock,
+    );
+    const bus = await own.openPaced('tenants', floods);
+    this.#subscriptions.push(onFloodReport(own.control, (flood) => floods.dropBacklogOf(flood)));
     const refused = metrics.counter(
       'predastore_nats_login_refused_total',
       'Requests of NATS logins that got SlowDown because the node held too many of their account',
@@ -234,11 +229,11 @@ export class OperationServer implements DirectCalls {
       ...this.#parts,
       logins,
       callerChecks: new Limiter(OPERATIONS_RUNNING_MAX, CALLS_PENDING_MAX, wait),
-      bulk: new LazyBulkLink(bus, `${LOGIN_STREAMS}.${node}`, meter),
+      bulk: new LazyBulkLink(bus, `${LOGIN_STREAMS}.${node}`),
       publish: (subject, payload, headers) => this.#publish(bus.control, subject, payload, headers),
     };
     const held = new HeldRequests(refused, LOGIN_LIMITS);
-    return { connection: bus.control, parts, held, count: meter(bus.control) };
+    return { connection: bus.control, parts, held };
   }
 
   #channels(): readonly Channel[] {
@@ -338,18 +333,15 @@ export class OperationServer implements DirectCalls {
   }
 
   #receive(channel: Channel, listening: Listening, msg: Msg): void {
-    const { parts, held, count } = channel;
-    const login = ownerOf(msg.subject);
-    const treatment = count?.(login ?? '', sizeOf(msg));
-    if (treatment === 'drop') return;
-    if (!isReplySubject(msg.reply, login)) {
+    const { parts, held } = channel;
+    if (!isReplySubject(msg.reply, ownerOf(msg.subject))) {
       this.#parts.logger.debug('a request without a usable reply subject was dropped', {
         subject: msg.subject,
       });
       return;
     }
     const exchange = new OperationExchange(parts, listening.operation, msg, msg.reply);
-    const release = treatment === 'refuse' ? undefined : holdFor(channel, listening, msg);
+    const release = holdFor(channel, listening, msg);
     if (held !== undefined && release === undefined) {
       held.countRefusal();
       listening.stats.record(0, exchange.refuse(TOO_MANY));
@@ -397,8 +389,13 @@ export class OperationServer implements DirectCalls {
   }
 }
 
-function holdFor({ held, parts }: Channel, { operation }: Listening, msg: Msg): (() => void) | undefined {
+function holdFor(
+  { connection, held, parts }: Channel,
+  { operation }: Listening,
+  msg: Msg,
+): (() => void) | undefined {
   const account = parts.logins?.senderOf(ownerOf(msg.subject) ?? '').account;
+  if (account !== undefined && connection.isCrowdedBy(account)) return undefined;
   return held?.tryHold(msg, operation.description.longPoll === true, account);
 }
 
