@@ -3,6 +3,7 @@
 //
 // Invariant: a secret key leaves this module only encrypted, except once in the reply to its creation.
 
+import { mayBeOperatorKey } from '../auth/operator-keys.ts';
 import { parseIdentityPolicy, PolicyProblem } from '../auth/policy/document.ts';
 import { policyWithScope, scopeOf } from '../auth/policy/key-scope.ts';
 import { refuseDerivedNames } from '../auth/policy/snapshot-names.ts';
@@ -51,7 +52,7 @@ export class AccessKeyChanges implements AdminKeys {
     this.#parts = parts;
   }
 
-  readonly create = async (request: RequestOf<'AdminCreateKey'>): Promise<ReplyOf<'AdminCreateKey'>> => {
+  readonly create: AdminKeys['create'] = async (request, session) => {
     const { keys, cipher, isConfigured, clock, random, logger } = this.#parts;
     if (keys.count() >= ACCESS_KEYS_MAX) throw refusal(`there are ${ACCESS_KEYS_MAX} keys already`);
     const { access_key_id: id = newKeyId(random), name = '', account } = request;
@@ -59,7 +60,7 @@ export class AccessKeyChanges implements AdminKeys {
       throw refusal('importing an existing key needs its id and its secret');
     if (isConfigured(id)) throw refusal(`${id} is already defined in the configuration file`);
     const secret = request.secret_access_key ?? newSecret(random);
-    const record: AccessKeyRecord = {
+    const asked: AccessKeyRecord = {
       v: 1,
       id,
       account,
@@ -68,6 +69,7 @@ export class AccessKeyChanges implements AdminKeys {
       created: new Date(clock.nowMs()).toISOString(),
       ...this.#limits(request, {}),
     };
+    const record = session === undefined ? asked : limitedBySession(asked, session);
     if (!(await keys.add(record))) throw refusal(`there is a key ${id} already`);
     logger.warn('an access key was created', { id, account, name });
     return { ...describe(record), secret_access_key: secret };
@@ -179,6 +181,19 @@ export class AccessKeyChanges implements AdminKeys {
       throw refusal(`${text} is no time to come; write it like 2027-01-31T00:00:00Z`);
     return new Date(endMs).toISOString();
   }
+}
+
+function limitedBySession(
+  key: AccessKeyRecord,
+  { expires: latest, holder }: NonNullable<Parameters<AdminKeys['create']>[1]>,
+): AccessKeyRecord {
+  if (mayBeOperatorKey(key))
+    throw refusal(
+      'A session cannot create a key that has the admin API. Limit the key, or use another account.',
+    );
+  const expires =
+    key.expires !== undefined && Date.parse(key.expires) < Date.parse(latest) ? key.expires : latest;
+  return { ...key, expires, ...(holder !== undefined && { holder }) };
 }
 
 /** The policy of a key or a role after a request, which it validates. */

@@ -80,6 +80,13 @@ export class UserKeys implements UserKeyStore {
     };
   }
 
+  expiryFor(caller: KeyCaller): string {
+    const created = new Date(this.#parts.clock.nowMs()).toISOString();
+    const expires = this.roleKeyExpiry({ ...this.#userOf(caller), created });
+    if (expires === undefined) throw new S3Error('AccessDenied', 'The session has ended.');
+    return expires;
+  }
+
   successorOf(account: string, principalArn: string): string | undefined {
     const { keys, configured } = this.#parts;
     const id = keyIdOfArn(principalArn);
@@ -132,7 +139,7 @@ export class UserKeys implements UserKeyStore {
     }
     throw new S3Error(
       'AccessDenied',
-      "Only an access key of this store, or a role session that a user's valid key or a web identity assumed directly, can manage access keys.",
+      "Only an access key of this store that no session created, or a role session that a user's valid key or a web identity assumed directly, can manage access keys.",
     );
   }
 
@@ -141,11 +148,11 @@ export class UserKeys implements UserKeyStore {
     const { keys, configured, cipher, random } = this.#parts;
     const entry = configured.find(id);
     const record = keys.get(id);
-    const owner = entry?.accountId ?? record?.account;
-    if (owner !== (account ?? owner)) return undefined;
+    if (!isOwnedBy(account, entry?.accountId ?? record?.account)) return undefined;
     const first = { user: id, ...lineageAfter(id, undefined) };
     if (entry !== undefined) return { ...first, userSecret: encryptUserSecret(entry, cipher, random) };
     if (record === undefined || record.status !== undefined || this.hasEnded(record)) return undefined;
+    if (record.holder !== undefined) return undefined;
     if (record.derived === undefined) return { ...first, userCreated: record.created };
     return { ...record.derived, ...lineageAfter(id, record.derived) };
   }
@@ -286,6 +293,10 @@ export class UserKeys implements UserKeyStore {
     const problem = this.#parts.missingSupport();
     if (problem !== undefined) throw new S3Error('InvalidRequest', problem);
   }
+}
+
+function isOwnedBy(account: string | undefined, owner: string | undefined): boolean {
+  return account === undefined || account === owner;
 }
 
 function personIn({ id, generation }: AssumedRole, person: readonly string[]): string {

@@ -236,6 +236,8 @@ export interface AccessKeyRecord {
   readonly status?: 'inactive' | 'deleted';
   /** Set if a tenant created the key. It then has no `policy`, and `expires` only if it is of a role. */
   readonly derived?: KeyDerivation;
+  /** Set if a session created it as an operator: the session's holder. Such a key manages no keys. */
+  readonly holder?: string;
   /** Set if this is no key, but the user `name` that CreateUser created. Its status is `deleted`. */
   readonly iam?: IamIdentity;
 }

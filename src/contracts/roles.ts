@@ -91,6 +91,8 @@ export type ProviderRecord = TypeOf<typeof providerFields> & { readonly v: 1 };
 export interface RevocationRecord {
   readonly v: 1;
   readonly hour: number;
+  /** For a subject: the time of the revocation. Tokens that its provider issued until then are refused. */
+  readonly atMs?: number;
 }
 
 /** Identifies a role by its name, or a provider by its `providerName`. */
@@ -135,6 +137,8 @@ export interface RevokedSessionTable {
   has(id: string): boolean;
   /** Of a revocation that the table has. It changes whenever the revocation is repeated. */
   revisionOf(id: string): number;
+  /** `atMs` of a revocation; Infinity if the revocation cannot be read. */
+  timeOf(id: string): number | undefined;
   /**
    * A session is valid only in the epoch in which it was issued. A restore of the metadata may have lost
    * revocations, so it begins a new epoch. The value is a short text, and empty before the first restore.
@@ -145,7 +149,7 @@ export interface RevokedSessionTable {
   /** Returns `full` at REVOKED_SESSIONS_MAX. The revocation is in the view when this resolves. */
   add(id: string): Promise<'added' | 'present' | 'full'>;
   /** Like `add`, but also writes a revocation that is present. Needs a finalized cluster. */
-  addHolder(id: string): Promise<'added' | 'full'>;
+  addHolder(id: string, kind: 'subject' | 'user'): Promise<'added' | 'full'>;
 }
 
 export function roleArn({ account, name }: NameInAccount): string {

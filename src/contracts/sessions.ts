@@ -9,6 +9,9 @@ export const SESSION_ID = `${SESSION_ID_PREFIX}[A-Z2-7]{16}`;
 /** Half of the limit for all headers of a request. A session policy of 2,048 characters fits. */
 export const SESSION_TOKEN_CHARS_MAX = 4_096;
 
+/** The reply to a revocation names at most this many snapshot schedules. */
+export const NAMED_SCHEDULES_MAX = 1_000;
+
 /** The limits of AWS. A source identity has the form of a session name. */
 export const SESSION_TAGS_MAX = 50;
 export const SESSION_NAME = '[A-Za-z0-9_+=,.@-]{2,64}';
@@ -21,6 +24,7 @@ export interface SessionAttributes {
   /** Never empty. */
   readonly tags?: readonly SessionTag[];
   readonly sourceIdentity?: string;
+  readonly ignoredClaims?: boolean;
 }
 
 export const assumedRoleFields = fields(
@@ -42,6 +46,8 @@ export const assumedRoleFields = fields(
     assumedBySession: text,
     tags: list(sessionTagFields),
     sourceIdentity: text,
+    /** The role ignored the tags or source identity of a token. Written only after `upgrade finalize`. */
+    ignoredClaims: flag,
   },
 );
 export type AssumedRole = TypeOf<typeof assumedRoleFields>;

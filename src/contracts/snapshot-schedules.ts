@@ -2,7 +2,7 @@
 
 import type { RequestOrigin } from '../base/core/request-origin.ts';
 import { assumedRoleFields, type AssumedRole } from './sessions.ts';
-import { anyFields, count, fields, list, text, that } from './stored-fields.ts';
+import { anyFields, count, fields, flag, list, text, that } from './stored-fields.ts';
 
 /** The owner of the snapshots and schedules that an operator creates without naming an account. */
 export const OPERATOR_OWNER = 'operator';
@@ -25,6 +25,10 @@ export interface ScheduleCreator {
   readonly principalArn?: string;
   /** Set if a session of a role created the schedule. Runs end when all sessions of the role do. */
   readonly role?: AssumedRole;
+  /** The holder of that session (auth/sessions/holders.ts). Written only after `upgrade finalize`. */
+  readonly holder?: string;
+  /** The holder was revoked, so every run fails until the schedule is replaced. */
+  readonly revoked?: boolean;
   /** How the creating request arrived. The conditions of policies see these values at every run. */
   readonly origin?: RequestOrigin;
 }
@@ -65,7 +69,10 @@ export const scheduleFields = fields(
     keepCount: positive,
     keepSeconds: positive,
     lockSeconds: positive,
-    creator: fields({}, { principalArn: text, role: assumedRoleFields, origin: anyFields }),
+    creator: fields(
+      {},
+      { principalArn: text, role: assumedRoleFields, holder: text, revoked: flag, origin: anyFields },
+    ),
     lastRun: fields({ at: text }, { snapshot: count, error: fields({ code: text, message: text }, {}) }),
   },
 );

@@ -108,7 +108,7 @@ function otherHandlers(parts) {
       AdminMembership: async () => ({ epoch: 1, source: 'configuration', changed: '', nodes: [] }),
     }),
     ...iamOperations(parts),
-    ...keyOperations(absent('ServiceUnavailable'), parts.keyService ?? absent('NotImplemented')),
+    ...keyOperations(absent('ServiceUnavailable'), parts.keyService ?? absent('NotImplemented'), parts),
     ...replicationOperations(parts, parts.sites ?? { access: absent(), admin: absent() }),
     ...signInOperations({ ...parts, signIn: absent() }),
     ...stsOperations(parts),

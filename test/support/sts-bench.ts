@@ -110,7 +110,7 @@ export async function startStsBench(limitedKeys = []) {
     { ...OWNER, accountId: ACCOUNT },
     { ...FOREIGNER, accountId: OTHER_ACCOUNT },
   ];
-  const revokedSessions = { has: () => false, epoch: () => '' };
+  const revokedSessions = { has: () => false, timeOf: () => undefined, epoch: () => '' };
   const sessionTables = { roles, providers: { get: () => PROVIDER }, revokedSessions };
   const tables = { sessionTables, accessKeys: memoryKeys(limitedKeys) };
   const identities = await startIdentities(

@@ -14,6 +14,8 @@ export interface Caller {
   readonly service?: string;
   /** A user or role of Spinifex. The store does not know the attributes of its sessions. */
   readonly ofSpinifex?: true;
+  /** Its provider may have stated tags or a source identity that its session lacks. */
+  readonly hasUnknownTags?: true;
   /** The ARN of a federated user. The holder of the key chooses it freely, so only a Deny applies to it. */
   readonly federatedArn?: string;
 }

@@ -73,6 +73,7 @@ const isSpinifexSessionKey: KeyTest = (key) => isSessionKey(key) || isChosenKey(
  */
 function unknownKeysOf({ principals }: Statement, { caller, values }: PolicyRequest): KeyTest | undefined {
   if (caller.ofSpinifex === true) return isSpinifexSessionKey;
+  if (caller.hasUnknownTags === true) return isChosenKey;
   const isForEveryone = principals !== undefined && (principals.inverted || principals.list.includesEveryone);
   return isForEveryone && caller.accountId !== values('aws:resourceaccount') ? isChosenKey : undefined;
 }

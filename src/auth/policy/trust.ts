@@ -16,7 +16,7 @@
 import { providerName, roleArn, type ProviderRecord, type RoleRecord } from '../../contracts/roles.ts';
 import type { Identity } from '../identity.ts';
 import { conditionValueOf, UNREADABLE } from './claims.ts';
-import { ruleOfKey } from './condition-keys.ts';
+import { isChosenKey, ruleOfKey } from './condition-keys.ts';
 import { evaluate, PolicyProblem, type PolicyVerdict } from './document.ts';
 import { sharedTrustProblem } from './open-trust.ts';
 import { UNKNOWN_VALUE, type RequestValue, type RequestValues } from './pattern.ts';
@@ -68,8 +68,10 @@ export function mayAssumeRole(role: RoleRecord, request: AssumeRoleRequest): boo
   const { caller } = identity;
   // An identity has no policies if its policy cannot be read, and that may have had a Deny.
   if (caller.accountId === undefined || identity.policies?.length === 0) return false;
-  const values: RequestValues = (key) =>
-    key === 'sts:externalid' ? request.externalId : commonValue(request, key);
+  const values: RequestValues = (key) => {
+    if (caller.hasUnknownTags === true && isChosenKey(key)) return UNKNOWN_VALUE;
+    return key === 'sts:externalid' ? request.externalId : commonValue(request, key);
+  };
   const arns = caller.arns.filter((arn) => role.trustedIds[arn] === (principalId(arn) ?? ''));
   const trust = verdictOf(role, action, values, ({ effect, principals }) =>
     principals?.reachOf(effect === 'Deny' ? caller : { ...caller, arns }),
@@ -160,7 +162,11 @@ function conditionsHold({ effect, conditions }: TrustStatement, values: TrustVal
     const value = values(key);
     return value === UNREADABLE ? undefined : value;
   };
-  return conditions.every((one) => (isUnknown(values(one.key)) ? effect === 'Deny' : one.holds(readable)));
+  return conditions.every((one) =>
+    isUnknown(values(one.key)) || one.variables.some((key) => values(key) === UNKNOWN_VALUE)
+      ? effect === 'Deny'
+      : one.holds(readable),
+  );
 }
 
 function commonValue({ sessionName, values }: TrustRequest, key: string): RequestValue {

@@ -56,7 +56,12 @@ export function roleIdentity(record: RoleRecord, assumedRole: AssumedRole, logge
   const policy = rolePolicies.get(record) ?? boundaryOf('identity', record.policy, arn, logger);
   rolePolicies.set(record, policy);
   const identity = {
-    caller: { accountId: account, arns: [assumedRoleArn(account, assumedRole), arn], actsAsAccount: false },
+    caller: {
+      accountId: account,
+      arns: [assumedRoleArn(account, assumedRole), arn],
+      actsAsAccount: false,
+      ...(assumedRole.ignoredClaims === true && { hasUnknownTags: true as const }),
+    },
     policies: [policy],
     userId: assumedRoleId(assumedRole),
     assumedRole,

@@ -38,7 +38,7 @@ import { assumedRecord, roleIdentity, roleKeyExpiryMs, withSessionPolicy } from 
 export interface SessionTables {
   readonly roles: Pick<RoleTable, 'get' | 'catchUp'>;
   readonly providers: Pick<ProviderTable, 'get'>;
-  readonly revokedSessions: Pick<RevokedSessionTable, 'has' | 'revisionOf' | 'epoch'>;
+  readonly revokedSessions: Pick<RevokedSessionTable, 'has' | 'revisionOf' | 'timeOf' | 'epoch'>;
 }
 
 export interface SessionsOptions {
@@ -64,6 +64,8 @@ interface RoleSessionRequest {
   readonly role: AssumedRole;
   /** Whether the token may name its holder. */
   readonly isFinalized?: boolean;
+  /** For a sign-in: the earliest time at which the provider may have issued the token. */
+  readonly signedInMs?: number | undefined;
 }
 
 export type SessionRequest = {
@@ -140,7 +142,7 @@ export class Sessions {
 
   #deriveRoleKey(key: AccessKeyRecord, role: AssumedRole, record: RoleRecord): Identity {
     const identity = {
-      ...roleIdentity(record, role, this.#options.logger),
+      ...roleIdentity(record, asIssued(role, key.derived?.issuedMs !== undefined), this.#options.logger),
       keyExpiresMs: roleKeyExpiryMs(key, record),
       keyIssuedMs: key.derived?.issuedMs ?? Date.parse(key.created),
     };
@@ -149,7 +151,7 @@ export class Sessions {
   }
 
   #roleClaims(
-    { role, isFinalized }: RoleSessionRequest,
+    { role, isFinalized, signedInMs }: RoleSessionRequest,
     caller: Identity | undefined,
   ): Pick<SessionClaims, 'role' | 'holder'> {
     // A revocation that has arrived since the caller was checked must also end the new session.
@@ -157,6 +159,14 @@ export class Sessions {
     if (inherited !== undefined) return { role, holder: inherited };
     const id = caller === undefined ? holderOfRole(role) : holderOfCaller(caller);
     const revocation = this.#revocationOf(id);
+    if (
+      signedInMs !== undefined &&
+      signedInMs <= (this.#options.tables.revokedSessions.timeOf(id) ?? -Infinity)
+    )
+      throw new S3Error(
+        'InvalidIdentityToken',
+        'The subject was revoked, and the iat claim of the token is not clearly later. Get a new token.',
+      );
     // Only a finalized cluster has the revocation of a holder.
     return isFinalized === true || revocation !== undefined
       ? { role, holder: { id, revocation: revocation ?? 0 } }
@@ -199,8 +209,10 @@ export class Sessions {
 
   #ofRole(session: OpenedSession, role: AssumedRole, record: RoleRecord): MaybePromise<Identity> {
     const { spinifex, logger } = this.#options;
+    const isFinalized = session.claims.holder !== undefined;
     const identity =
-      this.#cached(session, record) ?? this.#remember(session, record, roleIdentity(record, role, logger));
+      this.#cached(session, record) ??
+      this.#remember(session, record, roleIdentity(record, asIssued(role, isFinalized), logger));
     if (spinifex === undefined) return identity;
     // A policy that names the ARN may mean Spinifex's role.
     return whenResolved(spinifex.identityOf(record.account, session.credential.principalArn), (theirs) => {
@@ -240,6 +252,13 @@ export class Sessions {
     this.#derived.set(session, { source, identity });
     return identity;
   }
+}
+
+/** Before the upgrade is finalized, every role ignores a token's tags, and nothing records that it has. */
+function asIssued(role: AssumedRole, wasFinalized: boolean): AssumedRole {
+  return wasFinalized || (role.tags ?? role.sourceIdentity) !== undefined
+    ? role
+    : { ...role, ignoredClaims: true };
 }
 
 function newSessionId(random: Random): string {

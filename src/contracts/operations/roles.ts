@@ -9,6 +9,7 @@ import {
   ROLE_WARNINGS_MAX,
   ROLES_PER_PAGE_MAX,
 } from '../roles.ts';
+import { NAMED_SCHEDULES_MAX } from '../sessions.ts';
 import { flag, integer, list, object, text } from '../shape.ts';
 
 const CHANGE_ERRORS = ['InsufficientStorage', 'InvalidRequest', 'ServiceUnavailable'] as const;
@@ -151,5 +152,10 @@ export const adminRevokeSession = operation('AdminRevokeSession', {
   reply: {
     already_revoked: flag('An earlier request has revoked the session. False for a subject.'),
     revoked_keys: integer(Number.MAX_SAFE_INTEGER, 'For a subject: how many keys it had.').optional(),
+    stopped_schedules: list(
+      NAMED_SCHEDULES_MAX,
+      text([1, 128]),
+      'For a subject: the snapshot schedules of its sessions, as ACCOUNT/NAME; the list may be truncated.',
+    ).optional(),
   },
 });

@@ -1,13 +1,21 @@
 // Handles the admin operations on access keys and KMS keys, and reports the state of Vault.
 
-import { invalidRequest, resultHandlers, type AdminKeys } from '../../s3/service/handler.ts';
+import { assert } from '../../base/core/assert.ts';
+import { identityOf } from '../../s3/service/access/access.ts';
+import { requireNamedByRole } from '../../s3/service/access/operators.ts';
+import {
+  invalidRequest,
+  resultHandlers,
+  type AdminKeys,
+  type ServiceParts,
+} from '../../s3/service/handler.ts';
 import type { Feature, FeatureContext } from '../feature.ts';
 import type { KmsKeys } from '../kms/kms-keys.ts';
 
 /** The keys themselves start earlier (start-keys.ts), because the object store needs them. */
 export function startKeyAdmin({ keys: { adminKeys, keyService, vault } }: FeatureContext) {
   return {
-    handlers: () => keyOperations(adminKeys, keyService),
+    handlers: (parts: ServiceParts) => keyOperations(adminKeys, keyService, parts),
     status: () => {
       if (vault === undefined) return {};
       const { problem } = vault;
@@ -18,15 +26,30 @@ export function startKeyAdmin({ keys: { adminKeys, keyService, vault } }: Featur
   } satisfies Feature;
 }
 
-export const keyOperations = (accessKeys: AdminKeys, kmsKeys: KmsKeys) =>
+export const keyOperations = (accessKeys: AdminKeys, kmsKeys: KmsKeys, parts: ServiceParts) =>
   resultHandlers({
-    AdminCreateKey: (request, { context }) => {
+    AdminCreateKey: async (request, call) => {
+      const { context } = call;
       // Replies to idempotent requests are stored in a stream, and a secret must not be.
       if (context.idempotencyKey !== undefined)
         throw invalidRequest(
           'Creating an access key does not accept an idempotency key. Give the id and secret instead.',
         );
-      return accessKeys.create(request);
+      if (context.sessionToken === undefined) return accessKeys.create(request);
+      await requireNamedByRole(parts, call, 'iam:CreateAccessKey', `arn:aws:iam::${request.account}:user/*`);
+      const session = (await identityOf(parts, context))?.session;
+      assert(session?.role !== undefined && parts.userKeys !== undefined, 'a role has allowed the call');
+      const { id: sessionId, account, issuedMs, role, holder } = session;
+      const expires = parts.userKeys.expiryFor({ sessionId, account, issuedMs, role });
+      const key = await accessKeys.create(request, { expires, holder: holder?.id });
+      try {
+        // A revocation that began during this request may have missed the key.
+        await identityOf(parts, context);
+      } catch (error) {
+        await accessKeys.revoke({ access_key_id: key.access_key_id });
+        throw error;
+      }
+      return key;
     },
     AdminListKeys: (request) => accessKeys.list(request),
     AdminLimitKey: (request) => accessKeys.limit(request),

@@ -1,7 +1,8 @@
 // Revokes one session, or all that a subject or a user holds, together with the keys that they have created.
+// The snapshot schedules of a subject or user stop.
 //
-// Invariant: sessions are revoked before their keys, and a creation checks its session again after it has
-// stored the key. So no key that is being created survives.
+// Invariant: sessions are revoked before their keys and schedules, and a creation checks its session again
+// after it has stored its record. So nothing that is being created survives.
 
 import { subjectHolder, userHolder } from '../../auth/sessions/holders.ts';
 import { keyIdOfArn } from '../../auth/access-keys.ts';
@@ -19,9 +20,11 @@ import {
   type RoleTable,
 } from '../../contracts/roles.ts';
 import type { S3Error } from '../../contracts/s3-errors.ts';
-import { SESSION_ID, SESSION_ID_PREFIX } from '../../contracts/sessions.ts';
+import { NAMED_SCHEDULES_MAX, SESSION_ID, SESSION_ID_PREFIX } from '../../contracts/sessions.ts';
+import type { ScheduleTable } from '../../contracts/snapshot-schedules.ts';
 import type { Logger } from '../../base/platform/log.ts';
 import { invalidRequest } from '../../s3/service/handler.ts';
+import { revokedIfOf } from '../../s3/service/snapshots/schedule-rules.ts';
 
 const IS_SESSION_ID = new RegExp(`^${SESSION_ID}$`);
 
@@ -34,6 +37,7 @@ interface Tables {
   readonly providers: Pick<ProviderTable, 'list' | 'catchUp'>;
   readonly revokedSessions: Pick<RevokedSessionTable, 'add' | 'addHolder'>;
   readonly accessKeys: Parameters<typeof revokeDescendants>[0];
+  readonly schedules: Pick<ScheduleTable, 'viewedAll' | 'change'>;
   readonly members: { readonly isFinalized: boolean };
 }
 
@@ -54,17 +58,35 @@ export class Revocations {
 
   /** After the key `id` was revoked with these records: ends the role sessions of its user. */
   readonly endRoleSessions = async (id: string, revoked: readonly AccessKeyRecord[]): Promise<void> => {
-    const { roles, revokedSessions, members } = this.#tables;
+    const { roles, members } = this.#tables;
     if (!members.isFinalized || roles.list().length === 0) return;
     const users = revoked.flatMap(({ derived }) => {
       if (derived?.role === undefined) return derived?.user ?? [];
       return derived.creators.includes(id) ? (keyIdOfArn(derived.role.assumedBy) ?? []) : [];
     });
-    for (const user of new Set([id, ...users])) {
-      if ((await revokedSessions.addHolder(userHolder(user))) === 'full')
+    await this.#endUsers([id, ...users]);
+  };
+
+  /** Returns the schedules that it has stopped. */
+  async #endUsers(ids: readonly string[]): Promise<readonly string[]> {
+    const holders = [...new Set(ids)].map(userHolder);
+    for (const holder of holders) {
+      if ((await this.#tables.revokedSessions.addHolder(holder, 'user')) === 'full')
         throw tableFull('The key is revoked, but its sessions of roles continue. ');
     }
-  };
+    return this.#stopSchedules(holders);
+  }
+
+  /** They are kept, so that their owner sees them fail, and a replacement continues their retention. */
+  async #stopSchedules(holders: readonly string[]): Promise<readonly string[]> {
+    const { schedules } = this.#tables;
+    const found = schedules.viewedAll().filter((one) => revokedIfOf(holders, one) !== one);
+    for (const { account, name } of found) {
+      await schedules.change(account, name, (before) => revokedIfOf(holders, before));
+      this.#logger.warn('a snapshot schedule was revoked with its creator', { account, schedule: name });
+    }
+    return found.map(({ account, name }) => `${account}/${name}`);
+  }
 
   async #revokeSession(id: string): Promise<Reply> {
     // The message omits the text, which may be a secret that was pasted by mistake.
@@ -90,20 +112,28 @@ export class Revocations {
       );
     }
     const ids = this.#providersOf(identity).map(({ id }) => id);
+    const holders = ids.map((id) => subjectHolder(id, subject));
     const endSessions = async (): Promise<void> => {
-      for (const id of ids)
-        if ((await revokedSessions.addHolder(subjectHolder(id, subject))) === 'full') throw tableFull();
+      for (const holder of holders)
+        if ((await revokedSessions.addHolder(holder, 'subject')) === 'full') throw tableFull();
     };
-    const isOfSubject = ({ derived }: AccessKeyRecord): boolean => {
+    const isOfSubject = ({ derived, holder }: AccessKeyRecord): boolean => {
+      if (holder !== undefined) return holders.includes(holder);
       const creator = derived?.role?.webIdentity;
       return creator?.subject === subject && ids.includes(creator.providerId);
     };
     await endSessions();
-    const count = await this.#revokeKeys({ subject }, (keys) => keys.filter(isOfSubject));
+    const keys = await this.#revokeKeys({ subject }, (all) => all.filter(isOfSubject));
     // One of its keys may have assumed a role in the meantime.
     await endSessions();
+    const users = keys.filter(({ derived }) => derived === undefined).map(({ id }) => id);
+    const stopped = [...(await this.#stopSchedules(holders)), ...(await this.#endUsers(users))];
     this.#logger.warn('the sessions of a subject were revoked', { provider, subject });
-    return { already_revoked: false, revoked_keys: count };
+    return {
+      already_revoked: false,
+      revoked_keys: keys.length,
+      stopped_schedules: stopped.slice(0, NAMED_SCHEDULES_MAX),
+    };
   }
 
   #providersOf({ provider, account }: WebIdentity): readonly ProviderRecord[] {
@@ -120,17 +150,17 @@ export class Revocations {
   async #revokeKeys(
     fields: Readonly<Record<string, string>>,
     select: (keys: readonly AccessKeyRecord[]) => readonly AccessKeyRecord[],
-  ): Promise<number> {
+  ): Promise<readonly AccessKeyRecord[]> {
     const { accessKeys } = this.#tables;
     const revoked = await revokeDescendants(accessKeys, () => select(accessKeys.list()));
     for (const { id, account } of revoked)
       this.#logger.warn('an access key was revoked with its creator', { id, account, ...fields });
-    return revoked.length;
+    return revoked;
   }
 }
 
 function tableFull(effect = ''): S3Error {
   return invalidRequest(
-    `${effect}There were ${REVOKED_SESSIONS_MAX} revocations in the last two days, which is the limit. Use role revoke-sessions.`,
+    `${effect}The cluster keeps ${REVOKED_SESSIONS_MAX} revocations, which is the limit. Use role revoke-sessions.`,
   );
 }

@@ -14,7 +14,7 @@ interface RolesPlan {
   readonly config: Config;
   readonly metadata: Pick<
     MetadataPlane,
-    'roles' | 'providers' | 'revokedSessions' | 'accessKeys' | 'members'
+    'roles' | 'providers' | 'revokedSessions' | 'accessKeys' | 'schedules' | 'members'
   >;
   readonly identities: Pick<Identities, 'accounts' | 'identities'>;
 }

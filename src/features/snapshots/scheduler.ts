@@ -7,7 +7,7 @@
 //   2. A run has the permissions that the schedule's creator has at that time.
 //   3. A refusal is recorded in the schedule and ends the run of that interval. Any other failure is retried.
 
-import { isS3Error, type S3Error } from '../../contracts/s3-errors.ts';
+import { isS3Error, S3Error } from '../../contracts/s3-errors.ts';
 import type { ScheduleRecord, ScheduleRun } from '../../contracts/snapshot-schedules.ts';
 import type { SnapshotBucket } from '../../contracts/snapshots.ts';
 import { s3ErrorOf } from '../../contracts/s3-error-of.ts';
@@ -121,6 +121,14 @@ export class SnapshotScheduler {
 
   async #run(schedule: ScheduleRecord): Promise<void> {
     if (!this.#isDue(schedule)) return;
+    if (this.#current(schedule)?.creator?.revoked === true) {
+      const problem = new S3Error(
+        'AccessDenied',
+        'The creator of the schedule was revoked. Create it again.',
+      );
+      await this.#record(schedule, runOf({ at: new Date(this.#parts.nowMs()).toISOString(), problem }), true);
+      throw problem;
+    }
     const caller = await this.#callerOf(schedule);
     const taken = await this.#take(schedule, caller);
     // Of several nodes that were refused, only the one that records the run applies the retention.
@@ -190,10 +198,9 @@ export class SnapshotScheduler {
 
   async #callerOf({ account, name, creator }: ScheduleRecord): Promise<SnapshotCaller> {
     if (creator === undefined) return operatorCaller(account);
-    const { role, ...caller } = creator;
-    const session =
-      role &&
-      (await this.#parts.sessions?.issueSession({ account, role, durationSeconds: RUN_SESSION_SECONDS }));
+    const { role, holder, ...caller } = creator;
+    const request = { account, durationSeconds: RUN_SESSION_SECONDS, isFinalized: holder !== undefined };
+    const session = role && (await this.#parts.sessions?.issueSession({ ...request, role }));
     const token = session && { sessionToken: session.credential.sessionToken };
     const successor = this.#parts.userKeys?.successorOf(account, caller.principalArn ?? '');
     const rotated = successor !== undefined && { principalArn: successor };

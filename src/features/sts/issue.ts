@@ -39,6 +39,7 @@ import { isAuthenticated } from '../../s3/service/access/bus-callers.ts';
 import { accessKeyIdOf } from '../../s3/service/access/current-view.ts';
 import { requestValuesOf } from '../../s3/service/access/request-values.ts';
 import type { ServiceParts } from '../../s3/service/handler.ts';
+import { CLOCK_TOLERANCE_SECONDS } from '../oidc/token-verifier.ts';
 import { actionsFor, attributesOf, attributesOfToken, withAttributes } from './session-attributes.ts';
 import { DenialReason } from './session-audit.ts';
 import { federationPolicyOf, sessionPolicyOf } from './session-policy.ts';
@@ -111,10 +112,19 @@ export async function assumeRole(
       sessionName,
       assumedBy: principalArn,
       ...attributes,
+      ...inheritedClaims(sts, identity),
       ...(identity.session !== undefined && { assumedBySession: identity.session.id }),
       ...(policy !== undefined && { policy }),
     },
   );
+}
+
+/** The claims that the caller's role ignored may have been transitive. */
+function inheritedClaims(
+  { isFinalized }: StsParts,
+  { caller }: Identity,
+): Pick<AssumedRole, 'ignoredClaims'> {
+  return caller.hasUnknownTags === true && isFinalized() ? { ignoredClaims: true } : {};
 }
 
 function refuseAttributes(request: Readonly<RequestOf<'AssumeRole'>>): void {
@@ -124,7 +134,8 @@ function refuseAttributes(request: Readonly<RequestOf<'AssumeRole'>>): void {
 
 /**
  * `identity` is the content of a verified token. Unlike at AWS, a role whose policies do not use tags
- * or a source identity ignores those claims, so that one token serves roles of both kinds.
+ * or a source identity ignores those claims, so that one token serves roles of both kinds. Other policies
+ * then treat the session's tags as unknown.
  */
 export async function assumeRoleAsWebIdentity(
   parts: Parts,
@@ -156,7 +167,7 @@ export async function assumeRoleAsWebIdentity(
   return roleSession(
     sts,
     role,
-    { durationSeconds },
+    { durationSeconds, signedInMs: earliestIssueMs(identity) },
     {
       sessionName,
       webIdentity,
@@ -165,6 +176,10 @@ export async function assumeRoleAsWebIdentity(
       ...(policy !== undefined && { policy }),
     },
   );
+}
+
+function earliestIssueMs({ claims: { iat } }: WebIdentity): number {
+  return typeof iat === 'number' ? (iat - CLOCK_TOLERANCE_SECONDS) * 1000 : 0;
 }
 
 /** A session with the rights of the caller's access key. As at AWS, it needs no permission. */
@@ -256,15 +271,15 @@ async function ownCaller(parts: Parts, call: OperationCall): Promise<OwnCaller> 
 function roleSession(
   { sessions, isFinalized }: StsParts,
   { account, name, id, generation, maxSessionSeconds }: RoleRecord,
-  { durationSeconds, caller }: Pick<SessionRequest, 'durationSeconds' | 'caller'>,
+  request: Pick<SessionRequest, 'durationSeconds' | 'caller'> & { readonly signedInMs?: number },
   session: Omit<AssumedRole, 'name' | 'id' | 'generation'>,
 ): Promise<OpenedSession> {
-  if (durationSeconds > maxSessionSeconds)
+  if (request.durationSeconds > maxSessionSeconds)
     throw invalid(
       `The requested DurationSeconds exceeds the MaxSessionDuration set for this role: ${maxSessionSeconds}.`,
     );
   const role = { name, id, generation, ...session };
-  return sessions.issueSession({ account, durationSeconds, caller, role, isFinalized: isFinalized() });
+  return sessions.issueSession({ ...request, account, role, isFinalized: isFinalized() });
 }
 
 function sessionNameOf(caller: string): string {

@@ -74,7 +74,7 @@ function tagsOf({ Tags: tags = [], TransitiveTagKeys: transitiveKeys = [] }: Rea
   }));
 }
 
-/** Reads AWS's claims, nested or flattened, for each action that `isUsed`. It ignores the other claims. */
+/** Reads AWS's claims, nested or flattened, for each action that `isUsed`. It only notes the other claims. */
 export function attributesOfToken(
   { claims }: WebIdentity,
   isUsed: (action: string) => boolean,
@@ -86,8 +86,13 @@ export function attributesOfToken(
     ...(isUsed(TAG_SESSION) && claimedTags(claims)),
     ...(source !== undefined && { SourceIdentity: source }),
   };
+  const ignoresClaims = Object.keys(claims).some((name) =>
+    name === SOURCE_IDENTITY_CLAIM
+      ? source === undefined
+      : name.startsWith(TAGS_CLAIM) && !isUsed(TAG_SESSION),
+  );
   try {
-    return attributesOf(asked);
+    return { ...attributesOf(asked), ...(ignoresClaims && { ignoredClaims: true }) };
   } catch (error) {
     throw isS3Error(error) && error.code === 'ValidationError' ? invalidToken(error.message) : error;
   }

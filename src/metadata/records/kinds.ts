@@ -85,7 +85,7 @@ export const KEY_USES = recordKind({
 export const REVOCATIONS = recordKind({
   what: 'revocation',
   prefix: 'revoked.',
-  fields: fields({ hour: count }, {}),
+  fields: fields({ hour: count }, { atMs: count }),
   inBackups: false,
   onDamage: 'drop',
 });

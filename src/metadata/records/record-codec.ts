@@ -206,6 +206,7 @@ const accessKey = fields(
     policy: text,
     status: oneOf('inactive', 'deleted'),
     derived: keyDerivationFields,
+    holder: text,
     iam: iamIdentityFields,
   },
 );

@@ -9,6 +9,7 @@
 import {
   REVOKED_SESSIONS_MAX,
   SESSION_SECONDS_MAX,
+  type RevocationRecord,
   type RevokedSessionTable,
 } from '../../contracts/roles.ts';
 import type { Clock } from '../../base/platform/clock.ts';
@@ -23,6 +24,8 @@ const HOUR_MS = 3_600_000;
 /** Allows for an hour that had already begun, and for an issuing node whose clock was hours ahead. */
 const MARGIN_HOURS = 12;
 const KEPT_HOURS = SESSION_SECONDS_MAX / 3_600 + MARGIN_HOURS;
+/** A subject's tokens must have expired too. Those of Kubernetes can last a year. */
+const SUBJECT_KEPT_HOURS = 366 * 24;
 const POLL_MS = 300_000;
 
 export interface RevokedSessionsParts extends TableParts {
@@ -48,6 +51,12 @@ export class RevokedSessions implements RevokedSessionTable {
     return this.#parts.view.decoded.sessions.revocations.get(id)?.revision ?? Number.MAX_SAFE_INTEGER;
   }
 
+  timeOf(id: string): number | undefined {
+    if (!this.has(id)) return undefined;
+    const found = this.#parts.view.decoded.sessions.revocations.get(id);
+    return found === undefined ? Infinity : found.record.atMs;
+  }
+
   epoch(): string {
     return this.#parts.view.decoded.sessions.epoch;
   }
@@ -58,22 +67,24 @@ export class RevokedSessions implements RevokedSessionTable {
 
   async add(accessKeyId: string): Promise<'added' | 'present' | 'full'> {
     const hour = await this.#hour();
-    return this.has(accessKeyId) ? 'present' : this.#write(accessKeyId, hour);
+    return this.has(accessKeyId) ? 'present' : this.#write(accessKeyId, { v: 1, hour });
   }
 
-  async addHolder(id: string): Promise<'added' | 'full'> {
-    return this.#write(id, await this.#hour());
+  async addHolder(id: string, kind: 'subject' | 'user'): Promise<'added' | 'full'> {
+    const hour = await this.#hour();
+    const time = kind === 'subject' && { atMs: Math.floor(this.#parts.clock.nowMs()) };
+    return this.#write(id, { v: 1, hour, ...time });
   }
 
   async #hour(): Promise<number> {
     return decoded(await this.#parts.read(REVOCATION_CLOCK_SUBJECT), REVOCATIONS.decode)?.record.hour ?? 0;
   }
 
-  async #write(id: string, hour: number): Promise<'added' | 'full'> {
+  async #write(id: string, record: RevocationRecord): Promise<'added' | 'full'> {
     if (!this.has(id) && this.#parts.view.decoded.sessions.revokedCount >= REVOKED_SESSIONS_MAX)
       return 'full';
     const subject = REVOCATIONS.subject(id);
-    await commitAndAwaitView(this.#parts, { subject, record: encodeRecord({ v: 1, hour }), expected: 'any' });
+    await commitAndAwaitView(this.#parts, { subject, record: encodeRecord(record), expected: 'any' });
     return 'added';
   }
 
@@ -101,7 +112,8 @@ export class RevokedSessions implements RevokedSessionTable {
     if (now === undefined) return;
     for (const id of revocations.records().keys()) {
       const found = revocations.get(id);
-      if (found === undefined || now - found.record.hour <= KEPT_HOURS) continue;
+      const keptHours = found?.record.atMs === undefined ? KEPT_HOURS : SUBJECT_KEPT_HOURS;
+      if (found === undefined || now - found.record.hour <= keptHours) continue;
       const expected = { revision: found.revision };
       await log.commit({ subject: REVOCATIONS.subject(id), record: undefined, expected });
     }

@@ -26,7 +26,11 @@ type AdminAnswer<Name extends OperationName> = (request: RequestOf<Name>) => Pro
 export type AdminAnswers<Names extends OperationName> = { readonly [Name in Names]: AdminAnswer<Name> };
 
 export interface AdminKeys {
-  readonly create: AdminAnswer<'AdminCreateKey'>;
+  /** `session` is the latest expiry and the holder for a key that a session creates. */
+  readonly create: (
+    request: RequestOf<'AdminCreateKey'>,
+    session?: { readonly expires: string; readonly holder: string | undefined },
+  ) => Promise<ReplyOf<'AdminCreateKey'>>;
   readonly list: AdminAnswer<'AdminListKeys'>;
   readonly limit: AdminAnswer<'AdminLimitKey'>;
   readonly revoke: AdminAnswer<'AdminRevokeKey'>;

@@ -40,6 +40,8 @@ export interface UserKeyStore {
    * `AccessDenied` for a caller that cannot have keys here.
    */
   keysOf(caller: KeyCaller, other?: AccessKeyRecord): KeysOfUser;
+  /** When a key that the session of a role creates now expires. Throws like `keysOf`. */
+  expiryFor(caller: KeyCaller): string;
   /** For the ARN of a key that no longer works: that of a key which replaced it in a rotation, if any. */
   successorOf(account: string, principalArn: string): string | undefined;
   /** Throws `PolicyProblem` if a policy names a key that a tenant created: only its user is a principal. */

@@ -192,7 +192,10 @@ test('a person gets nothing permanent, and one command ends what the person hold
   const { text } = await cluster.predastore('session', 'revoke-subject', 'ann', '--provider', issuer);
   expect(text).toContain('revoked keys: 1');
   expect(await Promise.all(held.map(reads))).toEqual(['AccessDenied', 'AccessDenied', 'InvalidAccessKeyId']);
-  expect(await reads(credentialsOf((await signIn()).Credentials))).toBe('OK');
+  const now = Math.floor(Date.now() / 1000);
+  for (const claims of [{ iat: now - 5 }, {}])
+    expect(await outcome(signIn(claims))).toBe('InvalidIdentityTokenException');
+  expect(await reads(credentialsOf((await signIn({ iat: now + 60 })).Credentials))).toBe('OK');
 });
 
 test('the sessions of an expiring key end with it, and its federated user obtains nothing', async () => {

@@ -8,6 +8,7 @@ import {
   ask,
   attempt,
   cluster,
+  contextOf,
   create,
   firstKey,
   lagging,
@@ -22,6 +23,10 @@ import {
   stored,
   story,
 } from './key-bench.ts';
+
+const { subjectHolder } = await import('../../../src/auth/sessions/holders.ts');
+const { keyOperations } = await import('../../../src/features/keys/operations.ts');
+const { requireValidSessions } = await import('../../../src/s3/service/access/session-guard.ts');
 
 describe('a session of a role', () => {
   const changeRole = (fields) =>
@@ -197,6 +202,89 @@ describe('a session of a role', () => {
       expect(await outcomes(later)).toEqual(['AccessDenied']);
     },
   );
+
+  story('stops its snapshot schedules with its subject, and leaves those of other subjects', async () => {
+    const role = { name: 'staff', id: 'role-1', generation: 0, sessionName: 'same' };
+    const web = (subject) => ({ provider: 'id.test', providerId: 'p', subject, audience: 'a' });
+    const creators = {
+      chained: { role, holder: subjectHolder('p', 'alice') },
+      early: { role: { ...role, webIdentity: web('alice') } },
+      other: { role: { ...role, webIdentity: web('bob') } },
+    };
+    const { schedules } = node.metadata;
+    const common = { v: 1, account, changed: '', intervalSeconds: 60, after: 0 };
+    for (const [name, creator] of Object.entries(creators))
+      await schedules.change(account, name, () => ({ ...common, name, creator }));
+    const { stopped_schedules: stopped } = await revokeSubject('alice');
+    expect(stopped.sort()).toEqual([`${account}/chained`, `${account}/early`]);
+    expect(Object.keys(creators).map((name) => schedules.viewed(account, name).creator.revoked)).toEqual([
+      true,
+      true,
+      undefined,
+    ]);
+  });
+
+  describe('that uses the admin API', () => {
+    const admin = () => {
+      const webIdentity = { provider: 'id.test', providerId: 'p', subject: 'alice', audience: 'a' };
+      return sessionOf({ webIdentity }, { isFinalized: true });
+    };
+    const createKey = async (session, request = {}) => {
+      const handlers = keyOperations(node.admin, undefined, node.parts);
+      const call = {
+        operation: 'AdminCreateKey',
+        parameters: { account, ...request },
+        context: contextOf(session),
+      };
+      return (await handlers.AdminCreateKey(call)).result;
+    };
+
+    story('creates keys that expire, obtain no keys, and end with its subject', async () => {
+      await changeRole({ maxKeySeconds: 3_600 });
+      const key = await createKey(await admin(), { expires: '2999-01-01T00:00:00Z' });
+      const id = key.access_key_id;
+      expect(Date.parse(key.expires) - node.parts.nowMs()).toBeLessThanOrEqual(3_600_000);
+      const session = await chainedBy(id);
+      const attempts = [create(id), create(session), createKey(session)].map(outcome);
+      expect(await Promise.all(attempts)).toEqual(['AccessDenied', 'AccessDenied', 'AccessDenied']);
+      expect([await reads(id), await reads(session)]).toEqual(['OK', 'OK']);
+      await revokeSubject('alice');
+      expect([await reads(id), await reads(session)]).toEqual(['AccessDenied', 'AccessDenied']);
+    });
+
+    story("creates no operator's key, and none unless its role names the action", async () => {
+      await expect(createKey(await admin(), { account: '000000000000' })).rejects.toThrow(
+        'has the admin API',
+      );
+      const own = `arn:aws:iam::${account}:user/staff/\${aws:username}`;
+      await changeRole({ policy: policyOf(allow(['*', 'predastore:Admin']), allow('iam:*', own)) });
+      await expect(createKey(await admin())).rejects.toThrow('names iam:CreateAccessKey');
+    });
+
+    story('changes keys, roles and providers only if its role names predastore:GrantAccess', async () => {
+      const names = [
+        'AdminLimitKey',
+        'AdminCreateRole',
+        'AdminSetRole',
+        'AdminAddOidcProvider',
+        'AdminSetOidcProvider',
+        'AdminCreateJoinToken',
+      ];
+      const table = requireValidSessions(
+        node.parts,
+        Object.fromEntries(names.map((name) => [name, async () => ({})])),
+      );
+      const context = contextOf(await admin());
+      for (const [action, expected] of [
+        ['predastore:Admin', 'AccessDenied'],
+        ['predastore:GrantAccess', 'OK'],
+      ]) {
+        await changeRole({ policy: policyOf(allow(['*', action])) });
+        for (const operation of names)
+          expect(await outcome(table[operation]({ operation, context }))).toBe(expected);
+      }
+    });
+  });
 
   story('continues if its subject is revoked before finalize or at an unknown provider', async () => {
     const alice = await person('alice');

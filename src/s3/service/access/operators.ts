@@ -5,7 +5,8 @@
 // allow the action, sessions of access keys, and every request through a VPC endpoint. The policy of a role
 // must name the action: `*` does not include it.
 
-import type { CallContext } from '../../../net/bus/rpc/operation.ts';
+import { S3Error } from '../../../contracts/s3-errors.ts';
+import type { CallContext, OperationCall } from '../../../net/bus/rpc/operation.ts';
 import type { Identity } from '../../../auth/identity.ts';
 import { ADMIN_ACTION, OPERATOR_ACCOUNT } from '../../../auth/operator-keys.ts';
 import { evaluate } from '../../../auth/policy/document.ts';
@@ -43,13 +44,38 @@ export async function isOperator(
   if (context.origin?.endpoint !== undefined) return false;
   const identity = await identityOf(parts, context);
   if (identity === undefined || isExcluded(identity)) return false;
+  if (identity.caller.accountId !== OPERATOR_ACCOUNT && !isOfEveryAccount(parts, context)) return false;
+  return allows(parts, { context, operation }, identity, { action: ADMIN_ACTION, resource: WHOLE_STORE });
+}
+
+/** For what an operator's session may do only if its role names a further action. */
+export async function requireNamedByRole(
+  parts: OperatorParts,
+  call: OperationCall,
+  action: string,
+  resource = WHOLE_STORE,
+): Promise<void> {
+  const identity = await identityOf(parts, call.context);
+  const wanted = { action: action.toLowerCase(), resource };
+  if (identity?.assumedRole !== undefined && allows(parts, call, identity, wanted)) return;
+  throw new S3Error(
+    'AccessDenied',
+    `A session can call ${call.operation} only if the policy of its role names ${action} on ${resource}.`,
+  );
+}
+
+function allows(
+  parts: OperatorParts,
+  { context, operation }: Pick<OperationCall, 'context' | 'operation'>,
+  identity: Identity,
+  wanted: { readonly action: string; readonly resource: string },
+): boolean {
   const { caller, policies } = identity;
-  if (caller.accountId !== OPERATOR_ACCOUNT && !isOfEveryAccount(parts, context)) return false;
   if (policies === undefined) return true;
   const { region, nowMs } = parts;
   const nothing = { request: {}, bucket: undefined, object: undefined };
   const values = requestValuesOf({ context, operation, identity, ...nothing, region, nowMs: nowMs() });
-  const question = { action: ADMIN_ACTION, resource: WHOLE_STORE, caller, values };
+  const question = { ...wanted, caller, values };
   if (identity.assumedRole !== undefined && !isNamedByRole(policies, question)) return false;
   const verdicts = policies.map((policy) => evaluate(policy, question));
   return verdicts.includes('allow') && !verdicts.includes('deny');

@@ -1,5 +1,6 @@
 // Decides when a schedule is due and which of its snapshots have expired. The functions are pure.
 
+import { holderOfRole } from '../../../auth/sessions/holders.ts';
 import type { ScheduleRecord, ScheduleRun } from '../../../contracts/snapshot-schedules.ts';
 import type { SnapshotBucket, SnapshotRecord } from '../../../contracts/snapshots.ts';
 import { isLocked } from './locks.ts';
@@ -91,4 +92,15 @@ function lastOfEachBucket(
     }
   }
   return last;
+}
+
+/** Marks a schedule as revoked if a session of one of these holders created it. Returns others unchanged. */
+export function revokedIfOf(
+  holders: readonly (string | undefined)[],
+  schedule: ScheduleRecord | undefined,
+): ScheduleRecord | undefined {
+  const creator = schedule?.creator;
+  if (schedule === undefined || creator?.role === undefined) return schedule;
+  const isTheirs = holders.includes(creator.holder ?? holderOfRole(creator.role));
+  return isTheirs ? { ...schedule, creator: { ...creator, revoked: true } } : schedule;
 }

@@ -22,7 +22,7 @@ import { definedFields, invalidRequest, type ServiceParts } from '../handler.ts'
 import { decodeToken, encodeToken } from '../listing/listing.ts';
 import { controls, requireOnAll, type SnapshotCaller } from './caller.ts';
 import { lockDaysOf, lockLimitMessage } from './locks.ts';
-import { isOverdue, lastRunOf } from './schedule-rules.ts';
+import { isOverdue, lastRunOf, revokedIfOf } from './schedule-rules.ts';
 import { namesIn, resolveScope } from './scope.ts';
 import { snapshotPartsOf } from './snapshot-parts.ts';
 
@@ -66,6 +66,15 @@ export async function putSchedule(
       lastRun: before?.lastRun?.snapshot === undefined ? undefined : before.lastRun,
     });
   });
+  if (caller.call !== undefined && creator?.holder !== undefined) {
+    try {
+      // A revocation that began during this request may have missed the schedule.
+      await identityOf(parts, caller.call.context);
+    } catch (error) {
+      await schedules.change(caller.account, request.Name, (now) => revokedIfOf([creator.holder], now));
+      throw error;
+    }
+  }
   return {};
 }
 
@@ -128,6 +137,7 @@ async function creatorOf(
   return definedFields<ScheduleCreator>({
     principalArn: context.principalArn,
     role: session?.role,
+    holder: session?.holder?.id,
     origin: context.origin,
   });
 }

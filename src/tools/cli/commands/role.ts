@@ -56,7 +56,12 @@ function revokeSubject(input: Input<'session'>): Promise<number> {
     const reply = await calls.askAny('AdminRevokeSession', { web_identity: identity });
     report(flags, reply, [
       `${subject}  all sessions are revoked; revoked keys: ${reply.revoked_keys ?? 0}`,
-      'The subject can sign in again while the provider issues its tokens and a role trusts it.',
+      ...(reply.stopped_schedules ?? []).map(
+        (name) => `snapshot schedule ${name}  fails until it is replaced`,
+      ),
+      'The subject can sign in again if the provider issues a new token and a role trusts it.',
+      'Bucket settings belong to their account and stay: review the policies, ACLs, webhook targets, and the',
+      'replication, lifecycle and logging rules that it could change. So do its changes as an operator.',
     ]);
     return EXIT.ok;
   });

@@ -52,7 +52,7 @@ export const SESSION = {
     revoke: { args: 'ACCESS_KEY_ID', summary: 'end one session on every node at once' },
     'revoke-subject': {
       args: 'SUBJECT',
-      summary: 'end all sessions and keys of the sub claim of an OIDC provider, in every role',
+      summary: 'end all sessions, keys and snapshot schedules of an OIDC sub claim, in every role',
       options: {
         '--provider ISSUER': 'the issuer or ARN of the provider',
         '--account DIGITS': 'only in this account; default: every account with that provider',
@@ -62,6 +62,6 @@ export const SESSION = {
   options: JSON_OPTION,
   details: `Sessions are not stored, so there is no list, and any well-formed id is accepted. Sessions that the
 revoked one has obtained from other roles continue until its own expiry; revoke-subject ends those too.
-A subject can sign in again, so first remove it at the provider or from the trust policies.`,
+A subject can sign in with a new token, so first remove it at the provider or from the trust policies.`,
   load: async () => (await import('../commands/role.ts')).session,
 } as const;

@@ -8,6 +8,8 @@ import { isOperatorNote } from '../../../../src/metadata/subjects.ts';
 import { DAY_MS } from '../../../../src/base/platform/clock.ts';
 import { assume, changeRole, putRole } from '../../../support/session-fixtures.ts';
 import { allowing, outcomeOf, SnapshotService, START_MS } from '../../../support/snapshot-service.ts';
+import { silentLogger } from '../../../../src/base/platform/log.ts';
+import { Revocations } from '../../../../src/features/roles/revocations.ts';
 import { SCHEDULES } from '../../../../src/metadata/records/kinds.ts';
 
 jest.setTimeout(60_000);
@@ -63,6 +65,31 @@ test('the schedule of a session outlasts it, and ends with all sessions of its r
   await service.tick(HOUR_MS);
   expect(await hours()).toEqual([0, 1]);
   expect(await listed()).toMatchObject({ ErrorCode: 'AccessDenied' });
+});
+
+test.each(['after', 'during'])('a schedule fails if its holder is revoked %s its creation', async (when) => {
+  const [{ plane, sessions }] = service.nodes;
+  const { account } = tenant;
+  const { name, id, generation } = await putRole(plane, account, allowing('s3:*'));
+  // The holder of a chained session does not follow from its role.
+  const role = { name, id, generation, sessionName: 'chained', assumedBy: 'another role' };
+  const request = { account, role, durationSeconds: 900, caller: { userId: when }, isFinalized: true };
+  const { principalArn, sessionToken } = (await sessions.issueSession(request)).credential;
+  const revocations = new Revocations({ ...plane, members: { isFinalized: true } }, silentLogger);
+  const revoke = () => revocations.endRoleSessions(when, []);
+  const change = plane.schedules.change.bind(plane.schedules);
+  if (when === 'during')
+    jest
+      .spyOn(plane.schedules, 'change')
+      .mockImplementationOnce((...call) => revoke().then(() => change(...call)));
+  const created = put({ KeepCount: 10 }, service.caller({ account, principalArn, sessionToken }));
+  expect(await outcomeOf(created)).toBe(when === 'after' ? 'ok' : 'AccessDenied');
+  if (when === 'after') await revoke();
+  await run(1);
+  expect([await hours(), (await listed()).ErrorMessage]).toEqual([[], expect.stringContaining('revoked')]);
+  await put({ KeepCount: 10 });
+  await run(0);
+  expect(await hours()).toEqual([1]);
 });
 
 test("the operator's limit applies to the locks of tenants, also to those of existing schedules", async () => {

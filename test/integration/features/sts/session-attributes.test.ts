@@ -189,6 +189,20 @@ describe('AssumeRoleWithWebIdentity', () => {
     expect([reply.SourceIdentity, await read(reply)]).toEqual([undefined, DENIED]);
   });
 
+  test('a Deny on a tag applies to a session whose role ignored the tags, and to its chain', async () => {
+    await setBucketPolicy({ Effect: 'Deny', Principal: '*', ...IS_BLUE });
+    const [ignored, untagged] = [await exchange(PLAIN, NESTED, {}), await exchange(PLAIN, {}, {})];
+    const chained = (reply) => assume(bench.roles.add(OWN_ACCOUNT), {}, keysOf(reply));
+    expect([await read(ignored), await read(chained(ignored))]).toEqual([DENIED, DENIED]);
+    expect([await read(untagged), await read(chained(untagged))]).toEqual(['ok', 'ok']);
+    const unlessBlue = () =>
+      bench.roles.add({ ...OWN_ACCOUNT, ...when('aws:PrincipalTag/team', 'blue', 'StringNotEquals') });
+    const outcomes = [ignored, untagged].map((reply) => outcomeOf(assume(unlessBlue(), {}, keysOf(reply))));
+    expect(await Promise.all(outcomes)).toEqual([DENIED, 'ok']);
+    bench.hooks.isFinalized = false;
+    expect(await read(exchange(PLAIN, NESTED, {}))).toBe(DENIED);
+  });
+
   test('a role with a condition on tags needs sts:TagSession', async () => {
     const trusted = { ...PLAIN, ...when('aws:RequestTag/Team', 'red', 'StringNotEquals') };
     const refusal = 'Not authorized to perform sts:TagSession';

@@ -57,6 +57,15 @@ test('nodes with wrong clocks that restart often remove a revocation after its t
   expect(sequence).toBe(last);
 });
 
+test("the revocation of a subject outlasts a user's, because its tokens may", async () => {
+  const table = new RevokedSessions(parts);
+  await table.addHolder('ann', 'subject');
+  await table.addHolder('key', 'user');
+  const atMs = clock.nowMs();
+  await runFor(72);
+  expect([table.timeOf('ann'), table.has('key')]).toEqual([atMs, false]);
+});
+
 test('a revocation that cannot be read still revokes', async () => {
   await parts.log.commit({ subject: REVOCATIONS.subject('id'), record: Buffer.from('{'), expected: 'any' });
   expect(new RevokedSessions(parts).has('id')).toBe(true);
