@@ -38,7 +38,7 @@ test('an object that was deleted elsewhere is not found through a leader that wa
   expect((await theirs.send({ method: 'HEAD', path })).status).toBe(404);
 }, 180_000);
 
-test('links that fail one after the other never bring back what was replaced', async () => {
+test('successive link failures never bring back a replaced object', async () => {
   const cutOff = await cluster.leader();
   const [second, third] = cluster.nodes.filter((node) => node !== cutOff);
   const [theirs, ours] = [cluster.wire(cutOff, 30_000), cluster.wire(second, 30_000)];

@@ -68,7 +68,7 @@ test('the key that it names opens the view and no shard, and no other key opens 
   }
 }, 60_000);
 
-test('the key of a member that was removed is a guest like any other', () => {
+test('the key of a removed member has only guest access', () => {
   const lines = new ShardViewTransport(cluster.config, { clock: systemClock });
   const served = [];
   const handle = lines.before((_, peer) => served.push(peer));

@@ -78,7 +78,7 @@ async function expectSmallRequestsServed(): Promise<void> {
   expect(await cluster.ask<ReplyOf<'AdminStatus'>>(1, 'AdminStatus')).toMatchObject({ state: 'Leader' });
 }
 
-test('uploads that stand still block no other request, and finish when they go on', async () => {
+test('stalled uploads block no other request, and finish when they resume', async () => {
   const body = randomBytes(BODY_BYTES);
   let letGo = (): void => undefined;
   const halfway = new Promise<void>((resolve) => (letGo = resolve));
@@ -98,7 +98,7 @@ test('uploads that stand still block no other request, and finish when they go o
   expect(last.body.equals(body)).toBe(true);
 }, 120_000);
 
-test('downloads beyond the memory budget get SlowDown, and the admitted ones hold little', async () => {
+test('downloads beyond the memory budget get SlowDown, and the admitted ones use little memory', async () => {
   const before = await cluster.residentBytes(1);
   const readers: IncomingMessage[] = [];
   // In batches, because a burst puts a slow machine under event-loop pressure, which refuses every request.

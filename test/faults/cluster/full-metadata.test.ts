@@ -59,7 +59,7 @@ async function put(): Promise<WireReply & { readonly key: string }> {
   return { ...(await send({ method: 'PUT', path: `/full/${key}`, headers, body: Buffer.from(key) })), key };
 }
 
-test('at the limit of the metadata new objects get 507, the rest goes on, and truncation makes room', async () => {
+test('at the metadata limit new objects get 507, other requests succeed, and truncation frees space', async () => {
   expect((await send({ method: 'PUT', path: '/full' })).status).toBe(200);
   expect(await cluster.probe(1, '/-/readyz')).toBe('ready\n');
   // Truncation would make room. It needs a majority of the members: with an absent fourth one, two are too few.

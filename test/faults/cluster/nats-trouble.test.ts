@@ -71,7 +71,7 @@ async function leader(): Promise<number> {
   return Number(/-(\d+)$/.exec(state?.leader ?? '')?.[1]);
 }
 
-test('the server that leads the metadata is killed: requests wait or are 503, none is answered wrongly', async () => {
+test('when the metadata leader is killed, requests wait or get 503, and none gets a wrong answer', async () => {
   const acknowledged: string[] = [];
   const outcomes: Outcome[] = [];
   let isOver = false;
@@ -101,7 +101,7 @@ test('the server that leads the metadata is killed: requests wait or are 503, no
   }
 }, 120_000);
 
-test('two of three servers are frozen: every request is 503 in bounded time, none is "not found"; then all is back', async () => {
+test('with two of three servers frozen, requests get 503 in bounded time, never "not found", and then recover', async () => {
   for (const node of [2, 3]) await cluster.pause(node);
   const asked = [get('known'), get('absent'), put('late'), () => store.listObjectsV2({ Bucket: 'trouble' })];
   const outcomes = await Promise.all(asked.map(outcomeOf));

@@ -115,7 +115,7 @@ test('after a deletion is acknowledged, a node that is cut off does not serve th
   expect([404, 503]).toContain(answer.status);
 }, 120_000);
 
-test('nor after a third node has listed the bucket without it, before the acknowledgement', async () => {
+test('a node that is cut off does not serve an object whose unacknowledged deletion a third node has listed', async () => {
   const path = '/leased/listed';
   const body = Buffer.from('<Delete><Object><Key>listed</Key></Object></Delete>');
   const headers = { 'content-md5': md5(body).toString('base64') };

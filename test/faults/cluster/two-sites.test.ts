@@ -178,7 +178,7 @@ async function kill(cluster, node) {
   await cluster.restart(node);
 }
 
-test('large bodies go on where they were when lines drop and machines die at either end', async () => {
+test('large transfers resume when links drop and machines die at either site', async () => {
   for (const way of [line, lineBack]) way.shape(THIN);
   const whole = randomBytes(40 * MIB);
   const back = randomBytes(12 * MIB);
@@ -259,7 +259,7 @@ async function trouble() {
 }
 
 test(
-  'both sites write the same keys over every kind of bad line, and end the same',
+  'two sites that write the same keys converge despite every kind of link fault',
   async () => {
     const ways = [line, lineBack];
     for (const profile of [PROFILES.lteDegraded, PROFILES.satcom]) {

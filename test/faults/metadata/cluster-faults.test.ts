@@ -119,7 +119,7 @@ describe('no acknowledged write is lost, doubled or denied, and every listing sh
   }, 90_000);
 });
 
-test('without a quorum nothing is absent, nothing is acknowledged, and it ends in time', async () => {
+test('without a quorum no key is reported absent, no write is acknowledged, and requests end in bounded time', async () => {
   const { plane } = await planes.open([nats.server.url], 1, undefined, { servers: 3 });
   const address = { bucketId: 'quorum', key: 'k' };
   await plane.objects.put(address, someObject(), 'any');

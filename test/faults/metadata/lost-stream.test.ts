@@ -105,7 +105,7 @@ describe('a fence', () => {
   });
 });
 
-test('an older copy of the stream, put back, decides nothing: the node is fenced before it acknowledges or denies anything', async () => {
+test('a restored older copy of the stream fences the node before it acknowledges or denies anything', async () => {
   const one = await planes.open(nats.urls, 1);
   const kept = await one.plane.objects.put(address, someObject(), 'any');
   expect(kept.kind).toBe('committed');
@@ -161,7 +161,7 @@ test('an existing stream that any replica may answer for is refused, with the re
   });
 });
 
-test('what the leader has lost is still found', async () => {
+test('records that the leader has lost are still found', async () => {
   const one = await planes.open(nats.urls, 1);
   const record = someObject();
   const done = await one.plane.objects.put(address, record, 'any');
@@ -262,7 +262,7 @@ describe('a stream that was lost as a whole', () => {
     expect((await restored.plane.status()).fenced).toBe(false);
   }, 30_000);
 
-  test('is not restored over foreign records, nor followed by a view that knows more', async () => {
+  test('is not restored over foreign records, nor followed by a view that is ahead of it', async () => {
     const [one, two] = [await planes.open(nats.urls, 1), await planes.open(nats.urls, 2)];
     await fill(one);
     for (const plane of [one, two]) await expectFilled(plane);

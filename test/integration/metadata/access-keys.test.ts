@@ -53,7 +53,7 @@ test('a key created on one node is known to another, and a revoked key to none',
   expect(second.accessKeys.hasAccount('111122223333')).toBe(false);
 });
 
-test('two changes at once both hold', async () => {
+test('two concurrent changes both take effect', async () => {
   const { plane } = await planes.open(nats.urls, 3);
   await plane.accessKeys.add(keyRecord('PDSKBBBB'));
   const append = (letter) =>
@@ -62,7 +62,7 @@ test('two changes at once both hold', async () => {
   expect(plane.accessKeys.get('PDSKBBBB').name).toMatch(/^backup(xy|yx)$/);
 });
 
-test('what an encryption key was before can be taken out of the stream, and its record stays', async () => {
+test('the previous value of an encryption key can be purged from the stream, and its record stays', async () => {
   const { plane, bus } = await planes.open(nats.urls, 5);
   const made = { v: 1, id: 'k', account: '111122223333', alias: '', description: '', created: '2026-12-21' };
   await plane.kmsKeys.add({ ...made, state: 'enabled', secrets: ['sealed-secret'] });

@@ -23,7 +23,7 @@ afterAll(async () => {
 const at = (key: string) => ({ bucketId: 'ledger', key });
 const variantsOf = (write) => [...plane.blobs.pages()].flat().find((names) => names.write === write).blobs;
 
-test('a debt is handed to the node that owes it, again when it was postponed, and not once it is done', async () => {
+test('a repair debt is delivered to its node, again after a postponement, and not after it is done', async () => {
   const blob = someBlob({ missing: [0] });
   await plane.enqueueRepair({ v: 1, ...at('owed'), blob });
   const first = await plane.nextRepair(5_000);
@@ -56,7 +56,7 @@ test('two damaged shards of one blob on one node are both journalled', async () 
   }
 });
 
-test('a debt that arrives while a caller waits is handed out at once', async () => {
+test('a repair debt that arrives while a caller waits is delivered at once', async () => {
   const waiting = plane.nextRepair(600_000);
   await systemClock.sleep(300);
   const beganMs = Date.now();

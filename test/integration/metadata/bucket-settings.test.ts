@@ -17,7 +17,7 @@ beforeAll(async () => {
 afterEach(() => planes.closeAll());
 afterAll(() => nats.stop());
 
-test('changes made at two nodes at the same moment all hold, and each is seen at once where it was made', async () => {
+test('concurrent changes on two nodes all take effect, and each node sees its own at once', async () => {
   const nodes = await Promise.all([planes.open(nats.urls, 1), planes.open(nats.urls, 2)]);
   const stores = nodes.map(({ plane }) =>
     createBucketStore({ metadata: plane, clock: systemClock, random: systemRandom }),

@@ -88,7 +88,7 @@ test.each([
   },
 );
 
-test('a view that cannot be written for its rot is replaced, however much waits behind it', async () => {
+test('a view that is too corrupt to write is replaced, however large the backlog is', async () => {
   await rot(two, 'rare key');
   await one.plane.objects.put(at('a rare kez'), someObject(), 'any');
   for (let n = 0; n < 6_000; n += 1)
@@ -100,7 +100,7 @@ test('a view that cannot be written for its rot is replaced, however much waits 
   expect(await keysOf(two.plane, 'many', { limit: 100_000 })).toHaveLength(6_001);
 });
 
-test('a node whose note of the truncation is corrupt replaces its view before it serves', async () => {
+test('a node whose truncation note is corrupt replaces its view before it serves', async () => {
   const { directory } = two;
   await planes.close(two);
   await rot({ directory }, 'upTo');
@@ -112,7 +112,7 @@ test('a node whose note of the truncation is corrupt replaces its view before it
   expect(await isDamaged(two)).toBe(false);
 });
 
-test('it is not given up for one that is corrupt elsewhere', async () => {
+test('a corrupt view is not replaced by one that is corrupt in another place', async () => {
   await one.plane.objects.put(at('other', 'zz'), someObject({ meta: { colour: 'ultramarine' } }), 'any');
   const three = await open(3);
   await planes.close(three);

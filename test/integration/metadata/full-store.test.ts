@@ -99,7 +99,7 @@ test('the limit of an account is seen; past it reads go on, and writes are refus
   expect((await plane.status()).room).toMatchObject({ of: 'account', isFull: true });
 }, 60_000);
 
-test('a cluster without room has no leader: what its servers say of the stream is not believed', async () => {
+test('a full cluster has no leader, and the stream state that its servers report is not trusted', async () => {
   nats = await startNats({ servers: 3, fileStoreBytes: LIMIT_BYTES });
   const bus = await connectBus(busOptions(nats.urls, 'full cluster'));
   try {

@@ -78,7 +78,7 @@ describe('a condemned write', () => {
     expect(await put).toMatchObject({ kind: 'committed' });
   });
 
-  test('is committed and seen before its mark, and refused after it', async () => {
+  test('is visible if committed before it was marked, and refused afterwards', async () => {
     const [early, late] = [rivals('early'), rivals('late')];
     expect(await early.put()).toBe('named');
     expect(await early.condemn()).toBe('named');
@@ -87,7 +87,7 @@ describe('a condemned write', () => {
   });
 
   // The node beside the leader may win every race, so nothing is expected of who wins.
-  test('is either committed and seen, or refused, however close the two come', async () => {
+  test('is either committed and visible, or refused, however closely commit and mark race', async () => {
     for (let turn = 0; turn < RACES; turn += 1) {
       const { put, condemn } = rivals(`race ${turn}`);
       const putLeadMs = (turn % 21) - 10;
@@ -110,7 +110,7 @@ describe('a commit that expects the end of the stream', () => {
     throw new Error('the node never became the only writer');
   }
 
-  test('directly follows that end, however close another writer comes', async () => {
+  test('is stored directly after that position, however closely another writer races it', async () => {
     const outcomes = new Set();
     for (let race = 0; race < 6; race += 1) {
       const end = await writeAlone();

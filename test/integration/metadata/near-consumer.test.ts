@@ -7,7 +7,7 @@ import { keysOf, MetadataPlanes, someObject } from '../../support/metadata-plane
 import { startNats } from '../../support/nats-server.ts';
 import { until } from '../../support/until.ts';
 
-test('every view comes to be fed by the server of its node, and misses nothing on the way', async () => {
+test('every view ends up consuming from the NATS server of its own node, and misses no message', async () => {
   const nats = await startNats({ servers: 3 });
   const planes = new MetadataPlanes();
   try {

@@ -77,7 +77,7 @@ describe('objects', () => {
     expect(await plane.objects.put(address, someObject(), 'absent')).toEqual({ kind: 'conflict' });
   });
 
-  test('a removed key is absent, can be created again, and only once', async () => {
+  test('a removed key is absent, and can be created again exactly once', async () => {
     const { plane } = await planes.open(nats.urls, 1);
     const address = { bucketId: 'again', key: 'dir/k' };
     await plane.objects.put(address, someObject(), 'any');
@@ -91,7 +91,7 @@ describe('objects', () => {
     expect(await keysOf(plane, 'again')).toEqual(['dir/k']);
   });
 
-  test('many hot overwrites are all behind the barrier of a listing on another node', async () => {
+  test('a listing on another node sees all of many rapid overwrites', async () => {
     const one = (await planes.open(nats.urls, 1)).plane;
     const two = (await planes.open(nats.urls, 2)).plane;
     for (let round = 0; round < 10; round += 1) {
@@ -177,7 +177,7 @@ describe('reclaim queue', () => {
     reclaimable: (graceMs: number, limit: number) => Promise<readonly ReclaimEntry[]>;
   }) => (await plane.reclaimable(0, 100)).map(({ blob }) => blob.write);
 
-  test('what a record no longer references is queued on every node, what it keeps is not', async () => {
+  test('blobs that a record no longer references are queued on every node, and the others are not', async () => {
     const one = await planes.open(nats.urls, 1);
     const two = await planes.open(nats.urls, 2);
     await keysOf(two.plane, 'x');
@@ -203,7 +203,7 @@ describe('reclaim queue', () => {
     expect(await again.plane.reclaimable(0, 100)).toEqual(entries.slice(2));
   });
 
-  test('a blob that is referenced again is not handed out', async () => {
+  test('a blob that is referenced again is not returned for reclaiming', async () => {
     const { plane } = await planes.open(nats.urls, 1);
     const address = { bucketId: 'reclaim2', key: 'k' };
     const blob = someBlob();
@@ -243,7 +243,7 @@ describe('members', () => {
 });
 
 describe('the view', () => {
-  test('continues after a restart where it was, and catches up what it missed', async () => {
+  test('resumes from its position after a restart, and catches up', async () => {
     const one = await planes.open(nats.urls, 1);
     const two = await planes.open(nats.urls, 2);
     await one.plane.objects.put({ bucketId: 'restart', key: 'before' }, someObject(), 'any');
@@ -291,7 +291,7 @@ test('a repair debt is in the journal of each owing node', async () => {
   });
 });
 
-test('status tells where the view is and how durable the plane is', async () => {
+test('the status reports the position of the view and the durability of the metadata', async () => {
   const { plane } = await planes.open(nats.urls, 1);
   await plane.objects.put({ bucketId: 'status', key: 'k' }, someObject(), 'any');
   await keysOf(plane, 'status');

@@ -15,13 +15,13 @@ beforeEach(async () => {
 });
 afterEach(() => rm(directory.path, { recursive: true }));
 
-test('a marker counts for the process that has read it, and for no later one', async () => {
+test('a marker is valid only for the process that read it', async () => {
   const startsAlone = startAloneReader(directory, systemClock);
   expect([await startsAlone(), await startsAlone()]).toEqual([true, true]);
   expect(await startAloneReader(directory, systemClock)()).toBe(false);
 });
 
-test('a marker that a backup has brought back is removed and does not count', async () => {
+test('a marker that was restored from a backup is removed and ignored', async () => {
   const written = new Date(systemClock.nowMs() - 2 * DAY_MS);
   await utimes(marker, written, written);
   expect([await startAloneReader(directory, systemClock)(), existsSync(marker)]).toEqual([false, false]);

@@ -66,7 +66,7 @@ test('the key service learns the present time of the stream', async () => {
   expect(streamMs).toBeLessThanOrEqual(Date.now());
 });
 
-test('a record that has left is read, listed, replaced and removed as ever, by any node', async () => {
+test('any node can still read, list, replace and remove a truncated record', async () => {
   const record = someObject();
   for (const key of ['read', 'replaced', 'removed', 'overwritten']) await put(key, 'any', record);
   await one.plane.buckets.put(someBucket('old'), 'absent');
@@ -94,7 +94,7 @@ test('a record that has left is read, listed, replaced and removed as ever, by a
   expect((await two.plane.objects.get(at('overwritten'))).record).toEqual(next);
 });
 
-test('what has left counts where something must be absent, and where a version is archived', async () => {
+test('a truncated record still counts for must-be-absent conditions and for archiving a version', async () => {
   const current = someObject();
   await put('there', 'any', current);
   await put('versioned', 'any', current);
@@ -111,7 +111,7 @@ test('what has left counts where something must be absent, and where a version i
   expect(archived.record).toEqual(current);
 });
 
-test('a record that has left is still corrected by repairs, and another node can take the lease for lifecycle rules', async () => {
+test('a truncated record is still corrected by repairs, and another node can take the lifecycle lease', async () => {
   const blob = someBlob({ missing: [2] });
   await put('repaired', 'any', someObject({ blobs: [blob] }));
   await one.plane.lifecycle.put({ v: 1, holder: 'one' }, undefined);
@@ -128,7 +128,7 @@ test('a record that has left is still corrected by repairs, and another node can
   expect(taken).toMatchObject({ kind: 'committed' });
 });
 
-test('a commit that was decided before others wrote does not replace them, though what they wrote has left as well', async () => {
+test('a stale commit does not overwrite later writes, even if those were truncated too', async () => {
   await put('raced');
   await outlive();
   const { revision } = await one.plane.objects.get(at('raced'));
@@ -140,7 +140,7 @@ test('a commit that was decided before others wrote does not replace them, thoug
   expect((await one.plane.objects.get(at('raced'))).record).toEqual(theirs);
 });
 
-test('a node that does not know the form of our records is not given the view', async () => {
+test('a node that does not know our record format is not sent the view', async () => {
   const { stream } = JSON.parse((await ask(1_000, { ask: 'position' })).toString());
   const question = { ask: 'holding', stream, upTo: 0 };
   const reads = ['predastore-view-10'];
@@ -148,7 +148,7 @@ test('a node that does not know the form of our records is not given the view', 
   await expect(ask(300, question)).rejects.toThrow();
 });
 
-test('many commits at once on records that have left all end as they should', async () => {
+test('many concurrent commits on truncated records all have the right outcome', async () => {
   const keys = Array.from({ length: 50 }, (_, number) => `many ${number}`);
   await Promise.all(keys.map((key) => put(key)));
   await outlive();

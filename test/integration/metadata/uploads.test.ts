@@ -56,7 +56,7 @@ async function reclaimable(plane: MetadataPlane): Promise<Set<string>> {
 const writes = (...blobs: readonly BlobRecord[]): string[] => blobs.map(({ write }) => write);
 
 describe('uploads', () => {
-  test('begin, are found and listed, take parts and end, at every node at once', async () => {
+  test('are created, found, listed, given parts and ended, with each step visible on every node at once', async () => {
     const one = (await planes.open(nats.urls, 1)).plane;
     const two = (await planes.open(nats.urls, 2)).plane;
     const { address, upload, revision } = await begin(one, 'life', 'dir/a b');
@@ -80,7 +80,7 @@ describe('uploads', () => {
     expect((await one.uploads.parts(address, 0, 10)).parts).toEqual([]);
   });
 
-  test('give many parts in order, and notice when one of them is replaced', async () => {
+  test('list many parts in order, and detect when one of them is replaced', async () => {
     const { plane } = await planes.open(nats.urls, 1);
     const { address, revision } = await begin(plane, 'many');
     const put = (number: number) => plane.uploads.putPart(address, somePart({ number }));
@@ -100,7 +100,7 @@ describe('uploads', () => {
     await plane.uploads.remove(address, { revision });
   });
 
-  test('of many that end one upload exactly one succeeds', async () => {
+  test('exactly one of many concurrent attempts to end an upload succeeds', async () => {
     const one = (await planes.open(nats.urls, 1)).plane;
     const two = (await planes.open(nats.urls, 2)).plane;
     const { address, revision } = await begin(one, 'ends');
@@ -112,7 +112,7 @@ describe('uploads', () => {
     expect(outcomes.filter(({ kind }) => kind === 'committed')).toHaveLength(1);
   });
 
-  test('the order of a part and the end of its upload is the same to everybody', async () => {
+  test('all nodes agree on the order of a part and the end of its upload', async () => {
     const one = (await planes.open(nats.urls, 1)).plane;
     const two = (await planes.open(nats.urls, 2)).plane;
     for (let round = 0; round < 20; round += 1) {
@@ -130,7 +130,7 @@ describe('uploads', () => {
     }
   });
 
-  test('a part of an open upload was in time; one of an upload that never was, was not', async () => {
+  test('a part of an open upload is in time, and a part of an unknown upload is not', async () => {
     const one = (await planes.open(nats.urls, 1)).plane;
     const two = (await planes.open(nats.urls, 2)).plane;
     const { address } = await begin(one, 'open');
@@ -148,7 +148,7 @@ describe('uploads', () => {
     expect(late).toBeGreaterThan(ended);
   });
 
-  test('a text that is no upload id names none', async () => {
+  test('a malformed upload id matches no upload', async () => {
     const { plane } = await planes.open(nats.urls, 1);
     for (const uploadId of ['', '*', '>', 'x.y', 'A'.repeat(32), '../..', 'a'.repeat(5_000)]) {
       const address = { bucketId: 'ids', key: 'k', uploadId };
@@ -162,7 +162,7 @@ describe('uploads', () => {
 });
 
 describe('blobs of uploads', () => {
-  test('live on in the object that was completed from them; the others are reclaimed', async () => {
+  test('are kept if the completed object uses them, and reclaimed otherwise', async () => {
     const { plane } = await planes.open(nats.urls, 1);
     const { address } = await begin(plane, 'complete');
     const [first, second, overwritten, unused] = [someBlob(), someBlob(), someBlob(), someBlob()];
@@ -237,8 +237,8 @@ async function pictureOf(
   };
 }
 
-describe('a view that is made from the beginning', () => {
-  test('ends where a live one is: late parts, history that was dropped', async () => {
+describe('a view that is rebuilt from the start of the stream', () => {
+  test('equals a live view, despite late parts and dropped history', async () => {
     const live = await planes.open(nats.urls, 1);
     const other = await planes.open(nats.urls, 2);
     const bucketId = 'fresh';
@@ -287,7 +287,7 @@ describe('a view that is made from the beginning', () => {
   }, 90_000);
 });
 
-test('open uploads go with their bucket, and not with one that is not empty', async () => {
+test('open uploads are deleted with their bucket, but kept if the bucket is not empty', async () => {
   const { plane } = await planes.open(nats.urls, 1);
   const buckets = createBucketStore({ metadata: plane, clock: systemClock, random: systemRandom });
   const request = { name: 'refused', account: '111122223333', region: 'us-east-1' };

@@ -76,7 +76,7 @@ async function versionsIn(plane: MetadataPlane, bucketId: string): Promise<Liste
 }
 
 describe('versions and a server that is killed', () => {
-  test('every acknowledged version is there once, every acknowledged removal stands', async () => {
+  test('every acknowledged version exists once, and every acknowledged removal persists', async () => {
     const { plane } = await planes.open(nats.urls, 1);
     const context = contextOf(plane);
     const bucket = await makeBucket(plane, 'killed');
@@ -128,7 +128,7 @@ describe('versions and a server that is killed', () => {
   }, 120_000);
 });
 
-describe('a batch of which a server of one replica kept the first message only', () => {
+describe('a batch of which a single-replica server kept only the first message', () => {
   /** A current version whose archived copy is there already. */
   async function tear(
     { plane, bus }: TestPlane,
@@ -175,7 +175,7 @@ describe('a batch of which a server of one replica kept the first message only',
   });
 });
 
-test('a node that is killed in the middle of a batch leaves nothing behind, and nothing in the way', async () => {
+test('a node that is killed in the middle of a batch leaves nothing behind and blocks no later write', async () => {
   const { plane, bus } = await planes.open(nats.urls, 1);
   const context = contextOf(plane);
   const bucket = await makeBucket(plane, 'abandoned');

@@ -275,7 +275,7 @@ function take(
 }
 
 describe('versions of objects', () => {
-  test('are what AWS says, whatever is done in whatever order', async () => {
+  test('follow the AWS semantics for any sequence of operations', async () => {
     let runs = 0;
     await fc.assert(
       fc.asyncProperty(fc.array(someStep, { minLength: 10, maxLength: 30 }), async (steps) => {

@@ -104,7 +104,7 @@ describe('versions', () => {
     expect(await namesIn(one, 'marked')).toHaveLength(3);
   });
 
-  test('sixteen writers of one key at two nodes lose no version and make none twice', async () => {
+  test('sixteen writers of one key on two nodes neither lose nor duplicate a version', async () => {
     const one = (await planes.open(nats.urls, 1)).plane;
     const two = (await planes.open(nats.urls, 2)).plane;
     const address = { bucketId: 'crowd', key: 'k' };
@@ -116,7 +116,7 @@ describe('versions', () => {
     expect(names[0]).toBe(versionName((await one.objects.get(address))!.record));
   });
 
-  test('of writers and deleters of versions every acknowledged step stands', async () => {
+  test('every acknowledged step of concurrent writers and deleters persists', async () => {
     const one = (await planes.open(nats.urls, 1)).plane;
     const two = (await planes.open(nats.urls, 2)).plane;
     const address = { bucketId: 'mixed', key: 'k' };
@@ -151,7 +151,7 @@ describe('versions', () => {
     expect(await namesIn(one, 'race')).toEqual([versionName(second)]);
   });
 
-  test('the blobs of an archived version are kept until that version goes', async () => {
+  test('the blobs of an archived version are kept until that version is deleted', async () => {
     const one = (await planes.open(nats.urls, 1)).plane;
     const address = { bucketId: 'blobs', key: 'k' };
     const blob = someBlob();
@@ -166,7 +166,7 @@ describe('versions', () => {
     expect(await reclaimable(one)).toContain(blob.write);
   });
 
-  test('there is one version named null, and it gives way in the step that writes the next', async () => {
+  test('there is one null version, which the next one replaces atomically', async () => {
     const one = (await planes.open(nats.urls, 1)).plane;
     const address = { bucketId: 'nulls', key: 'k' };
     // From before versioning.
@@ -190,7 +190,7 @@ describe('versions', () => {
     expect(await reclaimable(one)).toContain(plain.blobs[0]!.write);
   });
 
-  test('a view that is filled from the stream shows the same', async () => {
+  test('a view that is rebuilt from the stream has the same versions', async () => {
     const first = await planes.open(nats.urls, 1);
     const address = { bucketId: 'refill', key: 'k' };
     for (let at = 0; at < 3; at += 1) await write(first.plane, address);

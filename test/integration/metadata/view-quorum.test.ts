@@ -94,7 +94,7 @@ test('a running node refuses reads as soon as it learns that its view differs', 
   expect((await plane.objects.get(at('precious'))).record).toEqual(precious);
 });
 
-test('a shard that one view takes for an orphan is kept, and that view is replaced', async () => {
+test('a shard that only one view considers an orphan is kept, and that view is replaced', async () => {
   await stop(3);
   await tamper(3, ({ references }) => references.set(writeIdBytes(write), undefined));
   const plane = await open(3);
@@ -142,7 +142,7 @@ test('a node whose view cannot be written says so, does not stop truncation, and
   expect(await keysOf(nodes[3].plane, 'b')).toHaveLength(301);
 });
 
-test('views that missed purged deletions do not take each other for current', async () => {
+test('views that missed purged deletions do not accept each other as current', async () => {
   await fill(60);
   await until(async () => (await truncate()) > 10);
   await stop(2, 3);
@@ -186,7 +186,7 @@ test('a view of another history of the same stream is fenced', async () => {
   await expect(plane.objects.get(at('n0'))).rejects.toMatchObject({ code: 'metadata-fenced' });
 });
 
-test('a view of the first release is not compared before it has the notes that that release ignored', async () => {
+test('a view of the first release is not compared until it has the notes which that release ignored', async () => {
   await nodes[1].plane.usage.setQuota('account', { objects: 1 });
   await stop(3);
   await downgradeView(nodes[3].directory);
@@ -206,7 +206,7 @@ test('a view that is replaced because it is outdated is kept', async () => {
   expect(await readdir(nodes[3].directory)).toContain('replaced.lmdb');
 });
 
-test('a node that is alone refuses writes into a corrupt range of keys, and goes on with the others', async () => {
+test('a single node refuses writes to a corrupt key range, and still serves the other keys', async () => {
   await fill(200);
   await stop(2, 3);
   for (const id of [2, 3]) await nodes[1].plane.members.forget(nodeId(id));
@@ -221,7 +221,7 @@ test('a node that is alone refuses writes into a corrupt range of keys, and goes
   expect(await keysOf(plane, 'b', { prefix: 'a' })).toEqual(['a']);
 });
 
-test('a node that is alone rebuilds corrupt derived tables from its records', async () => {
+test('a single node rebuilds corrupt derived tables from its records', async () => {
   await stop(2, 3);
   for (const id of [2, 3]) await nodes[1].plane.members.forget(nodeId(id));
   await stop(1);

@@ -86,7 +86,7 @@ describe('aws-chunked', () => {
     );
   });
 
-  test('byte by byte is the same', () => {
+  test('gives the same payload when it arrives byte by byte', () => {
     const body = encode([Buffer.from('hello'), Buffer.from('world')], 'signed-trailer');
     const decoder = new AwsChunkedDecoder(framing('signed-trailer', 10));
     const everywhere = Array.from({ length: body.length }, (_unused, index) => index);
@@ -133,7 +133,7 @@ describe('aws-chunked', () => {
     );
   });
 
-  test('another trailer where the signature of the trailers has to be is a body that ends wrong', () => {
+  test('another trailer in place of the trailer signature is a malformed end of the body', () => {
     const body = encode([Buffer.from('hello')], 'signed-trailer').toString('latin1');
     const other = Buffer.from(body.replace('x-amz-trailer-signature', 'x-other'), 'latin1');
     const decoder = new AwsChunkedDecoder(framing('signed-trailer', 5));

@@ -19,7 +19,7 @@ const nothing = (): undefined => undefined;
 const text = fc.string({ unit: fc.constantFrom('a', 'b', '/', 'é', '*', '?', '$', '{', '}'), maxLength: 12 });
 
 describe('patterns', () => {
-  test('match as the regular expression that they stand for', () => {
+  test('match like the equivalent regular expression', () => {
     fc.assert(
       fc.property(text, text, (pattern, subject) => {
         const escaped = pattern
@@ -35,7 +35,7 @@ describe('patterns', () => {
     );
   });
 
-  test('take what a variable stands for literally', () => {
+  test('treat the value of a variable literally', () => {
     fc.assert(
       fc.property(text, text, (name, subject) => {
         const pattern = new Pattern('home/${aws:username}/*', { wildcards: true, variables: true });
@@ -52,7 +52,7 @@ describe('patterns', () => {
     fc.assert(fc.property(text, (subject) => !pattern.matches(subject, nothing)));
   });
 
-  test('stay quick when they are hostile', () => {
+  test('match quickly even when they are malicious', () => {
     const pattern = new Pattern('*a'.repeat(500), { wildcards: true, variables: false });
     expect(pattern.matches('a'.repeat(1000) + 'b', nothing)).toBe(false);
   });
@@ -113,7 +113,7 @@ const question: fc.Arbitrary<PolicyRequest> = fc
 const statements = fc.array(statement, { minLength: 1, maxLength: 6 });
 
 describe('policies', () => {
-  test('deny as soon as one statement denies, wherever it stands', () => {
+  test('deny if any statement denies, whatever its position', () => {
     fc.assert(
       fc.property(statements, question, (list, asked) => {
         const alone = list.map((one) => evaluate(bucketPolicy([one]), asked));
@@ -168,7 +168,7 @@ describe('policies', () => {
     );
   });
 
-  test('that are any JSON or none are refused as AWS refuses them, and never otherwise', () => {
+  test('with arbitrary or invalid JSON are refused only with the errors that AWS uses', () => {
     fc.assert(
       fc.property(
         fc.oneof(

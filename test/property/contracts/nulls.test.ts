@@ -21,7 +21,7 @@ describe('any JSON', () => {
     );
   });
 
-  test('is judged, never thrown over', () => {
+  test('is accepted or refused without an exception', () => {
     fc.assert(
       fc.property(fc.constantFrom(...operationNames), fc.jsonValue(), (operation, value) => {
         const problem = validateRequest(operation, withoutAbsent(value));

@@ -33,7 +33,7 @@ const parts = fc.array(
   { maxLength: 20 },
 );
 
-test('an object record of any blobs and parts comes back as it was, and its summary without them', () => {
+test('an object record with any blobs and parts round-trips, and its summary omits them', () => {
   fc.assert(
     fc.property(
       fc.array(blobs, { maxLength: 12 }),

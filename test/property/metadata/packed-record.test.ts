@@ -21,14 +21,14 @@ function mangled(chance) {
   return bytes;
 }
 
-test('any bytes come back as they were', () => {
+test('any bytes round-trip', () => {
   for (let seed = 0; seed < 5_000; seed += 1) {
     const bytes = mangled(new SeededChance(seed));
     expect({ seed, same: unpackRecord(packRecord(bytes)).equals(bytes) }).toEqual({ seed, same: true });
   }
 });
 
-test('what is not whole is refused, and never read past its end', () => {
+test('a truncated record is refused, and never read past its end', () => {
   for (let seed = 0; seed < 2_000; seed += 1) {
     const chance = new SeededChance(seed);
     const packed = packRecord(chance.pick(SAMPLES));

@@ -195,7 +195,7 @@ describe('a blob', () => {
     );
   }, 60_000);
 
-  test('that was reclaimed is forgotten; one that is named again while it is taken out keeps its count', async () => {
+  test('that was reclaimed is forgotten; one that is referenced again during reclaiming keeps its count', async () => {
     const view = await openView(await newDirectory());
     const model = new Model();
     const [gone, back] = [someBlob(), someBlob()];
@@ -213,7 +213,7 @@ describe('a blob', () => {
     await view.close();
   });
 
-  test('may be named by a record that cannot be read: nothing is handed out until that is gone', async () => {
+  test('may be referenced by an unreadable record, so nothing is reclaimed until that record is gone', async () => {
     const view = await openView(await newDirectory());
     const model = new Model();
     model.putObject('a', [someBlob()]);

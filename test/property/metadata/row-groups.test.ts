@@ -52,7 +52,7 @@ const batches = fc.array(fc.tuple(keys, fc.option(values, { nil: undefined, freq
   size: 'max',
 });
 
-test('it answers as an ordered map does, and its totals stay right', async () => {
+test('behave like an ordered map, and keep correct totals', async () => {
   const model = new Map();
   const steps = fc.tuple(batches, keys, keys, fc.integer({ min: 1, max: 30 }));
   for (const [changed, start, end, limit] of fc.sample(steps, { numRuns: 120, seed: 7 })) {
@@ -85,7 +85,7 @@ test('keys that grow in several places, and arrive out of order, fill their page
   expect(((treeLeafPageCount + overflowPages) * 4_096) / 6_400).toBeLessThan(124);
 });
 
-test('a snapshot sees the groups of its moment', async () => {
+test('a snapshot sees the groups as they were when it was taken', async () => {
   const rows = Array.from({ length: 200 }, (_, number) => [chunk(1, number), Buffer.alloc(90, 1)]);
   await write(rows);
   const start = chunk(1, 100);

@@ -46,7 +46,7 @@ declare global {
 }
 
 describe('names in subjects', () => {
-  test('come back as the bytes they were', () => {
+  test('round-trip byte for byte', () => {
     fc.assert(fc.property(names, (name) => decodeName(encodeName(name))?.toString('utf8') === name));
   });
 
@@ -60,7 +60,7 @@ describe('names in subjects', () => {
     );
   });
 
-  test('the longest name of the worst bytes needs 3072 characters', () => {
+  test('the longest name needs 3072 characters in the worst case', () => {
     expect(encodeName('é'.repeat(512))).toHaveLength(3072);
     expect(encodeName('/'.repeat(1024)).length).toBeLessThanOrEqual(3072);
   });
@@ -74,7 +74,7 @@ describe('names in subjects', () => {
     );
   });
 
-  test('a text that is decoded at all is the encoding of what it decodes to', () => {
+  test('every text that decodes is the canonical encoding of its result', () => {
     const texts = fc.oneof(
       fc.array(fc.constantFrom('=', '.', 'a', 'A', '2', 'F', '=41', '=2F', '=C3', '=c3', '=A9', '=='), {
         maxLength: 8,
@@ -90,7 +90,7 @@ describe('names in subjects', () => {
     );
   });
 
-  test('an object is told from its subject', () => {
+  test('an object is parsed from its subject', () => {
     fc.assert(
       fc.property(names, (name) => {
         const parsed = parseSubject(objectSubject('bucket-1', name));
@@ -101,7 +101,7 @@ describe('names in subjects', () => {
     );
   });
 
-  test('an upload and a part are told from their subjects', () => {
+  test('an upload and a part are parsed from their subjects', () => {
     const ids = fc.stringMatching(/^[0-9a-f]{32}$/);
     fc.assert(
       fc.property(names, ids, fc.integer({ min: 1, max: 10_000 }), (name, id, number) => {

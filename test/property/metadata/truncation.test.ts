@@ -238,7 +238,7 @@ async function violations(seed, ignoresGuards = false) {
   return { found, counts };
 }
 
-test('whatever leaves the stream, a commit replaces what it expects or nothing', async () => {
+test('after any truncation, a commit replaces the expected record or nothing', async () => {
   const total = { committed: 0, conflict: 0, truncated: 0 };
   await fc.assert(
     fc.asyncProperty(fc.integer(), async (seed) => {

@@ -19,7 +19,7 @@ async function combined(algorithm: CrcAlgorithm, parts: readonly Uint8Array[]): 
 }
 
 describe.each(ALGORITHMS)('the combined %s of parts', (algorithm) => {
-  test('is the real one of the whole, however it is cut', async () => {
+  test('equals the checksum of the whole, however it is split', async () => {
     const cut = fc.array(fc.uint8Array({ maxLength: 300 }), { maxLength: 8 });
     await fc.assert(
       fc.asyncProperty(cut, async (parts) => {

@@ -45,7 +45,7 @@ const step = fc.record({
   nowMs: fc.integer({ min: 0, max: 20 }),
 });
 
-test('whatever is changed where, both sites end with the same', () => {
+test('both sites converge after any changes at either site', () => {
   const history = fc.array(step, { maxLength: 40 });
   fc.assert(
     fc.property(history, (steps) => {

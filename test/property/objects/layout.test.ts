@@ -110,7 +110,7 @@ describe('the layout of a blob', () => {
     );
   });
 
-  test('a small object lives in one data shard and costs no more than one fragment there', () => {
+  test('a small object is stored in one data shard and takes at most one fragment there', () => {
     const shape = { sizeBytes: 4096, k: 2, m: 1, cellBytes: 65_536 };
     expect([0, 1, 2].map((index) => shardBytes(shape, index))).toEqual([4096, 0, 4096]);
   });

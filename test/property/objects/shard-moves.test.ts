@@ -80,7 +80,7 @@ test('the moves can be made in any order, and made twice', () => {
   );
 });
 
-test('a shard stays where it is unless its node leaves or a newcomer would have been given it', () => {
+test('a shard moves only if its node leaves or the ring assigns it to a new node', () => {
   fc.assert(
     fc.property(scenes, ({ ring, blob }) => {
       for (const { from, to } of movesOf(blob, ring)) {
@@ -196,7 +196,7 @@ test('shards that a write put anywhere spread over the failure domains without a
   );
 });
 
-test('two shards on the only disk of a node part when another node has a free disk again', () => {
+test('two shards on the only disk of a node are separated when another node has a free disk again', () => {
   const blob = blobOn([1, 2, 2].map(nodeId), 0, 1);
   expect(movesOf(blob, ringOf(1, [member(1), member(2)]))).toEqual([]);
   const ring = ringOf(2, [member(1, { disks: 2 }), member(2)]);

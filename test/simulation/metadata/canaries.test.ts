@@ -70,7 +70,7 @@ function lookingAt(note) {
   ];
 }
 
-test('a refusal is believed, and the writer does not check whether the commit took place', async () => {
+test('a writer trusts a refusal without checking whether the commit took place', async () => {
   const blind = () => (subjects, messageId) => ({
     messageId,
     own: [],
@@ -81,7 +81,7 @@ test('a refusal is believed, and the writer does not check whether the commit to
   expect(await caught([[ViewFeed, 'watch', blind]], { seed: 3, faults: ['losses'] })).toMatch(NO_ORDER);
 });
 
-test('what the stream said once is believed although the log of its leader went on', async () => {
+test('a cached stream position is trusted although the log of the leader has advanced', async () => {
   const still = (honest) =>
     async function (group) {
       const leadership = await honest.call(this, group);
@@ -90,12 +90,12 @@ test('what the stream said once is believed although the log of its leader went 
   expect(await caught([[LeaderProof, 'ask', still]])).toMatch(NO_ORDER);
 });
 
-test('a leader is believed without a quorum', async () => {
+test('a leader is trusted without a quorum', async () => {
   const plane = { system: undefined, believesLeader: true };
   expect(await caught([], { plane, faults: ['cut-off-leader'] })).toMatch(NO_ORDER);
 });
 
-test('records leave before the views have them', async () => {
+test('records are truncated before the views have them', async () => {
   const lie = (ask) =>
     async function (subject, question, timeoutMs) {
       const answer = await ask.call(this, subject, question, timeoutMs);
@@ -119,7 +119,7 @@ test('records leave before the views have them', async () => {
   );
 });
 
-test('a view goes on though what it lacks has left the stream', async () => {
+test('a view continues although records that it lacks were truncated', async () => {
   expect(
     await caught(
       lookingAt(() => undefined),
@@ -128,7 +128,7 @@ test('a view goes on though what it lacks has left the stream', async () => {
   ).toMatch(/no order explains it|the view of node/);
 });
 
-test('a view is fetched that is older than what has left the stream', async () => {
+test('a view that is older than the truncation point is fetched', async () => {
   const early = (found) => ({ ...found, payload: encodeRecord({ v: 1, upTo: 1 }) });
   expect(await caught(lookingAt(early), { seed: 14, faults: ['old-giver'], endsEarly: false })).toMatch(
     /no order explains it|the view of node/,
@@ -148,11 +148,11 @@ function unguarded(isPlanted = () => true) {
   return [StreamClient, 'appendBatch', appendBatch];
 }
 
-test('the stream alone is asked about records that have left it', async () => {
+test('truncated records are looked up only in the stream', async () => {
   expect(await caught([unguarded()], { ...LATE, seed: 6 })).toMatch(NO_ORDER);
 });
 
-test('commits that began before the first truncation have no guard, and are sent without a look', async () => {
+test('commits that began before the first truncation are sent without a guard or a check', async () => {
   const committing = new AsyncLocalStorage();
   let isTruncated = false;
   const truncate = (honest) =>
@@ -206,13 +206,13 @@ test('a guard is relied on that the view has not passed', async () => {
   ).toMatch(NO_ORDER);
 });
 
-test('a read does not ask how far the stream goes', async () => {
+test('a read does not query the end of the stream', async () => {
   expect(await caught([[MetadataLog, 'extent', () => async () => 0]], { faults: ['slow'] })).toMatch(
     NO_ORDER,
   );
 });
 
-test('a commit that is sent again has another id', async () => {
+test('a retried commit has a different id', async () => {
   let sent = 0;
   const rename = (append) =>
     function (message, timeoutMs) {

@@ -22,7 +22,7 @@ test(`${count} histories: nothing is lost, stale or endless`, async () => {
   if (count > 1) expect(watched.streamReads).toBeGreaterThan(0);
 }, 3_600_000);
 
-test('a seed is a history: run twice it is the same to the last step', async () => {
+test('the same seed produces the same history, step by step', async () => {
   const [one, two] = [await new World({ seed: 3 }).run(), await new World({ seed: 3 }).run()];
   expect(two).toEqual(one);
 }, 600_000);

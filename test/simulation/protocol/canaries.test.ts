@@ -70,7 +70,7 @@ test('metadata is committed before the shards are durable', async () => {
   expect(await caught(plant)).toMatch(/^I2: shard/);
 });
 
-test('a write id is used twice, and the engine takes it', async () => {
+test('a write id is used twice, and the engine accepts it', async () => {
   const plant: Plant = {
     ...overStore((store) => ({
       append: async (request) => {
@@ -94,7 +94,7 @@ test('a write id is used twice, and the engine takes it', async () => {
   expect(await caught(plant)).toMatch(/committed twice with different bytes|bytes of nobody/);
 });
 
-test('a seed that fails, fails again: at the same step, with the same words', async () => {
+test('a failing seed fails again at the same step with the same message', async () => {
   const plant: Plant = { disk: (disk) => (disk.liesAboutSync = true) };
   let seed = 1;
   let first = await new World({ seed, plant }).run();
@@ -107,7 +107,7 @@ test('the disk lies about fsync', async () => {
   expect(await caught(plant)).toMatch(/^I2: shard/);
 });
 
-test('the reclaimer believes a view without a barrier, and forgets who else names a blob', async () => {
+test('the reclaimer trusts a view without a barrier, and ignores other references to a blob', async () => {
   const plant: Plant = {
     metadata: (metadata, world, node) => ({
       ...metadata,
@@ -123,7 +123,7 @@ test('the reclaimer believes a view without a barrier, and forgets who else name
   expect(await caught(plant)).toMatch(/^I2: shard/);
 });
 
-test('orphans are collected without a grace', async () => {
+test('orphans are collected without a grace period', async () => {
   const plant: Plant = {
     everySecond: (world) => {
       const named = new Set([...world.inventory.needed()].map(({ name }) => name));
@@ -211,7 +211,7 @@ test('a failed commit of metadata is answered as success', async () => {
   expect(await caught(plant, WITHOUT_QUORUM)).toMatch(/no order explains it/);
 });
 
-test('a commit whose answer is lost is taken for one that never was, and its shards are dropped', async () => {
+test('a commit whose reply is lost is treated as failed, and its shards are deleted', async () => {
   const plant: Plant = {
     context: (context) => ({
       ...context,
@@ -234,7 +234,7 @@ test('a commit whose answer is lost is taken for one that never was, and its sha
   expect(await caught(plant, WITHOUT_QUORUM)).toMatch(/^I2: shard|no order explains it/);
 });
 
-test('a node that waits for ever is noticed', async () => {
+test('a node that hangs forever is detected', async () => {
   const plant = overShards((client) => ({
     get: (node, key, range) =>
       node === nodeId(2) ? new Promise(() => undefined) : client.get(node, key, range),
@@ -265,7 +265,7 @@ test('no node collects orphans', async () => {
 });
 
 test.each([1, 2, 3])(
-  'no bug: guards keep every shard safe even without the graces (seed %d)',
+  'no bug: guards keep every shard safe even without grace periods (seed %d)',
   async (seed) => {
     const plant: Plant = {
       reclaimGraceMs: 0,
@@ -293,7 +293,7 @@ test('a rebuilt shard has other bytes', async () => {
   );
 });
 
-test('a record stops calling a shard missing before it is there', async () => {
+test('a record stops listing a shard as missing before the shard is stored', async () => {
   const everySecond: Plant['everySecond'] = ({ metadata: { truth } }) => {
     for (const [name, { record, revision }] of truth) {
       const blobs = record.blobs.map(({ missing: _missing, ...blob }) => blob);
@@ -303,14 +303,14 @@ test('a record stops calling a shard missing before it is there', async () => {
   expect(await caught({ everySecond }, { faults: ['crash', 'partition'] })).toMatch(/^I2: shard/);
 });
 
-test('a node that drains lets its shards go before others have them', async () => {
+test('a draining node deletes its shards before other nodes have them', async () => {
   const everySecond: Plant['everySecond'] = ({ metadata: { ring }, disks }) => {
     for (const { id, state } of ring.nodes) if (state !== 'active') disks.get(id)!.shards.clear();
   };
   expect(await caught({ everySecond }, { faults: ['ring-change'] })).toMatch(/^I2: shard/);
 });
 
-test('a ring that some nodes do not hear of leaves shards behind', async () => {
+test('a ring change that some nodes miss leaves shards behind', async () => {
   const plant: Plant = {
     everySecond: ({ metadata: { views } }) => {
       for (const view of views.values())
@@ -320,7 +320,7 @@ test('a ring that some nodes do not hear of leaves shards behind', async () => {
   expect(await caught(plant, { faults: ['ring-change'] })).toMatch(/^I3: .* on a node that drains/);
 });
 
-test('rot is handed out as data', async () => {
+test('corrupt bytes are returned as data', async () => {
   const plant: Plant = {
     store: (store, world, node) => ({
       ...bound(store),
@@ -354,7 +354,7 @@ test('shards are collected without condemning their write', async () => {
   expect(await caught(plant, { ...FROZEN, ...BEFORE_THE_END })).toMatch(/^I2: shard/);
 });
 
-test('a late copy does not look at what it names', async () => {
+test('a late copy does not check the blobs that it references', async () => {
   const plant: Plant = {
     ...EARLY_COLLECTION,
     ...overObjects(() => ({ isUnchanged: () => true })),
@@ -362,7 +362,7 @@ test('a late copy does not look at what it names', async () => {
   expect(await caught(plant, FROZEN)).toMatch(/^I[23]: /);
 });
 
-test('a view that is behind is said to be current', async () => {
+test('a lagging view is reported as current', async () => {
   const plant: Plant = {
     metadata: (metadata) => ({
       ...metadata,
@@ -373,6 +373,6 @@ test('a view that is behind is said to be current', async () => {
   expect(await caught(plant, shape)).toMatch(/no order explains it/);
 });
 
-test('names of shards are what the checks think they are', () => {
+test('shard names have the form that the checks assume', () => {
   expect(shardKeyText({ writeId: '00'.repeat(16) as never, index: 3 })).toContain('00'.repeat(16));
 });

@@ -48,7 +48,7 @@ test(`${frozen} histories of processes that are frozen in the moment of a commit
   }
 }, 3_600_000);
 
-test('a seed is a history: run twice it is the same to the last step', async () => {
+test('the same seed produces the same history, step by step', async () => {
   for (const seed of [3, 7]) {
     const [one, two] = [await new World({ seed }).run(), await new World({ seed }).run()];
     expect(two).toEqual(one);

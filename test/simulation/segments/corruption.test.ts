@@ -9,7 +9,7 @@ const RUNS = Number(env['SIMULATION_ROT_RUNS'] ?? 600);
 const FIRST_SEED = Number(env['SIMULATION_ROT_SEED'] ?? 1);
 
 test(
-  'any damage to segments, sidecars, state or index rows costs what it touches and nothing else',
+  'any damage to segments, sidecars, state or index rows loses only the affected shards',
   async () => {
     const resting = await restingStore(engine);
     const counts = { damages: 0, refusedToOpen: 0, lostShards: 0 };

@@ -20,7 +20,7 @@ test.each([
   ['through', engine],
   ['past', writingDirectly(engine)],
 ])(
-  'whenever the power goes, acknowledged shards are exact, the rest is invisible, and no nonce is used twice: %s the page cache',
+  'after any power loss, acknowledged shards are exact, the rest is invisible, and no nonce is used twice: %s the page cache',
   async (_way, tested) => {
     const counts = { points: 0, images: 0, opened: 0 };
     const begunMs = performance.now();

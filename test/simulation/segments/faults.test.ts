@@ -17,11 +17,11 @@ describe('a call to the disk that fails', () => {
     120_000,
   );
 
-  test('costs no more where shards go past the page cache', async () => {
+  test('loses no more when shards bypass the page cache', async () => {
     await everyCall({ seed: SEED, steps: FAULT_HISTORY, kind: 'EIO' }, writingDirectly(engine));
   }, 120_000);
 
-  test('is not asked again: what a failed sync may have lost is not committed by a later one', async () => {
+  test('is not retried: a later sync does not commit data that a failed sync may have lost', async () => {
     await everyCall({
       seed: SEED,
       steps: WIDE_FAULT_HISTORY,

@@ -135,7 +135,7 @@ describe('a full bucket', () => {
   );
 
   test.each(['Enabled', 'Suspended'])(
-    'takes a replica again that it has, and refuses another one (%s)',
+    'accepts a replica that it already has, and refuses a new one (%s)',
     (status) =>
       cluster.run(async () => {
         await version(status);

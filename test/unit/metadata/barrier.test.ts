@@ -16,7 +16,7 @@ function heldAppends() {
 }
 
 describe('the barrier', () => {
-  test('a caller never shares an append that began before it; those who wait share one', async () => {
+  test('a caller never shares an append that began before its call, and waiting callers share one', async () => {
     const { barrier, finish } = heldAppends();
     const first = barrier.pass();
     const waiting = [barrier.pass(), barrier.pass(), barrier.pass()];
@@ -33,7 +33,7 @@ describe('the barrier', () => {
     expect(await late).toBe(3);
   });
 
-  test('a crowd lets others join it before the next question is put', async () => {
+  test('under load, the next request waits so that more callers can join it', async () => {
     const questions = [];
     let go;
     const barrier = new Barrier(
@@ -54,7 +54,7 @@ describe('the barrier', () => {
     expect(await Promise.all(crowd)).toEqual([2, 2, 2]);
   });
 
-  test('after a head start the next question follows the last, and still no caller shares an earlier one', async () => {
+  test('after a head start requests follow back to back, and still no caller shares an earlier one', async () => {
     const questions = [];
     const barrier = new Barrier(
       () => new Promise((resolve) => questions.push(resolve)),
@@ -70,7 +70,7 @@ describe('the barrier', () => {
     expect(await Promise.all(passing)).toEqual([1, 2, 2, 3]);
   });
 
-  test('a failure is told to its own callers only', async () => {
+  test('a failure is reported only to the callers that shared it', async () => {
     const { barrier, finish } = heldAppends();
     const first = barrier.pass();
     const second = barrier.pass();

@@ -26,14 +26,14 @@ function manyParts(count: number): ObjectRecord {
 }
 
 describe('a record of many parts', () => {
-  test('fits a message with 10 000 of them, and comes back as it was', () => {
+  test('fits in one message with 10 000 parts, and round-trips', () => {
     const record = manyParts(10_000);
     const bytes = encodeObject(record);
     expect(bytes.length).toBeLessThan(METADATA_RECORD_BYTES_MAX);
     expect(decodeObject(bytes)).toEqual(record);
   });
 
-  test('says everything but where its bytes lie without being unpacked', () => {
+  test('provides every field except the blob locations without being unpacked', () => {
     const record = manyParts(300);
     const { blobs, parts, ...summary } = record;
     const text = encodeObject(record).toString('utf8');
@@ -76,7 +76,7 @@ describe('a record of many parts', () => {
     ['checksums of another count', packed({ ...good, parts: { numbers: [1], checksums: [] } })],
     ['blobs beside the pack', Buffer.from(JSON.stringify({ ...someObject(), packed: '' }))],
   ];
-  test.each(bad)('with %s in its pack is corrupt, not guessed at', (_what, bytes) => {
+  test.each(bad)('with %s in its pack is reported as corrupt', (_what, bytes) => {
     expect(() => decodeObject(bytes)).toThrow(expect.objectContaining({ code: 'metadata-corrupt' }));
   });
 

@@ -12,7 +12,7 @@ const PACKED =
   '0100010d0634303936070210fdb7ba256653b2f8e418e5413cf79bdf08044242c29239ea090f021001a2a2218dea0001113ee7dc4c0e1b05' +
   '113430393612321331143115312c322c3316030853081e5950d8c4187d';
 
-test('a record is packed as the first version did it', () => {
+test('a record is packed exactly as in the first version', () => {
   expect(packRecord(RECORD).toString('hex')).toBe(PACKED);
   expect(unpackRecord(Buffer.from(PACKED, 'hex')).toString()).toBe(RECORD.toString());
 });
@@ -32,7 +32,7 @@ test('a record that an earlier version wrote is read as it is', () => {
   expect(unpackRecord(RECORD).toString()).toBe(RECORD.toString());
 });
 
-test('a record of a version to come is refused', () => {
+test('a record of a future version is refused', () => {
   const later = Buffer.from(PACKED, 'hex');
   later[0] = 2;
   expect(() => unpackRecord(later)).toThrow(expect.objectContaining({ code: 'metadata-corrupt' }));

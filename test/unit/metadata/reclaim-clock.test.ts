@@ -23,7 +23,7 @@ function clocks() {
   return { time, pass, warned, reclaim: new ReclaimClock(clock, logger) };
 }
 
-test('what was stamped a grace ago is ripe, what came later is not', () => {
+test('entries stamped a grace period ago are due, and later ones are not', () => {
   const { time, pass, reclaim } = clocks();
   pass(GRACE_MS);
   const stampedMs = time.wallMs;
@@ -33,7 +33,7 @@ test('what was stamped a grace ago is ripe, what came later is not', () => {
   expect(reclaim.graceCutoffMs(GRACE_MS)).toBe(stampedMs);
 });
 
-test('a clock that is set forward, or that runs on while the machine sleeps, makes nothing ripe before its time', () => {
+test('a clock that jumps forward, or runs while the machine sleeps, makes nothing due early', () => {
   const { time, pass, reclaim } = clocks();
   pass(2 * GRACE_MS);
   reclaim.graceCutoffMs(GRACE_MS);
@@ -47,7 +47,7 @@ test('a clock that is set forward, or that runs on while the machine sleeps, mak
   expect(reclaim.graceCutoffMs(GRACE_MS)).toBeGreaterThan(stampedMs);
 });
 
-test('a clock that is set back makes nothing ripe sooner', () => {
+test('a clock that is set back makes nothing due early', () => {
   const { time, pass, reclaim } = clocks();
   pass(2 * GRACE_MS);
   const stampedMs = time.wallMs;
@@ -57,7 +57,7 @@ test('a clock that is set back makes nothing ripe sooner', () => {
   expect(reclaim.graceCutoffMs(GRACE_MS)).toBeLessThan(stampedMs);
 });
 
-test('the clock before the process started is unknown: the first grace is waited for', () => {
+test('after a start, a full grace period passes first, because the earlier clock is unknown', () => {
   const { pass, reclaim } = clocks();
   expect(reclaim.graceCutoffMs(GRACE_MS)).toBe(0);
   pass(GRACE_MS);
@@ -74,7 +74,7 @@ test('slow corrections of the clock are followed', () => {
   expect(reclaim.graceCutoffMs(GRACE_MS)).toBe(time.wallMs - GRACE_MS);
 });
 
-test('a jump is said once, with its size', () => {
+test('a clock jump is reported once, with its size', () => {
   const { time, pass, warned, reclaim } = clocks();
   for (const jumpMs of [0, -3_600_000, 0]) {
     pass(GRACE_MS);

@@ -13,7 +13,7 @@ import { someBlob, someBucket, someObject } from '../../support/metadata-planes.
 const bytesOf = (value: unknown): Buffer => Buffer.from(JSON.stringify(value));
 
 describe('records', () => {
-  test('come back as they were', () => {
+  test('round-trip', () => {
     const object = someObject({
       blobs: [someBlob({ missing: [2] }), someBlob()],
       checksums: { sha256: 'AA==' },
@@ -57,13 +57,13 @@ describe('records', () => {
       { encryption: { Rules: [{ ApplyServerSideEncryptionByDefault: { SSEAlgorithm: 'x' } }] } },
     ],
   ];
-  test.each(brokenSettings)('a bucket with %s is corrupt, not guessed at', (_what, settings) => {
+  test.each(brokenSettings)('a bucket with %s is reported as corrupt', (_what, settings) => {
     expect(() => decodeBucket(bytesOf({ ...someBucket('b'), settings }))).toThrow(
       expect.objectContaining({ code: 'metadata-corrupt' }),
     );
   });
 
-  test('a field that is not known yet is no damage', () => {
+  test('an unknown field is not corruption', () => {
     expect(decodeObject(bytesOf({ ...someObject(), later: 1 })).etag).toBe(someObject().etag);
   });
 
@@ -82,7 +82,7 @@ describe('records', () => {
     ['a list', []],
     ['null', null],
   ];
-  test.each(broken)('with %s are corrupt, not guessed at', (_what, value) => {
+  test.each(broken)('with %s are reported as corrupt', (_what, value) => {
     expect(() => decodeObject(bytesOf(value))).toThrow(expect.objectContaining({ code: 'metadata-corrupt' }));
   });
 

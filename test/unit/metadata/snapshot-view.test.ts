@@ -112,7 +112,7 @@ describe('a view', () => {
     expect((await read(1, 'a/cat.jpg')).record.size).toBe(5);
   });
 
-  test('goes on past a corrupt row that a snapshot needs, and reports it as an error', async () => {
+  test('continues past a corrupt row that a snapshot needs, and reports it as an error', async () => {
     await open();
     await apply(put('bad'), put('good'), snapshot(1));
     await view.update(({ objects }) =>
@@ -143,7 +143,7 @@ describe('a view', () => {
     expect(view.blobs.hasUnreadable).toBe(false);
   });
 
-  test('collects nothing on the word of an index that disagrees with the rows', async () => {
+  test('collects nothing based on an index that disagrees with the rows', async () => {
     await open();
     await apply(put('key'), snapshot(1), snapshot(2), put('key'), snapshot(2, { deleted: true }));
     const claimsRowOne = Buffer.from([0, 0, 0, 1, 0, 0, 0, 0, 2, 0]);

@@ -19,7 +19,7 @@ function write(key, payload) {
   model.follow([{ subject: objectSubject('b', key), payload: Buffer.from(payload), sequence }], sequence);
 }
 
-test('an object is the same one for every reader until it is replaced or deleted', () => {
+test('all readers share one cached object until it is replaced or deleted', () => {
   write('key', 'first');
   expect(read('key')).toBe(read('key'));
   write('key', 'second');
@@ -28,7 +28,7 @@ test('an object is the same one for every reader until it is replaced or deleted
   expect(read('key')).toBeUndefined();
 });
 
-test('what is remembered has a limit', () => {
+test('the cache has a size limit', () => {
   const keys = ['a', 'b', 'c', 'd'];
   for (const key of keys) write(key, key.repeat(RECENT_OBJECT_RECORDS_BYTES_MAX / 2));
   const [first, , , last] = keys.map(read);

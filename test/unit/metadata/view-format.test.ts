@@ -87,7 +87,7 @@ describe.each([
     ]);
   });
 
-  test('a blob of the sample goes with the last record that names it, old or new', async () => {
+  test('a blob of the sample is released with the last record that references it, old or new', async () => {
     const { record } = view.recordAt(CAT);
     const [{ write }] = JSON.parse(record).blobs;
     const holders = [...view.records()].filter(({ payload }) => payload.includes(write));
@@ -122,7 +122,7 @@ describe.each([
   });
 });
 
-test('a corrupt row is written over, and holds up nothing', async () => {
+test('a corrupt row can be overwritten, and blocks nothing', async () => {
   await openWith({ 'records.lmdb': 'v6' });
   const { record } = view.recordAt(CAT);
   const [{ key, value }] = view.tables.objects.getRange();
@@ -131,7 +131,7 @@ test('a corrupt row is written over, and holds up nothing', async () => {
   expect(view.recordAt(CAT)).toEqual({ record, revision: 9 });
 });
 
-test('where an earlier version was used again, the view that has more of the stream is gone on with', async () => {
+test('after an earlier version ran again, the view that is further along the stream is used', async () => {
   const write = async (size, sequence) => {
     const payload = Buffer.from(JSON.stringify({ ...JSON.parse(view.recordAt(CAT).record), size }));
     const position = { applied: sequence, safe: sequence };
@@ -149,7 +149,7 @@ test('where an earlier version was used again, the view that has more of the str
   expect((await readdir(directory)).sort()).toEqual(['view-10.lmdb', 'view-10.lmdb-lock']);
 });
 
-test('that there is no way back is said before a view is taken over, and only then', async () => {
+test('the warning that a downgrade is impossible comes only before a view is taken over', async () => {
   const said = [];
   const logger = { ...silentLogger, warn: (message) => said.push([message, readdirSync(directory)]) };
   await openWith({ 'metadata.lmdb': 'v5' }, logger);
@@ -170,7 +170,7 @@ test('the view of a later version is named, and neither read nor touched', async
   expect((await readFile(path)).equals(await readFile(sampleOf('v8')))).toBe(true);
 });
 
-test('a view whose last transaction gave back pages at the end is whole', async () => {
+test('a view whose last transaction freed pages at the end of the file is intact', async () => {
   await openWith({ 'records.lmdb': 'v6' });
   await view.close();
   // LMDB counts them, and does not write them: one in two hundred transactions leaves such a file.

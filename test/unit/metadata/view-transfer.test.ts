@@ -48,7 +48,7 @@ test('a view arrives over a link of one megabit', () =>
     expect((await readFile(join(directory, 'view'))).equals(VIEW)).toBe(true);
   }));
 
-test('where the line breaks, NATS brings the rest, and nothing twice', () =>
+test('if the connection breaks, the rest arrives over NATS without duplicates', () =>
   inTemporaryDirectory(async (directory) => {
     await fetchInto(join(directory, 'view'), { pieceMs: 1, questions: 12, piecesByLine: 5 });
     expect((await readFile(join(directory, 'view'))).equals(VIEW)).toBe(true);

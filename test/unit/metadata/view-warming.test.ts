@@ -20,14 +20,14 @@ beforeAll(() => {
 
 afterAll(() => rmSync(folder, { recursive: true }));
 
-test('all of it is read', async () => expect(await warmView(options)).toBe(BYTES));
+test('the whole view is read into the page cache', async () => expect(await warmView(options)).toBe(BYTES));
 
-test('nothing is read where it would drive out the rest', async () => {
+test('nothing is read if it would evict the rest of the page cache', async () => {
   expect(await warmView({ ...options, freeBytes: () => BYTES })).toBe(0);
   expect(await warmView({ ...options, freeBytes: () => 2 * BYTES })).toBe(BYTES);
 });
 
-test('a view that cannot be read, or a node that closes, ends it', async () => {
+test('warming stops if the view is unreadable or the node closes', async () => {
   expect(await warmView({ ...options, path: `${options.path}.gone` })).toBe(0);
   expect(await warmView({ ...options, signal: AbortSignal.abort() })).toBe(0);
 });

@@ -29,7 +29,7 @@ function headersOf(all: Readonly<Record<string, string>>): MsgHdrs {
   return made;
 }
 
-describe('with documents that are built to hurt', () => {
+describe('with malicious documents', () => {
   let bench: AccessBench;
   beforeAll(async () => {
     bench = await AccessBench.start({ urls: nats.urls });
@@ -48,7 +48,7 @@ describe('with documents that are built to hurt', () => {
     ['with a number beyond all numbers', '{"Bucket":"photos","Key":"k","PartNumber":1e400}'],
     ['with a name as long as the message', `{"${long}":1}`],
     ['with a key as long as the message', `{"Bucket":"photos","Key":"${long}"}`],
-  ])('%s: told so in a few words, and nothing more happens', async (_, payload) => {
+  ])('%s: gets a short error and has no other effect', async (_, payload) => {
     const { status, document, msg } = await call(bench.plain, 's3.headobject', payload);
     expect(status).toMatch(/^4\d\d$/);
     expect(Object.keys(document).sort()).toEqual(['Code', 'Message']);
@@ -56,7 +56,7 @@ describe('with documents that are built to hurt', () => {
     expect((await call(bench.plain, 's3.headbucket', { Bucket: 'photos' })).status).toBe('');
   });
 
-  test('a thousand messages of noise are each answered, and the node is as it was', async () => {
+  test('a thousand random messages are each answered and leave the node unchanged', async () => {
     const seen: string[] = [];
     for (let n = 0; n < 1_000; n += 100) {
       const burst = Array.from({ length: 100 }, (__, m) => patternBytes(1 + ((n + m) % 400), n + m));
@@ -67,7 +67,7 @@ describe('with documents that are built to hurt', () => {
     expect((await call(bench.plain, 's3.headbucket', { Bucket: 'photos' })).status).toBe('');
   });
 
-  test('a header that is there twice, in two spellings, does not change the identity of the caller', async () => {
+  test('a duplicate header in a different spelling does not change the identity of the caller', async () => {
     const twice = headersOf({ 'X-Account-ID': OTHER_ACCOUNT, 'x-account-id': ACCOUNT });
     const get = (all: MsgHdrs): Promise<Msg> =>
       bench.plain.request('s3.getbucketpolicy', '{"Bucket":"photos"}', { headers: all, timeout: 10_000 });
@@ -79,7 +79,7 @@ describe('with documents that are built to hurt', () => {
   });
 });
 
-describe('with signed messages of others', () => {
+describe('with messages that another client signed', () => {
   let bench: AccessBench;
   beforeAll(async () => {
     const credentials = [{ ...KEYS, accountId: ACCOUNT, displayName: 'ours' }];
@@ -106,7 +106,7 @@ describe('with signed messages of others', () => {
   const send = async (subject: string, payload: string | Uint8Array, all: MsgHdrs): Promise<unknown> =>
     asReply(await bench.plain.request(subject, payload, { headers: all, timeout: 10_000 })).document['Code'];
 
-  test('a message that is sent again is the same message: it does what it did, and nothing else', async () => {
+  test('a replayed message repeats the original operation and nothing else', async () => {
     const payload = JSON.stringify({ Bucket: 'photos', Key: 'replayed', Body: 'bWVvdw==' });
     const own = await signed('s3.putobject', payload);
     expect(await send('s3.putobject', payload, own)).toBeUndefined();
@@ -140,7 +140,7 @@ describe('with signed messages of others', () => {
   });
 });
 
-describe('with offers that are never taken', () => {
+describe('with offered bodies that are never fetched', () => {
   let fixture: BusFixture;
   let plain: NatsConnection;
   beforeAll(async () => {
@@ -151,7 +151,7 @@ describe('with offers that are never taken', () => {
   });
   afterAll(async () => fixture.close());
 
-  test('bodies that no client fetches are bounded: the next one is SlowDown, small calls go on, declining makes room', async () => {
+  test('unfetched bodies are limited: the next one gets SlowDown, small calls succeed, and declining frees a slot', async () => {
     const accept = { 'S3-Accept': '{"v":1,"stream":true}' };
     const ask = (): Promise<Msg> =>
       request(plain, 's3.node.9.getobject', '{"Bucket":"b","Key":"big"}', accept);

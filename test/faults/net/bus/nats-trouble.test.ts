@@ -111,7 +111,7 @@ async function silentReader(url: string): Promise<Socket> {
   return socket;
 }
 
-test('a client that does not read what it asked for is cut off by the server, and no other client waits for it', async () => {
+test('the server disconnects a client that does not read its replies, and no other client is delayed', async () => {
   fixture.store.objects.set('half', patternBytes(380 * 1024));
   const before = executions();
   // Beyond what the server keeps there is what the kernel buffers of both ends take: tcp_rmem and tcp_wmem, up to 37 MiB.

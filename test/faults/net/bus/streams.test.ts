@@ -73,7 +73,7 @@ async function expectRefused(msg: Promise<Msg>, code: string, words: RegExp): Pr
   expect(asReply(await next.sendAll(bytes)).document).toEqual({ ETag: `"${md5(bytes)}"` });
 }
 
-describe('a sender that breaks the protocol is told so, and nothing is stored', () => {
+describe('a sender that breaks the protocol gets an error, and nothing is stored', () => {
   test('a missing chunk', async () => {
     const broken = await upload(MIB);
     broken.publishChunk(patternBytes(100), 1);
@@ -88,7 +88,7 @@ describe('a sender that breaks the protocol is told so, and nothing is stored', 
     await expectRefused(broken.ended, 'ServiceUnavailable', /chunk 2 was lost or repeated/);
   });
 
-  test('a number that is none', async () => {
+  test('a sequence number that is not a number', async () => {
     const broken = await upload(MIB);
     nc.publish(broken.grant.to, patternBytes(10), { reply: `${broken.ack}.1e0` });
     await expectRefused(broken.ended, 'ServiceUnavailable', /chunk 1 was lost or repeated/);
@@ -118,7 +118,7 @@ describe('a sender that breaks the protocol is told so, and nothing is stored', 
     await expectRefused(broken.end(), 'IncompleteBody', /./);
   });
 
-  test('an end that counts otherwise', async () => {
+  test('an end message with the wrong count', async () => {
     const broken = await upload(10);
     broken.publishChunk(patternBytes(10));
     broken.publishControl('end', '{"chunks":2,"bytes":10}', 'f');
@@ -170,7 +170,7 @@ describe('a sender that breaks the protocol is told so, and nothing is stored', 
     expect(fixture.store.objects.get('k')?.equals(bytes)).toBe(true);
   });
 
-  test('garbage below the stream subjects is survived', async () => {
+  test('garbage on the stream subjects does not crash the node', async () => {
     const live = await upload(MIB);
     const base = live.grant.to.split('.').slice(0, -1).join('.');
     for (const tail of ['zz', 'zz.1', 'zz.0', `${live.grant.to.split('.').at(-1)!}.1`, 'a.b.c.d']) {
@@ -223,7 +223,7 @@ describe('a receiver that breaks the protocol', () => {
     ['answers a ping with nonsense', '.p', 'banana'],
     ['aborts', '.x', '{"Code":"RequestTimeout","Message":"enough"}'],
     ['aborts with nonsense', '.x', '\u0000'],
-  ])('%s: the source is let go', async (_, tail, payload) => {
+  ])('%s: the source is released', async (_, tail, payload) => {
     const { ack } = await openDownload();
     const data = createInbox();
     let chunks = 0;
@@ -234,7 +234,7 @@ describe('a receiver that breaks the protocol', () => {
     await eventually(() => fixture.store.openReads === 0);
   });
 
-  test('never starts, but declines: the source is let go at once', async () => {
+  test('declines without starting: the source is released at once', async () => {
     const { ack } = await openDownload();
     nc.publish(`${ack}.x`, '{"Code":"RequestTimeout","Message":"not wanted"}');
     const { status } = await call(nc, 's3.headbucket', { Bucket: 'b' });
@@ -242,7 +242,7 @@ describe('a receiver that breaks the protocol', () => {
     expect(fixture.store.openReads).toBe(0);
   });
 
-  test('wants tiny or absurd windows: it gets what it asked for, or the usual', async () => {
+  test('asks for tiny or absurd windows: it gets the requested window or the default', async () => {
     for (const wish of ['{"chunk":1024,"window":1}', '{"chunk":-1,"window":1e9}', 'nonsense', '[]']) {
       fixture.store.objects.set('big', patternBytes(600 * KIB));
       const reply = await request(nc, 's3.getobject', '{"Bucket":"b","Key":"big"}', {
@@ -268,7 +268,7 @@ describe('a receiver that breaks the protocol', () => {
     }
   });
 
-  test('is gone: the source is let go within seconds', async () => {
+  test('disappears: the source is released within seconds', async () => {
     const { ack } = await openDownload();
     const leaving = await fixture.plain();
     const data = createInbox();
@@ -280,7 +280,7 @@ describe('a receiver that breaks the protocol', () => {
   });
 });
 
-describe('ends that die', () => {
+describe('peers that die', () => {
   test('a sender that is gone is noticed within seconds, while the handler waits', async () => {
     const leaving = await fixture.plain();
     const opened = await PlainUpload.open(leaving, 'k', MIB);

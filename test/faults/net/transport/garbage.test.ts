@@ -10,7 +10,7 @@ const HERE = '127.0.0.1';
 /** Where the kind of a QUIC packet lies: initial, handshake, retry, short, and what there is none of. */
 const FIRST_BYTES = [0xc0, 0xe3, 0xf0, 0x40, 0x00, 0xff];
 
-test('packets from unknown peers cost a QUIC listener nothing', async () => {
+test('packets from unknown peers use no resources of a QUIC listener', async () => {
   const pair = await transportPair('quic', echo);
   const socket = createSocket('udp4');
   try {

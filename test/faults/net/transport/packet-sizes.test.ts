@@ -55,7 +55,7 @@ const ETHERNET_BYTES = 1_452;
     return false;
   }
 
-  test('packets shrink to what gets through, and are large again soon after', async () => {
+  test('packets shrink to the path MTU, and grow again soon after it recovers', async () => {
     expect(await comesToUse(9_000)).toBe(true);
     narrowBytes = ETHERNET_BYTES;
     expect(await comesToUse(1_400)).toBe(true);

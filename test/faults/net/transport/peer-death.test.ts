@@ -52,7 +52,7 @@ describe.each(['quic', 'tls', 'pipe'] as const)('%s', (kind) => {
   });
 });
 
-test('a TLS dial to a peer that accepts and says nothing is bounded', async () => {
+test('a TLS dial to a peer that accepts and stays silent times out', async () => {
   const sockets: Socket[] = [];
   const mute = createServer((socket) => sockets.push(socket)).listen(0, HERE);
   await once(mute, 'listening');
@@ -92,7 +92,7 @@ test('a QUIC listener survives garbage and handshakes that are never finished', 
   await server.close();
 });
 
-test('a QUIC connection that carries little outlives a JavaScript that stands still', async () => {
+test('a mostly idle QUIC connection survives a blocked event loop', async () => {
   const child = await spawnEcho('quic');
   const client = newTransport('quic', () => true, new PipeNetwork());
   try {

@@ -50,7 +50,7 @@ describe('bodies', () => {
     expect(stored()).toBe(0);
   });
 
-  test('a sender that is slow but moves is served', async () => {
+  test('a slow sender that makes progress is served', async () => {
     connection.send(`${signedHead(PUT).head}Content-Length: 6\r\n\r\n`);
     for (const letter of 'slowly') {
       connection.send(letter);
@@ -60,7 +60,7 @@ describe('bodies', () => {
     expect(stored()).toBe(1);
   });
 
-  test('a sender that breaks off leaves nothing behind', async () => {
+  test('a sender that disconnects leaves nothing behind', async () => {
     connection.send(`${signedHead(PUT).head}Content-Length: 100\r\n\r\nhalf of it`);
     await new Promise((resolve) => setTimeout(resolve, 50));
     connection.close();
@@ -87,7 +87,7 @@ describe('bodies', () => {
     expect(stored()).toBe(0);
   });
 
-  test('a sender that breaks off a huge declared body leaves the previous object as it was', async () => {
+  test('a sender that disconnects during a huge declared body leaves the previous object unchanged', async () => {
     connection.send(`${signedHead(PUT).head}Content-Length: 5\r\n\r\nfirst`);
     expect((await connection.reply()).status).toBe(200);
     const before = process.memoryUsage().rss;
@@ -101,7 +101,7 @@ describe('bodies', () => {
     expect(process.memoryUsage().rss - before).toBeLessThan(200_000_000);
   });
 
-  test('no length is MissingContentLength', async () => {
+  test('a request without a length gets MissingContentLength', async () => {
     connection.send(`${signedHead(PUT).head}\r\n`);
     const reply = await connection.reply();
     expect([reply.status, codeIn(reply.body)]).toEqual([411, 'MissingContentLength']);
@@ -135,7 +135,7 @@ describe('bodies', () => {
     ['an event hold', { 'x-amz-object-lock-event-hold': 'ON' }, 'NotImplemented'],
     ['a write into the middle', { 'x-amz-write-offset-bytes': '3' }, 'NotImplemented'],
     ['too much metadata', { 'x-amz-meta-a': 'x'.repeat(2048) }, 'MetadataTooLarge'],
-  ])('a body with %s is refused and the connection serves on', async (_name, headers, code) => {
+  ])('a body with %s is refused and the connection stays usable', async (_name, headers, code) => {
     connection.send(`${signedHead({ ...PUT, headers }).head}Content-Length: 5\r\n\r\nhello`);
     expect(codeIn((await connection.reply()).body)).toBe(code);
     expect(stored()).toBe(0);
@@ -149,7 +149,7 @@ describe('bodies', () => {
     expect([reply.status, reply.headers['x-amz-checksum-crc64nvme']]).toEqual([200, 'rosUhgp5mIg=']);
   });
 
-  test('a signed digest that does not fit is XAmzContentSHA256Mismatch', async () => {
+  test('a signed digest that does not match gets XAmzContentSHA256Mismatch', async () => {
     const payload = createHash('sha256').update('other').digest('hex');
     connection.send(`${signedHead({ ...PUT, payload }).head}Content-Length: 5\r\n\r\nhello`);
     expect(codeIn((await connection.reply()).body)).toBe('XAmzContentSHA256Mismatch');
@@ -224,7 +224,7 @@ describe('aws-chunked bodies', () => {
     ['garbage', 'zz\r\nhello\r\n0\r\n\r\n', 400],
     ['longer than declared', '6\r\nhello!\r\n0\r\n\r\n', 400],
     ['shorter than declared', '4\r\nhell\r\n0\r\n\r\n', 400],
-  ])('that are %s are refused and the connection serves on', async (_name, body, status) => {
+  ])('that are %s are refused and the connection stays usable', async (_name, body, status) => {
     const head = decoded(5, 'STREAMING-UNSIGNED-PAYLOAD-TRAILER');
     connection.send(`${head.head}Content-Length: ${body.length}\r\n\r\n${body}`);
     expect((await connection.reply()).status).toBe(status);
@@ -294,7 +294,7 @@ describe('requests', () => {
     await expectAlive();
   });
 
-  test('another expectation is ignored', async () => {
+  test('an Expect header with another value is ignored', async () => {
     connection.send(`${signedHead(PUT).head}Expect: 200\r\nContent-Length: 5\r\n\r\nhello`);
     expect((await connection.reply()).status).toBe(200);
   });
@@ -311,7 +311,7 @@ describe('requests', () => {
     await connection.end();
   });
 
-  test('a header that drips is cut off, however long it goes on', async () => {
+  test('a client that trickles its headers is disconnected, even if it keeps sending', async () => {
     const dripping = await RawConnection.open(gateway.port);
     dripping.send('GET / HTTP/1.1\r\nHost: x\r\nX-Slow: ');
     const drip = setInterval(() => dripping.send('x'), 200);
@@ -326,7 +326,7 @@ describe('requests', () => {
     }
   }, 40_000);
 
-  test('what is not HTTP is refused', async () => {
+  test('input that is not HTTP is refused', async () => {
     connection.send('\x16\x03\x01 hello\r\n\r\n');
     expect((await connection.reply()).status).toBe(400);
     await connection.end();
@@ -414,7 +414,7 @@ describe('replies', () => {
         yield Buffer.alloc(2);
       },
     ],
-  ])('a body that %s is never a whole 200', async (_name, produce) => {
+  ])('a body that %s never arrives as a complete 200 response', async (_name, produce) => {
     serveBody({ lengthBytes: 100, bytes: produce() });
     connection.send(`${signedHead(GET).head}\r\n`);
     await connection.end();
@@ -422,7 +422,7 @@ describe('replies', () => {
     expect(connection.unread.includes('HTTP/1.1 200') ? bodyBytes < 100 : true).toBe(true);
   });
 
-  test('a client that reads nothing is given up and the source is stopped', async () => {
+  test('a client that reads nothing is disconnected and the source is stopped', async () => {
     let stopped = false;
     serveBody({
       lengthBytes: 1e9,
@@ -445,7 +445,7 @@ describe('replies', () => {
     expect(stopped).toBe(true);
   });
 
-  test('an error whose headers are no latin1 is sent all the same', async () => {
+  test('an error whose headers are not Latin-1 is still sent', async () => {
     const headers = { 'Cache-Control': 'max-age=1, price="1 €"' };
     const refuse = () => Promise.reject(new S3Error('NotModified', undefined, { headers }));
     gateway.store.overrides.set('GetObject', refuse);
@@ -454,7 +454,7 @@ describe('replies', () => {
     expect(connection.unread).toMatch(/^HTTP\/1.1 304 /);
   });
 
-  test('a client that leaves the last bytes unread is given up, too', async () => {
+  test('a client that leaves the last bytes unread is also disconnected', async () => {
     async function* whole(): AsyncGenerator<Uint8Array> {
       yield await Promise.resolve(Buffer.alloc(64 * 1024 * 1024));
     }
@@ -490,7 +490,7 @@ describe('replies', () => {
     expect(stopped).toBe(true);
   });
 
-  test('a client that goes away has given up what it waits for, also after other answers', async () => {
+  test('a client that disconnects cancels its pending request, also after earlier responses', async () => {
     await expectAlive();
     const givenUp = new Promise((resolve) => {
       gateway.store.overrides.set('HeadBucket', (_parameters, { signal }) => {

@@ -99,7 +99,7 @@ describe('parts', () => {
     expect(gateway.store.calls).toEqual([]);
   });
 
-  test('without a number nothing can be put to an upload', async () => {
+  test('a PUT to an upload without a part number is refused', async () => {
     expect(await codeOf({ method: 'PUT', query: 'uploadId=x', body: 'hello' })).toBe('405 MethodNotAllowed');
     expect(gateway.store.calls).toEqual([]);
   });

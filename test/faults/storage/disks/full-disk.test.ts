@@ -41,7 +41,7 @@ async function writeUntilFull(what: 'view' | 'index', directory: string): Promis
   return Number(stdout);
 }
 
-test('a metadata view on a full disk refuses, does not end the process, and holds what it said it holds', async () => {
+test('a metadata view on a full disk refuses writes, does not crash, and keeps every acknowledged write', async () => {
   const directory = join(scratch, 'view');
   const stored = await writeUntilFull('view', directory);
   const view = await View.open({ directory, clock: systemClock, logger: silentLogger });
@@ -50,7 +50,7 @@ test('a metadata view on a full disk refuses, does not end the process, and hold
   await view.close();
 });
 
-test('an index on a full disk refuses, does not end the process, and holds what it said it holds', async () => {
+test('an index on a full disk refuses writes, does not crash, and keeps every acknowledged write', async () => {
   const directory = join(scratch, 'index');
   const stored = await writeUntilFull('index', directory);
   const index = ShardIndex.open(directory, openLmdbTables);

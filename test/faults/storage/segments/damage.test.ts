@@ -73,7 +73,7 @@ async function sidecarItems(directory: string): Promise<SidecarItem[]> {
 }
 
 describe('a segment', () => {
-  test('with any bit flipped answers shard-corrupt for the shard that lies there, and serves the others', async () => {
+  test('with any bit flipped answers shard-corrupt for the affected shard, and serves the others', async () => {
     await filled(2, async (directory) => {
       const path = join(directory, SEGMENT);
       const length = 2 * 4 * FRAGMENT;
@@ -248,7 +248,7 @@ describe('a sidecar', () => {
   });
 });
 
-test('a segment whose totals are missing from the index is not taken for dead', async () => {
+test('a segment whose totals are missing from the index is not treated as dead', async () => {
   await filled(2, async (directory) => {
     const tables = openLmdbTables(join(directory, 'index'));
     await tables.write(() => tables.segments.remove(Buffer.from('0000000000000001', 'hex')));

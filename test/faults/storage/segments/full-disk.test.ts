@@ -123,7 +123,7 @@ test.each([
   ['with watermarks: refused early, and deletes work', undefined],
   ['without watermarks: the kernel refuses, at whatever call', { nearFull: 0, full: 0 }],
 ])(
-  'a disk that runs full, %s',
+  'a disk that fills up, %s',
   async (_name, watermarks) => {
     if (!mounted) return;
     const options = { segmentBytesMax: 2_000_000, ...(watermarks === undefined ? {} : { watermarks }) };

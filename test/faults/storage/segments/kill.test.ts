@@ -126,7 +126,7 @@ async function expectDistinctNonces(directory: string): Promise<void> {
 }
 
 test(
-  'every acknowledged shard survives kill -9, again and again',
+  'every acknowledged shard survives repeated kill -9',
   async () => {
     const directory = join(scratch, 'data');
     const said: Said = { stored: new Map(), deleting: new Set(), deleted: new Set() };

@@ -113,7 +113,7 @@ describe('a download from a node that', () => {
     expect(target.clock.pending).toBe(0);
   });
 
-  test('drips one byte a second is given up within the bound', async () => {
+  test('sends one byte a second times out within the limit', async () => {
     const target = await start(async (stream) => {
       await stream.write(getReply(1000, Buffer.alloc(0)));
       for (;;) {
@@ -145,7 +145,7 @@ describe('a download from a node that', () => {
     await expect(rest).rejects.toMatchObject({ code: 'peer-unreachable' });
   });
 
-  test('waits for a slow reader of ours is not blamed', async () => {
+  test('waits for our slow reader is not counted as stalled', async () => {
     const target = await start((stream) => stream.end(getReply(20 * MIB)));
     const outcome = await target.client.get(HOSTILE, keyOf(1), { start: 0, end: 20 * MIB });
     if (outcome.kind === 'absent') throw new Error('absent');
@@ -159,7 +159,7 @@ describe('a download from a node that', () => {
 });
 
 describe('an upload to a node that', () => {
-  test('never reads is given up when its credit is used up', async () => {
+  test('never reads times out when its credit is used up', async () => {
     const target = await start(() => hang());
     const shard = await upload(target, 64 * MIB);
     const all = async (): Promise<void> => {
@@ -169,7 +169,7 @@ describe('an upload to a node that', () => {
     await expect(shard.commit(Buffer.alloc(1))).rejects.toMatchObject({ code: 'peer-stalled' });
   });
 
-  test.each([100, MIB])('never confirms the commit of %i bytes is given up', async (lengthBytes) => {
+  test.each([100, MIB])('never confirms the commit of %i bytes times out', async (lengthBytes) => {
     const target = await start(async (stream) => {
       while ((await stream.read()) !== null);
       await hang();
@@ -179,7 +179,7 @@ describe('an upload to a node that', () => {
     expect(await ending(target, shard.commit(Buffer.from('{}')))).toBe('peer-stalled');
   });
 
-  test('is full tells so in the middle, and frees a write that waits for credit', async () => {
+  test('is full gets the error mid-transfer, which releases a write that waits for credit', async () => {
     const target = await start((stream) => stream.end(encodeErrorReply('store-full', 'no room')));
     const shard = await upload(target, 64 * MIB);
     const all = async (): Promise<void> => {
@@ -189,7 +189,7 @@ describe('an upload to a node that', () => {
     expect(target.client.condition(HOSTILE)).toBe('up');
   });
 
-  test('confirms before the end is not believed', async () => {
+  test('confirms before the end of the data fails', async () => {
     const target = await start((stream) => stream.end(encodePutReply(false)));
     const shard = await upload(target, 64 * MIB);
     const all = async (): Promise<void> => {
@@ -207,7 +207,7 @@ describe('an upload to a node that', () => {
     await expect(committed).rejects.toMatchObject({ code: 'peer-unreachable' });
   });
 
-  test('says it is nearly full is heard', async () => {
+  test('is nearly full reports that warning', async () => {
     const target = await start(async (stream) => {
       while ((await stream.read()) !== null);
       await stream.end(encodePutReply(true));
@@ -217,7 +217,7 @@ describe('an upload to a node that', () => {
     expect(await shard.commit(Buffer.from('{}'))).toEqual({ nearFull: true });
   });
 
-  test('gets a slow body opens no stream before there is something to say', async () => {
+  test('gets a slow body opens no stream until there is data to send', async () => {
     const target = await start(() => hang());
     const shard = await upload(target, 1000);
     await shard.write(Buffer.alloc(500));
@@ -228,7 +228,7 @@ describe('an upload to a node that', () => {
   });
 });
 
-test('stats and removes take only answers of the right shape', async () => {
+test('stat and remove accept only well-formed replies', async () => {
   const target = await start((stream) => stream.end(Buffer.from([0, 2])));
   await expect(target.client.stat(HOSTILE, [keyOf(1)])).rejects.toMatchObject({ code: 'peer-protocol' });
   await expect(target.client.stat(HOSTILE, [keyOf(1), keyOf(2)])).rejects.toMatchObject({

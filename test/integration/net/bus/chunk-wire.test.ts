@@ -26,7 +26,7 @@ beforeEach(() => {
 
 const bytesOf = (): Buffer => Buffer.concat(pieces.map(({ bytes }) => bytes));
 
-test('chunks come and go beside other messages, in order, also after the server was restarted', async () => {
+test('chunks are sent and received in order among other messages, also after a server restart', async () => {
   const connection = await connectWired({ servers: [...nats.urls], reconnectTimeWait: 50 }, wire);
   try {
     const heard: string[] = [];
@@ -71,7 +71,7 @@ test('a chunk goes to exactly the subject that was checked, also if that is not 
   }
 });
 
-test('body streams that the server does not let us hear are an error at once, not a wait', async () => {
+test('a body stream fails at once if the server denies its subscription', async () => {
   const user = 'user: a, password: b, permissions: { subscribe: { deny: "deaf.>" } }';
   const strict = await startNats({ config: `authorization { users: [{ ${user} }] }` });
   const fixture = new BusFixture(strict.urls);

@@ -59,7 +59,7 @@ describe('connecting', () => {
     },
   );
 
-  test('trusts an authority that the machine trusts, where none is named', async () => {
+  test('trusts the CAs of the system when none is configured', async () => {
     const folder = await mkdtemp(join(tmpdir(), 'authority-'));
     const [key, otherKey] = [Buffer.alloc(32, 1), Buffer.alloc(32, 2)];
     const { certPem, keyPem } = await issueNatsCertificate(key, ['127.0.0.1'], systemRandom);
@@ -113,7 +113,7 @@ describe('connecting', () => {
     }
   });
 
-  test('a login that was too late for a busy server is tried again', async () => {
+  test('a login that timed out on a busy server is retried', async () => {
     const busy = createServer((socket) => {
       socket
         .on('error', () => undefined)
@@ -130,7 +130,7 @@ describe('connecting', () => {
     }
   });
 
-  test('waits for a server that comes later, and not for ever', async () => {
+  test('waits a limited time for a server that starts later', async () => {
     const port = await freePort();
     const options: BusOptions = {
       ...busOptions([`nats://127.0.0.1:${port}`], 'early'),
@@ -163,7 +163,7 @@ describe('connecting', () => {
 });
 
 describe('permissions', () => {
-  test('a client that may publish s3.> and hear its own inbox can do everything', async () => {
+  test('a client that may publish to s3.> and subscribe to its own inbox can do everything', async () => {
     const config = `authorization { users: [
       { user: node, password: n }
       { user: me, password: m, permissions: { publish: "s3.>", subscribe: "_INBOX_me.>" } }

@@ -81,7 +81,7 @@ test('one node of three answers, as long as no other node does', async () => {
   await Promise.all(answers.splice(0).map((answer) => answer.stop()));
 });
 
-test('where a daemon of Spinifex answers, we keep silent', async () => {
+test('no node answers while a Spinifex daemon does', async () => {
   plain.subscribe(SUBJECT, { callback: (_error, message) => void message.respond('{"daemon":true}') });
   await node(4);
   expect(await gather()).toEqual([{ daemon: true }]);

@@ -88,7 +88,7 @@ async function bytesOverNats(): Promise<number> {
 }
 
 describe('a client with QUIC and a node that grants tickets', () => {
-  test('bodies go both ways past NATS, byte for byte, with their digests; small ones stay inside messages', async () => {
+  test('bodies bypass NATS in both directions, intact and with their digests; small ones stay inline', async () => {
     const bytes = patternBytes(24 * MIB + 17);
     const before = await bytesOverNats();
     await put('large', bytes);
@@ -102,7 +102,7 @@ describe('a client with QUIC and a node that grants tickets', () => {
     expect(fixture.store.openReads).toBe(0);
   });
 
-  test('more bodies at once than there are tickets: all arrive, by one way or the other', async () => {
+  test('all bodies arrive, over QUIC or NATS, when there are more of them than tickets', async () => {
     const bytes = patternBytes(3 * MIB);
     const keys = Array.from({ length: TICKETS_PER_CLIENT_MAX + 8 }, (_, at) => `k${at}`);
     await Promise.all(keys.map((key) => put(key, bytes)));
@@ -110,7 +110,7 @@ describe('a client with QUIC and a node that grants tickets', () => {
     expect(listener.registry.open).toBe(0);
   });
 
-  test('a slow reader holds the node back, and one that stops lets it go', async () => {
+  test('a slow reader applies back-pressure to the node, and one that stops releases it', async () => {
     fixture.store.objects.set('large', patternBytes(64 * MIB));
     const { body } = await client.call('GetObject', { Bucket: 'b', Key: 'large' }, { context: CONTEXT });
     for await (const part of body!.bytes) {
@@ -121,7 +121,7 @@ describe('a client with QUIC and a node that grants tickets', () => {
     await put('after', patternBytes(MIB));
   });
 
-  test('a source that fails, or says too little or too much, leaves nothing behind', async () => {
+  test('a source that fails, or is too short or too long, leaves nothing behind', async () => {
     const bytes = patternBytes(4 * MIB);
     async function* failing(): AsyncGenerator<Uint8Array> {
       yield* inPieces(bytes.subarray(0, MIB), 64 * 1024);
@@ -138,14 +138,14 @@ describe('a client with QUIC and a node that grants tickets', () => {
     await put('k', bytes);
   });
 
-  test('a handler that refuses in the middle is heard with its own words', async () => {
+  test('a handler that refuses mid-transfer returns its own error message', async () => {
     fixture.store.beforeRead = () => Promise.reject(new Error('no'));
     await expect(put('k', patternBytes(32 * MIB))).rejects.toMatchObject({ code: 'InternalError' });
     fixture.store.beforeRead = () => Promise.resolve();
     await put('k', patternBytes(MIB));
   });
 
-  test('a node that is not reached past NATS costs a pause, once: the body goes over NATS', async () => {
+  test('a node that is unreachable over QUIC causes one delay, and the body goes over NATS', async () => {
     await listener.close();
     const bytes = patternBytes(2 * MIB);
     await put('k', bytes);
@@ -210,14 +210,14 @@ describe('a client that', () => {
     await call(await fixture.plain(), 's3.headbucket', { Bucket: 'b' });
   });
 
-  test('has no ticket is not let in', async () => {
+  test('has no ticket is refused', async () => {
     const offer = await offered(transport.self);
     const unknownPeer = clientTransport();
     await expect(open(offer, unknownPeer)).rejects.toMatchObject({ code: 'peer-rejected' });
     await unknownPeer.close();
   });
 
-  test('holds the ticket of another client gets nothing, and the ticket stays good', async () => {
+  test('holds the ticket of another client gets nothing, and the ticket stays valid', async () => {
     const other = clientTransport();
     const theirs = await offered(other.self);
     await offered(transport.self); // lets us in
@@ -230,7 +230,7 @@ describe('a client that', () => {
     await other.close();
   });
 
-  test('uses a ticket twice, after the body began over NATS, or makes one up gets nothing', async () => {
+  test('reuses a ticket, uses it after the body began over NATS, or forges one gets nothing', async () => {
     const offer = await offered(transport.self);
     const first = await open(offer);
     await first.end(frameOf(offer));

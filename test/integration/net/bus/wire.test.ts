@@ -66,7 +66,7 @@ describe('a body from a plain client', () => {
     expect(got.equals(bytes)).toBe(true);
   });
 
-  test('a large body without a stream is refused with advice, and let go', async () => {
+  test('a large body without a stream is refused with advice, and released', async () => {
     fixture.store.objects.set('big', patternBytes(2 * MIB));
     const { status, document } = await call(nc, 's3.getobject', { Bucket: 'b', Key: 'big' });
     expect(status).toBe('400');
@@ -132,7 +132,7 @@ describe('errors', () => {
     expect(JSON.parse(msg.headers!.get('S3-Error-Detail'))).toEqual({ fields: { Key: 'k' }, headers: {} });
   });
 
-  test('a bug in a handler is InternalError without its words', async () => {
+  test('a bug in a handler is InternalError without the original message', async () => {
     const broken = serve('HeadBucket', async () => {
       throw new TypeError('secret detail');
     });
@@ -196,7 +196,7 @@ describe('the envelope', () => {
     ['nothing', '', /Bucket/],
     ['__proto__', '{"Bucket":"b","__proto__":{"a":1}}', /__proto__/],
     ['100 000 levels', `${'{"a":'.repeat(100_000)}1${'}'.repeat(100_000)}`, /./],
-  ])('%s is a ValidationError, and the node lives on', async (_, payload, words) => {
+  ])('%s is a ValidationError, and the node keeps running', async (_, payload, words) => {
     const { status, document } = await call(nc, 's3.headbucket', payload);
     expect(status).toBe('400');
     expect(document['Code']).toBe('ValidationError');
@@ -204,7 +204,7 @@ describe('the envelope', () => {
     expect((await call(nc, 's3.headbucket', { Bucket: 'b' })).status).toBe('');
   });
 
-  test('bytes that are no UTF-8 are a ValidationError', async () => {
+  test('invalid UTF-8 is a ValidationError', async () => {
     const msg = await request(nc, 's3.headbucket', Buffer.from('{"Bucket":"\xff"}', 'latin1'));
     const Message = 'the request is not UTF-8 (line 1): send it as UTF-8';
     expect(msg.json()).toMatchObject({ Code: 'ValidationError', Message });
@@ -290,7 +290,7 @@ describe('load', () => {
     expect(Math.min(...answered)).toBeGreaterThan(40);
   });
 
-  test('beyond the bound the answer is SlowDown, everybody gets one, and operators are answered', async () => {
+  test('beyond the limit the answer is SlowDown, every caller gets an answer, and operators are served', async () => {
     let release: () => void = () => undefined;
     const gate = new Promise<void>((resolve) => (release = resolve));
     const waiting = serve('HeadBucket', async () => {

@@ -53,7 +53,7 @@ async function putAndGet(client: Client, size: number): Promise<void> {
   expect((await readAll(got.body)).equals(bytes)).toBe(true);
 }
 
-describe('bodies of every size come back as they went', () => {
+describe('bodies of every size round-trip', () => {
   test.each(SIZES)('over NATS: %d bytes', async (size) => {
     fixture = new BusFixture(nats.urls);
     await fixture.node(1);
@@ -77,7 +77,7 @@ describe('bodies of every size come back as they went', () => {
     expect(fixture.store.openReads).toBe(0);
   });
 
-  test('thirty streams at once, on eight places, both ways', async () => {
+  test('thirty concurrent streams share eight slots, in both directions', async () => {
     fixture = new BusFixture(nats.urls);
     await fixture.node(1);
     const client = await fixture.client();
@@ -135,7 +135,7 @@ describe('documents larger than a message', () => {
 });
 
 describe('failures', () => {
-  test('an error keeps code, words, fields and headers', async () => {
+  test('an error keeps its code, message, fields and headers', async () => {
     fixture = new BusFixture(nats.urls);
     const failing = serve('HeadBucket', async () => {
       throw new S3Error('InvalidRange', 'Grüße', {
@@ -156,7 +156,7 @@ describe('failures', () => {
     });
   });
 
-  test('no node: ServiceUnavailable with Retry-After at once, and the body is let go', async () => {
+  test('without a node, a call gets ServiceUnavailable with Retry-After at once, and the body is released', async () => {
     fixture = new BusFixture(nats.urls);
     const client = await fixture.client();
     for (const size of [10, MIB]) {
@@ -182,7 +182,7 @@ describe('failures', () => {
     }
   });
 
-  test('a handler that refuses before reading costs no upload', async () => {
+  test('no body is uploaded if the handler refuses before reading', async () => {
     fixture = new BusFixture(nats.urls);
     const refusing = serve('PutObject', async () => {
       throw new S3Error('NoSuchBucket');
@@ -279,7 +279,7 @@ describe('failures', () => {
     },
   );
 
-  test('a call is given up at once, also when its body stands still', async () => {
+  test('a call is cancelled at once, even if its body is stalled', async () => {
     fixture = new BusFixture(nats.urls);
     await fixture.node(1);
     const client = await fixture.client();
@@ -296,7 +296,7 @@ describe('failures', () => {
     await expect(call).rejects.toMatchObject({ code: 'RequestTimeout' });
   });
 
-  test('giving a call up lets its body go', async () => {
+  test('cancelling a call releases its body', async () => {
     fixture = new BusFixture(nats.urls);
     await fixture.node(1);
     const client = await fixture.client();
@@ -323,7 +323,7 @@ describe('failures', () => {
 });
 
 describe('timeouts', () => {
-  test('a call lasts as long as the node says that it works on it', async () => {
+  test('a call does not time out while the node sends keep-alive messages', async () => {
     fixture = new BusFixture(nats.urls);
     const slow = serve('HeadBucket', async () => {
       await systemClock.sleep(2_500);
@@ -389,7 +389,7 @@ describe('a direct call', () => {
     await expect(absent).rejects.toMatchObject({ code: 'NoSuchKey', fields: { Key: 'k' } });
   });
 
-  test('objects go without a message, everything else with one, and `nats micro stats` counts both', async () => {
+  test('object operations bypass NATS, all others use it, and `nats micro stats` counts both', async () => {
     const { client, seen } = await direct(directObjects);
     await putAndGet(client, 100);
     const plain = await fixture.plain();
@@ -404,7 +404,7 @@ describe('a direct call', () => {
     expect(seen).toEqual(['s3.node.1.headbucket']);
   });
 
-  test('a server that has stopped is asked no more: the call goes over the bus', async () => {
+  test('a call goes over the bus after the local server has stopped', async () => {
     const { client, server } = await direct();
     await server.stop(500);
     const call = client.call('GetObject', { Bucket: 'b', Key: 'k' }, { context: CONTEXT });

@@ -47,12 +47,12 @@ test('without options the variables are read', async () => {
   await store.close();
 });
 
-test('a login that may not read its replies is told which prefix was refused, at once', async () => {
+test('a login that may not read its replies fails at once with the refused prefix', async () => {
   await expect(connectStore(optionsFrom(login()))).rejects.toThrow(
     /replies below _INBOX\. Set inboxPrefix \(NATS_INBOX_PREFIX\)/,
   );
 });
 
-test('without a server it says what prints the variables', async () => {
+test('without a server, the error names the command that prints the variables', async () => {
   await expect(connectStore()).rejects.toThrow('predastore client-key');
 });

@@ -53,7 +53,7 @@ function failing(times: number, code: 'ServiceUnavailable' | 'NoSuchKey'): typeo
 }
 
 describe('a store', () => {
-  test('takes text, bytes and streams, and gives them back', async () => {
+  test('stores and returns text, bytes and streams', async () => {
     const bytes = patternBytes(900_000);
     await store.putObject({ Bucket: 'photos', Key: 'text', Body: 'meow' });
     await store.putObject({ Bucket: 'photos', Key: 'bytes', Body: bytes });
@@ -67,7 +67,7 @@ describe('a store', () => {
     }
   });
 
-  test('wants the length of a stream', async () => {
+  test('requires the length of a stream', async () => {
     const Body = Readable.from([Buffer.from('x')]);
     await expect(store.putObject({ Bucket: 'photos', Key: 'k', Body })).rejects.toMatchObject({
       code: 'MissingContentLength',
@@ -81,7 +81,7 @@ describe('a store', () => {
     });
   });
 
-  test('carries the trace of the moment', async () => {
+  test('propagates the current trace', async () => {
     const traced = await connectStore({
       servers: nats.urls,
       accountId: ACCOUNT,
@@ -93,14 +93,14 @@ describe('a store', () => {
   });
 });
 
-describe('what fails for a moment', () => {
-  test('is tried again when it is a read', async () => {
+describe('a transient failure', () => {
+  test('is retried for a read', async () => {
     interfere = failing(2, 'ServiceUnavailable');
     expect(await store.headBucket({ Bucket: 'photos' })).toMatchObject({ BucketRegion: expect.any(String) });
     expect(calls).toHaveLength(3);
   });
 
-  test('is not tried again when it is a write, unless it has an idempotency key', async () => {
+  test('is not retried for a write, unless it has an idempotency key', async () => {
     interfere = failing(1, 'ServiceUnavailable');
     const write = { Bucket: 'photos', Key: 'k', Body: 'v' };
     await expect(store.putObject(write)).rejects.toMatchObject({ code: 'ServiceUnavailable' });
@@ -112,7 +112,7 @@ describe('what fails for a moment', () => {
     expect(third).toBe(second);
   });
 
-  test('is not tried again when the answer is definite', async () => {
+  test('is not retried when the error is permanent', async () => {
     interfere = failing(1, 'NoSuchKey');
     await expect(store.headObject({ Bucket: 'photos', Key: 'k' })).rejects.toMatchObject({
       code: 'NoSuchKey',
@@ -120,13 +120,13 @@ describe('what fails for a moment', () => {
     expect(calls).toHaveLength(1);
   });
 
-  test('is given up after the tries are used', async () => {
+  test('is returned after the last attempt', async () => {
     interfere = failing(100, 'ServiceUnavailable');
     await expect(store.listBuckets({})).rejects.toMatchObject({ code: 'ServiceUnavailable' });
     expect(calls).toHaveLength(4);
   });
 
-  test('is tried for longer while no node answers, unless the attempts are given or the store is closed', async () => {
+  test('is retried for longer while no node answers, unless attempts are configured or the store is closed', async () => {
     await fixture.close();
     fixture = new BusFixture(nats.urls);
     const options = { servers: nats.urls, accountId: ACCOUNT };
@@ -139,7 +139,7 @@ describe('what fails for a moment', () => {
   });
 });
 
-describe('a body that breaks off', () => {
+describe('an interrupted download', () => {
   const bytes = patternBytes(900_000);
   /** The first `times` bodies end with a failure after some bytes. */
   function breaking(times: number, afterBytes = 2 * STREAM_CHUNK_BYTES_MAX): typeof interfere {
@@ -163,7 +163,7 @@ describe('a body that breaks off', () => {
     calls.length = 0;
   });
 
-  test('goes on from there with a range and the entity tag', async () => {
+  test('resumes with a range and the ETag', async () => {
     interfere = breaking(1);
     const { Body, ETag } = await store.getObject({ Bucket: 'photos', Key: 'big' });
     expect(bytes.equals(await Body.bytes())).toBe(true);
@@ -173,14 +173,14 @@ describe('a body that breaks off', () => {
     ]);
   });
 
-  test('goes on inside the range that was asked for', async () => {
+  test('resumes inside the requested range', async () => {
     interfere = breaking(1);
     const { Body } = await store.getObject({ Bucket: 'photos', Key: 'big', Range: 'bytes=100000-799999' });
     expect(bytes.subarray(100_000, 800_000).equals(await Body.bytes())).toBe(true);
     expect(calls.at(-1)?.parameters['Range']).toBe(`bytes=${100_000 + 2 * STREAM_CHUNK_BYTES_MAX}-799999`);
   });
 
-  test('goes on inside the part that was asked for', async () => {
+  test('resumes inside the requested part', async () => {
     interfere = breaking(1);
     const { Body } = await store.getObject({ Bucket: 'photos', Key: 'big', PartNumber: 1 });
     expect(bytes.equals(await Body.bytes())).toBe(true);
@@ -198,7 +198,7 @@ describe('a body that breaks off', () => {
     await expect(Body.bytes()).rejects.toMatchObject({ code: 'ServiceUnavailable', message: 'cut' });
   });
 
-  test('goes on in the version that was begun where the object was overwritten', async () => {
+  test('resumes in the original version if the object was overwritten', async () => {
     const VersionId = 'begun';
     const cut = breaking(1);
     interfere = async (call, handler) => {
@@ -212,7 +212,7 @@ describe('a body that breaks off', () => {
     expect(calls.map(({ parameters }) => parameters['VersionId'])).toEqual([undefined, undefined, VersionId]);
   });
 
-  test('under a KMS key is not compared with its entity tag, which is no MD5', async () => {
+  test('under a KMS key is not compared with its ETag, which is not an MD5', async () => {
     interfere = async (call, handler) => {
       const reply = await handler(call);
       const encrypted = { ETag: `"${'0'.repeat(32)}"`, ServerSideEncryption: 'aws:kms', SSEKMSKeyId: 'key' };

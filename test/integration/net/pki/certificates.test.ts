@@ -58,7 +58,7 @@ async function statusFrom(
   });
 }
 
-test('a client that trusts the authority verifies the server at a node address', async () => {
+test('a client that trusts the CA verifies the server at a node address', async () => {
   expect(await statusFrom(await ensure(['127.11.12.3', 's3.example.org']), '127.11.12.3')).toBe(200);
 });
 
@@ -68,7 +68,7 @@ test('a client refuses the server at an address that was not named', async () =>
   });
 });
 
-test('the authority is that of the cluster, the same for ever and everywhere', async () => {
+test('the CA belongs to the cluster, and is the same on every node and at any time', async () => {
   const pem = readFileSync(join(OLD_FOLDER, '../cluster-authority.pem'), 'utf8');
   expect(await s3AuthorityPem(CLUSTER_KEY)).toBe(pem);
   expect(readFileSync((await ensure([])).caFile, 'utf8')).toBe(pem);
@@ -81,7 +81,7 @@ test('keys are private, certificates are not', async () => {
   expect(modes).toEqual([0o600, 0o644, 0o644]);
 });
 
-test('nothing changes while it is good; a new address, a near end or a clock that was wrong renews the server only', async () => {
+test('a valid certificate is kept; a new address, near expiry or a wrong clock renews only the server certificate', async () => {
   const { caFile, certFile } = await ensure(['127.0.0.2', '*.s3.example.org']);
   const [ca, first] = [readFileSync(caFile, 'utf8'), readFileSync(certFile, 'utf8')];
   expect(await ensure(['127.0.0.2', '*.s3.example.org'])).toMatchObject({ renewed: false });
@@ -92,7 +92,7 @@ test('nothing changes while it is good; a new address, a near end or a clock tha
   expect(readFileSync(caFile, 'utf8')).toBe(ca);
 });
 
-test('a folder with an authority of its own keeps it, and clients may trust it or that of the cluster', async () => {
+test('a folder with its own CA keeps it, and clients may trust that CA or the cluster CA', async () => {
   cpSync(OLD_FOLDER, directory, { recursive: true });
   const installed = readFileSync(join(directory, 'ca.pem'), 'utf8');
   const files = await ensure(['127.23.12.21']);
@@ -105,7 +105,7 @@ test('a folder with an authority of its own keeps it, and clients may trust it o
   await expect(statusFrom(files, '127.23.12.21', other)).rejects.toThrow(/certificate/);
 });
 
-test('an authority of its own that ends, is removed or was of another cluster key gives way to that of the cluster', async () => {
+test('the cluster CA replaces a local CA that expires, is removed or belongs to another cluster key', async () => {
   const expected = await s3AuthorityPem(CLUSTER_KEY);
   cpSync(OLD_FOLDER, directory, { recursive: true });
   expect(readFileSync((await ensure([], later(3640))).caFile, 'utf8')).toBe(expected);
@@ -118,7 +118,7 @@ test('an authority of its own that ends, is removed or was of another cluster ke
   authority = await openS3Authority(CLUSTER_KEY);
 });
 
-test('an authority of its own without its key is not silently replaced', async () => {
+test('a local CA whose key is missing is not silently replaced', async () => {
   cpSync(OLD_FOLDER, directory, { recursive: true });
   rmSync(join(directory, 'ca.key'));
   await expect(ensure([])).rejects.toThrow(/the authority has no key/);

@@ -80,7 +80,7 @@ async function shownSerial(): Promise<string> {
   return serialNumber;
 }
 
-test('a link that is turned to another certificate is followed; connections that are open go on', async () => {
+test('a symlink that is pointed at another certificate is followed, and open connections continue', async () => {
   const live = join(folder, 'live');
   mkdirSync(live);
   const [cert, key] = [join(live, 'fullchain.pem'), join(live, 'privkey.pem')];
@@ -100,7 +100,7 @@ test('a link that is turned to another certificate is followed; connections that
   open.destroy();
 });
 
-test('a certificate without its key, a torn file and a missing one leave the old pair, and are logged once each', async () => {
+test('a certificate without its key, a torn file and a missing file keep the old pair, and are each logged once', async () => {
   const [first, second] = [await issue('1'), await issue('2')];
   const [certFile, keyFile] = [join(folder, 'cert.pem'), join(folder, 'key.pem')];
   const copy = (from: string, name: 'server.pem' | 'server.key'): void =>
@@ -125,7 +125,7 @@ test('a certificate without its key, a torn file and a missing one leave the old
   expect(warnings).toHaveLength(3);
 });
 
-test('a certificate of our own is renewed a month before it ends, and the metric says when that is', async () => {
+test('a generated certificate is renewed a month before it expires, and a metric reports the expiry', async () => {
   const directory = join(folder, 'own');
   const locate: CertificateSource['locate'] = () =>
     ensureCertificates({ directory, hosts: [], authority, ...runtime });

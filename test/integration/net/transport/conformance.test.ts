@@ -46,7 +46,7 @@ async function request(pair: TransportPair, body: Uint8Array): Promise<Buffer> {
   return await reply;
 }
 
-test('quic: a member that dials again and again keeps its newest connections, and costs no more than its share', async () => {
+test('quic: a member that dials repeatedly keeps its newest connections, and stays within its share', async () => {
   const pair = await transportPair('quic', echo);
   try {
     const address = { host: HERE, port: pair.listener.port };
@@ -256,7 +256,7 @@ describe.each(TRANSPORT_KINDS)('%s', (kind) => {
     expect(sha256(await readAll(stream))).toBe(sha256(Buffer.alloc(100_000, 3)));
   });
 
-  test('a handler that throws costs only its own stream', async () => {
+  test('a handler that throws fails only its own stream', async () => {
     let calls = 0;
     await open((stream) => {
       calls += 1;
@@ -280,7 +280,7 @@ describe.each(TRANSPORT_KINDS)('%s', (kind) => {
     await expect(connection.openStream()).rejects.toMatchObject({ code: 'peer-unreachable' });
   });
 
-  test('a dialler that is no member is refused and its bytes reach no handler', async () => {
+  test('a dialler that is not a member is refused, and its bytes reach no handler', async () => {
     const network = new PipeNetwork();
     const server = newTransport(kind, () => false, network);
     const unknownPeer = newTransport(kind, () => true, network);
@@ -296,7 +296,7 @@ describe.each(TRANSPORT_KINDS)('%s', (kind) => {
     }
   });
 
-  test('a dialler refuses a listener with another key, and one that is no member', async () => {
+  test('a dialler refuses a listener with another key, and one that is not a member', async () => {
     const network = new PipeNetwork();
     const server = newTransport(kind, () => true, network);
     const wary = newTransport(kind, () => false, network);

@@ -266,7 +266,7 @@ test('the indexes of several disks are read into the page cache', async () => {
   expect(node.states).toEqual(['active', 'active']);
 });
 
-test('a process that stands still does not fail a disk that has an operation running', async () => {
+test('a paused process does not fail a disk that has an operation running', async () => {
   const [, slow] = await fillTwo();
   const { release, held } = node.hold(2, ['pread']);
   const read = load(node.store, slow[0]!);

@@ -162,7 +162,7 @@ test('the shards that an outdated mirror names are kept until a disk needs their
   }
 }, 60_000);
 
-test('a disk that hangs delays no commit, loses its promise, and gets a new mirror when it answers', async () => {
+test('a disk that hangs delays no commit, stops counting as a mirror, and gets a new mirror when it answers', async () => {
   await one.start(2);
   await one.untilMirrors('current');
   const { release } = one.node.hold(2);

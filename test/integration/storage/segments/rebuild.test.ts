@@ -59,7 +59,7 @@ async function contents(directory: string): Promise<unknown> {
 }
 
 describe('a rebuilt index', () => {
-  test('is row by row the lost one, after rolls, replacements, restarts and compaction', async () => {
+  test('equals the lost one row by row, after rolls, replacements, restarts and compaction', async () => {
     await inTemporaryDirectory(async (directory) => {
       let shards = await openStore(directory, TEN);
       await fill(shards, 0, 25);
@@ -86,7 +86,7 @@ describe('a rebuilt index', () => {
     }, FAST_DISK);
   });
 
-  test('brings deleted shards back whose segments are still there, and says so', async () => {
+  test('restores deleted shards whose segments still exist, and reports this', async () => {
     await inTemporaryDirectory(async (directory) => {
       const shards = await openStore(directory, TEN);
       await fill(shards, 0, 5);
@@ -101,7 +101,7 @@ describe('a rebuilt index', () => {
     }, FAST_DISK);
   });
 
-  test('takes, of several rows of a key, the one the index named', async () => {
+  test('picks the row that the index named when a key has several rows', async () => {
     await inTemporaryDirectory(async (directory) => {
       let shards = await openStore(directory, TEN);
       await fill(shards, 0, 11);
@@ -125,7 +125,7 @@ describe('a rebuilt index', () => {
     }, FAST_DISK);
   });
 
-  test('leaves out what no sound row names, and goes on behind the damage', async () => {
+  test('omits shards without an intact row, and continues after the damage', async () => {
     await inTemporaryDirectory(async (directory) => {
       const shards = await openStore(directory, TEN);
       await fill(shards, 0, 5);
@@ -139,7 +139,7 @@ describe('a rebuilt index', () => {
     }, FAST_DISK);
   });
 
-  test('is asked for when the index is gone: a store with segments never starts with an empty one', async () => {
+  test('is required when the index is missing: a store with segments never starts with an empty one', async () => {
     await inTemporaryDirectory(async (directory) => {
       let shards = await openStore(directory, TEN);
       await fill(shards, 0, 3);
@@ -175,7 +175,7 @@ test('a rebuild skips an entry whose inline fragments are torn, and keeps the wh
   }, FAST_DISK);
 });
 
-test('neither a shard that contains an entry nor a misplaced copy of an entry passes for one', async () => {
+test('neither a shard that contains an entry nor a misplaced copy of an entry is mistaken for an entry', async () => {
   await inTemporaryDirectory(async (directory) => {
     const path = join(directory, 'segments', '0000000000000001.idx');
     const shards = await openStore(directory);
@@ -200,7 +200,7 @@ test('neither a shard that contains an entry nor a misplaced copy of an entry pa
 });
 
 describe('a scan', () => {
-  test('tells live, dead and orphaned bytes of a store in use; an overwrite moves exactly its extent from live to dead', async () => {
+  test('reports live, dead and orphaned bytes of an open store; an overwrite moves exactly its extent from live to dead', async () => {
     await inTemporaryDirectory(async (directory) => {
       const shards = await openStore(directory, TEN);
       await fill(shards, 0, 10);

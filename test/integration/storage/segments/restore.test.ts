@@ -88,7 +88,7 @@ test('two copies whose random generators have the same state repeat no nonce', (
   }));
 
 test.each([[['state']], [['index']], [['state', 'index']]])(
-  'a node whose %j went back starts and keeps its newer shards',
+  'a node whose %j was rolled back starts and keeps its newer shards',
   (names) =>
     withBackup(async (directory, backup) => {
       await writeAll(directory, SECRET);

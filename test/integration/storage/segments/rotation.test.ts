@@ -32,7 +32,7 @@ async function segmentBytes(directory: string): Promise<Map<string, Buffer>> {
   return bytes;
 }
 
-test('a store in use takes a new master key: no byte of a segment changes, and the old key opens it no more', async () => {
+test('an open store takes a new master key: no byte of a segment changes, and the old key no longer opens it', async () => {
   await inTemporaryDirectory(async (directory) => {
     const shards = await openStore(directory);
     await store(shards, keyOf(1), SIZE);
@@ -54,7 +54,7 @@ test('a store in use takes a new master key: no byte of a segment changes, and t
   }, FAST_DISK);
 });
 
-test('a start with both keys finishes what was not done, and needs the old one no more', async () => {
+test('a start with both keys finishes an interrupted rotation, and no longer needs the old key', async () => {
   await inTemporaryDirectory(async (directory) => {
     const first = await openStore(directory);
     await store(first, keyOf(1), SIZE);
@@ -100,7 +100,7 @@ test('a rotation that fails at any call leaves the store under one of the two ke
   expect(nth).toBeGreaterThan(4);
 });
 
-test('a directory without a store, and one whose keys do not fit, are told apart', async () => {
+test('a directory without a store is distinguished from one whose keys do not match', async () => {
   await inTemporaryDirectory(async (directory) => {
     const options = { directory, files: systemFiles, random: systemRandom, masterKey: NEW_KEY };
     expect(await rotateMasterKeyOffline({ ...options, previousMasterKey: undefined })).toBe('no store');

@@ -37,7 +37,7 @@ async function reopen(options = {}): Promise<void> {
 }
 
 describe('a committed shard', () => {
-  test('reads back exactly, whatever its length and the portions it came in, also after a restart', async () => {
+  test('reads back exactly, whatever its length and chunking, also after a restart', async () => {
     let number = 0;
     for (const size of SIZES) {
       for (const portion of [65_536, 10_000]) await store(shards, keyOf((number += 1)), size, portion);
@@ -106,7 +106,7 @@ describe('an uncommitted shard', () => {
     expect(await shards.read(key)).toBeUndefined();
   });
 
-  test('gives its space back', async () => {
+  test('frees its space', async () => {
     const writer = await shards.append({ key: keyOf(1), objectHash: hashOf(keyOf(1)), lengthBytes: 1e6 });
     await writer.write(bytesOf(keyOf(1), 5e5));
     await writer.abort();
@@ -178,7 +178,7 @@ describe('a segment', () => {
     expect(await load(shards, keyOf(5))).toEqual(bytesOf(keyOf(5), 40_000));
   });
 
-  test('that is deleted under a reader is served to its end, and removed after it', async () => {
+  test('that is deleted during a read is served to the end, and removed afterwards', async () => {
     await reopen({ segmentBytesMax: 1_000_000 });
     const size = 900_000;
     await store(shards, keyOf(1), size);
@@ -198,7 +198,7 @@ describe('a segment', () => {
     expect(await readdir(join(directory, 'segments'))).toEqual([]);
   });
 
-  test('is let go by a reader that stops early or never starts', async () => {
+  test('is released by a reader that stops early or never starts', async () => {
     await reopen({ segmentBytesMax: 1_000_000 });
     await store(shards, keyOf(1), 900_000);
     const early = (await shards.read(keyOf(1)))!;

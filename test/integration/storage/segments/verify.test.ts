@@ -22,7 +22,7 @@ async function flip(path: string, at: number): Promise<void> {
   }
 }
 
-test('a sound shard is whole, an unknown one absent', async () => {
+test('an intact shard is reported as whole, and an unknown one as absent', async () => {
   await inTemporaryDirectory(async (directory) => {
     const shards = await openStore(directory);
     await store(shards, keyOf(1), SIZE);
@@ -38,7 +38,7 @@ test('a sound shard is whole, an unknown one absent', async () => {
   });
 });
 
-test('a flipped bit in any fragment or in the record, a lost tail and a refused sector are damage', async () => {
+test('a flipped bit in any fragment or in the record, a lost tail and an unreadable sector count as damage', async () => {
   await inTemporaryDirectory(async (directory) => {
     const files = new FaultyFiles();
     const shards = await openStore(directory, { files });
@@ -66,7 +66,7 @@ test('a flipped bit in any fragment or in the record, a lost tail and a refused 
   });
 });
 
-test('a shard that is deleted while it is verified is verified to its end, and its segment goes afterwards', async () => {
+test('a shard that is deleted during verification is verified to its end, and its segment is removed afterwards', async () => {
   await inTemporaryDirectory(async (directory) => {
     const shards = await openStore(directory, { segmentBytesMax: 400_000 });
     await store(shards, keyOf(1), SIZE);

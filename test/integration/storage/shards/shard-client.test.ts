@@ -24,21 +24,18 @@ describe.each(places)('over %s', (kind, node) => {
     return nodes;
   };
 
-  test.each([1, 4096, 65_536, 65_537, 3_000_000])(
-    'a shard of %i bytes comes back as it was',
-    async (length) => {
-      const { client, stores } = await start();
-      const key = keyOf(1, 2);
-      expect(await putShard(client, node, key, length)).toEqual({ nearFull: false });
-      const bytes = await getShard(client, node, key, { start: 0, end: length });
-      expectSame(bytes, bytesOf(key, length));
-      const stat = await stores.get(node)!.stat(key);
-      expect(Buffer.from(stat!.objectHash)).toEqual(hashOf(key));
-      expect(Buffer.from((await stores.get(node)!.record(key))!)).toEqual(recordOf(key));
-    },
-  );
+  test.each([1, 4096, 65_536, 65_537, 3_000_000])('a shard of %i bytes round-trips', async (length) => {
+    const { client, stores } = await start();
+    const key = keyOf(1, 2);
+    expect(await putShard(client, node, key, length)).toEqual({ nearFull: false });
+    const bytes = await getShard(client, node, key, { start: 0, end: length });
+    expectSame(bytes, bytesOf(key, length));
+    const stat = await stores.get(node)!.stat(key);
+    expect(Buffer.from(stat!.objectHash)).toEqual(hashOf(key));
+    expect(Buffer.from((await stores.get(node)!.record(key))!)).toEqual(recordOf(key));
+  });
 
-  test('a portion stays as it is while its reader dawdles and others come and go', async () => {
+  test('a chunk is not modified while its reader is slow and other reads run', async () => {
     const { client } = await start();
     const move = async (_, number) => {
       const [key, end] = [keyOf(number), 5_000 + 47_001 * number];
@@ -71,7 +68,7 @@ describe.each(places)('over %s', (kind, node) => {
     }
   });
 
-  test('the length of the whole shard is told', async () => {
+  test('the length of the whole shard is reported', async () => {
     const { client } = await start();
     await putShard(client, node, keyOf(1), 10_000);
     const outcome = await client.get(node, keyOf(1), { start: 5, end: 6 });
@@ -129,7 +126,7 @@ describe.each(places)('over %s', (kind, node) => {
     await expect(getShard(client, node, keyOf(1), { start: 0, end: 9 })).resolves.toHaveLength(9);
   });
 
-  test('300 operations at once all end well', async () => {
+  test('300 concurrent operations all succeed', async () => {
     const { client } = await start();
     const keys = Array.from({ length: 300 }, (_key, i) => keyOf(i));
     await Promise.all(keys.map((key) => putShard(client, node, key, 4096 + key.writeId.charCodeAt(31))));

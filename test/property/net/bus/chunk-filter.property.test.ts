@@ -70,7 +70,7 @@ function cut(bytes: Buffer, sizes: readonly number[]): Buffer[] {
 
 const payloadOf = ({ bytes }: Message): Buffer => bytes.subarray(bytes.indexOf(10) + 1, -2);
 
-test('chunks are taken out, and nothing else', () => {
+test('chunk messages are extracted, and all other bytes pass through', () => {
   const sizes = fc.array(fc.integer({ min: 1, max: 200 }), { minLength: 1, maxLength: 6 });
   fc.assert(
     fc.property(fc.array(message, { maxLength: 20 }), sizes, (messages, readSizes) => {
@@ -93,7 +93,7 @@ test.each(['MSG a b c\r\n', 'MSG\r\n', 'MSG x 1 9999999999\r\n', 'HMSG x 1 -1\r\
   },
 );
 
-test('a line without an end is not held for ever', () => {
+test('an unterminated line is not buffered forever', () => {
   const flood = Buffer.alloc(600 * 1024, 'M');
   const { passed, chunks } = filtered([flood, flood, flood]);
   expect(passed.length).toBe(3 * flood.length);

@@ -28,7 +28,7 @@ describe('the envelope', () => {
     );
   });
 
-  test('an error document has Code and Message only, and comes back the same', () => {
+  test('an error document has only Code and Message, and round-trips', () => {
     const codes = Object.keys(S3_ERRORS) as S3ErrorCode[];
     fc.assert(
       fc.property(fc.constantFrom(...codes), fc.string({ minLength: 1, unit: 'grapheme' }), (code, words) => {
@@ -55,7 +55,7 @@ describe('the envelope', () => {
     );
   });
 
-  test('claims come back the same', () => {
+  test('claims round-trip', () => {
     const claim = fc.record({
       algorithm,
       digest: fc.uint8Array({ maxLength: 40 }),
@@ -75,7 +75,7 @@ describe('the envelope', () => {
     );
   });
 
-  test('no wish makes a stream larger than we allow, nor smaller than one chunk', () => {
+  test('no requested size makes a stream exceed our limits or fall below one chunk', () => {
     fc.assert(
       fc.property(fc.anything(), fc.anything(), (chunk, window) => {
         const ours = shapeFor(1024 * 1024);

@@ -81,7 +81,7 @@ async function transfer(plan: Run): Promise<{ got: Buffer; sent: Buffer; failure
 }
 
 describe('a stream', () => {
-  test('delivers the whole body, or a beginning of it and the reason', async () => {
+  test('delivers the whole body, or a prefix of it and an error', async () => {
     await fc.assert(
       fc.asyncProperty(run, async (plan) => {
         const { got, sent, failure, ahead } = await transfer(plan);

@@ -62,7 +62,7 @@ const abortStep = fc
     return { bytes: frame.abortFrame(ordinal, reason), event: `abort ${ordinal} store-full ${message}` };
   });
 
-test('frames survive any way of cutting the bytes', () => {
+test('frames are decoded however the bytes are split', () => {
   const steps = fc.array(fc.oneof(dataStep, windowStep, finStep, abortStep), { maxLength: 30 });
   const cuts = fc.array(fc.integer({ min: 1, max: 40 }), { minLength: 1, maxLength: 50 });
   fc.assert(
@@ -97,7 +97,7 @@ test('garbage is refused as peer-protocol or understood, never anything else', (
   );
 });
 
-test('the message of an ABORT is cut to its bound between two characters', () => {
+test('the message of an ABORT is truncated to its limit at a character boundary', () => {
   fc.assert(
     fc.property(fc.string({ unit: 'grapheme', minLength: 0, maxLength: 2000 }), (message) => {
       const bytes = frame.abortFrame(1, new PredastoreError('cancelled', message));

@@ -8,7 +8,7 @@ import { receivedMetadata, sendableMetadata } from '../../../../src/s3/gateway/h
 const asBytes = (text: string): string => Buffer.from(text).toString('latin1');
 
 describe('user metadata', () => {
-  test('beyond ASCII comes out as it went in, in words of ASCII that are not too long', () => {
+  test('with non-ASCII text round-trips as ASCII encoded words of limited length', () => {
     const text = fc.string({ unit: 'binary', maxLength: 200 });
     fc.assert(
       fc.property(text, (value) => {
@@ -20,7 +20,7 @@ describe('user metadata', () => {
     );
   });
 
-  test('of ASCII is left alone, and so is what only looks like a word', () => {
+  test('in ASCII is unchanged, and so is text that only resembles an encoded word', () => {
     fc.assert(
       fc.property(fc.string({ maxLength: 100 }), (value) => {
         expect(sendableMetadata(value)).toBe(value);
@@ -50,7 +50,7 @@ describe('user metadata', () => {
     ['=?UTF-8?Q?caf?= =?UTF-8?B?w6k=?=', 'café'],
     [asBytes('café'), 'café'],
     ['caf\u00e9', 'café'],
-  ])('%j stands for %j', (received, text) => {
+  ])('%j decodes to %j', (received, text) => {
     expect(receivedMetadata(received)).toBe(text);
   });
 

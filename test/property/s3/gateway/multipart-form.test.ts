@@ -66,7 +66,7 @@ const fields = fc
   });
 
 describe('forms', () => {
-  test('come out as they went in, however they are cut', async () => {
+  test('round-trip, however they are split', async () => {
     const ending = fc.constantFrom(
       CLOSED,
       `${CLOSED}\r\n`,
@@ -85,7 +85,7 @@ describe('forms', () => {
     );
   });
 
-  test('names keep the bytes that Unicode takes for spaces and capital letters', async () => {
+  test('names keep the bytes that Unicode treats as spaces and capital letters', async () => {
     const named = 'Content-Disposition: form-data; name=X-Amz-Meta-É\r\n\r\nv\r\n';
     const file = 'Content-Disposition: form-data; name=file; filename=voilà.txt\r\n\r\nx';
     const received = await receive(
@@ -97,7 +97,7 @@ describe('forms', () => {
     expect(Object.keys(received.fields).map(text)).toEqual(['x-amz-meta-É']);
   });
 
-  test('long files stream with their exact length, however they are cut', async () => {
+  test('long files stream with their exact length, however they are split', async () => {
     const long = Buffer.alloc(FORM_FILE_BUFFER_BYTES_MAX + 7, '\r\n--x');
     await fc.assert(
       fc.asyncProperty(tricky, places, async (content, at) => {
@@ -111,7 +111,7 @@ describe('forms', () => {
     );
   });
 
-  test('a long file that is not last, or whose form ends in another way, is refused, however it is cut', async () => {
+  test('a long file that is not last, or whose form ends differently, is refused, however it is split', async () => {
     const long = Buffer.alloc(FORM_FILE_BUFFER_BYTES_MAX, 'x');
     const ending = fc.constantFrom(
       CLOSED,
@@ -131,7 +131,7 @@ describe('forms', () => {
     );
   });
 
-  test('whatever arrives is a form or is refused', async () => {
+  test('any input is either parsed as a form or refused', async () => {
     const noise = fc.oneof(
       fc.uint8Array({ maxLength: 300 }),
       tricky.map((text) => new TextEncoder().encode(text)),

@@ -25,7 +25,7 @@ const key = fc
 const UNWRITABLE = /[^\t\n\r\u0020-\ud7ff\ue000-\ufffd\u{10000}-\u{10ffff}]/u;
 
 describe('keys', () => {
-  test('come out of the path as they went in, whatever they contain', () => {
+  test('round-trip through the path, whatever they contain', () => {
     fc.assert(
       fc.property(key, fc.boolean(), (text, slashesToo) => {
         const encoded = encodeURIComponent(text);
@@ -44,7 +44,7 @@ describe('keys', () => {
     expect(parseTarget(raw).key).toBe('grüße');
   });
 
-  test('come out of a document as they went in, unless XML 1.0 has no word for them', () => {
+  test('round-trip through an XML document, unless XML 1.0 cannot represent them', () => {
     fc.assert(
       fc.property(key, (text) => {
         const read = (): unknown =>
@@ -61,7 +61,7 @@ describe('keys', () => {
     expect(parseXml('<a>&#9;&#xA;&#xD;&#xFFFD;&#x10FFFF;</a>', 'a').text).toBe('\t\n\r\ufffd\u{10ffff}');
   });
 
-  test('control characters are written as references, so that a document stays one', () => {
+  test('control characters are written as character references, so that the document stays well-formed', () => {
     expect(leaf('Key', 'a\u0001\r<&>"')).toBe('<Key>a&#x1;&#xD;&lt;&amp;&gt;&quot;</Key>');
   });
 });
@@ -102,7 +102,7 @@ describe('XML', () => {
     expect(() => parseXml(text, 'a').text).toThrow(expect.objectContaining({ code: 'MalformedXML' }));
   });
 
-  test('reads the same however a long document arrives', async () => {
+  test('a long document parses the same however it is split', async () => {
     const arrivals = [
       fc.array(fc.constantFrom('ü&<', '😀', 'a\r', ' '), { minLength: 1 }),
       fc.integer({ min: 999, max: 300_000 }),
@@ -128,7 +128,7 @@ describe('XML', () => {
 });
 
 describe('header text', () => {
-  test('comes out as it went in, and can always be sent', () => {
+  test('round-trips, and can always be sent', () => {
     fc.assert(
       fc.property(fc.string({ unit: 'binary', maxLength: 30 }), (text) => {
         const sent = sendableText(text);
@@ -140,7 +140,7 @@ describe('header text', () => {
 });
 
 describe('bucket names', () => {
-  test.each(['abc', 'a.b-c', '0a0', 'a'.repeat(63)])('%s is one', (name) => {
+  test.each(['abc', 'a.b-c', '0a0', 'a'.repeat(63)])('%s is valid', (name) => {
     expect(bucketNameProblem(name)).toBeUndefined();
   });
 
@@ -171,7 +171,7 @@ describe('bucket names', () => {
       'abc--x-s3',
       'abc--table-s3',
     ],
-  ])('%j is none', (name) => {
+  ])('%j is invalid', (name) => {
     expect(bucketNameProblem(name)).toBeDefined();
   });
 });

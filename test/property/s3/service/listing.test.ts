@@ -24,7 +24,7 @@ function model(keys: readonly string[], start: string, delimiter: string): strin
 }
 
 describe('listing', () => {
-  test('both versions page through exactly what there is', async () => {
+  test('both API versions page through exactly the existing entries', async () => {
     const bucket = fc.uniqueArray(key, { maxLength: 25 });
     const delimiter = fc.constantFrom('', '/', '-', 'é');
     const pageSize = fc.integer({ min: 1, max: 5 });
@@ -65,7 +65,7 @@ describe('listing', () => {
 });
 
 describe('continuation tokens', () => {
-  test('carry any name there and back', () => {
+  test('round-trip any name', () => {
     fc.assert(
       fc.property(fc.string({ unit: 'binary', minLength: 1 }), (name) => {
         expect(decodeToken(encodeToken(name))).toBe(name);
@@ -73,7 +73,7 @@ describe('continuation tokens', () => {
     );
   });
 
-  test('are ours or refused', () => {
+  test('are refused unless we issued them', () => {
     fc.assert(
       fc.property(fc.string(), (token) => {
         let name: string;

@@ -64,7 +64,7 @@ function expectProtocol(work: () => unknown): void {
 }
 
 describe('requests', () => {
-  test('survive the way over the wire', () => {
+  test('round-trip through the wire format', () => {
     fc.assert(fc.property(request, (original) => expect(decode(encodeRequest(original))).toEqual(original)));
   });
 
@@ -117,7 +117,7 @@ describe('requests', () => {
 });
 
 describe('replies', () => {
-  test('errors keep their code and their message, cut to its bound', () => {
+  test('errors keep their code and their message, truncated to its limit', () => {
     const codes = fc.constantFrom(...(Object.keys(ERROR_CATALOGUE) as ErrorCode[]));
     fc.assert(
       fc.property(codes, fc.string({ maxLength: 3000 }), (code, message) => {
@@ -142,7 +142,7 @@ describe('replies', () => {
     }
   });
 
-  test('numbers and answers survive, and nonsense is a protocol error', () => {
+  test('numbers and answers round-trip, and invalid input is a protocol error', () => {
     fc.assert(
       fc.property(offset, fc.array(fc.boolean(), { maxLength: 50 }), (length, held) => {
         expect(decodeShardLength(encodeGetReply(length).subarray(1))).toBe(length);

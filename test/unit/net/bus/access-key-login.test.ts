@@ -24,7 +24,7 @@ test('the secret never crosses a network in clear text', () => {
   expect(() => sentTo({ isEncrypted: false })).toThrow(/does not use TLS/);
 });
 
-test('an external server gets no key that merely lies in the environment', () => {
+test('a key that is only set in the environment is not sent to an external server', () => {
   expect(sentTo({ info: EXTERNAL })).toBeUndefined();
   expect(sentTo({ info: { server_name: 'predastore-1' } })).toBeUndefined();
   expect(() => sentTo({ info: EXTERNAL }, false)).toThrow(/external NATS server/);

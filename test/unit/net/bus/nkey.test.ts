@@ -4,7 +4,7 @@ import { deriveNkey, signChallenge } from '../../../../src/net/bus/nkey.ts';
 
 const master = Buffer.alloc(32, 7);
 
-test('an NKEY is a function of master key and role, for ever', () => {
+test('an NKEY depends only on the master key and the role, and never changes', () => {
   expect(deriveNkey(master, 'node')).toEqual({
     seed: 'SUAISODOTFIL4BPERXQW6W5IKGDNYQQX5HJQKFCZVPLEOBS7A3OTVTPBDI',
     publicKey: 'UCYAZKBCKLUDJ3VETA75FSI4AUPATRDKUZTAGZU2SEG2RONAIWPRRN7D',

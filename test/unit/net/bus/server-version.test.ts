@@ -20,12 +20,12 @@ test.each([
   expect(isSuitableServer(version)).toBe(suitable);
 });
 
-test('one that is too old is refused with what to run', () => {
+test('a server that is too old is refused with the version to run', () => {
   expect(() => requireSuitableServer('2.12.1')).toThrow(/2\.12\.1 is too old.*Run 2\.14 or later/);
   expect(() => requireSuitableServer('2.14.5')).not.toThrow();
 });
 
-test('a newer patch is named where one is known, and none is made up', () => {
+test('a newer patch release is recommended only if one is known', () => {
   expect(newerPatchOf('2.14.5')).toMatch(/^2\.14\.\d+$/);
   const newest = newerPatchOf('2.15.0')!;
   expect(newerPatchOf(newest)).toBeUndefined();
@@ -33,7 +33,7 @@ test('a newer patch is named where one is known, and none is made up', () => {
   expect(newerPatchOf('2.99.0')).toBeUndefined();
 });
 
-test('the version is read from what the binary says', () => {
+test('the version is parsed from the output of the binary', () => {
   expect(serverVersionIn('nats-server: v2.15.1\n')).toBe('2.15.1');
   expect(serverVersionIn('command not found')).toBeUndefined();
 });

@@ -42,7 +42,7 @@ describe('node key', () => {
     expect(await readdir(directory)).toEqual(['node.key']);
   });
 
-  test('of many creators at once all end up with one identity', async () => {
+  test('concurrent creators all end up with the same identity', async () => {
     const keys = await Promise.all(Array.from({ length: 8 }, () => loadOrCreateNodeKey(path)));
     expect(new Set(keys.map((key) => key.peerId)).size).toBe(1);
   });
@@ -55,7 +55,7 @@ describe('node key', () => {
     }
   });
 
-  test('what is missing, malformed, of another type, too large or a link is refused', async () => {
+  test('a key file that is missing, malformed, of another type, too large or a link is refused', async () => {
     await expect(loadNodeKey(path)).rejects.toMatchObject(refusal(/does not exist/));
     await writeFile(path, 'not a key', { mode: 0o600 });
     await expect(loadNodeKey(path)).rejects.toMatchObject(refusal(/not a PKCS#8 PEM key/));
@@ -80,7 +80,7 @@ describe('libp2p peer ids', () => {
   // Base58 of the identity multihash of a raw key of 32 × 0x01, computed independently with Python's integers.
   const known = '12D3KooW9tHTtS3inCZiYykw4u5G4frbjVFqhkmJX12gSNCVeH3e';
 
-  test('turn into our identity', () => {
+  test('convert to our identity format', () => {
     expect(peerIdFromMultiaddr(`/ip4/127.0.0.1/udp/1/quic-v1/p2p/${known}`)).toBe('01'.repeat(32));
   });
 

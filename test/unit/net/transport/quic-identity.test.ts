@@ -15,7 +15,7 @@ describe('a QUIC certificate', () => {
     expect(() => peerIdFromCertificate(forged)).toThrow(rejected);
   });
 
-  test('is refused with another key than the one that was signed', async () => {
+  test('is refused with a key other than the signed one', async () => {
     const nodeKey = generateNodeKey();
     const [one, other] = [await certifyForQuic(nodeKey), await certifyForQuic(nodeKey)];
     const point = (certificate) => certificate.indexOf(Buffer.from('03420004', 'hex')) + 4;
@@ -28,7 +28,7 @@ describe('a QUIC certificate', () => {
     expect(() => peerIdFromCertificate(one.certificate)).toThrow(rejected);
   });
 
-  test.each([0, 1, 100])('of %i bytes is none', (length) => {
+  test.each([0, 1, 100])('of %i bytes is invalid', (length) => {
     expect(() => peerIdFromCertificate(Buffer.alloc(length, 0x30))).toThrow(rejected);
   });
 });

@@ -29,7 +29,7 @@ test.each([
   await expect(start()).rejects.toThrow(/docs\/from-go-predastore\.md .* --beside-go-data/);
 });
 
-test('nothing, other files and nodes of ours are no reason to refuse', async () => {
+test('an empty directory, unrelated files and our own nodes are accepted', async () => {
   await expect(rejectGoData(join(base, 'absent'), dataDirectoryOf(base, nodeId(1)))).resolves.toBeUndefined();
   await files('node-2/segments', 'state', '1.seg');
   await files('node-3', 'state.json');

@@ -48,7 +48,7 @@ test("Spinifex's machines take the key that they share, now and after a restart"
   expect(await clusterKey()).toBe(2);
 });
 
-test('a directory of an earlier version keeps the encryption key; what is named comes first', async () => {
+test('a directory of an earlier version keeps the encryption key, and an explicit key takes precedence', async () => {
   await mkdir(directory.segments, { recursive: true });
   await persistKeyChoice(files, directory);
   expect(await clusterKey()).toBe(1);
@@ -90,7 +90,7 @@ test.each([
   expect(await clusterKey()).toBe(key);
 });
 
-test('where machines share nothing of Spinifex, the encryption key is the one', async () => {
+test('the encryption key is used when the machines share no Spinifex key', async () => {
   const { iam, ...config } = files.config;
   expect(iam).toBeDefined();
   expect(await clusterKey({ config })).toBe(1);

@@ -16,7 +16,7 @@ function diskWith(availableBytes) {
   return { ...systemFiles, statfs };
 }
 
-test('a disk without the room for a start is named with what to do, also for a directory that is not there yet', async () => {
+test('a disk with too little space to start is reported with a remedy, also if the directory does not exist yet', async () => {
   const directory = join(tmpdir(), 'not-there/node-1');
   await expect(requireStartupSpace(diskWith(STARTUP_SPACE_BYTES_MIN - 1), [directory])).rejects.toMatchObject(
     {

@@ -9,7 +9,7 @@ import {
 } from '../../../../src/storage/segments/write/committer.ts';
 import { keyOf } from '../../../support/segment-stores.ts';
 
-test('an index that cannot be read fails the commits it is asked about, and the committer goes on', async () => {
+test('an unreadable index fails the affected commits, and the committer continues', async () => {
   const damaged = new PredastoreError('shard-corrupt', 'the index is damaged');
   const index = {
     lateRows: 0,

@@ -192,7 +192,7 @@ describe('a fragment', () => {
     expect(new FragmentCodec(dataKey, identity, extent).open(1, sealed, 0)).toEqual(body.subarray(0, 8));
   });
 
-  test('opens as nothing but itself', () => {
+  test('cannot be decrypted as any other fragment', () => {
     const extent = { format: 2, segment: 9, offset: 4096, shardNumber: 77, lengthBytes: 8200, keyEpoch: 1 };
     const sealed = Buffer.alloc(FRAGMENT, 5);
     new FragmentCodec(dataKey, identity, extent).seal(0, Buffer.alloc(12, 9), sealed, 0);

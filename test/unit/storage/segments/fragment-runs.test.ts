@@ -43,7 +43,7 @@ describe.each(WAYS)('%s', (way) => {
   const codec = runs(way === 'the twin' ? null : nativeCore);
   const run = async (task, window, first = FIRST, count = COUNT) => codec.run(task, first, count, window);
 
-  test('seals and opens in place, and touches nothing behind the run', async () => {
+  test('encrypts and decrypts in place, and touches nothing after the run', async () => {
     const window = bareWindow();
     await run(SEAL, window);
     expect(window.equals(sealed)).toBe(true);
@@ -66,7 +66,7 @@ describe.each(WAYS)('%s', (way) => {
     });
   });
 
-  test('opens a fragment only where it belongs', async () => {
+  test('decrypts a fragment only at its own position', async () => {
     await expect(run(OPEN, Buffer.from(sealed), FIRST - 1)).rejects.toMatchObject({
       code: 'shard-corrupt',
     });

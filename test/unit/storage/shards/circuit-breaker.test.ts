@@ -20,7 +20,7 @@ describe('the circuit breaker', () => {
     expect(changes).toEqual(['down']);
   });
 
-  test('one stall is forgiven, two in a row are not', () => {
+  test('one stall is tolerated, two in a row are not', () => {
     const { breaker: it } = breaker();
     expect(it.stalled()).toBe(false);
     it.answered();
@@ -29,7 +29,7 @@ describe('the circuit breaker', () => {
     expect(it.condition).toBe('down');
   });
 
-  test('a late answer does not lead out of down, a probe does, by way of suspect', () => {
+  test('a late answer leaves a node down, and a successful probe makes it suspect', () => {
     const { breaker: it, changes } = breaker();
     it.unreachable();
     it.answered();
@@ -40,7 +40,7 @@ describe('the circuit breaker', () => {
     expect(changes).toEqual(['down', 'suspect', 'up']);
   });
 
-  test('a suspect gets one operation at a time, and its answer makes it up', () => {
+  test('a suspect node gets one operation at a time, and is up once it answers', () => {
     const { breaker: it } = breaker();
     it.unreachable();
     it.probeAnswered();
@@ -51,7 +51,7 @@ describe('the circuit breaker', () => {
     expect([it.condition, it.admit()]).toEqual(['up', 'free']);
   });
 
-  test('a suspect that stalls once is down again', () => {
+  test('a suspect node that stalls once is down again', () => {
     const { breaker: it } = breaker();
     it.unreachable();
     it.probeAnswered();

@@ -150,7 +150,7 @@ describe('reconstruct', () => {
     );
   });
 
-  test('fewer than K cells is our own bug', () => {
+  test('fewer than K cells is a programming error', () => {
     expect(() =>
       createErasureCode(2, 1).reconstruct([undefined, undefined, Buffer.alloc(8)], 8, [0]),
     ).toThrow('fewer than K');

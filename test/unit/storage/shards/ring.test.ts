@@ -28,7 +28,7 @@ function sharesOfFirst(count: number, list: readonly RingNode[]): Map<number, nu
 }
 
 describe('the ring', () => {
-  test('gives the same orders for ever', () => {
+  test('always gives the same orders', () => {
     const ring = createRing({ epoch: 7, nodes: nodes(5) });
     const orders = ['', 'a', 'photos/cat.jpg', 'vol-1/chunks/00000017.bin'].map((key) =>
       ring.order(hashOf(key)).join(' '),
@@ -51,7 +51,7 @@ describe('the ring', () => {
     }
   });
 
-  test.each([3, 5, 12])('%i equal nodes are preferred within 30 %% of their due', (count) => {
+  test.each([3, 5, 12])('%i equal nodes are preferred within 30 %% of their fair share', (count) => {
     for (const share of sharesOfFirst(OBJECTS, nodes(count)).values()) {
       expect(share * count).toBeGreaterThan(0.7);
       expect(share * count).toBeLessThan(1.3);
@@ -89,7 +89,7 @@ describe('the ring', () => {
     }
   });
 
-  test('nodes without a domain fail alone', () => {
+  test('a node without a domain is its own failure domain', () => {
     const list = [...nodes(2, 1), { id: nodeId(3), weight: 1 }, { id: nodeId(4), weight: 1 }];
     const ring = createRing({ epoch: 1, nodes: list });
     for (let i = 0; i < 200; i += 1) {
@@ -98,7 +98,7 @@ describe('the ring', () => {
     }
   });
 
-  test('refuses a node twice, a weight of nothing, and no nodes at all', () => {
+  test('refuses a duplicate node, a zero weight, and an empty list', () => {
     expect(() => createRing({ epoch: 1, nodes: [...nodes(2), ...nodes(1)] })).toThrow('twice');
     expect(() => createRing({ epoch: 1, nodes: [{ id: nodeId(1), weight: 0 }] })).toThrow('weight');
     expect(() => createRing({ epoch: 1, nodes: [{ id: nodeId(1), weight: Number.NaN }] })).toThrow('weight');
