@@ -1,15 +1,20 @@
 // Gives the disks of a node what they need from the metadata, the ring and repair.
 
 import type { Config } from '../../contracts/config/config.ts';
-import type { RingMember } from '../../contracts/records.ts';
+import type { BlobRecord, RingMember } from '../../contracts/records.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import { EVERY_PENDING_WRITE } from '../../metadata/log/commits.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import type { Clock } from '../../base/platform/clock.ts';
 import { shardSlots } from '../../storage/shards/placement.ts';
 import { holds } from '../../storage/disks/disk-set.ts';
-import { lateLossWatch } from './late-losses.ts';
 import type { ClusterLink, NodeDisks } from '../../storage/disks/node-disks.ts';
+import type { ShardKey } from '../../base/core/shard-key.ts';
+import { shardBytes } from '../../objects/layout.ts';
+import { shapeOf } from '../../objects/read/read-plan.ts';
+
+/** Later commits come only from paused writers, and are left to the periodic sweep. */
+const LATE_LOSS_WATCH_MS = 5 * 60_000;
 
 export interface ClusterLinkParts {
   readonly config: Pick<Config, 'erasure'>;
@@ -27,14 +32,7 @@ export function clusterLink(
   clock: Clock,
 ): ClusterLink {
   const { config, self, metadata, ring, coverage, maintenance } = parts;
-  const watchLateLosses = lateLossWatch({
-    self,
-    changes: metadata.blobs.changes,
-    // If a stalled disk turns out to hang, that starts another sweep.
-    holds: (key) => node.all.some((disk) => disk.isStalled || holds(disk, key)),
-    onLoss: () => coverage.invalidate('a write lost a shard with a disk'),
-    clock,
-  });
+  const watchLateLosses = lateLossWatch(parts, node, clock);
   const width = (): number => config.erasure.dataShards + config.erasure.parityShards;
   return {
     isLeftover: async (key) => {
@@ -63,5 +61,42 @@ export function clusterLink(
     },
     refusePendingWrites: () => metadata.blobs.markOrphans([EVERY_PENDING_WRITE]),
     whileAddingShards: (add) => maintenance.whileAddingShards(add),
+  };
+}
+
+/**
+ * Notices a write whose shard was stored on a disk just before that disk was lost, and whose record is
+ * committed only afterwards. The repair sweep that the loss started may have passed that record by then.
+ *
+ * Returns the function that starts a watch, or extends the one that is running.
+ */
+function lateLossWatch(
+  { self, metadata, coverage }: ClusterLinkParts,
+  node: Pick<NodeDisks, 'all'>,
+  clock: Clock,
+): () => void {
+  // If a stalled disk turns out to hang, that starts another sweep.
+  const isHeld = (key: ShardKey): boolean => node.all.some((disk) => disk.isStalled || holds(disk, key));
+  const lacksShard = (blob: BlobRecord): boolean =>
+    blob.nodes.some(
+      (holder, index) =>
+        holder === self &&
+        blob.missing?.includes(index) !== true &&
+        shardBytes(shapeOf(blob), index) > 0 &&
+        !isHeld({ writeId: blob.write, index }),
+    );
+  let stop = (): void => undefined;
+  return () => {
+    stop();
+    const unwatch = metadata.blobs.changes.watch({
+      onChange: (_subject, { added }) => {
+        if (added.some(lacksShard)) coverage.invalidate('a write lost a shard with a disk');
+      },
+    });
+    const timer = clock.after(LATE_LOSS_WATCH_MS, unwatch);
+    stop = () => {
+      timer.cancel();
+      unwatch();
+    };
   };
 }

@@ -13,8 +13,6 @@ import {
   protectionFaultsOf,
   unfinishedMirrorsOf,
 } from './disk-protection.ts';
-import { crowdingFaultsOf, withUnreadableObjects } from './lost-data.ts';
-import { memberAdvice } from './member-advice.ts';
 import { counted, nodeList } from './phrases.ts';
 import { reachabilityOf, type Reachability } from './reachability.ts';
 import { shardStateOf, type NodeObservation, type ShardState } from './shard-state.ts';
@@ -349,4 +347,58 @@ function lowest(values: readonly (number | undefined)[]): number | undefined {
 /** The lowest value, or undefined if any is unknown. */
 function lowestOfAll(values: readonly (number | undefined)[]): number | undefined {
   return values.includes(undefined) ? undefined : lowest(values);
+}
+
+/** Adds the unreadable objects to a verdict. Each node that counts them counts those of the whole cluster. */
+function withUnreadableObjects(health: Health, statuses: readonly Status[]): Health {
+  const lost = Math.max(0, ...statuses.map(({ lost_objects: count = 0 }) => count));
+  const unavailable = Math.max(0, ...statuses.map(({ unavailable_objects: count = 0 }) => count));
+  if (lost + unavailable === 0) return health;
+  const loss = `${objectsAre(lost)} lost. "predastore lost list" shows which, and "predastore lost discard" gives up what cannot be restored.`;
+  const outage = `${objectsAre(unavailable)} unreadable until a node or a disk returns. "predastore lost list" shows which.`;
+  const reasons = [...(lost > 0 ? [loss] : []), ...(unavailable > 0 ? [outage] : []), ...health.reasons];
+  const summary =
+    lost > 0
+      ? `Data lost: ${objectsAre(lost)} unreadable.`
+      : `Unavailable: ${objectsAre(unavailable)} unreadable.`;
+  return {
+    ...health,
+    ...(health.state !== 'unavailable' && { state: 'unavailable', summary }),
+    ...(lost > 0 && { lost_objects: lost }),
+    ...(unavailable > 0 && { unavailable_objects: unavailable }),
+    caught_up: false,
+    failures_tolerated: 0,
+    reasons,
+  };
+}
+
+/** Crowded shards cost no tolerance of node failures beyond what the nodes report, but they are a fault. */
+function crowdingFaultsOf({ id, status }: NodeObservation): readonly string[] {
+  const { shards_to_spread: crowded = 0, shards_without_room: refused = 0 } = status ?? {};
+  const waiting = `Node ${id} has yet to take ${counted(crowded, 'shard')} from a crowded failure domain or disk.`;
+  const full =
+    `Node ${id} could not store ${counted(refused, 'shard')} because its disk is full, so waiting does not help. ` +
+    'Free space on it or add a disk with "predastore disk add", then run "predastore repair start".';
+  return [...(crowded > 0 ? [waiting] : []), ...(refused > 0 ? [full] : [])];
+}
+
+function objectsAre(count: number): string {
+  return `${counted(count, 'object')} ${count === 1 ? 'is' : 'are'}`;
+}
+
+/** Tells the operator what a silent node means for the metadata members, and names the command for it. */
+function memberAdvice(nodes: readonly NodeObservation[]): readonly string[] {
+  const members = [...new Set(nodes.flatMap(({ status }) => status?.metadata_members ?? []))];
+  const silent = nodes.filter(({ status }) => status === undefined).map(({ id }) => id);
+  const [first, second] = members;
+  if (first === undefined || silent.length === 0) return [];
+  if (second !== undefined) return silent.filter((id) => members.includes(id)).map(replacementOf);
+  if (silent.includes(first)) return [];
+  return [
+    `Node ${first} is the only metadata member. If it restarts now, it may wait for ${nodeList(silent)}, or for "predastore node start-alone".`,
+  ];
+}
+
+function replacementOf(id: number): string {
+  return `Node ${id} is a metadata member. If it is permanently lost, run "predastore metadata remove ${id} --force", which may need a spare node.`;
 }

@@ -3,11 +3,13 @@
 // Buckets and objects share one totally ordered stream, so DeleteBucket and a concurrent PUT cannot both
 // succeed. See "Deleting a bucket" in docs/architecture.md.
 
-import { assert } from '../../base/core/assert.ts';
+import { assert, present } from '../../base/core/assert.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
 import {
-  BUCKETS_PER_ACCOUNT_MAX,
   BUCKET_SETTINGS_BYTES_MAX,
+  BUCKETS_PER_ACCOUNT_MAX,
+  CONCURRENT_DELETIONS_MAX,
+  DELETIONS_PER_REQUEST_MAX,
   METADATA_RETRY_TIMEOUT_MS,
 } from '../../base/core/limits.ts';
 import { isUnfinishedFork } from '../../contracts/forks.ts';
@@ -15,6 +17,7 @@ import type { BucketRecord } from '../../contracts/records.ts';
 import type { MetadataStore, Versioned } from '../../metadata/metadata-store.ts';
 import type { Clock } from '../../base/platform/clock.ts';
 import type { Random } from '../../base/platform/random.ts';
+import { inParallel } from '../../base/platform/parallel.ts';
 import type {
   BucketPage,
   BucketStore,
@@ -25,7 +28,6 @@ import type {
   ReviseOutcome,
   Revision,
 } from './bucket-store.ts';
-import { removeUnfinishedFork } from './unfinished-fork.ts';
 
 export interface BucketContext {
   readonly metadata: MetadataStore;
@@ -222,4 +224,44 @@ function retentionSettings({ versioning, settings }: BucketRecord): string {
 
 function settingsBytes({ settings }: BucketRecord): number {
   return settings === undefined ? 0 : Buffer.byteLength(JSON.stringify(settings));
+}
+
+/**
+ * Deletes a fork that is not complete, together with its objects. Clients cannot empty it first, because such
+ * a bucket serves no requests.
+ *
+ * The fork is first marked `abandoned` and the guards of all nodes are revoked. From then on no page of the
+ * fork can commit an object (objects/restore/fork-key.ts), so what the listing shows is all there is.
+ *
+ * Removes one page of objects, and the bucket if that was the last page.
+ */
+async function removeUnfinishedFork(
+  metadata: MetadataStore,
+  current: Versioned<BucketRecord>,
+): Promise<RemoveBucketOutcome> {
+  const revision = await abandon(metadata, current);
+  if (revision === undefined) return { kind: 'conflict' };
+  await metadata.buckets.enforce(revision);
+  const bucketId = current.record.id;
+  const query = { bucketId, prefix: '', delimiter: '', after: '', limit: DELETIONS_PER_REQUEST_MAX };
+  const { entries, truncated } = await metadata.objects.list(query);
+  const keys = entries.flatMap((entry) => (entry.kind === 'object' ? [entry.object.key] : []));
+  const remove = async (key: string): Promise<void> => {
+    await metadata.objects.remove({ bucketId, key }, '', 'any');
+  };
+  await inParallel(keys, remove, CONCURRENT_DELETIONS_MAX);
+  if (truncated) return { kind: 'fork-remains' };
+  const removal = await metadata.buckets.remove(current.record.name, { revision });
+  return { kind: removal.kind === 'committed' ? 'removed' : 'conflict' };
+}
+
+/** Resolves with a revision at which the fork is abandoned, or with undefined if the bucket has changed. */
+async function abandon(
+  { buckets }: MetadataStore,
+  { record, revision }: Versioned<BucketRecord>,
+): Promise<number | undefined> {
+  const fork = present(record.fork, 'an unfinished fork has a fork record');
+  if (fork.state === 'abandoned') return revision;
+  const outcome = await buckets.put({ ...record, fork: { ...fork, state: 'abandoned' } }, { revision });
+  return outcome.kind === 'committed' ? outcome.revision : undefined;
 }

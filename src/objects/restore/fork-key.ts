@@ -6,7 +6,7 @@
 //     the writer's view has that deletion and therefore the completion, and the condition fails. If
 //     truncation has removed the key's messages, it has also removed the writer's guard.
 //   - DeleteBucket abandons the fork and revokes all guards before it removes anything
-//     (buckets/unfinished-fork.ts).
+//     (buckets/stored-buckets.ts).
 
 import { assert } from '../../base/core/assert.ts';
 import { commitOnce } from '../commit/commit-object.ts';

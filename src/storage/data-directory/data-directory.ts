@@ -5,11 +5,11 @@
 //   2. The directory is created with mode 0700, and one that belongs to another user is rejected.
 
 import { existsSync } from 'node:fs';
-import { lstat, mkdir, rm } from 'node:fs/promises';
+import { lstat, mkdir, readFile, rm } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 import { PredastoreError, messageOf } from '../../base/core/errors.ts';
 import type { NodeId } from '../../base/core/ids.ts';
-import { runAsOwnerText } from './file-owner.ts';
+import { ifExists } from '../../base/platform/if-exists.ts';
 import { readPointer, requireMetadataMounted } from './metadata-location.ts';
 import { runningProcess, writeRecord, type ProcessRecord } from './process-record.ts';
 
@@ -121,4 +121,19 @@ export async function whileClaimed<T>(directory: DataDirectory, work: () => Prom
   } finally {
     await releaseDataDirectory(directory);
   }
+}
+
+/**
+ * Names the owner of `path`, and says how to run a command as that user. Root is refused too, because the
+ * node could not write the files that root would create there.
+ */
+async function runAsOwnerText(path: string, uid: number): Promise<string> {
+  const users = (await ifExists(readFile('/etc/passwd', 'utf8'), ['EACCES'])) ?? '';
+  const [name] =
+    users
+      .split('\n')
+      .map((line) => line.split(':'))
+      .find(([, , id]) => id === String(uid)) ?? [];
+  const remedy = `Run the command as that user, with \`runuser -u ${name ?? 'NAME'} -- COMMAND\``;
+  return `${path} belongs to user ${name ?? uid}, and nothing was changed. ${remedy}.`;
 }

@@ -19,7 +19,6 @@ import { messageOf } from '../../../base/core/errors.ts';
 import type { Clock, Timer } from '../../../base/platform/clock.ts';
 import type { Logger } from '../../../base/platform/log.ts';
 import { supervise } from '../../../base/platform/task.ts';
-import { Lockouts } from './lockouts.ts';
 import { RouteBacklogs, type RoutedServer } from './route-backlogs.ts';
 
 const CHECK_INTERVAL_MS = 2_000;
@@ -33,6 +32,10 @@ const SUBSCRIPTIONS_MAX = 1_024;
 /** Above this, the server delays every node that publishes to the connection. */
 const UNREAD_BYTES_MAX = 48 * 1024 * 1024;
 const UNREAD_BYTES_PER_ACCOUNT_MAX = 256 * 1024 * 1024;
+/** Doubles with each further lockout of the account. */
+const FIRST_LOCKOUT_MS = 5_000;
+const LOCKOUT_MAX_MS = 320_000;
+const LOCKOUT_HISTORY_MS = 600_000;
 
 export interface ConnectedLoginsParts {
   readonly server: Pick<AuthCallout, 'listConnections' | 'disconnect'> & RoutedServer;
@@ -200,4 +203,47 @@ export class ConnectedLogins {
 
 function keyOf({ server, cid }: ConnectionId): string {
   return `${server} ${cid}`;
+}
+
+interface Lockout {
+  /** Undefined if it covers the account. */
+  user: string | undefined;
+  readonly lengthMs: number;
+  readonly untilMs: number;
+}
+
+/**
+ * Remembers the senders that were disconnected for their traffic, so that they cannot continue at once.
+ *
+ * A lockout covers one access key. It covers the whole account once a second key is reported during it,
+ * because a tenant can create any number of keys and sessions.
+ */
+class Lockouts {
+  readonly #clock: Pick<Clock, 'monotonicMs'>;
+  readonly #byAccount = new Map<string, Lockout>();
+
+  constructor(clock: Pick<Clock, 'monotonicMs'>) {
+    this.#clock = clock;
+  }
+
+  /** Several nodes report the same flood, so a report during a lockout does not lengthen it. */
+  add({ user, account }: Sender): void {
+    const nowMs = this.#clock.monotonicMs();
+    for (const [other, { untilMs }] of this.#byAccount)
+      if (nowMs > untilMs + LOCKOUT_HISTORY_MS) this.#byAccount.delete(other);
+    const last = this.#byAccount.get(account);
+    if (last === undefined || nowMs >= last.untilMs) {
+      const lengthMs = last === undefined ? FIRST_LOCKOUT_MS : Math.min(2 * last.lengthMs, LOCKOUT_MAX_MS);
+      this.#byAccount.set(account, { user, lengthMs, untilMs: nowMs + lengthMs });
+    } else if (last.user !== user) {
+      last.user = undefined;
+    }
+  }
+
+  covers({ user, account }: Sender): boolean {
+    const lockout = this.#byAccount.get(account);
+    return (
+      lockout !== undefined && this.#clock.monotonicMs() < lockout.untilMs && (lockout.user ?? user) === user
+    );
+  }
 }

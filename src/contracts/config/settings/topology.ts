@@ -1,6 +1,6 @@
 // Declares the erasure code (`[rs]`) and the nodes. Nodes have two notations: `[[db]]`, `[[storage]]` and
 // `[[gateway]]`, or `[[host]]` with `[[host.node]]`. `[[db]]` and `[[storage]]` entries with the same id
-// describe one node. check-topology.ts validates the resulting cluster.
+// describe one node. load-config.ts validates the resulting cluster.
 
 import { NODE_ID_MAX, type NodeId, nodeId } from '../../../base/core/ids.ts';
 import { RING_WEIGHT_MAX, SHARDS_MAX } from '../../../base/core/limits.ts';

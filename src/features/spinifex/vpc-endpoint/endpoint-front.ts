@@ -17,8 +17,8 @@ import { endpointPolicyOf } from '../../../auth/policy/endpoint-policy.ts';
 import { messageOf, PredastoreError } from '../../../base/core/errors.ts';
 import type { ListenerFront } from '../../../s3/gateway/listener.ts';
 import { recordEndpoint } from '../../../s3/gateway/sender.ts';
-import { lagFree, type Timer } from '../../../base/platform/clock.ts';
-import type { LogFields } from '../../../base/platform/log.ts';
+import { lagFree, type Clock, type Timer } from '../../../base/platform/clock.ts';
+import type { LogFields, Logger } from '../../../base/platform/log.ts';
 import { ALPN_PROTOCOLS, secureContextOf } from '../../../base/platform/tls-fallback.ts';
 import {
   handshakeFailureOf,
@@ -26,13 +26,23 @@ import {
   type FrontCertificate,
   type FrontOptions,
 } from '../../../base/platform/tls-front.ts';
+import { LogThrottle } from '../../../base/platform/log-throttle.ts';
+import type { CounterMetric, Metrics } from '../../../base/platform/metrics.ts';
 import { parseProxyHeader, PROXY_PREFIX_BYTES, proxyPayloadBytes, type ProxyHeader } from './proxy-header.ts';
-import { Rejections, type RejectionParts, type RejectionReason } from './rejections.ts';
 
 /** For the relay's handshake and header together, and again for the guest's handshake. */
 const HANDSHAKE_TIMEOUT_MS = 10_000;
 const PENDING_MAX = 1024;
 const CLIENT_AUTH_USAGE = '1.3.6.1.5.5.7.3.2';
+const REJECTION_LOG_INTERVAL_MS = 60_000;
+const REJECTION_ADVICE = {
+  tls: 'The TLS handshake failed. Only the relay of Spinifex should connect here, with TLS 1.3.',
+  certificate: 'The peer needs a certificate from the CA in tls_ca that has the client-auth usage.',
+  header: 'Its PROXY header is invalid. If Spinifex sends a newer contract version, upgrade Predastore.',
+  policy: 'The policy of the endpoint cannot be enforced. Correct it in Spinifex.',
+  timeout: 'The peer did not complete the TLS handshake and the PROXY header in time.',
+  overloaded: 'Too many handshakes are pending. Let only the hosts of Spinifex reach endpoint_port.',
+} as const;
 
 export interface EndpointFrontParts extends RejectionParts {
   /** The file with the CA of the relays' certificates. */
@@ -267,5 +277,40 @@ async function readAuthority(file: string): Promise<Buffer> {
   } catch (error) {
     const problem = `tls_ca: ${file} cannot be used: ${messageOf(error)}`;
     throw new PredastoreError('invalid-config', `${problem}. Name the PEM file of Spinifex's CA.`, error);
+  }
+}
+
+type RejectionReason = keyof typeof REJECTION_ADVICE;
+
+interface RejectionParts {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly metrics: Metrics;
+}
+
+/**
+ * Counts the connections that the VPC endpoint listener rejects, and logs each reason at most once a minute.
+ */
+class Rejections {
+  readonly #parts: RejectionParts;
+  readonly #counter: CounterMetric;
+  readonly #throttle: LogThrottle<RejectionReason>;
+
+  constructor(parts: RejectionParts) {
+    this.#parts = parts;
+    this.#throttle = new LogThrottle(parts.clock, REJECTION_LOG_INTERVAL_MS);
+    this.#counter = parts.metrics.counter(
+      'predastore_vpc_endpoint_rejections_total',
+      'Connections that the VPC endpoint listener rejected, by reason',
+      ['reason'],
+    );
+  }
+
+  record(reason: RejectionReason, fields: LogFields): void {
+    this.#counter.add(1, { reason });
+    this.#throttle.run(reason, (suppressed) => {
+      const message = `The VPC endpoint listener rejected a connection. ${REJECTION_ADVICE[reason]}`;
+      this.#parts.logger.warn(message, { reason, ...fields, suppressed });
+    });
   }
 }

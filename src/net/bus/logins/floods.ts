@@ -1,5 +1,5 @@
 // Reports a login that floods to the processes that run the NATS servers, which disconnect it
-// (nats-server/logins/lockouts.ts), and to the nodes, which drop what it has already sent.
+// (nats-server/logins/connected-logins.ts), and to the nodes, which drop what it has already sent.
 
 import type { Subscription } from '@nats-io/transport-node';
 import type { Clock } from '../../../base/platform/clock.ts';

@@ -5,10 +5,32 @@
 // counts in a few groups. It answers only to its name, so that discovery finds one instance for each node.
 
 import type { Subscription } from '@nats-io/transport-node';
-
 import { isReplySubject } from '../body/body-stream.ts';
 import type { Bus } from '../connection.ts';
-import { ENDPOINT_GROUPS, groupOf } from './endpoint-groups.ts';
+
+interface EndpointGroup {
+  readonly name: string;
+  /** The subject of its only operation, or a wildcard. */
+  readonly subject: string;
+  /** Matches the names of its operations. */
+  readonly operations: RegExp;
+}
+
+const OTHER: EndpointGroup = { name: 'Other', subject: 's3.*', operations: /^/ };
+
+/** For the summary service. The `nats` CLI prints 13 lines for each endpoint, and a node has over 150. */
+const ENDPOINT_GROUPS: readonly EndpointGroup[] = [
+  { name: 'GetObject', subject: 's3.getobject', operations: /^GetObject$/ },
+  { name: 'HeadObject', subject: 's3.headobject', operations: /^HeadObject$/ },
+  { name: 'PutObject', subject: 's3.putobject', operations: /^PutObject$/ },
+  { name: 'Deletions', subject: 's3.*', operations: /^DeleteObjects?$/ },
+  { name: 'Listings', subject: 's3.*', operations: /^List(Object|Buckets$)/ },
+  { name: 'Multipart', subject: 's3.*', operations: /Multipart|^UploadPart|^ListParts$/ },
+  // Its long polls would dominate the times of any other group.
+  { name: 'Watch', subject: 's3.watch', operations: /^Watch$/ },
+  { name: 'Admin', subject: 's3.admin.*', operations: /^Admin/ },
+  OTHER,
+];
 
 export interface ServiceIdentity {
   /** Letters, digits, `-` and `_`. */
@@ -163,4 +185,8 @@ export class MicroService {
     });
     this.#subscriptions.push(subscription);
   }
+}
+
+function groupOf(operation: string): EndpointGroup {
+  return ENDPOINT_GROUPS.find(({ operations }) => operations.test(operation)) ?? OTHER;
 }
