@@ -76,7 +76,7 @@ function echoOverTls(port, length, { maxVersion, silenceMs = 0 }) {
 
 // Without cargo, or with PREDASTORE_NATIVE=off, there is no core to fuzz.
 (nativeCore === null ? describe.skip : describe)('the native core', () => {
-  test('answers any arguments, or says what is wrong with them', () => {
+  test('handles any arguments or reports what is wrong with them', () => {
     const key = nativeCore.sealKey(randomBytes(32));
     const buffers = [0, 4, 8, 16, 32, 84, 8239, 8240, 20_000].map((length) => Buffer.alloc(length, 1));
     const handles = [key, nativeCore.md5New(), nativeCore.newCrc64nvme()];
@@ -119,7 +119,7 @@ function echoOverTls(port, length, { maxVersion, silenceMs = 0 }) {
     fc.assert(property, { ...RUNS, numRuns: 100 * RUNS.numRuns });
   });
 
-  test('passes on no byte of TLS that was changed on its way', () =>
+  test('passes on no TLS byte that was modified in transit', () =>
     inTemporaryDirectory(async (directory) => {
       const front = await echoingFront(directory);
       let wanted;
@@ -144,7 +144,7 @@ function echoOverTls(port, length, { maxVersion, silenceMs = 0 }) {
       await front.closed;
     }));
 
-  test('delivers streams of QUIC whole among packets that were changed', async () => {
+  test('delivers QUIC streams intact among modified packets', async () => {
     const [server, client] = [1, 2].map(() => newTransport('quic', () => true, new PipeNetwork()));
     const { port } = await server.listen({ host: HERE, port: 0 }, echo);
     let [change, clientPort] = [changing([]), 0];

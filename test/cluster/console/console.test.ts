@@ -164,7 +164,7 @@ account_id = "000000000000"`;
   );
 
   test(
-    'goes on with an upload that was broken off',
+    'resumes an interrupted upload',
     async () => {
       await signIn(TEST_CREDENTIALS, '#bucket/films/');
       // Seven parts of 8 MiB, of which the network takes three.
@@ -191,7 +191,7 @@ account_id = "000000000000"`;
   );
 
   test(
-    'names of objects stay text',
+    'object names are displayed as text',
     async () => {
       const Bucket = 'hostile';
       await cluster.s3().send(new CreateBucketCommand({ Bucket }));
@@ -210,7 +210,7 @@ account_id = "000000000000"`;
   );
 
   test(
-    'goes through folders, takes what is dropped, shows and fetches it, with its versions',
+    'browses folders, uploads dropped files, and shows and downloads them with their versions',
     async () => {
       const Bucket = 'album';
       const s3 = cluster.s3();
@@ -252,7 +252,7 @@ account_id = "000000000000"`;
   );
 
   test(
-    "is used on a telephone's width by keyboard alone, whatever the names are",
+    'works at phone width with the keyboard alone, whatever the names are',
     async () => {
       const Bucket = 'narrow';
       const long = `${'a-long-name-'.repeat(80)}.txt`;
@@ -316,7 +316,7 @@ account_id = "000000000000"`;
   );
 
   test(
-    'an operator makes a key, which works until it is revoked',
+    'an operator creates a key, which works until it is revoked',
     async () => {
       await signIn(OPERATOR, '#keys');
       await page.getByRole('button', { name: 'New key' }).click();
@@ -373,7 +373,7 @@ account_id = "000000000000"`;
   );
 
   test(
-    'signs without the cryptography of the browser, and by the clock of the store',
+    'signs without Web Crypto, and uses the clock of the store',
     async () => {
       await page.addInitScript(() => {
         Object.defineProperty(Crypto.prototype, 'subtle', { value: undefined });
@@ -480,7 +480,7 @@ account_id = "000000000000"`;
   );
 
   test(
-    'does the same while a node is down, and says so',
+    'does the same while a node is down, and reports the outage',
     async () => {
       await cluster.powerOff(3);
       await uploadShareDelete();

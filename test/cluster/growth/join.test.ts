@@ -81,7 +81,7 @@ describe('a cluster that begins with init', () => {
     expect(await readFile(join(first.configDir, 'encryption.key'))).toEqual(key);
   });
 
-  test('the line of token create joins a machine, which serves the old objects and is active', async () => {
+  test('the command that token create prints joins a machine, which serves the old objects and is active', async () => {
     const { stdout } = await first.predastore('token', 'create');
     expect(stdout).toMatch(/^echo pdjoin1_[\w-]+ \| predastore join -\n$/);
     token = stdout.split(' ')[1]!;

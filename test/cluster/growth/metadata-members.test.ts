@@ -141,7 +141,7 @@ test('five machines make five members, and removing one leaves three', async () 
   await until(() => Promise.resolve(!existsSync(storeOf(second))));
 });
 
-test('a member moves to a node that was one before, which runs a new server', async () => {
+test('a membership moves to a former member, which runs a new server', async () => {
   await third.json('metadata', 'move', '3', '2', '--wait');
   await untilMembers(third, [1, 2, 4]);
   expect((await list(third)).members[1]).toMatchObject({ node: 2, server: 'predastore-2-2' });
@@ -149,7 +149,7 @@ test('a member moves to a node that was one before, which runs a new server', as
   expect(client.acknowledged).toBeGreaterThan(0);
 });
 
-test('the first node, with the metadata of its time alone from a backup, does not serve that', async () => {
+test('the first node does not serve single-node metadata that was restored from a backup', async () => {
   await first.kill();
   for (const name of ['nats', 'view', 'cluster.json']) {
     await rm(join(first.nodeDir, name), { recursive: true });

@@ -136,7 +136,7 @@ test(
 );
 
 test(
-  'the verdict rises only after the last object, and then it is true',
+  'the verdict improves only after the last object is re-encoded, and is then correct',
   async () => {
     await until(async () =>
       (await headsOf(1)).every(({ ReplicationStatus }) => ReplicationStatus !== 'PENDING'),

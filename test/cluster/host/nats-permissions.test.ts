@@ -208,7 +208,7 @@ describe.each(['client', 'gateway', 'operator'] as const)('a %s', (role) => {
     client.close();
   });
 
-  test('is refused by the server what is not its business', async () => {
+  test('is denied other subjects by the server', async () => {
     const connection = await plain(role);
     const never = [
       '$KV.s3.b.photos',
@@ -261,7 +261,7 @@ test('only operators and gateways choose a node, only operators administer it', 
   expect(await ask(gateway, '$JS.API.STREAM.MSG.GET.KV_s3')).toBe('refused');
 });
 
-test('the server refused nothing that the node wanted', async () => {
+test('the server denied nothing that the node needed', async () => {
   const log = await readFile(join(nats.server.directory, `${nats.server.name}.log`), 'utf8');
   const violations = log
     .split('\n')
@@ -271,7 +271,7 @@ test('the server refused nothing that the node wanted', async () => {
   expect(nodeLog.split('\n').filter((line) => /permissions? violation/i.test(line))).toEqual([]);
 });
 
-test('the same as commands for a NATS with JWTs', () => {
+test('the same permissions are printed as commands for a NATS with JWTs', () => {
   for (const role of NATS_ROLES) {
     const command = nscCommand(role);
     expect(command).toContain(`--name predastore-${role}`);

@@ -41,7 +41,7 @@ async function endOf(child: ChildProcess): Promise<{ code: number; said: string 
   return { code, said };
 }
 
-test('a reader that goes away (`predastore ls | head`) ends it without a word', async () => {
+test('a closed pipe (`predastore ls | head`) ends the command silently', async () => {
   const child = predastore(['ls'], nats.urls[0]!);
   child.stdout!.destroy();
   expect(await endOf(child)).toEqual({ code: 141, said: '' });
@@ -52,7 +52,7 @@ test('without a NATS server it ends as unavailable', async () => {
   expect(await endOf(predastore(['ls'], url))).toEqual({ code: 5, said: expect.stringContaining(url) });
 });
 
-test('a file that is not there is named, in words', async () => {
+test('a missing file is named in a readable message', async () => {
   const { code, said } = await endOf(predastore(['put', '/no/such/file', 'photos'], nats.urls[0]!));
   expect({ code, said }).toEqual({
     code: 2,
@@ -60,7 +60,7 @@ test('a file that is not there is named, in words', async () => {
   });
 });
 
-test('a cluster that cannot be stopped by its records is named, with what ends it, and left alone', async () => {
+test('a cluster that cannot be stopped through its process records is reported with a remedy, and left running', async () => {
   const directory = await mkdtemp(join(tmpdir(), 'predastore-down-'));
   const other = createServer().listen(0, '127.0.0.1');
   try {
@@ -81,7 +81,7 @@ test('a cluster that cannot be stopped by its records is named, with what ends i
   }
 }, 120_000);
 
-test('a flag that a command does not have is refused before anything is done', async () => {
+test('an unknown flag is refused before anything is done', async () => {
   const directory = await mkdtemp(join(tmpdir(), 'predastore-flag-'));
   try {
     const config = join(directory, 'cluster.toml');

@@ -87,7 +87,7 @@ async function putSlowly(client: S3Client, key: string, stream: Readable): Promi
   );
 }
 
-test('SIGTERM lets requests under way finish, cuts at a bound those that do not, and ends with code 0', async () => {
+test('SIGTERM lets running requests finish, aborts the rest after a timeout, and exits with code 0', async () => {
   await cluster.stop(3);
   const node = cluster.spawn(3);
   let output = '';
@@ -122,7 +122,7 @@ test('SIGTERM lets requests under way finish, cuts at a bound those that do not,
   await cluster.restart(3);
 }, 120_000);
 
-test('short of descriptors a node answers SlowDown, and still its operator; with more of them it serves again', async () => {
+test('a node that is short of descriptors answers SlowDown, still serves operators, and recovers', async () => {
   const pid = String(await cluster.pidOf(1));
   const client = cluster.s3(1);
   expect(await read(client, 'anywhere')).toBe(digest(body));
@@ -154,7 +154,7 @@ function elsewhere(args: readonly string[], variables = {}): { code: number | nu
   return { code: status, text: `${stdout.toString()}${stderr.toString()}` };
 }
 
-test('a cluster is operated from elsewhere: by its configuration and key, or by an address and an operator key', async () => {
+test('a cluster is operated remotely, with its configuration and key or with an address and an operator key', async () => {
   const config = join(cluster.directory, 'cluster.toml');
   const missing = elsewhere(['status', config]);
   expect(missing).toEqual({
@@ -207,7 +207,7 @@ test('`predastore top` shows the requests of every node, until it is interrupted
   expect(text).toMatch(/^nodes 3\/3 up \| metadata leader/);
 }, 60_000);
 
-test('a key that an operator makes works on every node at once, does what it may, and ends when it is revoked', async () => {
+test('a key that an operator creates works on every node at once, within its permissions, until it is revoked', async () => {
   const made = await cluster.predastore('key', 'create', '--bucket', 'objects', '--read-only', '--json');
   const { access_key_id: accessKeyId, secret_access_key: secretAccessKey } = JSON.parse(made.text);
   const ask = (node) =>
@@ -245,7 +245,7 @@ test('status says why a node cannot use Vault', async () => {
   }
 }, 60_000);
 
-test('after SIGHUP a node shows the certificate that lies there now, and its status says when that one ends', async () => {
+test('after SIGHUP a node serves the new certificate file, and its status shows the expiry', async () => {
   const { hostname: host, port } = new URL(cluster.endpoint(1));
   const certificates = join(cluster.directory, 'certs');
   const ca = readFileSync(join(certificates, 'ca.pem'));

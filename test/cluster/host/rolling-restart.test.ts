@@ -25,13 +25,13 @@ afterAll(async () => {
   await cluster?.close();
 }, 60_000);
 
-test('the others know of a node that stops without having tried it', async () => {
+test('the other nodes learn that a node stops without contacting it', async () => {
   await cluster.stop(2);
   await until(async () => (await cluster.log(1)).includes('node is down'));
   expect((await wire.send({ method: 'PUT', path: '/kept/meanwhile', body })).status).toBe(200);
 }, 60_000);
 
-test('it says what it owes while it cannot rebuild that', async () => {
+test('a node reports its repair debt while it cannot rebuild the shards', async () => {
   const bus = await cluster.nodeBus();
   const journal = new StreamClient(bus.control, 'S3_REPAIR');
   await until(async () => (await journal.info(2_000)).info?.state.messages === 1, 30_000).finally(() =>
@@ -47,7 +47,7 @@ test('it says what it owes while it cannot rebuild that', async () => {
   await cluster.restart(3);
 }, 180_000);
 
-test('when all have caught up the next one may go', async () => {
+test('the next node may restart once all have caught up', async () => {
   await until(async () => (await cluster.predastore('status', '--caught-up')).code === 0, 90_000);
   await cluster.stop(3);
   expect((await wire.send({ method: 'GET', path: '/kept/meanwhile' })).body.equals(body)).toBe(true);

@@ -122,7 +122,7 @@ async function read(s3) {
   return Buffer.from(await Body.transformToByteArray());
 }
 
-test('the nodes meet, the keys may do what Spinifex expects, and other ports change nothing', async () => {
+test('the nodes form a cluster, the keys have the permissions that Spinifex expects, and other ports change nothing', async () => {
   await start(MOVING_PORTS);
   await withS3(0, MOVING_PORTS, SYSTEM_KEY, async (s3) => {
     // No bucket of its `policy`.

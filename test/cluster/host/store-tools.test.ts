@@ -66,7 +66,7 @@ function digest(bytes: Uint8Array): string {
   return createHash('sha256').update(bytes).digest('hex');
 }
 
-test('s3d segscan --json tells the bytes of a node that runs', async () => {
+test('s3d segscan --json reports the bytes of a running node', async () => {
   await put(0, 12);
   const { totals, segments } = JSON.parse(await s3d('segscan', '--json')) as StoreScan;
   expect(totals).toMatchObject({ liveShards: 12, deadShards: 0, orphanBytes: 0 });
@@ -89,7 +89,7 @@ test('s3d rotate-key changes the master key under a node that runs and takes wri
   await expectObjects();
 }, 120_000);
 
-test('s3d rebuild-index rebuilds the index of a stopped node, row by row the one it had', async () => {
+test('s3d rebuild-index rebuilds the index of a stopped node, identical row by row', async () => {
   await expect(s3d('rebuild-index')).rejects.toThrow(/in use|running/);
   await cluster.stop(1);
   // A node with a key that does not open its store says so, instead of waiting for the NATS servers of a cluster that it is not of.

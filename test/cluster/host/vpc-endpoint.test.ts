@@ -132,7 +132,7 @@ describe.each([1, 2])('through host %d', (host) => {
   }, 60_000);
 
   test.each([TENANT, SYSTEM])(
-    'the policy holds for $accessKeyId',
+    'the policy applies to $accessKeyId',
     async (credentials) => {
       const s3 = clientOf(await endpointAt(host, { policy: ONLY_OPEN }), credentials);
       const target = { Bucket, Key: 'open/copy' };
@@ -160,7 +160,7 @@ describe.each([1, 2])('through host %d', (host) => {
     60_000,
   );
 
-  test('the policy holds for anonymous requests, presigned URLs and forms', async () => {
+  test('the policy applies to anonymous requests, presigned URLs and forms', async () => {
     const url = await endpointAt(host, { policy: ONLY_OPEN });
     const headers = { 'content-type': `multipart/form-data; boundary=${BOUNDARY}` };
     const statuses = async (Key) => {

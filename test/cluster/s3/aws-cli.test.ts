@@ -57,7 +57,7 @@ import { verifiableBytes } from '../../support/verifiable-bytes.ts';
     CLIENT_LIMIT_MS,
   );
 
-  test('presign: a link that is good for its object until it expires', async () => {
+  test('presign: a link is valid for its object until it expires', async () => {
     const authority = join(cluster.directory, 'certs/ca.pem');
     const file = join(directory, 'note.txt');
     await writeFile(file, 'hello');

@@ -156,7 +156,7 @@ test('a webhook that an SQS ARN selects learns who made each change, from where 
   }
 }, 120_000);
 
-test('no acknowledged write goes untold when the publishing machine loses power under load', async () => {
+test('no acknowledged write loses its event when the publishing machine loses power under load', async () => {
   const first = cluster.s3(1, 5);
   await first.send(new CreateBucketCommand({ Bucket: 'told' }));
   await first.send(
@@ -207,7 +207,7 @@ test('no acknowledged write goes untold when the publishing machine loses power 
   expect(await holder()).not.toBe(dying);
 }, 120_000);
 
-test('what a lifecycle rule ends on a cluster with a node away is gone, and told as that', async () => {
+test('objects that a lifecycle rule expires while a node is down are deleted and reported as expired', async () => {
   const Bucket = 'brief';
   const s3 = cluster.s3(alive, 5);
   await s3.send(new CreateBucketCommand({ Bucket }));

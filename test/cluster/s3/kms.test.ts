@@ -57,7 +57,7 @@ async function kms(action, more) {
   return keys[0];
 }
 
-test('an account has a key without asking, and every node reads what is under it, whole and in ranges', async () => {
+test('an account has a default key, and every node reads its objects, whole and in ranges', async () => {
   const context = Buffer.from('{"tenant":"a"}').toString('base64');
   const written = await put('usual', {
     ...ofCluster,
@@ -84,7 +84,7 @@ test('an account has a key without asking, and every node reads what is under it
   expect(JSON.parse(text)).toMatchObject([{ account, alias: 'alias/aws/s3', state: 'enabled' }]);
 });
 
-test('a bucket encrypts under its key whatever comes: objects, parts, copies', async () => {
+test('a bucket encrypts objects, parts and copies under its key', async () => {
   const key = await kms('create', { alias: 'volumes' });
   const rule = {
     ApplyServerSideEncryptionByDefault: { SSEAlgorithm: 'aws:kms', KMSMasterKeyID: 'alias/volumes' },
@@ -123,7 +123,7 @@ test('a bucket encrypts under its key whatever comes: objects, parts, copies', a
 
 const ca = () => readFileSync(join(cluster.directory, 'certs/ca.pem'));
 
-test('a form of a browser names a key as a header does', async () => {
+test('a browser form selects a key as a header does', async () => {
   const { arn } = await kms('create', { alias: 'forms' });
   const { accessKeyId: accessKey, secretAccessKey: secret } = TEST_CREDENTIALS;
   const names = 'x-amz-server-side-encryption';
@@ -139,7 +139,7 @@ test('a form of a browser names a key as a header does', async () => {
   expect((await bytesOf(get('form'))).equals(body)).toBe(true);
 });
 
-test('a rotation leaves what there is readable; a disabled key opens nothing, and HEAD still answers', async () => {
+test('a rotation keeps existing objects readable; a disabled key decrypts nothing, and HEAD still answers', async () => {
   const key = await kms('create', { alias: 'turned' });
   const under = { ...ofCluster, SSEKMSKeyId: 'alias/turned' };
   await put('before', under);
@@ -172,7 +172,7 @@ const client = async (...args) => {
   return cluster.s3(1, 1, { accessKeyId, secretAccessKey });
 };
 
-test('who may read the bucket but not use its key reads nothing, in the account and outside', async () => {
+test('a caller that may read the bucket but not use its key reads nothing, in the account or outside it', async () => {
   await put('guarded', ofCluster);
   const other = '222222222222';
   const Policy = JSON.stringify({
@@ -236,7 +236,7 @@ test('another account cannot write what the owner of a bucket with a default key
   expect((await bytesOf(get('letter', inbox))).equals(body)).toBe(true);
 }, 60_000);
 
-test('a policy that asks for a key goes by the one that encrypts: named, of the bucket, of the upload', async () => {
+test('a policy condition on the key uses the effective key: that of the request, the bucket or the upload', async () => {
   const key = await kms('create', { alias: 'asked' });
   await cluster.s3(1).send(new CreateBucketCommand({ Bucket: 'strict' }));
   const Condition = {
@@ -333,7 +333,7 @@ const reencrypt = (Key, KMSKeyArn, more = {}, by = cluster.s3(1)) =>
     }),
   );
 
-test('an object moves to another key in its place, and is read when the first one is gone', async () => {
+test('an object is moved to another key in place, and stays readable after the first key is deleted', async () => {
   const [first, next] = [await kms('create', { alias: 'first' }), await kms('create', { alias: 'next' })];
   const moving = { Bucket: 'moving' };
   await cluster.s3(1).send(new CreateBucketCommand({ ...moving, ObjectLockEnabledForBucket: true }));
@@ -387,7 +387,7 @@ test('an object moves to another key in its place, and is read when the first on
   expect(newer.SSEKMSKeyId).toBe(first.arn);
 }, 60_000);
 
-test('what cannot move to another key says so in the words of AWS', async () => {
+test('an object that cannot move to another key gets the AWS error message', async () => {
   const { arn } = await kms('create', { alias: 'last' });
   const moving = { Bucket: 'moving' };
   const refused = async (asked, name, words) =>
@@ -407,7 +407,7 @@ test('what cannot move to another key says so in the words of AWS', async () => 
   await refused(reencrypt('free', arn, {}, writer), 'AccessDenied', /kms:Encrypt/);
 }, 60_000);
 
-test('a caller that describes or deletes a key is told first what is under it', async () => {
+test('a caller that describes or deletes a key first learns what it encrypts', async () => {
   const { arn } = await kms('create', { alias: 'counted' });
   const counted = { Bucket: 'counted' };
   await cluster.s3(1).send(new CreateBucketCommand({ ...counted, ObjectLockEnabledForBucket: true }));
@@ -463,7 +463,7 @@ async function filesWith(secrets) {
   return found;
 }
 
-test('a deleted key leaves every file of every node, also of one that was down', async () => {
+test('a deleted key is erased from every file of every node, including a node that was down', async () => {
   const { key_id: key, arn } = await kms('create', { alias: 'erased' });
   await put('erased', { ...ofCluster, SSEKMSKeyId: arn });
   // More records than the stream keeps of one subject.
@@ -510,7 +510,7 @@ test('a deleted key leaves every file of every node, also of one that was down',
     expect((await bytesOf(get('before', {}, cluster.s3(node)))).equals(body)).toBe(true);
 }, 300_000);
 
-test('after the power failed everywhere what is under a key is read again', async () => {
+test('encrypted objects are readable after a power failure on all nodes', async () => {
   for (const node of [1, 2, 3]) await cluster.powerOff(node);
   await Promise.all([1, 2, 3].map((node) => cluster.restart(node)));
   expect((await bytesOf(get('usual', {}, cluster.s3(3, 5)))).equals(body)).toBe(true);

@@ -68,7 +68,7 @@ async function shardsOf(asked: number): Promise<ReadonlyMap<number, number>> {
   return new Map(reply.nodes.map(({ node, shards = 0 }) => [node, shards]));
 }
 
-test('a node that starts takes nothing until it is added; then it gets its part of what was there before', async () => {
+test('a new node stores nothing until it is added, and then gets its share of the existing shards', async () => {
   await cluster.restart(4);
   await put(cluster.s3(1, 6), 'between', 100_000);
   expect((await shardsOf(1)).get(4)).toBe(0);
@@ -123,7 +123,7 @@ test('`node set` changes weight and domain, and the file that now disagrees is r
   expect(await cluster.log(1)).toContain('does not list node 4');
 }, 60_000);
 
-test('a node cannot go while shards are on it, nor when too few would be left', async () => {
+test('a node cannot be removed while it holds shards, or if too few nodes would remain', async () => {
   const early = await cluster.predastore('node', 'remove', '4');
   expect(early).toMatchObject({ code: 2, text: expect.stringMatching(/drain it first/) as unknown });
   await cluster.predastore('node', 'drain', '4');
@@ -131,7 +131,7 @@ test('a node cannot go while shards are on it, nor when too few would be left', 
   expect(last).toMatchObject({ code: 2, text: expect.stringMatching(/data \+ parity need 3/) as unknown });
 }, 60_000);
 
-test('a drained node is left by every shard, its disk holds none, and without it everything is read', async () => {
+test('a drain moves every shard off the node, and everything is readable without it', async () => {
   await put(cluster.s3(4, 6), 'while-draining', 200_000);
   await until(async () => (await shardsOf(1)).get(4) === 0, MOVE_LIMIT_MS);
   // What moved away goes as an orphan: two looks, a grace apart.
@@ -156,7 +156,7 @@ test('the removed node does not start again, and a file that still lists it does
   await until(async () => (await cluster.predastore('status')).code === 0);
 }, 120_000);
 
-test('another K and M in the file is for new objects; the old ones are read at theirs', async () => {
+test('a changed K and M in the file applies to new objects, and old ones are read with their own', async () => {
   for (const name of ['cluster.toml', 'later.toml']) {
     const file = join(cluster.directory, name);
     await writeFile(

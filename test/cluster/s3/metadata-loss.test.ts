@@ -304,7 +304,7 @@ async function damageNewestCopy(node: number): Promise<void> {
   await writeFile(newest, bytes);
 }
 
-test('"Restore from a copy": all is back, what was deleted since is told, a damaged copy is passed over', async () => {
+test('"Restore from a copy" restores everything, reports later deletions, and skips a damaged copy', async () => {
   const client = cluster.s3(1, 6);
   const plain = new Map<string, Buffer>();
   const putPlain = async (Key: string, bytes: number, bucket = 'plainly'): Promise<void> => {
@@ -366,7 +366,7 @@ test('"Restore from a copy": all is back, what was deleted since is told, a dama
   }
 }, 240_000);
 
-test('a stream that is lost and remade while nodes run is answered with 503, alarm and all; never with 404', async () => {
+test('a stream that is lost and re-created while nodes run causes 503 and an alarm, never 404', async () => {
   const before = await cluster.ask<ReplyOf<'AdminStatus'>>(1, 'AdminStatus');
   expect(before.state).not.toBe('Fenced');
   const reader = cluster.s3(2, 1);

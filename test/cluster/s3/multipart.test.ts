@@ -46,7 +46,7 @@ async function read(node: number, Key: string, PartNumber?: number): Promise<Buf
   return Buffer.from(await reply.Body!.transformToByteArray());
 }
 
-describe('an upload in parts', () => {
+describe('a multipart upload', () => {
   test('by the SDK comes back whole and by part through another node', async () => {
     const bytes = verifiableBytes(17 * MIB + 5);
     const params = { Bucket, Key: 'film', Body: bytes, Metadata: { camera: 'x100' } };
@@ -64,7 +64,7 @@ describe('an upload in parts', () => {
     });
   });
 
-  test('may be begun, fed and completed at three nodes, with parts of an object', async () => {
+  test('may be created, uploaded and completed on three different nodes, with parts copied from an object', async () => {
     const where = { Bucket, Key: 'mixed' };
     const { UploadId } = await at(1).send(new CreateMultipartUploadCommand(where));
     const copied = await at(2).send(

@@ -65,7 +65,7 @@ test('kill -9 of a machine during PUTs and GETs: the others go on, every acknowl
   await expectAll(patient);
 }, 180_000);
 
-test('writes while a node is away are degraded, say so, and are journalled', async () => {
+test('writes while a node is down are degraded, reported as such, and journalled', async () => {
   const client = cluster.s3(2, 6);
   let degraded: string | undefined;
   client.middlewareStack.add(
@@ -94,7 +94,7 @@ test('the node comes back without help: it serves, and the others use it again',
   expect((await get(cluster.s3(1, 6), 'fresh')).equals(fresh)).toBe(true);
 }, 120_000);
 
-test('a frozen node costs a bounded time, and is not mistaken for a dead object', async () => {
+test('a frozen node causes a bounded delay, and no object is reported as lost', async () => {
   await cluster.pause(2);
   const client = cluster.s3(1, 6);
   const began = Date.now();

@@ -135,7 +135,7 @@ describe('a bucket', () => {
     expect(await refusalOf(remove(unlocked))).toMatchObject(LOCKED);
   });
 
-  test('gives its default retention to new versions, whatever makes them', async () => {
+  test('gives its default retention to new versions, however they are created', async () => {
     const Bucket = await newBucket();
     await configure(Bucket, { DefaultRetention: { Mode: 'GOVERNANCE', Days: 2 } });
     const { ObjectLockConfiguration } = await next().send(new GetObjectLockConfigurationCommand({ Bucket }));
@@ -177,13 +177,13 @@ describe('a bucket', () => {
     [{ DefaultRetention: { Mode: 'GOVERNANCE', Days: 0 } }, 'InvalidArgument'],
     [{ DefaultRetention: { Mode: 'COMPLIANCE', Years: -1 } }, 'InvalidArgument'],
     [{ DefaultRetention: { Mode: 'COMPLIANCE', Years: 101 } }, 'InvalidArgument'],
-  ] satisfies [ObjectLockRule, string][])('does not take the rule %j', async (rule, code) => {
+  ] satisfies [ObjectLockRule, string][])('refuses the rule %j', async (rule, code) => {
     expect(await refusalOf(configure('locks-1', rule))).toMatchObject({ name: code });
   });
 });
 
 describe('a version', () => {
-  test('under GOVERNANCE goes for those who bypass it, and is overwritten by anybody', async () => {
+  test('under GOVERNANCE can be deleted with a bypass, and overwritten by any writer', async () => {
     const Bucket = await newBucket();
     const VersionId = await put(Bucket, 'k');
     const version = { Bucket, Key: 'k', VersionId };
@@ -283,7 +283,7 @@ describe('a version', () => {
     }
   });
 
-  test('that is to be locked needs whole words, a future and a digest', async () => {
+  test('that is to be locked needs complete lock headers, a future date and a digest', async () => {
     const Bucket = await newBucket();
     const Past = inDays(-1);
     const refused = async (fields: Partial<PutObjectCommandInput>): Promise<unknown> =>

@@ -142,7 +142,7 @@ test('300 writes at once, then 300 reads at once, through three gateways', async
   expect(listed).toEqual(bodies.map((_, n) => `many/${n}`).sort());
 }, 120_000);
 
-test('what belongs to an object is kept: type, headers, user metadata, a true Last-Modified, MD5 as ETag', async () => {
+test('an object keeps its type, headers, user metadata, a correct Last-Modified, and its MD5 as ETag', async () => {
   const began = Math.floor(Date.now() / 1000) * 1000;
   const meta = { colour: 'blue', 'with-dash': 'x y' };
   const write = {

@@ -159,7 +159,7 @@ withStores(
 );
 
 (hasMinio ? test : test.skip)(
-  'later tags reach the version that they are of',
+  'later tags are applied to the right version',
   async () => {
     const [, { client }] = stores.find(([name]) => name === 'minio');
     const { VersionId } = await put('tagged', 'older');

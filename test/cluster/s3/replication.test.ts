@@ -93,7 +93,7 @@ test('a rule needs a site that the configuration names', async () => {
   });
 });
 
-test('versions, markers and what belongs to them arrive, also those from before the rule', async () => {
+test('versions, markers and their metadata are replicated, including those older than the rule', async () => {
   await put('old', 'from before');
   await replicate({
     DeleteMarkerReplication: { Status: 'Enabled' },
@@ -120,7 +120,7 @@ test('versions, markers and what belongs to them arrive, also those from before 
   await until(async () => (await head(edge, 'a/käse +.bin')).ReplicationStatus === 'COMPLETED');
 }, 90_000);
 
-test('what was uploaded in parts arrives whole, and is not sent again when it is there', async () => {
+test('a multipart object is replicated whole, and is not sent again if it is already there', async () => {
   const half = randomBytes(5 * 1024 * 1024);
   const { UploadId } = await edge.s3(1).send(new CreateMultipartUploadCommand({ Bucket, Key: 'parts' }));
   const Parts = [];
@@ -136,7 +136,7 @@ test('what was uploaded in parts arrives whole, and is not sent again when it is
   expect(bytes.equals(Buffer.concat([half, half]))).toBe(true);
 }, 60_000);
 
-test('a checksum that the parts of a copy do not give arrives too', async () => {
+test('a checksum that cannot be derived from the parts of the copy is replicated too', async () => {
   const { ETag, ChecksumSHA256 } = await put('sha', randomBytes(9_000_000), { ChecksumAlgorithm: 'SHA256' });
   await until(async () => (await head(edge, 'sha')).ReplicationStatus === 'COMPLETED');
   const copy = await centre
@@ -179,7 +179,7 @@ test('while the other site is away writes go on, and everything arrives once it 
   await untilSame();
 }, 180_000);
 
-test('a version that was written at both sites ends the same, whichever came first', async () => {
+test('a version that was written at both sites converges, whichever write came first', async () => {
   const site = centre.s3(1);
   await site.send(new PutObjectCommand({ Bucket, Key: 'both', Body: 'centre' }));
   const later = await put('both', 'edge');
@@ -200,7 +200,7 @@ test('a version that was written at both sites ends the same, whichever came fir
   expect(first.VersionId).toBeDefined();
 }, 120_000);
 
-describe('a bucket with locks and lists', () => {
+describe('a bucket with locks and ACLs', () => {
   const at = { Bucket: 'deeds', Key: 'deed' };
   const until2100 = new Date('2100-01-01T00:00:00Z');
 
@@ -220,7 +220,7 @@ describe('a bucket with locks and lists', () => {
     await replicateTo(rules, { Bucket: 'deeds' });
   });
 
-  test('has its copies in two places, and what is changed later follows without the bytes', async () => {
+  test('is replicated to two destinations, and later changes follow without resending the data', async () => {
     const site = edge.s3(1);
     const { VersionId } = await site.send(
       new PutObjectCommand({ ...at, Body: randomBytes(2_000_000), Tagging: 'a=b', ACL: 'public-read' }),
@@ -270,7 +270,7 @@ async function edgeBytes() {
   return states.reduce((sum, state) => sum + state.copied_bytes, 0);
 }
 
-test('objects under keys leave only where a rule says so, and lie under a key there', async () => {
+test('KMS-encrypted objects are replicated only if a rule says so, and are encrypted at the destination', async () => {
   const { code, text } = await centre.predastore('kms', 'create', '--alias', 'copies', '--json');
   expect(code).toBe(0);
   const [{ arn: ReplicaKmsKeyID }] = JSON.parse(text);

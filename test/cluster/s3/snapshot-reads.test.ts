@@ -129,7 +129,7 @@ test('a host name of a snapshot outside the configured domains is not taken for 
   expect(await text(reply)).toContain('virtual-hosted style is not configured');
 });
 
-test('a key cannot be limited to the name of a snapshot, which no request is judged by', async () => {
+test('a key cannot be limited to the name of a snapshot, because no request is authorized by that name', async () => {
   const request = { account: TEST_CREDENTIALS.accountId, buckets: [alias] };
   await expect(cluster.ask(1, 'AdminCreateKey', request)).rejects.toThrow('Name its source bucket');
   const Statement = { Effect: 'Deny', Action: 's3:*', Resource: `arn:aws:s3:::${Bucket}-snap-*-s3alias/*` };

@@ -90,7 +90,7 @@ async function versionsOf(Bucket: string): Promise<string[]> {
 }
 
 describe('a versioned bucket', () => {
-  test('keeps what is overwritten and deleted, and gives it back by its id', async () => {
+  test('keeps overwritten and deleted versions, and returns them by id', async () => {
     const Bucket = await newBucket();
     expect((await next().send(new GetBucketVersioningCommand({ Bucket }))).Status).toBeUndefined();
     expect(await put(Bucket, 'k', 'before')).toBeUndefined();
@@ -164,7 +164,7 @@ describe('a versioned bucket', () => {
     expect(await read(Bucket, 'k')).toBe('second');
   });
 
-  test('refuses what is no version and does not find what never was', async () => {
+  test('refuses a malformed version id, and does not find an unknown one', async () => {
     const Bucket = await newBucket('Enabled');
     const id = await put(Bucket, 'k', 'x');
     const other = `${id!.slice(0, -2)}AA`;
@@ -219,7 +219,7 @@ describe('a versioned bucket', () => {
     expect(await versionsOf(Bucket)).toHaveLength(2);
   });
 
-  test('takes a delete marker for absence where a PUT is conditional', async () => {
+  test('treats a delete marker as absence in a conditional PUT', async () => {
     const Bucket = await newBucket('Enabled');
     const once = (): Promise<unknown> =>
       next().send(new PutObjectCommand({ Bucket, Key: 'k', Body: 'x', IfNoneMatch: '*' }));
@@ -231,7 +231,7 @@ describe('a versioned bucket', () => {
     expect(await versionsOf(Bucket)).toHaveLength(3);
   });
 
-  test('loses no version of writers and deleters at every node', async () => {
+  test('loses no version with concurrent writers and deleters on every node', async () => {
     const Bucket = await newBucket('Enabled');
     const ids = await Promise.all(
       Array.from({ length: 100 }, async (_, at) => {
@@ -286,7 +286,7 @@ describe('a bucket that was never versioned', () => {
 });
 
 describe('tags of objects', () => {
-  test('are set, replaced, counted and removed, of any version, and stay what they are in copies', async () => {
+  test('are set, replaced, counted and removed on any version, and are kept in copies', async () => {
     const Bucket = await newBucket('Enabled');
     const Key = 'k';
     const Body = 'x';
@@ -329,7 +329,7 @@ describe('tags of objects', () => {
 });
 
 describe('conditional deletions', () => {
-  test('delete what is as said and nothing else', async () => {
+  test('delete only objects that match the condition', async () => {
     const Bucket = await newBucket();
     await put(Bucket, 'k', 'four');
     const { ETag, LastModified } = await next().send(new HeadObjectCommand({ Bucket, Key: 'k' }));

@@ -291,7 +291,7 @@ describe('events', () => {
       });
   });
 
-  test('stay with the owner when a bucket name changes hands', async () => {
+  test('stay with the original owner when another account takes the bucket name', async () => {
     await createNotifiedBucket(alice.store, 'handed-over');
     const [before, after] = [await plain(alice), await plain(bob)];
     const ofAlice = await listen(before, `s3.account.${ALICE}.events.>`);
@@ -326,7 +326,7 @@ describe('events', () => {
     ]);
   });
 
-  test('end when a bucket policy takes the listing away', async () => {
+  test('end when a bucket policy revokes the permission to list', async () => {
     const key = await createKey(BOB);
     const first = await plain(key);
     await createNotifiedBucket(bob.store, 'closed');
@@ -384,7 +384,7 @@ describe('a flood', () => {
     ]);
   });
 
-  test('is not what thousands of parallel requests are', async () => {
+  test('is not detected for thousands of legitimate parallel requests', async () => {
     const key = await createKey('666666666666');
     const connection = await plain(key);
     const [subject, inbox] = [`s3.as.${key.id}.listbuckets`, `s3.inbox.${key.id}.many`];
@@ -427,7 +427,7 @@ describe('a flood', () => {
     await until(async () => (await cluster.log(2)).includes('555555555555'), 10_000);
   });
 
-  test('is not what the client library sends, however many uploads a program starts', async () => {
+  test('is not detected for the client library, however many uploads a program starts', async () => {
     const store = await storeOf(alice);
     const upload = () =>
       store.putObject({ Bucket: 'missing', Key: 'k', Body: CHUNK }).catch(({ code }) => code);

@@ -24,7 +24,7 @@ function withProperty(name: string, schema: JsonObject): JsonObject {
 }
 
 describe('a published schema', () => {
-  test('may gain optional fields, values and room', () => {
+  test('may gain optional fields, new values and wider limits', () => {
     expect(incompatibilities(before, withProperty('Extra', { type: 'string' }), 'request')).toEqual([]);
     const wider = withProperty('Mode', { type: 'string', enum: ['A', 'B', 'C'] });
     expect(incompatibilities(before, wider, 'request')).toEqual([]);
@@ -84,7 +84,7 @@ describe('a published schema', () => {
     expect(incompatibilities(before, after, 'request')).toContain(problem);
   });
 
-  test('of a reply must not become less certain', () => {
+  test('of a reply must not weaken its guarantees', () => {
     expect(incompatibilities(before, { ...before, required: [] }, 'reply')).toEqual([
       '$: Bucket is no longer certain',
     ]);

@@ -85,7 +85,7 @@ describe('schemas', () => {
     }
   });
 
-  test('bound every string, number and list, and refuse what they do not know', () => {
+  test('bound every string, number and list, and refuse unknown fields', () => {
     for (const { id, schema } of sources.schemas) {
       for (const [place, part] of objectsIn(schema)) {
         const bounds: Record<string, string> = { string: 'maxLength', array: 'maxItems', integer: 'maximum' };
@@ -137,7 +137,7 @@ describe('subjects', () => {
     }
   });
 
-  test('every reference of the documents leads somewhere', async () => {
+  test('every reference in the documents resolves', async () => {
     for (const document of await loadDocuments('subjects')) {
       for (const [place, part] of objectsIn(document)) {
         const reference = part['$ref'];

@@ -43,7 +43,7 @@ test('every relative link of a page leads to a file and, where it names one, to 
   expect(dead).toEqual([]);
 });
 
-test('source files that pages name are there', () => {
+test('source files that pages name exist', () => {
   const layers = readdirSync('src');
   const named = new RegExp(`\`((?:${layers.join('|')})/[\\w/-]+)(\\.ts)?\``, 'g');
   const lost = PAGES.flatMap((page) =>
@@ -56,7 +56,7 @@ test('source files that pages name are there', () => {
   expect(lost).toEqual([]);
 });
 
-test('pages that comments name are there', () => {
+test('pages that comments name exist', () => {
   const lost = SOURCES.flatMap((file) =>
     [...text(file).matchAll(/docs\/[\w./-]+\.md/g)]
       .filter(([page]) => !existsSync(page))

@@ -9,7 +9,7 @@ import { join, resolve } from 'node:path';
 const metricsIn = (file) => new Set(readFileSync(file, 'utf8').match(/predastore_[a-z_0-9]+/g));
 
 test.each(['config/prometheus-rules.yml', 'config/grafana-dashboard.json'])(
-  'every metric of %s is one that nodes have',
+  'every metric of %s is exported by nodes',
   (file) => {
     const known = metricsIn('docs/monitoring.md');
     const used = [...metricsIn(file)].map((name) => name.replace(/_bucket$/, ''));
@@ -19,7 +19,7 @@ test.each(['config/prometheus-rules.yml', 'config/grafana-dashboard.json'])(
 );
 
 const hasPromtool = spawnSync('promtool', ['--version']).status === 0;
-(hasPromtool ? test : test.skip)('Prometheus takes the alert rules', () => {
+(hasPromtool ? test : test.skip)('Prometheus accepts the alert rules', () => {
   const { status, stdout, stderr } = spawnSync(
     'promtool',
     ['check', 'rules', 'config/prometheus-rules.yml'],

@@ -48,7 +48,7 @@ test.each(names)('%s', async (name) => {
   else expect(difference).toBeUndefined();
 });
 
-test('a node that says something else is found out', async () => {
+test('a node that gives a different reply is detected', async () => {
   const exchange = await read('get-missing.json');
   const [asked, answer] = exchange.messages;
   const other = { ...answer!, payload: '{"Code":"NoSuchKey","Message":"It is gone."}' };

@@ -25,7 +25,7 @@ afterAll(async () => {
   await cluster?.close();
 }, 60_000);
 
-test('gets it over the shard transport, and answers with what has left the stream', async () => {
+test('a node without a view fetches one over the shard transport, and serves truncated records', async () => {
   const [first, third] = [1, 3].map((node) => cluster.wire(node, { silenceMs: 30_000 }));
   await first.send({ method: 'PUT', path: '/kept' });
   await first.send({ method: 'PUT', path: '/kept/old', body: Buffer.from('old') });
@@ -40,11 +40,11 @@ test('gets it over the shard transport, and answers with what has left the strea
   expect([asked.has('write'), asked.has('read')]).toEqual([true, false]);
 }, 180_000);
 
-test('the others have not noticed at their connections: each talks to the NATS server of its own machine', async () => {
+test('the other nodes lose no connection, because each uses the NATS server of its own machine', async () => {
   for (const node of [1, 2]) expect(await cluster.log(node)).not.toContain('NATS disconnect');
 });
 
-test('the key that it names opens the view and no shard, and no other key opens anything', async () => {
+test('the announced guest key can read the view but no shard, and no other key can read anything', async () => {
   const [guest, unknownPeer] = [0, 1].map(() => newTransport('quic', () => true, new PipeNetwork()));
   try {
     const question = JSON.stringify({ ask: 'write', upTo: 1, guest: guest.self });

@@ -92,7 +92,7 @@ const GET = JSON.stringify({ Bucket: 'photos', Key: 'cat' });
 const get = (node: 1 | 2, extra: Headers): Promise<string> => ask(node, 'getobject', GET, extra);
 
 describe.each([1, 2] as const)('a signed request at node %i', (node) => {
-  test('is its signer', async () => {
+  test('acts as its signer', async () => {
     expect(await get(node, await signed('s3.getobject', GET))).toBe('ok');
     expect(await get(node, await signed('s3.getobject', GET, { keys: THEIRS }))).toBe('AccessDenied');
     const put = JSON.stringify({ Bucket: 'photos', Key: 'x', Body: '' });
@@ -178,12 +178,12 @@ describe.each([1, 2] as const)('a signed request at node %i', (node) => {
 });
 
 describe('headers without a signature', () => {
-  test('are believed where the operator says so', async () => {
+  test('are trusted if the operator configures this', async () => {
     expect(await get(1, { 'x-account-id': ACCOUNT })).toBe('ok');
     expect(await get(1, { 'x-account-id': OTHER_ACCOUNT })).toBe('AccessDenied');
   });
 
-  test('are refused where only signatures count; an anonymous caller may still ask', async () => {
+  test('are refused if signatures are required, but anonymous requests are still accepted', async () => {
     expect(await get(2, { 'x-account-id': ACCOUNT })).toBe('AccessDenied');
     expect(await get(2, { 'x-principal-arn': `arn:aws:iam::${ACCOUNT}:user/AKIAOURS` })).toBe('AccessDenied');
     expect(await get(2, {})).toBe('AccessDenied');
@@ -207,7 +207,7 @@ describe('headers without a signature', () => {
   });
 });
 
-describe('how a request came in', () => {
+describe('the origin of a request', () => {
   const FROM_HERE = { IpAddress: { 'aws:SourceIp': '127.0.0.0/8' } };
 
   test('is unknown for a signed message, so that every Deny on an address applies', async () => {
@@ -244,7 +244,7 @@ describe('how a request came in', () => {
     await strict.bench.ask('DeleteBucketPolicy', { Bucket: 'photos' });
   });
 
-  test('is not what a caller on the bus says of itself', async () => {
+  test('cannot be claimed by a caller on the bus', async () => {
     await allowEverybody(trusting, FROM_HERE);
     const context = { requestId: 'r1', accountId: OTHER_ACCOUNT };
     const forged = new OriginSigner(Buffer.alloc(32, 9), systemClock);
@@ -283,7 +283,7 @@ describe('a seal', () => {
   const signer = new OriginSigner(Buffer.alloc(32, 1), clock);
   const context = { requestId: 'r', accountId: ACCOUNT, principalArn: 'p' };
 
-  test('is good for its own request, for a while', () => {
+  test('is valid only for its own request, and for a limited time', () => {
     const header = signer.sign('PutObject', context, { sourceIp: '10.0.0.1' });
     expect(signer.verify(header, 'PutObject', context)).toEqual({ sourceIp: '10.0.0.1' });
     expect(signer.verify(header, 'DeleteObject', context)).toBeUndefined();
@@ -327,7 +327,7 @@ describe('the client library and the command sign', () => {
   /** A name that is nothing but trouble in headers and canonical requests. */
   const NAME = 'ä  b%/=+ .txt';
 
-  test('and are the owner of the key, however the body travels', async () => {
+  test('as the owner of the key, however the body is transferred', async () => {
     // One service for both benches would answer in turns: only node 2 believes nothing but signatures.
     const store = storeOver(new Client({ bus: strict.bus, node: nodeId(2), signing }), { attempts: 1 });
     const big = patternBytes(700_000);
@@ -351,7 +351,7 @@ describe('the client library and the command sign', () => {
     await expect(store.headObject({ Bucket: 'photos', Key: 'cat' })).rejects.toMatchObject({ code });
   });
 
-  test('who does not sign and names an account is refused', async () => {
+  test('an unsigned caller that names an account is refused', async () => {
     const store = storeOver(new Client({ bus: strict.bus, node: nodeId(2) }), {
       accountId: ACCOUNT,
       attempts: 1,

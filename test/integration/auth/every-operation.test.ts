@@ -332,7 +332,7 @@ test('no operation is left out', () => {
 describe.each(ROWS.map((one) => [one.operation, one.actions.join(' '), one] as const))(
   '%s, %s',
   (_name, _actions, asked) => {
-    test('is allowed by just that, and by nothing less', async () => {
+    test('is allowed by exactly these permissions, and by nothing less', async () => {
       userPolicy = allow(...asked.actions);
       await expectAllowed('user', asked);
       for (const missing of asked.actions) {
@@ -342,7 +342,7 @@ describe.each(ROWS.map((one) => [one.operation, one.actions.join(' '), one] as c
       }
     });
 
-    test('is taken by an explicit Deny of the identity and of the bucket', async () => {
+    test('is refused by an explicit Deny of the identity or of the bucket', async () => {
       for (const action of asked.actions) {
         userPolicy = allButOne(action);
         expect([action, await told('user', asked)]).toEqual([action, DENIED]);
@@ -357,7 +357,7 @@ describe.each(ROWS.map((one) => [one.operation, one.actions.join(' '), one] as c
       }
     });
 
-    test('is nothing for other accounts', async () => {
+    test('is refused to other accounts', async () => {
       expect(await told('anybody', asked)).toEqual(DENIED);
       if (!BUCKETLESS.has(asked.operation)) expect(await told('otherTenant', asked)).toEqual(DENIED);
     });
@@ -384,7 +384,7 @@ describe('DeleteObjects', () => {
     Delete: { Objects: keys.map((Key) => ({ Key })) },
   });
 
-  test('is judged key by key', async () => {
+  test('is authorized key by key', async () => {
     userPolicy = {
       Version: '2012-10-17',
       Statement: [{ Effect: 'Allow', Action: 's3:DeleteObject', Resource: 'arn:aws:s3:::table/k*' }],
@@ -402,7 +402,7 @@ describe('DeleteObjects', () => {
     expect((await access.bench.ask('HeadObject', { ...B, Key: 'tagged' })).result.ETag).toBeDefined();
   });
 
-  test('of versions asks for another permission', async () => {
+  test('of versions needs a different permission', async () => {
     userPolicy = allow('s3:DeleteObject');
     const Delete = { Objects: [{ Key: 'k', VersionId: 'null' }, { Key: 'tagged' }] };
     const { Deleted, Errors } = await clients.user.send(new sdk.DeleteObjectsCommand({ ...B, Delete }));
@@ -410,14 +410,14 @@ describe('DeleteObjects', () => {
     expect(Errors).toMatchObject([{ Key: 'k', Code: 'AccessDenied' }]);
   });
 
-  test('is nothing for other accounts', async () => {
+  test('is refused to other accounts', async () => {
     const one: Row = { operation: 'DeleteObjects', actions: [], parameters: asked('k') };
     expect(await told('anybody', one)).toEqual(DENIED);
     expect(await told('otherTenant', one)).toEqual(DENIED);
   });
 });
 
-describe('the public', () => {
+describe('anonymous callers', () => {
   const read: Row = row('GetObject', 'GetObject', K);
   const list: Row = row('ListObjectsV2', 'ListBucket', B);
   const allowPublic = {
@@ -427,7 +427,7 @@ describe('the public', () => {
     ],
   };
 
-  test('may what a policy lets it, unless the bucket is blocked', async () => {
+  test('may do what a policy allows, unless public access is blocked', async () => {
     await access.bench.ask('PutBucketPolicy', { ...B, Policy: JSON.stringify(allowPublic) });
     expect(await told('anybody', read)).toEqual({ http: 200, nats: 'ok' });
     expect(await told('anybody', list)).toEqual(DENIED);
@@ -439,7 +439,7 @@ describe('the public', () => {
     expect(await told('root', read)).toEqual({ http: 200, nats: 'ok' });
   });
 
-  test('may what a list lets it, unless lists are ignored', async () => {
+  test('may do what an ACL allows, unless ACLs are ignored', async () => {
     const OwnershipControls = { Rules: [{ ObjectOwnership: 'ObjectWriter' }] };
     await access.bench.ask('PutBucketOwnershipControls', { ...B, OwnershipControls });
     await access.bench.ask('PutBucketAcl', { ...B, ACL: 'public-read' });
@@ -453,7 +453,7 @@ describe('the public', () => {
   });
 });
 
-describe('a bucket whose requesters pay', () => {
+describe('a Requester Pays bucket', () => {
   const pay = (Payer: string): Promise<unknown> =>
     access.bench.ask('PutBucketRequestPayment', { ...B, RequestPaymentConfiguration: { Payer } });
   const payer = { RequestPayer: 'requester' };
@@ -470,7 +470,7 @@ describe('a bucket whose requesters pay', () => {
     await pay('Requester');
   });
 
-  test('serves other accounts that say so, its own in any case, and no other caller', async () => {
+  test('serves its own account, other accounts that agree to pay, and no other caller', async () => {
     expect((await access.bench.ask('GetBucketRequestPayment', B)).result).toEqual({ Payer: 'Requester' });
     expect([await told('otherTenant', get), await told('anybody', payingGet)]).toEqual([DENIED, DENIED]);
     expect([await told('otherTenant', payingGet), await told('root', get)]).toEqual([ALLOWED, ALLOWED]);
@@ -478,7 +478,7 @@ describe('a bucket whose requesters pay', () => {
     expect([await told('otherTenant', get), await told('anybody', get)]).toEqual([ALLOWED, ALLOWED]);
   });
 
-  test('tells those who are charged', async () => {
+  test('tells requesters that they are charged', async () => {
     const charged = async (client: sdk.S3Client): Promise<unknown> => {
       const { RequestCharged } = await client.send(
         new sdk.GetObjectCommand({ ...K, RequestPayer: 'requester' }),
@@ -499,7 +499,7 @@ describe('a bucket whose requesters pay', () => {
   });
 });
 
-test("the policy of a bucket is its own account's, whatever it allows", async () => {
+test('only the owning account manages a bucket policy, whatever the policy allows', async () => {
   const theirs = { AWS: `arn:aws:iam::${OTHER_ACCOUNT}:root` };
   const all = { Effect: 'Allow', Principal: theirs, Action: 's3:*', Resource: 'arn:aws:s3:::table' };
   const Policy = JSON.stringify({ Version: '2012-10-17', Statement: [all] });
@@ -538,7 +538,7 @@ describe('a form without a policy', () => {
   });
 });
 
-test('a prefix that is denied is not reached by copying it', async () => {
+test('a denied prefix cannot be read by copying from it', async () => {
   const secret = { Effect: 'Deny', Principal: '*', Action: 's3:GetObject', Resource: 'arn:aws:s3:::table/k' };
   const Policy = JSON.stringify({ Version: '2012-10-17', Statement: [secret] });
   await access.bench.ask('PutBucketPolicy', { ...B, Policy });

@@ -88,8 +88,8 @@ const list = (s3: S3Client): Promise<string> =>
 const readOverNats = (principalArn: string, accountId = ACCOUNT): Promise<string> =>
   bench.nats('GetObject', { Bucket: 'photos', Key: 'cat' }, { accountId, principalArn });
 
-describe('what a user may do', () => {
-  test('is nothing without a policy, on both planes', async () => {
+describe('the permissions of a user', () => {
+  test('are empty without a policy, on both planes', async () => {
     const { s3, arn } = await person();
     expect([await read(s3), await write(s3), await readOverNats(arn)]).toEqual([
       DENIED,
@@ -121,18 +121,18 @@ describe('what a user may do', () => {
     ],
     ['a policy that AWS manages', () => person({ attached: [`${ADVICE}/AmazonS3ReadOnlyAccess`] })],
     ['an account path', () => person({ ...inline(statement('Allow', 's3:GetObject')), path: '/team/a/' })],
-  ])('comes from %s', async (_from, make) => {
+  ])('come from %s', async (_from, make) => {
     const { s3, arn } = await make();
     expect([await read(s3), await readOverNats(arn), await write(s3)]).toEqual(['ok', 'ok', DENIED]);
   });
 
-  test('is less by an explicit Deny wherever it stands', async () => {
+  test('are reduced by an explicit Deny in any policy', async () => {
     await iam.group(ACCOUNT, 'kept-out', inline(statement('Deny', 's3:GetObject')));
     const { s3, arn } = await person({ groups: ['kept-out'], ...inline(EVERYTHING) });
     expect([await read(s3), await readOverNats(arn), await list(s3)]).toEqual([DENIED, 'AccessDenied', 'ok']);
   });
 
-  test('does not come from an unknown policy of AWS, which takes nothing either', async () => {
+  test('are neither granted nor reduced by an unknown AWS policy', async () => {
     const { s3 } = await person({
       attached: [`${ADVICE}/AmazonEKSWorkerNodePolicy`],
       ...inline(statement('Allow', 's3:ListBucket')),
@@ -145,7 +145,7 @@ describe('what a user may do', () => {
     ['a policy of another account', { attached: [`arn:aws:iam::${OTHER_ACCOUNT}:policy/theirs`] }],
     ['a policy that is no JSON', inline('{"Version":')],
     ['no sense in an ARN', { attached: ['policy'] }],
-  ])('is nothing beside %s: 403, not 500', async (_what, grants) => {
+  ])('are empty next to %s: 403, not 500', async (_what, grants) => {
     await iam.policy(OTHER_ACCOUNT, 'theirs', EVERYTHING);
     const { s3 } = await person({ ...grants, inline: { ...grants.inline, all: EVERYTHING } });
     expect([await read(s3), await list(s3)]).toEqual([DENIED, DENIED]);
@@ -184,12 +184,12 @@ describe('what a user may do', () => {
       statement('Allow', 's3:*', { Condition: { StringLike: { 'aws:username': 'user*' } } }),
       'ok',
     ],
-  ])('is judged by %s', async (_what, document, expected) => {
+  ])('are evaluated by %s', async (_what, document, expected) => {
     const { s3 } = await person(inline(document));
     expect(await read(s3)).toBe(expected);
   });
 
-  test('stays within the account, and buckets it makes belong to it', async () => {
+  test('stay within the account, which owns the buckets that the user creates', async () => {
     const { s3 } = await person(inline(EVERYTHING), OTHER_ACCOUNT);
     expect([await read(s3), await list(s3)]).toEqual([DENIED, DENIED]);
     await s3.send(new CreateBucketCommand({ Bucket: 'theirs' }));
@@ -204,7 +204,7 @@ describe('what a user may do', () => {
 describe('a change', () => {
   const soon = eventuallyIs;
 
-  test('of a user, a group, a policy or a key counts at once', async () => {
+  test('of a user, a group, a policy or a key takes effect at once', async () => {
     const { s3, name, accessKeyId, secretAccessKey, arn } = await person();
     expect(await read(s3)).toBe(DENIED);
     const policy = await iam.policy(ACCOUNT, 'changing', EVERYTHING);
@@ -242,7 +242,7 @@ describe('a change', () => {
   });
 });
 
-describe('keys that are not good', () => {
+describe('invalid keys', () => {
   test.each<[string, (id: string) => Promise<unknown>]>([
     ['no JSON', (id) => iam.put('spinifex-iam-access-keys', id, 'oops')],
     [
@@ -285,7 +285,7 @@ describe('keys that are not good', () => {
     expect(await read(bench.s3({ accessKeyId, secretAccessKey: 'wrong' }))).toBe('403 SignatureDoesNotMatch');
   });
 
-  test('the key of the version is no key', async () => {
+  test('the entry with the format version is not an access key', async () => {
     expect(await read(bench.s3({ accessKeyId: '_version', secretAccessKey: '1' }))).toBe(
       '403 InvalidAccessKeyId',
     );
@@ -315,14 +315,14 @@ describe('sessions', () => {
     await iam.role(ACCOUNT, 'app', inline(statement('Allow', 's3:GetObject')));
   });
 
-  test('of a role do what the role may, on both planes', async () => {
+  test('of a role have the permissions of the role, on both planes', async () => {
     const s3 = bench.s3(await roleSession());
     expect([await read(s3), await write(s3), await readOverNats(ROLE_SESSION)]).toEqual(['ok', DENIED, 'ok']);
     const older = bench.s3(await roleSession({ principal_type: undefined }));
     expect(await read(older)).toBe('ok');
   });
 
-  test('of a user, which name its ID after Spinifex 1.17, do what that user may now', async () => {
+  test('of a user, which name its ID after Spinifex 1.17, have the current permissions of that user', async () => {
     const { name } = await person({ ...inline(EVERYTHING), id: 'AIDAME' });
     const accessKeyId = 'ASIAWITHUSERID000001';
     const fields = { account_id: ACCOUNT, principal_type: 'user', session_name: name, user_id: 'AIDAME' };
@@ -416,8 +416,8 @@ describe('callers on the bus', () => {
   });
 });
 
-describe('trouble of NATS', () => {
-  test('is 503 while it lasts, and over when it is: no node gives up', async () => {
+describe('a NATS outage', () => {
+  test('causes 503 only while it lasts, and every node recovers', async () => {
     const lonely = await startNats();
     const own = await connect({ servers: lonely.urls });
     const elsewhere = await SpinifexIam.create(own);

@@ -38,7 +38,7 @@ test('a node whose addresses are free may start', async () => {
   await expect(start()).resolves.toBeUndefined();
 });
 
-test.each([8443, 4222])('a TCP port that is taken is named with its owner: %i', async (port) => {
+test.each([8443, 4222])('a TCP port that is in use is reported with its owner: %i', async (port) => {
   const server = createServer().listen(port, HOST);
   await once(server, 'listening');
   ends.push(() => server.close());
@@ -47,7 +47,7 @@ test.each([8443, 4222])('a TCP port that is taken is named with its owner: %i', 
   await expect(start()).rejects.toMatchObject({ code: 'invalid-config' });
 });
 
-test('two listeners of one node at one address are named', async () => {
+test('two listeners of one node at the same address are reported', async () => {
   const config = configAt(HOST);
   const [node] = config.nodes;
   const confused = { ...node, gateway: { host: HOST, port: 4222 } };
@@ -56,7 +56,7 @@ test('two listeners of one node at one address are named', async () => {
   ).rejects.toThrow(`${HOST}:4222 for NATS is also the address for S3. Give each`);
 });
 
-test('so is the UDP port of shards', async () => {
+test('a UDP shard port that is in use is reported', async () => {
   const socket = createSocket('udp4');
   socket.bind(9991, HOST);
   await once(socket, 'listening');
@@ -68,7 +68,7 @@ test.each([
   ['EADDRNOTAVAIL', '192.0.2.1 for S3 is not an address of this machine', '--node'],
   ['EACCES', 'port 443 for S3 is a privileged port', 'above 1023'],
   ['ENOTFOUND', '192.0.2.1:443 for S3 cannot be bound (no luck)', 'Correct the address'],
-])('what stands against listening is named with its remedy: %s', async (code, problem, remedy) => {
+])('an error that prevents listening is reported with its remedy: %s', async (code, problem, remedy) => {
   // From the block that is kept for documentation.
   const place = { host: '192.0.2.1', port: 443, protocol: 'tcp', what: 'S3' };
   const error = Object.assign(new Error('no luck'), { code });
@@ -78,7 +78,7 @@ test.each([
   });
 });
 
-test('a cluster beside one that runs is told where that one is, and makes nothing', async () => {
+test('a cluster that conflicts with a running one is told where that one is, and creates nothing', async () => {
   const other = '/tmp/the-other-cluster';
   const script = `require('node:net').createServer().listen(8443, '${HOST}', () => console.log('up'))`;
   const child = spawn(process.execPath, ['-e', script, '--', '--base-path', other]);

@@ -5,7 +5,7 @@ import { gatewayReadiness } from '../../../src/cluster/node-status.ts';
 import { BusFixture, serve } from '../../support/bus-fixture.ts';
 import { startNats } from '../../support/nats-server.ts';
 
-test('it follows the readiness of the storage nodes', async () => {
+test('a gateway follows the readiness of the storage nodes', async () => {
   const nats = await startNats();
   const fixture = new BusFixture(nats.urls);
   const config = { nodes: [1, 2, 3].map((id) => ({ id, storage: {} })) };

@@ -21,7 +21,7 @@ beforeEach(async () => {
 }, 60_000);
 afterEach(() => nodes.close(), 60_000);
 
-test('the file rules until the first change, and starting nodes writes neither record nor ring', async () => {
+test('the file applies until the first change, and starting nodes writes neither record nor ring', async () => {
   const [one] = await nodes.startAll(THREE);
   await one.weights.publishCapacity({ capacityBytes: 1e12, disks: 1 });
   await nodes.stop(1);

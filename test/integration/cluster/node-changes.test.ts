@@ -135,7 +135,7 @@ test('a node outside the ring is removed only by force while it holds shards', a
   expect(await one.answer({ action: 'remove', node: 4, force: true })).toMatchObject({ removed: [4] });
 }, 60_000);
 
-test('[rs] of a file still rules after a removal, until the code in use is fixed in the record', async () => {
+test('[rs] of a file still applies after a removal, until the code in use is fixed in the record', async () => {
   const [one] = await nodes.startAll(FOUR);
   await one.answer({ action: 'remove', node: 4 });
   await nodes.stop(2);

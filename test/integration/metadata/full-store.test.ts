@@ -115,7 +115,7 @@ test('a full cluster has no leader, and the stream state that its servers report
   }
 }, 60_000);
 
-test('what a full stream took in can still be written over: a claim by its answer', async () => {
+test('a value in a full stream can still be overwritten, such as a claim by its reply', async () => {
   nats = await startNats();
   const bus = await connectBus(busOptions(nats.urls, 'kept values'));
   try {

@@ -47,7 +47,7 @@ test('the uses of keys reach other nodes and backups', async () => {
   expect(isOperatorNote(KEY_USES.subject('0a'))).toBe(true);
 });
 
-test('the key of a user succeeds a key of that user, but not the key that created it', async () => {
+test('a key that a user rotates can delete the previous key of that user, but not the key that created it', async () => {
   const user = decodeAccessKey(golden('user-v2'));
   const { account, created } = user;
   const userKeys = new UserKeys({

@@ -17,13 +17,13 @@ beforeEach(async () => {
 }, 60_000);
 afterEach(() => one.close());
 
-test('a recovered node may', async () => {
+test('a recovered node may register a new key', async () => {
   await expect(register('second')).rejects.toMatchObject(REJECTED);
   await register('second', { isRecovered: true });
   expect(one.plane.members.list()).toMatchObject([{ peerId: 'second' }]);
 }, 60_000);
 
-test('after a restore of the metadata it may once, at its old address', async () => {
+test('after a restore of the metadata, a node may register a new key once, at its old address', async () => {
   const { view } = one.node.directory;
   await one.stop();
   await cp(view, `${view}.kept`, { recursive: true });

@@ -52,7 +52,7 @@ const batches = fc.array(fc.tuple(keys, fc.option(values, { nil: undefined, freq
   size: 'max',
 });
 
-test('behave like an ordered map, and keep correct totals', async () => {
+test('row groups behave like an ordered map, and keep correct totals', async () => {
   const model = new Map();
   const steps = fc.tuple(batches, keys, keys, fc.integer({ min: 1, max: 30 }));
   for (const [changed, start, end, limit] of fc.sample(steps, { numRuns: 120, seed: 7 })) {

@@ -354,7 +354,7 @@ test('shards are collected without condemning their write', async () => {
   expect(await caught(plant, { ...FROZEN, ...BEFORE_THE_END })).toMatch(/^I2: shard/);
 });
 
-test('a late copy does not check the blobs that it references', async () => {
+test('a late copy does not check that its source is unchanged', async () => {
   const plant: Plant = {
     ...EARLY_COLLECTION,
     ...overObjects(() => ({ isUnchanged: () => true })),

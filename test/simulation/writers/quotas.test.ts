@@ -244,7 +244,7 @@ describe.each(['bucket', 'account'])('concurrent writes under the quota of the %
     }),
   );
 
-  test.each(['object', 'part'])('leave the room of a slow %s alone until it is cut', (kind) =>
+  test.each(['object', 'part'])('keep the reservation of a slow %s until it is aborted', (kind) =>
     cluster.run(async () => {
       const part = await startPart();
       const body = slowBody(60);

@@ -188,7 +188,7 @@ describe('bucket policies', () => {
     expect(verdict(question)).toBe(expected);
   });
 
-  test('an explicit denial of the identity wins over a bucket policy that lets everybody in', () => {
+  test('an explicit Deny of the identity overrides a bucket policy that allows everyone', () => {
     const identity = [
       parseIdentityPolicy(
         JSON.stringify({ Statement: { Effect: 'Deny', Action: 's3:GetObject', Resource: '*' } }),
@@ -294,7 +294,7 @@ describe('access control lists', () => {
     expect(verdict(question)).toBe(expected);
   });
 
-  test('IgnorePublicAcls takes what everybody was granted', () => {
+  test('IgnorePublicAcls ignores public grants', () => {
     const publicAccessBlock = {
       BlockPublicAcls: false,
       IgnorePublicAcls: true,

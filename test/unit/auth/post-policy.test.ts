@@ -127,7 +127,7 @@ describe('malformed policies', () => {
     expect(refusal(() => void parsePostPolicy(encoded(policy)))).toBe(outcome);
   });
 
-  test('what is not base64', () => {
+  test('a policy that is not base64', () => {
     expect(refusal(() => void parsePostPolicy('not_base64!'))).toBe(`${invalid} invalid Base64 encoding.`);
   });
 });

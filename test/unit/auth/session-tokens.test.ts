@@ -21,7 +21,7 @@ function outcome(tokens, token, id = claims.id) {
   }
 }
 
-test('the golden tokens open to their claims and secrets', () => {
+test('the golden tokens decode to their claims and secrets', () => {
   const tagged = JSON.parse(readFileSync('test/golden/sessions/tokens-v1-tags.json', 'utf8'));
   for (const session of [...golden.sessions, ...tagged.sessions])
     expect(tokensAt().openSession(session.credential.sessionToken)).toEqual(session);

@@ -50,7 +50,7 @@ function presigned(
 describe('a presigned URL of version 2', () => {
   const LINK = `/johnsmith/photos/puppy.jpg?AWSAccessKeyId=${KEY}&Signature=NpgCjnDzrM%2BWFzoENXmpNDUsSn8%3D&Expires=${EXPIRES_S}`;
 
-  test('is taken as in the manual, path style and by host, until it expires', async () => {
+  test('is accepted as in the manual, path style and by host, until it expires', async () => {
     const byPath = await authenticate({ target: LINK });
     expect(byPath).toMatchObject({
       kind: 'signed',
@@ -69,7 +69,7 @@ describe('a presigned URL of version 2', () => {
     expect(await authenticate({ target: LINK, nowMs: 0 })).toMatchObject({ signedAtMs: 0 });
   });
 
-  test('is of no use for another method, key, time, parameter or header', async () => {
+  test('is invalid for another method, key, time, parameter or header', async () => {
     const mismatch = { code: 'SignatureDoesNotMatch' };
     await expect(authenticate({ target: LINK, method: 'DELETE' })).rejects.toMatchObject(mismatch);
     await expect(authenticate({ target: LINK.replace('puppy', 'other') })).rejects.toMatchObject(mismatch);
@@ -121,7 +121,7 @@ describe('a presigned URL of version 2', () => {
     await expect(authenticate({ target: token })).rejects.toMatchObject({ code: 'InvalidToken' });
   });
 
-  test('covers text that ends in a byte which Unicode takes for a space', async () => {
+  test('covers text that ends in a byte which Unicode treats as a space', async () => {
     for (const value of ['voilà', 'Š', 'Мир Р']) {
       const put = presigned('/b/k', { method: 'PUT', amz: `x-amz-meta-a:${value}\n` });
       const headers = { 'x-amz-meta-a': Buffer.from(value).toString('latin1') };
@@ -153,7 +153,7 @@ describe('a presigned URL of version 2', () => {
     ).rejects.toMatchObject({ code: 'SignatureDoesNotMatch' });
   });
 
-  test('of a bucket is good with a slash at its end and without, and for no key', async () => {
+  test('of a bucket is valid with or without a trailing slash, and for no key', async () => {
     for (const [signed, sent] of [
       ['/johnsmith/', '/johnsmith'],
       ['/johnsmith', '/johnsmith/'],
@@ -173,7 +173,7 @@ describe('a presigned URL of version 2', () => {
       });
   });
 
-  test('whose file name holds a sub-resource is no permission for that sub-resource', async () => {
+  test('whose file name contains a sub-resource does not authorize that sub-resource', async () => {
     const name = 'a&tagging';
     const meant = presigned(`/b/k?response-content-disposition=${encodeURIComponent(name)}`, {
       resource: `/b/k?response-content-disposition=${name}`,
@@ -183,7 +183,7 @@ describe('a presigned URL of version 2', () => {
     await expect(authenticate({ target: bent })).rejects.toMatchObject({ code: 'InvalidRequest' });
   });
 
-  test('of a session is good with the token that it was signed with, and with no other', async () => {
+  test('of a session is valid only with the token that it was signed with', async () => {
     const session = {
       accessKeyId: 'ASIASESSION',
       secretAccessKey: SECRET,
@@ -221,7 +221,7 @@ describe('a presigned URL of version 2', () => {
     expect(await outcome(`${bare}&${token}`)).toBe('SignatureDoesNotMatch');
   });
 
-  test('that is malformed is refused, and where the version is not taken it is named', async () => {
+  test('that is malformed is refused, and the error names the version where it is disabled', async () => {
     await expect(authenticate({ target: LINK, use: 'none' })).rejects.toMatchObject({
       code: 'InvalidRequest',
     });
@@ -255,7 +255,7 @@ describe('a form of version 2', () => {
   const verifierFor = (signatureV2: SignatureV2Use): SignatureVerifier =>
     new SignatureVerifier({ credentials, region: 'us-east-1', clock: systemClock, signatureV2 });
 
-  test('is taken wherever the version is, over the very text of the policy', async () => {
+  test('is accepted wherever the version is enabled, and signs the exact text of the policy', async () => {
     for (const use of ['presigned', 'all'] as const)
       expect((await verifierFor(use).authenticateForm(fields)).accountId).toBe(ACCOUNT);
     await expect(verifierFor('none').authenticateForm(fields)).rejects.toMatchObject({
@@ -284,7 +284,7 @@ describe('a header of version 2', () => {
     use: 'all',
   };
 
-  test('is taken as in the manual where it is allowed, within the skew', async () => {
+  test('is accepted as in the manual where it is allowed, within the skew', async () => {
     expect(await authenticate(asked)).toMatchObject({
       kind: 'signed',
       presigned: false,
@@ -299,7 +299,7 @@ describe('a header of version 2', () => {
     });
   });
 
-  test('signs x-amz-date in place of Date, and nothing but this time counts', async () => {
+  test('signs x-amz-date in place of Date, and only that time counts', async () => {
     const sign = (text: string): string => createHmac('sha1', SECRET).update(text).digest('base64');
     const amzDate = 'Tue, 27 Mar 2007 19:36:42 +0000';
     const signature = sign(`GET\n\n\n\nx-amz-date:${amzDate}\n/b/k`);
@@ -313,7 +313,7 @@ describe('a header of version 2', () => {
       ).rejects.toMatchObject({ code: 'AccessDenied' });
   });
 
-  test('does not go with signed chunks, nor with a second signature in the query', async () => {
+  test('cannot be combined with signed chunks or a second signature in the query', async () => {
     const chunked = { ...headers, 'x-amz-content-sha256': 'STREAMING-AWS4-HMAC-SHA256-PAYLOAD' };
     await expect(authenticate({ ...asked, headers: chunked })).rejects.toMatchObject({
       code: 'InvalidRequest',

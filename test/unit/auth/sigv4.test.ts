@@ -55,7 +55,7 @@ const GET = { method: 'GET', path: '/photos/k' };
 const HOUR_MS = 3_600_000;
 
 describe('a signature in headers', () => {
-  test('that holds names its credential and what chunks chain on to', async () => {
+  test('that is valid yields its credential and the seed for chunk signatures', async () => {
     const authentication = await verifier.authenticate(received(GET), new Map());
     expect(authentication).toMatchObject({
       kind: 'signed',
@@ -110,7 +110,7 @@ describe('a signature in headers', () => {
     ]);
   });
 
-  test('must say what the body is', async () => {
+  test('must declare the payload hash', async () => {
     const error = await refusalOf(GET, (headers) => headers.delete('x-amz-content-sha256'));
     expect(error.code).toBe('InvalidRequest');
   });

@@ -46,7 +46,7 @@ test.each([
   ['unless that gains nothing', cluster(4, 3, { domains: 'aabb' }), undefined],
   ['a draining member is replaced', cluster(6, 5, { draining: [1] }), { add: [6], remove: [1] }],
   ['and stays while no machine is spare', cluster(3, 3, { draining: [1] }), undefined],
-])('by itself: %s', (_what, situation, plan) => {
+])('automatically: %s', (_what, situation, plan) => {
   expect(automaticPlan(situation)).toEqual(plan);
 });
 

@@ -61,7 +61,7 @@ test('a node is a member once it has introduced itself, at the address of the co
   });
 });
 
-test('a pinned key outranks what a record says, and a node that joined later is found where its record says', async () => {
+test('a pinned key overrides the record, and a node that joined later is found at the address in its record', async () => {
   const members = new Members();
   const membership = new ClusterMembership(configOf(keyOf('b')), members);
   await members.register(record(2, keyOf('c')));

@@ -65,7 +65,7 @@ describe('requests', () => {
     expect(validateRequest('GetObject', hostile)).toBe('unknown field __proto__');
   });
 
-  test('deep nesting costs no stack', () => {
+  test('deep nesting does not overflow the stack', () => {
     let nested: unknown = null;
     for (let depth = 0; depth < 100_000; depth += 1) nested = [nested];
     expect(validateRequest('GetObject', withoutAbsent({ Bucket: 'b', Key: nested }))).toBe(
@@ -78,7 +78,7 @@ describe('requests', () => {
     expect(withoutAbsent(request)).toBe(request);
   });
 
-  test('what is no object is refused', () => {
+  test('a request that is not an object is refused', () => {
     expect(validateRequest('GetObject', 'Bucket')).toBe('must be a JSON object');
     expect(validateRequest('GetObject', [])).toBe('must be a JSON object');
   });
@@ -97,7 +97,7 @@ describe('subjects', () => {
 });
 
 describe('internal failures', () => {
-  test('all have an S3 answer with words, and keep their cause', () => {
+  test('all map to an S3 error with a message, and keep their cause', () => {
     for (const code of Object.keys(ERROR_CATALOGUE) as ErrorCode[]) {
       const cause = new PredastoreError(code, 'secret detail /disk/1');
       const error = s3ErrorOf(cause);
@@ -107,13 +107,13 @@ describe('internal failures', () => {
     }
   });
 
-  test('say nothing of the inside', () => {
+  test('reveal no internal details', () => {
     const error = s3ErrorOf(new PredastoreError('store-failed', 'EIO on /disk/1'));
     expect(error.message).not.toContain('/disk/1');
     expect(s3ErrorOf(new TypeError('x is undefined'))).toMatchObject({ code: 'InternalError', status: 500 });
   });
 
-  test('that will pass ask the client to come back', () => {
+  test('that are transient ask the client to retry', () => {
     expect(s3ErrorOf(new PredastoreError('metadata-unavailable', 'x'))).toMatchObject({
       status: 503,
       headers: { 'Retry-After': '1' },
@@ -125,7 +125,7 @@ describe('internal failures', () => {
     expect(error).toMatchObject({ code: 'InsufficientStorage', status: 507, headers: {} });
   });
 
-  test('an S3 error stays what it is', () => {
+  test('an S3 error is passed on unchanged', () => {
     const error = new S3Error('NoSuchKey');
     expect(s3ErrorOf(error)).toBe(error);
   });

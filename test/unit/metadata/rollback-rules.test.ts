@@ -59,7 +59,7 @@ test('a silent peer is not passed over before it has had the time to connect', (
   expect(awaitedPeers({ ...self, replicas: 1, isOriginal: false }, peersOf('guess:silent'))).toEqual([]);
 });
 
-test('one serving peer spares a member of three the other answers, but not the only member', () => {
+test('one serving peer is sufficient for one of three members, but not for a single member', () => {
   const [serving, waiting] = peersOf('serving member:original');
   expect([isSufficient(serving!, 3), isSufficient(waiting!, 3), isSufficient(serving!, 1)]).toEqual([
     true,

@@ -21,7 +21,7 @@ test('parts stop in the reverse order, each once, however often stop is called',
   expect(stopped).toEqual(['third', 'second', 'first']);
 });
 
-test('a part that fails or hangs costs no more than the bound, and the others are stopped all the same', async () => {
+test('a part that fails or hangs takes no longer than the timeout, and the others are still stopped', async () => {
   const parts = new Lifecycle(systemClock, silentLogger);
   let stopped = false;
   await parts.start(

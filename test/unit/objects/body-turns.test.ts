@@ -34,20 +34,20 @@ function waitingOf(turns, count) {
   return gone;
 }
 
-test('long bodies do not wait for each other, nor for a short one of long ago', () => {
+test('long bodies wait neither for each other nor because of a short body long ago', () => {
   expect(turnsAfter(LONG).turns.begin(LONG)(PORTION)).toBeUndefined();
   const { clock, turns } = turnsAfter(64 * KIB);
   clock.ms = 1_001;
   expect(turns.begin(LONG)(PORTION)).toBeUndefined();
 });
 
-test('after a short one they wait between their portions, and not at their end', () => {
+test('after a short body, long ones yield between chunks, but not at their end', () => {
   const moved = turnsAfter(64 * KIB).turns.begin(2 * PORTION + 1);
   const waits = [PORTION - 1, 1, 1, PORTION].map((bytes) => moved(bytes) !== undefined);
   expect(waits).toEqual([false, true, false, false]);
 });
 
-test('one goes on in each turn of the event loop, in order', async () => {
+test('one body continues in each turn of the event loop, in order', async () => {
   const gone = waitingOf(turnsAfter(64 * KIB).turns, 3);
   for (const expected of [[0], [0, 1], [0, 1, 2]]) {
     await nextTurn();
@@ -55,7 +55,7 @@ test('one goes on in each turn of the event loop, in order', async () => {
   }
 });
 
-test('all that have waited for long go on at once', async () => {
+test('all bodies that have waited for a long time continue at once', async () => {
   const { clock, turns } = turnsAfter(64 * KIB);
   const early = waitingOf(turns, 5);
   clock.ms = 250;
@@ -64,7 +64,7 @@ test('all that have waited for long go on at once', async () => {
   expect([early.length, late.length]).toEqual([5, 0]);
 });
 
-test('a blob is written and read with a wait after each portion', async () => {
+test('a blob is written and read with a yield after each chunk', async () => {
   const { turns } = turnsAfter(64 * KIB);
   let [waits, isWaiting] = [0, false];
   const begin = (lengthBytes) => {

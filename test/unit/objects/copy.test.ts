@@ -41,7 +41,7 @@ describe('a copy', () => {
     expect((await bench.read('b')).toString()).toBe('text');
   });
 
-  test('is not taken for the completion of the upload its source came from', async () => {
+  test('is not mistaken for the completion of the upload that created its source', async () => {
     const bench = new ObjectBench();
     await bench.put('a', 'text');
     const name = `${bench.bucket.id}\0a`;
@@ -63,7 +63,7 @@ describe('a copy', () => {
     expect(bench.record('a')?.checksums).toBeUndefined();
   });
 
-  test('onto itself needs a reason', async () => {
+  test('onto itself must change something', async () => {
     const bench = new ObjectBench();
     await bench.put('a', 'text');
     expect(await copy(bench, 'a', 'a')).toEqual({ kind: 'pointless' });
@@ -72,7 +72,7 @@ describe('a copy', () => {
     expect((await bench.read('a')).toString()).toBe('text');
   });
 
-  test('onto itself does not undo a PUT that comes between', async () => {
+  test('onto itself does not undo a concurrent PUT', async () => {
     const bench = new ObjectBench();
     await bench.put('a', 'old');
     bench.metadata.before = async (step) => {
@@ -87,7 +87,7 @@ describe('a copy', () => {
 });
 
 describe('a copy is refused', () => {
-  test('and lets go of what it was going to read', async () => {
+  test('and releases the source that it was going to read', async () => {
     const bench = new ObjectBench();
     await bench.put('a', randomBytes(300_000));
     const refused = { customerKey: { bytes: randomBytes(32) }, conditions: { ifMatch: 'other' } };

@@ -3,7 +3,7 @@ import { expect, test } from '@jest/globals';
 import { newKeyRecord, replacedKeyRecord, unlock, unlockObject } from '../../../src/objects/customer-key.ts';
 import { systemRandom } from '../../../src/base/platform/random.ts';
 
-test('keys are derived by HKDF, so that what lies on disks stays readable', () => {
+test('keys are derived by HKDF, so that stored data stays readable', () => {
   const key = { bytes: randomBytes(32) };
   const record = newKeyRecord(systemRandom, key);
   const derived = (purpose, bytes) => {
@@ -19,7 +19,7 @@ test('keys are derived by HKDF, so that what lies on disks stays readable', () =
   expect(unlock(record, { bytes: randomBytes(32) })).toEqual({ kind: 'key-wrong' });
 });
 
-test('another key takes the place of one, and the first one opens nothing any more', () => {
+test('after a key is replaced, the old key no longer decrypts anything', () => {
   const [first, second, third] = [0, 1, 2].map(() => ({ bytes: randomBytes(32) }));
   const write = '0123456789abcdef0123456789abcdef';
   let record = newKeyRecord(systemRandom, first);
@@ -34,7 +34,7 @@ test('another key takes the place of one, and the first one opens nothing any mo
   }
 });
 
-test('an object under a key of the cluster is unlocked once, and by its own secret alone', async () => {
+test('an object under a cluster key is unlocked once, and only by its own secret', async () => {
   const secret = { bytes: randomBytes(32) };
   const object = { kms: { key: 'k', generation: 1 }, customerKey: newKeyRecord(systemRandom, secret) };
   const asked = [];

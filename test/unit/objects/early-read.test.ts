@@ -10,7 +10,7 @@ import { ObjectBench } from '../../support/object-bench.ts';
 const nameOf = (bench: ObjectBench, key: string): string => `${bench.bucket.id}\0${key}`;
 
 describe('an early read', () => {
-  test('opens every shard once when the view is right', async () => {
+  test('opens every shard once when the view is current', async () => {
     const bench = new ObjectBench();
     const bytes = randomBytes(300_000);
     await bench.put('a', bytes);
@@ -19,7 +19,7 @@ describe('an early read', () => {
     expect(bench.shards.openDownloads).toBe(0);
   });
 
-  test('is deciphered for a caller that has the key, and let go for others', async () => {
+  test('is decrypted for a caller that has the key, and released for others', async () => {
     const bench = new ObjectBench();
     const [bytes, customerKey] = [randomBytes(300_000), { bytes: randomBytes(32) }];
     const request = { ...bench.at('a'), conditions: {}, headers: {}, meta: {}, requestId: 'r', customerKey };
@@ -51,7 +51,7 @@ describe('an early read', () => {
     expect(readsAtAnswer).toEqual([2]);
   });
 
-  test('of a view that is behind gives the bytes that the leader names, and lets the old ones go', async () => {
+  test('of a lagging view returns the bytes that the leader names, and releases the old ones', async () => {
     const bench = new ObjectBench();
     const [old, now] = [randomBytes(200_000), randomBytes(250_000)];
     await bench.put('a', old);
@@ -74,7 +74,7 @@ describe('an early read', () => {
     await eventually(() => bench.shards.openDownloads === 0);
   });
 
-  test('of what has been deleted since is no object', async () => {
+  test('of an object that was deleted since returns no object', async () => {
     const bench = new ObjectBench();
     await bench.put('a', randomBytes(100_000));
     const behind = bench.metadata.held.get(nameOf(bench, 'a'));
@@ -84,7 +84,7 @@ describe('an early read', () => {
     await eventually(() => bench.shards.openDownloads === 0);
   });
 
-  test('is left out by a process that answers many GETs already', async () => {
+  test('is skipped by a process that is already serving many GETs', async () => {
     const bench = new ObjectBench();
     await bench.put('a', randomBytes(300_000));
     let release = (): void => undefined;
@@ -101,7 +101,7 @@ describe('an early read', () => {
     expect(bench.shards.reads).toHaveLength(2 * (EARLY_READS_MAX + 5));
   });
 
-  test('that fails costs nothing: the shards are opened again for the leader', async () => {
+  test('that fails is harmless: the shards are opened again for the record of the leader', async () => {
     const bench = new ObjectBench();
     const bytes = randomBytes(300_000);
     await bench.put('a', bytes);
@@ -134,7 +134,7 @@ describe('an early read', () => {
     }
   });
 
-  test('leaves the leader to say that a condition does not hold', async () => {
+  test('leaves it to the leader to decide that a condition fails', async () => {
     const bench = new ObjectBench();
     await bench.put('a', 'text');
     const request = { ...bench.at('a'), conditions: { ifMatch: '"other"' } };
@@ -144,7 +144,7 @@ describe('an early read', () => {
 });
 
 describe('a body', () => {
-  test('that is let go before its first byte cancels its downloads', async () => {
+  test('that is released before its first byte cancels its downloads', async () => {
     const bench = new ObjectBench();
     await bench.put('a', randomBytes(300_000));
     const outcome = await bench.objects.get({ ...bench.at('a'), conditions: {} });

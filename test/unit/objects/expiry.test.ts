@@ -31,11 +31,11 @@ function expiry(
 }
 
 describe('days', () => {
-  test('end at the midnight after them (the example of the AWS user guide)', () => {
+  test('are rounded up to the next midnight (the example of the AWS user guide)', () => {
     expect(expiry({ Expiration: { Days: 3 } })).toEqual({ atMs: at('2014-01-19T00:00:00Z'), ruleId: 'r' });
   });
 
-  test('never end early: for whatever time, more than they, and at most one more', () => {
+  test('never expire early, and at most one day late', () => {
     fc.assert(
       fc.property(
         fc.integer({ min: 0, max: 4e12 }),
@@ -57,14 +57,14 @@ describe('days', () => {
     expect(currentExpiry([rule({ Expiration: { Days: 3 } })], object, SHORT)?.atMs).toBe(3005);
   });
 
-  test('of a noncurrent version begin when it was replaced, and it waits for the newer ones that are kept', () => {
+  test('of a noncurrent version count from its replacement, and it waits for the newer versions to keep', () => {
     const rules = [rule({ NoncurrentVersionExpiration: { NoncurrentDays: 2, NewerNoncurrentVersions: 3 } })];
     const version = { key: 'k', size: 1, tags: {}, sinceMs: 7 };
     expect(noncurrentExpiry(rules, { ...version, newer: 2 }, SHORT)).toBeUndefined();
     expect(noncurrentExpiry(rules, { ...version, newer: 3 }, SHORT)?.atMs).toBe(2007);
   });
 
-  test('of an upload begin with it', () => {
+  test('of an upload count from its creation', () => {
     const rules = [rule({ AbortIncompleteMultipartUpload: { DaysAfterInitiation: 7 } })];
     expect(uploadExpiry(rules, { key: 'k', initiatedMs: 1 }, SHORT)?.atMs).toBe(7001);
     expect(
@@ -73,11 +73,11 @@ describe('days', () => {
   });
 });
 
-test('a date ends everything that is there, whatever its age', () => {
+test('a date expires every object, whatever its age', () => {
   expect(expiry({ Expiration: { Date: '2013-01-01T00:00:00Z' } })?.atMs).toBe(at('2013-01-01T00:00:00Z'));
 });
 
-test('a lone delete marker goes at once where a rule says so by name, and by its age where one gives days', () => {
+test('a lone delete marker expires at once if a rule says so explicitly, and by age if a rule gives days', () => {
   const marker = { key: 'k', modifiedMs: 5 };
   expect(
     loneMarkerExpiry([rule({ Expiration: { ExpiredObjectDeleteMarker: true } })], marker, SHORT)?.atMs,
@@ -88,7 +88,7 @@ test('a lone delete marker goes at once where a rule says so by name, and by its
   ).toBeUndefined();
 });
 
-test('of several rules the earliest counts; one that is off does not', () => {
+test('the earliest of several rules applies, and a disabled rule is ignored', () => {
   const rules = [
     rule({ ID: 'late', Expiration: { Days: 5 } }),
     rule({ ID: 'early', Expiration: { Days: 2 } }),
@@ -157,7 +157,7 @@ describe('a filter', () => {
     expect(currentExpiry([only], object, SHORT) !== undefined).toBe(isMeant);
   });
 
-  test('by size or tags is not about delete markers', () => {
+  test('by size or tags does not match delete markers', () => {
     const marker = { key: 'k', sinceMs: 0, newer: 0 };
     for (const Filter of [{ ObjectSizeLessThan: 5 }, { Tag: { Key: 'k', Value: 'v' } }]) {
       const rules = [rule({ Filter, NoncurrentVersionExpiration: { NoncurrentDays: 1 } })];
@@ -166,7 +166,7 @@ describe('a filter', () => {
   });
 });
 
-test('only keys that a rule may be about are walked', () => {
+test('only keys that a rule can match are scanned', () => {
   const Expiration = { Days: 1 };
   const rules = [
     rule({ Filter: { Prefix: 'logs/app/' }, Expiration }),

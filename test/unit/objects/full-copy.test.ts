@@ -106,7 +106,7 @@ test('copies that a write had to put on one machine are moved apart, and the fir
   expect(movesOf(blob, ringOf({ domain: 'a' }, { domain: 'a' }, { domain: 'a' }))).toEqual([]);
 });
 
-test('a packed record tells full copies from other blobs with the same code', async () => {
+test('a packed record distinguishes full copies from other blobs with the same code', async () => {
   const { fullCopy: _mark, ...unmarked } = blobOf(HASHES[1]);
   const blobs = [blobOf(HASHES[0]), unmarked, blobOf(HASHES[2])];
   expect(unpackBlobs(await runInSlices(packBlobs({ blobs }))).blobs).toEqual(blobs);

@@ -8,7 +8,7 @@ import { verifiableBytes } from '../../support/verifiable-bytes.ts';
 
 const BYTES = 400_000;
 
-describe('the pace of a node', () => {
+describe('the latency of a node', () => {
   let pace: PeerLatency;
   beforeEach(() => {
     pace = new PeerLatency();
@@ -25,7 +25,7 @@ describe('the pace of a node', () => {
     expect(pace.hedgeDelayMs).toBe(1_000);
   });
 
-  test('three hedges without an answer make a node slow, a trial a second, one answer an ordinary one', () => {
+  test('three unanswered hedges mark a node slow, it is tried once a second, and one answer clears the mark', () => {
     for (let n = 0; n < 3; n += 1) expect(pace.hedge(1_000)).toBe(true);
     expect(pace.isSlow(1_000)).toBe(false);
     expect(pace.isSlow(1_001)).toBe(true);
@@ -35,7 +35,7 @@ describe('the pace of a node', () => {
     expect(pace.isSlow(2_001)).toBe(false);
   });
 
-  test('that a node was late is forgotten five seconds after its last answer, and so are its old answers', () => {
+  test('slowness and old latencies are forgotten five seconds after the last answer of a node', () => {
     expect(pace.medianMs(0)).toBeUndefined();
     for (let n = 0; n < 128; n += 1) pace.answered(80, 1_000);
     expect(pace.medianMs(5_999)).toBe(80);
@@ -73,7 +73,7 @@ describe('a node that hangs', () => {
     return performance.now() - began;
   }
 
-  test('costs the first reads a hedge delay, later ones nothing, and is used again when it answers', async () => {
+  test('delays the first reads by the hedge delay and later ones not at all, and is used again when it answers', async () => {
     for (let n = 0; n < 20; n += 1) await timedRead();
     // The node of a data shard: on a busy machine even the first reads may have asked the parity as well.
     const remote = mostAsked(bench.shards.reads.filter(({ node }) => !bench.shards.isLocal(node)));
@@ -90,7 +90,7 @@ describe('a node that hangs', () => {
     expect(bench.shards.reads.map(({ node }) => node)).toContain(remote);
   });
 
-  test('is waited for when there is no other way', async () => {
+  test('is waited for when there is no alternative', async () => {
     bench.shards.fault(3, { down: true });
     const slow = bench.shards.pace(nodeId(2));
     for (let n = 0; n < 3; n += 1) slow.hedge(0);

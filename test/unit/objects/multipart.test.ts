@@ -87,7 +87,7 @@ async function digest(algorithm: DigestAlgorithm, bytes: Uint8Array): Promise<Bu
 }
 
 describe('a completed upload', () => {
-  test('is the parts in order, with the tag, headers and parts of AWS', async () => {
+  test('consists of the parts in order, with the ETag, headers and parts that AWS would return', async () => {
     const bench = new ObjectBench();
     const { locator, bytes, parts } = await threeParts(bench);
     const outcome = await complete(bench, locator, listed(...parts));
@@ -139,7 +139,7 @@ describe('a completed upload', () => {
     expect((await bench.read('film')).toString()).toBe('after');
   });
 
-  test('without a list has every part; with neither there is nothing to make', async () => {
+  test('without a list uses every part, and fails if there are no parts either', async () => {
     const bench = new ObjectBench();
     const locator = await begin(bench);
     expect(await complete(bench, locator, [])).toEqual({ kind: 'no-parts' });
@@ -285,7 +285,7 @@ describe('the checksum of the object', () => {
 });
 
 describe('completing again', () => {
-  test('answers the same as long as the object stands', async () => {
+  test('returns the same reply as long as the object exists', async () => {
     const bench = new ObjectBench();
     const { locator, parts } = await threeParts(bench);
     const first = await complete(bench, locator, listed(...parts));
@@ -314,7 +314,7 @@ describe('completing again', () => {
     expect(bench.metadata.heldUploads.size).toBe(0);
   });
 
-  test('at the same time makes one object', async () => {
+  test('concurrently creates one object', async () => {
     const bench = new ObjectBench();
     const { locator, bytes, parts } = await threeParts(bench);
     const outcomes = await Promise.all([1, 2, 3, 4].map(() => complete(bench, locator, listed(...parts))));
@@ -337,7 +337,7 @@ describe('a part', () => {
     expect(bench.shards.shardCount()).toBe(3);
   });
 
-  test('of an unknown upload costs no shard', async () => {
+  test('of an unknown upload writes no shard', async () => {
     const bench = new ObjectBench();
     const request = { ...bench.at('film'), uploadId: '0'.repeat(32), number: 1, requestId: 'r' };
     const outcome = await bench.multipart.uploadPart(request, bodyOf(randomBytes(1000)), bench.signal);
@@ -356,7 +356,7 @@ describe('a part', () => {
     });
   });
 
-  test('can be a range of an object, and only of one that reaches so far', async () => {
+  test('can be a range of an object, if the object is long enough', async () => {
     const bench = new ObjectBench();
     await bench.put('source', 'a long sentence');
     const locator = await begin(bench);
@@ -372,7 +372,7 @@ describe('a part', () => {
     expect((await bench.read('film')).toString()).toBe('long');
   });
 
-  test('lets go of its source when it cannot be stored', async () => {
+  test('releases its source when it cannot be stored', async () => {
     const bench = new ObjectBench();
     await bench.put('source', randomBytes(300_000));
     const locator = await begin(bench);
@@ -430,7 +430,7 @@ describe('an abort and a completion at the same moment', () => {
   });
 });
 
-describe('a version of another site that comes in parts', () => {
+describe('a multipart version from another site', () => {
   const versioned = (): ObjectBench => {
     const bench = new ObjectBench();
     const record = { ...bench.bucket, versioning: 'Enabled' as const };

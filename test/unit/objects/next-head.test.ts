@@ -30,7 +30,7 @@ test('a write keeps the version and the date it began with when no later one is 
   expect([head.versionId, head.modified]).toEqual([record.versionId, iso(2_000)]);
 });
 
-test('a slow write that another one overtook comes after it, by its id and by its date', async () => {
+test('a slow write that another one overtook is ordered after it, by id and by date', async () => {
   const current = recordAt(2_000);
   const { head } = await headOf(recordAt(1_000), current);
   expect(isLaterVersion(head.versionId ?? '', current.versionId)).toBe(true);

@@ -12,7 +12,7 @@ function retention(mode: RetentionRecord['mode'], days: number): RetentionRecord
 }
 
 describe('the verdict', () => {
-  test('goes by the mode until the moment the retention is over', () => {
+  test('follows the mode until the retention expires', () => {
     expect(lockVerdict({}, NOW)).toBe('free');
     expect(lockVerdict({ retention: retention('GOVERNANCE', 1) }, NOW)).toBe('governed');
     expect(lockVerdict({ retention: retention('COMPLIANCE', 1) }, NOW)).toBe('locked');
@@ -37,7 +37,7 @@ describe('a retention', () => {
     bypass = false,
   ): boolean => mayRetain({ ...(present && { retention: present }) }, next, { nowMs: NOW, bypass });
 
-  test('is free to be set where there is none, or one that is over', () => {
+  test('can be set freely if there is none or it has expired', () => {
     for (const mode of ['GOVERNANCE', 'COMPLIANCE'] as const) {
       expect(asked(undefined, retention(mode, 1))).toBe(true);
       expect(asked(retention('COMPLIANCE', -1), retention(mode, 1))).toBe(true);
@@ -54,7 +54,7 @@ describe('a retention', () => {
     expect(asked(retention(mode, 2), retention(other, 3))).toBe(false);
   });
 
-  test('of mode GOVERNANCE gives way to those who bypass it, and of mode COMPLIANCE to no caller', () => {
+  test('of mode GOVERNANCE can be bypassed, and of mode COMPLIANCE cannot', () => {
     for (const next of [retention('GOVERNANCE', 1), retention('COMPLIANCE', 1), undefined]) {
       expect(asked(retention('GOVERNANCE', 2), next, true)).toBe(true);
       expect(asked(retention('COMPLIANCE', 2), next, true)).toBe(false);

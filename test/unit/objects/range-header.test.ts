@@ -23,11 +23,11 @@ describe('the Range header', () => {
     'bytes=0-1,5-6',
     'items=0-1',
     'bytes=a-b',
-  ])('%s is as if it were absent', (header) => {
+  ])('%s is ignored', (header) => {
     expect(applyRange(header, 1000)).toEqual({ kind: 'whole' });
   });
 
-  test('the end of an empty object is all of it', () => {
+  test('a suffix range of an empty object is the whole object', () => {
     expect(applyRange('bytes=-1', 0)).toEqual({ kind: 'whole' });
   });
 

@@ -254,7 +254,7 @@ describe('the memory of the cache', () => {
     expect(sizes).toEqual([0, 48, 240, 512]);
   });
 
-  test('is given back near the limit, but not merely because the node is calm', () => {
+  test('is released near the limit, but not merely because the node is idle', () => {
     const calls = [];
     const collect = (isNearLimit) => calls.push(isNearLimit);
     const release = new MemoryRelease({

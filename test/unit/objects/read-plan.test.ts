@@ -34,20 +34,20 @@ function askedBy(medianMs: Readonly<Record<number, number | undefined>>): Map<No
   return asked;
 }
 
-describe('a whole read asks, beside its own node,', () => {
-  test('one other node, each as often as the other', () => {
+describe('in addition to its own node, a whole read asks', () => {
+  test('one other node, each equally often', () => {
     expect(askedBy({ 1: 1, 2: 1, 3: 2 })).toEqual(new Map([2, 3].map((node) => [nodeId(node), 3])));
   });
 
-  test('not the one that is late while another answers at once', () => {
+  test('not a slow node while another answers at once', () => {
     expect(askedBy({ 1: 1, 2: 90, 3: 1 })).toEqual(new Map([[nodeId(3), 6]]));
   });
 
-  test('both when both are busy: a small lead does not draw all reads to one', () => {
+  test('both nodes when both are busy: a small advantage does not attract all reads', () => {
     expect(askedBy({ 1: 40, 2: 90, 3: 60 })).toEqual(new Map([2, 3].map((node) => [nodeId(node), 3])));
   });
 
-  test('a node of which nothing is known, as often as one that is known', () => {
+  test('a node without latency data as often as one with data', () => {
     expect(askedBy({ 1: 1, 3: 60 })).toEqual(new Map([2, 3].map((node) => [nodeId(node), 3])));
   });
 });

@@ -5,7 +5,7 @@ import { rebuildShard } from '../../../src/objects/repair/rebuild-shard.ts';
 import { ObjectBench } from '../../support/object-bench.ts';
 import { verifiableBytes } from '../../support/verifiable-bytes.ts';
 
-test('every shard can be made of the others; one that the disk did not keep is no success', async () => {
+test('every shard can be rebuilt from the others, and a rebuild that the disk did not keep fails', async () => {
   const bench = new ObjectBench();
   await bench.put('key', verifiableBytes(300_000));
   const [blob] = bench.record('key')!.blobs;

@@ -33,7 +33,7 @@ async function read() {
   return collect(body.bytes, 10_000_000);
 }
 
-test('bytes in parts are rewritten, once: the next key only wraps what opens them', async () => {
+test('a multipart object is rewritten once, and the next key change only rewraps its data key', async () => {
   const at = bench.at('k');
   const created = await stores.multipart.create({
     ...at,
@@ -62,7 +62,7 @@ test('bytes in parts are rewritten, once: the next key only wraps what opens the
   expect((await read()).equals(Buffer.concat(bodies))).toBe(true);
 });
 
-test('an object that is replaced while its bytes are rewritten stays what it became', async () => {
+test('an object that is replaced during its rewrite keeps the replacement', async () => {
   await bench.put('k', 'before');
   const moved = moveTo('a');
   await bench.put('k', 'after');
@@ -71,7 +71,7 @@ test('an object that is replaced while its bytes are rewritten stays what it bec
   expect(bench.record('k').kms).toBeUndefined();
 });
 
-test('who slept until the new shards were collected leaves the object with its old ones', async () => {
+test('a rewrite that paused until its new shards were collected leaves the object with its old ones', async () => {
   await bench.put('k', 'before');
   const { blobs } = bench.record('k');
   bench.metadata.before = (step) => {

@@ -14,7 +14,7 @@ function meanwhile(bench: ObjectBench, step: Step, work: () => Promise<unknown>)
   };
 }
 
-test('a deletion on a condition spares what was written in the meantime', async () => {
+test('a conditional deletion spares an object that was written in the meantime', async () => {
   const bench = new ObjectBench();
   await bench.put('key', 'old');
   const conditions = { ifMatch: bench.record('key')!.etag };

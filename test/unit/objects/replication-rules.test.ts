@@ -17,7 +17,7 @@ function chosen(Rules, key, version = {}) {
   return replicationRules(bucket, key, { size: 1, ...version }).map(({ ID }) => ID);
 }
 
-test('of rules that overlap the highest priority counts for each destination, in whatever order they stand', () => {
+test('of overlapping rules the highest priority wins for each destination, in any order', () => {
   const rules = [
     rule('low', 1),
     rule('high', 7, { Filter: { Prefix: 'film/' } }),
@@ -30,20 +30,20 @@ test('of rules that overlap the highest priority counts for each destination, in
   }
 });
 
-test('a disabled rule counts for nothing, however high its priority', () => {
+test('a disabled rule is ignored, however high its priority', () => {
   const disabled = { Status: 'Disabled' };
   expect(chosen([rule('off', 9, disabled), rule('on', 1)], 'a')).toEqual(['on']);
   expect(chosen([rule('off', 9, disabled)], 'a')).toEqual([]);
 });
 
-test('a tag has to be there with its value, case and all', () => {
+test('a tag must match in key and value, including case', () => {
   const rules = [rule('red', 1, { Filter: { Tag: red } })];
   expect(chosen(rules, 'a', { tags: { colour: 'red', other: 'x' } })).toEqual(['red']);
   for (const tags of [undefined, {}, { colour: 'Red' }, { Colour: 'red' }, { colour: 'red ' }])
     expect(chosen(rules, 'a', { tags })).toEqual([]);
 });
 
-test('And wants the prefix and every tag', () => {
+test('And requires the prefix and every tag', () => {
   const rules = [rule('both', 1, { Filter: { And: { Prefix: 'film/', Tags: [red, large] } } })];
   const tags = { colour: 'red', size: 'large' };
   expect(chosen(rules, 'film/a', { tags })).toEqual(['both']);

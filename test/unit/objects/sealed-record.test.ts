@@ -38,13 +38,13 @@ const OBJECT: ObjectRecord = {
 };
 const base = { bucket: 'b1', key: 'k', in: embeddedBucketOf(BUCKET) };
 
-test('an object and its bucket come back, without the settings of the bucket', () => {
+test('an object and its bucket round-trip, without the settings of the bucket', () => {
   const sealed: EmbeddedObject = { ...base, record: { ...OBJECT, tags: { a: 'b' } } };
   expect(decodeEmbeddedRecord(encodeEmbeddedRecord(sealed))).toEqual(sealed);
   expect(sealed.in).not.toHaveProperty('settings');
 });
 
-test('a part comes back with the upload it belongs to', () => {
+test('a part round-trips with the upload that it belongs to', () => {
   const of: UploadRecord = {
     v: 1,
     id: '1'.repeat(32),
@@ -68,12 +68,12 @@ test('a part comes back with the upload it belongs to', () => {
   expect(decodeEmbeddedRecord(encodeEmbeddedRecord(sealed))).toEqual(sealed);
 });
 
-test('one that was sealed before buckets were named can be read', () => {
+test('a record that was sealed before buckets were named can be read', () => {
   const old = Buffer.from(JSON.stringify({ bucket: 'b1', key: 'k', record: OBJECT }));
   expect(decodeEmbeddedRecord(old)).toEqual({ bucket: 'b1', key: 'k', record: OBJECT });
 });
 
-test('whatever clients say, a seal fits its row, says what it left out, and identifies the object', () => {
+test('for any client input, a sealed record fits its row, lists its omissions, and identifies the object', () => {
   const long = fc.string({ maxLength: 400, unit: 'binary' });
   const map = fc.dictionary(fc.string({ minLength: 1, maxLength: 20 }), long, { maxKeys: 60 });
   const grants = fc.array(fc.record({ grantee: long, permission: fc.constant('READ') }), { maxLength: 100 });
@@ -96,7 +96,7 @@ test('whatever clients say, a seal fits its row, says what it left out, and iden
   );
 });
 
-test('what is no sealed record is metadata-corrupt', () => {
+test('anything that is not a sealed record is metadata-corrupt', () => {
   for (const text of ['', '[]', '{}', '{"bucket":"b","key":"k","record":{"v":2}}'])
     expect(() => decodeEmbeddedRecord(Buffer.from(text))).toThrow(
       expect.objectContaining({ code: 'metadata-corrupt' }),

@@ -16,7 +16,7 @@ const OUTSIDE = [
   '2001:db8::1',
 ];
 
-describe('tests connect', () => {
+describe('tests may connect', () => {
   const original = jest.fn();
   const connect = connectingWithin(original);
 

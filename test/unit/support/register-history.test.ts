@@ -109,7 +109,7 @@ function honestHistory(seed: number, length: number): RegisterEvent[] {
   });
 }
 
-test('histories of a real register are accepted, with one answer changed they are refused', () => {
+test('histories of a real register are accepted, and refused when one answer is changed', () => {
   let refused = 0;
   for (let seed = 0; seed < 25; seed += 1) {
     const history = honestHistory(seed, 300);

@@ -251,7 +251,7 @@ async function answerTo(
 const routed = new Set(routedOperations());
 const operations = AWS_OPERATIONS.filter(({ name }) => routed.has(name));
 
-describe('what a client says', () => {
+describe('a setting that a client sends', () => {
   test.each(operations)('to $name reaches the store', async (operation) => {
     const input = fullInput(operation);
     const answer = await answerTo(operation, input);
@@ -287,7 +287,7 @@ describe('what a client says', () => {
     ({ name, members }) => !others.includes(name) && members.some(({ path }) => path.includes('.')),
   );
 
-  test.each(documents)('to $name beyond what AWS knows is refused by name', async (operation) => {
+  test.each(documents)('to $name that AWS does not know is refused by name', async (operation) => {
     const input = fullInput(operation);
     let places = 1;
     for (let place = 0; place < places; place += 1) {

@@ -189,7 +189,7 @@ describe('an upload to a node that', () => {
     expect(target.client.condition(HOSTILE)).toBe('up');
   });
 
-  test('confirms before the end of the data fails', async () => {
+  test('confirms before the end of the data fails with peer-protocol', async () => {
     const target = await start((stream) => stream.end(encodePutReply(false)));
     const shard = await upload(target, 64 * MIB);
     const all = async (): Promise<void> => {

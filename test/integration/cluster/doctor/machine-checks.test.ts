@@ -57,7 +57,7 @@ describe('ports', () => {
   const tcpPort = (onConnection) => listen(createServer(onConnection), (server) => server.listen(0, HOST));
   const configOf = (nodes, urls = []) => ({ nodes, nats: { urls }, transport: 'quic' });
 
-  test('a port that drops packets is told from one that answers', async () => {
+  test('a port that drops packets is distinguished from one that answers', async () => {
     const port = await listen(createSocket('udp4'), (socket) => socket.bind(0, HOST));
     const node = {
       id: 1,

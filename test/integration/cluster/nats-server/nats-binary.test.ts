@@ -35,7 +35,7 @@ async function answerIn(environment, options = {}) {
   return stdout;
 }
 
-test('where neither nats-server nor apt is, one line says what to install', async () => {
+test('without nats-server and apt, one line says what to install', async () => {
   expect(await answerIn({ PATH: folder })).toMatch(
     /^server-unsuitable no nats-server here, and this system has no apt-get .*; install nats-server 2\.\d+ or newer and .*\n$/,
   );
@@ -56,7 +56,7 @@ test.each([
 });
 
 (existsSync(APT) ? test : test.skip)(
-  'the archive that the system uses is asked, though apt never updated, as in a new container',
+  'the archive of the system is used even if apt was never updated, as in a new container',
   async () => {
     const asked = [];
     const archive = createServer((request, response) => {

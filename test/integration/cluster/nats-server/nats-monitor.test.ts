@@ -48,7 +48,7 @@ async function monitorOf(answer: object, status = 200): Promise<string> {
 
 const LAZY = { server_id: 'N', jetstream: { config: { sync_interval: 120_000_000_000 } } };
 
-test('a server that syncs every write is believed by its own word', async () => {
+test('the report of a server that it syncs every write is trusted', async () => {
   nats = await startNats();
   const { monitorUrl } = nats.server;
   expect(await syncsEveryWrite(configured(monitorUrl), silentLogger)).toBe(true);
@@ -60,7 +60,7 @@ test('a server that syncs every write is believed by its own word', async () => 
   });
 });
 
-test('where no server answers the configuration is believed, and that is said', async () => {
+test('if no server answers, the configuration is trusted, and this is reported', async () => {
   const lines: string[] = [];
   const logger = { ...silentLogger, warn: (line: string) => void lines.push(line) };
   const unusableUrls = [

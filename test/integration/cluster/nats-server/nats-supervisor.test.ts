@@ -133,7 +133,7 @@ describe('the process', () => {
     expect(await recordOf(pids.at(-1)!)).toBeUndefined();
   });
 
-  test('of a run that was killed is replaced, not doubled', async () => {
+  test('left by a killed run is replaced, not duplicated', async () => {
     config = await configOf(1);
     const node = natsNodes(config)[0]!;
     const directory = join(root, `nats-${node.id}`);
@@ -148,7 +148,7 @@ describe('the process', () => {
     expect(next.exits).toBe(0);
   });
 
-  test('that cannot start is reported with its own words', async () => {
+  test('that cannot start is reported with its own error message', async () => {
     config = await configOf(1);
     const node = natsNodes(config)[0]!;
     await start(0);
@@ -197,7 +197,7 @@ describe('the derived credentials', () => {
     ).rejects.toThrow(/permission/i);
   });
 
-  test('may be shown late, as they are on a busy machine', async () => {
+  test('may be presented late, as on a busy machine', async () => {
     const monitor = await freePort();
     config = await configOf(1, `monitor_port = ${monitor}\n`);
     await start(0);
@@ -205,7 +205,7 @@ describe('the derived credentials', () => {
     expect(variables).toMatchObject({ auth_timeout: 30 });
   });
 
-  test('of another cluster, or none, open nothing', async () => {
+  test('of another cluster, or missing ones, grant no access', async () => {
     config = await configOf(1);
     await start(0);
     const node = natsNodes(config)[0]!;

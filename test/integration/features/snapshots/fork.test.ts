@@ -183,7 +183,7 @@ test("a fork stops at the account's quota", async () => {
   expect(await bench.base.read(request.Bucket, 'a', asked)).toBe('ForkIncomplete');
 });
 
-test('the stored record of an unfinished fork keeps opening', () => {
+test('the stored record of an unfinished fork still decodes', () => {
   const bytes = readFileSync('test/golden/forks/bucket-v1.json');
   const record = decodeBucket(bytes);
   expect(record.fork).toMatchObject({ state: 'copying', snapshot: 7, after: '2026/cat.jpg', objects: 500 });

@@ -203,7 +203,7 @@ test('GetSessionToken returns twelve hours as the same user, but not to a sessio
   expect(await outcomeOf(sessionToken(keysOf(reply)))).toBe(DENIED);
 });
 
-test("a user that is not the cluster's own learns who it is, and gets no session", async () => {
+test("a user that is not the cluster's own gets its identity, but no session", async () => {
   const Arn = `arn:aws:iam::${ACCOUNT}:user/${GUEST.accessKeyId}`;
   expect(await identityOf(GUEST)).toMatchObject({ Arn });
   expect(await outcomeOf(sessionToken(GUEST))).toBe(DENIED);

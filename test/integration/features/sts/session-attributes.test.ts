@@ -281,7 +281,7 @@ describe('GetFederationToken', () => {
 describe('a bucket policy', () => {
   const blue = (keys) => federate(keys, { ...READ_ONLY, ...BLUE });
 
-  test('believes the tags of another account only in a statement that names it', async () => {
+  test('trusts the tags of another account only in a statement that names it', async () => {
     await setBucketPolicy({ Effect: 'Allow', Principal: '*', ...IS_BLUE });
     expect(await read(blue(FOREIGNER))).toBe(DENIED);
     const grant = { Effect: 'Allow', Principal: { AWS: OTHER_ACCOUNT } };

@@ -255,7 +255,7 @@ describe('a client that', () => {
     await expect(late()).rejects.toMatchObject({ code });
   });
 
-  test('goes on for ever or aims elsewhere is cut off', async () => {
+  test('sends an oversized frame or names a foreign subject is disconnected', async () => {
     const offer = await offered(transport.self);
     const aims = ['$JS.API.STREAM.DELETE.KV_s3', 's3.putobject', 'a b', '*'].map((to) => frameOf(offer, to));
     for (const frame of [...aims, Buffer.alloc(35, 0xff), Buffer.alloc(100_000, 1)]) {

@@ -123,7 +123,7 @@ test.each([
   expect(done.decoded).toBeLessThan(5 * RECORDS);
 });
 
-test('the journal entries of a large record are paid with one commit', async () => {
+test('the journal entries of a large record are resolved with one commit', async () => {
   const work = await commitUploads({ missing: [0] });
   const context = await contextOf(1, [1, 2, 3]);
   const blobs = uploads.flat().sort((one, other) => (one.write < other.write ? -1 : 1));

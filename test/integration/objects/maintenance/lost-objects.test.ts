@@ -354,7 +354,7 @@ test('many lost objects are listed once each, in pages', async () => {
   expect(await list(undefined)).toEqual([]);
 });
 
-test('a discard must say what it concerns', async () => {
+test('a discard must state its scope', async () => {
   await expect(discard({})).rejects.toMatchObject({ code: 'InvalidRequest' });
   await expect(discard({ all: true, key: 'key' })).rejects.toMatchObject({ code: 'InvalidRequest' });
   await expect(discard({ bucket: 'unknown' })).rejects.toMatchObject({ code: 'NoSuchBucket' });

@@ -59,7 +59,7 @@ async function looks(orphans: Orphans): Promise<void> {
   await orphans.pass();
 }
 
-test('a shard that no record names is collected after its grace, not before', async () => {
+test('an unreferenced shard is collected after its grace period, not before', async () => {
   const key = await storeShard(store, oldWrite());
   const orphans = new Orphans(context, { graceMs: GRACE_MS, stopping });
   await orphans.pass();
@@ -71,7 +71,7 @@ test('a shard that no record names is collected after its grace, not before', as
   expect(orphans.report).toMatchObject({ suspects: 0, collected: 1 });
 });
 
-test('a write whose record comes while its shard is under suspicion keeps it', async () => {
+test('a suspected orphan is kept if its record arrives in the meantime', async () => {
   const blob = someBlob({ write: oldWrite() });
   const key = await storeShard(store, blob.write);
   const orphans = new Orphans(context, { graceMs: GRACE_MS, stopping });
@@ -101,7 +101,7 @@ test('a writer that was frozen until its shards were collected replaces nothing,
   expect(await plane.objects.put(at('frozen'), record, 'any')).toMatchObject({ kind: 'committed' });
 });
 
-test('what waits to be reclaimed and what a record names is left alone, what moved away goes', async () => {
+test('shards that await reclaiming or are referenced are kept, and shards that moved away are deleted', async () => {
   const [kept, replaced, moved] = [0, 1, 2].map(() => someBlob({ write: oldWrite() }));
   await plane.objects.put(at('kept'), someObject({ blobs: [kept!] }), 'any');
   await plane.objects.put(at('replaced'), someObject({ blobs: [replaced!] }), 'any');
@@ -114,14 +114,14 @@ test('what waits to be reclaimed and what a record names is left alone, what mov
   expect(left.sort()).toEqual([kept!.write, replaced!.write].sort());
 });
 
-test('a write that has just begun is not even looked at', async () => {
+test('a write that has just begun is not examined', async () => {
   await storeShard(store, someBlob({ write: oldWrite() }).write);
   const orphans = new Orphans(context, { graceMs: 24 * 3_600_000, stopping });
   await orphans.pass();
   expect(orphans.report).toMatchObject({ shards: 1, suspects: 0 });
 });
 
-test('under another stream nothing is collected until the operator says so', async () => {
+test('with a different stream, nothing is collected until the operator confirms', async () => {
   await context.state.update({ stream: '2020-01-01T00:00:00Z' });
   const key = await storeShard(store, oldWrite());
   const orphans = new Orphans(context, { graceMs: GRACE_MS, stopping });
@@ -191,7 +191,7 @@ test('a stream that the records were carried over to is adopted without the oper
   expect(orphans.report).toMatchObject({ held: '', collected: 1 });
 });
 
-test('more orphans than an accident explains are held, and told', async () => {
+test('an implausibly large number of orphans is held and reported', async () => {
   await Promise.all(Array.from({ length: 1001 }, oldWrite).map((write) => storeEmpty(write)));
   const orphans = new Orphans(context, { graceMs: GRACE_MS, stopping });
   await looks(orphans);
@@ -199,7 +199,7 @@ test('more orphans than an accident explains are held, and told', async () => {
   expect((await store.status()).shards).toBe(1001);
 });
 
-test('as many go where the other nodes have let go of theirs: this one was away when they were replaced', async () => {
+test('many orphans are collected if the other nodes have deleted theirs, because this node missed the overwrites', async () => {
   const writes = Array.from({ length: 1100 }, oldWrite);
   await Promise.all(writes.map((write) => storeEmpty(write)));
   const { shards } = context.objects;

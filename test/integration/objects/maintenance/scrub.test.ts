@@ -53,7 +53,7 @@ function scrubUntil(stopping: AbortSignal, state = context.state): Scrub {
   return scrub;
 }
 
-test('a pass that is interrupted goes on after a restart where it was', async () => {
+test('an interrupted pass resumes from its position after a restart', async () => {
   const stop = new AbortController();
   const first = scrubUntil(stop.signal);
   const pass = first.pass();
@@ -82,7 +82,7 @@ test('a pass that is not due does nothing, unless it is requested', async () => 
   expect(viewScrubs).toBe(2);
 });
 
-test('a corrupt shard that cannot be repaired yet is queued as corrupt: its row looks sound', async () => {
+test('a corrupt shard that cannot be repaired yet is queued as corrupt, because its index row looks intact', async () => {
   const [key] = await store.keys(undefined, 1);
   const blob = someBlob({ write: key!.writeId, nodes: [SELF, nodeId(2), nodeId(3)] });
   const owed: unknown[] = [];

@@ -61,7 +61,7 @@ describe.each([
   ['default checksums', {}],
   ['checksums only when required', { requestChecksumCalculation: 'WHEN_REQUIRED' }],
 ] as [string, S3ClientConfig][])('objects, %s', (_name, config) => {
-  test.each([0, 1, 4096, 65_536, 1_000_003])('%i bytes come back as they went', async (size) => {
+  test.each([0, 1, 4096, 65_536, 1_000_003])('%i bytes round-trip', async (size) => {
     const s3 = clientWith(config);
     const body = randomBytes(size);
     const put = await s3.send(new PutObjectCommand({ Bucket: 'photos', Key: 'a/b c+d/ü.bin', Body: body }));
@@ -119,7 +119,7 @@ describe('objects', () => {
   });
 
   test.each(['CRC32', 'CRC32C', 'SHA1', 'SHA256'] as const)(
-    '%s is verified and given back',
+    '%s is verified and returned',
     async (algorithm) => {
       const s3 = clientWith();
       const put = await s3.send(
@@ -158,7 +158,7 @@ describe('objects', () => {
     expect(shown).toMatchObject({ ContentType: 'text/x', ContentDisposition: 'inline' });
   });
 
-  test('what is missing is said so, and HEAD says it without a body', async () => {
+  test('a missing object is reported, by HEAD without a body', async () => {
     const s3 = clientWith();
     const missing = { Bucket: 'photos', Key: 'nope' };
     expect(await failureOf(s3.send(new GetObjectCommand(missing)))).toEqual({
@@ -190,7 +190,7 @@ describe('objects', () => {
     expect(headers['s3-status-code']).toBeUndefined();
   });
 
-  test('many keys are deleted in one request, with what they contain', async () => {
+  test('many keys are deleted in one request, whatever characters they contain', async () => {
     const s3 = clientWith();
     const keys = ['a&b', '<c>', ' spaced ', 'quo\'te"', 'new\nline', 'ü'];
     for (const Key of keys) await s3.send(new PutObjectCommand({ Bucket: 'photos', Key, Body: 'x' }));
@@ -207,7 +207,7 @@ describe('objects', () => {
 });
 
 describe('buckets', () => {
-  test('live through create, head, list and delete', async () => {
+  test('can be created, checked, listed and deleted', async () => {
     const s3 = clientWith();
     await s3.send(
       new CreateBucketCommand({
@@ -259,7 +259,7 @@ describe('buckets', () => {
     expect(versions.Versions?.[0]).toMatchObject({ Key: 'a/1', VersionId: 'null', IsLatest: true });
   });
 
-  test('what is not there is said to be not implemented', async () => {
+  test('unsupported operations are NotImplemented', async () => {
     const s3 = clientWith();
     const torrent = s3.send(new GetObjectTorrentCommand({ Bucket: 'photos', Key: 'a' }));
     expect(await failureOf(torrent)).toEqual({ name: 'NotImplemented', status: 501 });

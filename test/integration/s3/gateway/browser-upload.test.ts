@@ -72,7 +72,7 @@ describe('a form', () => {
     expect(reply.headers['x-amz-bucket-region']).toBe('eu-central-1');
   });
 
-  test('stores its file with what its fields say, in the name of its signer', async () => {
+  test('stores its file with the settings in its fields, as its signer', async () => {
     const fields = {
       key: 'user/${filename}',
       'Content-Type': 'image/jpeg',
@@ -100,7 +100,7 @@ describe('a form', () => {
     expect(call?.options.context.origin?.isForm).toBe(true);
   });
 
-  test('of a real client is taken', async () => {
+  test('of a real client is accepted', async () => {
     const form = new FormData();
     for (const [name, value] of Object.entries(signedFields({}))) form.append(name, value);
     const bytes = randomBytes(3 * FORM_FILE_BUFFER_BYTES_MAX);
@@ -110,7 +110,7 @@ describe('a form', () => {
     expect(inStore('k')?.equals(bytes)).toBe(true);
   });
 
-  test('is taken in pieces, and the connection serves on', async () => {
+  test('is accepted in pieces, and the connection stays usable', async () => {
     const file = { bytes: randomBytes(FORM_FILE_BUFFER_BYTES_MAX + 12_345) };
     const body = formBody(signedFields({}), file);
     connection.send(formHead(body.length));
@@ -123,7 +123,7 @@ describe('a form', () => {
     expect((await post({}, HELLO)).status).toBe(204);
   });
 
-  test('is taken by a bucket in the host name', async () => {
+  test('is accepted for a bucket in the host name', async () => {
     const body = formBody(signedFields({}), HELLO);
     connection.send(formHead(body.length, '/', 'photos.s3.test.example'));
     connection.send(body);
@@ -131,7 +131,7 @@ describe('a form', () => {
     expect([reply.status, reply.headers['location']]).toEqual([204, 'http://photos.s3.test.example/k']);
   });
 
-  test('chooses its answer', async () => {
+  test('chooses its response', async () => {
     expect((await post({ fields: { success_action_status: '200' } })).status).toBe(200);
     expect((await post({ fields: { success_action_status: '404' } })).status).toBe(204);
     const created = await post({ fields: { success_action_status: '201' } });
@@ -265,7 +265,7 @@ describe('refused forms', () => {
     expect(inStore('k')).toBeUndefined();
   });
 
-  test('a form that breaks off leaves nothing behind', async () => {
+  test('an interrupted form leaves nothing behind', async () => {
     const body = formBody(signedFields({}), { bytes: randomBytes(2 * FORM_FILE_BUFFER_BYTES_MAX) });
     connection.send(formHead(body.length));
     connection.send(body.subarray(0, FORM_FILE_BUFFER_BYTES_MAX));
@@ -281,7 +281,7 @@ describe('refused forms', () => {
     expect(outcome(await connection.reply())).toContain('411 MissingContentLength');
   });
 
-  test('a POST that is no form', async () => {
+  test('a POST that is not a form', async () => {
     connection.send(
       'POST /photos HTTP/1.1\r\nHost: h\r\nContent-Type: text/plain\r\nContent-Length: 5\r\n\r\nhello',
     );

@@ -116,7 +116,7 @@ describe('CORS rules', () => {
     return { status: response.status, headers: response.headers, body: await response.text() };
   }
 
-  test('answer a preflight with the first rule that fits', async () => {
+  test('answer a preflight with the first matching rule', async () => {
     await put(rules);
     const { status, headers, body } = await fetched('OPTIONS', '/photos/cat.jpg', {
       origin: 'https://app.example.org',
@@ -175,7 +175,7 @@ describe('CORS rules', () => {
     expect(reply.body).toContain('CORS is not enabled for this bucket');
   });
 
-  test('show a reply to scripts, a refusal too, and keep it from other origins', async () => {
+  test('expose replies and errors to scripts, but not to other origins', async () => {
     await put([{ AllowedMethods: ['GET'], AllowedOrigins: ['https://app.example.org'] }]);
     const own = await fetched('GET', '/photos/secret', { origin: 'https://app.example.org' });
     expect(own.status).toBe(403);
@@ -185,7 +185,7 @@ describe('CORS rules', () => {
     expect(other.headers.get('access-control-allow-origin')).toBeNull();
   });
 
-  test('that allow everybody say so, and promise no cookies', async () => {
+  test('that allow every origin say so, and do not allow credentials', async () => {
     await put(rules);
     const reply = await fetched('GET', '/photos/secret', { origin: 'https://anywhere.test' });
     expect(reply.headers.get('access-control-allow-origin')).toBe('*');
@@ -244,7 +244,7 @@ describe('the default encryption', () => {
     (await s3.send(new GetBucketEncryptionCommand({ Bucket: bucket }))).ServerSideEncryptionConfiguration
       ?.Rules;
 
-  test('is AES256, which is what happens, whether it was configured or not', async () => {
+  test('is AES256, whether it was configured or not', async () => {
     const expected = [{ ...AES256, BucketKeyEnabled: false }];
     await s3.send(
       new CreateBucketCommand({
@@ -316,7 +316,7 @@ describe('notifications', () => {
       }),
     );
 
-  test('are none until they are set, and can be turned off', async () => {
+  test('are empty until they are set, and can be turned off', async () => {
     const get = async () => {
       const { $metadata: _meta, ...rest } = await s3.send(
         new GetBucketNotificationConfigurationCommand({ Bucket }),
@@ -339,7 +339,7 @@ describe('notifications', () => {
     expect(await get()).toEqual({});
   });
 
-  test('with an unknown event, a strange filter or two destinations for one event are refused', async () => {
+  test('with an unknown event, an invalid filter or two destinations for one event are refused', async () => {
     expect(await refusal(put(['s3:ObjectEaten:*']))).toBe('400 InvalidArgument');
     expect(await refusal(put(['s3:ObjectCreated:*'], ['infix', 'a']))).toBe('400 InvalidArgument');
     const topic = (Events: Event[]) => ({
@@ -377,8 +377,8 @@ describe('the website configuration', () => {
   });
 });
 
-describe('what cannot be configured', () => {
-  test('answers with its default, or that it is not there', async () => {
+describe('a setting that cannot be configured', () => {
+  test('answers with its default, or as not found', async () => {
     expect((await s3.send(new GetBucketLoggingCommand({ Bucket }))).LoggingEnabled).toBeUndefined();
     expect((await s3.send(new GetBucketAccelerateConfigurationCommand({ Bucket }))).Status).toBeUndefined();
     const listed = await s3.send(new ListBucketAnalyticsConfigurationsCommand({ Bucket }));
@@ -388,7 +388,7 @@ describe('what cannot be configured', () => {
     );
   });
 
-  test('takes its default, and refuses to be anything else', async () => {
+  test('accepts its default, and refuses any other value', async () => {
     const accelerate = (Status: 'Enabled' | 'Suspended') =>
       s3.send(new PutBucketAccelerateConfigurationCommand({ Bucket, AccelerateConfiguration: { Status } }));
     await accelerate('Suspended');
@@ -396,7 +396,7 @@ describe('what cannot be configured', () => {
   });
 });
 
-test('nothing is told of a bucket that is not there, or that belongs to another account', async () => {
+test('nothing is revealed about a missing bucket or one of another account', async () => {
   await bench.buckets.create({ name: 'foreign', account: '999999999999', region: REGION });
   const commands = [
     GetBucketCorsCommand,

@@ -80,8 +80,8 @@ async function read(Key: string, more: object = {}): Promise<Buffer> {
   return Buffer.from((await Body?.transformToByteArray()) ?? []);
 }
 
-describe('an object under a key', () => {
-  test('comes back to a client that sends the key, and says so', async () => {
+describe('an SSE-C object', () => {
+  test('is returned with its SSE-C headers to a client that sends the key', async () => {
     const key = newKey();
     const body = randomBytes(300_000);
     const put = await s3.send(new PutObjectCommand({ Bucket, Key: 'k', Body: body, ...key }));
@@ -98,7 +98,7 @@ describe('an object under a key', () => {
     expect((await read('k', key)).equals(body)).toBe(true);
   });
 
-  test('reads right from any byte to any other', async () => {
+  test('is read correctly for any byte range', async () => {
     const key = newKey();
     const body = randomBytes(400_001);
     await s3.send(new PutObjectCommand({ Bucket, Key: 'k', Body: body, ...key }));
@@ -113,7 +113,7 @@ describe('an object under a key', () => {
     );
   });
 
-  test('is nowhere stored as it is, and twice the same body is stored as two different ones', async () => {
+  test('is never stored in plain text, and the same body is stored differently each time', async () => {
     const key = newKey();
     const body = Buffer.alloc(20_000, 'the same words over and over again ');
     await s3.send(new PutObjectCommand({ Bucket, Key: 'a', Body: body, ...key }));
@@ -149,7 +149,7 @@ describe('an object under a key', () => {
     });
   });
 
-  test('keeps the checks on what was sent', async () => {
+  test('still has its upload digests verified', async () => {
     const wrong = createHash('md5').update('other').digest('base64');
     const put = new PutObjectCommand({ Bucket, Key: 'k', Body: 'x', ContentMD5: wrong, ...newKey() });
     expect(await refusal(s3.send(put))).toBe('400 BadDigest');
@@ -161,13 +161,13 @@ describe('an object under a key', () => {
     ['another algorithm', { SSECustomerAlgorithm: 'AES128' }, '400 InvalidEncryptionAlgorithmError'],
     ['a short key', { SSECustomerKey: Buffer.alloc(16).toString('base64') }, '400 InvalidArgument'],
     ['the other encryption too', { ServerSideEncryption: 'AES256' }, '400 InvalidArgument'],
-  ])('cannot be made with %s', async (_what, change, expected) => {
+  ])('cannot be created with %s', async (_what, change, expected) => {
     const put = new PutObjectCommand({ Bucket, Key: 'k', Body: 'x', ...given, ...(change as object) });
     expect(await refusal(s3.send(put))).toBe(expected);
   });
 });
 
-test('a key whose digest is another one is refused, and so is half a key', async () => {
+test('a key with a wrong digest is refused, and so are incomplete key headers', async () => {
   // The SDK computes the digest itself, so these go past it.
   const { SSECustomerKeyMD5: _md5, ...half } = newKey();
   const asked = { Bucket, Key: 'k', ContentLength: 1 };
@@ -177,8 +177,8 @@ test('a key whose digest is another one is refused, and so is half a key', async
   expect(await code({ SSECustomerAlgorithm: 'AES256' })).toBe('InvalidArgument');
 });
 
-describe('parts under a key', () => {
-  test('become one object that reads right across their borders, also after a part was sent again', async () => {
+describe('SSE-C parts', () => {
+  test('become one object that reads correctly across part boundaries, also after a part was sent again', async () => {
     const key = newKey();
     const named = { Bucket, Key: 'k' };
     const created = await s3.send(new CreateMultipartUploadCommand({ ...named, ...key }));
@@ -289,7 +289,7 @@ describe('a copy', () => {
   });
 });
 
-describe('a bucket that blocks keys of clients', () => {
+describe('a bucket that blocks SSE-C', () => {
   const block = (EncryptionType: 'SSE-C' | 'NONE'): Promise<unknown> =>
     s3.send(
       new PutBucketEncryptionCommand({
@@ -313,7 +313,7 @@ describe('a bucket that blocks keys of clients', () => {
     return (await fetch(`${gateway.endpoint}/${Bucket}`, { method: 'POST', headers, body })).status;
   }
 
-  test('stores nothing under them, by whatever operation, and reads what it has', async () => {
+  test('refuses SSE-C writes by any operation, and still reads existing objects', async () => {
     const key = newKey();
     const put = new PutObjectCommand({ Bucket, Key: 'k', Body: 'old', ...key });
     await s3.send(put);
@@ -341,7 +341,7 @@ describe('a bucket that blocks keys of clients', () => {
   });
 });
 
-test('without a key every object says that it is encrypted all the same', async () => {
+test('an object without a customer key is still reported as encrypted', async () => {
   const put = await s3.send(
     new PutObjectCommand({ Bucket, Key: 'k', Body: 'x', ServerSideEncryption: 'AES256' }),
   );
@@ -351,7 +351,7 @@ test('without a key every object says that it is encrypted all the same', async 
   expect(await refusal(s3.send(new PutObjectCommand(kms)))).toBe('501 NotImplemented');
 });
 
-test('a key is not taken over plain HTTP unless the operator says so', async () => {
+test('a key is refused over plain HTTP unless the operator allows it', async () => {
   const strict = await startGateway({ client });
   const careless = sdkOf(strict);
   try {

@@ -50,14 +50,14 @@ test.each([
   ['not UTF-8 (line 1)', Buffer.from(rule('journalé/'), 'latin1')],
   ['ISO-8859-1', Buffer.from(declared('ISO-8859-1', rule('journalé/')), 'latin1')],
   ['UTF-16', Buffer.from(`\ufeff${declared('UTF-16', rule('journalé/'))}`, 'utf16le')],
-])('a document that is %s is refused by name, and nothing is kept of it', async (encoding, body) => {
+])('a document that is %s is refused by name, and nothing is stored', async (encoding, body) => {
   const refused = await send('PUT', 'lifecycle', body);
   expect([refused.status, field(refused, 'Code')]).toEqual([400, 'MalformedXML']);
   expect(field(refused, 'Message')).toBe(`This document is ${encoding}: send it as UTF-8.`);
   expect((await send('GET', 'lifecycle')).status).toBe(404);
 });
 
-test('a document in ASCII may be declared as what it is', async () => {
+test('a document in ASCII may declare that encoding', async () => {
   const body = Buffer.from(declared('ISO-8859-1', rule('journal/')));
   expect((await send('PUT', 'lifecycle', body)).status).toBe(200);
 });

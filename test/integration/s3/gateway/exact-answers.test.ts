@@ -98,7 +98,7 @@ describe('a range under If-Range', () => {
   const read = (method: string, validator: string, more: Record<string, string> = {}): Promise<RawReply> =>
     send(method, '/photos/cat', { headers: { range: 'bytes=1-2', 'if-range': validator, ...more } });
 
-  test('is a part of the object that was meant, and all of any other', async () => {
+  test('returns the range if the validator matches, and the whole object otherwise', async () => {
     const { headers } = await send('PUT', '/photos/cat', { body: 'meow' });
     const etag = headers['etag'] ?? '';
     const soon = new Date(Date.now() + 3_600_000).toUTCString();
@@ -114,7 +114,7 @@ describe('a range under If-Range', () => {
     }
   });
 
-  test('leaves other conditions what they are', async () => {
+  test('does not affect other conditions', async () => {
     const { headers } = await send('PUT', '/photos/cat', { body: 'meow' });
     const etag = headers['etag'] ?? '';
     expect((await read('GET', etag, { 'if-match': '"other"' })).status).toBe(412);
@@ -156,7 +156,7 @@ describe('a read', () => {
   });
 });
 
-describe('a deletion under a condition', () => {
+describe('a conditional deletion', () => {
   const remove = async (headers: Record<string, string>): Promise<number> =>
     (await send('DELETE', '/photos/cat', { headers })).status;
   const byTag = { 'if-match': '*' };
@@ -165,12 +165,12 @@ describe('a deletion under a condition', () => {
     { 'x-amz-if-match-last-modified-time': 'Wed, 01 Jan 2020 00:00:00 GMT' },
   ];
 
-  test('of what is not there is not found by its ETag, and done by its looks', async () => {
+  test('of a missing object is not found with an ETag condition, and succeeds with other conditions', async () => {
     expect(await remove(byTag)).toBe(404);
     for (const looks of byLooks) expect(await remove(looks)).toBe(204);
   });
 
-  test('does not hold where a delete marker is', async () => {
+  test('fails on a delete marker', async () => {
     const body = '<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>';
     await send('PUT', '/photos?versioning=', { body });
     expect(await remove(byTag)).toBe(404);
@@ -183,13 +183,13 @@ describe('a deletion under a condition', () => {
   });
 });
 
-describe('where a bucket is', () => {
+describe('the region of a bucket', () => {
   const told = async (method: string, target: string, sent: Sent = {}): Promise<unknown[]> => {
     const { status, headers } = await send(method, target, sent);
     return [status, headers['x-amz-bucket-region']];
   };
 
-  test('is told by a refused HEAD too, to any caller: it has no document', async () => {
+  test('is also returned by a refused HEAD, to any caller, because it has no error document', async () => {
     expect(await told('HEAD', '/photos')).toEqual([200, REGION]);
     expect(await told('HEAD', '/photos', { anonymous: true })).toEqual([403, REGION]);
     for (const region of ['us-east-1', 'eu-west-1'])
@@ -199,7 +199,7 @@ describe('where a bucket is', () => {
       expect(await told('HEAD', '/nowhere', { anonymous })).toEqual([404, undefined]);
   });
 
-  test('is told by listings', async () => {
+  test('is returned by listings', async () => {
     for (const target of ['/photos', '/photos?list-type=2']) {
       expect(await told('GET', target)).toEqual([200, REGION]);
       expect(await told('GET', target, { anonymous: true })).toEqual([403, REGION]);
@@ -231,7 +231,7 @@ describe('the source of a copy', () => {
     return (await send('GET', '/photos/copy')).body;
   };
 
-  test('is read as a form is: a plus is a space', async () => {
+  test('is decoded like a form: a plus is a space', async () => {
     await send('PUT', '/photos/my%20report.pdf', { body: 'with a space' });
     expect(await copied('photos/my%2Breport.pdf')).toBe('NoSuchKey');
     await send('PUT', '/photos/my%2Breport.pdf', { body: 'with a plus' });
@@ -240,7 +240,7 @@ describe('the source of a copy', () => {
     expect(await copied('photos/my%2Breport.pdf')).toBe('with a plus');
   });
 
-  test('keeps a mark of versions that is encoded', async () => {
+  test('keeps an encoded version marker as part of the key', async () => {
     await send('PUT', '/photos/page%3FversionId%3D3.html', { body: 'page' });
     expect(await copied('photos/page%3FversionId%3D3.html')).toBe('page');
     expect(await copied('photos/page%3FversionId%3D3.html?versionId=null')).toBe('page');
@@ -253,13 +253,13 @@ describe('the source of a copy', () => {
     ['photos/', 'Invalid copy source object key'],
     ['photos/%zz', 'Invalid copy source encoding'],
     ['arn:aws:s3:us-east-1:1:accesspoint/a/object/k', 'Copying through an access point is not implemented.'],
-  ])('%s is none: %s', async (source, words) => {
+  ])('%s is invalid: %s', async (source, words) => {
     const reply = await send('PUT', '/photos/copy', { headers: { 'x-amz-copy-source': source } });
     expect(field(reply, 'Message')).toBe(words);
   });
 });
 
-test('a deletion of keys that XML 1.0 cannot write deletes nothing', async () => {
+test('a deletion of keys that XML 1.0 cannot represent deletes nothing', async () => {
   for (const key of ['a%10b', 'kept']) await send('PUT', `/photos/${key}`, { body: 'x' });
   for (const key of ['a&#x10;b', 'a&#16;b', 'a\u0010b']) {
     const body = `<Delete><Object><Key>kept</Key></Object><Object><Key>${key}</Key></Object></Delete>`;
@@ -289,7 +289,7 @@ describe('methods that a resource does not have', () => {
     expect(reply.headers['allow']).toBe(allowed);
   });
 
-  test('what is not implemented is said in the words of AWS, with its name', async () => {
+  test('an unimplemented feature is named in the AWS error message', async () => {
     const reply = await send('PUT', '/photos?analytics=&id=x');
     expect([reply.status, field(reply, 'Code')]).toEqual([501, 'NotImplemented']);
     expect(field(reply, 'Message')).toBe(
@@ -299,10 +299,10 @@ describe('methods that a resource does not have', () => {
   });
 });
 
-describe('digests that do not fit', () => {
+describe('mismatched digests', () => {
   const other = createHash('md5').update('other').digest();
 
-  test('a Content-MD5 comes back in hex, beside what the bytes have', async () => {
+  test('a Content-MD5 is returned in hex, next to the computed digest', async () => {
     const reply = await send('PUT', '/photos/cat', {
       headers: { 'content-md5': other.toString('base64') },
       body: 'meow',
@@ -312,7 +312,7 @@ describe('digests that do not fit', () => {
     expect(field(reply, 'CalculatedDigest')).toBe(createHash('md5').update('meow').digest('base64'));
   });
 
-  test('the MD5 of a checksum header is a checksum', async () => {
+  test('an MD5 in a checksum header is treated as a checksum', async () => {
     const reply = await send('PUT', '/photos/cat', {
       headers: { 'x-amz-checksum-md5': other.toString('base64') },
       body: 'meow',
@@ -320,7 +320,7 @@ describe('digests that do not fit', () => {
     expect(field(reply, 'Message')).toBe('The MD5 you specified did not match the calculated checksum.');
   });
 
-  test('bits of Content-MD5 that stand for nothing are nothing', async () => {
+  test('the padding bits of Content-MD5 are ignored', async () => {
     const digest = createHash('md5').update('meow').digest('base64');
     const sloppy = digest.replace(/.==$/, (end) => `${String.fromCharCode(end.charCodeAt(0) + 1)}==`);
     expect(Buffer.from(sloppy, 'base64')).toEqual(Buffer.from(digest, 'base64'));
@@ -330,7 +330,7 @@ describe('digests that do not fit', () => {
   });
 });
 
-describe('bodies in chunks', () => {
+describe('chunked bodies', () => {
   const chunk = (bytes: number): string => `${bytes.toString(16)}\r\n${'a'.repeat(bytes)}\r\n`;
   const put = (declared: number, ...chunks: number[]): Promise<RawReply> =>
     send('PUT', '/photos/cat', {
@@ -350,7 +350,7 @@ describe('bodies in chunks', () => {
 });
 
 describe('headers', () => {
-  test('have 8 KiB together, whatever the query has', async () => {
+  test('are limited to 8 KiB in total, regardless of the query', async () => {
     const headers = { 'x-amz-meta-a': 'a'.repeat(8192) };
     const reply = await send('PUT', '/photos/cat', { headers });
     expect([reply.status, field(reply, 'Code'), field(reply, 'MaxSizeAllowed')]).toEqual([
@@ -363,7 +363,7 @@ describe('headers', () => {
 });
 
 describe('listings of versions', () => {
-  test('have no negative pages', async () => {
+  test('refuse a negative page size', async () => {
     const reply = await send('GET', '/photos?max-keys=-1&versions=');
     expect([field(reply, 'Message'), field(reply, 'ArgumentName'), field(reply, 'ArgumentValue')]).toEqual([
       'max-keys cannot be negative',
@@ -374,7 +374,7 @@ describe('listings of versions', () => {
 });
 
 describe('objects', () => {
-  test('a stored one is told its size, and keeps metadata of any name', async () => {
+  test('a PUT returns the size, and keeps metadata of any name', async () => {
     const headers = { 'x-amz-meta-__proto__': 'a', 'x-amz-meta-constructor': 'b' };
     const stored = await send('PUT', '/photos/cat', { headers, body: 'meow' });
     expect([stored.status, stored.headers['x-amz-object-size']]).toEqual([200, '4']);
@@ -382,7 +382,7 @@ describe('objects', () => {
     expect(reply.headers).toMatchObject(headers);
   });
 
-  test('metadata beyond ASCII comes back in encoded words, however it was sent', async () => {
+  test('non-ASCII metadata is returned as encoded words, however it was sent', async () => {
     await openToAll();
     const word = '=?UTF-8?Q?caf=C3=A9?=';
     for (const value of [Buffer.from('café').toString('latin1'), '=?utf-8?B?Y2Fmw6k=?=', word]) {
@@ -392,7 +392,7 @@ describe('objects', () => {
     }
   });
 
-  test('metadata that comes twice is joined by a comma', async () => {
+  test('repeated metadata is joined by a comma', async () => {
     const headers = { 'x-amz-meta-a': 'one,two, three' };
     const twice = ['x-amz-meta-a: two, three'];
     const { head } = signedHead({ method: 'PUT', path: '/photos/cat', headers });
@@ -412,7 +412,7 @@ describe('objects', () => {
     expect((await send('PUT', '/photos/cat', { headers: enciphered })).status).toBe(200);
   });
 
-  test('metadata of a copy is judged, though a copy does not keep it', async () => {
+  test('metadata of a copy is validated, even if the copy does not keep it', async () => {
     await send('PUT', '/photos/cat', { body: 'meow' });
     const reply = await send('PUT', '/photos/copy', {
       headers: { 'x-amz-copy-source': 'photos/cat', 'x-amz-meta-a': 'x'.repeat(2048) },
@@ -420,7 +420,7 @@ describe('objects', () => {
     expect(field(reply, 'Code')).toBe('MetadataTooLarge');
   });
 
-  test('a copy source belongs to PUT', async () => {
+  test('a copy source is valid only with PUT', async () => {
     const reply = await send('DELETE', '/photos', { headers: { 'x-amz-copy-source': 'photos/cat' } });
     expect([field(reply, 'Code'), field(reply, 'ArgumentName')]).toEqual([
       'InvalidArgument',
@@ -429,7 +429,7 @@ describe('objects', () => {
   });
 });
 
-describe('aborting what was begun at a time', () => {
+describe('an abort with an initiation time', () => {
   const begin = async (): Promise<string> => {
     const reply = await send('POST', '/photos/cat?uploads=');
     return field(reply, 'UploadId') ?? '';
@@ -437,7 +437,7 @@ describe('aborting what was begun at a time', () => {
   const abort = (id: string, time: string): Promise<RawReply> =>
     send('DELETE', `/photos/cat?uploadId=${id}`, { headers: { 'x-amz-if-match-initiated-time': time } });
 
-  test('leaves what was begun at another', async () => {
+  test('keeps an upload that began at another time', async () => {
     const id = await begin();
     const refused = await abort(id, 'Sat, 29 Oct 1994 19:43:31 GMT');
     expect([refused.status, field(refused, 'Condition')]).toEqual([412, 'x-amz-if-match-initiated-time']);
@@ -446,7 +446,7 @@ describe('aborting what was begun at a time', () => {
     expect((await abort(id, initiated.toUTCString())).status).toBe(204);
   });
 
-  test('takes a time that is yet to come for none, and refuses what is none', async () => {
+  test('ignores a future time, and refuses a malformed one', async () => {
     const id = await begin();
     expect(field(await abort(id, 'soon'), 'Code')).toBe('InvalidArgument');
     const tomorrow = new Date(Date.now() + 86_400_000).toUTCString();
@@ -479,7 +479,7 @@ describe('documents', () => {
     expect(field(await send('PUT', '/photos?website=', { body }), 'Code')).toBe(code);
   });
 
-  test('of bucket settings do not come in chunks', async () => {
+  test('of bucket settings cannot be chunked', async () => {
     const reply = await send('PUT', '/photos?versioning=', {
       headers: { 'x-amz-decoded-content-length': '5' },
       payload: 'STREAMING-UNSIGNED-PAYLOAD-TRAILER',
@@ -533,7 +533,7 @@ describe('callers and preflights', () => {
     ]);
   });
 
-  test('a preflight cannot ask for what is no header', async () => {
+  test('a preflight cannot ask for an invalid header name', async () => {
     const reply = await send('OPTIONS', '/photos/cat', {
       anonymous: true,
       headers: {

@@ -82,7 +82,7 @@ describe.each(['the native core', 'Node.js'])('TLS by %s', (by) => {
     return { gateway, warnings, shakes, counted };
   }
 
-  test('takes 1.2 with modern ciphers by default, and counts what it refuses by reason', async () => {
+  test('accepts 1.2 with modern ciphers by default, and counts refusals by reason', async () => {
     const { gateway, warnings, shakes, counted } = await observed();
     try {
       expect([await shakes('-tls1_2'), await shakes('-tls1_3')]).toEqual([true, true]);
@@ -149,7 +149,7 @@ describe.each(['plain HTTP', 'the native core', 'TLS by Node.js'])('a connection
     expect(received).toContain('\r\n\r\nsecondHTTP');
   });
 
-  test('brings the refusal of a long document to a client that reads only after sending it', async () => {
+  test('delivers the refusal of a long document to a client that reads only after sending it', async () => {
     const body = '<a>'.repeat(2_000_000);
     const { head } = signedHead({ method: 'POST', path: '/photos', query: 'delete=' });
     socket.pause();
@@ -175,7 +175,7 @@ describe.each(['plain HTTP', 'the native core', 'TLS by Node.js'])('a connection
   });
 
   test.each([0, 1, 9])(
-    'cancels the request of a client that has gone, and the %i behind it',
+    'cancels the request of a disconnected client, and the %i behind it',
     async (count) => {
       gateway.store.overrides.set('GetObject', (_parameters, { signal }) =>
         once(signal, 'abort').then(() => Promise.reject(new Error('gone'))),
@@ -276,7 +276,7 @@ describe('host names', () => {
 });
 
 test.each(['HTTPS', 'HTTP'])(
-  'over %s an upload is taken whole while the reply before it is stuck',
+  'over %s an upload is read completely while the previous reply is stuck',
   async (way) => {
     const isPlain = way === 'HTTP';
     const gateway = await startGateway({}, isPlain ? {} : { tls: { key, cert } });
@@ -310,7 +310,7 @@ test.each(['HTTPS', 'HTTP'])(
   30_000,
 );
 
-test.each(['GET', 'PUT', 'DELETE'])('%s over plain HTTP is told to say https://', async (method) => {
+test.each(['GET', 'PUT', 'DELETE'])('%s over plain HTTP is told to use https://', async (method) => {
   const gateway = await startGateway({}, { tls: { key, cert } });
   try {
     const connection = await RawConnection.open(gateway.port);
@@ -455,7 +455,7 @@ describe('closing', () => {
     await closing;
   });
 
-  test('cuts what does not end in time', async () => {
+  test('aborts requests that do not end in time', async () => {
     const gateway = await startGateway();
     gateway.store.addBucket('photos');
     gateway.store.overrides.set(
@@ -473,7 +473,7 @@ describe('closing', () => {
   });
 });
 
-describe('the watch on running requests', () => {
+describe('the monitor of running requests', () => {
   test('names a slow one after 5 s and then every 15 s, and is silent once it has ended', () => {
     let nowMs = 0;
     const timers: { atMs: number; action: () => void }[] = [];

@@ -71,7 +71,7 @@ describe('lib-storage', () => {
     expect(complete).toMatchObject({ Parts: [{ PartNumber: 1, ChecksumCRC32: expect.any(String) }, {}, {}] });
   });
 
-  test('aborts an upload whose source breaks off', async () => {
+  test('aborts an upload whose source fails', async () => {
     const source = Readable.from(
       (function* () {
         yield randomBytes(6 * MIB);
@@ -225,7 +225,7 @@ describe('objects of several parts', () => {
     ).rejects.toMatchObject({ name: 'InvalidRequest' });
   });
 
-  test('attributes tell what was asked for', async () => {
+  test('GetObjectAttributes returns the requested attributes', async () => {
     const all = await s3.send(
       new GetObjectAttributesCommand({
         ...NAMED,

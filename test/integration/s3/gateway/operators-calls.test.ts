@@ -100,7 +100,7 @@ describe('operators over HTTP', () => {
     ]);
   });
 
-  test('what is asked reaches the store', async () => {
+  test('the parameters reach the store', async () => {
     const body = '{"access_key_id":"PDSKOLD"}';
     expect((await ask('AdminRevokeKey', { body })).status).toBe(200);
     expect(gateway.store.calls[0]?.parameters).toEqual({ access_key_id: 'PDSKOLD' });
@@ -113,7 +113,7 @@ describe('operators over HTTP', () => {
     expect(asked()).toEqual([]);
   });
 
-  test('no request is answered without a signature, by a link, or by an old signature', async () => {
+  test('unsigned requests, presigned URLs and old signatures are refused', async () => {
     const path = '/-/admin/AdminStatus';
     const target = gateway.endpoint + path;
     const unsigned = requestTo(gateway, path);
@@ -141,27 +141,27 @@ describe('operators over HTTP', () => {
     expect(reply).toMatchObject({ status: 403, text: expect.stringContaining('cover the body') });
   });
 
-  test('secrets do not travel in the open', async () => {
+  test('secrets are not sent over an unencrypted connection', async () => {
     const reply = await ask('AdminStatus', { at: secured });
     expect(reply).toMatchObject({ status: 403, text: expect.stringContaining('HTTPS only') });
     expect(secured.store.calls).toEqual([]);
   });
 
-  test('only what is declared for operators is there', async () => {
+  test('only operations that are declared for operators are available', async () => {
     expect((await ask('DeleteBucket', { body: '{"Bucket":"photos"}' })).status).toBe(405);
     expect((await ask('AdminStatus', { method: 'GET', body: '' })).status).toBe(405);
     expect((await ask('AdminNothing')).status).toBe(405);
     expect(asked()).toEqual([]);
   });
 
-  test('what every node would do needs the name of one', async () => {
+  test('an operation that every node would run needs a node to be named', async () => {
     const body = '{"start":"repair"}';
     expect((await ask('AdminMaintenance', { body })).text).toContain('name one with ?node=ID');
     expect((await ask('AdminMaintenance', { body, query: { node: 'all' } })).status).toBe(400);
     expect((await ask('AdminMaintenance', { body, query: { node: '3' } })).status).toBe(200);
   });
 
-  test('without a decision about operators there are none', async () => {
+  test('no caller is an operator unless operators are configured', async () => {
     const credentials = new ConfiguredCredentials(KEYS);
     const bare = await startGateway({ credentials, plainCustomerKeys: true });
     expect((await ask('AdminStatus', { at: bare })).status).toBe(403);

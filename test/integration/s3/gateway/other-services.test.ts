@@ -106,7 +106,7 @@ describe('S3 Control', () => {
     expect(await stored()).toEqual({ team: 'storage' });
   });
 
-  test('refuses whom ?tagging refuses', async () => {
+  test('refuses the callers that ?tagging refuses', async () => {
     async function expectDenied(more) {
       for (const reply of [control('GET', more), tag([['a', 'b']], more), untag(['team'], more)])
         expect((await reply).summary).toBe('403 ErrorResponse AccessDenied');
@@ -131,7 +131,7 @@ describe('S3 Control', () => {
     expect((await send('s3', { path, headers: { host: CONTROL.host } })).summary).toBe('404 Error NoSuchKey');
   });
 
-  test('a bucket or a key with the name of its path remains one', async () => {
+  test('a bucket or a key that is named like its path is still a bucket or a key', async () => {
     await s3.send(new CreateBucketCommand({ Bucket: 'v20180820' }));
     const path = pathOf('arn:aws:s3:::photos');
     expect((await send('s3', { path })).body).toContain('<Key>tags/arn:aws:s3:::photos</Key>');

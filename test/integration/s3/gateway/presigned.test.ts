@@ -125,7 +125,7 @@ describe('presigned URLs', () => {
     expect(inStore('a b')).toBe('hello');
   });
 
-  test('what is refused as a header is refused in the query', async () => {
+  test('a value that is refused as a header is refused in the query', async () => {
     const reply = await send(
       { method: 'PUT', path: OBJECT, headers: { 'x-amz-object-lock-event-hold': 'ON' } },
       'hello',
@@ -151,7 +151,7 @@ describe('presigned URLs', () => {
     expect(gateway.store.calls).toEqual([]);
   });
 
-  test('are good for their method, path, query and headers only', async () => {
+  test('are valid only for their method, path, query and headers', async () => {
     const url = await presign({ method: 'PUT', path: OBJECT });
     const attempts: [string, RequestInit][] = [
       [url, { method: 'DELETE' }],
@@ -236,7 +236,7 @@ describe('presigned URLs of Signature Version 2', () => {
     expect((await sendOld({ method: 'DELETE', target: `${OBJECT}?uploadId=${uploadId}` }))[0]).toBe(204);
   });
 
-  test('are told apart for policies', async () => {
+  test('can be distinguished by policies', async () => {
     await sendOld({ method: 'PUT', target: OBJECT }, { body: HELLO });
     expect(gateway.store.calls.at(-1)?.options.context.origin).toMatchObject({
       authType: 'REST-QUERY-STRING',
@@ -244,7 +244,7 @@ describe('presigned URLs of Signature Version 2', () => {
     });
   });
 
-  test('name the bucket in the text when it is in the host', async () => {
+  test('sign the bucket name when it is in the host', async () => {
     await sendOld({ method: 'PUT', target: OBJECT }, { body: HELLO });
     const { pathname, search } = new URL(
       presignOld({ method: 'GET', target: '/a%20b', resource: '/photos/a%20b' }),
@@ -263,7 +263,7 @@ describe('presigned URLs of Signature Version 2', () => {
     expect(status).toBe(200);
   });
 
-  test('are good for their operation only, whatever is added to them', async () => {
+  test('are valid only for their operation, whatever is added to them', async () => {
     for (const target of [OBJECT, '/photos'])
       for (const method of ['GET', 'PUT', 'DELETE', 'POST'])
         for (const more of [
@@ -285,7 +285,7 @@ describe('presigned URLs of Signature Version 2', () => {
     expect(gateway.store.calls).toEqual([]);
   });
 
-  test('expire, and do not go with another signature', async () => {
+  test('expire, and cannot be combined with another signature', async () => {
     const wish = { method: 'GET', target: OBJECT };
     expect(await sendOld({ ...wish, expiresInS: -2 })).toEqual([
       403,

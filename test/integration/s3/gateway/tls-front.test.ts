@@ -106,7 +106,7 @@ test.each(['TLSv1.2', 'TLSv1.3'])(
   },
 );
 
-test('a slow reader slows the server and not its memory', async () => {
+test('a slow reader slows the server without growing its memory', async () => {
   let taken = 0;
   const serve = (_request, response) => {
     const write = () => {
@@ -135,7 +135,7 @@ test('a slow reader slows the server and not its memory', async () => {
   });
 });
 
-test('the end of one side is the end of the other', async () => {
+test('closing one side closes the other', async () => {
   let gone;
   const serve = (incoming, response) => {
     response.writeHead(200, { 'Content-Length': MIB });
@@ -155,7 +155,7 @@ test('the end of one side is the end of the other', async () => {
   });
 });
 
-test('a new certificate is shown to new connections, and whatever Node.js takes is served', async () => {
+test('a new certificate is served to new connections, in any form that Node.js accepts', async () => {
   const serve = (_request, response) => response.end('served');
   await withServer(serve, {}, async (listener) => {
     const agent = new Agent({ keepAlive: true, maxSockets: 1 });
@@ -380,7 +380,7 @@ test('writes of any size arrive in order, and their memory is free once they are
 });
 
 test.each([1_000, MIB])(
-  'who writes %i bytes at a time to a client that does not read hears when it is gone',
+  'a writer of %i bytes at a time learns when a client that does not read has disconnected',
   async (size) => {
     let writes = 0;
     let writing;
@@ -402,7 +402,7 @@ test.each([1_000, MIB])(
   },
 );
 
-test('a small reply is one record: who has its headers has its body', async () => {
+test('a small reply is one TLS record, so its headers and body arrive together', async () => {
   const serve = (_request, response) => response.end(Buffer.from('served'));
   await withServer(serve, {}, async ({ port }) => {
     const socket = connect({ host: '127.0.0.1', port, rejectUnauthorized: false });

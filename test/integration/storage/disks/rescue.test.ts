@@ -39,7 +39,7 @@ function damage(onBad: () => void) {
 
 const isRescued = async () => INTACT.every((key) => node.holders(key).includes(1));
 
-test('the shards behind one that fails the disk are copied when the disk returns', async () => {
+test('the shards after one that fails the disk are copied when the disk returns', async () => {
   damage(() =>
     queueMicrotask(() =>
       node.disks.all[1]!.lookUp(() => {

@@ -36,7 +36,7 @@ afterAll(async () => {
 const probe = (ca: string, names: string[] = [], port = gateway.port): Promise<ProbeOutcome> =>
   probeEndpoint({ endpoint: `https://127.0.0.7:${port}`, path: '/-/healthz', ca: [ca], names });
 
-test('an endpoint is proven by a name of its own where its certificate does not have the address', async () => {
+test('an endpoint is verified by one of its names if its certificate lacks the address', async () => {
   expect(await probe(ours, ['s3.example.org'])).toEqual({ kind: 'answer', status: 200, body: 'ok\n' });
   expect(await probe(ours)).toMatchObject({
     kind: 'unproven',
@@ -64,7 +64,7 @@ test('further CAs are loaded only for a certificate that the first ones have not
   expect(await probeEndpoint({ ...plan, ca: [other] })).toMatchObject({ kind: 'answer' });
 });
 
-test('an unknown authority is no fault of the endpoint, a closed port is', async () => {
+test('an unknown CA is not a fault of the endpoint, but a closed port is', async () => {
   const other = await s3AuthorityPem(Buffer.alloc(32, 43));
   expect(await probe(other, ['s3.example.org'])).toMatchObject({ kind: 'unproven' });
   const closed = await probe(ours, [], await freePort());

@@ -74,7 +74,7 @@ const textOf = async (of: Store, Bucket: string, Key: string): Promise<string> =
 };
 
 describe('import', () => {
-  test('brings objects with type, metadata and tags; again: reads, and sends only what changed', async () => {
+  test('copies objects with type, metadata and tags; a second run reads them, and sends only changes', async () => {
     source.put('films', 'a/../b &<c>.txt', 'one', {
       headers: { 'Content-Type': 'text/x-a', 'x-amz-meta-who': 'me' },
       tags: { colour: 'red' },
@@ -111,7 +111,7 @@ describe('import', () => {
     expect(await run('--bucket', 'films')).toMatchObject({ code: 0, Copied: 0, NotCopied: 0, Unchanged: 1 });
   });
 
-  test('reads nothing twice where the source can be believed, or keys are never overwritten', async () => {
+  test('reads nothing twice if the source can be trusted, or keys are never overwritten', async () => {
     source.put('films', 'vol/chunks/1', 'chunk');
     source.put('films', 'vol/config', 'config');
     await run('--bucket', 'films');
@@ -145,7 +145,7 @@ describe('import', () => {
     await expect(store.headObject({ Bucket: 'theirs', Key: 'k' })).rejects.toMatchObject({ status: 403 });
   });
 
-  test('tries again what broke off, and lists what cannot be copied', async () => {
+  test('retries interrupted transfers, and lists the objects that cannot be copied', async () => {
     source.put('films', 'breaks', 'x'.repeat(1000));
     source.breaks.set('breaks', 1);
     source.put('films', 'k'.repeat(1025), 'no place for such a key here');
@@ -161,7 +161,7 @@ describe('import', () => {
     expect(reasons[1]?.Reason).toContain('NoSuchBucket');
   });
 
-  test('goes on where it was interrupted; what is not here any more is copied again', async () => {
+  test('resumes where it was interrupted, and copies again what is missing at the destination', async () => {
     source.put('films', 'first', 'a');
     source.put('films', 'breaks', 'x'.repeat(1000));
     source.breaks.set('breaks', 4);
@@ -175,7 +175,7 @@ describe('import', () => {
     expect(await textOf(store, 'films', 'first')).toBe('a');
   });
 
-  test('leaves alone what was written here since, and removes what is gone there when told to', async () => {
+  test('keeps objects written at the destination since, and on request removes those deleted at the source', async () => {
     source.put('films', 'both', 'theirs');
     source.put('films', 'going', 'old');
     await run('--bucket', 'films');
@@ -194,7 +194,7 @@ describe('import', () => {
     [['--from', 'https://key:secret@127.0.0.1'], 'keys go into AWS_ACCESS_KEY_ID'],
     [['--parallel', '0'], '--parallel must be'],
     [['--bucket', 'films:12'], '12 digits'],
-  ])('refuses %j with a word on what is right', async (args, words) => {
+  ])('refuses %j with advice', async (args, words) => {
     await expect(run(...args)).rejects.toThrow(words);
   });
 });

@@ -100,7 +100,7 @@ const plan = (applies: boolean) => ({
   fromCopies: false,
 });
 
-test('what node 2 exports comes back on node 1; what was deleted everywhere does not', async () => {
+test('metadata that node 2 exports is restored on node 1, except for objects that were deleted everywhere', async () => {
   await fill(first, 0, ['a', 'b', 'gone'], 'gone');
   await fill(second, 1, ['a', 'b', 'gone'], 'gone');
   await exported(second);

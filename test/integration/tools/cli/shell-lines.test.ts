@@ -52,7 +52,7 @@ describe.each(installed.map((words) => ({ shell: words.join(' '), words })))('$s
     );
   });
 
-  test('a value stays what it is', () => {
+  test('a value is passed on unchanged', () => {
     const value = `/a b/$(touch x)'"\\\`$HOME\``;
     expect(run(`eval "$TEXT"\nprintf %s "$VALUE"`, { TEXT: exportLine('VALUE', value) })).toBe(value);
   });

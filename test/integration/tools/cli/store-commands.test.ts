@@ -78,7 +78,7 @@ describe('the commands on the store', () => {
     expect((await run('ls', [])).out).toBe('');
   });
 
-  test('know versions', async () => {
+  test('support versions', async () => {
     const file = join(folder, 'cat.txt');
     const store = async (text: string): Promise<void> => {
       await writeFile(file, text);
@@ -121,7 +121,7 @@ describe('the commands on the store', () => {
     expect((await run('rb', ['--force', 'photos'])).out).toMatch(/^photos: removed, with 5 objects\n$/);
   });
 
-  test('work through folders', async () => {
+  test('process folders recursively', async () => {
     const source = join(folder, 'in');
     await mkdir(join(source, 'deep', 'er'), { recursive: true });
     await writeFile(join(source, 'one'), '1');
@@ -163,7 +163,7 @@ describe('the commands on the store', () => {
     expect((await run('stat', ['-q', 'photos/dog'])).told).toContain('NoSuchKey');
   });
 
-  test('end with a code that tells what happened', async () => {
+  test('exit with a code that identifies the outcome', async () => {
     expect((await run('stat', ['films/x'])).code).toBe(3);
     expect((await run('rm', ['photos/none'])).code).toBe(3);
     const outsider = await run('ls', ['photos'], { PREDASTORE_ACCOUNT: '999999999999' });
@@ -203,7 +203,7 @@ describe('the commands on the store', () => {
 });
 
 describe('a progress bar', () => {
-  test('is drawn on a terminal, for transfers that take a while, and taken away', async () => {
+  test('is drawn on a terminal for long transfers, and cleared afterwards', async () => {
     const drawn: string[] = [];
     const output: Output = {
       json: false,
@@ -221,7 +221,7 @@ describe('a progress bar', () => {
     expect(drawn.at(-1)).toBe('');
   });
 
-  test('says sizes as people do', () => {
+  test('shows human-readable sizes', () => {
     expect([0, 999, 1024, 1536, 5 * 1024 ** 3].map(bytesText)).toEqual([
       '0 B',
       '999 B',

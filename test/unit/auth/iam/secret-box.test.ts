@@ -11,12 +11,12 @@ const MARK = '0SZDAGF6NT+vZWNqFpP8N0PYKmo1VWcNmci4hld7s8A=';
 
 const box = new SecretBox(KEY);
 
-describe('a sealed secret', () => {
-  test('is opened with the key it was sealed with', () => {
+describe('an encrypted secret', () => {
+  test('is decrypted with the key that encrypted it', () => {
     expect(box.open(SEALED)).toBe(SECRET);
   });
 
-  test('is not opened with another key, nor after any change', () => {
+  test('is not decrypted with another key, nor after any change', () => {
     expect(new SecretBox(KEY.map((byte) => byte ^ 1)).open(SEALED)).toBeUndefined();
     const bytes = Buffer.from(SEALED, 'base64');
     for (let at = 0; at < bytes.length; at += 1) {
@@ -32,7 +32,7 @@ describe('a sealed secret', () => {
 });
 
 describe('the mark of a session token', () => {
-  test('fits its token and no other', () => {
+  test('matches its token and no other', () => {
     expect(box.marks(TOKEN, MARK)).toBe(true);
     expect(box.marks(`${TOKEN} `, MARK)).toBe(false);
     expect(box.marks(TOKEN, MARK.slice(4))).toBe(false);

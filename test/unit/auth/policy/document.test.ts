@@ -20,7 +20,7 @@ function refusalOf(text: string): string {
 const refusalWith = (fields: object, version = '2012-10-17'): string =>
   refusalOf(JSON.stringify({ Version: version, Statement: [{ ...STATEMENT, ...fields }] }));
 
-describe('PutBucketPolicy refuses in the words of AWS', () => {
+describe('PutBucketPolicy refuses with the AWS error messages', () => {
   const INVALID_JSON = 'This policy contains invalid Json';
   const FIRST_BYTE = "Policies must be valid JSON and the first byte must be '{'";
   test.each([
@@ -193,7 +193,7 @@ describe('conditions', () => {
   });
 });
 
-describe('everything but', () => {
+describe('negated elements', () => {
   const evaluated = (fields: object, values: Record<string, string> = {}): string =>
     evaluate(
       parseIdentityPolicy(

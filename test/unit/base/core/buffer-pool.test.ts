@@ -4,7 +4,7 @@ import { BufferPool } from '../../../../src/base/core/buffer-pool.ts';
 const MIB = 1024 * 1024;
 const isSame = (one, other) => one.buffer === other.buffer;
 
-test('a buffer is used again only when all who hold a part of it are done', () => {
+test('a buffer is reused only after every holder of a part has released it', () => {
   const pool = new BufferPool();
   const first = pool.take(60_000);
   const part = first.subarray(5, 100);
@@ -17,7 +17,7 @@ test('a buffer is used again only when all who hold a part of it are done', () =
   expect(isSame(pool.take(60_000), first)).toBe(false);
 });
 
-test('memory of others is never handed out, and giving twice is a bug', () => {
+test('foreign memory is never handed out, and a double release is a bug', () => {
   const pool = new BufferPool();
   const foreign = Buffer.alloc(65_536);
   pool.give(foreign);
@@ -27,7 +27,7 @@ test('memory of others is never handed out, and giving twice is a bug', () => {
   expect(() => pool.give(own)).toThrow('given back once');
 });
 
-test('a burst does not stay in memory, nor in the way of another size', () => {
+test('buffers of a burst are not kept, and do not block buffers of another size', () => {
   const pool = new BufferPool();
   const reused = (count, bytes) => {
     const burst = Array.from({ length: count }, () => pool.take(bytes));

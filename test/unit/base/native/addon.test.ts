@@ -6,7 +6,7 @@ import { checksumOf, nativeCore, platformName } from '../../../../src/base/nativ
 import { inTemporaryDirectory } from '../../../support/segment-stores.ts';
 import { transpileSources } from '../../../support/transpiled-sources.ts';
 
-test('a core that is missing, damaged or no library is left out, and the reason is given', () =>
+test('a core that is missing, damaged or not a library is skipped, and the reason is given', () =>
   inTemporaryDirectory(async (directory) => {
     await transpileSources(directory, ['src/base/native']);
     const script =

@@ -28,7 +28,7 @@ describe('a digest', () => {
   });
 
   test.each<DigestAlgorithm>(['crc64nvme', 'xxhash64', 'xxhash3', 'xxhash128'])(
-    '%s is of its own bytes, however they come and whatever ran before or beside it',
+    '%s depends only on its own bytes, however they are split and whatever else is hashed',
     async (algorithm) => {
       const alone = await hexOf(algorithm, 'forty-two');
       const [one, other] = [await createDigest(algorithm), await createDigest(algorithm)];

@@ -4,7 +4,7 @@ import { expect, test } from '@jest/globals';
 import { systemFiles } from '../../../../src/base/platform/files.ts';
 import { inTemporaryDirectory } from '../../../support/segment-stores.ts';
 
-test('what is read from the page cache is what was written there, also beyond 4 GiB, and never less than was asked', () =>
+test('reads from the page cache return the written bytes, also beyond 4 GiB, and are never short', () =>
   inTemporaryDirectory(async (directory) => {
     const file = await systemFiles.open(join(directory, 'sparse'), 'create');
     const [far, bytes, read] = [2 ** 32 + 2 ** 31 + 7, randomBytes(10_000), Buffer.alloc(10_000)];

@@ -37,12 +37,12 @@ describe('the master key file', () => {
     expect(readFileSync(file, 'utf8')).toBe('precious');
   });
 
-  test('that an interrupted start left empty is told from one of a wrong size', async () => {
+  test('that an interrupted start left empty is distinguished from one of a wrong size', async () => {
     writeFileSync(file, '', { mode: 0o600 });
     await expect(loadMasterKey(file)).rejects.toThrow(/is empty, .*Copy it from another node/);
   });
 
-  test('of which the disk took a part is removed', async () => {
+  test('that was only partly written is removed', async () => {
     const random = { ...systemRandom, bytes: () => ({}) };
     await expect(createMasterKey(file, random)).rejects.toThrow(/cannot be written/);
     expect(existsSync(file)).toBe(false);

@@ -17,8 +17,8 @@ async function hashOf(parts) {
 
 const expected = (parts) => createHash('md5').update(Buffer.concat(parts)).digest('hex');
 
-(nativeCore === null ? describe.skip : describe)('MD5 beside the thread of JavaScript', () => {
-  test('is that of node:crypto for bodies of any length, in any parts, side by side', async () => {
+(nativeCore === null ? describe.skip : describe)('MD5 off the JavaScript thread', () => {
+  test('equals that of node:crypto for concurrent bodies of any length and chunking', async () => {
     const length = fc.oneof(fc.integer({ min: 0, max: 200 }), fc.integer({ min: 0, max: 300_000 }));
     const bodies = fc.array(fc.array(length, { maxLength: 6 }), { minLength: 1, maxLength: 20 });
     await fc.assert(
@@ -30,7 +30,7 @@ const expected = (parts) => createHash('md5').update(Buffer.concat(parts)).diges
     );
   });
 
-  test('lets go of bytes once they are in their hash', async () => {
+  test('releases bytes once they are hashed', async () => {
     const hash = OffThreadMd5.begin();
     const part = bytesOf('first', 100_000);
     const before = expected([part]);
@@ -40,4 +40,4 @@ const expected = (parts) => createHash('md5').update(Buffer.concat(parts)).diges
   });
 });
 
-test('there is none without the native core', () => expect(OffThreadMd5.begin(null)).toBeUndefined());
+test('is unavailable without the native core', () => expect(OffThreadMd5.begin(null)).toBeUndefined());

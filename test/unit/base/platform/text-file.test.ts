@@ -28,7 +28,7 @@ describe('a secret', () => {
     ['as it is', Buffer.from('s€cret')],
     ['with a line end of Windows', Buffer.from('s€cret\r\n')],
     ['with a byte-order mark', Buffer.from('\ufeffs€cret\n')],
-  ])('%s is taken', (_what, bytes) => {
+  ])('%s is accepted', (_what, bytes) => {
     writeFileSync(file, bytes, { mode: 0o600 });
     expect(read()).toBe('s€cret');
     expect(notices).toEqual([]);
@@ -46,7 +46,7 @@ describe('a secret', () => {
     expect(read).toThrow(expect.objectContaining({ code: 'invalid-config' }));
   });
 
-  test('that everybody can read is taken with a notice; a group may share one', () => {
+  test('that is world-readable is accepted with a notice, and a group may share one', () => {
     writeFileSync(file, 'secret');
     chmodSync(file, 0o640);
     expect(read()).toBe('secret');
@@ -97,14 +97,14 @@ display_name = "${name}"
     expect(() => loadConfig(file)).toThrow(/this file is UTF-16\. Save it as UTF-8/);
   });
 
-  test('goes on working where only a comment does', () => {
+  test('in another encoding still works if only a comment depends on it', () => {
     writeFileSync(file, text('Juerg'), 'latin1');
     const { credentials, notices: said } = loadConfig(file);
     expect(credentials[0]?.displayName).toBe('Juerg');
     expect(said).toEqual([expect.stringMatching(/a comment in this file is not UTF-8 \(line 1\)/)]);
   });
 
-  test('tells of secrets that everybody can read', () => {
+  test('warns of world-readable secrets', () => {
     const auth = text('x').replace('secret_access_key = "s"', 'secret_access_key_file = "key"');
     writeFileSync(file, auth);
     writeFileSync(join(directory, 'key'), 'hidden');

@@ -37,7 +37,7 @@ test('what a node of an earlier release cannot check is unknown, and no failure'
   expect(old).toEqual(['node:unknown', 'node:ok', 'configuration:unknown', 'clock:unknown']);
 });
 
-test('a node that is down fails and passes nothing, and a lone clock is not called right', async () => {
+test('a node that is down fails and passes no check, and a single clock is not reported as correct', async () => {
   const [up, down] = await resultsOf({}, 'down');
   expect(down).toEqual(['node:unknown', 'node:failed']);
   expect(up).toContain('clock:unknown');

@@ -44,7 +44,7 @@ describe('the text of a token', () => {
     expect(digestOf(TOKEN, tokenKeyOf(Buffer.alloc(32, 7)))).toBe(DIGEST);
   });
 
-  test('may come with the rest of its line', () => {
+  test('may be pasted with the rest of its command line', () => {
     expect(decodeToken(`echo ${TEXT} | predastore join -\r\n`)).toEqual(TOKEN);
   });
 

@@ -121,7 +121,7 @@ describe('with RS(2,1) on three nodes', () => {
     expect(health.summary).toMatch(summary);
   });
 
-  test('objects of an earlier RS setting decide', () => {
+  test('objects with an earlier RS setting determine the tolerance', () => {
     const health = verdict([up(1), up(2, { lowest_parity: 0 }), up(3)]);
     expect(brief(health)).toEqual(['healthy', 0, true]);
     expect(health.summary).toMatch(/tolerates no node failure/);
@@ -185,7 +185,7 @@ describe('during a rolling upgrade', () => {
     { sweep_failed: 1 },
     { running: true, sweep_lost: 1 },
     { running: true, failures: 1 },
-  ])('their own caught_up is not believed with %j', (repair) => {
+  ])('their own caught_up is not trusted with %j', (repair) => {
     expect(verdict([up(1), earlier(2), earlier(3, repair)]).caught_up).toBe(false);
   });
 });

@@ -6,7 +6,7 @@ import { natsEnvironment } from '../../../../src/cluster/nats-server/nats-enviro
 const GIB = 1024 ** 3;
 const large = { cores: 8, memoryBytes: 32 * GIB };
 
-test('a machine with few cores gives Go four processors; a large one decides for itself', () => {
+test('a machine with few cores gives Go four processors, and a large one keeps the default', () => {
   expect(natsEnvironment({ HOME: '/h' }, { ...large, cores: 2 })).toMatchObject({
     HOME: '/h',
     GOMAXPROCS: '4',
@@ -19,7 +19,7 @@ test('a server may use half of the memory that the node has', () => {
   expect(Number(GOMEMLIMIT)).toBe(2 * GIB);
 });
 
-test('the operator’s own word stands', () => {
+test('settings of the operator take precedence', () => {
   const own = { GOMAXPROCS: '1', GOMEMLIMIT: '900MiB' };
   expect(natsEnvironment(own, { cores: 2, memoryBytes: GIB })).toEqual(own);
 });

@@ -6,13 +6,13 @@ const begun = (stream: string): string => line(`  Starting restore for stream '$
 const done = (stream: string): string =>
   line(`  Restored 5,000,008 messages for stream '$G > ${stream}' in 15.039s`);
 
-test('names the streams that are still being read, whatever others say after them', () => {
+test('names the streams that are still being read, whatever log lines follow', () => {
   const log = begun('KV_s3') + begun('S3_REPAIR') + done('S3_REPAIR') + line('  Recovering 1 consumers');
   expect(currentActivityIn(log)).toBe('reading $G > KV_s3');
   expect(currentActivityIn(begun('KV_s3') + done('KV_s3') + begun('KV_s3'))).toBe('reading $G > KV_s3');
 });
 
-test('says what was said last where no stream is read', () => {
+test('reports the last log line if no stream is being read', () => {
   expect(currentActivityIn(begun('KV_s3') + done('KV_s3') + line('Server is ready'))).toBe('Server is ready');
   expect(currentActivityIn('')).toBe('');
 });

@@ -19,7 +19,7 @@ function recordedIn(tree: string, variables = ''): string {
   return readFileSync(join(tree, 'dist/src/commit.txt'), 'utf8').trim();
 }
 
-test('from git, from an archive or from a variable, and never from an enclosing repository', () => {
+test('the commit is read from git, an archive or a variable, and never from an enclosing repository', () => {
   const copy = join(root, 'copy');
   for (const tree of [root, copy])
     for (const file of [SCRIPT, '.gitattributes']) cpSync(file, join(tree, file));

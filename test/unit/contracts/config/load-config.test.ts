@@ -43,7 +43,7 @@ function parse(text: string, overrides = {}): Config {
 }
 
 describe('a complete configuration', () => {
-  test('fills every default and is frozen to the bottom', () => {
+  test('fills every default and is deeply frozen', () => {
     const config = parse(HEAD + RS + NODES);
     expect(config.erasure).toEqual({ dataShards: 2, parityShards: 1, writeFloor: 2, degradedWrites: true });
     expect(config.nats).toMatchObject({ urls: [], syncIntervalAlways: true, queueGroup: 'predastore' });
@@ -171,7 +171,7 @@ describe('a complete configuration', () => {
     expect(() => parse(`${HEAD}${RS}${NODES}[metadata_copies]\nkeep = 0\n`)).toThrow('keep');
   });
 
-  test('keeps an empty policy apart from none', () => {
+  test('distinguishes an empty policy from none', () => {
     const auth = '[[auth]]\naccess_key_id = "AKIAX"\nsecret_access_key = "s"\naccount_id = "000000000000"\n';
     expect(parse(HEAD + RS + NODES + auth).credentials[0]?.policy).toBeUndefined();
     expect(parse(`${HEAD}${RS}${NODES}${auth}policy = []\n`).credentials[0]?.policy).toEqual([]);
@@ -224,7 +224,7 @@ access_keys_bucket = "spinifex-iam-access-keys"
 interval_seconds = 5
 `;
 
-  test('means the same as the other one', () => {
+  test('means the same as the other spelling', () => {
     const node = nodeOf(parse(HEAD + RS + host(1) + host(2) + host(3)), 2);
     expect(node).toMatchObject({
       id: 2,
@@ -301,7 +301,7 @@ interval_seconds = 5
     expect(() => parsed('[iam]\nmaster_key_path = "m"\nnats_token = "t"\n')).toThrow(/nats_url/);
   });
 
-  test('says where bodies go past NATS: nowhere, unless it is told', () => {
+  test('sets the addresses where bodies bypass NATS, and has none by default', () => {
     const parsed = (text: string) => parse(HEAD + RS + host(1) + host(2) + host(3) + text).quicTickets;
     expect(parsed('')).toBeUndefined();
     expect(parsed('[quic_tickets]\n')).toEqual({ port: 9992 });
@@ -319,7 +319,7 @@ interval_seconds = 5
     expect(() => parsed('[segments]\nseal_workers = 17\n')).toThrow(/seal_workers/);
   });
 
-  test('sets how compaction looks and how fast it moves', () => {
+  test('sets the interval and the rate of compaction', () => {
     const parsed = (text: string) => parse(HEAD + RS + host(1) + host(2) + host(3) + text).compaction;
     expect(parsed(unused)).toEqual({ intervalMs: 5000, bytesPerS: 64 * 1024 * 1024 });
     expect(parsed('')).toEqual({ intervalMs: 300_000, bytesPerS: 64 * 1024 * 1024 });
@@ -328,7 +328,7 @@ interval_seconds = 5
     expect(() => parsed('[compaction]\nrate_mib_per_second = 0\n')).toThrow(/rate_mib_per_second/);
   });
 
-  test('another site has its rate, hours without it, and its users', () => {
+  test('reads the rate limit, unlimited hours and users of another site', () => {
     const site = (more: string): string => `[[site]]
 name = "centre"
 endpoint = "https://10.9.0.1:8443"
@@ -349,12 +349,12 @@ ${more}
       expect(() => parse(HEAD + RS + NODES + site(wrong))).toThrow(/accounts|buckets/);
   });
 
-  test('is not mixed with the other one', () => {
+  test('cannot be mixed with the other spelling', () => {
     expect(() => parse(HEAD + RS + NODES + host(7))).toThrow(/one of the two ways/);
   });
 });
 
-describe('what is refused, and how the message helps', () => {
+describe('invalid settings are refused with a helpful message', () => {
   const cases: [string, string, RegExp][] = [
     [
       'a proxy that is no address',

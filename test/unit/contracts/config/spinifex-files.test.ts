@@ -25,13 +25,13 @@ describe("Spinifex's own key", () => {
     expect(config.notices.filter((notice) => notice.includes(SYSTEM_KEY.accessKeyId))).toHaveLength(1);
   });
 
-  test('is the only one: the policy of every other key holds', () => {
+  test('is the only exception: the policy of every other key applies', () => {
     const northstar = keyOf(parse(spinifexFile({ machines })), NORTHSTAR_KEY);
     expect(northstar.policy).toEqual([{ bucket: 'northstar', actions: ['s3:ListBucket', 's3:GetObject'] }]);
     expect(northstar.everyAccount).toBeUndefined();
   });
 
-  test('is held to its policy by a flag, or by a file that says what it may', () => {
+  test('is restricted to its policy by a flag, or by a file that lists its permissions', () => {
     const text = spinifexFile({ machines });
     for (const config of [
       parse(text, { bindSystemKey: true }),

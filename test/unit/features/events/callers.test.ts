@@ -15,7 +15,7 @@ const CALLER = {
   requestId: '4442587FB7D0A2F9',
 };
 
-test('a stored caller keeps opening, and a later version counts as none', () => {
+test('a stored caller still decodes, and one of a later version counts as none', () => {
   const golden = readFileSync('test/golden/events/caller-v1.txt', 'utf8');
   expect(decodeCaller(golden)).toEqual(CALLER);
   expect(encodeCaller(CALLER)).toBe(golden);

@@ -100,7 +100,7 @@ test('nothing is selected before the upgrade is finalized', async () => {
   expect(await receivers()).toEqual([]);
 });
 
-test('a stored selection keeps opening, and an ARN of an earlier release selects nothing', () => {
+test('a stored selection still decodes, and an ARN of an earlier release selects nothing', () => {
   const { settings } = decodeBucket(readFileSync('test/golden/events/bucket-v1.json'));
   expect(deliveriesOf(settings, 'ObjectCreated:Put', 'k')).toMatchObject([{ id: 'new', webhook: 'thumbs' }]);
   expect(deliveriesOf(settings, 'ObjectRemoved:Delete', 'k')).toEqual([]);

@@ -9,7 +9,7 @@ function service() {
   return { kms: start(), again: start(), ...rest };
 }
 
-test('a deleted key can be restored until its day, and leaves no secret behind afterwards', async () => {
+test('a deleted key can be restored until its deletion date, and leaves no secret behind afterwards', async () => {
   const { kms, clock, rows, forgotten } = service();
   kms.start();
   const { keys } = await kms.answer({ action: 'create', account, alias: 'a' });
@@ -111,7 +111,7 @@ test('a cancelled deletion is counted in the record', async () => {
   expect(rows.get(key)).toMatchObject({ state: 'disabled', cancellations: 1 });
 });
 
-test('two nodes that need the key of an account at the same time have the same one', async () => {
+test('two nodes that concurrently need the default key of an account get the same one', async () => {
   const { kms, again, rows } = service();
   const [one, other] = await Promise.all([kms.choose(account, undefined), again.choose(account, undefined)]);
   expect(other.arn).toBe(one.arn);
@@ -119,7 +119,7 @@ test('two nodes that need the key of an account at the same time have the same o
   expect(rows.size).toBe(1);
 });
 
-test('a key that is gone leaves its name to the next one, also the key that the account has without asking', async () => {
+test('the name of a deleted key can be reused, also that of the default key of the account', async () => {
   const { kms, again, clock } = service();
   kms.start();
   const { arn } = await kms.choose(account, undefined);
@@ -138,7 +138,7 @@ test('a key that is gone leaves its name to the next one, also the key that the 
   await kms.stop();
 });
 
-test('what was encrypted before a rotation keeps its secret', async () => {
+test('data that was encrypted before a rotation keeps its secret', async () => {
   const { kms } = service();
   const before = await kms.choose(account, undefined);
   await kms.answer({ action: 'rotate', key: 'alias/aws/s3', account });
@@ -150,7 +150,7 @@ test('what was encrypted before a rotation keeps its secret', async () => {
   expect(secretOf(1)).not.toEqual(secretOf(2));
 });
 
-test('keys of an account answer to id, ARN and alias, and not to the alias of another account', async () => {
+test('keys of an account are found by id, ARN and alias, but not by the alias of another account', async () => {
   const { kms } = service();
   const [{ key_id: id, arn }] = (await kms.answer({ action: 'create', account, alias: 'x/y' })).keys;
   for (const name of [id, arn, 'alias/x/y', 'x/y', `arn:aws:kms:here:${account}:alias/x/y`])

@@ -283,7 +283,7 @@ describe('with a replicating node', () => {
     expect([bench.received, isCaughtUp(await bench.status())]).toEqual([['good/key'], true]);
   });
 
-  test('what a rule leaves out is counted by cause, and goes when the cause is removed', async () => {
+  test('versions that a rule excludes are counted by cause, until the cause is removed', async () => {
     bench.addBucket('tenant');
     bench.addBucket('off', { Status: 'Disabled' });
     bench.addBucket('filtered', { Filter: { Prefix: 'in/' } });

@@ -39,7 +39,7 @@ test('the signature matches the test vector of the Standard Webhooks libraries',
   });
 });
 
-test('stored records and statuses keep opening, and records belong in backups', async () => {
+test('stored records and statuses still decode, and records belong in backups', async () => {
   expect(cipher.decrypt(secretName(stored, 'secret'), stored.secrets[0])).toBe(SECRET);
   expect(isOperatorNote(WEBHOOKS.subject('hook'))).toBe(true);
   const status = await new StatusStore({ read: async () => ({ payload: Buffer.from(GOLDEN_STATUS) }) }).read(

@@ -19,7 +19,7 @@ const did = (slot, requests) => ({
 });
 const requestsIn = (hour, nowMs) => hour.samples(nowMs).map(({ slot, requests }) => [slot, requests]);
 
-test('samples of all nodes are summed, and one that is told again counts once', () => {
+test('samples of all nodes are summed, and a repeated sample counts once', () => {
   const hour = new TrafficHistory(NOW_MS);
   const laterMs = NOW_MS + 3 * SAMPLE_MS;
   hour.add(ONE, [did(1000, 1)], laterMs);
@@ -32,7 +32,7 @@ test('samples of all nodes are summed, and one that is told again counts once', 
   ]);
 });
 
-test('what was before a node started comes from another one, and nothing is counted twice', () => {
+test('traffic from before the start of a node comes from another node, and nothing is counted twice', () => {
   const hour = new TrafficHistory(NOW_MS);
   hour.add(TWO, [did(998, 5), did(999, 5), did(1000, 5)], NOW_MS + SAMPLE_MS);
   hour.inherit([did(998, 7), did(999, 8), did(1000, 9)], NOW_MS + SAMPLE_MS);
@@ -43,14 +43,14 @@ test('what was before a node started comes from another one, and nothing is coun
   ]);
 });
 
-test('an hour is remembered, and no more', () => {
+test('only the last hour is kept', () => {
   const hour = new TrafficHistory(NOW_MS);
   for (let slot = 1000; slot < 1500; slot += 1) hour.add(ONE, [did(slot, slot)], (slot + 1) * SAMPLE_MS);
   const samples = requestsIn(hour, 1500 * SAMPLE_MS);
   expect([samples.length, samples[0], samples.at(-1)]).toEqual([240, [1260, 1260], [1499, 1499]]);
 });
 
-test('a clock that was ahead by a year and is set right does not silence its node', () => {
+test('a clock that was a year ahead and is corrected does not hide the samples of its node', () => {
   const year = (365 * 86_400_000) / SAMPLE_MS;
   const hour = new TrafficHistory(NOW_MS + year * SAMPLE_MS);
   hour.add(ONE, [did(1000 + year, 1)], NOW_MS + (year + 1) * SAMPLE_MS);
@@ -62,7 +62,7 @@ test('a clock that was ahead by a year and is set right does not silence its nod
   ]);
 });
 
-test('what is no number counts as nothing', () => {
+test('a value that is not a number counts as zero', () => {
   const hour = new TrafficHistory(NOW_MS);
   hour.add(ONE, [{ slot: 1000, requests: '5', errors: -1, sentBytes: 1 } as never], NOW_MS + SAMPLE_MS);
   expect(hour.samples(NOW_MS + SAMPLE_MS)).toEqual([{ ...did(1000, 0), sentBytes: 1 }]);

@@ -14,7 +14,7 @@ predastore_s3_request_seconds_sum{operation="GetObject"} ${seconds}
 predastore_s3_request_seconds_count{operation="GetObject"} ${ok}
 `;
 
-test('rates are what came between two looks', () => {
+test('rates are the difference between two samples', () => {
   const rates = ratesBetween(trafficIn(samples(10, 2, 1)), trafficIn(samples(28, 4, 1.5)), 2_000);
   expect(rates).toEqual({
     requestsPerSecond: 10,
@@ -25,12 +25,12 @@ test('rates are what came between two looks', () => {
   });
 });
 
-test('a node that started again in between counts from its start', () => {
+test('a node that restarted between samples counts from its start', () => {
   const rates = ratesBetween(trafficIn(samples(1_000, 0, 50)), trafficIn(samples(4, 0, 0.1)), 1_000);
   expect(rates).toMatchObject({ requestsPerSecond: 4, sentPerSecond: 4_000, meanMs: 25 });
 });
 
-test('without a request there is no time of one', () => {
+test('there is no latency without requests', () => {
   const quiet = trafficIn(samples(5, 0, 1));
   expect(ratesBetween(quiet, quiet, 1_000)).toMatchObject({ requestsPerSecond: 0, meanMs: undefined });
 });

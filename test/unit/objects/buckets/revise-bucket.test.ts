@@ -23,8 +23,8 @@ const tagged =
   (value: string): Revision =>
   (current) => ({ ...current, settings: { ...current.settings, tags: [{ Key: 'k', Value: value }] } });
 
-describe('a change of what is configured', () => {
-  test('is what the next reader sees', async () => {
+describe('a change of the bucket settings', () => {
+  test('is visible to the next reader', async () => {
     await buckets.revise(bucket, tagged('v'));
     expect((await buckets.resolve('photos'))?.settings).toEqual({ tags: [{ Key: 'k', Value: 'v' }] });
   });
@@ -40,7 +40,7 @@ describe('a change of what is configured', () => {
     expect(Object.keys((await buckets.head('photos'))?.settings ?? {}).sort()).toEqual(names.sort());
   });
 
-  test('that takes the last setting away leaves the record as it was created', async () => {
+  test('that removes the last setting leaves the record as it was created', async () => {
     await buckets.revise(bucket, tagged('v'));
     await buckets.revise(bucket, ({ settings, ...rest }) => {
       const { tags: _tags, ...others } = settings ?? {};
@@ -62,7 +62,7 @@ describe('a change of what is configured', () => {
     expect((await buckets.head('photos'))?.settings).toEqual({ tags: [{ Key: 'k', Value: 'v' }] });
   });
 
-  test('takes the mark of a deletion back, as a PUT does', async () => {
+  test('clears the deletion mark, as a PUT does', async () => {
     await metadata.buckets.put({ ...bucket, state: 'deleting' }, 'any');
     await buckets.revise(bucket, tagged('v'));
     expect((await buckets.head('photos'))?.state).toBe('active');

@@ -93,7 +93,7 @@ function duty(more: Partial<BackupLimits> = {}, files: Files = systemFiles): Pro
 
 const going = new AbortController().signal;
 
-test('a copy is the view at one moment, whatever is applied while it is made; what was replaced is told', async () => {
+test('a copy is a consistent snapshot of the view despite concurrent changes, and replaced records are reported', async () => {
   await apply(...objects(0, 600));
   await apply([objectSubject(BUCKET.id, 'key/7'), Buffer.alloc(0)]);
   const snapshot = view.snapshot();
@@ -125,7 +125,7 @@ test('a copy is the view at one moment, whatever is applied while it is made; wh
   expect(subjects).toEqual([bucketSubject(BUCKET.name), ...expected.sort()]);
 });
 
-test('a copy that was cut off, or of which one bit flipped, is refused wherever that is', async () => {
+test('a truncated copy, or one with a flipped bit anywhere, is refused', async () => {
   await apply(...objects(0, 40));
   await (await duty()).pass(going);
   const [path] = (await readdir(copies)).map((name) => join(copies, name)) as [string];
@@ -144,7 +144,7 @@ test('a copy that was cut off, or of which one bit flipped, is refused wherever 
   await expect(itemsIn(path)).resolves.toMatchObject({ summary: { records: 41 } });
 });
 
-test('so many copies stay; the last large one also when the metadata was emptied; what was not finished goes', async () => {
+test('a limited number of copies is kept, also the last large one after the metadata was emptied; unfinished ones are deleted', async () => {
   await apply(...objects(0, 30));
   const shelf = new BackupDirectory(copies, systemFiles);
   await systemFiles.mkdir(copies);
@@ -167,7 +167,7 @@ test('so many copies stay; the last large one also when the metadata was emptied
   expect(await readdir(copies)).toHaveLength(3);
 });
 
-test('a disk that is nearly full, or breaks, costs a copy and says so; the older ones stay', async () => {
+test('a nearly full or failing disk skips a copy and reports it, and keeps the older copies', async () => {
   await apply(...objects(0, 20));
   await (await duty()).pass(going);
   let left = 0.09;

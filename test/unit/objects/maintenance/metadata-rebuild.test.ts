@@ -40,7 +40,7 @@ test.each([false, true])('a rebuild is finalized only if the disks show that: %s
   expect(view.decoded.isFinalized).toBe(wasFinalized);
 });
 
-test('the last write of a key counts; its bucket comes back under its name', async () => {
+test('the last write of a key wins, and its bucket is restored under its name', async () => {
   put('k', objectOf(blobAt(2_000), { etag: 'second', tags: { a: 'b' } }));
   put('k', objectOf(blobAt(1_000), { etag: 'first' }));
   expect(await rebuild()).toMatchObject({ buckets: 1, objects: 1, replaced: 1, unreadable: 0 });
@@ -48,7 +48,7 @@ test('the last write of a key counts; its bucket comes back under its name', asy
   expect(view.decoded.buckets.get('kept')?.record).toEqual(BUCKET);
 });
 
-test('a write whose shards are gone from every node was deleted; where a node was not asked it may live', async () => {
+test('a write without shards on any node was deleted, unless a node was not asked', async () => {
   put('gone', objectOf(blobAt(1_000)), [2]);
   put('degraded', objectOf(blobAt(1_001)), [0, 2]);
   put('small', objectOf(blobAt(1_002, 0, 4_096)), [2]);
@@ -57,7 +57,7 @@ test('a write whose shards are gone from every node was deleted; where a node wa
   expect(etagOf('small')).toBeDefined();
 });
 
-test('with one node asked only, what it has a shard of is restored', async () => {
+test('if only one node is asked, every write with a shard on that node is restored', async () => {
   put('elsewhere too', objectOf(blobAt(1_000)), [0]);
   expect(await rebuild(false, NODES.slice(0, 1))).toMatchObject({ objects: 1, unreadable: 0 });
 });
@@ -71,7 +71,7 @@ test('the record says where the shards were found, not where they were written',
   expect(recordOf(objectSubject('b1', 'moved')).blobs[0]).toMatchObject({ nodes: [3, 2, 3], missing: [2] });
 });
 
-test('versions keep their ids and their order; one of those named null is left', async () => {
+test('versions keep their ids and their order, and only one null version remains', async () => {
   const versioned = { ...BUCKET, versioning: 'Enabled' } as const;
   const ids = [3, 4, 5].map((time) => composeVersionId(time * 1_000, Buffer.alloc(16, time), undefined));
   put('k', objectOf(blobAt(5_000), { etag: 'head', versionId: ids[2]! }), undefined, versioned);
@@ -132,7 +132,7 @@ test('parts come back as an open upload', async () => {
   ).toHaveLength(2);
 });
 
-test('or as the object, where that is asked for, no part is missing, and the key has no object', async () => {
+test('parts become the object on request, if no part is missing and the key has no object', async () => {
   putPart(1, 1_000);
   putPart(2, 2_000);
   expect(await rebuild(true)).toMatchObject({ uploads: 0, guessed: { names: ['kept/big'] } });
@@ -180,7 +180,7 @@ test('of two uploads to an unversioned key neither is chosen', async () => {
   expect(await rebuild(true)).toMatchObject({ objects: 0, uploads: 2, leftOpen: { count: 2 } });
 });
 
-test('parts with a hole between them stay an upload', async () => {
+test('parts with a gap between them stay an upload', async () => {
   putPart(1, 1_000);
   putPart(3, 2_000);
   expect(await rebuild(true)).toMatchObject({ objects: 0, uploads: 1, parts: 2 });
@@ -193,7 +193,7 @@ test('seals of an earlier version: objects of an unnamed bucket are counted, par
   expect(await rebuild()).toMatchObject({ nameless: 1, objects: 0, uploads: 1, partial: 1 });
 });
 
-test('a bucket that was deleted and made again is the later one', async () => {
+test('a bucket that was deleted and re-created is restored as the later one', async () => {
   const later = { ...BUCKET, id: 'b2', created: '2026-02-01T00:00:00.000Z' };
   put('k', objectOf(blobAt(1_000)));
   put('k', objectOf(blobAt(2_000)), undefined, later);
@@ -201,7 +201,7 @@ test('a bucket that was deleted and made again is the later one', async () => {
   expect(etagOf('k', 'b2')).toBeDefined();
 });
 
-test('on top of a copy: what is newer is added, what has no shards left is left out and told', async () => {
+test('on top of a copy, newer writes are added, and objects without shards are omitted and reported', async () => {
   const before = (salt: number): ObjectRecord => objectOf(blobAt(COPIED_MS - 1_000, salt));
   const after = (salt: number): ObjectRecord => objectOf(blobAt(COPIED_MS + 1_000, salt));
   const shared = before(9);
@@ -263,7 +263,7 @@ test('a KMS key that was pending deletion in the copy comes back disabled, and i
   expect(report.copied.keptKeys.names).toEqual(['pending']);
 });
 
-test('where a node of the copy was not asked, no name of it is left out', async () => {
+test('no object of the copy is omitted if one of its nodes was not asked', async () => {
   const copy = await copyOf([copied('k', objectOf(blobAt(1_000)), [])]);
   const report = await rebuildMetadata({
     seals,
@@ -300,7 +300,7 @@ test('versions on top of a copy: a version removed since is gone, the next one i
   expect(etagOf('removed')).toBe(version(1_000).etag);
 });
 
-test('a version named null that was written since takes the place of the one in the copy, archived or not', async () => {
+test('a newer null version replaces the one in the copy, archived or not', async () => {
   const id = (time: number): string => composeVersionId(time, Buffer.alloc(16, time % 251), undefined);
   const named = (time: number): ObjectRecord => objectOf(blobAt(time, 1), { versionId: id(time) });
   const nulled = (time: number): ObjectRecord => ({ ...named(time), nullVersion: true });

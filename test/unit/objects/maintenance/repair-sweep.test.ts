@@ -42,16 +42,16 @@ function sweepOver(pages, { isLost = () => false, repair = async () => undefined
   return { sweep, share };
 }
 
-test('a small store is swept at once, and a large one so that requests do not feel it', async () => {
+test('a small store is swept at once, and a large one slowly enough not to affect requests', async () => {
   expect(await sweepOver(200).share()).toBe(0.5);
   expect(await sweepOver(20_000).share()).toBeLessThan(0.03);
 });
 
-test('it hurries while it finds losses', async () => {
+test('the sweep runs at full speed while it finds losses', async () => {
   expect(await sweepOver(20_000, { isLost: (page) => page % 100 === 0 }).share()).toBeGreaterThanOrEqual(0.5);
 });
 
-test('it hurries through a requested pass, and that one only', async () => {
+test('only a requested pass runs at full speed', async () => {
   const { sweep, share } = sweepOver(20_000);
   sweep.hurry();
   expect(await share()).toBe(0.5);
@@ -93,7 +93,7 @@ test('a move that reached only one of two records of a blob is finished', async 
   expect(adopted).toEqual([{ index: 0, from: 1, to: 4 }]);
 });
 
-test('a request that arrives while a pass starts makes the next pass hurry', async () => {
+test('a request that arrives while a pass starts makes the next pass run at full speed', async () => {
   const { sweep, share } = sweepOver(20_000);
   const first = share();
   sweep.hurry();

@@ -7,7 +7,7 @@ import { rowStateOf } from '../../../../src/objects/maintenance/shard-state.ts';
 
 const key = { writeId: composeWriteId(1_700_000_000_000, nodeId(1), Buffer.alloc(8)), index: 0 };
 
-test('a shard is stored, absent or damaged; trouble of the store itself is passed on', async () => {
+test('a shard is stored, absent or damaged, and errors of the store itself are propagated', async () => {
   const stat = { key, objectHash: Buffer.alloc(32), lengthBytes: 1 };
   expect(await rowStateOf({ stat: () => Promise.resolve(stat) }, key)).toBe('stored');
   expect(await rowStateOf({ stat: () => Promise.resolve(undefined) }, key)).toBe('absent');

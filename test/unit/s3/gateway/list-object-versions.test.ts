@@ -37,7 +37,7 @@ test('every version and every delete marker says whether it is the current one',
   }
 });
 
-test('versions and delete markers are in the order of their ids: a body that came in slowly has an older date than its turn', async () => {
+test('versions and delete markers are ordered by id, although a slow upload has an older date', async () => {
   const result = { ...page, Versions: [entry(30, 5), entry(10, 10)], DeleteMarkers: [entry(20, 20)] };
   expect(await kindsOf(result)).toEqual(['Version', 'DeleteMarker', 'Version']);
   const latest = { ...result, DeleteMarkers: [entry(40, 4, true), entry(20, 20)] };

@@ -42,15 +42,15 @@ async function sendTo(bytesPerTimeout, { queuedBytes = 0 } = {}) {
   return { outcome, isAllSent: sentBytes === LENGTH_BYTES };
 }
 
-test('a client that takes 9 KiB a second gets everything', async () => {
+test('a client that reads 9 KiB a second gets everything', async () => {
   expect(await sendTo(270 * 1024)).toEqual({ outcome: 'whole', isAllSent: true });
 });
 
-test('one that takes less than 256 KiB in the timeout is given up', async () => {
+test('a client that reads less than 256 KiB within the timeout is disconnected', async () => {
   expect(await sendTo(240 * 1024)).toEqual({ outcome: 'cancelled', isAllSent: false });
 });
 
-test('it also gets everything through a send queue of 4 MiB, which reports room when a third has left', async () => {
+test('a slow client also gets everything through a 4 MiB send queue that reports space when a third has drained', async () => {
   const queue = { queuedBytes: (4 * 1024 * 1024) / 3 };
   expect(await sendTo(270 * 1024, queue)).toEqual({ outcome: 'whole', isAllSent: true });
   expect(await sendTo(100 * 1024, queue)).toEqual({ outcome: 'cancelled', isAllSent: false });

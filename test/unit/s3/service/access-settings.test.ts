@@ -54,7 +54,7 @@ beforeEach(async () => {
 });
 
 describe('a bucket policy', () => {
-  test('is given back as it was put, until it is deleted', async () => {
+  test('is returned as it was put, until it is deleted', async () => {
     expect(await bench.refusalCode('GetBucketPolicy', { Bucket })).toBe('NoSuchBucketPolicy');
     expect(await bench.refusalCode('GetBucketPolicyStatus', { Bucket })).toBe('NoSuchBucketPolicy');
     const text = ` ${policy()}\n`;
@@ -68,7 +68,7 @@ describe('a bucket policy', () => {
     expect(await bench.refusalCode('GetBucketPolicy', { Bucket })).toBe('NoSuchBucketPolicy');
   });
 
-  test('lets others do what it says, at once and no more', async () => {
+  test('grants others exactly its permissions, at once', async () => {
     expect(await bench.refusalCode('GetObject', CAT, OTHER)).toBe('AccessDenied');
     await bench.ask('PutBucketPolicy', { Bucket, Policy: policy({ Principal: { AWS: OTHER_ACCOUNT } }) });
     await expect(bench.ask('GetObject', CAT, OTHER)).resolves.toBeDefined();
@@ -77,7 +77,7 @@ describe('a bucket policy', () => {
     expect(await bench.refusalCode('GetBucketPolicy', { Bucket }, OTHER)).toBe('AccessDenied');
   });
 
-  test('lets no caller find out by asking which keys exist', async () => {
+  test('lets no caller probe which keys exist', async () => {
     await bench.ask('PutBucketPolicy', { Bucket, Policy: policy() });
     expect(await bench.refusalCode('GetObject', { Bucket, Key: 'dog' }, ANONYMOUS)).toBe('AccessDenied');
     const listing = policy({
@@ -109,7 +109,7 @@ describe('a bucket policy', () => {
     }
   });
 
-  test('is heard before anything is said of an encryption that there is not', async () => {
+  test('is evaluated before an error about a missing encryption is returned', async () => {
     const strange = [
       { ServerSideEncryption: 'AES192' },
       { ServerSideEncryption: 'aws:kms' },
@@ -120,7 +120,7 @@ describe('a bucket policy', () => {
     expect(await bench.refusalCode('GetObject', { ...CAT, SSECustomerKey: 'x' }, OTHER)).toBe('AccessDenied');
   });
 
-  test('asks for the permissions of tags, lists and versions too', async () => {
+  test('also checks the permissions for tags, ACLs and versions', async () => {
     const put = { ...CAT, Key: 'new' };
     await bench.ask('PutBucketOwnershipControls', owned('ObjectWriter'));
     await bench.ask('PutBucketPolicy', { Bucket, Policy: policy({ Action: 's3:PutObject' }) });
@@ -128,7 +128,7 @@ describe('a bucket policy', () => {
     expect(await bench.refusalCode('PutObject', { ...put, ACL: 'public-read' }, OTHER)).toBe('AccessDenied');
   });
 
-  test('can ask for tags of the object', async () => {
+  test('can have conditions on the tags of the object', async () => {
     await bench.ask('PutBucketPolicy', {
       Bucket,
       Policy: policy({ Condition: { StringEquals: { 's3:ExistingObjectTag/shared': 'yes' } } }),
@@ -145,7 +145,7 @@ describe('a bucket policy', () => {
     await expect(bench.ask('GetObject', CAT, ANONYMOUS)).resolves.toBeDefined();
   });
 
-  test('judges each key of DeleteObjects', async () => {
+  test('is evaluated for each key of DeleteObjects', async () => {
     const Policy = policy({ Action: 's3:DeleteObject', Resource: 'arn:aws:s3:::photos/tmp/*' });
     await bench.ask('PutBucketPolicy', { Bucket, Policy });
     const Delete = { Objects: [{ Key: 'tmp/a' }, { Key: 'cat' }] };
@@ -156,7 +156,7 @@ describe('a bucket policy', () => {
     });
   });
 
-  test('that is no policy is refused in the words of AWS', async () => {
+  test('that is malformed is refused with the AWS error message', async () => {
     const error = await bench.refusal('PutBucketPolicy', { Bucket, Policy: '{}' });
     expect(error).toMatchObject({ code: 'MalformedPolicy', message: 'Missing required field Statement' });
   });
@@ -177,7 +177,7 @@ describe('a public-access block', () => {
     BlockPublicPolicy: true,
     RestrictPublicBuckets: true,
   };
-  test('is given back, until it is deleted', async () => {
+  test('is returned, until it is deleted', async () => {
     expect(await bench.refusalCode('GetPublicAccessBlock', { Bucket })).toBe(
       'NoSuchPublicAccessBlockConfiguration',
     );
@@ -195,7 +195,7 @@ describe('a public-access block', () => {
     );
   });
 
-  test('refuses public policies and lists, and keeps earlier ones from counting', async () => {
+  test('refuses public policies and ACLs, and disables existing ones', async () => {
     await bench.ask('PutBucketOwnershipControls', owned('ObjectWriter'));
     await bench.ask('PutObject', { ...CAT, ACL: 'public-read' }, { body: 'meow' });
     await bench.ask('PutBucketPolicy', {
@@ -217,7 +217,7 @@ describe('a public-access block', () => {
     await expect(bench.ask('GetObject', CAT)).resolves.toBeDefined();
   });
 
-  test('stands on new buckets from the start where the operator says so', async () => {
+  test('applies to new buckets if the operator configures this', async () => {
     const strict = await benchWithBucket({ blockPublicAccess: true });
     expect(
       (await strict.ask('GetPublicAccessBlock', { Bucket })).result.PublicAccessBlockConfiguration,
@@ -225,7 +225,7 @@ describe('a public-access block', () => {
   });
 });
 
-test('new buckets refuse keys of clients from the start where the operator says so, and only there', async () => {
+test('new buckets block SSE-C only if the operator configures this', async () => {
   const key = Buffer.alloc(32, 7);
   const md5 = createHash('md5').update(key).digest('base64');
   const keyed = {
@@ -240,7 +240,7 @@ test('new buckets refuse keys of clients from the start where the operator says 
 });
 
 describe('ownership controls', () => {
-  test('of new buckets are what the operator says, unless the client says something', async () => {
+  test('of new buckets follow the default of the operator, unless the client sets them', async () => {
     const lenient = await benchWithBucket({ objectOwnership: 'ObjectWriter' });
     const of = async (name: string): Promise<string | undefined> =>
       (await lenient.ask('GetBucketOwnershipControls', { Bucket: name })).result.OwnershipControls.Rules[0]
@@ -252,7 +252,7 @@ describe('ownership controls', () => {
     expect(await of('closed')).toBe('BucketOwnerEnforced');
   });
 
-  test('are those of AWS today, and can be changed and deleted', async () => {
+  test('default to those of current AWS, and can be changed and deleted', async () => {
     const ownership = async (): Promise<string | undefined> =>
       (await bench.ask('GetBucketOwnershipControls', { Bucket })).result.OwnershipControls.Rules[0]
         ?.ObjectOwnership;
@@ -284,7 +284,7 @@ describe('ownership controls', () => {
     expect((await bench.ask('GetObjectAcl', { Bucket, Key: 'given' })).result.Owner.ID).toBe(ACCOUNT);
   });
 
-  test('let no anonymous caller look into an upload or end it', async () => {
+  test('let no anonymous caller inspect or end an upload', async () => {
     await bench.ask('PutBucketOwnershipControls', owned('ObjectWriter'));
     await bench.ask('PutBucketAcl', { Bucket, ACL: 'public-read-write' });
     const upload = { Bucket, Key: 'big', UploadId: 'unheard-of' };
@@ -294,7 +294,7 @@ describe('ownership controls', () => {
     }
   });
 
-  test('of a new bucket come with its creation', async () => {
+  test('can be set when a bucket is created', async () => {
     expect(await bench.refusalCode('CreateBucket', { Bucket: 'open', ACL: 'public-read' })).toBe(
       'InvalidBucketAclWithObjectOwnership',
     );
@@ -308,7 +308,7 @@ describe('access control lists', () => {
     Grantee: { Type: 'CanonicalUser', ID: ACCOUNT, DisplayName: ACCOUNT },
     Permission: 'FULL_CONTROL',
   };
-  test('are the owner alone where they are disabled, and cannot be changed there', async () => {
+  test('list only the owner if they are disabled, and cannot be changed then', async () => {
     expect((await bench.ask('GetBucketAcl', { Bucket })).result).toEqual({
       Owner: { ID: ACCOUNT, DisplayName: ACCOUNT },
       Grants: [owner],
@@ -352,7 +352,7 @@ describe('access control lists', () => {
       await expect(put(toOwner)).rejects.toMatchObject(refused);
     });
 
-    test('go in as headers, documents and names, and come out alike', async () => {
+    test('can be set as headers, documents and canned ACLs, with the same result', async () => {
       await bench.ask('PutBucketAcl', {
         Bucket,
         GrantRead: `id="${OTHER_ACCOUNT}", uri="${ALL_USERS}"`,
@@ -376,7 +376,7 @@ describe('access control lists', () => {
       await expect(bench.ask('GetObject', CAT, OTHER)).resolves.toBeDefined();
     });
 
-    test('of a name show what everybody may first, then the owner', async () => {
+    test('that are canned list the public grants first, then the owner', async () => {
       await bench.ask('PutBucketAcl', { Bucket, ACL: 'public-read-write' });
       const everybody = { Type: 'Group', URI: ALL_USERS };
       expect((await bench.ask('GetBucketAcl', { Bucket })).result.Grants).toEqual([
@@ -456,7 +456,7 @@ describe('access control lists', () => {
       expect(await bench.refusalCode('PutBucketAcl', { Bucket, ...fields })).toBe(code);
     });
 
-    test('without any grant keep the owner out of the data, never out of the list', async () => {
+    test('without any grant deny the owner the data, but never the ACL', async () => {
       await bench.ask('PutBucketAcl', {
         Bucket,
         AccessControlPolicy: { Owner: { ID: ACCOUNT }, Grants: [] },

@@ -52,7 +52,7 @@ describe.each(ON_BUCKET)('%s', (operation, parameters) => {
     expect(await bench.refusalCode(operation, parameters, { account: '', body: 'x' })).toBe('AccessDenied');
   });
 
-  test('is refused to what is no account', async () => {
+  test('is refused to a malformed account', async () => {
     const code = await bench.refusalCode(operation, parameters, { account: `${ACCOUNT} `, body: 'x' });
     expect(code).toBe('AccessDenied');
   });
@@ -62,12 +62,12 @@ describe.each(ON_BUCKET)('%s', (operation, parameters) => {
     expect(await bench.refusalCode(operation, expecting, { body: 'x' })).toBe('AccessDenied');
   });
 
-  test('knows no bucket that does not exist', async () => {
+  test('fails for a bucket that does not exist', async () => {
     const error = await bench.refusal(operation, { ...parameters, Bucket: 'absent' }, { body: 'x' });
     expect(error).toMatchObject({ code: 'NoSuchBucket', fields: { BucketName: 'absent' } });
   });
 
-  test('refuses a name that no bucket can have', async () => {
+  test('refuses an invalid bucket name', async () => {
     const code = await bench.refusalCode(operation, { ...parameters, Bucket: 'No_Such' }, { body: 'x' });
     expect(code).toBe('InvalidBucketName');
   });
@@ -99,7 +99,7 @@ describe.each(ON_BUCKET)('%s', (operation, parameters) => {
   });
 });
 
-test('nothing is written for a caller who may not', async () => {
+test('nothing is written for an unauthorized caller', async () => {
   await bench.refusal('PutObject', OBJECT, { account: OTHER_ACCOUNT, body: 'bark' });
   await bench.refusal('DeleteObject', OBJECT, { account: OTHER_ACCOUNT });
   const { result } = await bench.ask('HeadObject', OBJECT);
@@ -133,7 +133,7 @@ describe('a refusal', () => {
     );
   });
 
-  test('tells the owning account what would have shown that a key is not there', async () => {
+  test('tells the owning account which permission would have revealed that a key is missing', async () => {
     bench.policies.set(NARROW, [{ bucket: 'photos', actions: ['s3:GetObject'] }]);
     expect(await words('GetObject', { ...OBJECT, Key: 'dog' }, narrow)).toBe(
       `${who} s3:ListBucket on resource: "arn:aws:s3:::photos" because no identity-based policy allows the s3:ListBucket action`,
@@ -174,12 +174,12 @@ describe('a condition by ETag', () => {
     ['PutObject', { ...OBJECT, IfNoneMatch: '"other"' }],
     ['DeleteObject', { ...OBJECT, IfMatch: ETAG }],
     ['DeleteObject', { ...OBJECT, IfMatchSize: 4 }],
-  ] as const)('of %s is for those who may read', async (operation, parameters) => {
+  ] as const)('of %s needs read permission', async (operation, parameters) => {
     expect(await bench.refusalCode(operation, parameters, writer)).toBe('AccessDenied');
     await expect(bench.ask(operation, parameters, reader)).resolves.toHaveProperty('result');
   });
 
-  test('of one key among many is for those who may read', async () => {
+  test('of one key among many needs read permission', async () => {
     const parameters = { Bucket: 'photos', Delete: { Objects: [{ Key: 'cat', ETag: ETAG }] } };
     const refused = await bench.ask('DeleteObjects', parameters, writer);
     expect(refused.result.Errors).toEqual([expect.objectContaining({ Key: 'cat', Code: 'AccessDenied' })]);
@@ -187,7 +187,7 @@ describe('a condition by ETag', () => {
     expect(done.result.Deleted).toEqual([{ Key: 'cat' }]);
   });
 
-  test('that only asks whether there is something needs no more than the write', async () => {
+  test('that only checks for existence needs only write permission', async () => {
     await bench.ask('PutObject', { ...OBJECT, Key: 'dog', IfNoneMatch: '*' }, writer);
     await bench.ask('DeleteObject', { ...OBJECT, IfMatch: '*' }, writer);
     const { result } = await bench.ask('ListObjectsV2', { Bucket: 'photos' });
@@ -195,7 +195,7 @@ describe('a condition by ETag', () => {
   });
 });
 
-test('a policy may insist on conditions of writes, and let uploads in parts begin without', async () => {
+test('a policy may require conditional writes, and still let multipart uploads begin without a condition', async () => {
   const Statement = [
     {
       Effect: 'Deny',

@@ -19,7 +19,7 @@ describe('CreateBucket', () => {
     expect(result).toEqual({ Location: '/logs', BucketArn: 'arn:aws:s3:::logs' });
   });
 
-  test('takes tags along', async () => {
+  test('accepts tags', async () => {
     const Tags = [{ Key: 'team', Value: 'storage' }];
     await bench.ask('CreateBucket', { Bucket: 'logs', CreateBucketConfiguration: { Tags } });
     expect((await bench.ask('GetBucketTagging', { Bucket: 'logs' })).result.TagSet).toEqual(Tags);
@@ -27,7 +27,7 @@ describe('CreateBucket', () => {
     expect(await bench.refusalCode('CreateBucket', { Bucket: 'more', ...twice })).toBe('InvalidTag');
   });
 
-  test('a second time tells the owner from everybody else', async () => {
+  test('a second time gives the owner a different error than other accounts', async () => {
     expect(await bench.refusal('CreateBucket', { Bucket: 'photos' })).toMatchObject({
       code: 'BucketAlreadyOwnedByYou',
       status: 409,
@@ -37,7 +37,7 @@ describe('CreateBucket', () => {
     expect(other).toBe('BucketAlreadyExists');
   });
 
-  test('a second time in the first region is the first time, unless it wants another list', async () => {
+  test('a second time in us-east-1 succeeds, unless it asks for a different ACL', async () => {
     const first = new ServiceBench({ region: 'us-east-1' });
     const made = await first.ask('CreateBucket', { Bucket: 'logs' });
     expect((await first.ask('CreateBucket', { Bucket: 'logs' })).result).toEqual(made.result);
@@ -61,7 +61,7 @@ describe('CreateBucket', () => {
     expect(await bench.refusalCode('CreateBucket', { Bucket: name })).toBe('InvalidBucketName');
   });
 
-  test('knows one region', async () => {
+  test('accepts only one region', async () => {
     const inRegion = (region: string) => ({
       Bucket: 'logs',
       CreateBucketConfiguration: { LocationConstraint: region },
@@ -70,7 +70,7 @@ describe('CreateBucket', () => {
     await expect(bench.ask('CreateBucket', inRegion(REGION))).resolves.toBeDefined();
   });
 
-  test('has an end', async () => {
+  test('enforces a limit on the number of buckets', async () => {
     bench.buckets.bucketsMax = 1;
     expect(await bench.refusalCode('CreateBucket', { Bucket: 'logs' })).toBe('TooManyBuckets');
   });
@@ -165,7 +165,7 @@ describe('ListBuckets', () => {
   });
 });
 
-test('AdminStatus needs no account and says what the node says', async () => {
+test('AdminStatus needs no account and returns the status of the node', async () => {
   const { result } = await bench.ask('AdminStatus', {}, { account: undefined });
   expect(result).toMatchObject({ node_id: '1', is_leader: true, commit_index: '7' });
 });

@@ -38,7 +38,7 @@ describe('CopyObject', () => {
     expect(replaced.result).toMatchObject({ ContentType: 'image/png', Metadata: { shape: 'round' } });
   });
 
-  test('does not take storage class and redirect over; a new class is a change', async () => {
+  test('does not inherit storage class and redirect; a new class is a change', async () => {
     const StorageClass = 'STANDARD_IA';
     const onto = { ...COPY, Key: SOURCE.Key, StorageClass, WebsiteRedirectLocation: '/home' };
     await bench.ask('CopyObject', onto);
@@ -50,7 +50,7 @@ describe('CopyObject', () => {
     expect(copy).not.toHaveProperty('WebsiteRedirectLocation');
   });
 
-  test('refuses a copy onto itself that changes nothing, in the words of AWS', async () => {
+  test('refuses a copy onto itself that changes nothing, with the AWS error message', async () => {
     const onto = { ...COPY, Key: SOURCE.Key };
     const refusal = await bench.refusal('CopyObject', onto);
     expect(refusal.code).toBe('InvalidRequest');
@@ -78,7 +78,7 @@ describe('CopyObject', () => {
     expect(result.CopyObjectResult).toMatchObject({ ChecksumCRC32: 'ihBq/g==', ChecksumType: 'FULL_OBJECT' });
   });
 
-  test('holds the conditions of both sides', async () => {
+  test('checks the conditions on source and destination', async () => {
     expect(await bench.refusalCode('CopyObject', { ...COPY, CopySourceIfMatch: 'x' })).toBe(
       'PreconditionFailed',
     );
@@ -91,7 +91,7 @@ describe('CopyObject', () => {
     expect(await bench.refusalCode('CopyObject', { ...COPY, IfNoneMatch: '*' })).toBe('PreconditionFailed');
   });
 
-  test('names the source that is not there', async () => {
+  test('names a missing source', async () => {
     expect(await bench.refusal('CopyObject', { ...COPY, CopySource: 'photos/dog' })).toMatchObject({
       code: 'NoSuchKey',
       fields: { Key: 'dog' },

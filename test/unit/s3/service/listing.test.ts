@@ -29,7 +29,7 @@ describe('ListObjectsV2', () => {
     });
   });
 
-  test('echoes what was asked and describes what there is', async () => {
+  test('echoes the parameters and describes the entries', async () => {
     await fill(['a/1', 'a/b/2', 'a/b/3', 'c']);
     const asked = {
       ...BUCKET,
@@ -93,14 +93,14 @@ describe('ListObjectsV2', () => {
   });
 
   test.each(['!', 'AA', 'AmE', 'AWE=', 'Af8', 'a/1'])(
-    'the token %s, which is not ours, is refused',
+    'the token %s, which we did not issue, is refused',
     async (token) => {
       const code = await bench.refusalCode('ListObjectsV2', { ...BUCKET, ContinuationToken: token });
       expect(code).toBe('InvalidArgument');
     },
   );
 
-  test('a token goes on behind the last name, whatever was deleted in between', async () => {
+  test('a token continues after the last name, whatever was deleted in between', async () => {
     await fill(['a', 'b', 'c', 'd']);
     const first = await bench.ask('ListObjectsV2', { ...BUCKET, MaxKeys: 2 });
     expect(first.result).toMatchObject({ IsTruncated: true, KeyCount: 2 });
@@ -172,7 +172,7 @@ describe('ListObjects', () => {
     expect(result).not.toHaveProperty('KeyCount');
   });
 
-  test('says where to go on of every page that is not the last', async () => {
+  test('returns the next marker on every page except the last', async () => {
     await fill(['a/1', 'b/1', 'c']);
     const plain = await bench.ask('ListObjects', { ...BUCKET, MaxKeys: 1 });
     expect(plain.result).toMatchObject({ IsTruncated: true, Marker: '', NextMarker: 'a/1' });

@@ -47,7 +47,7 @@ function md5(bytes: Uint8Array | string): string {
   return createHash('md5').update(bytes).digest('hex');
 }
 
-describe('an upload in parts', () => {
+describe('a multipart upload', () => {
   test('becomes one object that is read whole, by range and by part', async () => {
     const at = await begin({ ContentType: 'video/mp4', Metadata: { Camera: 'X100' } });
     const first = randomBytes(MIB_5);
@@ -134,7 +134,7 @@ describe('an upload in parts', () => {
 });
 
 describe('the checksum of an upload', () => {
-  test('is of the checksums, and told for object and parts', async () => {
+  test('is composite, and is returned for the object and its parts', async () => {
     const at = await begin({ ChecksumAlgorithm: 'SHA256' });
     expect(
       await bench.refusalCode('UploadPart', { ...at, PartNumber: 1 }, { body: bodyOf(Buffer.from('meow')) }),
@@ -213,7 +213,7 @@ describe('the checksum of an upload', () => {
     );
   });
 
-  test('that a part claims wrongly refuses the part', async () => {
+  test('that is wrong for a part causes that part to be refused', async () => {
     const at = await begin({ ChecksumAlgorithm: 'CRC32' });
     const claim = { ...at, PartNumber: 1, ChecksumCRC32: 'AAAAAA==' };
     const refused = bench.ask('UploadPart', claim, { body: 'meow' });
@@ -223,7 +223,7 @@ describe('the checksum of an upload', () => {
 });
 
 describe('a completion answers', () => {
-  test('InvalidPart, InvalidPartOrder and EntityTooSmall with what is wrong', async () => {
+  test('InvalidPart, InvalidPartOrder and EntityTooSmall with details', async () => {
     const at = await begin();
     const one = { PartNumber: 1, ETag: await upload(at, 1, 'small') };
     const two = { PartNumber: 2, ETag: await upload(at, 2, 'last') };
@@ -367,7 +367,7 @@ describe('listings', () => {
 });
 
 describe('GetObjectAttributes', () => {
-  test('tells what is asked for, parts in pages', async () => {
+  test('returns the requested attributes, with parts in pages', async () => {
     const at = await begin({ ChecksumAlgorithm: 'CRC32', ChecksumType: 'FULL_OBJECT' });
     await upload(at, 1, randomBytes(MIB_5));
     await upload(at, 4, 'meow');
@@ -393,7 +393,7 @@ describe('GetObjectAttributes', () => {
     });
   });
 
-  test('has no parts for a plain object, and no answer for none', async () => {
+  test('returns no parts for a plain object, and an error for a missing one', async () => {
     const asked = { ...WHERE, ObjectAttributes: ['ObjectParts', 'Checksum', 'ObjectSize'] };
     expect(await bench.refusalCode('GetObjectAttributes', asked)).toBe('NoSuchKey');
     await bench.ask('PutObject', WHERE, { body: 'meow' });
@@ -405,7 +405,7 @@ describe('GetObjectAttributes', () => {
 });
 
 describe('access', () => {
-  test('is checked before anything else is told', async () => {
+  test('is checked before anything else is revealed', async () => {
     const at = { ...WHERE, UploadId: NOBODY };
     const requests = [
       ['CreateMultipartUpload', WHERE],
@@ -442,7 +442,7 @@ describe('access', () => {
     await expect(bench.ask(operation, parameters, asked)).resolves.toBeDefined();
   });
 
-  test('an id that we did not make is no upload', async () => {
+  test('an id that we did not issue matches no upload', async () => {
     for (const UploadId of ['../x', 'F'.repeat(32), NOBODY]) {
       expect(await bench.refusalCode('ListParts', { ...WHERE, UploadId })).toBe('NoSuchUpload');
     }
@@ -535,7 +535,7 @@ describe('without a statement that allows it', () => {
     expect(await outcomes(at, as('reader'))).toEqual(DENIED);
   });
 
-  test('no initiator is stored before the upgrade is finalized, and a stored one keeps opening', async () => {
+  test('no initiator is stored before the upgrade is finalized, and a stored one still decodes', async () => {
     stores.metadata.members.isFinalized = false;
     const { Initiator } = (await bench.ask('ListParts', await beginAs(as('writer')))).result;
     expect(Initiator.ID).toBe(ACCOUNT);

@@ -19,14 +19,14 @@ async function bodyText(parameters: Record<string, unknown>): Promise<string> {
 }
 
 describe('PutObject', () => {
-  test('answers with the quoted tag and nothing to worry about', async () => {
+  test('answers with the quoted ETag and no warnings', async () => {
     expect(await bench.ask('PutObject', OBJECT, { body: 'meow' })).toEqual({
       result: { ETag: ETAG },
       headers: {},
     });
   });
 
-  test('keeps content headers and metadata, and gives them back', async () => {
+  test('stores and returns content headers and metadata', async () => {
     const content = {
       ContentType: 'text/plain',
       CacheControl: 'no-cache',
@@ -70,7 +70,7 @@ describe('PutObject', () => {
     expect((await bench.ask('HeadObject', OBJECT)).result.Expires).toBe('Thu, 01 Dec 2033 16:00:00 GMT');
   });
 
-  test('keeps an Expires that is no date, as AWS does', async () => {
+  test('keeps an Expires that is not a date, as AWS does', async () => {
     await bench.ask('PutObject', { ...OBJECT, Expires: 'soon' }, { body: 'meow' });
     expect((await bench.ask('HeadObject', OBJECT)).result.Expires).toBe('soon');
   });
@@ -92,7 +92,7 @@ describe('PutObject', () => {
     expect(await bench.refusalCode('PutObject', OBJECT, { body: 'meow' })).toBe(code);
   });
 
-  test('hands conditions over as they came', async () => {
+  test('passes conditions on unchanged', async () => {
     await bench.ask('PutObject', OBJECT, { body: 'meow' });
     expect(await bench.refusalCode('PutObject', { ...OBJECT, IfNoneMatch: '*' }, { body: 'bark' })).toBe(
       'PreconditionFailed',
@@ -140,7 +140,7 @@ describe('keys', () => {
     }
   });
 
-  test('are opaque: dots, slashes and control characters are theirs', async () => {
+  test('are opaque: dots, slashes and control characters are preserved', async () => {
     for (const key of ['../..', '.', '/', 'a//b/', '\u0000', ' ', '*', '>']) {
       await bench.ask('PutObject', { ...OBJECT, Key: key }, { body: key });
       expect(await bodyText({ ...OBJECT, Key: key })).toBe(key);
@@ -162,7 +162,7 @@ describe('user metadata', () => {
     expect(await bench.refusalCode('PutObject', over, { body: '' })).toBe('MetadataTooLarge');
   });
 
-  test('cannot name the same thing twice, or smuggle a header', async () => {
+  test('cannot repeat a name, or inject a header', async () => {
     const twice = { ...OBJECT, Metadata: { A: '1', a: '2' } };
     expect(await bench.refusalCode('PutObject', twice, { body: '' })).toBe('InvalidArgument');
     const split = { ...OBJECT, Metadata: { a: '1\r\nX-Evil: 1' } };
@@ -190,7 +190,7 @@ describe('digests', () => {
     ]);
   });
 
-  test('the body brought itself are kept beside them', async () => {
+  test('that came with the body are kept next to them', async () => {
     const own = { algorithm: 'sha256' as const, digest: Buffer.alloc(32), signedPayload: true };
     const body = {
       lengthBytes: 0,
@@ -217,7 +217,7 @@ describe('digests', () => {
     expect(await bench.refusalCode('PutObject', { ...OBJECT, ...digests }, { body: 'meow' })).toBe(code);
   });
 
-  test('of the stored object are told on request, for the whole object only', async () => {
+  test('of the stored object are returned on request, for the whole object only', async () => {
     const put = await bench.ask('PutObject', { ...OBJECT, ChecksumCRC32: CRC32_OF_MEOW }, { body: 'meow' });
     const told = { ChecksumCRC32: CRC32_OF_MEOW, ChecksumType: 'FULL_OBJECT' };
     expect(put.result).toEqual({ ETag: ETAG, ...told });
@@ -270,7 +270,7 @@ describe('reading', () => {
     });
   });
 
-  test('what is not modified repeats its validators', async () => {
+  test('a Not Modified reply repeats the validators', async () => {
     await bench.ask('PutObject', { ...OBJECT, CacheControl: 'max-age=5' }, { body: 'meow' });
     for (const operation of ['GetObject', 'HeadObject'] as const) {
       expect(await bench.refusal(operation, { ...OBJECT, IfNoneMatch: ETAG })).toMatchObject({
@@ -296,7 +296,7 @@ describe('reading', () => {
     );
   });
 
-  test('a key that is not there names it', async () => {
+  test('the error for a missing key names it', async () => {
     for (const operation of ['GetObject', 'HeadObject'] as const) {
       expect(await bench.refusal(operation, { Bucket: 'photos', Key: 'dog' })).toMatchObject({
         code: 'NoSuchKey',
@@ -306,18 +306,18 @@ describe('reading', () => {
     }
   });
 
-  test('a rebuilt object says so', async () => {
+  test('a reconstructed object is reported as such', async () => {
     bench.objects.degradedShards = 1;
     expect((await bench.ask('GetObject', OBJECT)).headers).toEqual({ 'X-Spx-Degraded': '1' });
   });
 });
 
 describe('deleting', () => {
-  test('what is not there succeeds', async () => {
+  test('a missing key succeeds', async () => {
     expect((await bench.ask('DeleteObject', OBJECT)).result).toEqual({});
   });
 
-  test('what is not there fails by its ETag, and succeeds by its size', async () => {
+  test('a missing key fails with an ETag condition, and succeeds with a size condition', async () => {
     expect((await bench.ask('DeleteObject', { ...OBJECT, IfMatchSize: 4 })).result).toEqual({});
     for (const condition of [{ IfMatch: '*' }, { IfMatch: '"old"' }]) {
       expect(await bench.refusalCode('DeleteObject', { ...OBJECT, ...condition })).toBe('NoSuchKey');
@@ -337,7 +337,7 @@ describe('deleting', () => {
     expect(await bench.refusalCode('GetObject', OBJECT)).toBe('NoSuchKey');
   });
 
-  test('many gives every key its own outcome, in order', async () => {
+  test('many keys gives each its own outcome, in order', async () => {
     await bench.ask('PutObject', OBJECT, { body: 'meow' });
     bench.objects.removalFailures.set('broken', new PredastoreError('metadata-unavailable', 'no leader'));
     const tooLong = 'x'.repeat(1025);
@@ -350,7 +350,7 @@ describe('deleting', () => {
     ]);
   });
 
-  test('many can be conditional, and quiet', async () => {
+  test('many keys can be conditional, and quiet', async () => {
     await bench.ask('PutObject', OBJECT, { body: 'meow' });
     const objects = [{ Key: 'cat', ETag: '"other"' }, { Key: 'absent' }];
     const request = { Bucket: 'photos', Delete: { Objects: objects, Quiet: true } };
@@ -360,7 +360,7 @@ describe('deleting', () => {
     });
   });
 
-  test('many gives every commit a request id of its own', async () => {
+  test('many keys gives every commit its own request id', async () => {
     const objects = Array.from({ length: 1000 }, (_, index) => ({ Key: `k${index}` }));
     const { result } = await bench.ask('DeleteObjects', { Bucket: 'photos', Delete: { Objects: objects } });
     expect(result.Deleted).toHaveLength(1000);

@@ -23,13 +23,13 @@ async function benchWith(used = {}) {
   return bench;
 }
 
-test('a quota is for a bucket or an account, and a bucket has to be there', async () => {
+test('a quota applies to a bucket or an account, and the bucket must exist', async () => {
   const bench = await benchWith({});
   expect(await bench.refusal('AdminSetQuota', { quota_bytes: 1 })).toMatchObject({ code: 'InvalidRequest' });
   expect(await bench.refusal('AdminSetQuota', { bucket: 'nowhere' })).toMatchObject({ code: 'NoSuchBucket' });
 });
 
-describe('how much is in a bucket', () => {
+describe('the usage of a bucket', () => {
   const USER = `arn:aws:iam::${ACCOUNT}:user/ann`;
   const MINE = ['photos', 'shared', 'videos'];
   let bench;
@@ -76,7 +76,7 @@ describe('how much is in a bucket', () => {
     ['a user who may list one', { principalArn: USER }, { bucket: 'photos' }, ['photos']],
     ['a user who may list nothing', { principalArn: USER }, { bucket: 'none' }, []],
     ['another account', { account: OTHER_ACCOUNT }, undefined, ['theirs']],
-  ])('is told to %s, as ListObjects would', async (_who, asked, grant, expected) => {
+  ])('is returned to %s, as ListObjects would be', async (_who, asked, grant, expected) => {
     if (grant !== undefined) bench.policies.set(USER, [{ actions: ['s3:ListBucket'], ...grant }]);
     expect(await told(asked)).toEqual(expected);
     if (!('account' in asked)) expect(await listable(asked)).toEqual(expected);
@@ -99,7 +99,7 @@ describe('how much is in a bucket', () => {
     });
   });
 
-  test('is nothing for callers without an account', async () => {
+  test('is not available to callers without an account', async () => {
     const refusal = await bench.refusal('ListBucketUsage', {}, { account: undefined });
     expect(refusal).toMatchObject({ code: 'AccessDenied' });
   });

@@ -37,7 +37,7 @@ test('an empty directory, unrelated files and our own nodes are accepted', async
   await expect(start()).resolves.toBeUndefined();
 });
 
-test('a node that has run here before starts beside them', async () => {
+test('a node that has run here before starts next to data of the Go version', async () => {
   await files('node-2', 'state.json', 'db');
   await files('node-1/segments', 'state');
   await expect(start(1)).resolves.toBeUndefined();

@@ -29,13 +29,13 @@ function hasSource(built: string): boolean {
   return existsSync(new URL(source, root));
 }
 
-test.each(Object.entries(entries.bin))('the command %s runs what the build makes', (name, path) => {
+test.each(Object.entries(entries.bin))('the command %s runs a built file', (name, path) => {
   expect(path).toBe(`bin/${name}`);
   const built = /dist\/\S+\.c?js/.exec(readFileSync(join(launchers, basename(path)), 'utf8'));
   expect(hasSource(String(built?.[0]))).toBe(true);
 });
 
-test.each(Object.entries(entries.exports))('what others import as %s is built', (_name, targets) => {
+test.each(Object.entries(entries.exports))('the export %s is built', (_name, targets) => {
   const built = typeof targets === 'string' ? [targets] : Object.values(targets);
   expect(built.filter((file) => !hasSource(file))).toEqual([]);
 });
@@ -53,7 +53,7 @@ test('an s3d started by hand is the same process as one that `predastore up` sta
   expect(launcher).toContain(`export UV_THREADPOOL_SIZE="\${UV_THREADPOOL_SIZE:-${NODE_POOL_THREADS}}"`);
 });
 
-test('too old a Node.js is told which one is needed, by a file that it can read', () => {
+test('a Node.js that is too old is told the required version, by a file that it can parse', () => {
   const file = join(launchers, 'require-node.cjs');
   // What came after 2009 would be a syntax error there, and the message never seen.
   expect(readFileSync(file, 'utf8').replaceAll(/^\/\/.*/gm, '')).not.toMatch(

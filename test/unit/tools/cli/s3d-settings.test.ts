@@ -67,8 +67,8 @@ describe('flags', () => {
   });
 });
 
-describe('what wins', () => {
-  test('a flag over its variables, the variable of Predastore over the one that others use too', () => {
+describe('precedence', () => {
+  test('a flag overrides its variables, and a Predastore variable overrides a generic one', () => {
     const variables = { PREDASTORE_NODE: '1', NODE: '3', PREDASTORE_PORT: '9000', PORT: '3000', HOST: 'x' };
     expect(run(COMPLETE, variables).settings.node).toMatchObject({ id: 2, gateway: { port: 9000 } });
     const others = COMPLETE.toSpliced(2, 2);
@@ -79,7 +79,7 @@ describe('what wins', () => {
     });
   });
 
-  test('a variable over the configuration', () => {
+  test('a variable overrides the configuration', () => {
     expect(run(COMPLETE, { PORT: '9443' }).settings.node.gateway?.port).toBe(9443);
     expect(run(HOST_FILE, { PREDASTORE_DATA_DIR: '/other', TLS_CERT: '/c' }).settings).toMatchObject({
       basePath: '/other',
@@ -119,7 +119,7 @@ describe('what wins', () => {
     expect(run(['--debug'], environment).logLevel).toBe('debug');
   });
 
-  test('a variable that is empty, or is not meant for us, counts for nothing', () => {
+  test('a variable that is empty, or meant for another program, is ignored', () => {
     expect(run(COMPLETE, { PREDASTORE_PORT: '', PORT: '' }).settings.node.gateway?.port).toBe(8443);
     // Kubernetes tells every container of a service that is named "predastore".
     const service = { PREDASTORE_PORT: 'tcp://10.96.0.7:8443', PREDASTORE_SERVICE_HOST: '10.96.0.7' };
