@@ -409,7 +409,7 @@ account_id = "000000000000"`;
   }
 
   test(
-    'no stored object runs in its origin or takes its address',
+    'no stored object runs in the origin of the console or replaces its URL',
     async () => {
       const links = await publish('active', ACTIVE_OBJECTS);
       await cluster

@@ -283,7 +283,7 @@ describe('a version', () => {
     }
   });
 
-  test('that is to be locked needs complete lock headers, a future date and a digest', async () => {
+  test('that is to be locked needs complete and valid lock headers, a future date and a digest', async () => {
     const Bucket = await newBucket();
     const Past = inDays(-1);
     const refused = async (fields: Partial<PutObjectCommandInput>): Promise<unknown> =>

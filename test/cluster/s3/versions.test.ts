@@ -316,10 +316,10 @@ describe('tags of objects', () => {
 
   test.each([
     ['eleven', Array.from({ length: 11 }, (_, at) => ({ Key: `k${at}`, Value: '' })), 'BadRequest'],
-    ['two of one name', Array.from({ length: 2 }, () => ({ Key: 'k', Value: '' })), 'InvalidTag'],
+    ['two with the same name', Array.from({ length: 2 }, () => ({ Key: 'k', Value: '' })), 'InvalidTag'],
     ['one with a long name', [{ Key: 'k'.repeat(129), Value: '' }], 'InvalidTag'],
     ['one with a long value', [{ Key: 'k', Value: 'v'.repeat(257) }], 'InvalidTag'],
-    ['one of the system', [{ Key: 'aws:k', Value: '' }], 'InvalidTag'],
+    ['tags with a reserved name', [{ Key: 'aws:k', Value: '' }], 'InvalidTag'],
   ])('%s are refused', async (_what, TagSet, code) => {
     const Bucket = await newBucket();
     await put(Bucket, 'k', 'x');

@@ -134,7 +134,7 @@ describe.each([1, 2] as const)('a signed request at node %i', (node) => {
       'SignatureDoesNotMatch',
     ],
     [
-      'of a key that nobody has',
+      'of an unknown key',
       () => signed('s3.getobject', GET, { keys: { ...OURS, accessKeyId: 'AKIANOBODY' } }),
       'InvalidAccessKeyId',
     ],
@@ -200,7 +200,7 @@ describe('headers without a signature', () => {
     ],
     ['a principal without an account', { 'x-principal-arn': `arn:aws:iam::${ACCOUNT}:root` }],
     ['an account in capitals', { 'X-ACCOUNT-ID': OTHER_ACCOUNT }],
-    ['a seal that nobody made', { 'x-account-id': OTHER_ACCOUNT, 's3-origin': 'e30.AAAA' }],
+    ['a forged seal', { 'x-account-id': OTHER_ACCOUNT, 's3-origin': 'e30.AAAA' }],
   ])('with %s read nothing of another account', async (_what, extra) => {
     expect(await get(1, extra)).toMatch(/^(AccessDenied|ValidationError)$/);
     expect(await get(2, extra)).toMatch(/^(AccessDenied|ValidationError)$/);
@@ -341,7 +341,7 @@ describe('the client library and the command sign', () => {
 
   test.each([
     ['a wrong secret', { ...OURS, secretAccessKey: 'no' }, 'SignatureDoesNotMatch'],
-    ['a key that nobody has', { ...OURS, accessKeyId: 'AKIANOBODY' }, 'InvalidAccessKeyId'],
+    ['an unknown key', { ...OURS, accessKeyId: 'AKIANOBODY' }, 'InvalidAccessKeyId'],
     ['another account’s key', THEIRS, 'AccessDenied'],
   ])('with %s they are refused', async (_, keys, code) => {
     const signed = { region: REGION, credentials: () => Promise.resolve(keys) };

@@ -491,7 +491,7 @@ describe('a Requester Pays bucket', () => {
     ]);
   });
 
-  test('is not read by copying from it', async () => {
+  test('cannot be copied from without agreeing to pay', async () => {
     await access.bench.ask('CreateBucket', { Bucket: 'theirs' }, { account: OTHER_ACCOUNT });
     const copy = { Bucket: 'theirs', Key: 'copy', CopySource: 'table/k' };
     expect(await told('otherTenant', row('CopyObject', 'PutObject', copy))).toEqual(DENIED);

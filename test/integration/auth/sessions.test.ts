@@ -357,7 +357,7 @@ describe('a session ends', () => {
       await expect(resolve(sessions)).rejects.toThrow('its access key is no longer valid');
   });
 
-  test('only for a real cause, not because a node has yet to see its role', async () => {
+  test('but not merely because a node has yet to see its role', async () => {
     const keys = await sessionOf(ALL);
     jest.spyOn(here.roles, 'get').mockReturnValueOnce(undefined);
     expect(await get(keys)).toBe('ok');

@@ -143,8 +143,8 @@ describe('the permissions of a user', () => {
   test.each<[string, Grants]>([
     ['an attached policy that is gone', { attached: [`arn:aws:iam::${ACCOUNT}:policy/gone`] }],
     ['a policy of another account', { attached: [`arn:aws:iam::${OTHER_ACCOUNT}:policy/theirs`] }],
-    ['a policy that is no JSON', inline('{"Version":')],
-    ['no sense in an ARN', { attached: ['policy'] }],
+    ['a policy that is not JSON', inline('{"Version":')],
+    ['a malformed ARN', { attached: ['policy'] }],
   ])('are empty next to %s: 403, not 500', async (_what, grants) => {
     await iam.policy(OTHER_ACCOUNT, 'theirs', EVERYTHING);
     const { s3 } = await person({ ...grants, inline: { ...grants.inline, all: EVERYTHING } });
@@ -177,8 +177,12 @@ describe('the permissions of a user', () => {
       { Version: '2012-10-17', Statement: [{ Effect: 'Allow', NotAction: 's3:GetObject', Resource: '*' }] },
       DENIED,
     ],
-    ['a resource that is it', statement('Allow', 's3:*', { Resource: 'arn:aws:s3:::photos/c*' }), 'ok'],
-    ['a resource that is not', statement('Allow', 's3:*', { Resource: 'arn:aws:s3:::photos/C*' }), DENIED],
+    ['a resource that matches', statement('Allow', 's3:*', { Resource: 'arn:aws:s3:::photos/c*' }), 'ok'],
+    [
+      'a resource that does not match',
+      statement('Allow', 's3:*', { Resource: 'arn:aws:s3:::photos/C*' }),
+      DENIED,
+    ],
     [
       'its own name',
       statement('Allow', 's3:*', { Condition: { StringLike: { 'aws:username': 'user*' } } }),
@@ -225,7 +229,7 @@ describe('a change', () => {
     await soon(() => read(s3), '403 InvalidAccessKeyId');
   });
 
-  test.each(['SUSPENDED', 'TERMINATING'])('of its account to %s closes it', async (status) => {
+  test.each(['SUSPENDED', 'TERMINATING'])('of its account to %s denies access', async (status) => {
     const account = '777777777777';
     await iam.account(account);
     const { s3, arn } = await person(inline(EVERYTHING), account);
@@ -254,10 +258,7 @@ describe('invalid keys', () => {
       (id) => iam.put('spinifex-iam-access-keys', id, { ...good(id), access_key_id: 'AKIAOTHER0000000' }),
     ],
     ['no account', (id) => iam.put('spinifex-iam-access-keys', id, { ...good(id), account_id: '' })],
-    [
-      'a status nobody knows',
-      (id) => iam.put('spinifex-iam-access-keys', id, { ...good(id), status: 'active' }),
-    ],
+    ['an unknown status', (id) => iam.put('spinifex-iam-access-keys', id, { ...good(id), status: 'active' })],
     [
       'a user that does not exist',
       (id) => iam.put('spinifex-iam-access-keys', id, { ...good(id), user_name: 'ghost' }),
@@ -339,7 +340,7 @@ describe('sessions', () => {
 
   test.each<[string, Readonly<Record<string, unknown>>, string]>([
     ['expired', { expires_at: '2026-01-01T00:00:00.123456789Z' }, '400 ExpiredToken'],
-    ['of a role made anew', { role_id: 'AROABEFORE' }, '403 InvalidAccessKeyId'],
+    ['of a re-created role', { role_id: 'AROABEFORE' }, '403 InvalidAccessKeyId'],
     [
       'of a role in another account',
       { underlying_role_arn: `arn:aws:iam::${OTHER_ACCOUNT}:role/app` },
@@ -351,7 +352,7 @@ describe('sessions', () => {
       { underlying_role_arn: `arn:aws:iam::${ACCOUNT}:role/gone` },
       '403 InvalidAccessKeyId',
     ],
-    ['of a kind nobody knows', { principal_type: 'federated-user' }, '403 InvalidAccessKeyId'],
+    ['of an unknown kind', { principal_type: 'federated-user' }, '403 InvalidAccessKeyId'],
     ['of no account', { account_id: '' }, '403 InvalidAccessKeyId'],
   ])('that are %s are refused', async (_what, fields, expected) => {
     expect(await read(bench.s3(await roleSession(fields)))).toBe(expected);
@@ -410,7 +411,7 @@ describe('callers on the bus', () => {
     ['a user that does not exist', `arn:aws:iam::${ACCOUNT}:user/ghost`],
     ['a user under another path', `arn:aws:iam::${ACCOUNT}:user/other/user1`],
     ['a session of a role that is gone', `arn:aws:sts::${ACCOUNT}:assumed-role/gone/x`],
-    ['something that is no ARN', 'admin'],
+    ['something that is not an ARN', 'admin'],
   ])('that claim to be %s are refused', async (_what, arn) => {
     expect(await readOverNats(arn)).toBe('AccessDenied');
   });

@@ -141,7 +141,7 @@ describe('aws-chunked', () => {
   });
 
   test.each([
-    ['a size that is no number', 'xyz\r\n', 'body-malformed'],
+    ['a size that is not a number', 'xyz\r\n', 'body-malformed'],
     ['a size without its signature', '5\r\nhello\r\n', 'body-malformed', 'signed'],
     ['a line feed alone', '5\nhello', 'body-malformed'],
     ['a chunk that is longer than its size', '5\r\nhelloo\r\n', 'body-malformed'],

@@ -142,7 +142,7 @@ describe('policies', () => {
     );
   });
 
-  test('of identities are never worse than nothing when they are nonsense', () => {
+  test('of identities allow nothing through a malformed statement', () => {
     const nonsense = fc.record(
       {
         Effect: fc.constantFrom<unknown>('Allow', 'allow', 7),

@@ -51,7 +51,7 @@ test(
 );
 
 test(
-  'so does a copied part',
+  'a part copied from an overwritten source appears only after the lease',
   story(async () => {
     const { UploadId } = await ask('CreateMultipartUpload', { Key: 'copy' });
     const parts = async () => (await ask('ListParts', { Key: 'copy', UploadId })).Parts ?? [];

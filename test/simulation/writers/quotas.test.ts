@@ -276,7 +276,7 @@ describe.each(['bucket', 'account'])('concurrent writes under the quota of the %
   );
 
   test(
-    'let a retry pass the try that still hangs',
+    'admit a retry while the first attempt still hangs',
     story(async () => {
       const body = slowBody(100);
       const hanging = put(0, 'key', body);

@@ -65,22 +65,26 @@ describe('ownership', () => {
     ['the owner may read', { caller: owner }, 'allow'],
     ['the owner may delete', { action: 's3:DeleteBucket', caller: owner }, 'allow'],
     ['another account may not read', { caller: other }, 'deny'],
-    ['nobody may not read', { caller: ANONYMOUS }, 'deny'],
-    ['nobody may read what is public', { caller: ANONYMOUS, bucket: shared }, 'allow'],
+    ['an anonymous caller may not read', { caller: ANONYMOUS }, 'deny'],
+    ['an anonymous caller may read what is public', { caller: ANONYMOUS, bucket: shared }, 'allow'],
     [
-      'nobody may list what is public',
+      'an anonymous caller may list what is public',
       { action: 's3:ListBucket', caller: ANONYMOUS, bucket: shared },
       'allow',
     ],
     [
-      'nobody may write what is public',
+      'an anonymous caller may not write what is public',
       { action: 's3:PutObject', caller: ANONYMOUS, bucket: shared },
       'deny',
     ],
     ['another account may read what is public', { caller: other, bucket: shared }, 'allow'],
     ['another account may not write it', { action: 's3:PutObject', caller: other, bucket: shared }, 'deny'],
     ['an account may create a bucket', { action: 's3:CreateBucket', bucket: { name: 'new' } }, 'allow'],
-    ['nobody may not', { action: 's3:CreateBucket', bucket: { name: 'new' }, caller: ANONYMOUS }, 'deny'],
+    [
+      'an anonymous caller may not create a bucket',
+      { action: 's3:CreateBucket', bucket: { name: 'new' }, caller: ANONYMOUS },
+      'deny',
+    ],
     ['an account may list its buckets', { action: 's3:ListAllMyBuckets', bucket: undefined }, 'allow'],
     ['a bucket without an owner is not there', { bucket: { name: 'new' } }, 'deny'],
   ])('%s', (_name, question, expected) => {
@@ -157,7 +161,7 @@ describe('bucket policies', () => {
     ],
     ['keep the owner out', { settings: { policy: statement({ Effect: 'Deny' }) } }, 'deny'],
     [
-      'never keep the owner from mending them',
+      'never keep the owner from changing them',
       {
         action: 's3:PutBucketPolicy',
         settings: { policy: statement({ Effect: 'Deny', Action: 's3:*', Resource: 'arn:aws:s3:::photos' }) },
@@ -165,7 +169,7 @@ describe('bucket policies', () => {
       'allow',
     ],
     [
-      'keep a user of the owner from mending them',
+      'keep a user of the owner from changing them',
       {
         action: 's3:PutBucketPolicy',
         caller: ann,
@@ -175,12 +179,12 @@ describe('bucket policies', () => {
       'deny',
     ],
     [
-      'that nobody can read deny',
+      'that are unreadable deny',
       { caller: accountCaller(OWNER), settings: { policy: '{"Statement":' } },
       'deny',
     ],
     [
-      'that nobody can read can be mended',
+      'that are unreadable can be replaced',
       { action: 's3:DeleteBucketPolicy', settings: { policy: '{"Statement":' } },
       'allow',
     ],
@@ -251,12 +255,12 @@ describe('access control lists', () => {
       'allow',
     ],
     [
-      'let whoever creates an object say who may use it',
+      'let the creator of an object set its ACL',
       { caller: ANONYMOUS, settings: { acl: writable, ownership }, action: 's3:PutObjectAcl', object: 'new' },
       'allow',
     ],
     [
-      'keep the bucket owner from the object of somebody else',
+      'deny the bucket owner the object of another account',
       { settings: { ownership }, object: foreign },
       'deny',
     ],
@@ -271,7 +275,7 @@ describe('access control lists', () => {
       'allow',
     ],
     [
-      'let its owner always change its list',
+      'let its owner always change its ACL',
       {
         caller: accountCaller(OTHER),
         action: 's3:PutObjectAcl',
@@ -286,7 +290,7 @@ describe('access control lists', () => {
       'deny',
     ],
     [
-      'without any grant leave the list to the owner',
+      'without any grant let the owner manage the ACL',
       { action: 's3:PutBucketAcl', settings: { ownership, acl: { owner: OWNER, grants: [] } } },
       'allow',
     ],

@@ -168,9 +168,13 @@ describe('a presigned URL', () => {
 
   test.each([
     ['that has expired', {}, 'AccessDenied'],
-    ['that lives longer than a week', { 'X-Amz-Expires': '604801' }, 'AuthorizationQueryParametersError'],
-    ['with a negative life', { 'X-Amz-Expires': '-1' }, 'AuthorizationQueryParametersError'],
-    ['whose life is no number', { 'X-Amz-Expires': 'x' }, 'AuthorizationQueryParametersError'],
+    [
+      'that is valid for more than a week',
+      { 'X-Amz-Expires': '604801' },
+      'AuthorizationQueryParametersError',
+    ],
+    ['with a negative lifetime', { 'X-Amz-Expires': '-1' }, 'AuthorizationQueryParametersError'],
+    ['whose lifetime is not a number', { 'X-Amz-Expires': 'x' }, 'AuthorizationQueryParametersError'],
     ['without a signature', { 'X-Amz-Signature': '' }, 'AuthorizationQueryParametersError'],
     ['of another algorithm', { 'X-Amz-Algorithm': 'x' }, 'AuthorizationQueryParametersError'],
     [

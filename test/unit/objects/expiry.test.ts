@@ -52,7 +52,7 @@ describe('days', () => {
     );
   });
 
-  test('that are shorter are not rounded', () => {
+  test('that are shortened for tests are not rounded', () => {
     const object = { key: 'k', size: 1, tags: {}, modifiedMs: 5 };
     expect(currentExpiry([rule({ Expiration: { Days: 3 } })], object, SHORT)?.atMs).toBe(3005);
   });

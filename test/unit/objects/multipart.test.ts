@@ -164,7 +164,7 @@ describe('a completion is refused', () => {
     ['out of order', (parts) => [...parts].reverse(), { kind: 'invalid-part-order' }],
     ['with a part twice', ([a]) => [a!, a!], { kind: 'invalid-part-order' }],
     [
-      'with a part nobody sent',
+      'with a part that was never uploaded',
       (parts) => [...parts, { ...parts[0]!, number: 4 }],
       { kind: 'invalid-part', number: 4 },
     ],

@@ -22,7 +22,7 @@ const remove: RegisterAction = { kind: 'remove' };
 test.each<[string, RegisterEvent[]]>([
   ['a stale read', [at(0, 1, write('a')), at(2, 3, write('b')), at(4, 5, read('a'))]],
   ['a lost write', [at(0, 1, write('a')), at(2, 3, read(undefined))]],
-  ['a value nobody wrote', [at(0, 1, write('a')), at(2, 3, read('x'))]],
+  ['a value that was never written', [at(0, 1, write('a')), at(2, 3, read('x'))]],
   ['a deleted object that returns', [at(0, 1, write('a')), at(2, 3, remove), at(4, 5, read('a'))]],
   ['a read from the future', [at(0, 1, read('a')), at(2, 3, write('a'))]],
   [
@@ -76,7 +76,7 @@ test.each<[string, RegisterEvent[]]>([
     [at(0, 1, write('a')), at(2, Infinity, remove), at(9, 10, read('a'))],
   ],
   [
-    'a write of unknown outcome that nobody saw',
+    'a write of unknown outcome that was never read',
     [at(0, 1, write('a')), at(2, Infinity, write('b')), at(3, 4, read('a'))],
   ],
   [

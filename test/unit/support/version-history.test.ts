@@ -37,7 +37,7 @@ test.each<[string, VersionEvent[]]>([
   ['an older version is current', afterTwo(at(4, 5, current('a')))],
   ['a version comes back', afterTwo(at(4, 5, drop('a')), at(6, 7, versions('b', 'a')))],
   [
-    'a version is gone that nobody deleted',
+    'a version is gone without a deletion',
     afterTwo(at(4, 5, { kind: 'missing', version: 'a' }), at(6, 7, versions('b', 'a'))),
   ],
   ['a delete marker hides nothing', afterTwo(at(4, 5, push('-1')), at(6, 7, current('b')))],
@@ -46,8 +46,8 @@ test.each<[string, VersionEvent[]]>([
     'a deleted marker still hides',
     afterTwo(at(4, 5, push('-1')), at(6, 7, drop('-1')), at(8, 9, current('nothing'))),
   ],
-  ['a version nobody wrote', afterTwo(at(4, 5, versions('x', 'b', 'a')))],
-  ['a marker nobody asked for', afterTwo(at(4, 5, versions('-1', 'b', 'a')))],
+  ['a version that was never written', afterTwo(at(4, 5, versions('x', 'b', 'a')))],
+  ['a marker that was never requested', afterTwo(at(4, 5, versions('-1', 'b', 'a')))],
   [
     'two markers of one lost deletion',
     afterTwo(at(4, Infinity, { kind: 'push-marker' }), at(6, 7, versions('-2', '-1', 'b', 'a'))),
@@ -82,7 +82,7 @@ test.each<[string, VersionEvent[]]>([
     afterTwo(at(4, 5, push('n1')), at(6, 7, push('-null')), at(8, 9, current('n1'))),
   ],
   [
-    'a marker named null that nobody made',
+    'a null marker that was never created',
     afterTwo(at(4, 5, push('n1')), at(6, 7, versions('-null', 'b', 'a'))),
   ],
   [

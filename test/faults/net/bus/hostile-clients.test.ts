@@ -43,9 +43,9 @@ describe('with malicious documents', () => {
     ['nested a hundred thousand deep', deep(100_000)],
     ['of arrays that never end', '['.repeat(500_000)],
     ['that name the prototype', '{"Bucket":"photos","__proto__":{"Key":"cat"},"constructor":1}'],
-    ['with one key twice', '{"Bucket":"photos","Bucket":{"a":1}}'],
+    ['with a duplicate key', '{"Bucket":"photos","Bucket":{"a":1}}'],
     ['with half of a surrogate', '{"Bucket":"photos","Key":"\\ud800"}'],
-    ['with a number beyond all numbers', '{"Bucket":"photos","Key":"k","PartNumber":1e400}'],
+    ['with a number that overflows', '{"Bucket":"photos","Key":"k","PartNumber":1e400}'],
     ['with a name as long as the message', `{"${long}":1}`],
     ['with a key as long as the message', `{"Bucket":"photos","Key":"${long}"}`],
   ])('%s: gets a short error and has no other effect', async (_, payload) => {

@@ -166,7 +166,7 @@ describe('the directories of a new node', () => {
     },
   );
 
-  test('are in the directories of the user for every user except root', () => {
+  test('are in the home or XDG directories for every user except root', () => {
     expect(
       defaultDirectories({ HOME: '/home/u', XDG_DATA_HOME: '/big', XDG_CONFIG_HOME: 'relative' }, false),
     ).toEqual({

@@ -199,7 +199,7 @@ test('an implausibly large number of orphans is held and reported', async () => 
   expect((await store.status()).shards).toBe(1001);
 });
 
-test('many orphans are collected if the other nodes have deleted theirs, because this node missed the overwrites', async () => {
+test('many orphans are collected once the other nodes have deleted their shards of the same writes', async () => {
   const writes = Array.from({ length: 1100 }, oldWrite);
   await Promise.all(writes.map((write) => storeEmpty(write)));
   const { shards } = context.objects;

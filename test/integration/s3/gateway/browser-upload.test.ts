@@ -183,11 +183,7 @@ describe('refused forms', () => {
   test.each<[string, FormPlan, string]>([
     ['another secret', { secret: 'wrong' }, '403 SignatureDoesNotMatch'],
     ['an expired policy', { expiration: '2020-01-01T00:00:00Z' }, `${POLICY} Policy expired.`],
-    [
-      'a field nobody signed',
-      { extra: { 'x-amz-meta-a': 'b' } },
-      `${POLICY} Extra input fields: x-amz-meta-a`,
-    ],
+    ['an unsigned field', { extra: { 'x-amz-meta-a': 'b' } }, `${POLICY} Extra input fields: x-amz-meta-a`],
     [
       'a condition that fails',
       { conditions: [['starts-with', '$key', 'user/']] },
@@ -206,13 +202,13 @@ describe('refused forms', () => {
     ['a file too long', { conditions: [['content-length-range', 0, 4]] }, '400 EntityTooLarge'],
     ['a file too short', { conditions: [['content-length-range', 6, 10]] }, '400 EntityTooSmall'],
     [
-      'a policy that is no JSON',
+      'a policy that is not JSON',
       { policy: 'nonsense' },
       '400 InvalidPolicyDocument: Invalid Policy: Invalid JSON.',
     ],
     ['an empty key', { fields: { key: '' } }, '400 InvalidArgument: Bucket POST must contain a field named'],
     ['a key too long', { fields: { key: 'k'.repeat(1025) } }, '400 KeyTooLongError'],
-    ['tags that are none', { fields: { tagging: '<Tagging/>' } }, '400 MalformedXML'],
+    ['malformed tags', { fields: { tagging: '<Tagging/>' } }, '400 MalformedXML'],
     ['a copy', { fields: { 'x-amz-copy-source': 'photos/other' } }, '501 NotImplemented'],
     [
       'fields too long',
@@ -241,7 +237,7 @@ describe('refused forms', () => {
   });
 
   test.each([
-    ['of nobody we know', { AWSAccessKeyId: 'AKIA' }, '403 InvalidAccessKeyId'],
+    ['of an unknown key', { AWSAccessKeyId: 'AKIA' }, '403 InvalidAccessKeyId'],
     ['over another policy', { policy: 'e30=' }, '403 SignatureDoesNotMatch'],
     ['that is missing', { signature: '' }, '400 InvalidArgument'],
     ['as AWS took it before version 4', {}, '204'],

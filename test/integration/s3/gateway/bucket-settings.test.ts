@@ -139,7 +139,7 @@ describe('CORS rules', () => {
     ['without an origin', {}, 400, 'BadRequest'],
     ['without a method', { origin: 'https://a.example.org' }, 400, 'BadRequest'],
     [
-      'with a strange method',
+      'with an unknown method',
       { origin: 'https://a.example.org', 'access-control-request-method': 'PATCH' },
       400,
       'BadRequest',
@@ -220,8 +220,8 @@ describe('tags of a bucket', () => {
     ],
     ['a long name', [{ Key: 'x'.repeat(129), Value: '' }], '400 InvalidTag'],
     ['a long value', [{ Key: 'a', Value: 'x'.repeat(257) }], '400 InvalidTag'],
-    ['a name of the system', [{ Key: 'aws:cloud', Value: '' }], '400 InvalidTag'],
-    ['a sign that AWS has not', [{ Key: 'a', Value: '<' }], '400 InvalidTag'],
+    ['a reserved name', [{ Key: 'aws:cloud', Value: '' }], '400 InvalidTag'],
+    ['a character that AWS forbids', [{ Key: 'a', Value: '<' }], '400 InvalidTag'],
     [
       'fifty-one of them',
       Array.from({ length: 51 }, (_, at) => ({ Key: `k${at}`, Value: '' })),

@@ -165,7 +165,7 @@ describe('a conditional deletion', () => {
     { 'x-amz-if-match-last-modified-time': 'Wed, 01 Jan 2020 00:00:00 GMT' },
   ];
 
-  test('of a missing object is not found with an ETag condition, and succeeds with other conditions', async () => {
+  test('of a missing object is 404 with an ETag condition, and succeeds with a size or time condition', async () => {
     expect(await remove(byTag)).toBe(404);
     for (const looks of byLooks) expect(await remove(looks)).toBe(204);
   });
@@ -240,7 +240,7 @@ describe('the source of a copy', () => {
     expect(await copied('photos/my%2Breport.pdf')).toBe('with a plus');
   });
 
-  test('keeps an encoded version marker as part of the key', async () => {
+  test('keeps a percent-encoded ?versionId as part of the key', async () => {
     await send('PUT', '/photos/page%3FversionId%3D3.html', { body: 'page' });
     expect(await copied('photos/page%3FversionId%3D3.html')).toBe('page');
     expect(await copied('photos/page%3FversionId%3D3.html?versionId=null')).toBe('page');

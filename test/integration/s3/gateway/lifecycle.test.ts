@@ -136,7 +136,7 @@ describe('lifecycle rules', () => {
       '400 InvalidRequest',
     ],
     [
-      'no room between the sizes',
+      'an empty size range',
       [
         ruled({
           Filter: { And: { ObjectSizeGreaterThan: 5, ObjectSizeLessThan: 5 } },
@@ -156,12 +156,12 @@ describe('lifecycle rules', () => {
       '400 InvalidArgument',
     ],
     [
-      'a transition after the end',
+      'a transition after the expiration',
       [ruled({ Transitions: [{ Days: 40, StorageClass: 'GLACIER' }], Expiration: { Days: 40 } })],
       '400 InvalidArgument',
     ],
     [
-      'a transition by days and an end by date',
+      'a transition by days and an expiration by date',
       [
         ruled({
           Transitions: [{ Days: 40, StorageClass: 'GLACIER' }],

@@ -240,7 +240,7 @@ describe('host names', () => {
     expect((await ask(host, line)).status).toBe(200);
   });
 
-  test('Signature Version 2 tells the style, and its mismatch names the domain', async () => {
+  test('Signature Version 2 reveals the addressing style, and its mismatch error names the domain', async () => {
     const signedFor = (resource: string) => {
       const date = new Date().toUTCString();
       const mac = createHmac('sha1', SECRET_KEY).update(`PUT\n\n\n${date}\n${resource}`).digest('base64');

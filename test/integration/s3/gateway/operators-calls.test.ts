@@ -154,7 +154,7 @@ describe('operators over HTTP', () => {
     expect(asked()).toEqual([]);
   });
 
-  test('an operation that every node would run needs a node to be named', async () => {
+  test('an operation that every node would run must name one node', async () => {
     const body = '{"start":"repair"}';
     expect((await ask('AdminMaintenance', { body })).text).toContain('name one with ?node=ID');
     expect((await ask('AdminMaintenance', { body, query: { node: 'all' } })).status).toBe(400);

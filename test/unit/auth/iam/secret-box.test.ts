@@ -26,9 +26,12 @@ describe('an encrypted secret', () => {
     }
   });
 
-  test.each(['', 'not base64!', 'AAAA', SEALED.slice(0, 36), 'A'.repeat(8192)])('is not %.20s', (text) => {
-    expect(box.open(text)).toBeUndefined();
-  });
+  test.each(['', 'not base64!', 'AAAA', SEALED.slice(0, 36), 'A'.repeat(8192)])(
+    'is not decrypted from the malformed text %.20s',
+    (text) => {
+      expect(box.open(text)).toBeUndefined();
+    },
+  );
 });
 
 describe('the mark of a session token', () => {

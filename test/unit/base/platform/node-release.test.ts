@@ -24,7 +24,7 @@ test('a release is end-of-life on the day after its last supported day', () => {
   ]);
 });
 
-test('a Node.js that does not count buffers with its heap by itself is told to, if it knows how', () => {
+test('V8 is told to count buffers towards its heap limit if it supports this and does not by default', () => {
   const options = execFileSync(process.execPath, ['--v8-options'], { encoding: 'utf8' });
   const flag = /default: --no(-external-memory-accounted-in-global-limit)/.exec(options)?.[1];
   expect(v8FlagsFor(process.versions.node)).toEqual(flag === undefined ? [] : [`-${flag}`]);

@@ -36,8 +36,8 @@ describe('a secret', () => {
 
   test.each([
     ['UTF-16, as Notepad had it', utf16('secret'), /secret: this file is UTF-16\. Save it as UTF-8/],
-    ['UTF-16, the other way round', utf16('secret').swap16(), /this file is UTF-16\./],
-    ['UTF-16 without a mark', Buffer.from('secret', 'utf16le'), /this file is UTF-16, or no text/],
+    ['UTF-16 in the other byte order', utf16('secret').swap16(), /this file is UTF-16\./],
+    ['UTF-16 without a byte-order mark', Buffer.from('secret', 'utf16le'), /this file is UTF-16, or no text/],
     ['UTF-32', Buffer.from([0xff, 0xfe, 0, 0, 0x73, 0, 0, 0]), /this file is UTF-32/],
     ['a code page', Buffer.from('one\ntwo\nclé', 'latin1'), /this file is not UTF-8 \(line 3\)\. Save it/],
   ])('in %s is refused by name', (_what, bytes, message) => {

@@ -137,7 +137,7 @@ describe('a complete configuration', () => {
     expect(parse(HEAD + RS + NODES + auth).credentials[0]?.secretAccessKey).toBe('secret of s');
   });
 
-  test('says which credential acts in every account', () => {
+  test('reads every_account of a credential', () => {
     const auth = '[[auth]]\naccess_key_id = "AKIAX"\nsecret_access_key = "s"\naccount_id = "000000000000"\n';
     expect(parse(`${HEAD}${RS}${NODES}${auth}every_account = true\n`).credentials[0]?.everyAccount).toBe(
       true,
@@ -145,7 +145,7 @@ describe('a complete configuration', () => {
     expect(parse(HEAD + RS + NODES + auth).credentials[0]?.everyAccount).toBeUndefined();
   });
 
-  test('says which credential cannot page, and that short days are for tests', () => {
+  test('reads unlimited_list of a credential, and warns that debug_day_seconds is for tests', () => {
     const auth = '[[auth]]\naccess_key_id = "AKIAX"\nsecret_access_key = "s"\naccount_id = "000000000000"\n';
     const whole = parse(
       `${HEAD}${RS}${NODES}[lifecycle]\ndebug_day_seconds = 10\n${auth}unlimited_list = true\n`,

@@ -53,7 +53,7 @@ describe('behind a trusted proxy', () => {
     ['serves a client of its own network', xff('10.0.0.3, 10.0.0.2', 'https'), '10.0.0.3 TLS'],
     ['writes ports', xff(`${CLIENT}:4711`, 'https'), `${CLIENT} TLS`],
     ['writes version 6', xff('2a00::9, [2001:db8::1]:443', 'https'), '2a00::9 TLS'],
-    ['maps version 4 into 6', xff(`::ffff:${CLIENT}`, 'https'), `${CLIENT} TLS`],
+    ['maps IPv4 into IPv6', xff(`::ffff:${CLIENT}`, 'https'), `${CLIENT} TLS`],
     ['does not know the client', xff(`198.51.100.1, unknown`, 'https'), 'nobody TLS'],
     ['writes RFC 7239', { forwarded: `for=1.1.1.1, For=${CLIENT};by=10.0.0.2;proto=https` }, `${CLIENT} TLS`],
     ['writes it in quotes', { forwarded: 'for="[2a00::9]:4711"; proto="https"' }, '2a00::9 TLS'],

@@ -109,7 +109,7 @@ describe('a bucket policy', () => {
     }
   });
 
-  test('is evaluated before an error about a missing encryption is returned', async () => {
+  test('is evaluated before invalid encryption parameters are reported', async () => {
     const strange = [
       { ServerSideEncryption: 'AES192' },
       { ServerSideEncryption: 'aws:kms' },
@@ -252,7 +252,7 @@ describe('ownership controls', () => {
     expect(await of('closed')).toBe('BucketOwnerEnforced');
   });
 
-  test('default to those of current AWS, and can be changed and deleted', async () => {
+  test('default to BucketOwnerEnforced, as in AWS, and can be changed and deleted', async () => {
     const ownership = async (): Promise<string | undefined> =>
       (await bench.ask('GetBucketOwnershipControls', { Bucket })).result.OwnershipControls.Rules[0]
         ?.ObjectOwnership;
@@ -415,11 +415,11 @@ describe('access control lists', () => {
 
     test.each<[string, object, string]>([
       ['nothing', {}, 'MissingSecurityHeader'],
-      ['a name nobody knows', { ACL: 'open' }, 'InvalidArgument'],
-      ['a name of objects', { ACL: 'bucket-owner-read' }, 'InvalidArgument'],
-      ['a name and a grant', { ACL: 'private', GrantRead: `id=${OTHER_ACCOUNT}` }, 'InvalidRequest'],
+      ['an unknown canned ACL', { ACL: 'open' }, 'InvalidArgument'],
+      ['a canned ACL for objects', { ACL: 'bucket-owner-read' }, 'InvalidArgument'],
+      ['a canned ACL and a grant', { ACL: 'private', GrantRead: `id=${OTHER_ACCOUNT}` }, 'InvalidRequest'],
       [
-        'a name and a document',
+        'a canned ACL and a document',
         { ACL: 'private', AccessControlPolicy: { Owner: { ID: ACCOUNT }, Grants: [] } },
         'UnexpectedContent',
       ],
@@ -430,12 +430,12 @@ describe('access control lists', () => {
         'AccessDenied',
       ],
       [
-        'an owner nobody knows',
+        'an unknown owner',
         { AccessControlPolicy: { Owner: { ID: 'nobody' }, Grants: [] } },
         'InvalidArgument',
       ],
       [
-        'a grant to nobody',
+        'a grant without a grantee',
         {
           AccessControlPolicy: {
             Owner: { ID: ACCOUNT },
@@ -444,13 +444,13 @@ describe('access control lists', () => {
         },
         'MalformedACLError',
       ],
-      ['a grantee nobody knows', { GrantRead: 'id=000000000009' }, 'InvalidArgument'],
+      ['an unknown grantee', { GrantRead: 'id=000000000009' }, 'InvalidArgument'],
       [
-        'an address nobody has',
+        'an unknown email address',
         { GrantRead: 'emailAddress=eve@example.com' },
         'UnresolvableGrantByEmailAddress',
       ],
-      ['a group nobody knows', { GrantRead: 'uri=http://example.com/' }, 'InvalidArgument'],
+      ['an unknown group', { GrantRead: 'uri=http://example.com/' }, 'InvalidArgument'],
       ['nonsense', { GrantRead: 'everybody' }, 'InvalidArgument'],
     ])('are refused with %s', async (_name, fields, code) => {
       expect(await bench.refusalCode('PutBucketAcl', { Bucket, ...fields })).toBe(code);
