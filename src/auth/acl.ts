@@ -15,6 +15,7 @@ export const GROUP_URIS: ReadonlyMap<string, string> = new Map([
   ['http://acs.amazonaws.com/groups/global/AuthenticatedUsers', AUTHENTICATED_USERS],
   ['http://acs.amazonaws.com/groups/s3/LogDelivery', LOG_DELIVERY],
 ]);
+export const URI_OF_GROUP = new Map([...GROUP_URIS].map(([uri, group]) => [group, uri]));
 
 export const ACL_PERMISSIONS: readonly AclPermission[] = [
   'FULL_CONTROL',

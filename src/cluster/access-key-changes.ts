@@ -12,7 +12,7 @@ import type { SecretCipher } from '../auth/secret-cipher.ts';
 import type { KeyDerivation } from '../contracts/key-derivation.ts';
 import type { ReplyOf, RequestOf } from '../contracts/operations.ts';
 import type { AccessKeyRecord } from '../contracts/records.ts';
-import { S3Error } from '../contracts/s3-errors.ts';
+import { invalidRequest, S3Error } from '../contracts/s3-errors.ts';
 import { assumedRoleArn } from '../contracts/sessions.ts';
 import { ACCESS_KEYS_MAX, ACCESS_KEYS_PER_PAGE_MAX, BUCKET_POLICY_BYTES_MAX } from '../base/core/limits.ts';
 import type { AccessKeyTable } from '../metadata/metadata-store.ts';
@@ -54,11 +54,11 @@ export class AccessKeyChanges implements AdminKeys {
 
   readonly create: AdminKeys['create'] = async (request, session) => {
     const { keys, cipher, isConfigured, clock, random, logger } = this.#parts;
-    if (keys.count() >= ACCESS_KEYS_MAX) throw refusal(`there are ${ACCESS_KEYS_MAX} keys already`);
+    if (keys.count() >= ACCESS_KEYS_MAX) throw invalidRequest(`there are ${ACCESS_KEYS_MAX} keys already`);
     const { access_key_id: id = newKeyId(random), name = '', account } = request;
     if ((request.access_key_id === undefined) !== (request.secret_access_key === undefined))
-      throw refusal('importing an existing key needs its id and its secret');
-    if (isConfigured(id)) throw refusal(`${id} is already defined in the configuration file`);
+      throw invalidRequest('importing an existing key needs its id and its secret');
+    if (isConfigured(id)) throw invalidRequest(`${id} is already defined in the configuration file`);
     const secret = request.secret_access_key ?? newSecret(random);
     const asked: AccessKeyRecord = {
       v: 1,
@@ -70,7 +70,7 @@ export class AccessKeyChanges implements AdminKeys {
       ...this.#limits(request, {}),
     };
     const record = session === undefined ? asked : limitedBySession(asked, session);
-    if (!(await keys.add(record))) throw refusal(`there is a key ${id} already`);
+    if (!(await keys.add(record))) throw invalidRequest(`there is a key ${id} already`);
     logger.warn('an access key was created', { id, account, name });
     return { ...describe(record), secret_access_key: secret };
   };
@@ -178,7 +178,7 @@ export class AccessKeyChanges implements AdminKeys {
     if (text === '') return '';
     const endMs = Date.parse(text);
     if (!(endMs > this.#parts.clock.nowMs()))
-      throw refusal(`${text} is no time to come; write it like 2027-01-31T00:00:00Z`);
+      throw invalidRequest(`${text} is no time to come; write it like 2027-01-31T00:00:00Z`);
     return new Date(endMs).toISOString();
   }
 }
@@ -188,7 +188,7 @@ function limitedBySession(
   { expires: latest, holder }: NonNullable<Parameters<AdminKeys['create']>[1]>,
 ): AccessKeyRecord {
   if (mayBeOperatorKey(key))
-    throw refusal(
+    throw invalidRequest(
       'A session cannot create a key that has the admin API. Limit the key, or use another account.',
     );
   const expires =
@@ -200,11 +200,13 @@ function limitedBySession(
 export function policyAfter(asked: Limits, before: string): string {
   const hasScope = (asked.buckets ?? asked.read_only ?? asked.replication) !== undefined;
   if (hasScope && asked.policy !== undefined)
-    throw refusal('Send either a policy, or buckets, read_only and replication, but not both.');
+    throw invalidRequest('Send either a policy, or buckets, read_only and replication, but not both.');
   const policy = hasScope ? policyWithScope(before, asked) : asked.policy;
   if (policy === undefined) return before;
   if (hasScope && policy.length > BUCKET_POLICY_BYTES_MAX)
-    throw refusal('The buckets do not fit into one policy. Name fewer, or use a pattern such as logs-*.');
+    throw invalidRequest(
+      'The buckets do not fit into one policy. Name fewer, or use a pattern such as logs-*.',
+    );
   if (policy !== '') requirePolicy(policy);
   return policy;
 }
@@ -215,7 +217,7 @@ function requirePolicy(text: string): void {
     parseIdentityPolicy(text);
     refuseDerivedNames(text);
   } catch (error) {
-    if (error instanceof PolicyProblem) throw refusal(error.message);
+    if (error instanceof PolicyProblem) throw invalidRequest(error.message);
     throw error;
   }
 }
@@ -248,28 +250,27 @@ function originOf(account: string, { user, creators, role }: KeyDerivation): Par
 /** A limit on one key would have no effect: its holder could use or create another key of the user. */
 function refuseDerived({ id, name, derived, iam }: AccessKeyRecord): void {
   if (iam !== undefined)
-    throw refusal(`${id} is the user ${name}, whose policies its account manages. End it with key revoke.`);
+    throw invalidRequest(
+      `${id} is the user ${name}, whose policies its account manages. End it with key revoke.`,
+    );
   if (derived === undefined) return;
   const role = derived.role?.name;
-  if (role !== undefined) throw refusal(`${id} has the permissions of the role ${role}. Change that role.`);
+  if (role !== undefined)
+    throw invalidRequest(`${id} has the permissions of the role ${role}. Change that role.`);
   const remedy =
     derived.userCreated === undefined ? 'Change its entry in the configuration file' : 'Limit that key';
-  throw refusal(
+  throw invalidRequest(
     `${id} has the permissions and expiry of ${derived.user}. ${remedy}, which limits all keys of the user.`,
   );
 }
 
 function configuredKey(id: string, revoked: number): S3Error {
   const done = revoked === 0 ? '' : ` The keys that it created (${revoked}) were revoked.`;
-  return refusal(
+  return invalidRequest(
     `${id} is defined in the configuration file and keeps working until you remove it there.${done}`,
   );
 }
 
 function noSuchKey(id: string): S3Error {
-  return refusal(`there is no key ${id} among the keys created at run time`);
-}
-
-function refusal(message: string): S3Error {
-  return new S3Error('InvalidRequest', message);
+  return invalidRequest(`there is no key ${id} among the keys created at run time`);
 }

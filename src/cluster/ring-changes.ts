@@ -17,7 +17,7 @@ import { natsNodes } from '../contracts/config/config.ts';
 import { isGatewayOnly } from '../contracts/config/settings/topology.ts';
 import { messageOf } from '../base/core/errors.ts';
 import { nodeId, type NodeId } from '../base/core/ids.ts';
-import { S3Error } from '../contracts/s3-errors.ts';
+import { invalidRequest, S3Error } from '../contracts/s3-errors.ts';
 import type { ReplyOf, RequestOf } from '../contracts/operations.ts';
 import type { BlobRecord, NodeRecord, RingMember, RingRecord } from '../contracts/records.ts';
 import type { AskNode } from './health/observe.ts';
@@ -32,7 +32,6 @@ import { DrainCheck } from './layout/drain-check.ts';
 import { machineOfMember, withMachine } from './layout/machines.ts';
 import {
   memberOf,
-  refusal,
   withAdded,
   withDraining,
   without,
@@ -85,7 +84,7 @@ export class RingChanges {
     const { action, node } = request;
     if (action === undefined)
       return describeMembers(this.#parts, request.count === true ? await this.#walks.pass() : undefined);
-    if (node === undefined) throw refusal('name the node');
+    if (node === undefined) throw invalidRequest('name the node');
     requireCoherent(request);
     const { metadata, ring, logger } = this.#parts;
     const id = nodeId(node);
@@ -105,7 +104,9 @@ export class RingChanges {
   #requireStorage(id: NodeId): void {
     const { layout, ring } = this.#parts;
     if (!ring.members.has(id) && layout.config.nodes.some((node) => node.id === id && isGatewayOnly(node)))
-      throw refusal(`node ${id} is a gateway without storage and holds no shards. It can only be removed`);
+      throw invalidRequest(
+        `node ${id} is a gateway without storage and holds no shards. It can only be removed`,
+      );
   }
 
   async #add(id: NodeId, placement: Placement): Promise<void> {
@@ -178,10 +179,10 @@ export class RingChanges {
       await members.release(id, { force });
     }
     await layout.change((record) => {
-      if (ring.members.has(id)) throw refusal(CHANGED_MEANWHILE);
+      if (ring.members.has(id)) throw invalidRequest(CHANGED_MEANWHILE);
       this.#requireNoHostedNodes(id);
       if (natsNodes(layout.config).some((node) => node.id === id))
-        throw refusal(`node ${id} has just become a metadata member. Try again`);
+        throw invalidRequest(`node ${id} has just become a metadata member. Try again`);
       const machines = record.machines.filter((machine) => machine.id !== id);
       return { ...record, machines, removed: [...new Set([...record.removed, id])] };
     });
@@ -191,7 +192,9 @@ export class RingChanges {
     const { config } = this.#parts.layout;
     const hosted = config.nodes.filter(({ runBy }) => runBy === id).map((node) => node.id);
     if (hosted.length > 0)
-      throw refusal(`the process of node ${id} also runs node ${hosted.join(', ')}. Remove that first`);
+      throw invalidRequest(
+        `the process of node ${id} also runs node ${hosted.join(', ')}. Remove that first`,
+      );
   }
 
   /**
@@ -205,7 +208,7 @@ export class RingChanges {
       await this.#requireEmpty(id);
       await this.#updateFrom(epoch, (record) => withDraining(record, this.#departure(id, false)));
     }
-    if (ring.members.get(id)?.state !== 'draining') throw refusal(CHANGED_MEANWHILE);
+    if (ring.members.get(id)?.state !== 'draining') throw invalidRequest(CHANGED_MEANWHILE);
     const { epoch } = ring;
     await metadata.members.enforceRing();
     await this.#requireEmpty(id);
@@ -222,7 +225,7 @@ export class RingChanges {
       if (isSettled || record.nodes.some((node) => node.id === id)) return record;
       return { ...record, nodes: [...record.nodes, member].sort((a, b) => a.id - b.id) };
     });
-    throw refusal(`${named} shards arrived on node ${id} during its removal: ${REMEDIES.draining}`);
+    throw invalidRequest(`${named} shards arrived on node ${id} during its removal: ${REMEDIES.draining}`);
   }
 
   async #requireEmpty(id: NodeId): Promise<void> {
@@ -233,28 +236,31 @@ export class RingChanges {
     if (named === 0) return;
     const shards = `${named} shards are on node ${id}`;
     if (check?.obstacle !== undefined)
-      throw refusal(`${shards}, and its drain cannot finish: ${check.obstacle}`);
-    throw refusal(`${shards}: ${REMEDIES[state]}, or force the removal if the node is permanently lost`);
+      throw invalidRequest(`${shards}, and its drain cannot finish: ${check.obstacle}`);
+    throw invalidRequest(
+      `${shards}: ${REMEDIES[state]}, or force the removal if the node is permanently lost`,
+    );
   }
 
   async #accept(id: NodeId): Promise<void> {
     const { metadata, logger } = this.#parts;
-    if (!(await metadata.members.forget(id))) throw refusal(`node ${id} is not a member`);
+    if (!(await metadata.members.forget(id))) throw invalidRequest(`node ${id} is not a member`);
     logger.warn('removed a member record: the node may rejoin with a new key', { member: id });
   }
 
   #registered(id: NodeId): NodeRecord {
     const { layout, metadata } = this.#parts;
     if (layout.record?.removed.includes(id) === true)
-      throw refusal(`node ${id} was removed, and ids are not used again. Give the machine a new id`);
+      throw invalidRequest(`node ${id} was removed, and ids are not used again. Give the machine a new id`);
     const member = metadata.members.list().find((record) => record.id === id);
-    if (member === undefined) throw refusal(`node ${id} has not registered with the cluster: start it first`);
+    if (member === undefined)
+      throw invalidRequest(`node ${id} has not registered with the cluster: start it first`);
     return member;
   }
 
   #supported(id: NodeId, placement: Placement): Placement {
     if (placement.auto_weight !== true || this.#registered(id).capacityBytes !== undefined) return placement;
-    throw refusal(
+    throw invalidRequest(
       `node ${id} has not reported its capacity. Upgrade and start it, or give a number as weight`,
     );
   }
@@ -270,7 +276,7 @@ export class RingChanges {
 
   #updateFrom(epoch: number, edit: (ring: RingRecord) => RingRecord): Promise<void> {
     return this.#update((ring) => {
-      if (ring.epoch !== epoch) throw refusal(CHANGED_MEANWHILE);
+      if (ring.epoch !== epoch) throw invalidRequest(CHANGED_MEANWHILE);
       return edit(ring);
     });
   }
@@ -312,6 +318,6 @@ function holdersOf(variants: readonly BlobRecord[]): readonly NodeId[] {
 function requireCoherent(request: Request): void {
   const weights = [request.weight !== undefined, request.auto_weight === true].filter(Boolean).length;
   const domains = [request.domain !== undefined, request.default_domain === true].filter(Boolean).length;
-  if (weights > 1 || domains > 1) throw refusal('give either a value or its default, not both');
-  if (request.action === 'set' && weights + domains === 0) throw refusal('give a weight or a domain');
+  if (weights > 1 || domains > 1) throw invalidRequest('give either a value or its default, not both');
+  if (request.action === 'set' && weights + domains === 0) throw invalidRequest('give a weight or a domain');
 }

@@ -1,8 +1,6 @@
 // Declares how admin operations report the progress of re-encoding.
 
-import { integer, object, oneOf, text } from './shape.ts';
-
-const counter = (about: string) => integer(Number.MAX_SAFE_INTEGER, about);
+import { counter, object, oneOf, text } from './shape.ts';
 
 export const reencodingStatus = object(
   {

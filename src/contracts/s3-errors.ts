@@ -297,6 +297,10 @@ export function invalidArgument(
   return new S3Error('InvalidArgument', message, { fields }, cause);
 }
 
+export function invalidRequest(message: string): S3Error {
+  return new S3Error('InvalidRequest', message);
+}
+
 export function isS3Error(error: unknown): error is S3Error {
   return error instanceof Error && error.name === 'S3Error';
 }

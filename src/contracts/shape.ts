@@ -151,6 +151,11 @@ export function integer(range: Bounds, about?: string): Shape<number> {
   return shape({ type: 'integer', ...described(about), minimum, maximum });
 }
 
+/** A count or a size, which has no limit of its own. */
+export function counter(about: string): Shape<number> {
+  return integer(Number.MAX_SAFE_INTEGER, about);
+}
+
 export function number(range: readonly [number, number], about?: string): Shape<number> {
   return shape({ type: 'number', ...described(about), minimum: range[0], maximum: range[1] });
 }

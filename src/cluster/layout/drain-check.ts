@@ -3,13 +3,13 @@
 //
 // A node that does not report its space does not cause a refusal: draining is often urgent when nodes fail.
 
+import { invalidRequest } from '../../contracts/s3-errors.ts';
 import type { BlobRecord, RingRecord } from '../../contracts/records.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import type { AskNode } from '../health/observe.ts';
 import { shardBytes } from '../../objects/layout.ts';
 import { movesOf, type MoveRing } from '../../objects/repair/shard-moves.ts';
 import { moveRingOf } from '../cluster-ring.ts';
-import { refusal } from './ring-edits.ts';
 
 const MIB = 1024 * 1024;
 
@@ -51,13 +51,13 @@ export class DrainCheck {
   /** `fullFraction` is the part of a disk that a node keeps free. */
   async requireFeasible(ask: AskNode, fullFraction: number): Promise<void> {
     const { obstacle } = this;
-    if (obstacle !== undefined) throw refusal(`node ${this.#id} cannot be drained: ${obstacle}`);
+    if (obstacle !== undefined) throw invalidRequest(`node ${this.#id} cannot be drained: ${obstacle}`);
     await Promise.all(
       [...this.#incomingBytes].map(async ([node, bytes]) => {
         const { free_bytes: free, capacity_bytes: capacity = 0 } = (await ask(node, 'AdminStatus')) ?? {};
         const roomBytes = Math.max(0, (free ?? Infinity) - fullFraction * capacity);
         if (bytes <= roomBytes) return;
-        throw refusal(
+        throw invalidRequest(
           `node ${this.#id} cannot be drained: node ${node} would receive ${Math.ceil(bytes / MIB)} MiB, but has room for ${Math.floor(roomBytes / MIB)} MiB. Add a disk or a node, or delete data`,
         );
       }),

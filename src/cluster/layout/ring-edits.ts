@@ -5,7 +5,7 @@
 import type { Config } from '../../contracts/config/config.ts';
 import type { RequestOf } from '../../contracts/operations.ts';
 import type { NodeRecord, RingMember, RingRecord } from '../../contracts/records.ts';
-import { S3Error } from '../../contracts/s3-errors.ts';
+import { invalidRequest } from '../../contracts/s3-errors.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import { nodeFailuresOfCode, shardSlots } from '../../storage/shards/placement.ts';
 import { withMachineDomains } from './machine-domains.ts';
@@ -16,13 +16,9 @@ export type Placement = Pick<
   'weight' | 'auto_weight' | 'domain' | 'default_domain'
 >;
 
-export function refusal(message: string): S3Error {
-  return new S3Error('InvalidRequest', message);
-}
-
 export function memberOf(ring: RingRecord, id: NodeId): RingMember {
   const member = ring.nodes.find((node) => node.id === id);
-  if (member === undefined) throw refusal(`node ${id} is not in the ring`);
+  if (member === undefined) throw invalidRequest(`node ${id} is not in the ring`);
   return member;
 }
 
@@ -36,7 +32,7 @@ export function withAdded(
   const { id, weight, domain, disks = 1 } = own;
   const known = ring.nodes.find((node) => node.id === id);
   if (known?.state === 'active')
-    throw refusal(`node ${id} is already active. Use "predastore node set ${id}" to change it`);
+    throw invalidRequest(`node ${id} is already active. Use "predastore node set ${id}" to change it`);
   const fresh = {
     id,
     weight: weight ?? 1,
@@ -105,11 +101,11 @@ function requireEnoughNodes(
   const remedy = 'Add a node first, or choose a narrower code with "predastore rs set"';
   if (slots < k + m) {
     const left = slots === active ? `${active} active nodes` : `${slots} disks on ${active} active nodes`;
-    throw refusal(`${left} would be left; data + parity need ${k + m}. ${remedy}`);
+    throw invalidRequest(`${left} would be left; data + parity need ${k + m}. ${remedy}`);
   }
   const [now, then] = [nodeFailuresOfCode(before, { k, m }), nodeFailuresOfCode(after, { k, m })];
   if (then >= now || force) return;
-  throw refusal(
+  throw invalidRequest(
     `without node ${id}, nodes would hold several shards of an object, and the node failures tolerated would fall from ${now} to ${then}. ${remedy}, or accept that with --force`,
   );
 }

@@ -1,14 +1,14 @@
 // Starts the embedded NATS server of this node, if the configuration gives it one.
 
 import { mkdir } from 'node:fs/promises';
-import { join } from 'node:path';
+import { certificateFilesIn } from '../../net/pki/certificate-files.ts';
 import { natsEncrypted, type Config, type NatsNode } from '../../contracts/config/config.ts';
 import { PRIVATE_MODE, PUBLIC_MODE, replaceFile } from '../../base/platform/atomic-file.ts';
 import type { Logger } from '../../base/platform/log.ts';
 import { cacheDirectoryFor } from './cache-directory.ts';
 import { ensureNatsServer } from './nats-binary.ts';
 import { issueNatsCertificate, natsAuthorityPem } from '../../net/pki/nats-certificates.ts';
-import { natsServerName, renderNatsConf, type NatsTlsFiles } from './nats-conf.ts';
+import { natsServerName, renderNatsConf } from './nats-conf.ts';
 import { NatsSupervisor } from './nats-supervisor.ts';
 import { carryOverSingleServer, type LastMessagesReader } from './single-server-store.ts';
 import type { NodeSettings, Runtime } from '../../contracts/config/node-settings.ts';
@@ -61,22 +61,14 @@ export function natsConfOf(config: Config, plan: NatsServerPlan): string {
   return renderNatsConf({
     ...plan,
     config,
-    ...(natsEncrypted(config) && { tls: tlsFilesIn(plan.directory) }),
+    ...(natsEncrypted(config) && { tls: certificateFilesIn(plan.directory) }),
   });
-}
-
-function tlsFilesIn(directory: string): NatsTlsFiles {
-  return {
-    caFile: join(directory, 'ca.pem'),
-    certFile: join(directory, 'server.pem'),
-    keyFile: join(directory, 'server.key'),
-  };
 }
 
 async function writeCertificate(plan: NatsServerPlan, { random }: Runtime): Promise<void> {
   const { node, directory, masterKey } = plan;
   const { certPem, keyPem } = await issueNatsCertificate(masterKey, [node.natsServer.host], random);
-  const files = tlsFilesIn(directory);
+  const files = certificateFilesIn(directory);
   await mkdir(directory, { recursive: true, mode: DIRECTORY_MODE });
   await replaceFile(files.keyFile, keyPem, PRIVATE_MODE);
   await replaceFile(files.certFile, certPem, PUBLIC_MODE);

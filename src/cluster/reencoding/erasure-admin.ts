@@ -9,7 +9,7 @@ import type { Config } from '../../contracts/config/config.ts';
 import { defaultWriteFloor } from '../../contracts/config/settings/topology.ts';
 import type { ClusterRecord } from '../../contracts/cluster-record.ts';
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
-import { S3Error } from '../../contracts/s3-errors.ts';
+import { invalidRequest } from '../../contracts/s3-errors.ts';
 import { SHARDS_MAX } from '../../base/core/limits.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import type { MoveRing } from '../../objects/repair/shard-moves.ts';
@@ -76,10 +76,11 @@ export async function answerErasure(parts: ErasureAdminParts, request: Request):
 
 function requireUsedFields({ action, limit_mib_per_second: limit, ...ofSet }: Request): void {
   const [unused] = action === 'set' ? [] : Object.keys(ofSet);
-  if (unused !== undefined) throw refusal(`${unused} applies only to the action set.`);
+  if (unused !== undefined) throw invalidRequest(`${unused} applies only to the action set.`);
   if (action === 'limit' && limit === undefined)
-    throw refusal('The action limit needs limit_mib_per_second.');
-  if (action === undefined && limit !== undefined) throw refusal('limit_mib_per_second needs an action.');
+    throw invalidRequest('The action limit needs limit_mib_per_second.');
+  if (action === undefined && limit !== undefined)
+    throw invalidRequest('limit_mib_per_second needs an action.');
 }
 
 async function setCode(parts: ErasureAdminParts, request: Request): Promise<void> {
@@ -95,7 +96,7 @@ async function setCode(parts: ErasureAdminParts, request: Request): Promise<void
   const growth = census?.growth(code) ?? overheadOf(code) / overheadOf(current);
   // If no object has to be re-encoded, no room is needed.
   const reason = refusalOf(observation, code, census?.hasOnly(code) === true ? 0 : growth);
-  if (reason !== undefined) throw refusal(reason);
+  if (reason !== undefined) throw invalidRequest(reason);
   requireTolerance(parts, request, code);
   const storedParity = Math.max(...(census?.codes ?? []).map(({ m }) => m));
   // Stored objects may have more parity than new ones. A repeated job needs no second confirmation.
@@ -121,11 +122,11 @@ async function observePatiently(observe: () => Promise<Observation>): Promise<Ob
 
 function requestedCode({ data_shards: k, parity_shards: m }: Request): Code {
   if (k === undefined || m === undefined)
-    throw refusal('The action set needs data_shards and parity_shards.');
+    throw invalidRequest('The action set needs data_shards and parity_shards.');
   if (k + m > SHARDS_MAX)
-    throw refusal(`RS ${k}+${m} has more than ${SHARDS_MAX} shards. Choose a narrower code.`);
+    throw invalidRequest(`RS ${k}+${m} has more than ${SHARDS_MAX} shards. Choose a narrower code.`);
   if (m === 0 && k > 1)
-    throw refusal(
+    throw invalidRequest(
       `With RS ${k}+0 one lost disk would lose everything. Use at least one parity shard, or 1+0.`,
     );
   return { k, m };
@@ -138,9 +139,11 @@ function changedErasure(before: Config['erasure'], code: Code, request: Request)
   const kept = isSameCode(code, codeOf(before)) ? before.writeFloor : undefined;
   const writeFloor = request.write_floor ?? kept ?? defaultWriteFloor(k, m, degradedWrites);
   if (!degradedWrites && writeFloor !== k + m)
-    throw refusal(`The cluster has degraded_writes = false, so the write floor must be ${k + m}. Omit it.`);
+    throw invalidRequest(
+      `The cluster has degraded_writes = false, so the write floor must be ${k + m}. Omit it.`,
+    );
   if (writeFloor < k || writeFloor > k + m)
-    throw refusal(
+    throw invalidRequest(
       `The write floor of RS ${codeName(code)} must be from ${k} to ${k + m}, not ${writeFloor}.`,
     );
   requireForce(request, code, before.parityShards);
@@ -150,7 +153,7 @@ function changedErasure(before: Config['erasure'], code: Code, request: Request)
 function requireForce({ force }: Request, code: Code, parity: number): void {
   if (code.m >= parity || force === true) return;
   const cause = `RS ${codeName(code)} lowers the parity from ${parity} to ${code.m}, so objects survive fewer failures`;
-  throw refusal(`${cause}. Repeat the command with --force to accept that.`);
+  throw invalidRequest(`${cause}. Repeat the command with --force to accept that.`);
 }
 
 /** A code that is wider than the cluster puts several shards on one machine, so more parity may be worse. */
@@ -159,7 +162,7 @@ function requireTolerance({ layout, ring }: ErasureAdminParts, { force }: Reques
   const after = nodeFailuresOfCode(ring.members.values(), code);
   if (after >= before || force === true) return;
   const cause = `RS ${codeName(code)} puts several shards of an object on one machine, so the machines that may fail fall from ${before} to ${after}`;
-  throw refusal(`${cause}. Add machines, or repeat the command with --force to accept that.`);
+  throw invalidRequest(`${cause}. Add machines, or repeat the command with --force to accept that.`);
 }
 
 /** `set` and `resume` end a pause. */
@@ -168,7 +171,7 @@ function withJobChange(
   { action, limit_mib_per_second: limit }: Request,
 ): ClusterRecord {
   if (record.reencoding === undefined)
-    throw refusal('No re-encoding has been started. Start one with predastore rs set K+M.');
+    throw invalidRequest('No re-encoding has been started. Start one with predastore rs set K+M.');
   const reencoding = {
     ...record.reencoding,
     ...(action !== 'limit' && { paused: action === 'pause' }),
@@ -209,8 +212,4 @@ async function reportOf({ layout, reencoder, ring }: ErasureAdminParts): Promise
 
 function overheadOf({ k, m }: Code): number {
   return (k + m) / k;
-}
-
-function refusal(message: string): S3Error {
-  return new S3Error('InvalidRequest', message);
 }

@@ -6,9 +6,7 @@ import {
   KEY_BUCKETS_MAX,
 } from '../../base/core/limits.ts';
 import { operation } from '../declaration.ts';
-import { text, oneOf, integer, flag, list, object } from '../shape.ts';
-
-const counter = (about: string) => integer(Number.MAX_SAFE_INTEGER, about);
+import { counter, flag, integer, list, object, oneOf, text } from '../shape.ts';
 
 const accessKeyId = text([3, 128], 'The id of the key.', '^[A-Za-z0-9._@+-]+$');
 const keyPolicy = text(

@@ -11,9 +11,7 @@ import {
 import { diskStatus, mirrorsStatus } from '../disk-status.ts';
 import { blockedPorts, unreachableNodes, unreachablePorts } from '../peer-ports.ts';
 import { reencodingStatus } from '../reencoding-status.ts';
-import { text, oneOf, integer, number, flag, list, object } from '../shape.ts';
-
-const counter = (about: string) => integer(Number.MAX_SAFE_INTEGER, about);
+import { counter, flag, integer, list, number, object, oneOf, text } from '../shape.ts';
 
 const lifecycle = object(
   {

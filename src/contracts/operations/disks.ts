@@ -2,9 +2,7 @@
 
 import { operation } from '../declaration.ts';
 import { diskStatus } from '../disk-status.ts';
-import { flag, integer, list, object, oneOf, text } from '../shape.ts';
-
-const counter = (about: string) => integer(Number.MAX_SAFE_INTEGER, about);
+import { counter, flag, integer, list, object, oneOf, text } from '../shape.ts';
 
 export const adminDisks = operation('AdminDisks', {
   kind: 'change',

@@ -3,9 +3,8 @@
 import { SHARDS_MAX } from '../../base/core/limits.ts';
 import { operation } from '../declaration.ts';
 import { reencodingStatus } from '../reencoding-status.ts';
-import { flag, integer, list, number, object, oneOf, text } from '../shape.ts';
+import { counter, flag, integer, list, number, object, oneOf, text } from '../shape.ts';
 
-const counter = (about: string) => integer(Number.MAX_SAFE_INTEGER, about);
 const limit = (about: string) => number([1, 100_000], about);
 
 export const adminErasure = operation('AdminErasure', {

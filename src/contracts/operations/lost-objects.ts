@@ -1,13 +1,12 @@
 // Declares the admin operations that list unreadable objects and discard those that are lost.
 
 import { operation } from '../declaration.ts';
-import { flag, integer, list, object, oneOf, text } from '../shape.ts';
+import { counter, flag, integer, list, object, oneOf, text } from '../shape.ts';
 
 /** Keeps a reply below the size limit of a message, also with the longest keys. */
 const OBJECTS_MAX = 100;
 const SNAPSHOT_NAMES_MAX = 10;
 
-const counter = (about: string) => integer(Number.MAX_SAFE_INTEGER, about);
 const cursor = (about: string) => text(4096, about, '^[A-Za-z0-9_-]*$');
 
 const selection = {

@@ -11,7 +11,7 @@ import { claimsAt } from '../../auth/policy/claims.ts';
 import type { SecretCipher } from '../../auth/secret-cipher.ts';
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import { providerArn, type ProviderTable } from '../../contracts/roles.ts';
-import { isS3Error, S3Error } from '../../contracts/s3-errors.ts';
+import { invalidRequest, isS3Error, S3Error } from '../../contracts/s3-errors.ts';
 import type { SignedInUser, WebIdentity } from '../../contracts/web-identity.ts';
 import type { Clock } from '../../base/platform/clock.ts';
 import type { Logger } from '../../base/platform/log.ts';
@@ -26,7 +26,7 @@ import {
   type SignInProvider,
 } from './oauth-client.ts';
 import type { ProviderConnections } from './provider-connections.ts';
-import { invalid, redirectPathOf } from './provider-settings.ts';
+import { redirectPathOf } from './provider-settings.ts';
 import type { TokenVerifier } from './token-verifier.ts';
 
 const RANDOM_BYTES = 32;
@@ -86,7 +86,8 @@ export class ConsoleSignIn {
       );
     // An operator may have changed the provider during the exchange.
     const current = this.#find(request.provider);
-    if (current.id !== provider.id) throw invalid('The provider was replaced meanwhile. Sign in again.');
+    if (current.id !== provider.id)
+      throw invalidRequest('The provider was replaced meanwhile. Sign in again.');
     // Of several claims with this path, a user may control one.
     const [claim, ...others] = claimsAt(identity.claims, current.console.groupsClaim);
     const groups = others.length === 0 ? [claim].flat() : [];
@@ -133,17 +134,17 @@ export class ConsoleSignIn {
   #find(name: string): SignInProvider {
     const all = this.#parts.providers.list().filter(hasSignIn);
     const provider = all.find(({ console }) => console.name === name);
-    if (provider === undefined) throw invalid('No provider has this name. Reload the page.');
+    if (provider === undefined) throw invalidRequest('No provider has this name. Reload the page.');
     // Two operators may have chosen the name at the same moment.
     const path = redirectPathOf(provider.console);
     if (all.some((other) => other !== provider && redirectPathOf(other.console) === path))
-      throw invalid('Two providers have this name. Ask an operator to rename one.');
+      throw invalidRequest('Two providers have this name. Ask an operator to rename one.');
     return provider;
   }
 }
 
 function redirectUriOf({ console }: SignInProvider, origin = ''): string {
-  if (!URL.canParse(origin)) throw invalid('The Host header is not valid.');
+  if (!URL.canParse(origin)) throw invalidRequest('The Host header is not valid.');
   return new URL(redirectPathOf(console), origin).href;
 }
 

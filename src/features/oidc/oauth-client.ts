@@ -6,11 +6,11 @@
 import type * as Library from 'openid-client';
 import type { SecretCipher } from '../../auth/secret-cipher.ts';
 import type { ProviderRecord } from '../../contracts/roles.ts';
-import { S3Error } from '../../contracts/s3-errors.ts';
+import { invalidRequest, S3Error } from '../../contracts/s3-errors.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
 import type { Discovery } from './provider-connections.ts';
 import { reasonOf, type ProviderHttp } from './provider-http.ts';
-import { clientSecretName, invalid, type ConsoleSettings } from './provider-settings.ts';
+import { clientSecretName, type ConsoleSettings } from './provider-settings.ts';
 import { CLOCK_TOLERANCE_SECONDS } from './token-verifier.ts';
 
 export type SignInProvider = ProviderRecord & { readonly console: ConsoleSettings };
@@ -63,7 +63,7 @@ function authenticationOf(
   if (clientSecret === undefined) return library.None();
   const secret = cipher.decrypt(clientSecretName(provider), clientSecret);
   if (secret === undefined)
-    throw invalid('The client secret cannot be decrypted with the key of this cluster. Set it again.');
+    throw invalidRequest('The client secret cannot be decrypted with the key of this cluster. Set it again.');
   const offersForm = [discovery['token_endpoint_auth_methods_supported']]
     .flat()
     .includes('client_secret_post');

@@ -1,6 +1,7 @@
 // Handles the operations that register, change, test, list and remove OIDC providers. Any node can answer
 // them. No reply or log line contains a client secret.
 
+import { invalidRequest } from '../../contracts/s3-errors.ts';
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import {
   providerArn,
@@ -11,7 +12,7 @@ import {
 } from '../../contracts/roles.ts';
 import type { Logger } from '../../base/platform/log.ts';
 import { checkProvider, type CheckParts } from './provider-checks.ts';
-import { checkIssuer, invalid, redirectPathOf, withSettings } from './provider-settings.ts';
+import { checkIssuer, redirectPathOf, withSettings } from './provider-settings.ts';
 
 type Description = ReplyOf<'AdminAddOidcProvider'>;
 type Name = Pick<ProviderRecord, 'account' | 'issuer'>;
@@ -35,14 +36,14 @@ export class ProviderAdmin {
     checkIssuer(issuer);
     await providers.catchUp();
     const outdated = missingSupport();
-    if (outdated !== undefined) throw invalid(outdated);
+    if (outdated !== undefined) throw invalidRequest(outdated);
     if (providers.list().length >= PROVIDERS_MAX)
-      throw invalid(`A cluster has at most ${PROVIDERS_MAX} OIDC providers. Remove one first.`);
+      throw invalidRequest(`A cluster has at most ${PROVIDERS_MAX} OIDC providers. Remove one first.`);
     const [id, created] = [random.bytes(8).toString('hex'), new Date(clock.nowMs()).toISOString()];
     const record = withSettings({ v: 1, id, account, issuer, audiences: [], created }, settings, this.#parts);
     await providers.change(account, providerName(issuer), (before) => {
       if (before === undefined || before.id === id) return this.#withUniqueName(record);
-      throw invalid(
+      throw invalidRequest(
         `${providerArn(before)} exists. Change it with \`predastore oidc set\`. An account registers an issuer once, so give a second Kubernetes cluster its own --service-account-issuer.`,
       );
     });
@@ -103,13 +104,13 @@ export class ProviderAdmin {
         ({ id, console }) => id !== record.id && console !== undefined && redirectPathOf(console) === path,
       );
     if (other === undefined) return record;
-    throw invalid(`${providerArn(other)} has the same or a similar display name. Choose another one.`);
+    throw invalidRequest(`${providerArn(other)} has the same or a similar display name. Choose another one.`);
   }
 }
 
 function existing(name: Name, record: ProviderRecord | undefined): ProviderRecord {
   if (record !== undefined) return record;
-  throw invalid(`There is no ${providerArn(name)}. \`predastore oidc list\` shows the providers.`);
+  throw invalidRequest(`There is no ${providerArn(name)}. \`predastore oidc list\` shows the providers.`);
 }
 
 function describe(record: ProviderRecord): Description {

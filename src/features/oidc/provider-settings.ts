@@ -3,7 +3,7 @@
 import type { SecretCipher } from '../../auth/secret-cipher.ts';
 import type { RequestOf } from '../../contracts/operations.ts';
 import type { ProviderRecord } from '../../contracts/roles.ts';
-import { S3Error } from '../../contracts/s3-errors.ts';
+import { invalidRequest } from '../../contracts/s3-errors.ts';
 import { checkCaCertificates } from '../../net/outbound/ca-setting.ts';
 import type { Random } from '../../base/platform/random.ts';
 import { parseKeySet, type KeySet } from './key-set.ts';
@@ -40,9 +40,13 @@ export function redirectPathOf({ name }: Pick<ConsoleSettings, 'name'>): string 
 export function checkIssuer(issuer: string, internalHosts: readonly string[] = []): void {
   const isHttps = issuer.startsWith('https://') && isHttpsUrl(issuer);
   if (!(isHttps || isListedAsPlain(issuer, internalHosts)) || /[^!-~]|[?#*]/.test(issuer))
-    throw invalid('The issuer must be an https URL without a query, as in the iss claim of its tokens.');
+    throw invalidRequest(
+      'The issuer must be an https URL without a query, as in the iss claim of its tokens.',
+    );
   if (issuer.includes('/.well-known/'))
-    throw invalid('The issuer is not the URL of the discovery document. Remove /.well-known/ and the rest.');
+    throw invalidRequest(
+      'The issuer is not the URL of the discovery document. Remove /.well-known/ and the rest.',
+    );
 }
 
 /** Throws InvalidRequest, with a message that repeats no secret. */
@@ -50,7 +54,7 @@ export function withSettings(before: ProviderRecord, settings: Settings, parts: 
   const { ca: oldCa, keys: oldKeys, jwksUrl: oldUrl, console: _console, ...kept } = before;
   const { audiences = before.audiences, unset = [] } = settings;
   const both = unset.find((name) => name in settings || name in (settings.console ?? {}));
-  if (both !== undefined) throw invalid(`The request both sets and unsets ${both}. Choose one.`);
+  if (both !== undefined) throw invalidRequest(`The request both sets and unsets ${both}. Choose one.`);
   const valueOf = (name: 'ca' | 'keys' | 'jwks_url', old: string | undefined): string | undefined =>
     unset.includes(name) ? undefined : (settings[name] ?? old);
   const [ca, keys, jwksUrl] = [valueOf('ca', oldCa), valueOf('keys', oldKeys), valueOf('jwks_url', oldUrl)];
@@ -65,25 +69,27 @@ export function withSettings(before: ProviderRecord, settings: Settings, parts: 
   };
   checkKeySource(record);
   if (audiences.length === 0 && console === undefined)
-    throw invalid('The provider would accept no token. Give it an audience, or set up console sign-in.');
+    throw invalidRequest(
+      'The provider would accept no token. Give it an audience, or set up console sign-in.',
+    );
   return record;
 }
 
 function checkKeySource({ issuer, ca, keys, jwksUrl, console }: ProviderRecord): void {
   if (console !== undefined && !isHttpsUrl(issuer))
-    throw invalid('Console sign-in sends secrets to the provider, so it needs an https issuer.');
+    throw invalidRequest('Console sign-in sends secrets to the provider, so it needs an https issuer.');
   if (ca !== undefined) checkCaCertificates(ca);
   if (jwksUrl !== undefined && !isHttpsUrl(jwksUrl))
-    throw invalid('The JWKS URL must be an https URL without a user name or password.');
+    throw invalidRequest('The JWKS URL must be an https URL without a user name or password.');
   if (keys === undefined) return;
   if (jwksUrl !== undefined)
-    throw invalid('A JWKS URL has no effect with a static key set. Remove one of them.');
+    throw invalidRequest('A JWKS URL has no effect with a static key set. Remove one of them.');
   if (ca !== undefined && console === undefined)
-    throw invalid(
+    throw invalidRequest(
       'A CA has no effect with a static key set, because nothing is fetched. Remove one of them.',
     );
   if (parseStaticKeys(keys).keys.length === 0)
-    throw invalid(
+    throw invalidRequest(
       'The key set has no signing key: RSA of at least 2048 bits, P-256, P-384, P-521 or Ed25519.',
     );
 }
@@ -92,7 +98,7 @@ function parseStaticKeys(text: string): KeySet {
   try {
     return parseKeySet(text);
   } catch (error) {
-    throw invalid(
+    throw invalidRequest(
       `The static keys are unusable: ${reasonOf(error)}. Pass the provider's public JWKS document.`,
     );
   }
@@ -126,12 +132,10 @@ function consoleOf(
 function completed(settings: Partial<ConsoleSettings> & typeof DEFAULTS): ConsoleSettings {
   const { name, clientId, roles, scopes } = settings;
   if (name === undefined || clientId === undefined || roles === undefined)
-    throw invalid('Console sign-in needs a display name, a client id and the role of at least one group.');
+    throw invalidRequest(
+      'Console sign-in needs a display name, a client id and the role of at least one group.',
+    );
   if (!/[\p{L}\p{N}]/u.test(name) || /\p{C}/u.test(name))
-    throw invalid('The display name needs a letter or digit, and may not contain control characters.');
+    throw invalidRequest('The display name needs a letter or digit, and may not contain control characters.');
   return { ...settings, name, clientId, roles, scopes: [...new Set(['openid', ...scopes])] };
-}
-
-export function invalid(message: string): S3Error {
-  return new S3Error('InvalidRequest', message);
 }

@@ -2,7 +2,7 @@
 // bytes.
 
 import { createHash } from 'node:crypto';
-import { cannedAcl, GROUP_URIS, OBJECT_CANNED_ACLS } from '../../auth/acl.ts';
+import { cannedAcl, OBJECT_CANNED_ACLS, URI_OF_GROUP } from '../../auth/acl.ts';
 import type { AclRecord } from '../../contracts/acl-record.ts';
 import type { ObjectRecord, RevisedProperty } from '../../contracts/records.ts';
 import { once } from '../../base/core/body.ts';
@@ -85,7 +85,6 @@ function tagChange(tags: Readonly<Record<string, string>>): Change {
   return { method: 'PUT', query: { tagging: '' }, text: document('Tagging', element('TagSet', ...set)) };
 }
 
-const URIS = new Map([...GROUP_URIS].map(([uri, group]) => [group, uri]));
 const HEADERS = {
   FULL_CONTROL: 'x-amz-grant-full-control',
   READ: 'x-amz-grant-read',
@@ -108,7 +107,7 @@ function aclHeadersOf(acl: AclRecord | undefined, bucketOwner: string): Record<s
   if (name !== undefined) return { 'x-amz-acl': name };
   const headers: Record<string, string> = {};
   for (const { to, may } of grants) {
-    const uri = URIS.get(to);
+    const uri = URI_OF_GROUP.get(to);
     const grantee = uri === undefined ? `id="${to}"` : `uri="${uri}"`;
     const header = HEADERS[may];
     headers[header] = headers[header] === undefined ? grantee : `${headers[header]}, ${grantee}`;

@@ -5,7 +5,7 @@ import { X509Certificate } from 'node:crypto';
 import type { SecretCipher } from '../../../auth/secret-cipher.ts';
 import type { DailyHours } from '../../../contracts/config/config.ts';
 import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
-import { S3Error } from '../../../contracts/s3-errors.ts';
+import { invalidRequest, S3Error } from '../../../contracts/s3-errors.ts';
 import { SITES_MAX, type SiteConnection, type SiteRecord, type SiteTable } from '../../../contracts/sites.ts';
 import { present } from '../../../base/core/assert.ts';
 import type { Logger } from '../../../base/platform/log.ts';
@@ -38,16 +38,16 @@ export class SiteAdmin {
     const { catalog, table, random, logger } = this.#parts;
     await table.catchUp();
     if (catalog.get(name)?.file !== undefined)
-      throw invalid(`The configuration file has a [[site]] named ${name}. Choose another name.`);
+      throw invalidRequest(`The configuration file has a [[site]] named ${name}. Choose another name.`);
     if (table.list().length >= SITES_MAX)
-      throw invalid(`A cluster stores at most ${SITES_MAX} sites. Remove one first.`);
+      throw invalidRequest(`A cluster stores at most ${SITES_MAX} sites. Remove one first.`);
     const connection = {
       ...this.#connection(name, undefined, settings),
       id: random.bytes(8).toString('hex'),
     };
     await table.change(name, (before) => {
       if (before?.connection !== undefined)
-        throw invalid(`Site ${name} exists. Change it with \`predastore site set\`.`);
+        throw invalidRequest(`Site ${name} exists. Change it with \`predastore site set\`.`);
       return { v: 1, name, connection, accounts, ...(buckets && { buckets }) };
     });
     logger.info('a site was added', { site: name, endpoint: connection.endpoint, accounts, buckets });
@@ -62,7 +62,7 @@ export class SiteAdmin {
     if (file !== undefined) {
       const fixed = [...Object.keys(settings), ...Object.keys(lists).filter((key) => key in file)];
       if (fixed.length > 0)
-        throw invalid(
+        throw invalidRequest(
           `Site ${name} is a [[site]] of the configuration file. Change it there (${fixed.join(', ')}).`,
         );
     }
@@ -95,7 +95,7 @@ export class SiteAdmin {
         return undefined;
       }
       if (before?.connection === undefined)
-        throw invalid(`Site ${name} is a [[site]] of the configuration file. Remove it there.`);
+        throw invalidRequest(`Site ${name} is a [[site]] of the configuration file. Remove it there.`);
       // The entry of the file keeps the accounts and buckets that it takes from the record.
       const { connection: _hidden, ...users } = before;
       return users;
@@ -108,7 +108,7 @@ export class SiteAdmin {
     const { secret_access_key: secret, unset = [], ...settings } = change;
     if (settings.ca !== undefined) requireCertificate(settings.ca);
     if (secret === undefined && (settings.access_key_id ?? before?.access_key_id) !== before?.access_key_id)
-      throw invalid('A new access key needs its secret.');
+      throw invalidRequest('A new access key needs its secret.');
     const kept = Object.entries(before ?? {}).filter(([key]) => !unset.some((one) => one === key));
     // AdminAddSite requires every field that a connection needs, and `unset` cannot name one of those.
     const connection = {
@@ -117,7 +117,7 @@ export class SiteAdmin {
       ...(secret !== undefined && { secret: cipher.encrypt(name, secret, random) }),
     } as SiteConnection;
     const config = catalog.configOf(name, connection);
-    if (typeof config === 'string') throw invalid(config);
+    if (typeof config === 'string') throw invalidRequest(config);
     return connection;
   }
 
@@ -182,7 +182,7 @@ function hoursText({ start, end }: DailyHours): string {
 
 function requireCertificate(pem: string): void {
   if (pem.includes('PRIVATE KEY'))
-    throw invalid('The CA file contains a private key. Pass only certificates.');
+    throw invalidRequest('The CA file contains a private key. Pass only certificates.');
   try {
     new X509Certificate(pem);
   } catch (error) {
@@ -191,9 +191,5 @@ function requireCertificate(pem: string): void {
 }
 
 function noSuchSite(name: string): S3Error {
-  return invalid(`There is no site ${name}. \`predastore site list\` shows the sites.`);
-}
-
-function invalid(message: string): S3Error {
-  return new S3Error('InvalidRequest', message);
+  return invalidRequest(`There is no site ${name}. \`predastore site list\` shows the sites.`);
 }

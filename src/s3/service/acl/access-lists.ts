@@ -12,7 +12,7 @@ import type { AclGrant, AclPermission, AclRecord } from '../../../contracts/acl-
 import type { BucketRecord } from '../../../contracts/records.ts';
 import { invalidArgument, S3Error } from '../../../contracts/s3-errors.ts';
 import { ACL_GRANTS_MAX } from '../../../base/core/limits.ts';
-import { cannedAcl, GROUP_URIS, isCannedAcl, isPublicAcl } from '../../../auth/acl.ts';
+import { cannedAcl, GROUP_URIS, isCannedAcl, isPublicAcl, URI_OF_GROUP } from '../../../auth/acl.ts';
 import { accessOf } from '../access/access.ts';
 import { describeAccount } from '../account-fields.ts';
 import { type ServiceParts, invalidRequest } from '../handler.ts';
@@ -45,8 +45,6 @@ const HEADER_FIELDS = Object.keys(HEADER_PERMISSIONS) as readonly (keyof typeof 
 
 /** Canned ACLs that change nothing when ACLs are disabled, because the bucket's owner owns every object. */
 const HARMLESS: ReadonlySet<string> = new Set(['private', 'bucket-owner-full-control', 'bucket-owner-read']);
-
-const URIS = new Map([...GROUP_URIS].map(([uri, group]) => [group, uri]));
 
 /** Returns the ACL that a request specifies, if any. */
 export function requestedAcl(
@@ -212,7 +210,7 @@ export function describeAcl(parts: Accounts, { owner, grants }: AclRecord): Repl
   return {
     Owner: describeAccount(parts, owner),
     Grants: grants.map(({ to, may }) => {
-      const uri = URIS.get(to);
+      const uri = URI_OF_GROUP.get(to);
       return {
         Grantee:
           uri === undefined
