@@ -17,7 +17,7 @@ import type {
   TransportListener,
   TransportStream,
 } from '../../src/net/transport/transport.ts';
-import { ManualClock } from './manual-clock.ts';
+import { TestClock } from './test-clock.ts';
 
 export const HOSTILE = nodeId(2);
 
@@ -44,7 +44,7 @@ export function getReply(lengthBytes: number, bytes: Uint8Array = Buffer.alloc(l
 }
 
 export class HostileNode {
-  readonly clock = new ManualClock();
+  readonly clock = new TestClock();
   /** Connections that were dialled. */
   dials = 0;
   /** Operations that arrived, by name. */

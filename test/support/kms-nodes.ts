@@ -4,13 +4,13 @@ import { SecretCipher } from '../../src/auth/secret-cipher.ts';
 import { KmsKeys } from '../../src/features/kms/kms-keys.ts';
 import { silentLogger } from '../../src/base/platform/log.ts';
 import { systemRandom } from '../../src/base/platform/random.ts';
-import { ManualClock } from './manual-clock.ts';
+import { TestClock } from './test-clock.ts';
 
 /**
  * `start` is a node that has just started. `skew` sets its wall clock, the stream's, and those of the other
  * nodes that answer ahead of `clock`.
  */
-export function kmsNodes(vault = undefined, clock = new ManualClock()) {
+export function kmsNodes(vault = undefined, clock = new TestClock()) {
   const rows = new Map();
   const forgotten = new Set();
   const skew = { nodeMs: 0, streamMs: 0, peersMs: undefined };

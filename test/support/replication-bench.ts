@@ -17,7 +17,7 @@ import { StatusReport } from '../../src/features/replication/status/status-repor
 import { UnreplicatedVersions } from '../../src/features/replication/status/unreplicated-versions.ts';
 import { TransferGate } from '../../src/features/replication/transfer-gate.ts';
 import { VersionReader } from '../../src/features/replication/version-reader.ts';
-import { ManualClock } from './manual-clock.ts';
+import { TestClock } from './test-clock.ts';
 import { someBucket } from './metadata-planes.ts';
 import { ObjectBench } from './object-bench.ts';
 import { SeededChance } from './seeded-chance.ts';
@@ -40,7 +40,7 @@ export function memoryValues() {
 }
 
 export class ReplicationBench {
-  clock = new ManualClock();
+  clock = new TestClock();
   values = memoryValues();
   #position = { sequence: 0 };
   #lease = {

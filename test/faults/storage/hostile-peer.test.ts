@@ -8,7 +8,7 @@ import {
 import { systemClock } from '../../../src/base/platform/clock.ts';
 import { encodeRequest } from '../../../src/storage/shards/wire-format.ts';
 import type { TransportConnection } from '../../../src/net/transport/transport.ts';
-import { ManualClock } from '../../support/manual-clock.ts';
+import { TestClock } from '../../support/test-clock.ts';
 import { ask, putRequest, replyOn, wholePut } from '../../support/raw-requests.ts';
 import { bytesOf, keyOf } from '../../support/segment-stores.ts';
 import { getShard, putShard, REMOTE, ShardNodes } from '../../support/shard-nodes.ts';
@@ -22,11 +22,11 @@ const PING = encodeRequest({ kind: 'ping' });
 const STEP_MS = 2000;
 
 let nodes: ShardNodes;
-let clock: ManualClock;
+let clock: TestClock;
 let peer: TransportConnection;
 
 beforeEach(async () => {
-  clock = new ManualClock();
+  clock = new TestClock();
   nodes = await ShardNodes.start({ serverClock: clock, readsMax: 1 });
   const { address, peerId } = nodes.locations.get(REMOTE)!;
   peer = await nodes.addTransport().connect(address, peerId);

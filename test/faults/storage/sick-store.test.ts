@@ -2,7 +2,7 @@ import { afterEach, describe, expect, test } from '@jest/globals';
 import { PredastoreError } from '../../../src/base/core/errors.ts';
 import { STORAGE_DRAIN_MS } from '../../../src/base/core/limits.ts';
 import type { ShardStore } from '../../../src/storage/segments/shard-store.ts';
-import { ManualClock } from '../../support/manual-clock.ts';
+import { TestClock } from '../../support/test-clock.ts';
 import { hashOf, keyOf } from '../../support/segment-stores.ts';
 import { getShard, putShard, REMOTE, SELF, ShardNodes } from '../../support/shard-nodes.ts';
 import { until } from '../../support/until.ts';
@@ -132,7 +132,7 @@ describe('a storage node at its limits', () => {
   });
 
   test('keeps an upload whose client needs five minutes for a stripe', async () => {
-    const serverClock = new ManualClock();
+    const serverClock = new TestClock();
     nodes = await ShardNodes.start({ serverClock });
     const upload = await nodes.client.put(REMOTE, {
       key: keyOf(1),
@@ -189,7 +189,7 @@ describe('a storage node that shuts down', () => {
   });
 
   test('does not wait for ever for a peer that hangs', async () => {
-    const serverClock = new ManualClock();
+    const serverClock = new TestClock();
     nodes = await ShardNodes.start({ serverClock });
     const upload = await nodes.client.put(REMOTE, {
       key: keyOf(1),

@@ -9,12 +9,12 @@ import { RECONNECT_WAIT_MS, RollbackCheck } from '../../../src/metadata/recovery
 import { METADATA_STREAM } from '../../../src/metadata/subjects.ts';
 import { View } from '../../../src/metadata/view/view.ts';
 import { silentLogger as logger } from '../../../src/base/platform/log.ts';
-import { HandClock } from '../../support/hand-clock.ts';
+import { TestClock } from '../../support/test-clock.ts';
 import { MetadataPlanes } from '../../support/metadata-planes.ts';
 import { startNats } from '../../support/nats-server.ts';
 
 const planes = new MetadataPlanes();
-const clock = new HandClock();
+const clock = new TestClock({ startMs: 1_000_000, hasRealTimers: true });
 let nats, view;
 
 beforeEach(async () => {
@@ -45,7 +45,7 @@ test.each([
   };
   const check = new RollbackCheck({ plan, connection, admin, view, replicas: 1, clock, logger });
   const look = async () => {
-    clock.advance(RECONNECT_WAIT_MS);
+    clock.skip(RECONNECT_WAIT_MS);
     return [await check.look({ isCurrent: false }), check.state];
   };
   const answer = (applied: number) =>

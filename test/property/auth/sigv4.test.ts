@@ -5,16 +5,11 @@ import fc from 'fast-check';
 import { ConfiguredCredentials } from '../../../src/auth/credentials.ts';
 import { SignatureVerifier, type Authentication } from '../../../src/auth/sigv4.ts';
 import { isS3Error } from '../../../src/contracts/s3-errors.ts';
-import { systemClock, type Clock } from '../../../src/base/platform/clock.ts';
 import { awsSigner } from '../../support/aws-signer.ts';
+import { TestClock } from '../../support/test-clock.ts';
 
 const NOW = Date.UTC(2026, 10, 22, 12, 0, 0);
-const clock: Clock = {
-  nowMs: () => NOW,
-  monotonicMs: () => NOW,
-  after: (delayMs, action) => systemClock.after(delayMs, action),
-  sleep: (delayMs, signal) => systemClock.sleep(delayMs, signal),
-};
+const clock = new TestClock({ startMs: NOW, hasRealTimers: true });
 
 const signer = awsSigner({ accessKeyId: 'AKIAKEY', secretAccessKey: 'sec/ret' }, 'eu-central-1');
 

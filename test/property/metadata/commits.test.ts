@@ -14,12 +14,12 @@ import { nodeId } from '../../../src/base/core/ids.ts';
 import { METADATA_HISTORY } from '../../../src/base/core/limits.ts';
 import { MetadataLog } from '../../../src/metadata/log/metadata-log.ts';
 import type { CommitOutcome } from '../../../src/metadata/metadata-store.ts';
-import type { Clock } from '../../../src/base/platform/clock.ts';
 import { silentLogger } from '../../../src/base/platform/log.ts';
 import { noMetrics } from '../../../src/base/platform/metrics.ts';
 import { systemRandom } from '../../../src/base/platform/random.ts';
 import { ModelFeed } from '../../support/model-feed.ts';
 import { SeededChance } from '../../support/seeded-chance.ts';
+import { TestClock } from '../../support/test-clock.ts';
 
 const SUBJECTS = ['$KV.s3.o.b.k', '$KV.s3.v.b.k'] as const;
 const UNANSWERED = { kind: 'unanswered', reason: 'lost' } as const;
@@ -177,22 +177,10 @@ class ModelStream {
   }
 }
 
-/** Time passes in sleeps alone, and takes none. */
-function leapingClock(): Clock {
-  let ms = 0;
-  return {
-    nowMs: () => ms,
-    monotonicMs: () => ms,
-    after: () => ({ cancel: () => undefined }),
-    sleep: (delayMs) => {
-      ms += Math.max(1, delayMs);
-      return Promise.resolve();
-    },
-  };
-}
-
 async function commitOnce(chance: SeededChance, stream: ModelStream): Promise<CommitOutcome | 'unknown'> {
-  const clock = leapingClock();
+  const clock = new TestClock();
+  // Time passes only in sleeps, which end at once.
+  clock.sleep = async (delayMs) => clock.skip(Math.max(1, delayMs));
   const follower = new ModelFeed(clock);
   follower.follow(stream.kept, stream.size);
   const log = new MetadataLog({

@@ -18,7 +18,7 @@ import { silentLogger } from '../../../src/base/platform/log.ts';
 import { systemRandom } from '../../../src/base/platform/random.ts';
 import { createErasureCode } from '../../../src/storage/shards/erasure/reed-solomon.ts';
 import { createRing } from '../../../src/storage/shards/ring.ts';
-import { fastClock } from '../../support/fast-clock.ts';
+import { TestClock } from '../../support/test-clock.ts';
 import { MemoryShards } from '../../support/memory-shards.ts';
 
 function contextOf(shards: MemoryShards, k: number, m: number, floor = k): BlobContext {
@@ -28,10 +28,10 @@ function contextOf(shards: MemoryShards, k: number, m: number, floor = k): BlobC
     self: nodeId(1),
     coding: { k, m, floor },
     ring: () => ring,
-    bodyTurns: new BodyScheduler(fastClock(100)),
+    bodyTurns: new BodyScheduler(new TestClock({ speed: 100 })),
     erasureCode: createErasureCode,
     shards,
-    clock: fastClock(100),
+    clock: new TestClock({ speed: 100 }),
     random: systemRandom,
     logger: silentLogger,
   };

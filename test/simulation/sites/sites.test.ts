@@ -105,7 +105,7 @@ describe('null versions', () => {
   test('stay below a later version whose node had a clock that was behind', async () => {
     const { A, B } = await sitesOf(['AB']);
     await put(A, 'before versioning');
-    world.clock.stall(-MINUTE_MS);
+    world.clock.skip(-MINUTE_MS);
     await A.setVersioning('Enabled');
     const { ETag } = await put(A, 'later');
     await world.replicate();

@@ -1,6 +1,6 @@
 // Sites and stores that are connected by links, in simulated time.
 
-import { ManualClock } from '../../support/manual-clock.ts';
+import { TestClock } from '../../support/test-clock.ts';
 import { SeededChance } from '../../support/seeded-chance.ts';
 import { inTime, Link } from './link.ts';
 import { OtherStore } from './other-store.ts';
@@ -11,7 +11,7 @@ const WRITES = new Set(['PutObject', 'DeleteObject', 'CompleteMultipartUpload'])
 export const EXISTING = { ExistingObjectReplication: ENABLED };
 
 export class World {
-  clock = new ManualClock();
+  clock = new TestClock();
   /** By name: a capital letter. */
   sites = {};
   /** Has the name `x`. */

@@ -7,7 +7,7 @@ import { recordsOfView } from '../../../src/cluster/access-key-records.ts';
 import { accessKeyCipher } from '../../../src/cluster/start-identities.ts';
 import { silentLogger } from '../../../src/base/platform/log.ts';
 import { systemRandom } from '../../../src/base/platform/random.ts';
-import { HandClock } from '../../support/hand-clock.ts';
+import { TestClock } from '../../support/test-clock.ts';
 
 const ACCOUNT = '111122223333';
 const READ_PHOTOS = JSON.stringify({
@@ -42,7 +42,7 @@ let changes;
 let keys;
 beforeEach(() => {
   table = new MemoryKeys();
-  clock = new HandClock();
+  clock = new TestClock({ startMs: 1_000_000 });
   const cipher = accessKeyCipher(Buffer.alloc(32, 1));
   const isConfigured = (id) => id === 'CONFIGURED';
   changes = new AccessKeyChanges({
@@ -87,7 +87,7 @@ test('a policy narrows it, an end ends it, and both can be lifted', async () => 
 
   await changes.limit({ access_key_id: id, policy: '' });
   expect(keys.identityOf(ACCOUNT, arn).policies).toBeUndefined();
-  clock.advance(60_000);
+  clock.skip(60_000);
   expect([keys.find(id), keys.identityOf(ACCOUNT, arn)]).toEqual([undefined, undefined]);
   await changes.limit({ access_key_id: id, expires: '' });
   expect(keys.find(id)).toBeDefined();

@@ -7,7 +7,7 @@ import { ACCESS_KEY_PREFIX } from '../../../src/cluster/key-lineage.ts';
 import { overlay } from '../../../src/cluster/layout/machines.ts';
 import { PredastoreError } from '../../../src/base/core/errors.ts';
 import { silentLogger } from '../../../src/base/platform/log.ts';
-import { HandClock } from '../../support/hand-clock.ts';
+import { TestClock } from '../../support/test-clock.ts';
 
 describe('the registry', () => {
   const FIRST = { id: 1, host: '192.0.2.1', shardPort: 9991 };
@@ -33,7 +33,7 @@ describe('the registry', () => {
       change: async (edit) => (layout.record = edit(layout.record)),
     };
     members = { list: () => [], isFinalized: true };
-    clock = new HandClock();
+    clock = new TestClock({ startMs: 1_000_000 });
     const requireUnreservedId = async (id) => {
       if (id === 4) throw new PredastoreError('invalid-config', 'id 4 is reserved');
     };
@@ -46,7 +46,7 @@ describe('the registry', () => {
     expect(registry.describe()).toEqual({ gateways: [silent] });
     registry.note(reportOf(2));
     expect(registry.describe()).toEqual({ gateways: [{ ...silent, connected: true, version: '1.2.3' }] });
-    clock.advance(10_001);
+    clock.skip(10_001);
     expect(registry.describe()).toEqual({ gateways: [silent] });
   });
 
@@ -75,7 +75,11 @@ describe('the registry', () => {
 test('while no storage node answers, a key of ours is unavailable rather than unknown', async () => {
   const answers = [Buffer.from('{}')];
   const ask = async () => answers.pop() ?? Promise.reject(new PredastoreError('peer-unreachable', 'silent'));
-  const keys = new RemoteAccessKeys({ ask }, { read: async () => undefined }, new HandClock());
+  const keys = new RemoteAccessKeys(
+    { ask },
+    { read: async () => undefined },
+    new TestClock({ startMs: 1_000_000 }),
+  );
   expect(await keys.find(`${ACCESS_KEY_PREFIX}1`)).toBeUndefined();
   await expect(keys.find(`${ACCESS_KEY_PREFIX}1`)).rejects.toMatchObject({ code: 'metadata-unavailable' });
   // Spinifex may know this one.

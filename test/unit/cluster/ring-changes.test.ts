@@ -3,7 +3,7 @@
 import { beforeEach, expect, test } from '@jest/globals';
 import { RingChanges } from '../../../src/cluster/ring-changes.ts';
 import { silentLogger } from '../../../src/base/platform/log.ts';
-import { ManualClock } from '../../support/manual-clock.ts';
+import { TestClock } from '../../support/test-clock.ts';
 import { someBlob } from '../../support/metadata-planes.ts';
 
 const PAGES = 20;
@@ -18,7 +18,7 @@ let namedAfterRevocation;
 const ask = (request) => changes.answer(request).catch((error) => error);
 
 beforeEach(() => {
-  clock = new ManualClock();
+  clock = new TestClock();
   pagesRead = 0;
   named = [1];
   namedAfterRevocation = [1];

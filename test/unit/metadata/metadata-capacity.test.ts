@@ -9,12 +9,12 @@ import {
   type CapacityUse,
 } from '../../../src/metadata/space/metadata-capacity.ts';
 import { noMetrics } from '../../../src/base/platform/metrics.ts';
-import { ManualClock } from '../../support/manual-clock.ts';
+import { TestClock } from '../../support/test-clock.ts';
 
 const GIB = 1024 ** 3;
 
 function bench() {
-  const clock = new ManualClock();
+  const clock = new TestClock();
   const told: string[] = [];
   const tell = (level: string) => (message: string) => told.push(`${level}: ${message}`);
   const logger = { debug: tell('debug'), info: tell('info'), warn: tell('warn'), error: tell('error') };

@@ -5,11 +5,11 @@ import { MetadataLog } from '../../../src/metadata/log/metadata-log.ts';
 import { silentLogger } from '../../../src/base/platform/log.ts';
 import { noMetrics } from '../../../src/base/platform/metrics.ts';
 import { systemRandom } from '../../../src/base/platform/random.ts';
-import { ManualClock } from '../../support/manual-clock.ts';
+import { TestClock } from '../../support/test-clock.ts';
 import { ModelFeed } from '../../support/model-feed.ts';
 
 test('after a pause of the machine, which stops one clock only, a commit is not sent again', async () => {
-  const clock = new ManualClock();
+  const clock = new TestClock();
   let pausedMs = 0;
   let sent = 0;
   const log = new MetadataLog({
@@ -39,7 +39,7 @@ test('after a pause of the machine, which stops one clock only, a commit is not 
 });
 
 test.each([1, 2])('a commit of %i records is not sent after a pause beyond its deadline', async (count) => {
-  const clock = new ManualClock();
+  const clock = new TestClock();
   let pausedMs = 0;
   let sent = 0;
   const connection = {
@@ -66,7 +66,7 @@ test.each([1, 2])('a commit of %i records is not sent after a pause beyond its d
 });
 
 test('a read that is under way when the log is closed does not try until its deadline', async () => {
-  const clock = new ManualClock();
+  const clock = new TestClock();
   let asked = 0;
   const last = (): Promise<object> => {
     asked += 1;
@@ -95,7 +95,7 @@ describe('how far the stream goes', () => {
 
   /** What the leader and its quorum answer, question by question; the last one of each for ever. */
   function logOver(extents, leaderships = [LED]) {
-    const clock = new ManualClock();
+    const clock = new TestClock();
     const next = (answers) => (answers.length > 1 ? answers.shift() : answers[0]);
     const trust = { applied: 5, pictures: (created) => created === 'then', throwIfFenced: () => undefined };
     const log = new MetadataLog({
@@ -188,7 +188,7 @@ test('commits that a stream acknowledges at a place which the view has passed ar
         sequence > applied ? Promise.resolve() : Promise.reject(lost),
     },
     room: { refuses: () => false },
-    clock: new ManualClock(),
+    clock: new TestClock(),
     random: systemRandom,
     logger: silentLogger,
     metrics: noMetrics,
@@ -199,7 +199,7 @@ test('commits that a stream acknowledges at a place which the view has passed ar
 });
 
 test('a try that was not answered can no longer be stored when the next one is sent', async () => {
-  const clock = new ManualClock();
+  const clock = new TestClock();
   const follower = new ModelFeed(clock);
   const sent = [];
   const stored = [];
@@ -242,7 +242,7 @@ describe('a commit that was refused', () => {
 
   /** A stream whose messages the test writes, and whose answers it scripts. The view is given what is there whenever that is asked for. */
   class ScriptedStream {
-    clock = new ManualClock();
+    clock = new TestClock();
     follower = new ModelFeed(this.clock);
     kept = [];
     sent = [];
@@ -359,7 +359,7 @@ test.each([
     self: 1,
     trust: { throwIfFenced: () => undefined, applied: 0, check: async () => undefined },
     room: { refuses: () => isRefused },
-    clock: new ManualClock(),
+    clock: new TestClock(),
     random: systemRandom,
     logger: silentLogger,
     metrics: noMetrics,

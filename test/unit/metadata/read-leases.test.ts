@@ -16,7 +16,7 @@ import { silentLogger } from '../../../src/base/platform/log.ts';
 import { noMetrics } from '../../../src/base/platform/metrics.ts';
 import { withHeldReplies } from '../../../src/s3/service/fast-reads/held-replies.ts';
 import { leasedRecordOf, leasing } from '../../../src/s3/service/fast-reads/leased-reads.ts';
-import { ManualClock } from '../../support/manual-clock.ts';
+import { TestClock } from '../../support/test-clock.ts';
 import { someBlob, someObject } from '../../support/metadata-planes.ts';
 import { ModelFeed } from '../../support/model-feed.ts';
 import { REVOCATIONS, ROLES } from '../../../src/metadata/records/kinds.ts';
@@ -68,7 +68,7 @@ const isHeld = (revealed) => holds.wait(revealed) !== undefined;
 const isKeyHeld = (key, name = 'disks') => isHeld({ bucket: name, keys: [key] });
 
 beforeEach(async () => {
-  clock = new ManualClock();
+  clock = new TestClock();
   ({ feed } = new ModelFeed(clock));
   view = { decoded: new DecodedTables(ignore, ignore) };
   log = { committedTo: 0 };

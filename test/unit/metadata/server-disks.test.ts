@@ -3,7 +3,7 @@
 import { expect, test } from '@jest/globals';
 import { nodeId } from '../../../src/base/core/ids.ts';
 import { ServerDisks } from '../../../src/metadata/space/server-disks.ts';
-import { ManualClock } from '../../support/manual-clock.ts';
+import { TestClock } from '../../support/test-clock.ts';
 
 const GIB = 1024 ** 3;
 
@@ -11,7 +11,7 @@ type Hear = (message: { subject: string; data: Uint8Array }) => void;
 
 /** Nodes that hear each other; `free` says what their disks of 100 GiB have left. */
 function cluster(free: number[]) {
-  const clock = new ManualClock();
+  const clock = new TestClock();
   const listeners: Hear[] = [];
   const connection = {
     subscribe: (_subject: string, { onMessage }: { onMessage: Hear }) => listeners.push(onMessage),

@@ -7,7 +7,7 @@ import { StreamTruncation } from '../../../src/metadata/space/stream-truncation.
 import { SUCCESSION_SUBJECT } from '../../../src/metadata/subjects.ts';
 import { silentLogger } from '../../../src/base/platform/log.ts';
 import { noMetrics } from '../../../src/base/platform/metrics.ts';
-import { ManualClock } from '../../support/manual-clock.ts';
+import { TestClock } from '../../support/test-clock.ts';
 
 const KEEP = 4;
 
@@ -44,7 +44,7 @@ test('which stream this one succeeds stays in it, however much is written later'
     nodes: () => [{ id: nodeId(1) }],
     room: { isLow: false },
     keep: KEEP,
-    clock: new ManualClock(),
+    clock: new TestClock(),
     logger: silentLogger,
     metrics: noMetrics,
   });
@@ -64,7 +64,7 @@ async function leftOf({
   third = {},
 }) {
   let left = 0;
-  const clock = new ManualClock();
+  const clock = new TestClock();
   const truncation = new StreamTruncation({
     log: {
       last: async () => ({ sequence: messages, payload: Buffer.from('{"v":1,"upTo":0}') }),
@@ -124,7 +124,7 @@ test('records wait for a publisher that has not seen a notified bucket yet', asy
 });
 
 test('the servers are asked about a short stream only after it has grown, or when capacity is low', async () => {
-  const [clock, stopping, room] = [new ManualClock(), new AbortController(), { isLow: false }];
+  const [clock, stopping, room] = [new TestClock(), new AbortController(), { isLow: false }];
   let [applied, asked] = [1, 0];
   const state = async () => {
     asked += 1;

@@ -2,7 +2,7 @@ import { expect, test } from '@jest/globals';
 import type { View } from '../../../src/metadata/view/view.ts';
 import { ViewWriter } from '../../../src/metadata/view/view-writer.ts';
 import { silentLogger } from '../../../src/base/platform/log.ts';
-import { ManualClock } from '../../support/manual-clock.ts';
+import { TestClock } from '../../support/test-clock.ts';
 
 test('a message that comes while a write is ending is written, too', async () => {
   const view = {
@@ -12,7 +12,7 @@ test('a message that comes while a write is ending is written, too', async () =>
       return Promise.resolve();
     },
   };
-  const clock = new ManualClock();
+  const clock = new TestClock();
   const batch = (applied: number) => ({ messages: [], applied, safe: applied }) as never;
   const writer = new ViewWriter({
     view: view as unknown as View,
@@ -40,7 +40,7 @@ test('what was delivered of a subject is gathered until the view has it, also wh
       view.position = { applied: at, safe };
     },
   };
-  const clock = new ManualClock();
+  const clock = new TestClock();
   const turn = (): Promise<void> => new Promise(setImmediate);
   const message = (subject: string, sequence: number) => ({ subject, sequence, payload: Buffer.from('x') });
   const batch = (at: number, subject: string) =>
@@ -77,7 +77,7 @@ test('what comes while a write is under way waits for a batch, and is written wh
       view.position = { applied, safe };
     },
   };
-  const clock = new ManualClock();
+  const clock = new TestClock();
   const turn = (): Promise<void> => new Promise(setImmediate);
   const writer = new ViewWriter({
     view: view as unknown as View,
@@ -119,7 +119,7 @@ test('beside a copy of the view transactions are few, because each makes the fil
         view.position = { applied, safe };
       },
     };
-    const clock = new ManualClock();
+    const clock = new TestClock();
     const writer = new ViewWriter({ view, clock, logger: silentLogger, awaited: () => false, written() {} });
     for (let applied = 1; applied <= 240; applied += 1) {
       await writer.add({ messages: [], applied, safe: applied });
@@ -140,7 +140,7 @@ test('a reset that fails during a write does not move the position of the view b
       view.position = { applied, safe };
     },
   };
-  const clock = new ManualClock();
+  const clock = new TestClock();
   const writer = new ViewWriter({ view, clock, logger: silentLogger, awaited: () => true, written() {} });
   await writer.add({ messages: [], applied: 5, safe: 5 });
   await expect(writer.reset(() => Promise.reject(new Error('disk full')))).rejects.toThrow('disk full');

@@ -5,16 +5,16 @@ import { expect, test } from '@jest/globals';
 import fc from 'fast-check';
 import { readStripes } from '../../../src/objects/stripe-reader.ts';
 import { shardBytes, stripeAt, stripeCount } from '../../../src/objects/layout.ts';
-import { HandClock } from '../../support/hand-clock.ts';
+import { TestClock } from '../../support/test-clock.ts';
 
 const CELL = 65_536;
 
 async function runsOf(shape, body, { chunkBytes, chunkMs, slowChunks = [] }) {
-  const clock = new HandClock();
+  const clock = new TestClock({ startMs: 1_000_000 });
   const sender = { isSlow: false };
   async function* bytes() {
     for (let at = 0; at < body.length; at += chunkBytes) {
-      clock.advance(chunkMs);
+      clock.skip(chunkMs);
       sender.isSlow = slowChunks[(at / chunkBytes) % slowChunks.length];
       if (sender.isSlow) yield Buffer.alloc(0);
       yield body.subarray(at, at + chunkBytes);

@@ -10,7 +10,7 @@ import { basename, join, resolve } from 'node:path';
 import { env } from 'node:process';
 import { createInterface } from 'node:readline';
 import { expect, test } from '@jest/globals';
-import { ManualClock } from '../../../support/manual-clock.ts';
+import { TestClock } from '../../../support/test-clock.ts';
 import {
   FAST_DISK,
   bytesOf,
@@ -33,7 +33,7 @@ async function writeTemplate(running, template) {
   await cp(join(ROOT, 'test/golden/segments/v1-marks-2026-12'), running, { recursive: true });
   const manifest = JSON.parse(await readFile(join(running, 'manifest.json'), 'utf8'));
   const masterKey = Buffer.from(manifest.masterKey, 'hex');
-  const shards = await openStore(running, { masterKey, clock: new ManualClock(), segmentBytesMax: 120_000 });
+  const shards = await openStore(running, { masterKey, clock: new TestClock(), segmentBytesMax: 120_000 });
   for (const [at, lengthBytes] of [70_000, 100, 0, 9000, 66_000, 4096, 1, 20_000].entries()) {
     const key = keyOf(100 + at);
     await store(shards, key, lengthBytes);

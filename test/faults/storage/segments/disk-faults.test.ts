@@ -3,7 +3,7 @@
 import { describe, expect, test } from '@jest/globals';
 import type { ShardStore } from '../../../../src/storage/segments/shard-store.ts';
 import { FaultyFiles, type FileCall } from '../../../support/faulty-files.ts';
-import { HandClock } from '../../../support/hand-clock.ts';
+import { TestClock } from '../../../support/test-clock.ts';
 import {
   FAST_DISK,
   bytesOf,
@@ -178,10 +178,10 @@ describe('free space', () => {
   test('below the first watermark is told to writers, below the second refuses them', async () => {
     await inTemporaryDirectory(async (directory) => {
       const files = new FaultyFiles();
-      const clock = new HandClock();
+      const clock = new TestClock({ startMs: 1_000_000, hasRealTimers: true });
       const shards = await openStore(directory, { files, clock, watermarks });
       const receipt = async (number: number) => {
-        clock.advance(2000);
+        clock.skip(2000);
         const key = keyOf(number);
         const writer = await shards.append({ key, objectHash: hashOf(key), lengthBytes: 0 });
         return writer.commit(recordOf(key));
@@ -205,12 +205,12 @@ describe('free space', () => {
   test('is asked for at most once a second, and lets writers through when it is unknown', async () => {
     await inTemporaryDirectory(async (directory) => {
       const files = new FaultyFiles();
-      const clock = new HandClock();
+      const clock = new TestClock({ startMs: 1_000_000, hasRealTimers: true });
       const shards = await openStore(directory, { files, clock, watermarks });
       for (let number = 0; number < 10; number += 1) await store(shards, keyOf(number), 100);
       expect(files.count('statfs')).toBe(1);
       files.fault = ({ operation }) => (operation === 'statfs' ? 'ENOSYS' : undefined);
-      clock.advance(1001);
+      clock.skip(1001);
       await store(shards, keyOf(10), 100);
       expect(files.count('statfs')).toBe(2);
       await shards.close();

@@ -166,7 +166,7 @@ test('the lag of our own event loop is not counted against a node, which still h
   const lateTurns = async (count: number): Promise<void> => {
     for (let turn = 0; turn < count; turn += 1) {
       await target.clock.advance(0);
-      target.clock.stall(SHARD_IDLE_TIMEOUT_MS);
+      target.clock.skip(SHARD_IDLE_TIMEOUT_MS);
     }
   };
   await lateTurns(10);

@@ -22,7 +22,7 @@ import { systemClock } from '../../../../src/base/platform/clock.ts';
 import { silentLogger } from '../../../../src/base/platform/log.ts';
 import { systemRandom } from '../../../../src/base/platform/random.ts';
 import { busOptions } from '../../../support/bus-fixture.ts';
-import { fastClock } from '../../../support/fast-clock.ts';
+import { TestClock } from '../../../support/test-clock.ts';
 import { freePort } from '../../../support/nats-server.ts';
 import { until } from '../../../support/until.ts';
 
@@ -126,7 +126,7 @@ test('a server with another key is no member', async () => {
     await bus.close();
   }
   // Its node ends with the reason; the others can do without it, and go on.
-  const clock = fastClock(5);
+  const clock = new TestClock({ speed: 5 });
   const withKey = (index, clusterKey, work) => {
     const plan = { config, self: natsNodes(config)[index].id, clusterKey, clusterKeyFile: '/a.key' };
     return withClusterKeyCheck(plan, { clock, random: systemRandom, logger: silentLogger }, work);

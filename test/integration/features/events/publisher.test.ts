@@ -22,7 +22,7 @@ import { noMetrics } from '../../../../src/base/platform/metrics.ts';
 import { createMetrics } from '../../../../src/base/platform/prometheus.ts';
 import { systemRandom } from '../../../../src/base/platform/random.ts';
 import { busOptions } from '../../../support/bus-fixture.ts';
-import { fastClock } from '../../../support/fast-clock.ts';
+import { TestClock } from '../../../support/test-clock.ts';
 import { MetadataPlanes, someObject } from '../../../support/metadata-planes.ts';
 import { startNats, type TestNats } from '../../../support/nats-server.ts';
 
@@ -61,7 +61,7 @@ function publisher(holder: string, events = new EventLog(bus.control, 1), overri
     holds: plane.leases.holds,
     localSequence: () => plane.localSequence,
     // The lease of a dead holder ends in a second instead of sixteen.
-    lease: new LeaderLease({ values, clock: fastClock(16), holder }),
+    lease: new LeaderLease({ values, clock: new TestClock({ speed: 16 }), holder }),
     events,
     webhooks: { append: () => Promise.reject(new Error('these buckets have no webhooks')) },
     logger: silentLogger,

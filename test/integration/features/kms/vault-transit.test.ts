@@ -18,7 +18,7 @@ import { silentLogger } from '../../../../src/base/platform/log.ts';
 import { systemRandom } from '../../../../src/base/platform/random.ts';
 import { eventually } from '../../../support/bus-fixture.ts';
 import { kmsNodes } from '../../../support/kms-nodes.ts';
-import { ManualClock } from '../../../support/manual-clock.ts';
+import { TestClock } from '../../../support/test-clock.ts';
 import { until } from '../../../support/until.ts';
 
 const account = '111122223333';
@@ -92,7 +92,7 @@ let transit;
 function transitWith(settings = {}) {
   const login = { kind: 'token', file: secretFile };
   const config = { address, redirectAddresses: [], login, mount: 'transit', timeoutMs: 5_000, ...settings };
-  const [clock, gauges] = [new ManualClock(), new Map()];
+  const [clock, gauges] = [new TestClock(), new Map()];
   const metrics = { gauge: (name) => ({ set: (value) => gauges.set(name, value) }) };
   return { client: new VaultTransit(config, { clock, logger: silentLogger, metrics }), clock, gauges };
 }

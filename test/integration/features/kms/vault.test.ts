@@ -7,7 +7,7 @@ import { silentLogger } from '../../../../src/base/platform/log.ts';
 import { noMetrics } from '../../../../src/base/platform/metrics.ts';
 import { eventually } from '../../../support/bus-fixture.ts';
 import { kmsNodes } from '../../../support/kms-nodes.ts';
-import { ManualClock } from '../../../support/manual-clock.ts';
+import { TestClock } from '../../../support/test-clock.ts';
 import { hasVault, TestVault } from '../../../support/vault.ts';
 
 const account = '111122223333';
@@ -43,7 +43,7 @@ let vault;
     return { token: auth.client_token, login: { kind: 'token', file } };
   }
   async function nodes(login) {
-    const clock = new ManualClock();
+    const clock = new TestClock();
     const { start, rows } = kmsNodes(transitOf(login, clock), clock);
     const [key] = (await start().answer({ action: 'create', account, alias: 'a', guard: 'predastore' })).keys;
     return { start, clock, key, rows };
@@ -68,7 +68,7 @@ let vault;
 
   test('a token with a period is renewed; one that is over is no refusal of the key, one without the right is', async () => {
     const { token, login } = await byToken({ period: '1h' });
-    const clock = new ManualClock();
+    const clock = new TestClock();
     const transit = transitOf(login, clock);
     const renewed = async () =>
       (await vault.ask('auth/token/lookup', { token })).data.last_renewal_time !== undefined;
@@ -101,7 +101,7 @@ let vault;
     const { start, clock } = await nodes(login);
     const node = start();
     await vault.ask('sys/seal');
-    const watcher = transitOf(login, new ManualClock());
+    const watcher = transitOf(login, new TestClock());
     watcher.start();
     await eventually(() => watcher.problem === 'Vault is sealed');
     watcher.stop();

@@ -6,7 +6,7 @@ import { randomInt } from 'node:crypto';
 import { afterEach, expect, test } from '@jest/globals';
 import { silentLogger } from '../../../../src/base/platform/log.ts';
 import { AdminPort } from '../../../../src/features/spinifex/admin-port/admin-port.ts';
-import { ManualClock } from '../../../support/manual-clock.ts';
+import { TestClock } from '../../../support/test-clock.ts';
 import { until } from '../../../support/until.ts';
 
 const address = { host: `127.42.${randomInt(1, 250)}.${randomInt(1, 250)}`, port: 8660 };
@@ -14,7 +14,7 @@ let port;
 let clock;
 
 async function start(logger = silentLogger) {
-  clock = new ManualClock();
+  clock = new TestClock();
   port = await AdminPort.start(address, { clock, logger });
 }
 afterEach(() => port.stop());
@@ -44,7 +44,7 @@ test('it is alive but unready before and after the node runs, and serves only it
 
 test('it serves the metrics that it is given, without those of tenants', async () => {
   const exposed = { render: async ({ withTenants }) => `with_tenants ${Number(withTenants)}\n` };
-  port = await AdminPort.start(address, { clock: new ManualClock(), logger: silentLogger, exposed });
+  port = await AdminPort.start(address, { clock: new TestClock(), logger: silentLogger, exposed });
   const reply = await fetch(`http://${address.host}:${address.port}/metrics`);
   expect([reply.headers.get('content-type'), await reply.text()]).toEqual([
     expect.stringMatching(/^text\/plain/),

@@ -14,7 +14,7 @@ import { silentLogger } from '../../../../src/base/platform/log.ts';
 import { noMetrics } from '../../../../src/base/platform/metrics.ts';
 import { EndpointFront } from '../../../../src/features/spinifex/vpc-endpoint/endpoint-front.ts';
 import { createAuthority, startRelay } from '../../../support/endpoint-relay.ts';
-import { ManualClock } from '../../../support/manual-clock.ts';
+import { TestClock } from '../../../support/test-clock.ts';
 import { ENDPOINT, GUEST, policyOf, proxyHeader, tlvsOf } from '../../../support/proxy-header.ts';
 import { startGateway } from '../../../support/test-gateway.ts';
 import { until } from '../../../support/until.ts';
@@ -41,7 +41,7 @@ async function start({
   caFile = join(directory, 'ca.pem'),
   wait = async () => {},
 } = {}) {
-  const [origins, reasons, warnings, clock] = [[], [], [], new ManualClock()];
+  const [origins, reasons, warnings, clock] = [[], [], [], new TestClock()];
   const call = async (_operation, _parameters, { context }) => {
     origins.push(context.origin);
     await wait();

@@ -14,7 +14,7 @@ import { nativeCore } from '../../../../src/base/native/addon.ts';
 import { silentLogger } from '../../../../src/base/platform/log.ts';
 import { createMetrics } from '../../../../src/base/platform/prometheus.ts';
 import { NodeStatusPort } from '../../../../src/features/spinifex/node-status/node-status-port.ts';
-import { ManualClock } from '../../../support/manual-clock.ts';
+import { TestClock } from '../../../support/test-clock.ts';
 import {
   GO_CLIENT_HINT,
   hasGoClient,
@@ -72,7 +72,7 @@ async function start(certificate = 'ecdsa') {
   if (certificate !== null) install(certificate);
   const config = loadConfig(at('predastore.toml'));
   const tls = certificate === null ? undefined : { certFile: at('server.pem'), keyFile: at('server.key') };
-  const clock = new ManualClock();
+  const clock = new TestClock();
   const plan = { settings: { config, node: nodeOf(config, 1), tls }, file: config, certificate: undefined };
   const port = await NodeStatusPort.start(plan, { clock, logger: silentLogger, metrics: createMetrics() });
   open.push(() => port.stop());

@@ -5,7 +5,7 @@ import { StreamAdmin } from '../../../../src/net/bus/jetstream/stream-admin.ts';
 import { leaseSettings } from '../../../../src/features/events/leader-lease.ts';
 import { silentLogger } from '../../../../src/base/platform/log.ts';
 import { busOptions } from '../../../support/bus-fixture.ts';
-import { fastClock } from '../../../support/fast-clock.ts';
+import { TestClock } from '../../../support/test-clock.ts';
 import { startNats, type TestNats } from '../../../support/nats-server.ts';
 import { until } from '../../../support/until.ts';
 import { streamSettingsOf } from '../../../../src/net/bus/jetstream/kv-bucket.ts';
@@ -36,7 +36,7 @@ test('a stream with too few replicas is used, gains one, and keeps its identity 
   const stopping = new AbortController();
   const options = { admin, streams: ['growing', 'absent'], plan: { replicas: 3 }, ownsPlacement: true };
   const running = reconcileReplicas(
-    { ...options, clock: fastClock(10), logger: silentLogger },
+    { ...options, clock: new TestClock({ speed: 10 }), logger: silentLogger },
     stopping.signal,
   );
   await until(async () => (await admin.state('growing'))?.replicas.following === 3);

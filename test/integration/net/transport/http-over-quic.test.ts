@@ -15,7 +15,7 @@ import { nativeCore } from '../../../../src/base/native/addon.ts';
 import { systemClock } from '../../../../src/base/platform/clock.ts';
 import { silentLogger } from '../../../../src/base/platform/log.ts';
 import { HttpQuicServer, HttpQuicClient } from '../../../../src/net/transport/quic/http-over-quic.ts';
-import { ManualClock } from '../../../support/manual-clock.ts';
+import { TestClock } from '../../../support/test-clock.ts';
 import { SiteLine } from '../../../support/faults/site-line.ts';
 import { SeededChance } from '../../../support/seeded-chance.ts';
 import { until } from '../../../support/until.ts';
@@ -151,7 +151,7 @@ withCore('a writer that does not read learns that the other end has aborted', as
 });
 
 withCore('opening a stream fails after a timeout when the host allows no more', async () => {
-  const clock = new ManualClock();
+  const clock = new TestClock();
   const { visitor } = await visit(await rawHost(() => {}), { clock });
   await Promise.all(Array.from({ length: 64 }, () => visitor.openSocket()));
   const refused = expect(visitor.openSocket()).rejects.toThrow('allowed no stream');

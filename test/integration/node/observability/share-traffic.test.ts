@@ -7,12 +7,12 @@ import { silentLogger } from '../../../../src/base/platform/log.ts';
 import { noMetrics } from '../../../../src/base/platform/metrics.ts';
 import { systemRandom } from '../../../../src/base/platform/random.ts';
 import { BusFixture, eventually } from '../../../support/bus-fixture.ts';
-import { ManualClock } from '../../../support/manual-clock.ts';
+import { TestClock } from '../../../support/test-clock.ts';
 import { startNats, type TestNats } from '../../../support/nats-server.ts';
 
 let nats: TestNats;
 let fixture: BusFixture;
-const clock = new ManualClock();
+const clock = new TestClock();
 const runtime = { clock, random: systemRandom, logger: silentLogger, metrics: noMetrics };
 const requestsOf = (share) => share.answer().samples.map(({ requests }) => requests);
 const total = (share) => requestsOf(share).reduce((sum, requests) => sum + requests, 0);

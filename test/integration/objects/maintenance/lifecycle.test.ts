@@ -14,7 +14,7 @@ import { createMultipartStore } from '../../../../src/objects/multipart/stored-u
 import { silentLogger } from '../../../../src/base/platform/log.ts';
 import { noMetrics } from '../../../../src/base/platform/metrics.ts';
 import { systemRandom } from '../../../../src/base/platform/random.ts';
-import { HandClock } from '../../../support/hand-clock.ts';
+import { TestClock } from '../../../support/test-clock.ts';
 import { MetadataPlanes, someBucket, someObject } from '../../../support/metadata-planes.ts';
 import { startNats, type TestNats } from '../../../support/nats-server.ts';
 
@@ -22,7 +22,7 @@ const DAY_MS = 86_400_000;
 const planes = new MetadataPlanes();
 let nats: TestNats;
 let plane: MetadataPlane;
-let clock: HandClock;
+let clock: TestClock;
 let context: ObjectContext;
 let buckets = 0;
 
@@ -35,7 +35,7 @@ afterAll(async () => {
   await nats.stop();
 });
 beforeEach(async () => {
-  clock = new HandClock();
+  clock = new TestClock({ startMs: 1_000_000, hasRealTimers: true });
   const parts = { metadata: plane, clock, random: systemRandom, turns: new CommitQueue(), self: 1 };
   context = parts as unknown as ObjectContext;
   // Every test begins with buckets of its own and without a history of passes.
@@ -138,10 +138,10 @@ describe('what is due', () => {
     await write(bucket, 'logs/a');
     await write(bucket, 'other');
     const { lifecycle } = node();
-    clock.advance(2 * DAY_MS);
+    clock.skip(2 * DAY_MS);
     await lifecycle.pass();
     expect(await listed(bucket)).toEqual(['logs/a', 'other']);
-    clock.advance(DAY_MS);
+    clock.skip(DAY_MS);
     await lifecycle.pass();
     expect(await listed(bucket)).toEqual(['other']);
     expect(lifecycle.report).toMatchObject({ expired: 1, passedOver: 0, running: false, holder: '1' });
@@ -151,7 +151,7 @@ describe('what is due', () => {
     const enabled = await bucketWith([{ Expiration: { Days: 1 } }], 'Enabled');
     const suspended = await bucketWith([{ Expiration: { Days: 1 } }], 'Suspended');
     for (const bucket of [enabled, suspended]) await write(bucket, 'a');
-    clock.advance(2 * DAY_MS);
+    clock.skip(2 * DAY_MS);
     await node().lifecycle.pass();
     expect(await listed(enabled)).toEqual(['a marker', 'a old']);
     expect(await listed(suspended)).toEqual(['a marker']);
@@ -176,7 +176,7 @@ describe('what is due', () => {
     );
     for (const key of ['gone/a', 'kept/a']) for (let at = 0; at < 5; at += 1) await write(bucket, key);
     await remove(bucket, 'gone/a');
-    clock.advance(2 * DAY_MS);
+    clock.skip(2 * DAY_MS);
     const { lifecycle } = node();
     await lifecycle.pass();
     expect(await listed(bucket)).toEqual(['kept/a', 'kept/a old', 'kept/a old']);
@@ -187,7 +187,7 @@ describe('what is due', () => {
     const bucket = await bucketWith([{ Expiration: { Days: 1 } }], 'Enabled');
     await write(bucket, 'a');
     await remove(bucket, 'a');
-    clock.advance(9 * DAY_MS);
+    clock.skip(9 * DAY_MS);
     await node().lifecycle.pass();
     expect(await listed(bucket)).toEqual(['a marker', 'a old']);
   });
@@ -200,7 +200,7 @@ describe('what is due', () => {
     for (const key of ['up/a', 'up/a', 'else']) {
       await multipart.create({ bucket, key, headers: {}, meta: {}, account: bucket.account, requestId: 'r' });
     }
-    clock.advance(2 * DAY_MS);
+    clock.skip(2 * DAY_MS);
     await node().lifecycle.pass();
     const open = await multipart.listUploads({
       bucket,
@@ -236,7 +236,7 @@ describe('what changed since it was judged stays', () => {
     async (versioning) => {
       const bucket = await bucketWith([{ Expiration: { Days: 1 } }], versioning);
       await write(bucket, 'a');
-      clock.advance(2 * DAY_MS);
+      clock.skip(2 * DAY_MS);
       const lifecycle = disturbed((key) => write(bucket, key));
       await lifecycle.pass();
       expect(await listed(bucket)).toEqual(versioning === undefined ? ['a'] : ['a', 'a old']);
@@ -248,7 +248,7 @@ describe('what changed since it was judged stays', () => {
     const bucket = await bucketWith([{ NoncurrentVersionExpiration: { NoncurrentDays: 1 } }], 'Enabled');
     await write(bucket, 'a');
     await write(bucket, 'a');
-    clock.advance(2 * DAY_MS);
+    clock.skip(2 * DAY_MS);
     const newest = await plane.objects.get({ bucketId: bucket.id, key: 'a' });
     const lifecycle = disturbed(async () => {
       const versionId = newest?.record.versionId ?? '';
@@ -268,11 +268,11 @@ describe('what changed since it was judged stays', () => {
 describe('passes', () => {
   test('are made once in a day, sooner for rules that are new, and on request', async () => {
     const bucket = await bucketWith([{ Expiration: { Date: '1970-01-02T00:00:00Z' } }]);
-    clock.advance(3 * DAY_MS);
+    clock.skip(3 * DAY_MS);
     const { lifecycle } = node();
     await lifecycle.pass();
     await write(bucket, 'a');
-    clock.advance(3_600_000);
+    clock.skip(3_600_000);
     await lifecycle.pass();
     expect(await listed(bucket)).toEqual(['a']);
     const later = await bucketWith([{ Expiration: { Date: '1970-01-02T00:00:00Z' } }]);
@@ -287,7 +287,7 @@ describe('passes', () => {
   test('end nothing by a clock that is far from that of the stream', async () => {
     const bucket = await bucketWith([{ Expiration: { Days: 1 } }]);
     await write(bucket, 'a');
-    clock.advance(9 * DAY_MS);
+    clock.skip(9 * DAY_MS);
     const wrong = node({ skewMs: 6 * 60_000 });
     await wrong.lifecycle.pass();
     expect(await listed(bucket)).toEqual(['a']);
@@ -299,7 +299,7 @@ describe('passes', () => {
   test('of a node that dies are gone on with by another one, once its lease is over', async () => {
     const bucket = await bucketWith([{ Expiration: { Days: 1 } }]);
     for (let at = 0; at < 1100; at += 1) await write(bucket, `k${String(at).padStart(4, '0')}`);
-    clock.advance(2 * DAY_MS);
+    clock.skip(2 * DAY_MS);
     const objects = createObjectStore(context);
     let removed = 0;
     const first = node({
@@ -307,7 +307,7 @@ describe('passes', () => {
         listVersions: objects.listVersions.bind(objects),
         remove: (request) => {
           removed += 1;
-          clock.advance(10); // so that the position is written down on the way
+          clock.skip(10); // so that the position is written down on the way
           return removed > 700 ? Promise.reject(new Error('the machine is gone')) : objects.remove(request);
         },
       },
@@ -326,7 +326,7 @@ describe('passes', () => {
     });
     await second.lifecycle.pass();
     expect(looked).toEqual([]);
-    clock.advance(30_000);
+    clock.skip(30_000);
     await second.lifecycle.pass();
     // Not from the beginning.
     expect(looked[0]).toBe('k0498');
@@ -337,7 +337,7 @@ describe('passes', () => {
   test('end with the rules, also in the middle', async () => {
     const bucket = await bucketWith([{ Expiration: { Days: 1 } }]);
     await write(bucket, 'a');
-    clock.advance(2 * DAY_MS);
+    clock.skip(2 * DAY_MS);
     const objects = createObjectStore(context);
     const { lifecycle } = node({
       objects: {

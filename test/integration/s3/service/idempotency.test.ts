@@ -6,7 +6,7 @@ import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, jest, tes
 import type { OperationCall, OperationHandler } from '../../../../src/net/bus/rpc/operation.ts';
 import { operationNames, type OperationName } from '../../../../src/contracts/operations.ts';
 import { bodyOf } from '../../../../src/base/core/body.ts';
-import { systemClock, type Clock } from '../../../../src/base/platform/clock.ts';
+import { aliasOf, systemClock, type Clock } from '../../../../src/base/platform/clock.ts';
 import { silentLogger } from '../../../../src/base/platform/log.ts';
 import { systemRandom } from '../../../../src/base/platform/random.ts';
 import {
@@ -14,7 +14,7 @@ import {
   openIdempotencyBucket,
 } from '../../../../src/s3/service/idempotency/idempotency-store.ts';
 import { withIdempotency } from '../../../../src/s3/service/idempotency/idempotent.ts';
-import { fastClock } from '../../../support/fast-clock.ts';
+import { TestClock } from '../../../support/test-clock.ts';
 import { BusFixture, eventually, patternBytes, serve } from '../../../support/bus-fixture.ts';
 import { startNats, type TestNats } from '../../../support/nats-server.ts';
 import {
@@ -25,7 +25,7 @@ import {
 } from '../../../support/service-bench.ts';
 
 /** Ten times as fast as life, for leases. */
-const QUICK = fastClock(10);
+const QUICK = new TestClock({ speed: 10 });
 
 let nats: TestNats;
 let fixture: BusFixture;
@@ -181,7 +181,7 @@ describe('a request with an idempotency key', () => {
   });
 
   test('is not taken over while its node lives, however long it takes', async () => {
-    clock = fastClock(3); // renewals come in time on a busy machine
+    clock = new TestClock({ speed: 3 }); // renewals come in time on a busy machine
     await node(1);
     await node(2);
     let finish: () => void = () => undefined;
@@ -206,7 +206,7 @@ describe('a request with an idempotency key', () => {
       clock,
       random: systemRandom,
     });
-    const silent = { ...clock, after: () => ({ cancel: () => undefined }) };
+    const silent = { ...aliasOf(clock), withoutLag: undefined, after: () => ({ cancel: () => undefined }) };
     const book = new IdempotencyStore({
       stream,
       clock: silent,

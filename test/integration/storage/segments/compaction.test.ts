@@ -7,7 +7,7 @@ import { gather } from '../../../support/portions.ts';
 import { WRITER_IDLE_TIMEOUT_MS } from '../../../../src/base/core/limits.ts';
 import type { ShardStore } from '../../../../src/storage/segments/shard-store.ts';
 import { FaultyFiles } from '../../../support/faulty-files.ts';
-import { HandClock } from '../../../support/hand-clock.ts';
+import { TestClock } from '../../../support/test-clock.ts';
 import {
   FAST_DISK,
   bytesOf,
@@ -225,13 +225,13 @@ describe('compaction by itself', () => {
       const compaction = { intervalMs: 1e9, bytesPerS: 1e9 };
       const total = 1e12;
       files.space = { totalBytes: total, availableBytes: total / 2 };
-      const clock = new HandClock();
+      const clock = new TestClock({ startMs: 1_000_000, hasRealTimers: true });
       const shards = await openStore(directory, { ...TEN, files, watermarks, compaction, clock });
       await fill(shards, 0, 11);
       await shards.delete(keysOf(0, 1, 2, 3, 4, 5));
       expect(await segmentFiles(directory)).toContain('1.seg');
       files.space = { totalBytes: total, availableBytes: total / 10 };
-      clock.advance(60_000);
+      clock.skip(60_000);
       await store(shards, keyOf(20), SIZE);
       await gone(directory, '1.seg');
       await expectShards(shards, [6, 9, 10, 20]);
@@ -257,7 +257,7 @@ describe('compaction by itself', () => {
     await inTemporaryDirectory(async (directory) => {
       // Time passes only while the test says so, and every pause of compaction is written down.
       const pausesMs: number[] = [];
-      const clock = new HandClock();
+      const clock = new TestClock({ startMs: 1_000_000, hasRealTimers: true });
       const sleep = clock.sleep.bind(clock);
       clock.sleep = (delayMs, signal) => (pausesMs.push(delayMs), sleep(delayMs, signal));
       const compaction = { intervalMs: 5, bytesPerS: 1e15, yielding: { latencyMs: 20, totalMsMax: 60_000 } };
@@ -268,7 +268,7 @@ describe('compaction by itself', () => {
         const file = await openFile(...args);
         const name = kind === 'reads' ? 'pread' : 'datasync';
         const call = file[name].bind(file);
-        file[name] = (...rest) => (isSlow && clock.advance(30), call(...rest));
+        file[name] = (...rest) => (isSlow && clock.skip(30), call(...rest));
         return file;
       };
       const options = { ...TEN, compaction, clock, files, blockingReadBytesMax: 0 };
@@ -285,14 +285,14 @@ describe('compaction by itself', () => {
 
   test('ends writers that were forgotten and returns their space; writers that move are left alone', async () => {
     await inTemporaryDirectory(async (directory) => {
-      const clock = new HandClock();
+      const clock = new TestClock({ startMs: 1_000_000, hasRealTimers: true });
       const shards = await openStore(directory, { ...TEN, clock });
       const begin = (number: number) =>
         shards.append({ key: keyOf(number), objectHash: hashOf(keyOf(number)), lengthBytes: SIZE });
       const forgotten = await begin(1);
       const slow = await begin(2);
       await shards.compact();
-      clock.advance(WRITER_IDLE_TIMEOUT_MS + 1);
+      clock.skip(WRITER_IDLE_TIMEOUT_MS + 1);
       await slow.write(bytesOf(keyOf(2), SIZE).subarray(0, 10));
       await shards.compact();
       await expect(forgotten.write(Buffer.alloc(1))).rejects.toMatchObject({ code: 'cancelled' });

@@ -10,8 +10,7 @@ import { nativeCore } from '../../../../src/base/native/addon.ts';
 import { systemFiles } from '../../../../src/base/platform/files.ts';
 import { extentBytes } from '../../../../src/storage/segments/format/extent.ts';
 import { eventually } from '../../../support/bus-fixture.ts';
-import { HandClock } from '../../../support/hand-clock.ts';
-import { ManualClock } from '../../../support/manual-clock.ts';
+import { TestClock } from '../../../support/test-clock.ts';
 import {
   bytesOf,
   FAST_DISK,
@@ -65,7 +64,7 @@ test.each([
 
 test.each([0, Infinity])('an idle writer writes its window early (direct from %d bytes)', (directBytesMin) =>
   inTemporaryDirectory(async (directory) => {
-    const clock = new ManualClock();
+    const clock = new TestClock();
     const shards = await openStore(directory, { clock, directBytesMin });
     const [key, lengthBytes] = [keyOf(1), 2 * MIB + 77];
     const bytes = bytesOf(key, lengthBytes);
@@ -134,10 +133,10 @@ test('the place of a shard that was given up halfway serves the next one', () =>
 
   test('a burst stays in memory, what follows it does not, and after a rest there is room for the next one', () =>
     inTemporaryDirectory(async (directory) => {
-      const clock = new HandClock();
+      const clock = new TestClock({ startMs: 1_000_000, hasRealTimers: true });
       const shards = await openStore(directory, { clock, cachedBurstBytes: 5 * MIB });
       const storedAfter = async (number, restMs) => {
-        clock.advance(restMs);
+        clock.skip(restMs);
         await store(shards, keyOf(number), 2 * MIB);
         return (await segmentsIn(directory)).map((path) => Math.floor(statSync(path).size / MIB));
       };

@@ -8,7 +8,7 @@ import { silentLogger } from '../../../../src/base/platform/log.ts';
 import { openLmdbTables } from '../../../../src/storage/segments/index/lmdb-tables.ts';
 import { rebuildIndex } from '../../../../src/storage/segments/index/rebuild-index.ts';
 import { liveRows } from '../../../../src/storage/segments/store-inspection.ts';
-import { ManualClock } from '../../../support/manual-clock.ts';
+import { TestClock } from '../../../support/test-clock.ts';
 import {
   MASTER_KEY,
   bytesOf,
@@ -36,7 +36,7 @@ function withStore(options, work) {
       };
       return tables;
     };
-    const clock = new ManualClock();
+    const clock = new TestClock();
     const shards = await openStore(directory, { clock, openIndexTables, ...options });
     await store(shards, keyOf(0), 100);
     index.writes = 0;

@@ -1,9 +1,9 @@
 import { expect, test } from '@jest/globals';
 import { BatchDelay } from '../../../../src/base/platform/batch-delay.ts';
-import { ManualClock } from '../../../support/manual-clock.ts';
+import { TestClock } from '../../../support/test-clock.ts';
 
 async function waitAfter(batches, cpuUtilization, sinceMs = 0) {
-  const clock = new ManualClock();
+  const clock = new TestClock();
   const company = new BatchDelay(clock, () => cpuUtilization);
   for (const count of batches) company.begin(count);
   await clock.advance(sinceMs);

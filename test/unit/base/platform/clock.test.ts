@@ -1,7 +1,7 @@
 import { readFile } from 'node:fs/promises';
 import { expect, test } from '@jest/globals';
 import { LagFreeClock, systemClock, within } from '../../../../src/base/platform/clock.ts';
-import { ManualClock } from '../../../support/manual-clock.ts';
+import { TestClock } from '../../../support/test-clock.ts';
 
 test('work that ends while the event loop is blocked does not time out', async () => {
   const work = within(systemClock, 1000, readFile(import.meta.filename), () => new Error('too late'));
@@ -10,7 +10,7 @@ test('work that ends while the event loop is blocked does not time out', async (
 });
 
 test('without lag, a timer of the lag-free clock fires on time, and a cancelled one never', async () => {
-  const base = new ManualClock();
+  const base = new TestClock();
   const clock = new LagFreeClock(base);
   const fired: number[] = [];
   clock.after(3000, () => fired.push(base.monotonicMs()));
@@ -21,10 +21,10 @@ test('without lag, a timer of the lag-free clock fires on time, and a cancelled 
 });
 
 test('a stall counts for 50 ms, whether the clock is read before or after its next tick', async () => {
-  const base = new ManualClock();
+  const base = new TestClock();
   const clock = new LagFreeClock(base);
   const startMs = clock.monotonicMs();
-  base.stall(60_000);
+  base.skip(60_000);
   expect(clock.monotonicMs() - startMs).toBe(50);
   await base.advance(1000);
   expect(clock.monotonicMs() - startMs).toBe(1050);

@@ -3,10 +3,10 @@
 import { expect, test } from '@jest/globals';
 import { sampleEventLoopDelay } from '../../../../src/base/platform/event-loop-delay.ts';
 import { createMetrics } from '../../../../src/base/platform/prometheus.ts';
-import { ManualClock } from '../../../support/manual-clock.ts';
+import { TestClock } from '../../../support/test-clock.ts';
 
 test('an idle process is sampled once a second, and a busy one a hundred times', async () => {
-  const clock = new ManualClock();
+  const clock = new TestClock();
   let utilization = 0;
   const histogram = sampleEventLoopDelay(clock, () => utilization);
   const samplesInSecond = async () => {

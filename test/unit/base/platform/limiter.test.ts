@@ -1,6 +1,6 @@
 import { expect, test } from '@jest/globals';
 import { Limiter } from '../../../../src/base/platform/limiter.ts';
-import { ManualClock } from '../../../support/manual-clock.ts';
+import { TestClock } from '../../../support/test-clock.ts';
 
 /** What has become of a wait by now. */
 async function stateOf(waiting: Promise<unknown>): Promise<string> {
@@ -29,7 +29,7 @@ test('places are given in the order of asking; who does not fit into the line is
 });
 
 test('no caller waits beyond the queue timeout, and one that has left gets no slot', async () => {
-  const clock = new ManualClock();
+  const clock = new TestClock();
   const limiter = new Limiter(1, 5, { clock, waitMaxMs: 1_000 });
   const release = await limiter.acquire();
   const early = limiter.acquire();

@@ -8,7 +8,7 @@ import { PressureWatch, type ProcessReading } from '../../../../src/base/platfor
 import { readProcess } from '../../../../src/base/platform/process-usage.ts';
 import { openRows } from '../../../../src/metadata/view/view-tables.ts';
 import { inTemporaryDirectory } from '../../../support/segment-stores.ts';
-import { ManualClock } from '../../../support/manual-clock.ts';
+import { TestClock } from '../../../support/test-clock.ts';
 
 const EASE: ProcessReading = {
   memoryBytes: 10,
@@ -20,7 +20,7 @@ const EASE: ProcessReading = {
 };
 
 /** A clock whose timers come late. */
-class LateClock extends ManualClock {
+class LateClock extends TestClock {
   lateMs = 0;
 
   override monotonicMs(): number {

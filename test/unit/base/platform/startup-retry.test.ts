@@ -3,13 +3,13 @@ import { errorCodeOf, PredastoreError, type ErrorCode } from '../../../../src/ba
 import { withStartupRetry } from '../../../../src/base/platform/startup-retry.ts';
 import { silentLogger, type LogFields } from '../../../../src/base/platform/log.ts';
 import { systemRandom } from '../../../../src/base/platform/random.ts';
-import { ManualClock } from '../../../support/manual-clock.ts';
+import { TestClock } from '../../../support/test-clock.ts';
 
 const MINUTE_MS = 60_000;
 
 /** Fails with `code` until `healthy` is set; `ending` is what has become of the wait. */
 function waitFor(code: ErrorCode) {
-  const clock = new ManualClock();
+  const clock = new TestClock();
   const lines: LogFields[] = [];
   const logger = {
     ...silentLogger,

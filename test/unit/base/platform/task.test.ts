@@ -5,11 +5,11 @@ import { silentLogger } from '../../../../src/base/platform/log.ts';
 import { createMetrics } from '../../../../src/base/platform/prometheus.ts';
 import { publishTaskMetrics } from '../../../../src/base/platform/task-metrics.ts';
 import { AT_ONCE, Task, tasksOf } from '../../../../src/base/platform/task.ts';
-import { ManualClock } from '../../../support/manual-clock.ts';
+import { TestClock } from '../../../support/test-clock.ts';
 
 /** Starts a task, and records when its steps begin. */
 function started({ step = async () => undefined, logger = silentLogger, ...options }) {
-  const clock = new ManualClock();
+  const clock = new TestClock();
   const times = [];
   const recorded = (task) => step(times.push(clock.nowMs()), task, clock);
   const task = new Task({ name: 'sweeping', clock, intervalMs: 100, step: recorded, ...options });
@@ -66,7 +66,7 @@ test('a failed step is reported and retried, and the task keeps its last error',
   expect(tasksOf(clock)).toEqual([
     { name: 'sweeping', state: 'waiting', runs: 4, failures: 1, progress: '3 of 4', lastError },
   ]);
-  expect(tasksOf(new ManualClock())).toEqual([]);
+  expect(tasksOf(new TestClock())).toEqual([]);
 });
 
 test('a failure ends a task without a handler, which is listed until it starts again', async () => {

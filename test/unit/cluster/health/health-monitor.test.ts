@@ -4,7 +4,7 @@ import { expect, test } from '@jest/globals';
 import { HealthMonitor } from '../../../../src/cluster/health/health-monitor.ts';
 import { silentLogger } from '../../../../src/base/platform/log.ts';
 import { createMetrics } from '../../../../src/base/platform/prometheus.ts';
-import { ManualClock } from '../../../support/manual-clock.ts';
+import { TestClock } from '../../../support/test-clock.ts';
 
 const STATUS = {
   state: 'Leader',
@@ -21,7 +21,7 @@ const STATUS = {
 };
 
 test('rounds run only while the metrics are scraped, and a late round leaves the verdict unknown', async () => {
-  const [clock, metrics] = [new ManualClock(), createMetrics()];
+  const [clock, metrics] = [new TestClock(), createMetrics()];
   let [rounds, answerMs] = [0, 0];
   const monitor = new HealthMonitor({
     configured: [1],

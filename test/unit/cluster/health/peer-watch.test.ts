@@ -3,7 +3,7 @@
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { PeerWatch } from '../../../../src/cluster/health/peer-watch.ts';
 import { silentLogger } from '../../../../src/base/platform/log.ts';
-import { ManualClock } from '../../../support/manual-clock.ts';
+import { TestClock } from '../../../support/test-clock.ts';
 
 const SHARDS = { node: 2, service: 'shards', host: '127.0.0.2', port: 9991, protocol: 'udp' };
 const ROUTES = { node: 2, service: 'nats-routes', host: '127.0.0.2', port: 6222, protocol: 'tcp' };
@@ -16,7 +16,7 @@ let isDown;
 let announceReturn;
 
 beforeEach(() => {
-  clock = new ManualClock();
+  clock = new TestClock();
   [ports, results, probed, isDown] = [[SHARDS, ROUTES], {}, [], false];
   const probe = async ({ port }) => {
     probed.push(port);

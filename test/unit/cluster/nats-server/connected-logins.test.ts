@@ -3,13 +3,13 @@
 import { expect, test } from '@jest/globals';
 import { ConnectedLogins } from '../../../../src/cluster/nats-server/logins/connected-logins.ts';
 import { silentLogger } from '../../../../src/base/platform/log.ts';
-import { ManualClock } from '../../../support/manual-clock.ts';
+import { TestClock } from '../../../support/test-clock.ts';
 
 const MIB = 1024 * 1024;
 const CHECK = { user: 'key', password: 'secret' };
 
 function setUp(check = async (logins) => logins.map(() => ({ account: 'a' }))) {
-  const clock = new ManualClock();
+  const clock = new TestClock();
   const open = new Set();
   const traffic = new Map();
   const routes = { N: [], M: [], node: [] };

@@ -9,18 +9,18 @@ import { messageOf } from '../../../../src/base/core/errors.ts';
 import { NatsSupervisor } from '../../../../src/cluster/nats-server/nats-supervisor.ts';
 import { recordOf } from '../../../../src/storage/data-directory/process-record.ts';
 import { systemRandom } from '../../../../src/base/platform/random.ts';
-import { HandClock } from '../../../support/hand-clock.ts';
+import { TestClock } from '../../../support/test-clock.ts';
 import { freePort } from '../../../support/nats-server.ts';
 
 const BINARY = fileURLToPath(new URL('../../../support/slow-nats-server.js', import.meta.url));
 const HOUR_MS = 3_600_000;
 let directory: string;
-let clock: HandClock;
+let clock: TestClock;
 let lines: string[];
 
 beforeEach(() => {
   directory = mkdtempSync(join(tmpdir(), 'slow-nats-'));
-  clock = new HandClock();
+  clock = new TestClock({ startMs: 1_000_000, hasRealTimers: true });
   lines = [];
 });
 afterEach(async () => {
@@ -57,7 +57,7 @@ async function until(file: string): Promise<void> {
 async function pass(ms: number, isOver = (): boolean => false): Promise<void> {
   const steps = 60;
   for (let step = 0; step < steps && !isOver(); step += 1) {
-    clock.advance(ms / steps);
+    clock.skip(ms / steps);
     await clock.sleep(10);
   }
 }

@@ -6,13 +6,13 @@ import { S3Error } from '../../../../src/contracts/s3-errors.ts';
 import { silentLogger } from '../../../../src/base/platform/log.ts';
 import { createMetrics } from '../../../../src/base/platform/prometheus.ts';
 import { systemRandom } from '../../../../src/base/platform/random.ts';
-import { ManualClock } from '../../../support/manual-clock.ts';
+import { TestClock } from '../../../support/test-clock.ts';
 
 const ACCOUNT = '123456789012';
 const OTHER_ACCOUNT = '999999999999';
 
 test('a target that keeps refusing costs bounded memory, for an hour, and no line of another account', async () => {
-  const clock = new ManualClock();
+  const clock = new TestClock();
   const metrics = createMetrics();
   let delivered = 0;
   const deliver = async ({ source, body }) => {

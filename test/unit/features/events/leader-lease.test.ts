@@ -2,10 +2,10 @@
 
 import { expect, test } from '@jest/globals';
 import { LeaderLease } from '../../../../src/features/events/leader-lease.ts';
-import { ManualClock } from '../../../support/manual-clock.ts';
+import { TestClock } from '../../../support/test-clock.ts';
 
 test('a node takes its own lease at once after a restart, and that of another one when it has ended', async () => {
-  const clock = new ManualClock();
+  const clock = new TestClock();
   let kept;
   const values = {
     read: () => Promise.resolve(kept),
@@ -35,7 +35,7 @@ test('a node takes its own lease at once after a restart, and that of another on
 });
 
 test('a lease with nothing to do is neither read nor written until there is work', async () => {
-  const clock = new ManualClock();
+  const clock = new TestClock();
   let kept;
   let requests = 0;
   const values = {
@@ -63,7 +63,7 @@ test.each([
   ['at once after it was idle', 7, { active: false, sequence: 7 }],
   ['only after its expiry if it failed, so that another node can take over', 8, undefined],
 ])('a process takes its lease again %s', async (_name, committedAtFirst, expected) => {
-  const clock = new ManualClock();
+  const clock = new TestClock();
   let kept;
   const values = {
     read: async () => kept,

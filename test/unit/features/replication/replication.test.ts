@@ -7,7 +7,7 @@ import { planParts } from '../../../../src/features/replication/part-plan.ts';
 import { BandwidthLimit } from '../../../../src/features/replication/bandwidth-limit.ts';
 import { TransferGate } from '../../../../src/features/replication/transfer-gate.ts';
 import { pendingFor, withCopy } from '../../../../src/objects/copy-state.ts';
-import { ManualClock } from '../../../support/manual-clock.ts';
+import { TestClock } from '../../../support/test-clock.ts';
 
 const MIB = 1024 * 1024;
 
@@ -44,7 +44,7 @@ describe('parts of a version', () => {
 });
 
 test('a line that is slow carries one large body at a time, a quick one several', async () => {
-  const clock = new ManualClock();
+  const clock = new TestClock();
   const gate = new TransferGate(clock);
   let [underWay, most] = [0, 0];
   const send = (lastsMs) =>
@@ -74,7 +74,7 @@ describe('the bandwidth limit of a site', () => {
 
   /** By the clock on the wall here, wherever that is. */
   async function at(hour, minute, config) {
-    const clock = new ManualClock();
+    const clock = new TestClock();
     await clock.advance(new Date(2026, 0, 5, hour, minute).getTime());
     return { clock, bandwidth: new BandwidthLimit(config, clock) };
   }

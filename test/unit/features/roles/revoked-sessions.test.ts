@@ -6,7 +6,7 @@ import { RevokedSessions } from '../../../../src/metadata/tables/revoked-session
 import { SessionNotes } from '../../../../src/metadata/view/session-notes.ts';
 import { rowOf } from '../../../../src/metadata/view/view-batch.ts';
 import { silentLogger } from '../../../../src/base/platform/log.ts';
-import { ManualClock } from '../../../support/manual-clock.ts';
+import { TestClock } from '../../../support/test-clock.ts';
 import { REVOCATIONS } from '../../../../src/metadata/records/kinds.ts';
 
 const HOUR_MS = 3_600_000;
@@ -15,7 +15,7 @@ let parts;
 let sequence;
 
 beforeEach(() => {
-  clock = new ManualClock();
+  clock = new TestClock();
   clock.nowMs = () => 4e12 + clock.monotonicMs() * 1_000;
   sequence = 0;
   const records = new Map();

@@ -3,12 +3,12 @@
 import { expect, test } from '@jest/globals';
 import { silentLogger } from '../../../../src/base/platform/log.ts';
 import { LeaderCheck } from '../../../../src/features/spinifex/node-status/leader-check.ts';
-import { ManualClock } from '../../../support/manual-clock.ts';
+import { TestClock } from '../../../support/test-clock.ts';
 
 const LEADER = { server: 'predastore-1', commitIndex: '7', appliedIndex: '7' };
 
 function bench() {
-  const clock = new ManualClock();
+  const clock = new TestClock();
   const observations = [];
   const observe = () => new Promise((resolve, reject) => observations.push({ resolve, reject }));
   return { clock, observations, check: new LeaderCheck(observe, clock, silentLogger) };

@@ -8,14 +8,14 @@ import { SYSTEM_ACCOUNT } from '../../../../src/net/admission/shares.ts';
 import { bodyOf, collect } from '../../../../src/base/core/body.ts';
 import { OPERATION_WAIT_MAX_MS, OPERATIONS_RUNNING_MAX } from '../../../../src/base/core/limits.ts';
 import { testAdmission } from '../../../support/admission.ts';
-import { ManualClock } from '../../../support/manual-clock.ts';
+import { TestClock } from '../../../support/test-clock.ts';
 import { ObjectBench } from '../../../support/object-bench.ts';
 
 const [KIB, MIB] = [2 ** 10, 2 ** 20];
 const OVERLOADED = { code: 'overloaded' };
 
 function setUp(options = {}) {
-  const clock = new ManualClock();
+  const clock = new TestClock();
   return { clock, admission: testAdmission({ clock, ...options }) };
 }
 
@@ -272,7 +272,7 @@ describe('transfers', () => {
   ])(
     'a slow reader that %s opens the shards of a replaced object within the grace, even if the node lags',
     async (_, disturb) => {
-      const lagFree = new ManualClock();
+      const lagFree = new TestClock();
       const { clock, bench, get } = await downloading({}, {}, lagFree);
       const body = await get();
       await lagFree.advance(1_000);

@@ -3,10 +3,10 @@
 import { expect, test } from '@jest/globals';
 import { contextHeaders, HEADER } from '../../../../src/net/bus/rpc/envelope.ts';
 import { OriginSigner } from '../../../../src/net/bus/rpc/origin-signature.ts';
-import { ManualClock } from '../../../support/manual-clock.ts';
+import { TestClock } from '../../../support/test-clock.ts';
 import { ENDPOINT, policyOf } from '../../../support/proxy-header.ts';
 
-const signer = new OriginSigner(Buffer.alloc(32, 1), new ManualClock());
+const signer = new OriginSigner(Buffer.alloc(32, 1), new TestClock());
 const context = { requestId: 'r' };
 const text = '€'.repeat(1024);
 const origin = {

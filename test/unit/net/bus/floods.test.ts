@@ -4,7 +4,7 @@ import { expect, test } from '@jest/globals';
 import { FloodGuard } from '../../../../src/net/bus/logins/floods.ts';
 import { LoginQueues } from '../../../../src/net/bus/logins/login-queues.ts';
 import { HeldRequests, LOGIN_LIMITS } from '../../../../src/net/bus/rpc/held-requests.ts';
-import { ManualClock } from '../../../support/manual-clock.ts';
+import { TestClock } from '../../../support/test-clock.ts';
 
 const MIB = 1024 * 1024;
 const ACCOUNTS = { loud: 'a', sibling: 'a' };
@@ -14,7 +14,7 @@ const requestOf = (login, bytes = 0) =>
 
 function setUp() {
   const reported = [];
-  const clock = new ManualClock();
+  const clock = new TestClock();
   const guard = new FloodGuard(
     (user) => ({ user, account: ACCOUNTS[user] ?? user }),
     ({ user }) => reported.push(user),

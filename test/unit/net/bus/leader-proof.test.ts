@@ -2,8 +2,7 @@
 
 import { expect, test } from '@jest/globals';
 import { LeaderProof, leadershipOf } from '../../../../src/net/bus/jetstream/leader-proof.ts';
-import { HandClock } from '../../../support/hand-clock.ts';
-import { ManualClock } from '../../../support/manual-clock.ts';
+import { TestClock } from '../../../support/test-clock.ts';
 
 const server = (state, term) => ({ state, term, quorum_needed: 2, pindex: 9, applied: 9 });
 const led = (leader, term) => ({ leader, term, logEnd: 9, isApplied: true });
@@ -44,7 +43,7 @@ test('a server that is gone says nothing; those that are there prove the leader 
     subscribe: (_subject, { onMessage }) => (hear = onMessage),
     nats: { publish: (subject, _question, { reply }) => asked.push({ subject, reply }) },
   };
-  const proof = new LeaderProof(connection, 'A', new HandClock());
+  const proof = new LeaderProof(connection, 'A', new TestClock({ startMs: 1_000_000 }));
   const asking = proof.ask('G');
   const [{ subject, reply }] = asked;
   expect(subject).toBe('$SYS.REQ.SERVER.PING.RAFTZ');
@@ -59,7 +58,7 @@ test('a server that is gone says nothing; those that are there prove the leader 
 });
 
 test('a question without an answer is put again, less and less often', async () => {
-  const clock = new ManualClock();
+  const clock = new TestClock();
   const askedMs = [];
   const nats = { publish: () => askedMs.push(clock.monotonicMs()) };
   const asking = new LeaderProof(
@@ -90,7 +89,7 @@ test('our own server is asked again after it was slow once', async () => {
   const proof = new LeaderProof(
     { connected: true, inboxPrefix: '_INBOX', subscribe, nats },
     'A',
-    new HandClock(),
+    new TestClock({ startMs: 1_000_000 }),
   );
   await proof.ask('G');
   order = ['ours', 'leader', 'far'];

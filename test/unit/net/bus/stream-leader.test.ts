@@ -4,7 +4,7 @@ import { expect, test } from '@jest/globals';
 import type { BusConnection } from '../../../../src/net/bus/connection.ts';
 import { StreamAdmin } from '../../../../src/net/bus/jetstream/stream-admin.ts';
 import { StreamClient } from '../../../../src/net/bus/jetstream/stream-client.ts';
-import { ManualClock } from '../../../support/manual-clock.ts';
+import { TestClock } from '../../../support/test-clock.ts';
 
 /** To a stream whose servers answer with `cluster`, as nats-server 2.15 writes it; they never hear the first questions. */
 function connectionTo(cluster?: object, lost = 0) {
@@ -54,7 +54,7 @@ test('a single server leads, with a word of a cluster or without', async () => {
 });
 
 test('while servers elect a leader they drop questions: the next one does not wait for that', async () => {
-  const clock = new ManualClock();
+  const clock = new TestClock();
   const admin = await StreamAdmin.open(connectionTo(undefined, 2), clock);
   const state = admin.state('KV_s3');
   await clock.advance(1_000);

@@ -11,17 +11,17 @@ import { HEADER } from '../../../../src/net/bus/rpc/envelope.ts';
 import { StreamWindows } from '../../../../src/net/bus/body/stream-windows.ts';
 import { once } from '../../../../src/base/core/body.ts';
 import type { PredastoreError } from '../../../../src/base/core/errors.ts';
-import { ManualClock } from '../../../support/manual-clock.ts';
+import { TestClock } from '../../../support/test-clock.ts';
 
 const SHAPE = { chunkBytes: 1024, windowChunks: 4 };
 const HALF_MINUTE_MS = 30_000;
 
-let clock: ManualClock;
+let clock: TestClock;
 let sentTo: string[];
 let link: BulkLink;
 
 beforeEach(() => {
-  clock = new ManualClock();
+  clock = new TestClock();
   sentTo = [];
   link = {
     clock,

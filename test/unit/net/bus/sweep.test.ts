@@ -1,56 +1,26 @@
 import { describe, expect, test } from '@jest/globals';
 
 import { Sweep } from '../../../../src/net/bus/sweep.ts';
-import type { Clock } from '../../../../src/base/platform/clock.ts';
-
-/** One timer, fired by hand, as late as the test likes. */
-class HandClock implements Clock {
-  now = 0;
-  action: (() => void) | undefined;
-
-  nowMs(): number {
-    return this.now;
-  }
-
-  monotonicMs(): number {
-    return this.now;
-  }
-
-  after(_delayMs: number, action: () => void): { cancel(): void } {
-    this.action = action;
-    return { cancel: () => (this.action = undefined) };
-  }
-
-  sleep(): Promise<void> {
-    return Promise.resolve();
-  }
-
-  fireAt(nowMs: number): void {
-    this.now = nowMs;
-    const { action } = this;
-    this.action = undefined;
-    action?.();
-  }
-}
+import { TestClock } from '../../../support/test-clock.ts';
 
 describe('a sweep', () => {
-  test('has no timer when there is nothing left to look at', () => {
-    const clock = new HandClock();
+  test('has no timer when there is nothing left to look at', async () => {
+    const clock = new TestClock();
     const left = [true, false];
     const sweep = new Sweep(clock, 100, () => left.shift() ?? false);
-    expect(clock.action).toBeUndefined();
+    expect(clock.pending).toBe(0);
     sweep.start();
-    clock.fireAt(100);
-    expect(clock.action).toBeDefined();
-    clock.fireAt(200);
-    expect(clock.action).toBeUndefined();
+    await clock.advance(100);
+    expect(clock.pending).toBe(1);
+    await clock.advance(100);
+    expect(clock.pending).toBe(0);
   });
 
   test('stops', () => {
-    const clock = new HandClock();
+    const clock = new TestClock();
     const sweep = new Sweep(clock, 100, () => true);
     sweep.start();
     sweep.stop();
-    expect(clock.action).toBeUndefined();
+    expect(clock.pending).toBe(0);
   });
 });

@@ -13,17 +13,17 @@ import {
 } from '../../../../src/base/core/limits.ts';
 import { silentLogger } from '../../../../src/base/platform/log.ts';
 import { systemRandom } from '../../../../src/base/platform/random.ts';
-import { ManualClock } from '../../../support/manual-clock.ts';
+import { TestClock } from '../../../support/test-clock.ts';
 
 const ALICE = 'a1'.repeat(32);
 const BOB = 'b0'.repeat(32);
 
-let clock: ManualClock;
+let clock: TestClock;
 let registry: TicketRegistry;
 let taken: string[];
 
 beforeEach(() => {
-  clock = new ManualClock();
+  clock = new TestClock();
   taken = [];
   const place = { address: '192.0.2.1:9992', peer: 'c0'.repeat(32) };
   registry = new TicketRegistry({ clock, random: systemRandom, logger: silentLogger, ...place });

@@ -14,6 +14,7 @@ import { Channel } from '../../../../src/net/transport/framing/channel.ts';
 import { readAll } from '../../../support/transport-pair.ts';
 import { ChannelPool } from '../../../../src/net/transport/framing/channel-pool.ts';
 import { ScriptPipe } from '../../../support/script-pipe.ts';
+import { TestClock } from '../../../support/test-clock.ts';
 
 const PREFACE = Buffer.from(frame.PREFACE);
 const FIN = frame.controlFrame(frame.FIN, 0);
@@ -54,18 +55,6 @@ function rig(role: 'dialer' | 'acceptor', clock: Clock = systemClock): Rig {
   });
   channel.start();
   return { pipe, channel, streams, log };
-}
-
-/** A clock whose one timer the test fires. */
-function handClock(): { clock: Clock; fire: () => void; delays: number[] } {
-  let action: (() => void) | undefined;
-  const delays: number[] = [];
-  const after: Clock['after'] = (delayMs, callback) => {
-    action = callback;
-    delays.push(delayMs);
-    return { cancel: () => (action = undefined) };
-  };
-  return { clock: { ...systemClock, after, withoutLag: undefined }, fire: () => action?.(), delays };
 }
 
 describe('a channel between honest ends', () => {
@@ -207,13 +196,15 @@ describe('a channel whose other end breaks the protocol', () => {
   });
 
   test('a peer that never acknowledges an abort loses the channel after a while', async () => {
-    const { clock, fire, delays } = handClock();
+    const clock = new TestClock();
     const { pipe, channel, log } = rig('dialer', clock);
     const stream = channel.open();
     await stream.write(Buffer.from('x'));
     stream.abort(new PredastoreError('cancelled', 'enough'));
-    expect(delays).toEqual([TRANSPORT_ABORT_LINGER_MS]);
-    fire();
+    expect(clock.pending).toBe(1);
+    await clock.advance(TRANSPORT_ABORT_LINGER_MS - 1);
+    expect(pipe.destroyed).toBe(false);
+    await clock.advance(1);
     expect(pipe.destroyed).toBe(true);
     expect(log).toEqual(['gone retired peer-stalled']);
   });

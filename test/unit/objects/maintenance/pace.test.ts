@@ -3,26 +3,17 @@
 
 import { expect, test } from '@jest/globals';
 import { Throttle } from '../../../../src/base/platform/throttle.ts';
-import type { Clock } from '../../../../src/base/platform/clock.ts';
+import { TestClock } from '../../../support/test-clock.ts';
 
-/** Time that passes only by sleeping; sleepers of one turn sleep side by side. */
-class SleepingClock implements Clock {
-  now = 0;
-  nowMs = (): number => this.now;
-  monotonicMs = (): number => this.now;
-  after = (): never => {
-    throw new Error('not used');
-  };
-  async sleep(delayMs: number, signal?: AbortSignal): Promise<void> {
-    if (signal?.aborted === true) return;
-    const end = this.now + delayMs;
-    await Promise.resolve();
-    this.now = Math.max(this.now, end);
-  }
+/** Lets the time pass that `work` waits for, and returns how much that was. */
+async function durationMs(clock: TestClock, work: () => Promise<unknown>): Promise<number> {
+  const beganMs = clock.nowMs();
+  const [endedMs] = await Promise.all([work().then(() => clock.nowMs()), clock.advance(3_600_000)]);
+  return endedMs - beganMs;
 }
 
 test('four workers together move no more than the rate', async () => {
-  const clock = new SleepingClock();
+  const clock = new TestClock();
   const pace = new Throttle(clock, 1_000_000);
   let moved = 0;
   const worker = async (): Promise<void> => {
@@ -31,26 +22,25 @@ test('four workers together move no more than the rate', async () => {
       moved += 10_000;
     }
   };
-  await Promise.all([worker(), worker(), worker(), worker()]);
+  const tookMs = await durationMs(clock, () => Promise.all([worker(), worker(), worker(), worker()]));
   expect(moved).toBe(1_000_000);
   // A second of bytes less the burst that was saved up and the last piece, which causes no wait.
-  expect(clock.now).toBeGreaterThanOrEqual(700);
-  expect(clock.now).toBeLessThanOrEqual(1_000);
+  expect(tookMs).toBeGreaterThanOrEqual(700);
+  expect(tookMs).toBeLessThanOrEqual(1_000);
 });
 
 test('time in which nothing was moved is not saved up', async () => {
-  const clock = new SleepingClock();
+  const clock = new TestClock();
   const pace = new Throttle(clock, 1_000);
-  clock.now = 3_600_000;
-  await pace.take(1_000);
-  await pace.take(1_000);
-  expect(clock.now - 3_600_000).toBeGreaterThanOrEqual(700);
+  clock.skip(3_600_000);
+  const tookMs = await durationMs(clock, () => pace.take(1_000).then(() => pace.take(1_000)));
+  expect(tookMs).toBeGreaterThanOrEqual(700);
 });
 
 test('a worker that is told to stop does not wait for its turn', async () => {
-  const clock = new SleepingClock();
+  const clock = new TestClock();
   const pace = new Throttle(clock, 1);
   await pace.take(1_000_000);
   await pace.take(1, AbortSignal.abort());
-  expect(clock.now).toBe(0);
+  expect(clock.nowMs()).toBe(0);
 });

@@ -8,7 +8,7 @@ import { objectSubject } from '../../../../src/metadata/subjects.ts';
 import { View } from '../../../../src/metadata/view/view.ts';
 import { systemClock } from '../../../../src/base/platform/clock.ts';
 import { silentLogger } from '../../../../src/base/platform/log.ts';
-import { ManualClock } from '../../../support/manual-clock.ts';
+import { TestClock } from '../../../support/test-clock.ts';
 import { someBlob, someObject } from '../../../support/metadata-planes.ts';
 import { inTemporaryDirectory } from '../../../support/segment-stores.ts';
 
@@ -16,7 +16,7 @@ let coverage;
 afterEach(() => coverage.stop());
 
 function startCoverage({ isRepairEnabled = true } = {}) {
-  const clock = new ManualClock();
+  const clock = new TestClock();
   const report = { running: false, startedPass: 0, completedPass: 0, missing: 0, walkMs: 0 };
   const node = {
     clock,

@@ -3,7 +3,7 @@
 import { expect, test } from '@jest/globals';
 import { RepairQueue } from '../../../../src/objects/maintenance/repair-queue.ts';
 import { silentLogger } from '../../../../src/base/platform/log.ts';
-import { ManualClock } from '../../../support/manual-clock.ts';
+import { TestClock } from '../../../support/test-clock.ts';
 import { someBlob } from '../../../support/metadata-planes.ts';
 import { until } from '../../../support/until.ts';
 
@@ -23,7 +23,7 @@ async function fateOf(repair: () => Promise<unknown>, redeliveries = 0): Promise
     const nextRepair = () => (debts.length > 0 ? Promise.resolve(debts.pop()) : new Promise(() => undefined));
     const context = {
       self: blob.nodes[0],
-      clock: new ManualClock(),
+      clock: new TestClock(),
       logger: silentLogger,
       metadata: { nextRepair, blobs: { fateOf: () => 'unknown' } },
     };
@@ -49,7 +49,7 @@ test.each(['stops', 'hurries'])('a postponed entry loses its long delay when the
   const entries = [{ entry: { v: 1, blob }, redeliveries: 1_000, later: (ms: number) => delays.push(ms) }];
   const nextRepair = async () => entries.pop() ?? new Promise(() => undefined);
   const metadata = { nextRepair, blobs: { fateOf: () => 'unknown' } };
-  const context = { self: blob.nodes[0], clock: new ManualClock(), logger: silentLogger, metadata };
+  const context = { self: blob.nodes[0], clock: new TestClock(), logger: silentLogger, metadata };
   const repair = () => Promise.reject(new Error('too few nodes are up'));
   const queue = new RepairQueue(context as never, { repair } as never, stopping.signal);
   const running = queue.run(1);

@@ -2,10 +2,10 @@
 
 import { expect, test } from '@jest/globals';
 import { RequestGate } from '../../../../src/s3/gateway/request-gate.ts';
-import { ManualClock } from '../../../support/manual-clock.ts';
+import { TestClock } from '../../../support/test-clock.ts';
 
 function bench() {
-  const clock = new ManualClock();
+  const clock = new TestClock();
   const gate = new RequestGate(clock);
   const outcomes = [];
   const send = (url, { socket = { destroyed: false }, work = Promise.resolve() } = {}) => {
@@ -52,7 +52,7 @@ test('a hold that lasts a minute answers 503 until it is released', async () => 
 });
 
 test('a hold ends the long polls that are running, and not those after its release', () => {
-  const gate = new RequestGate(new ManualClock());
+  const gate = new RequestGate(new TestClock());
   const running = gate.draining;
   gate.hold()();
   expect([running.aborted, gate.draining.aborted]).toEqual([true, false]);

@@ -8,7 +8,7 @@ import type { GatewayRequest, Operation } from '../../../../src/s3/gateway/opera
 import { isS3Error, S3Error } from '../../../../src/contracts/s3-errors.ts';
 import { silentLogger } from '../../../../src/base/platform/log.ts';
 import { AWS_OPERATIONS } from '../../../support/aws-model.ts';
-import { ManualClock } from '../../../support/manual-clock.ts';
+import { TestClock } from '../../../support/test-clock.ts';
 
 function routed(method: string, url: string): Operation {
   return routeOf(method, parseTarget(url));
@@ -198,7 +198,7 @@ describe('virtual-hosted style', () => {
   });
 
   test('the lookup for an unknown name is marked, and a failed refresh keeps its previous answer', async () => {
-    const clock = new ManualClock();
+    const clock = new TestClock();
     const origins = [];
     let Buckets = [{ Name: 'photos' }];
     const call = async (_operation, _parameters, { context }) => {

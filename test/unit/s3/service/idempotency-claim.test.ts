@@ -7,11 +7,11 @@ import {
   type ValueWrite,
   type WriteOutcome,
 } from '../../../../src/net/bus/jetstream/kv-bucket.ts';
-import { ManualClock } from '../../../support/manual-clock.ts';
+import { TestClock } from '../../../support/test-clock.ts';
 import { KvLease } from '../../../../src/base/platform/kv-lease.ts';
 
 test('a renewal that is under way when the work ends is the last one', async () => {
-  const clock = new ManualClock();
+  const clock = new TestClock();
   const written: ValueWrite[] = [];
   const held: (() => void)[] = [];
   const stream = {

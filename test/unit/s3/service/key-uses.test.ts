@@ -4,14 +4,14 @@ import { expect, test } from '@jest/globals';
 import { keyUseGroupOf } from '../../../../src/contracts/iam.ts';
 import { silentLogger } from '../../../../src/base/platform/log.ts';
 import { KeyUses } from '../../../../src/features/iam/key-uses.ts';
-import { ManualClock } from '../../../support/manual-clock.ts';
+import { TestClock } from '../../../support/test-clock.ts';
 
 const ACCOUNT = '111122223333';
 const PERIOD_MS = 600_000;
 const arnOf = (id) => `arn:aws:iam::${ACCOUNT}:user/${id}`;
 
 function twoNodes() {
-  const [clock, records, listeners] = [new ManualClock(), new Map(), new Map()];
+  const [clock, records, listeners] = [new TestClock(), new Map(), new Map()];
   const state = { writes: 0, isFinalized: true, isAvailable: true, keys: new Set(['KEY']) };
   const table = {
     read: async (group) => records.get(group),
@@ -45,7 +45,7 @@ function twoNodes() {
       stop: () => uses.stop(),
     };
   });
-  clock.stall(1000);
+  clock.skip(1000);
   return { one, two, clock, state, records };
 }
 

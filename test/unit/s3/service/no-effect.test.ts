@@ -4,7 +4,7 @@ import { beforeEach, expect, test } from '@jest/globals';
 import { ConfiguredCredentials } from '../../../../src/auth/credentials.ts';
 import { silentLogger } from '../../../../src/base/platform/log.ts';
 import { withNoEffectWarnings } from '../../../../src/s3/service/no-effect/warnings.ts';
-import { ManualClock } from '../../../support/manual-clock.ts';
+import { TestClock } from '../../../support/test-clock.ts';
 import { memorySites } from '../../../support/memory-sites.ts';
 import { ObjectBench } from '../../../support/object-bench.ts';
 import { benchOn } from '../../../support/service-bench.ts';
@@ -14,7 +14,7 @@ let bench, clock, lines;
 
 async function start(runsLifecycle, servesWebsites = false) {
   bench = await benchOn(new ObjectBench(), { sites: memorySites([{ name: 'far' }]) });
-  clock = new ManualClock();
+  clock = new TestClock();
   lines = [];
   const logger = { ...silentLogger, warn: (_message, fields) => lines.push(fields) };
   const accounts = new ConfiguredCredentials([]);

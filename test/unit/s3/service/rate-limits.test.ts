@@ -8,7 +8,7 @@ import { GatewayLimit } from '../../../../src/s3/rate-limits/gateway-limit.ts';
 import { RateLimiter } from '../../../../src/s3/rate-limits/rate-limiter.ts';
 import { Refusals } from '../../../../src/s3/rate-limits/refusals.ts';
 import { SharedBudgets } from '../../../../src/s3/rate-limits/shared-budgets.ts';
-import { ManualClock } from '../../../support/manual-clock.ts';
+import { TestClock } from '../../../support/test-clock.ts';
 import { MemoryBucketStore } from '../../../support/memory-bucket-store.ts';
 import { ObjectBench } from '../../../support/object-bench.ts';
 import { ACCOUNT, OTHER_ACCOUNT, ServiceBench } from '../../../support/service-bench.ts';
@@ -19,7 +19,7 @@ const ANONYMOUS = { account: undefined };
 const OPERATOR = 'arn:aws:iam::000000000000:user/operator';
 
 class Nodes {
-  clock = new ManualClock();
+  clock = new TestClock();
   refused = [];
   reports = 0;
   /** Reports to node 3 wait here while this is a list. */

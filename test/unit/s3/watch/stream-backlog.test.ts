@@ -3,7 +3,7 @@
 import { expect, test } from '@jest/globals';
 import { noMetrics } from '../../../../src/base/platform/metrics.ts';
 import { StreamBacklog } from '../../../../src/s3/watch/stream-backlog.ts';
-import { ManualClock } from '../../../support/manual-clock.ts';
+import { TestClock } from '../../../support/test-clock.ts';
 
 const { signal } = new AbortController();
 const barrier = (sequence) => ({
@@ -24,12 +24,12 @@ test.each([
       messages.truncatedTo = truncatedTo;
     },
   };
-  const backlog = new StreamBacklog({ messages, clock: new ManualClock(), metrics: noMetrics });
+  const backlog = new StreamBacklog({ messages, clock: new TestClock(), metrics: noMetrics });
   expect((await backlog.rangeAt({ after: 10, upTo: 16, account: 'a', signal }))?.end.sequence).toBe(end);
 });
 
 test('while the read of one account hangs, its other polls get SlowDown and another account is served', async () => {
-  const clock = new ManualClock();
+  const clock = new TestClock();
   const read = ({ to, take }) =>
     to === 20 ? new Promise(() => undefined) : Promise.resolve([take(barrier(to - 1)), take(barrier(to))]);
   const backlog = new StreamBacklog({ messages: { truncatedTo: 0, read }, clock, metrics: noMetrics });

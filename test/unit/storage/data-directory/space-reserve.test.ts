@@ -5,7 +5,7 @@ import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { RESERVE_BYTES, SpaceReserve } from '../../../../src/storage/data-directory/space-reserve.ts';
 import { systemFiles, type Files } from '../../../../src/base/platform/files.ts';
 import { silentLogger } from '../../../../src/base/platform/log.ts';
-import { ManualClock } from '../../../support/manual-clock.ts';
+import { TestClock } from '../../../support/test-clock.ts';
 import { until } from '../../../support/until.ts';
 
 const MIB = 1024 * 1024;
@@ -13,13 +13,13 @@ const TEN_MINUTES_MS = 10 * 60_000;
 let directory: string;
 let availableBytes: number;
 let looks: number;
-let clock: ManualClock;
+let clock: TestClock;
 
 beforeEach(async () => {
   directory = await mkdtemp(join(tmpdir(), 'space-reserve-'));
   availableBytes = 1024 * MIB;
   looks = 0;
-  clock = new ManualClock();
+  clock = new TestClock();
 });
 
 afterEach(() => rm(directory, { recursive: true, force: true }));

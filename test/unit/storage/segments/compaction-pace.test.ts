@@ -4,15 +4,15 @@ import {
   type CompactionThrottleParts,
 } from '../../../../src/storage/segments/compaction/compaction-throttle.ts';
 import { RecentLatency } from '../../../../src/storage/segments/compaction/recent-latency.ts';
-import { HandClock } from '../../../support/hand-clock.ts';
+import { TestClock } from '../../../support/test-clock.ts';
 
 /** A clock on which resting takes no time and is written down. */
-class RestingClock extends HandClock {
+class RestingClock extends TestClock {
   readonly restsMs: number[] = [];
 
   override sleep(delayMs: number): Promise<void> {
     this.restsMs.push(Math.round(delayMs));
-    this.advance(delayMs);
+    this.skip(delayMs);
     return Promise.resolve();
   }
 }
@@ -38,7 +38,7 @@ async function rests(
   });
   pace.begin();
   for (let step = 0; step < 3; step += 1) {
-    clock.advance(100);
+    clock.skip(100);
     begun += operations;
     await pace.rest(bytes);
   }
@@ -97,7 +97,7 @@ describe('compaction rests', () => {
   });
 
   test('no longer when it is hurried, and as usual afterwards', async () => {
-    const clock = new HandClock();
+    const clock = new TestClock({ startMs: 1_000_000 });
     const settings = { intervalMs: 0, bytesPerS: 1 };
     const pace = new CompactionThrottle({ clock, settings, pressure: () => 'none', foreground: () => 0 });
     pace.begin();

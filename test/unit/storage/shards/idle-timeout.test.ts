@@ -1,10 +1,10 @@
 import { describe, expect, test } from '@jest/globals';
 import { SHARD_PROGRESS_BYTES } from '../../../../src/base/core/limits.ts';
 import { IdleTimeout } from '../../../../src/storage/shards/idle-timeout.ts';
-import { ManualClock } from '../../../support/manual-clock.ts';
+import { TestClock } from '../../../support/test-clock.ts';
 
-function watched(): { clock: ManualClock; watch: IdleTimeout; stalls: () => number } {
-  const clock = new ManualClock();
+function watched(): { clock: TestClock; watch: IdleTimeout; stalls: () => number } {
+  const clock = new TestClock();
   let count = 0;
   const watch = new IdleTimeout({ clock, limitMs: 1000, onStall: () => (count += 1) });
   return { clock, watch, stalls: () => count };
@@ -61,7 +61,7 @@ describe('the idle watch', () => {
   });
 
   test('bytes that move are reported to every stream that shares the connection', async () => {
-    const clock = new ManualClock();
+    const clock = new TestClock();
     const activity = { lastMs: -Infinity };
     const watch = new IdleTimeout({ clock, limitMs: 1000, onStall: () => undefined, activity });
     watch.begin();

@@ -5,7 +5,7 @@ import { silentLogger as logger } from '../../../../src/base/platform/log.ts';
 import { systemRandom } from '../../../../src/base/platform/random.ts';
 import { NodeConnection } from '../../../../src/storage/shards/client/node-connection.ts';
 import { NodeLink } from '../../../../src/storage/shards/client/node-link.ts';
-import { ManualClock } from '../../../support/manual-clock.ts';
+import { TestClock } from '../../../support/test-clock.ts';
 
 const never = new Promise(() => undefined);
 let clock;
@@ -16,7 +16,7 @@ let connection;
 let listening;
 
 beforeEach(() => {
-  clock = new ManualClock();
+  clock = new TestClock();
   listening = 'first';
   const connect = async () => {
     const reached = listening ?? (await never);

@@ -1,15 +1,32 @@
-// A clock that stands still until it is told to move.
+// The clock of tests. By default its time and its timers stand still until the test moves them.
 
-import type { Clock, Timer } from '../../src/base/platform/clock.ts';
+import { systemClock, type Clock, type Timer } from '../../src/base/platform/clock.ts';
 
 interface Alarm {
   readonly atMs: number;
   readonly action: () => void;
 }
 
-export class ManualClock implements Clock {
-  #nowMs = 0;
+export interface TestClockOptions {
+  /** Default 0. */
+  readonly startMs?: number;
+  /** Timers run in real time, for code that also waits for real disks or servers. */
+  readonly hasRealTimers?: boolean;
+  /** Timers and monotonic time run by themselves, this many times as fast as real time. The date is real. */
+  readonly speed?: number;
+}
+
+export class TestClock implements Clock {
+  #nowMs: number;
+  readonly #hasRealTimers: boolean;
+  readonly #speed: number | undefined;
   readonly #alarms = new Set<Alarm>();
+
+  constructor({ startMs = 0, hasRealTimers = false, speed }: TestClockOptions = {}) {
+    this.#nowMs = startMs;
+    this.#hasRealTimers = hasRealTimers || speed !== undefined;
+    this.#speed = speed;
+  }
 
   /** Alarms that are set. */
   get pending(): number {
@@ -17,20 +34,22 @@ export class ManualClock implements Clock {
   }
 
   nowMs(): number {
-    return this.#nowMs;
+    return this.#nowMs + (this.#speed === undefined ? 0 : systemClock.nowMs());
   }
 
   monotonicMs(): number {
-    return this.#nowMs;
+    return this.#nowMs + (this.#speed === undefined ? 0 : systemClock.monotonicMs() * this.#speed);
   }
 
   after(delayMs: number, action: () => void): Timer {
+    if (this.#hasRealTimers) return systemClock.after(delayMs / (this.#speed ?? 1), action);
     const alarm = { atMs: this.#nowMs + delayMs, action };
     this.#alarms.add(alarm);
     return { cancel: () => this.#alarms.delete(alarm) };
   }
 
   sleep(delayMs: number, signal?: AbortSignal): Promise<void> {
+    if (this.#hasRealTimers) return systemClock.sleep(delayMs / (this.#speed ?? 1), signal);
     return new Promise((resolve) => {
       const finish = (): void => {
         timer.cancel();
@@ -44,7 +63,7 @@ export class ManualClock implements Clock {
   }
 
   /** Moves on without ringing an alarm, as time does while the event loop is blocked. */
-  stall(byMs: number): void {
+  skip(byMs: number): void {
     this.#nowMs += byMs;
   }
 
