@@ -187,31 +187,31 @@ function decide(decision: Decision): AccessVerdict {
   if (needsObject(decision)) return 'ask-object';
   const isRoot = own && decision.identity === undefined;
   if (isRoot && POLICY_ACTIONS.has(action)) return 'allow';
-  const said = policiesSay(decision);
-  if (said === 'deny') return said;
+  const verdicts = evaluatePolicies(decision);
+  if (verdicts === 'deny') return verdicts;
   if (bucket.public && PUBLIC_ACTIONS.has(action)) return 'allow';
-  return isAllowed(decision, said, isRoot) ? 'allow' : 'deny';
+  return isAllowed(decision, verdicts, isRoot) ? 'allow' : 'deny';
 }
 
-function isAllowed(decision: Decision, said: Said, isRoot: boolean): boolean {
+function isAllowed(decision: Decision, verdicts: Verdicts, isRoot: boolean): boolean {
   const { own, caller } = decision;
-  if (caller.service !== undefined) return own && serviceMay(decision, said, caller.service);
-  return own ? insideAccount(decision, said, isRoot) : fromOutside(decision, said);
+  if (caller.service !== undefined) return own && serviceMay(decision, verdicts, caller.service);
+  return own ? insideAccount(decision, verdicts, isRoot) : fromOutside(decision, verdicts);
 }
 
 /**
  * Unlike at AWS, a service needs no grant in the buckets of the account that it works for. Once the policy
  * has a grant for the service, the service may do only what the policy allows.
  */
-function serviceMay({ access: { policy } }: Decision, said: Said, service: string): boolean {
-  if (said.policy === 'allow' || typeof policy !== 'object') return true;
+function serviceMay({ access: { policy } }: Decision, verdicts: Verdicts, service: string): boolean {
+  if (verdicts.policy === 'allow' || typeof policy !== 'object') return true;
   return !policy.statements.some(
     ({ effect, principals }) =>
       effect === 'Allow' && principals?.inverted === false && principals.list.namesService(service),
   );
 }
 
-function policiesSay(decision: Decision): Said | 'deny' {
+function evaluatePolicies(decision: Decision): Verdicts | 'deny' {
   const hasAccount = decision.caller.accountId !== undefined;
   const identity = hasAccount ? identityVerdict(decision, decision.action) : 'none';
   const policy = bucketPolicyVerdict(decision);
@@ -220,17 +220,17 @@ function policiesSay(decision: Decision): Said | 'deny' {
 }
 
 /** The verdicts of the identity's and the bucket's policies, when neither denies. */
-interface Said {
+interface Verdicts {
   readonly identity: PolicyVerdict;
   readonly policy: PolicyVerdict;
 }
 
-function insideAccount(decision: Decision, { identity, policy }: Said, isRoot: boolean): boolean {
+function insideAccount(decision: Decision, { identity, policy }: Verdicts, isRoot: boolean): boolean {
   return policy === 'allow' || (identity === 'allow' && ownerMay(decision, isRoot));
 }
 
 /** Access from another account needs an Allow from both the caller's account and the bucket. */
-function fromOutside(decision: Decision, { identity, policy }: Said): boolean {
+function fromOutside(decision: Decision, { identity, policy }: Verdicts): boolean {
   const mayLeave = decision.caller.accountId === undefined || identity === 'allow';
   return mayLeave && (policy === 'allow' || policy === 'allow-account' || listGrants(decision));
 }
@@ -257,9 +257,9 @@ function identityVerdict(question: AccessRequest, action: string): PolicyVerdict
   const asked = { action, resource: resourceOf(question, action), caller, values };
   let verdict: PolicyVerdict = 'none';
   for (const policy of identity) {
-    const said = evaluate(policy, asked);
-    if (said === 'deny') return said;
-    if (said === 'allow') verdict = said;
+    const result = evaluate(policy, asked);
+    if (result === 'deny') return result;
+    if (result === 'allow') verdict = result;
   }
   return verdict;
 }

@@ -279,7 +279,7 @@ function parseExpiry(text: string): number {
   return seconds;
 }
 
-type Complaint = (what: string, fields?: Readonly<Record<string, string>>) => S3Error;
+type ErrorFactory = (what: string, fields?: Readonly<Record<string, string>>) => S3Error;
 
 /** The region of the store, and one more that a request may be signed for. */
 export interface ExpectedRegions {
@@ -293,45 +293,45 @@ export interface ExpectedRegions {
 function parseScope(
   credential: string,
   expected: ExpectedRegions,
-  complain: Complaint,
+  errorFor: ErrorFactory,
 ): Pick<SignatureClaim, 'accessKeyId' | 'date' | 'region' | 'scope'> {
   const parts = credential.split('/');
   const [accessKeyId = '', date = '', region = '', service = '', terminator = ''] = parts;
   if (accessKeyId === '' || parts.length !== 5) {
-    throw complain(
+    throw errorFor(
       'the Credential is mal-formed; expecting "<YOUR-AKID>/YYYYMMDD/REGION/SERVICE/aws4_request".',
     );
   }
-  judgeScope({ date, region, service, terminator }, expected, complain);
+  judgeScope({ date, region, service, terminator }, expected, errorFor);
   return { accessKeyId, date, region, scope: `${date}/${region}/${service}/aws4_request` };
 }
 
 function judgeScope(
   scope: Readonly<Record<'date' | 'region' | 'service' | 'terminator', string>>,
   expected: ExpectedRegions,
-  complain: Complaint,
+  errorFor: ErrorFactory,
 ): void {
   const { date, region, service, terminator } = scope;
   if (terminator !== 'aws4_request')
-    throw complain(`incorrect terminal "${terminator}". This endpoint uses "aws4_request".`);
+    throw errorFor(`incorrect terminal "${terminator}". This endpoint uses "aws4_request".`);
   const ours = expected.globalService ?? 's3';
-  if (service !== ours) throw complain(`incorrect service "${service}". This endpoint belongs to "${ours}".`);
+  if (service !== ours) throw errorFor(`incorrect service "${service}". This endpoint belongs to "${ours}".`);
   if (ours === 's3' && region !== expected.region && region !== expected.other)
-    throw complain(`the region "${region}" is wrong; expecting "${expected.region}"`, {
+    throw errorFor(`the region "${region}" is wrong; expecting "${expected.region}"`, {
       Region: expected.region,
     });
   if (!/^\d{8}$/.test(date))
-    throw complain(
+    throw errorFor(
       `incorrect date format "${date}". This date in the credential must be in the format "yyyyMMdd".`,
     );
 }
 
-function parseSignedHeaders(text: string, complain: Complaint): readonly string[] {
+function parseSignedHeaders(text: string, errorFor: ErrorFactory): readonly string[] {
   const names = lowerCased(text).split(';');
   // A name that is repeated a thousand times would have its value signed, and echoed to the client, a
   // thousand times.
   if (names.includes('') || new Set(names).size < names.length)
-    throw complain('the SignedHeaders are malformed');
+    throw errorFor('the SignedHeaders are malformed');
   return names;
 }
 

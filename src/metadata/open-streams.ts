@@ -387,8 +387,8 @@ async function withRetries<T>(options: StreamsOptions, work: () => Promise<T>): 
       'opening the metadata',
       work,
       (error) => {
-        const isSaid = error instanceof MetadataLoss || isJetStreamRejection(error);
-        return isSaid || !isPredastoreError(error) ? 'temporary' : classifyStartupFailure(error);
+        const isDefinite = error instanceof MetadataLoss || isJetStreamRejection(error);
+        return isDefinite || !isPredastoreError(error) ? 'temporary' : classifyStartupFailure(error);
       },
     );
   } catch (error) {

@@ -462,8 +462,8 @@ export class StreamMetadata {
     const seen = await admin.look(METADATA_STREAM);
     if (typeof seen !== 'string') return { reachable: true, state: seen };
     // The periodic capacity check keeps this time current between status requests.
-    const unledMs = clock.monotonicMs() - admin.ledMs(METADATA_STREAM);
-    return { reachable: seen === 'leaderless' && unledMs < ELECTION_MS };
+    const leaderlessMs = clock.monotonicMs() - admin.ledMs(METADATA_STREAM);
+    return { reachable: seen === 'leaderless' && leaderlessMs < ELECTION_MS };
   }
 
   /**

@@ -281,7 +281,7 @@ const WRONG_LENGTH = (): Error =>
 async function refuse(exchange: Exchange, error: unknown): Promise<void> {
   const reason = error instanceof PredastoreError ? error : new PredastoreError('internal', messageOf(error));
   try {
-    if (!exchange.broken && !exchange.spoken) {
+    if (!exchange.broken && !exchange.hasSent) {
       await exchange.finish(encodeErrorReply(reason.code, reason.message));
       await exchange.drain(SHARD_DRAIN_BYTES_MAX);
     }

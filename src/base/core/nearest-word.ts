@@ -3,23 +3,23 @@
 /**
  * The largest edit distance. It is also limited to a third of the word, so that short words are not confused.
  */
-const SLIPS_MAX = 2;
+const EDITS_MAX = 2;
 
 /** The word of `known` within one or two typing errors of `word`; undefined if there is none. */
 export function nearestWord(word: string, known: readonly string[]): string | undefined {
-  const limit = Math.min(SLIPS_MAX, Math.floor(word.length / 3));
+  const limit = Math.min(EDITS_MAX, Math.floor(word.length / 3));
   let nearest: string | undefined;
   let fewest = limit + 1;
   for (const candidate of known) {
     if (Math.abs(candidate.length - word.length) >= fewest) continue;
-    const slips = slipsBetween(word.toLowerCase(), candidate.toLowerCase());
-    if (slips < fewest) [nearest, fewest] = [candidate, slips];
+    const edits = editDistance(word.toLowerCase(), candidate.toLowerCase());
+    if (edits < fewest) [nearest, fewest] = [candidate, edits];
   }
   return nearest;
 }
 
 /** Counts insertions, deletions, substitutions and adjacent swaps (optimal string alignment distance). */
-function slipsBetween(a: string, b: string): number {
+function editDistance(a: string, b: string): number {
   const rows: number[][] = [Array.from({ length: b.length + 1 }, (_, j) => j)];
   const at = (i: number, j: number): number => rows[i]?.[j] ?? 0;
   for (let i = 1; i <= a.length; i += 1) {

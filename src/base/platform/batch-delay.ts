@@ -12,7 +12,7 @@ import type { Clock } from './clock.ts';
 const BUSY_FROM = 0.55;
 const BUSY_TO = 0.8;
 /** The interval between the starts of two batches, for each additional item in the average batch. */
-const COMPANION_MS = 6;
+const DELAY_PER_ITEM_MS = 6;
 const INTERVAL_MS_MAX = 15;
 /** The resolution of timers. */
 const WAIT_MS_MIN = 1;
@@ -20,7 +20,7 @@ const WAIT_MS_MIN = 1;
 export class BatchDelay {
   readonly #clock: Pick<Clock, 'monotonicMs'>;
   readonly #cpuUtilization: () => number;
-  #companions = 0;
+  #extraItems = 0;
   #begunMs = -Infinity;
 
   constructor(clock: Pick<Clock, 'monotonicMs'>, cpuUtilization: () => number) {
@@ -30,7 +30,7 @@ export class BatchDelay {
 
   /** The time until the next batch should start; 0 means now. */
   waitMs(): number {
-    const wholeMs = Math.min(INTERVAL_MS_MAX, COMPANION_MS * this.#companions);
+    const wholeMs = Math.min(INTERVAL_MS_MAX, DELAY_PER_ITEM_MS * this.#extraItems);
     if (wholeMs < WAIT_MS_MIN) return 0;
     const share = Math.min(1, (this.#cpuUtilization() - BUSY_FROM) / (BUSY_TO - BUSY_FROM));
     const waitMs = this.#begunMs + share * wholeMs - this.#clock.monotonicMs();
@@ -39,7 +39,7 @@ export class BatchDelay {
 
   /** Records that a batch of `count` items starts. */
   begin(count: number): void {
-    this.#companions = (this.#companions + count - 1) / 2;
+    this.#extraItems = (this.#extraItems + count - 1) / 2;
     this.#begunMs = this.#clock.monotonicMs();
   }
 }

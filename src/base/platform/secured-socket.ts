@@ -30,7 +30,7 @@ const PAUSED_BYTES_MAX = 64 * 1024;
 const HEAD_BYTES_MAX = 64 * 1024;
 const BODY_BYTES_MAX = 512 * 1024;
 const NOTHING = Buffer.alloc(0);
-const BELL = '.';
+const WAKE_BYTE = '.';
 
 export class SecuredSocket extends Socket {
   /** Express and other libraries read this property to detect TLS. */
@@ -60,7 +60,7 @@ export class SecuredSocket extends Socket {
   /** A half-close and a lost connection both read as the end. Only after the second does a write fail. */
   #destroyIfAborted(): void {
     if (this.writableEnded || this.destroyed) return;
-    super._write(BELL, 'latin1', (error) => {
+    super._write(WAKE_BYTE, 'latin1', (error) => {
       if (error) this.destroy();
     });
   }
@@ -88,7 +88,7 @@ export class SecuredSocket extends Socket {
       return;
     }
     this.#line.whenWritten((isSent) => (isSent ? this.#send(parts, done) : done(brokenPipe())));
-    super._write(BELL, 'latin1', (error) => {
+    super._write(WAKE_BYTE, 'latin1', (error) => {
       if (error) this.destroy(error);
     });
   }

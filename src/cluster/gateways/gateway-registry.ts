@@ -41,7 +41,7 @@ interface RegistryParts extends Pick<Runtime, 'clock' | 'logger'> {
 
 export class GatewayRegistry {
   readonly #parts: RegistryParts;
-  readonly #heard = new Map<NodeId, { readonly report: GatewayReport; readonly atMs: number }>();
+  readonly #lastReports = new Map<NodeId, { readonly report: GatewayReport; readonly atMs: number }>();
   /** At most one for each gateway. */
   readonly #answers = new Map<NodeId, Promise<unknown>>();
   #subscriptions: readonly Subscription[] = [];
@@ -68,7 +68,7 @@ export class GatewayRegistry {
 
   note(report: GatewayReport): void {
     if (this.#problemOf(report) === undefined)
-      this.#heard.set(report.machine.id, { report, atMs: this.#parts.clock.monotonicMs() });
+      this.#lastReports.set(report.machine.id, { report, atMs: this.#parts.clock.monotonicMs() });
   }
 
   /** The gateways of the layout, and those that are connected. */
@@ -78,9 +78,9 @@ export class GatewayRegistry {
     if (layout.config.hostEntries) return {};
     const listed = layout.config.nodes.filter(isGatewayOnly).map(machineOf);
     const entries = new Map(listed.map((machine) => [machine.id, entryOf(machine)]));
-    for (const [id, { report, atMs }] of this.#heard) {
+    for (const [id, { report, atMs }] of this.#lastReports) {
       const isGone = clock.monotonicMs() - atMs > SILENCE_MS || layout.record?.removed.includes(id) === true;
-      if (isGone || this.#problemOf(report) !== undefined) this.#heard.delete(id);
+      if (isGone || this.#problemOf(report) !== undefined) this.#lastReports.delete(id);
       else entries.set(id, entryOf(report.machine, report));
     }
     return entries.size === 0 ? {} : { gateways: [...entries.values()].sort((a, b) => a.node - b.node) };

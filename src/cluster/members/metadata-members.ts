@@ -157,10 +157,10 @@ export class MetadataMembers {
     const { hostEntries, nodes } = this.#parts.layout.config;
     if (hostEntries)
       return 'The metadata members of a cluster with [[host]] entries cannot be changed by command. They are the hosts with the role "meta".';
-    const blind = nodes.find((node) => node.storage === undefined && !isGatewayOnly(node));
+    const withoutStorage = nodes.find((node) => node.storage === undefined && !isGatewayOnly(node));
     return (
-      blind &&
-      `Node ${blind.id} has no [[storage]] entry, so it cannot follow a change of the metadata members. Give it one.`
+      withoutStorage &&
+      `Node ${withoutStorage.id} has no [[storage]] entry, so it cannot follow a change of the metadata members. Give it one.`
     );
   }
 

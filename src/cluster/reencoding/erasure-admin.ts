@@ -90,7 +90,7 @@ async function setCode(parts: ErasureAdminParts, request: Request): Promise<void
   // Mistakes in the request are reported before the state of the cluster.
   changedErasure(layout.config.erasure, code, request);
   const [observation, census] = await Promise.all([
-    observePatiently(observe),
+    observeWithRetry(observe),
     reencoder.census(CENSUS_WAIT_MS),
   ]);
   const growth = census?.growth(code) ?? overheadOf(code) / overheadOf(current);
@@ -112,7 +112,7 @@ async function setCode(parts: ErasureAdminParts, request: Request): Promise<void
 }
 
 /** A busy node can miss one request, which is no reason to refuse the operator. */
-async function observePatiently(observe: () => Promise<Observation>): Promise<Observation> {
+async function observeWithRetry(observe: () => Promise<Observation>): Promise<Observation> {
   const observation = await observe();
   const isComplete = observation.nodes.every(
     ({ member, status }) => member === undefined || status !== undefined,

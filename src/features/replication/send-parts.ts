@@ -24,7 +24,7 @@ export interface PartSender {
   readonly bandwidth: BandwidthLimit;
 }
 
-export interface PartedVersion {
+export interface MultipartVersion {
   readonly to: RemoteBucket;
   readonly source: GetRequest;
   readonly record: ObjectRecord;
@@ -50,7 +50,7 @@ type Arrived = Map<number, ArrivedPart>;
  */
 export async function sendParts(
   sender: PartSender,
-  version: PartedVersion,
+  version: MultipartVersion,
   signal: AbortSignal,
 ): Promise<SiteAnswer | undefined> {
   const { uploads } = sender;
@@ -79,7 +79,7 @@ interface Work {
 /** Resumes the upload of an earlier attempt, or creates one. */
 async function openUpload(
   { uploads }: PartSender,
-  version: PartedVersion,
+  version: MultipartVersion,
   { parts, checksum }: PartPlan,
 ): Promise<
   { readonly kind: 'open'; readonly upload: OpenUpload; readonly arrived: Arrived } | SiteDone | SiteRefusal
@@ -111,14 +111,17 @@ async function openUpload(
 }
 
 /** If the reply to the completion was lost, the destination has the object and no longer has the upload. */
-async function findCompleted({ to, transfer }: PartedVersion, etag: string): Promise<SiteDone | undefined> {
+async function findCompleted(
+  { to, transfer }: MultipartVersion,
+  etag: string,
+): Promise<SiteDone | undefined> {
   const answer = await to.send({ method: 'HEAD', key: transfer.key });
   return answer.kind === 'done' && bare(answer.headers.etag) === etag ? answer : undefined;
 }
 
 /** Resolves with undefined if the destination has no such upload. */
 async function listParts(
-  { to }: PartedVersion,
+  { to }: MultipartVersion,
   { key, uploadId }: OpenUpload,
   { parts, checksum }: PartPlan,
 ): Promise<Arrived | undefined> {
@@ -148,7 +151,7 @@ function textIn(element: XmlElement, name: string): string {
 /** Resolves with the reason to give the upload up, or with undefined once all parts have arrived. */
 async function sendMissing(
   sender: PartSender,
-  version: PartedVersion,
+  version: MultipartVersion,
   { plan, upload, arrived }: Work,
   signal: AbortSignal,
 ): Promise<SiteRefusal | { readonly kind: 'gone' } | undefined> {
@@ -192,7 +195,7 @@ interface PartWork extends Pick<Work, 'plan' | 'upload'> {
 
 async function sendPart(
   { objects, bandwidth }: PartSender,
-  { to, source }: PartedVersion,
+  { to, source }: MultipartVersion,
   { part, plan, upload }: PartWork,
 ): Promise<{ readonly kind: 'done'; readonly part: ArrivedPart } | SiteRefusal | { readonly kind: 'gone' }> {
   const read = (): Promise<OutgoingBody | undefined> => readPart(objects, source, part);
@@ -248,7 +251,7 @@ async function digestOf(
 
 async function complete(
   { uploads }: PartSender,
-  { to, record, replica }: PartedVersion,
+  { to, record, replica }: MultipartVersion,
   { plan: { parts, checksum }, upload, arrived }: Work,
 ): Promise<SiteAnswer> {
   const { key, uploadId } = upload;
@@ -298,7 +301,7 @@ function multipartEtag(etags: readonly string[]): string {
   return `${digest.digest('hex')}-${etags.length}`;
 }
 
-async function giveUp({ uploads }: PartSender, version: PartedVersion, upload: OpenUpload): Promise<void> {
+async function giveUp({ uploads }: PartSender, version: MultipartVersion, upload: OpenUpload): Promise<void> {
   await abortUpload(version.to, upload);
   await uploads.forget(version.transfer);
 }

@@ -39,7 +39,7 @@ export function slotAt(timeMs: number): number {
 export class TrafficHistory {
   readonly #sums = new Map<number, Sample>();
   /** The newest sample that each node has told of: it may tell of one more than once. */
-  readonly #told = new Map<NodeId, number>();
+  readonly #newestByNode = new Map<NodeId, number>();
   /** What was before comes from a node that was there. */
   #begin: number;
   #first: number;
@@ -55,15 +55,15 @@ export class TrafficHistory {
     // A clock that was set back must not make the future the last thing that was heard.
     this.#begin = Math.min(this.#begin, slotAt(nowMs));
     this.#first = Math.min(this.#first, this.#begin);
-    let told = this.#told.get(node) ?? 0;
-    if (told > newest) told = 0;
+    let lastSlot = this.#newestByNode.get(node) ?? 0;
+    if (lastSlot > newest) lastSlot = 0;
     for (const sample of samples) {
       const { slot } = sample;
-      if (!(slot > told && slot >= this.#begin && slot <= newest)) continue;
-      told = slot;
+      if (!(slot > lastSlot && slot >= this.#begin && slot <= newest)) continue;
+      lastSlot = slot;
       this.#sum(sample);
     }
-    this.#told.set(node, told);
+    this.#newestByNode.set(node, lastSlot);
     this.#forget(nowMs);
   }
 

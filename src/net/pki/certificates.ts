@@ -92,7 +92,7 @@ async function issuerFor(request: CertificateRequest, caFile: string): Promise<I
     // The CA of a previous cluster key cannot sign any more, so it is not kept.
     if (lasts && !isClusterAuthority(installed)) {
       const key = await openAuthorityKey(join(directory, 'ca.key'), caFile);
-      return { certificate: installed, key, bridge: await vouchFor(installed, request) };
+      return { certificate: installed, key, bridge: await bridgeCertificateFor(installed, request) };
     }
   }
   await replaceFile(caFile, clusterPem, PUBLIC_MODE);
@@ -124,7 +124,7 @@ function unusable(file: string, problem: string, cause?: unknown): PredastoreErr
 }
 
 /** Cross-signs the installed CA with the cluster CA. */
-async function vouchFor(
+async function bridgeCertificateFor(
   installed: x509.X509Certificate,
   { authority, random }: CertificateRequest,
 ): Promise<x509.X509Certificate> {

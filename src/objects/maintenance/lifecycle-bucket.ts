@@ -35,7 +35,7 @@ const PAGE_ROWS = 500;
 /** One record of 10,000 parts takes as long to read as a whole page of plain ones. */
 const PAGE_BYTES = 512 * 1024;
 /** The pause between pages, which lets requests use the event loop. */
-const BREATH_MS = 5;
+const PAGE_PAUSE_MS = 5;
 /** The maximum number of concurrent deletions. They wait for disks and use little CPU. */
 const AT_ONCE = 8;
 
@@ -62,7 +62,7 @@ type Keep = (reached: LifecyclePosition) => Promise<boolean>;
 type ListedVersion = Extract<VersionEntry, { kind: 'version' }>['version'];
 
 /** The state of the key whose versions are being listed. */
-interface KeyInSight {
+interface KeyState {
   readonly key: string;
   /** The current version, if it is a delete marker. */
   readonly marker: ListedVersion | undefined;
@@ -84,7 +84,7 @@ export class BucketWalk {
   #rulesRevision: number | undefined;
   readonly #line = new Limiter(AT_ONCE, Infinity);
   #work: Promise<unknown>[] = [];
-  #sight: KeyInSight | undefined;
+  #keyState: KeyState | undefined;
 
   constructor(parts: WalkParts, bucket: BucketRecord) {
     this.#parts = parts;
@@ -150,7 +150,7 @@ export class BucketWalk {
   #judgePage(versions: readonly ListedVersion[]): string {
     let done = '';
     for (const version of versions) {
-      const before = this.#sight;
+      const before = this.#keyState;
       if (before?.key !== version.key) {
         this.#leaveKey();
         done = before?.key ?? done;
@@ -170,7 +170,7 @@ export class BucketWalk {
     const isMarker = record.deleteMarker === true;
     const marker = isMarker ? current : undefined;
     const successorMs = Date.parse(record.modified);
-    this.#sight = { key, marker, older: 0, successorMs, removals: [], isBare: true };
+    this.#keyState = { key, marker, older: 0, successorMs, removals: [], isBare: true };
     if (isMarker) return;
     const due = currentExpiry(this.#rules, { ...record, key, modifiedMs: successorMs }, this.#parts.calendar);
     if (!this.#isDue(due)) return;
@@ -181,15 +181,15 @@ export class BucketWalk {
     });
   }
 
-  #judgeNoncurrent(sight: KeyInSight, { key, record, revision }: ListedVersion): void {
+  #judgeNoncurrent(keyState: KeyState, { key, record, revision }: ListedVersion): void {
     const candidate =
       record.deleteMarker === true ? { key } : { key, size: record.size, tags: record.tags ?? {} };
-    const aged = { ...candidate, sinceMs: sight.successorMs, newer: sight.older };
+    const aged = { ...candidate, sinceMs: keyState.successorMs, newer: keyState.older };
     const due = noncurrentExpiry(this.#rules, aged, this.#parts.calendar);
-    sight.older += 1;
-    sight.successorMs = Date.parse(record.modified);
+    keyState.older += 1;
+    keyState.successorMs = Date.parse(record.modified);
     if (!this.#isDue(due)) {
-      sight.isBare = false;
+      keyState.isBare = false;
       return;
     }
     const removal = this.#begin(async () => {
@@ -197,20 +197,20 @@ export class BucketWalk {
       this.#count(removed === undefined ? 'passedOver' : 'noncurrent', key, due);
       return removed !== undefined;
     });
-    sight.removals.push(removal);
+    keyState.removals.push(removal);
   }
 
   /** Called when every version of the current key has been seen. */
   #leaveKey(): void {
-    const sight = this.#sight;
-    this.#sight = undefined;
-    if (sight?.marker === undefined || !sight.isBare) return;
-    const { key, record, revision } = sight.marker;
+    const keyState = this.#keyState;
+    this.#keyState = undefined;
+    if (keyState?.marker === undefined || !keyState.isBare) return;
+    const { key, record, revision } = keyState.marker;
     const marker = { key, modifiedMs: Date.parse(record.modified) };
     const due = loneMarkerExpiry(this.#rules, marker, this.#parts.calendar);
     if (!this.#isDue(due)) return;
     this.#work.push(
-      Promise.all(sight.removals).then(async (removed) => {
+      Promise.all(keyState.removals).then(async (removed) => {
         if (removed.includes(false)) return;
         await this.#begin(async () => {
           const versionId = versionName(record);
@@ -291,12 +291,12 @@ export class BucketWalk {
       const failed = (await Promise.allSettled(work)).find(({ status }) => status === 'rejected');
       if (failed?.status === 'rejected') throw failed.reason;
     }
-    const sight = this.#sight;
-    if (sight !== undefined) {
-      if ((await Promise.all(sight.removals)).includes(false)) sight.isBare = false;
-      sight.removals = [];
+    const keyState = this.#keyState;
+    if (keyState !== undefined) {
+      if ((await Promise.all(keyState.removals)).includes(false)) keyState.isBare = false;
+      keyState.removals = [];
     }
-    await this.#parts.clock.sleep(BREATH_MS, this.#parts.stopping);
+    await this.#parts.clock.sleep(PAGE_PAUSE_MS, this.#parts.stopping);
   }
 
   async #mayGoOn(table: LifecyclePosition['table'], after: string, keep: Keep): Promise<boolean> {

@@ -69,7 +69,7 @@ const LOOK_BYTES = 8 * 1024 * 1024;
 export class MetadataBackups {
   readonly #sources: BackupSources;
   readonly #limits: BackupLimits;
-  readonly #shelf: BackupDirectory;
+  readonly #backupDirectory: BackupDirectory;
   readonly #pace: Throttle;
   readonly #gauges: Readonly<Record<'newest' | 'kept' | 'failing', GaugeMetric>>;
   readonly #failures: CounterMetric;
@@ -87,7 +87,7 @@ export class MetadataBackups {
     const { clock, metrics, directory, files } = sources;
     this.#sources = sources;
     this.#limits = limits;
-    this.#shelf = new BackupDirectory(directory, files);
+    this.#backupDirectory = new BackupDirectory(directory, files);
     this.#pace = new Throttle(clock, limits.bytesPerSecondMax);
     this.#gauges = {
       newest: metrics.gauge(
@@ -104,7 +104,7 @@ export class MetadataBackups {
   static async open(sources: BackupSources, limits: BackupLimits): Promise<MetadataBackups> {
     const copies = new MetadataBackups(sources, limits);
     try {
-      copies.#see(await copies.#shelf.copies());
+      copies.#see(await copies.#backupDirectory.copies());
     } catch (error) {
       sources.logger.warn('the metadata backups cannot be listed', { reason: messageOf(error) });
     }
@@ -161,7 +161,7 @@ export class MetadataBackups {
       stopping.throwIfAborted();
     };
     try {
-      const { applied, records, bytes } = await this.#shelf.add({
+      const { applied, records, bytes } = await this.#backupDirectory.add({
         snapshot,
         node: self,
         takenMs: clock.nowMs(),
@@ -171,8 +171,8 @@ export class MetadataBackups {
     } finally {
       snapshot.close();
     }
-    await this.#shelf.prune(this.#limits.keep);
-    this.#see(await this.#shelf.copies());
+    await this.#backupDirectory.prune(this.#limits.keep);
+    this.#see(await this.#backupDirectory.copies());
   }
 
   async #requireSpace(): Promise<void> {

@@ -27,7 +27,7 @@ const RATE_MIN = 1024 * 1024;
 /** The cost of one seek, which is added to the size of each shard. */
 const SHARD_COST_BYTES = 64 * 1024;
 /** The rate is raised by this factor, so that a pass finishes shortly before its period ends. */
-const HASTE = 1.1;
+const RATE_MARGIN = 1.1;
 const MS_PER_SECOND = 1000;
 
 export interface ScrubLimits {
@@ -135,7 +135,7 @@ export class Scrub {
     const { liveBytes, shards } = await store.status();
     this.#shardsInStore = shards;
     const bytes = liveBytes + shards * SHARD_COST_BYTES;
-    const due = (bytes * HASTE * MS_PER_SECOND) / this.#limits.periodMs;
+    const due = (bytes * RATE_MARGIN * MS_PER_SECOND) / this.#limits.periodMs;
     if (!this.#hurried) {
       this.#pace.bytesPerSecond = Math.min(this.#limits.bytesPerSecondMax, Math.max(RATE_MIN, due));
     }

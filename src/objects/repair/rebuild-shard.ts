@@ -52,7 +52,7 @@ export async function rebuildShard(context: BlobContext, work: ShardRebuild): Pr
   let upload: ShardUpload | undefined;
   try {
     upload = await context.shards.put(target, { key, objectHash, lengthBytes, replaces: true });
-    for await (const run of readStripes(shape, opened, { digests: NO_WITNESS, clock: context.clock })) {
+    for await (const run of readStripes(shape, opened, { digests: NO_DIGESTS, clock: context.clock })) {
       signal.throwIfAborted();
       const cells = cellsOf(context, blob, index, run);
       if (cells.length === 0) continue;
@@ -106,7 +106,7 @@ export async function copyShard(
   return lengthBytes;
 }
 
-const NO_WITNESS = { update: (): void => undefined };
+const NO_DIGESTS = { update: (): void => undefined };
 
 /** The object hash and embedded record, from any node that has a shard of the blob. */
 export async function describeBlob(

@@ -21,7 +21,7 @@ export class Exchange {
   #rest: Uint8Array = NOTHING;
   /** The pooled buffer that contains the last chunk. */
   #lent: Uint8Array | undefined;
-  #spoken = false;
+  #hasSent = false;
   #sendingEnded = false;
   #receivingEnded = false;
   #broken = false;
@@ -42,18 +42,18 @@ export class Exchange {
   }
 
   /** Bytes have been handed to the stream. */
-  get spoken(): boolean {
-    return this.#spoken;
+  get hasSent(): boolean {
+    return this.#hasSent;
   }
 
   async send(chunk: Uint8Array): Promise<void> {
-    this.#spoken = true;
+    this.#hasSent = true;
     await this.#waitFor(this.#stream.write(chunk), chunk.length);
   }
 
   /** Sends the last bytes, if any, and the end. */
   async finish(last?: Uint8Array): Promise<void> {
-    this.#spoken = true;
+    this.#hasSent = true;
     this.#sendingEnded = true;
     await this.#waitFor(this.#stream.end(last), last?.length ?? 0);
   }

@@ -181,8 +181,8 @@ function chooseNode(config: Config, id: number | undefined, machineNames: readon
   const ids = nodes.map((node) => node.id).join(', ');
   if (own === undefined && !nodes.some(({ host }) => isLoopback(host))) {
     const problem = `no node in ${config.file} has an address of this machine (${machineNames.join(', ')})`;
-    const cure = `If the address has changed, correct it in the file. Behind NAT, use --node with one of: ${ids}`;
-    throw misuse(`${problem}. ${cure}.`);
+    const remedy = `If the address has changed, correct it in the file. Behind NAT, use --node with one of: ${ids}`;
+    throw misuse(`${problem}. ${remedy}.`);
   }
   const remedy = `Use --node with one of: ${ids}; or run them all with \`predastore dev\``;
   throw misuse(`${config.file} has several nodes. ${remedy}.`);

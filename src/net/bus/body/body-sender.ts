@@ -340,8 +340,8 @@ export class BodySender implements LinkedStream {
 
   #startAsked(msg: Msg): void {
     if (this.#to !== undefined || !this.#link.isPeerSubject(this.ack, msg.reply)) return;
-    const wishes = msg.data.length === 0 ? undefined : parseObject(textOf(msg.data));
-    this.start(msg.reply, { chunk: wishes?.['chunk'], window: wishes?.['window'] });
+    const requested = msg.data.length === 0 ? undefined : parseObject(textOf(msg.data));
+    this.start(msg.reply, { chunk: requested?.['chunk'], window: requested?.['window'] });
   }
 
   #hasCredit(): boolean {

@@ -66,12 +66,12 @@ export function shapeFor(maxPayloadBytes: number): WindowShape {
 /** Lowers our shape to the values that the other end requests. Invalid values are ignored. */
 export function agreeShape(ours: WindowShape, chunk: unknown, window: unknown): WindowShape {
   return {
-    chunkBytes: wish(chunk, CHUNK_BYTES_MIN, ours.chunkBytes),
-    windowChunks: wish(window, 1, ours.windowChunks),
+    chunkBytes: clampRequested(chunk, CHUNK_BYTES_MIN, ours.chunkBytes),
+    windowChunks: clampRequested(window, 1, ours.windowChunks),
   };
 }
 
-function wish(value: unknown, least: number, most: number): number {
+function clampRequested(value: unknown, least: number, most: number): number {
   return typeof value === 'number' && Number.isInteger(value) && value >= least
     ? Math.min(value, most)
     : most;

@@ -60,7 +60,7 @@ export class ChunkFilter {
   #passing = 0;
   /** Bytes of the line end after a chunk. */
   #dropping = 0;
-  #isBlind = false;
+  #isBypassed = false;
   /** Whether the last step took its bytes instead of leaving them to be passed on. */
   #isTaken = false;
 
@@ -88,7 +88,7 @@ export class ChunkFilter {
   /** Parses from `at`, and returns the offset of the next step. */
   #step(bytes: Buffer, at: number): number {
     this.#isTaken = false;
-    if (this.#isBlind) return bytes.length;
+    if (this.#isBypassed) return bytes.length;
     if (this.#passing > 0) {
       const count = Math.min(this.#passing, bytes.length - at);
       this.#passing -= count;
@@ -110,7 +110,7 @@ export class ChunkFilter {
     const parts = bytes.toString('latin1', at, end - LINE_END_BYTES).split(' ');
     const size = parts.at(-1) ?? '';
     if (!SIZE_PATTERN.test(size)) {
-      this.#isBlind = true;
+      this.#isBypassed = true;
       return bytes.length;
     }
     const sizeBytes = Number(size);
@@ -133,7 +133,7 @@ export class ChunkFilter {
   /** Keeps the beginning of a line for the next read. */
   #holdLine(bytes: Buffer, at: number): number {
     if (bytes.length - at > LINE_BYTES_MAX) {
-      this.#isBlind = true;
+      this.#isBypassed = true;
     } else {
       this.#held = bytes.subarray(at);
       this.#isTaken = true;

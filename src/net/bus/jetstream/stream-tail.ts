@@ -82,7 +82,7 @@ export class StreamTail {
   #fence = 0;
   #session: StreamSession | undefined;
   /** The work that `between` has scheduled for the end of the session. */
-  #interlude: (() => Promise<void>) | undefined;
+  #workWhilePaused: (() => Promise<void>) | undefined;
   #hasEnded = false;
 
   constructor(options: TailOptions) {
@@ -105,15 +105,15 @@ export class StreamTail {
   async between(work: () => Promise<void>): Promise<void> {
     if (this.#hasEnded) return work();
     const done = new Promise<void>((resolve, reject) => {
-      this.#interlude = () => work().then(resolve, reject);
+      this.#workWhilePaused = () => work().then(resolve, reject);
     });
     await Promise.all([done, this.#session?.close()]);
   }
 
   async #runPendingWork(): Promise<void> {
-    const interlude = this.#interlude;
-    this.#interlude = undefined;
-    await interlude?.();
+    const workWhilePaused = this.#workWhilePaused;
+    this.#workWhilePaused = undefined;
+    await workWhilePaused?.();
   }
 
   async #followOn(): Promise<void> {
@@ -125,7 +125,7 @@ export class StreamTail {
         if (!(await this.#follow())) return;
       } catch (error) {
         if (this.#isStopping()) return;
-        if (this.#interlude !== undefined) continue;
+        if (this.#workWhilePaused !== undefined) continue;
         logger.warn('tail of the metadata stream interrupted', {
           reason: messageOf(error),
           code: errorCodeOf(error),
@@ -164,7 +164,7 @@ export class StreamTail {
     if (this.#options.preferLocalConsumer === true)
       supervise(this.#moveToLocalServer(state.created, ended.signal), logger, 'moving a consumer');
     try {
-      while (!this.#isStopping() && this.#interlude === undefined) await this.#takeFrom(this.#session);
+      while (!this.#isStopping() && this.#workWhilePaused === undefined) await this.#takeFrom(this.#session);
       return true;
     } finally {
       ended.abort();
@@ -207,7 +207,7 @@ export class StreamTail {
     const before = this.#session;
     const other = await this.#open(state);
     const isTaken =
-      other.server === near && !ended.aborted && !this.#isStopping() && this.#interlude === undefined;
+      other.server === near && !ended.aborted && !this.#isStopping() && this.#workWhilePaused === undefined;
     if (isTaken) this.#session = other;
     await (isTaken ? before : other)?.close();
   }

@@ -70,7 +70,7 @@ export class OperationExchange {
   #receiver: BodyReceiver | undefined;
   #aborter: AbortController | undefined;
   #abortReason: Error | undefined;
-  #saidAliveMs: number;
+  #keepAliveSentMs: number;
   #replied = false;
 
   constructor(parts: ServerParts, operation: ServedOperation, msg: Msg, replyTo: string) {
@@ -80,7 +80,7 @@ export class OperationExchange {
     this.#replyTo = replyTo;
     this.#login = ownerOf(msg.subject);
     this.#context = { requestId: '' };
-    this.#saidAliveMs = parts.clock.monotonicMs();
+    this.#keepAliveSentMs = parts.clock.monotonicMs();
   }
 
   /**
@@ -118,8 +118,8 @@ export class OperationExchange {
   sayAlive(nowMs: number): void {
     const { alive } = this.#accept;
     if (alive === undefined || this.#replied || this.#receiver !== undefined) return;
-    if (nowMs - this.#saidAliveMs < alive) return;
-    this.#saidAliveMs = nowMs;
+    if (nowMs - this.#keepAliveSentMs < alive) return;
+    this.#keepAliveSentMs = nowMs;
     this.#parts.publish(this.#replyTo, EMPTY, singleHeader(HEADER.alive, '1'));
   }
 

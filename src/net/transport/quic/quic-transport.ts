@@ -238,11 +238,12 @@ class QuicListener implements TransportListener {
       connections.delete(oldest);
       this.#admitted.delete(oldest);
     }
-    const [eldest] = this.#admitted;
-    if (this.#admitted.size <= (this.#options.connectionsMax ?? Infinity) || eldest === undefined) return;
+    const [oldestOfAll] = this.#admitted;
+    if (this.#admitted.size <= (this.#options.connectionsMax ?? Infinity) || oldestOfAll === undefined)
+      return;
     this.#options.logger.warn('there are too many connections: the oldest one is closed');
-    eldest.abort();
-    this.#admitted.delete(eldest);
+    oldestOfAll.abort();
+    this.#admitted.delete(oldestOfAll);
   }
 
   /** Returns the authenticated peer. Closes the connection if the peer has no ed25519 identity. */

@@ -152,6 +152,6 @@ function matches(pattern: string, text: string): boolean {
   const star = pattern.indexOf('*');
   if (star < 0) return pattern === text;
   const tail = pattern.slice(star + 1);
-  const roomy = text.length >= pattern.length - 1;
-  return roomy && text.startsWith(pattern.slice(0, star)) && text.endsWith(tail);
+  const isLongEnough = text.length >= pattern.length - 1;
+  return isLongEnough && text.startsWith(pattern.slice(0, star)) && text.endsWith(tail);
 }

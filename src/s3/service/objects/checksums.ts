@@ -200,9 +200,9 @@ export function digestOf(algorithm: ChecksumAlgorithm): DigestAlgorithm {
 
 /** S3's error for a checksum algorithm that differs from the upload's. */
 export function checksumDiffersError({ expected, actual }: ChecksumDiffers): S3Error {
-  const came = actual === undefined ? undefined : algorithmOf(actual);
+  const received = actual === undefined ? undefined : algorithmOf(actual);
   return invalidRequest(
-    `Checksum Type mismatch occurred, expected checksum Type: ${algorithmOf(expected) ?? expected}, actual checksum Type: ${came ?? 'null'}`,
+    `Checksum Type mismatch occurred, expected checksum Type: ${algorithmOf(expected) ?? expected}, actual checksum Type: ${received ?? 'null'}`,
   );
 }
 

@@ -77,7 +77,7 @@ export class ShardMover {
   /**
    * Moves the live shards out of a retired segment. Once empty, the segment is removed after its last reader.
    */
-  async empty(source: Segment, breathe: MoveStepCallback): Promise<MoveCount> {
+  async empty(source: Segment, afterStep: MoveStepCallback): Promise<MoveCount> {
     const { segments, files } = this.#parts;
     const total = { shards: 0, bytes: 0, stuck: 0 };
     source.readers += 1;
@@ -93,7 +93,7 @@ export class ShardMover {
           total.stuck += moved.stuck;
           step = [];
           stepBytes = 0;
-          await breathe(moved);
+          await afterStep(moved);
         };
         for await (const item of scanSidecar(sidecar, this.#parts.keys, source.number)) {
           if (item.kind === 'damage') continue;

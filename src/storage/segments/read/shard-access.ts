@@ -41,12 +41,12 @@ export class ShardAccess {
   readonly #parts: ShardAccessParts;
   readonly #pace: SyncReadPolicy;
   /** For background reads, which must never block the event loop. */
-  readonly #unhurried: SyncReadPolicy;
+  readonly #backgroundPolicy: SyncReadPolicy;
 
   constructor(parts: ShardAccessParts) {
     this.#parts = parts;
     this.#pace = new SyncReadPolicy(parts.clock, parts.blockingReadBytesMax, parts.latency);
-    this.#unhurried = new SyncReadPolicy(parts.clock, 0);
+    this.#backgroundPolicy = new SyncReadPolicy(parts.clock, 0);
   }
 
   open(key: ShardKey, range?: ByteRange): SegmentShardReader | undefined {
@@ -72,7 +72,7 @@ export class ShardAccess {
    * just looked `entry` up.
    */
   openInBackground(entry: IndexEntry): SegmentShardReader {
-    return this.#reader(entry, undefined, this.#unhurried);
+    return this.#reader(entry, undefined, this.#backgroundPolicy);
   }
 
   async record(key: ShardKey): Promise<Uint8Array | undefined> {

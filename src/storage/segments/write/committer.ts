@@ -90,7 +90,7 @@ export class Committer {
   commit(request: CommitRequest): Promise<CommitOutcome> {
     return new Promise((resolve, reject) => {
       this.#commits.push({ request, resolve, reject });
-      this.#kick();
+      this.#startIfIdle();
     });
   }
 
@@ -106,7 +106,7 @@ export class Committer {
   delete(keys: readonly ShardKey[]): Promise<number> {
     return new Promise((resolve, reject) => {
       this.#deletes.push({ request: keys, resolve, reject });
-      this.#kick();
+      this.#startIfIdle();
     });
   }
 
@@ -118,7 +118,7 @@ export class Committer {
     await this.#publisher.close();
   }
 
-  #kick(): void {
+  #startIfIdle(): void {
     if (this.#busy) return;
     this.#busy = true;
     this.#running = this.#run();

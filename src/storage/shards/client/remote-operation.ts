@@ -64,7 +64,7 @@ export class RemoteOperation {
   }
 
   async open(watchReads = true): Promise<Exchange> {
-    return this.#converse(await this.#link.openStream(), watchReads);
+    return this.#startExchange(await this.#link.openStream(), watchReads);
   }
 
   /**
@@ -72,10 +72,10 @@ export class RemoteOperation {
    */
   openAtOnce(): Exchange | undefined {
     const stream = this.#link.tryOpenStream();
-    return stream && this.#converse(stream, true);
+    return stream && this.#startExchange(stream, true);
   }
 
-  #converse(stream: TransportStream, watchReads: boolean): Exchange {
+  #startExchange(stream: TransportStream, watchReads: boolean): Exchange {
     const watch = new IdleTimeout({
       clock: this.#link.clock,
       limitMs: SHARD_IDLE_TIMEOUT_MS,

@@ -24,7 +24,7 @@ import { CommandError, EXIT, misuse, report } from '../command.ts';
 import { clusterAccess, variable } from './cluster-access.ts';
 
 /** A waiting node looks for the marker twice a second, unless a peer lets a request time out. */
-const PICKUP_MS = 15_000;
+const MARKER_TIMEOUT_MS = 15_000;
 const POLL_MS = 100;
 const RISK = [
   'If its data directory came from a backup or a snapshot, it lacks what was written since: those objects get 404',
@@ -47,7 +47,7 @@ export async function startAlone(input: Input<'node'>): Promise<number> {
   const cancelled = await cancelStep(node, isRunning);
   const marker = startAloneMarker(directory);
   await replaceFile(marker, '', PRIVATE_MODE);
-  if (isRunning) await requirePickup(id, marker);
+  if (isRunning) await requireMarkerTaken(id, marker);
   const when = isRunning ? 'now, until it stops' : 'at its next start, if that is within a day';
   report(input.flags, { node: id, running: isRunning, cancelled_members: cancelled }, [
     ...(cancelled === undefined
@@ -79,8 +79,8 @@ async function cancelStep(
 }
 
 /** A marker that a running node does not take would apply to a later start. */
-async function requirePickup(id: NodeId, marker: string): Promise<void> {
-  const deadlineMs = systemClock.monotonicMs() + PICKUP_MS;
+async function requireMarkerTaken(id: NodeId, marker: string): Promise<void> {
+  const deadlineMs = systemClock.monotonicMs() + MARKER_TIMEOUT_MS;
   while (existsSync(marker) && systemClock.monotonicMs() < deadlineMs) await systemClock.sleep(POLL_MS);
   if (!existsSync(marker)) return;
   await rm(marker, { force: true });

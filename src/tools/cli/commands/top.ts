@@ -44,7 +44,7 @@ export async function top(input: Input<'top'>): Promise<number> {
       const past = hour === undefined || hour.samples.length === 0 ? [] : ['', hourLine(hour)];
       const rates = before && ratesOf(before, now);
       if (rates && input.flags.json === true) reportEvent(input.flags, documentOf(nodes, rates), []);
-      else if (rates) draw([...pictureOf(nodes, rates), ...past]);
+      else if (rates) draw([...screenOf(nodes, rates), ...past]);
       // Rates need two samples, so the first refresh comes early.
       await systemClock.sleep(
         before === undefined ? Math.min(1_000, intervalMs) : intervalMs,
@@ -114,7 +114,7 @@ function rateFieldsOf(rates: Rates | undefined): object | undefined {
   );
 }
 
-function pictureOf(nodes: readonly NodeState[], rates: ReadonlyMap<NodeId, Rates>): readonly string[] {
+function screenOf(nodes: readonly NodeState[], rates: ReadonlyMap<NodeId, Rates>): readonly string[] {
   const perSecond = [...rates.values()].reduce((sum, { requestsPerSecond }) => sum + requestsPerSecond, 0);
   const rows = [COLUMNS, ...nodes.map((node) => rowOf(node, rates.get(node.id)))];
   const widths = COLUMNS.map((_, column) => Math.max(...rows.map((row) => (row[column] ?? '').length)));

@@ -194,15 +194,15 @@ export class LocalCluster {
   async untilReadyWhileProgressing(ids: readonly NodeId[], isReady?: ReadinessTest): Promise<void> {
     const { clock, onProgress } = this.#options;
     for (const id of ids) {
-      let [said, saidAtMs, reportedAtMs] = ['', clock.monotonicMs(), clock.monotonicMs()];
+      let [lastOutput, outputAtMs, reportedAtMs] = ['', clock.monotonicMs(), clock.monotonicMs()];
       const isSilent = async (): Promise<boolean> => {
         const nowMs = clock.monotonicMs();
         if (nowMs - reportedAtMs < NOTICE_INTERVAL_MS) return false;
         reportedAtMs = nowMs;
         const tail = await tailOf(this.logFile(id));
-        if (tail !== said) [said, saidAtMs] = [tail, nowMs];
+        if (tail !== lastOutput) [lastOutput, outputAtMs] = [tail, nowMs];
         onProgress?.(`node ${id} is not ready yet: ${lastMessageOf(tail)}`);
-        return nowMs - saidAtMs > SILENCE_MAX_MS;
+        return nowMs - outputAtMs > SILENCE_MAX_MS;
       };
       await this.#whileNotReady(id, isSilent, 'is not ready and has stopped logging', isReady);
     }

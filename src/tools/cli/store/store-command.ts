@@ -115,13 +115,13 @@ export async function openStore(options: ConnectionOptions, environment: Environ
  * command line, where other users could see them.
  */
 export function storeOptionsOf(options: ConnectionOptions, environment: Environment): FoundOptions {
-  const said: Record<string, string | undefined> = { ...environment };
+  const variables: Record<string, string | undefined> = { ...environment };
   // A login on the command line overrides one in the environment.
-  if (options.creds !== undefined) delete said['NATS_NKEY'];
+  if (options.creds !== undefined) delete variables['NATS_NKEY'];
   for (const name of Object.keys(VARIABLES) as VariableOption[]) {
     const value = options[name];
-    if (value !== undefined) said[VARIABLES[name]] = value === true ? '1' : String(value);
+    if (value !== undefined) variables[VARIABLES[name]] = value === true ? '1' : String(value);
   }
-  const found = optionsFrom(said);
+  const found = optionsFrom(variables);
   return { ...found, name: 'predastore command', connectTimeoutMs: CONNECT_TIMEOUT_MS };
 }

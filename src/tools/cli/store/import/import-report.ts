@@ -21,7 +21,7 @@ export class ImportReport {
   readonly #failureFile: string;
   readonly #startedMs = systemClock.monotonicMs();
   readonly #counts = { copied: 0, unchanged: 0, gone: 0, removed: 0, vanished: 0, failed: 0, bytes: 0 };
-  #saidMs = systemClock.monotonicMs();
+  #printedMs = systemClock.monotonicMs();
   #isUnfinished = false;
   #droppedLocks = 0;
 
@@ -98,8 +98,8 @@ export class ImportReport {
 
   #show(bucket: string): void {
     const nowMs = systemClock.monotonicMs();
-    if (nowMs - this.#saidMs < (this.#output.isTerminal ? DRAWN_EVERY_MS : LOGGED_EVERY_MS)) return;
-    this.#saidMs = nowMs;
+    if (nowMs - this.#printedMs < (this.#output.isTerminal ? DRAWN_EVERY_MS : LOGGED_EVERY_MS)) return;
+    this.#printedMs = nowMs;
     const { copied, unchanged, failed, bytes } = this.#counts;
     const perSecond = bytes / ((nowMs - this.#startedMs) / 1000);
     const line = `${bucket}: ${copied} copied, ${unchanged} unchanged, ${failed} failed; ${bytesText(bytes)}, ${bytesText(perSecond)}/s`;

@@ -20,7 +20,7 @@ const ENTRY_CHARS_MAX = 64 * 1024;
  * A time this close to the request is unreliable: it may be invented, or hide a second write in the same
  * second.
  */
-const DOUBTFUL_MS = 60_000;
+const TOO_RECENT_MS = 60_000;
 const YEAR_1990_MS = Date.UTC(1990);
 
 export class ListedEntries {
@@ -67,12 +67,12 @@ export class ListedEntries {
       key,
       sizeBytes: size,
       etag: (entry.child('ETag')?.text ?? '').replaceAll('"', ''),
-      modifiedMs: this.#believed(Date.parse(entry.child('LastModified')?.text ?? '')),
+      modifiedMs: this.#ifReliable(Date.parse(entry.child('LastModified')?.text ?? '')),
     };
   }
 
-  #believed(timeMs: number): number | undefined {
-    return timeMs > YEAR_1990_MS && timeMs < this.#askedMs - DOUBTFUL_MS ? timeMs : undefined;
+  #ifReliable(timeMs: number): number | undefined {
+    return timeMs > YEAR_1990_MS && timeMs < this.#askedMs - TOO_RECENT_MS ? timeMs : undefined;
   }
 }
 

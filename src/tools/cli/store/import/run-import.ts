@@ -126,9 +126,9 @@ function parseNamed(
   configured: readonly BucketConfig[],
   own: string | undefined,
 ): PlannedBucket {
-  const [name = '', said] = text.split(':');
-  if (said !== undefined && !ACCOUNT.test(said))
+  const [name = '', namedAccount] = text.split(':');
+  if (namedAccount !== undefined && !ACCOUNT.test(namedAccount))
     throw misuse(`--bucket ${text}: an account has 12 digits, as in ${name}:123456789012`);
-  const account = said ?? configured.find((bucket) => bucket.name === name)?.accountId ?? own;
+  const account = namedAccount ?? configured.find((bucket) => bucket.name === name)?.accountId ?? own;
   return { name, ...(account === undefined ? {} : { account }) };
 }
