@@ -8,9 +8,11 @@ import { operationNames, operations } from '../../src/contracts/operations.ts';
 
 /** The pages as they should be, by file. */
 export async function renderPages(root: string): Promise<ReadonlyMap<string, string>> {
+  const { host, meta, ...own } = SETTINGS;
   const parts = {
-    'docs/configuration.md': { settings: settingLists() },
-    'docs/monitoring.md': { metrics: await metricList(root) },
+    'docs/configuration.md': { settings: settingLists(own) },
+    'docs/go-settings.md': { settings: settingLists({ host, meta }) },
+    'docs/metrics.md': { metrics: await metricList(root) },
     'docs/s3-compatibility.md': { operations: operationLists() },
   };
   const pages = Object.entries(parts).map(async ([file, texts]): Promise<[string, string]> => {
@@ -29,9 +31,9 @@ function withPart(page: string, name: string, text: string): string {
   return `${page.slice(0, start + from.length)}\n\n${text}\n${page.slice(end)}`;
 }
 
-function settingLists(): string {
+function settingLists(top: Settings): string {
   const listedIn = new Map<Settings[string], string>();
-  const parts = [listOf(SETTINGS, 'the top level', listedIn)];
+  const parts = [listOf(top, 'the top level', listedIn)];
   const add = (path: string, settings: Settings): void => {
     for (const [name, known] of Object.entries(settings)) {
       if (known.settings === undefined || name === '*') continue;
@@ -43,8 +45,8 @@ function settingLists(): string {
       add(whole, known.settings);
     }
   };
-  add('', SETTINGS);
-  return parts.join('\n');
+  add('', top);
+  return parts.filter((part) => part !== '').join('\n');
 }
 
 /** A declaration that several tables share is described once. `listedIn` says where. */

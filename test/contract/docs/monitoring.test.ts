@@ -11,7 +11,7 @@ const metricsIn = (file) => new Set(readFileSync(file, 'utf8').match(/predastore
 test.each(['config/prometheus-rules.yml', 'config/grafana-dashboard.json'])(
   'every metric of %s is exported by nodes',
   (file) => {
-    const known = metricsIn('docs/monitoring.md');
+    const known = metricsIn('docs/metrics.md');
     const used = [...metricsIn(file)].map((name) => name.replace(/_bucket$/, ''));
     expect(used.length).toBeGreaterThan(10);
     expect(used.filter((name) => !known.has(name))).toEqual([]);
