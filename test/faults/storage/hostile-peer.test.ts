@@ -62,7 +62,7 @@ function header(version: number, operation: number, headerBytes: number, bytes =
   return Buffer.concat([preamble, Buffer.alloc(bytes)]);
 }
 
-describe('what breaks the protocol is answered with peer-protocol and leaves nothing', () => {
+describe('a protocol violation is answered with peer-protocol and stores nothing', () => {
   const put = wholePut(KEY, 20_000);
   const recordAt = putRequest(KEY, 20_000).length + 20_000;
   const hugeRecord = Buffer.from(put);
@@ -78,8 +78,8 @@ describe('what breaks the protocol is answered with peer-protocol and leaves not
     ['an oversized header', header(1, 3, SHARD_HEADER_BYTES_MAX + 1)],
     ['a header that never comes', header(1, 1, 57, 20)],
     ['a header of the wrong size', header(1, 1, 56, 56)],
-    ['a list that lies about its count', Buffer.concat([header(1, 3, 2), Buffer.from([4, 0])])],
-    ['a shard index beyond all codes', header(1, 2, 33, 33).fill(0xff, 22, 23)],
+    ['a list with a wrong count', Buffer.concat([header(1, 3, 2), Buffer.from([4, 0])])],
+    ['a shard index that is out of range', header(1, 2, 33, 33).fill(0xff, 22, 23)],
     ['bytes after a ping', Buffer.concat([PING, Buffer.alloc(1)])],
     ['a put without data', putRequest(KEY, 20_000)],
     ['a put with half its data', put.subarray(0, 10_000)],
@@ -95,7 +95,7 @@ describe('what breaks the protocol is answered with peer-protocol and leaves not
 });
 
 describe('a peer that', () => {
-  test('opens a stream and says half a header is dropped in time', async () => {
+  test('opens a stream and sends half a header is dropped in time', async () => {
     const stream = await peer.openStream();
     await stream.write(PING.subarray(0, 3));
     const reply = replyOn(stream);
@@ -111,7 +111,7 @@ describe('a peer that', () => {
     await expectUnharmed();
   });
 
-  test('drips its data is dropped in time', async () => {
+  test('trickles its data is dropped in time', async () => {
     const stream = await peer.openStream();
     await stream.write(putRequest(KEY, 20_000));
     const drip = (): Promise<void> => stream.write(Buffer.alloc(1)).catch(() => undefined);

@@ -84,7 +84,7 @@ describe.each([
     await expect(reading).rejects.toMatchObject({ code: 'shard-corrupt' });
   });
 
-  test('a bug is `internal`, and the node lives on', async () => {
+  test('a bug is reported as `internal`, and the node keeps running', async () => {
     nodes = await ShardNodes.start({
       wrapStore: sick(() => ({ stat: () => Promise.reject(new TypeError('oops')) })),
     });
@@ -95,7 +95,7 @@ describe.each([
 });
 
 describe('a storage node at its limits', () => {
-  test('refuses small uploads beyond places and line as overloaded; reads go on', async () => {
+  test('refuses small uploads as overloaded when its slots and queue are full, and still serves reads', async () => {
     nodes = await ShardNodes.start({ uploadsMax: 1 });
     const { client } = nodes;
     await putShard(client, SELF, keyOf(9), 10);
@@ -147,7 +147,7 @@ describe('a storage node at its limits', () => {
     expect(await nodes.remoteStore.status()).toMatchObject({ shards: 1, pinnedSegments: 0 });
   });
 
-  test('gives every place back, however its operations end', async () => {
+  test('releases every slot, however its operations end', async () => {
     nodes = await ShardNodes.start({ largeTransfersMax: 2, uploadsMax: 1, readsMax: 1 });
     const { client } = nodes;
     for (const place of [REMOTE, SELF]) {
@@ -188,7 +188,7 @@ describe('a storage node that shuts down', () => {
     expect(await nodes.remoteStore.stat(keyOf(1))).toBeDefined();
   });
 
-  test('does not wait for ever for a peer that hangs', async () => {
+  test('does not wait forever for a peer that hangs', async () => {
     const serverClock = new TestClock();
     nodes = await ShardNodes.start({ serverClock });
     const upload = await nodes.client.put(REMOTE, {

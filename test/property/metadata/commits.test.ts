@@ -231,7 +231,7 @@ async function commitOnce(chance: SeededChance, stream: ModelStream): Promise<Co
   }
 }
 
-test('committed is stored, permanently and once; a conflict is not, and never will be', async () => {
+test('a committed write is stored permanently and once; a conflicting write is never stored', async () => {
   const seen: Record<string, number> = {};
   await fc.assert(
     fc.asyncProperty(fc.integer(), async (seed) => {

@@ -97,7 +97,7 @@ describe('a blob', () => {
     );
   });
 
-  test('reads on byte for byte when nodes break off or stall in the middle', async () => {
+  test('is read intact when nodes disconnect or stall in the middle', async () => {
     const cases = fc.record({
       coding: fc.constantFrom([2, 1], [3, 2], [4, 2]),
       size: fc.integer({ min: 200_000, max: 2_000_000 }),
@@ -134,7 +134,7 @@ describe('a blob', () => {
     expect([shards.reads.length, shards.openDownloads]).toEqual([readsBefore, 0]);
   });
 
-  test('is written degraded while the floor holds, whatever way M nodes fail, and reads back', async () => {
+  test('is written degraded while the write floor is met, however M nodes fail, and reads back', async () => {
     const faults = fc.constantFrom<object>(
       { down: true },
       { refuses: true },
@@ -176,7 +176,7 @@ describe('a blob', () => {
     expect(shards.shardCount()).toBe(3);
   });
 
-  test('is refused below the floor, and nothing stays behind', async () => {
+  test('is refused below the write floor, and leaves nothing behind', async () => {
     const shards = new MemoryShards(5);
     const context = contextOf(shards, 3, 2, 4);
     shards.fault(1, { refuses: true });
@@ -199,7 +199,7 @@ describe('a blob', () => {
     expect(shards.shardCount()).toBe(0);
   });
 
-  test('says that the disk is full when that is why the floor does not hold', async () => {
+  test('reports a full disk when that is why the write floor is not met', async () => {
     const shards = new MemoryShards(3);
     shards.fault(1, { full: true });
     shards.fault(2, { full: true });
@@ -208,7 +208,7 @@ describe('a blob', () => {
     });
   });
 
-  test('says that nodes cannot be reached when a full disk alone is not why', async () => {
+  test('reports unreachable nodes when a full disk is not the only cause', async () => {
     const shards = new MemoryShards(3);
     shards.fault(1, { full: true });
     shards.fault(2, { refuses: true });

@@ -64,7 +64,7 @@ beforeEach(() => {
   });
 });
 
-test('a new key has a secret of its own, which the metadata has sealed', async () => {
+test('a new key has its own secret, which is stored encrypted in the metadata', async () => {
   const made = await changes.create({ account: ACCOUNT, name: 'backup' });
   expect(made).toMatchObject({ account: ACCOUNT, name: 'backup', expires: '', limited: false });
   expect(made.secret_access_key).toMatch(/^[\w-]{40}$/);
@@ -78,7 +78,7 @@ test('a new key has a secret of its own, which the metadata has sealed', async (
   expect(keys.find(made.access_key_id, 'a session token')).toBeUndefined();
 });
 
-test('a policy narrows it, an end ends it, and both can be lifted', async () => {
+test('a policy restricts a key, an expiry ends it, and both can be removed', async () => {
   const expires = new Date(clock.nowMs() + 60_000).toISOString();
   const { access_key_id: id } = await changes.create({ account: ACCOUNT, policy: READ_PHOTOS, expires });
   const arn = keys.find(id).principalArn;
@@ -153,7 +153,7 @@ test.each([READ_PHOTOS, OF_EARLIER_CLI.replace('"Allow","Action":"kms', '"Deny",
   },
 );
 
-test('a key that was made at another node a moment ago is found there', async () => {
+test('a key that was just created on another node is found', async () => {
   const { access_key_id: id, secret_access_key: secret } = await changes.create({ account: ACCOUNT });
   table.behind = table.records;
   table.records = new Map();
@@ -196,17 +196,17 @@ test.each([
     /configuration/,
   ],
   ['an id without its secret', { access_key_id: 'MINE' }, /id and its secret/],
-  ['a policy that is none', { policy: '[]' }, /JSON/],
+  ['a malformed policy', { policy: '[]' }, /JSON/],
   ['a policy beside a scope', { policy: '', read_only: true }, /not both/],
   ['more buckets than fit into a policy', { buckets: Array(500).fill('some-bucket') }, /Name fewer/],
-  ['an end in the past', { expires: '1970-01-01' }, /no time to come/],
-  ['an end that is no time', { expires: 'tomorrow' }, /no time to come/],
+  ['an expiry in the past', { expires: '1970-01-01' }, /no time to come/],
+  ['a malformed expiry', { expires: 'tomorrow' }, /no time to come/],
 ])('refuses %s', async (_what, asked, words) => {
   await expect(changes.create({ account: ACCOUNT, ...asked })).rejects.toThrow(words);
   expect(table.list()).toEqual([]);
 });
 
-test('refuses a second key with the id of a first, and changes of one that is not there', async () => {
+test('refuses a duplicate key id, and changes to an unknown key', async () => {
   const asked = { account: ACCOUNT, access_key_id: 'MINE', secret_access_key: 'of old programs' };
   await changes.create(asked);
   await expect(changes.create(asked)).rejects.toThrow(/already/);

@@ -40,7 +40,7 @@ describe('the registry', () => {
     registry = new GatewayRegistry({ layout, members, clock, logger: silentLogger, requireUnreservedId });
   });
 
-  test('enters a gateway, and shows it as connected only while it reports', async () => {
+  test('registers a gateway, and shows it as connected only while it reports', async () => {
     expect((await registry.answer(reportOf(2))).record.machines).toEqual([FIRST, machineOf(2)]);
     const silent = { node: 2, host: '192.0.2.9', s3_port: 8443, connected: false };
     expect(registry.describe()).toEqual({ gateways: [silent] });

@@ -55,7 +55,7 @@ test('a removal does not undo what was changed while it counted', async () => {
   expect(ring.record.nodes.map(({ state }) => state)).toEqual(['active', 'draining', 'draining']);
 });
 
-test('those who ask during a count share the next one', async () => {
+test('callers that ask during a count share the next one', async () => {
   const asked = Array.from({ length: 10 }, () => ask({ count: true }));
   await clock.advance(3 * PAGES);
   for (const { nodes } of await Promise.all(asked)) expect(nodes[0].shards).toBe(PAGES);

@@ -34,7 +34,7 @@ function bench() {
   return { clock, room, told, at, refused, looks: () => looks };
 }
 
-test('new objects are refused first, then changes, and deletions only in front of the wall', async () => {
+test('new objects are refused first, then changes, and deletions only just before the hard limit', async () => {
   const { room, told, at, refused } = bench();
   await at(84 * GIB);
   expect([room.isLow, refused()]).toEqual([false, []]);
@@ -62,12 +62,12 @@ test('new objects are refused first, then changes, and deletions only in front o
   ]);
 });
 
-test('of limits that take everything away at once the last twentieth is kept', () => {
+test('a twentieth is reserved of a limit that would block all writes at once', () => {
   expect(readingOf('account', 0, 100 * GIB)).toMatchObject({ limitBytes: 95 * GIB, reserveBytes: 5 * GIB });
   expect(reserveOf(64 * 1024 ** 2)).toBe(16 * 1024 ** 2);
 });
 
-test('a refusal of the stream counts for a while where no limit is to be seen', async () => {
+test('a refusal by the stream counts for a while when no limit is visible', async () => {
   const { clock, room, refused } = bench();
   await room.look();
   expect(refused()).toEqual([]);
@@ -78,7 +78,7 @@ test('a refusal of the stream counts for a while where no limit is to be seen', 
   expect(refused()).toEqual([]);
 });
 
-test('what the view sees arrive brings the next look forward, the more so the less room is left', async () => {
+test('incoming records bring the next capacity check forward, the more so the less space is left', async () => {
   const { room, at, looks } = bench();
   await at(84.999 * GIB);
   const before = looks();

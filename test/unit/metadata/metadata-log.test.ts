@@ -90,7 +90,7 @@ test('a read that is under way when the log is closed does not try until its dea
   expect(asked).toBeLessThan(3);
 });
 
-describe('how far the stream goes', () => {
+describe('the end position of the stream', () => {
   const LED = { leader: 'n1', term: 3, logEnd: 20, isApplied: true };
 
   /** What the leader and its quorum answer, question by question; the last one of each for ever. */
@@ -118,11 +118,11 @@ describe('how far the stream goes', () => {
     return { log, outcome, trust };
   }
 
-  test('is what a leader says whose term a quorum is in', async () => {
+  test('is taken from a leader whose term a quorum confirms', async () => {
     expect(await logOver([{ lastSequence: 9 }]).log.extent()).toBe(9);
   });
 
-  test('is asked again of a leader that knows less than our view', async () => {
+  test('is queried again if the leader is behind our view', async () => {
     expect(
       await logOver([
         { lastSequence: 4 },
@@ -133,16 +133,16 @@ describe('how far the stream goes', () => {
     ).toBe(6);
   });
 
-  test('is not said of a stream that the view does not picture', async () => {
+  test('is not reported for a stream other than the one that the view follows', async () => {
     expect(await logOver([{ created: 'anew', lastSequence: 9 }]).outcome()).toBe('metadata-unavailable');
   });
 
-  test('is not believed of a leader that no quorum follows, or another one than answers', async () => {
+  test('is not trusted from a leader without a quorum, or if the quorum follows another leader', async () => {
     expect(await logOver([{ lastSequence: 9 }], [undefined]).outcome()).toBe('metadata-unavailable');
     expect(await logOver([{ lastSequence: 9, leader: 'n2' }]).outcome()).toBe('metadata-unavailable');
   });
 
-  test('after an election is that of a question put to the new leader', async () => {
+  test('is queried from the new leader after an election', async () => {
     const { outcome } = logOver(
       [{ lastSequence: 7 }, { lastSequence: 7 }, { lastSequence: 8 }, { lastSequence: 9 }],
       [LED, { ...LED, term: 4 }],
@@ -161,22 +161,22 @@ describe('how far the stream goes', () => {
     return [...answers, await log.extent()];
   }
 
-  test('is known without asking the stream while the log of its leader stands still', async () => {
+  test('is known without a query while the log of the leader is unchanged', async () => {
     expect(await answersOver([LED])).toEqual([8, 8]);
   });
 
-  test('is asked of the stream when its log has grown, or another leader has one as long', async () => {
+  test('is queried when the log has grown, or another leader has a log of the same length', async () => {
     expect(await answersOver([LED, LED, { ...LED, logEnd: 21 }])).toEqual([8, 9]);
     expect(await answersOver([LED, LED, { ...LED, term: 4 }])).toEqual([8, 9]);
   });
 
-  test('is asked of the stream when our view went on, or when the leader had not carried out its log', async () => {
+  test('is queried when our view has advanced, or when the leader had not applied its whole log', async () => {
     expect(await answersOver([LED], (trust) => (trust.applied = 9))).toEqual([8, 9]);
     expect(await answersOver([{ ...LED, isApplied: false }])).toEqual([8, 9]);
   });
 });
 
-test('commits that a stream acknowledges at a place which the view has passed are not believed', async () => {
+test('commits that the stream acknowledges at a position that the view has passed are not trusted', async () => {
   const lost = new Error('the stream went backwards');
   const stored = { kind: 'stored', sequence: 7 };
   const log = new MetadataLog({
@@ -198,7 +198,7 @@ test('commits that a stream acknowledges at a place which the view has passed ar
   await expect(log.commitAll([commit, { ...commit, subject: '$KV.s3.o.b.l' }])).rejects.toBe(lost);
 });
 
-test('a try that was not answered can no longer be stored when the next one is sent', async () => {
+test('an unanswered attempt can no longer be stored once the next one is sent', async () => {
   const clock = new TestClock();
   const follower = new ModelFeed(clock);
   const sent = [];
@@ -300,7 +300,7 @@ describe('a commit that was refused', () => {
   const both = [overRevision5, { subject: OTHER, record: undefined, expected: { revision: 4 } }];
 
   test.each([
-    ['by its own first try, which nobody sees yet', [() => NOT_ANSWERED, () => REFUSED]],
+    ['by its own first attempt, which is not visible yet', [() => NOT_ANSWERED, () => REFUSED]],
     ['by a leader that was cut off, and not taken by the next one yet', [() => REFUSED]],
   ])('%s, is tried again', async (_, before) => {
     const stream = new ScriptedStream([...before, (own, there) => (there.store(6, own), REFUSED)]);
@@ -311,7 +311,7 @@ describe('a commit that was refused', () => {
     expect(new Set(stream.sent)).toEqual(new Set([5]));
   });
 
-  test('is committed where the stream has it, also when others have written over it since', async () => {
+  test('counts as committed if the stream has it, even if others have overwritten it since', async () => {
     const one = new ScriptedStream([(own, there) => (there.store(6, own), there.store(7), REFUSED)]);
     expect(await one.outcome(one.log.commit(overRevision5))).toEqual({ kind: 'committed', revision: 6 });
     const two = new ScriptedStream([
@@ -333,7 +333,7 @@ describe('a commit that was refused', () => {
     expect(await two.outcome(two.log.commitAll(both))).toEqual({ kind: 'conflict' });
   });
 
-  test('is an error, and no conflict, where it may be among what the view never got', async () => {
+  test('is an error, not a conflict, if it may be among the messages that the view missed', async () => {
     const stream = new ScriptedStream([
       (_, there) => {
         for (let sequence = 7; sequence < 7 + METADATA_HISTORY; sequence += 1) there.store(sequence);

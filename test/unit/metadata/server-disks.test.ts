@@ -45,7 +45,7 @@ test('one full disk leaves a quorum, a second one would end it', async () => {
   expect(await used()).toBe(1);
 });
 
-test('a node that is not heard of any more is no room', async () => {
+test('a node that has stopped reporting counts as having no free space', async () => {
   const { clock, used, first } = cluster([0, 50, 50]);
   expect(await used()).toBe(0);
   await clock.advance(60_000);

@@ -11,7 +11,7 @@ import { TestClock } from '../../support/test-clock.ts';
 
 const KEEP = 4;
 
-test('which stream this one succeeds stays in it, however much is written later', async () => {
+test('the record that names the previous stream is never truncated', async () => {
   const messages = [{ subject: SUCCESSION_SUBJECT, payload: Buffer.from('succession') }];
   for (let key = 0; key < 20; key += 1)
     messages.push({ subject: `$KV.s3.o.b.${key}`, payload: Buffer.from('record') });
@@ -114,7 +114,7 @@ test.each([
   ['a node was given up', { streams: ['ours', 'ours'] }, 0],
   ['it has missed too much', { streams: ['ours', 'ours'], messages: 250 }, 125],
   ['there is no room for stragglers', { streams: ['ours', 'ours'], publishedSequence: 30, isLow: true }, 75],
-])('where %s (%j), records leave up to %d', async (_name, given, upTo) => {
+])('where %s (%j), records are truncated up to %d', async (_name, given, upTo) => {
   expect(await leftOf(given)).toBe(upTo);
 });
 

@@ -28,7 +28,7 @@ test('a message that comes while a write is ending is written, too', async () =>
   expect(view.position.applied).toBe(2);
 });
 
-test('what was delivered of a subject is gathered until the view has it, also when a write fails', async () => {
+test('the messages delivered for a subject are kept until the view has them, also when a write fails', async () => {
   const applied: (() => void)[] = [];
   const failures: Error[] = [new Error('disk full')];
   const view = {
@@ -66,7 +66,7 @@ test('what was delivered of a subject is gathered until the view has it, also wh
   expect(view.position.applied).toBe(2);
 });
 
-test('what comes while a write is under way waits for a batch, and is written when the writer closes', async () => {
+test('messages that arrive during a write wait for a batch, and are written when the writer closes', async () => {
   const sizes: number[] = [];
   const endings: (() => void)[] = [];
   const view = {
@@ -108,7 +108,7 @@ test('what comes while a write is under way waits for a batch, and is written wh
   expect(view.position.applied).toBe(4);
 });
 
-test('beside a copy of the view transactions are few, because each makes the file longer', async () => {
+test('transactions are rare while the view is being copied, because each one grows the file', async () => {
   const transactionsInAMinute = async (hasSnapshots) => {
     let count = 0;
     const view = {

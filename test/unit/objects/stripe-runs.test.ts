@@ -35,7 +35,7 @@ function shardOf(shape, body, index) {
   );
 }
 
-test('runs hold the shards as the layout has them, and the body in its order', async () => {
+test('runs contain the shards in layout order, and the body in its own order', async () => {
   const body = randomBytes(3_000_000);
   const cases = fc.record({
     k: fc.integer({ min: 1, max: 12 }),
@@ -63,7 +63,7 @@ test('runs hold the shards as the layout has them, and the body in its order', a
   await fc.assert(property, { seed: 1225, numRuns: 80 });
 });
 
-test('a fast sender has four stripes travel together; of a slow one the nodes hear with every stripe', async () => {
+test('four stripes of a fast sender are sent together, and each stripe of a slow sender at once', async () => {
   const shape = { k: 2, m: 1, cellBytes: CELL, sizeBytes: 16 * CELL };
   const stripesAt = async (chunkMs) =>
     (await runsOf(shape, Buffer.alloc(shape.sizeBytes), { chunkBytes: CELL, chunkMs })).map(

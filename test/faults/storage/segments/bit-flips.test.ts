@@ -92,7 +92,7 @@ function isAllowed({ file, outcome, lost }) {
 }
 
 test(
-  'a flipped bit never yields wrong bytes, and costs at most the shard that it hit',
+  'a flipped bit never yields wrong bytes, and loses at most the shard that contains it',
   () =>
     inTemporaryDirectory(async (directory) => {
       await transpileSources(join(directory, 'program'), [

@@ -91,7 +91,7 @@ describe('group commit', () => {
 
 describe('an injected failure', () => {
   for (const code of ['EIO', 'ENOSPC']) {
-    test(`of any single call (${code}) never costs an acknowledged shard nor yields wrong bytes`, async () => {
+    test(`of any single call (${code}) never loses an acknowledged shard or yields wrong bytes`, async () => {
       let failedCalls = 0;
       for (let nth = 1; ; nth += 1) {
         const outcome = await inTemporaryDirectory((directory) => oneFault(directory, nth, code), FAST_DISK);
@@ -175,7 +175,7 @@ describe('free space', () => {
   const total = 1000 * 1024 * 1024;
   const watermarks = { nearFull: 0.15, full: 0.05 };
 
-  test('below the first watermark is told to writers, below the second refuses them', async () => {
+  test('below the first watermark writers are warned, and below the second they are refused', async () => {
     await inTemporaryDirectory(async (directory) => {
       const files = new FaultyFiles();
       const clock = new TestClock({ startMs: 1_000_000, hasRealTimers: true });
@@ -202,7 +202,7 @@ describe('free space', () => {
     });
   });
 
-  test('is asked for at most once a second, and lets writers through when it is unknown', async () => {
+  test('is queried at most once a second, and writes are allowed when it is unknown', async () => {
     await inTemporaryDirectory(async (directory) => {
       const files = new FaultyFiles();
       const clock = new TestClock({ startMs: 1_000_000, hasRealTimers: true });
@@ -217,7 +217,7 @@ describe('free space', () => {
     });
   });
 
-  test('watermarks that make no sense are refused', async () => {
+  test('invalid watermarks are refused', async () => {
     await inTemporaryDirectory(async (directory) => {
       const wrong = { nearFull: 0.05, full: 0.15 };
       await expect(openStore(directory, { watermarks: wrong })).rejects.toMatchObject({

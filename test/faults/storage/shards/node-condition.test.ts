@@ -61,7 +61,7 @@ test('a node that cannot be dialled is down; calls fail at once, and probes find
   await read(target);
 });
 
-test('a node that says it has just started is asked at once', async () => {
+test('a node that announces its start is contacted at once', async () => {
   const target = await startHonest();
   await target.die();
   await expect(read(target)).rejects.toMatchObject({ code: 'peer-unreachable' });
@@ -74,7 +74,7 @@ test('a node that says it has just started is asked at once', async () => {
   expect(target.client.condition(HOSTILE)).toBe('up');
 });
 
-test('probes of a dead node grow rarer, but never rarer than their bound', async () => {
+test('probes of a dead node back off up to a maximum interval', async () => {
   const target = await startHonest();
   await target.die();
   await expect(read(target)).rejects.toMatchObject({ code: 'peer-unreachable' });
@@ -91,13 +91,13 @@ test('a node without an address is down', async () => {
   expect(node.client.condition(HOSTILE)).toBe('down');
 });
 
-test('a dial that never ends costs no more than its bound', async () => {
+test('a dial that hangs times out', async () => {
   const target = await startHonest();
   target.faults.connect = () => hang();
   expect(await failure(target, read(target), PEER_OPEN_TIMEOUT_MS)).toBe('peer-unreachable');
 });
 
-test('a stream that never opens costs no more than its bound, and the connection is replaced', async () => {
+test('a stream that never opens times out, and the connection is replaced', async () => {
   const target = await startHonest();
   await read(target);
   target.faults.openStream = () => hang();
@@ -109,7 +109,7 @@ test('a stream that never opens costs no more than its bound, and the connection
   expect(target.dials).toBe(2);
 });
 
-test('one stall is followed by a ping and forgiven when it is answered', async () => {
+test('one stall triggers a ping, and is ignored if the ping is answered', async () => {
   const target = await startHonest();
   target.play = honestPings(() => hang());
   expect(await failure(target, read(target), SHARD_IDLE_TIMEOUT_MS)).toBe('peer-stalled');
@@ -117,7 +117,7 @@ test('one stall is followed by a ping and forgiven when it is answered', async (
   expect([target.client.condition(HOSTILE), target.dials]).toEqual(['up', 1]);
 });
 
-test('a node that answers nothing any more is down after one stall and an unanswered ping', async () => {
+test('a silent node is down after one stall and an unanswered ping', async () => {
   const target = await startHonest();
   target.play = () => hang();
   const bound = SHARD_IDLE_TIMEOUT_MS + PEER_OPEN_TIMEOUT_MS;
@@ -125,7 +125,7 @@ test('a node that answers nothing any more is down after one stall and an unansw
   expect(target.client.condition(HOSTILE)).toBe('down');
 });
 
-test('two stalls at once cost the connection; the node is dialled again', async () => {
+test('two simultaneous stalls close the connection, and the node is dialled again', async () => {
   const target = await startHonest();
   target.play = honestPings(() => hang());
   const both = Promise.allSettled([read(target), read(target)]);
@@ -136,7 +136,7 @@ test('two stalls at once cost the connection; the node is dialled again', async 
   expect([target.client.condition(HOSTILE), target.dials]).toEqual(['suspect', 2]);
 });
 
-test('a suspect gets one operation at a time', async () => {
+test('a suspect node gets one operation at a time', async () => {
   const target = await startHonest();
   await target.die();
   await expect(read(target)).rejects.toMatchObject({ code: 'peer-unreachable' });
@@ -157,7 +157,7 @@ test('a lost connection is noticed and dialled again before the next operation n
   await read(target);
 });
 
-test('the lag of our own event loop is not counted against a node, which still has a bounded time', async () => {
+test('local event-loop lag is not counted against a node, but its timeout stays bounded', async () => {
   const target = await HostileNode.start(honestPings(hang));
   node = target;
   Object.assign(target.clock, { withoutLag: new LagFreeClock(target.clock) });

@@ -88,7 +88,7 @@ test('servers with the same key find each other over TLS and form a JetStream of
   }
 }, 60_000);
 
-test('a client that does not trust the authority, or does not use TLS, is refused', async () => {
+test('a client that does not trust the CA, or does not use TLS, is refused', async () => {
   const options = {
     servers: url(0),
     authenticator: nkeyAuthenticator(Buffer.from(auth.seed)),
@@ -111,7 +111,7 @@ test('a client that does not trust the authority, or does not use TLS, is refuse
   expect(heard).not.toMatch(/PONG/);
 });
 
-test('a server with another key is no member', async () => {
+test('a server with another key cannot join', async () => {
   await start(2, OTHER_CLUSTER_KEY, 'other-cluster');
   const bus = await connectBus({
     ...busOptions([url(2)], 'other-cluster'),
@@ -137,7 +137,7 @@ test('a server with another key is no member', async () => {
   await expect(withKey(0, CLUSTER_KEY, () => clock.sleep(10_000))).resolves.toBeUndefined();
 }, 60_000);
 
-test('the authority is the same for ever', async () => {
+test('the CA never changes', async () => {
   expect(await natsAuthorityPem(CLUSTER_KEY)).toBe(await natsAuthorityPem(Buffer.from(CLUSTER_KEY)));
   expect(await natsAuthorityPem(CLUSTER_KEY)).not.toBe(await natsAuthorityPem(OTHER_CLUSTER_KEY));
 });

@@ -174,7 +174,7 @@ test('what was committed when the publisher died is published by the next one, o
   }
 });
 
-test('filters, versions, copies; what is only written again is no event', async () => {
+test('events cover filters, versions and copies, and a mere rewrite of a record is no event', async () => {
   const wanted = notified(
     'my.logs',
     ['s3:ObjectCreated:Copy', 's3:ObjectCreated:Put', 's3:ObjectRemoved:*', 's3:LifecycleExpiration:*'],
@@ -253,7 +253,7 @@ test('filters, versions, copies; what is only written again is no event', async 
   }
 });
 
-test('a form upload is a Post, or a Put for who asks for that alone; filters match in both spellings', async () => {
+test('a form upload is a Post, or a Put for a rule that asks only for Put; filters match in both spellings', async () => {
   const filter = [{ Name: 'prefix', Value: 'day%3D1/my+files/' }];
   const forms = notified('forms', ['s3:ObjectCreated:Post'], filter);
   const puts = notified('puts', ['s3:ObjectCreated:Put'], [{ Name: 'suffix', Value: '100%' }]);

@@ -113,7 +113,7 @@ afterAll(() => {
   rmSync(directory, { recursive: true });
 });
 
-test('a key that Vault seals opens on every node, and is asked for before the answer is old', async () => {
+test('a key that Vault encrypts works on every node, and is refreshed before the cached answer expires', async () => {
   const { start, clock, rows } = kmsNodes(transit);
   const [key] = (await start().answer({ action: 'create', account, alias: 'a', guard: 'tenant' })).keys;
   expect(key.guard).toBe('tenant');
@@ -142,7 +142,7 @@ test('a key that Vault seals opens on every node, and is asked for before the an
   expect(questions).toBe(5);
 });
 
-test('what Vault takes away is closed within minutes; without Vault its keys fail in time, and others go on', async () => {
+test('a key that Vault revokes stops working within minutes; without Vault its keys fail in time, and others keep working', async () => {
   const { start, clock } = kmsNodes(transit);
   const node = start();
   const [{ arn }] = (await node.answer({ action: 'create', account, alias: 'a', guard: 'tenant' })).keys;
@@ -163,7 +163,7 @@ test('what Vault takes away is closed within minutes; without Vault its keys fai
   );
 });
 
-test('while Vault is silent, many requests do not all wait for it, and the next ones not at all', async () => {
+test('while Vault is silent, only some concurrent requests wait for it, and later ones fail at once', async () => {
   const { start, clock } = kmsNodes(transit);
   await start().answer({ action: 'create', account, alias: 'a', guard: 'tenant' });
   const node = start();

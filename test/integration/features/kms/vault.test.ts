@@ -49,7 +49,7 @@ let vault;
     return { start, clock, key, rows };
   }
 
-  test('an AppRole opens keys, again after its token is gone; old data outlives old versions of the key there', async () => {
+  test('an AppRole decrypts keys, also after its token is gone; old data outlives old versions of the Vault key', async () => {
     const { role_id: roleId } = (await vault.ask('auth/approle/role/predastore/role-id', null)).data;
     const { secret_id: secretId } = (await vault.ask('auth/approle/role/predastore/secret-id')).data;
     const secretIdFile = await vault.file('secret-id', secretId);
@@ -66,7 +66,7 @@ let vault;
     expect((await start().secretOf(first)).bytes).toEqual(secret.bytes);
   });
 
-  test('a token with a period is renewed; one that is over is no refusal of the key, one without the right is', async () => {
+  test('a periodic token is renewed; an expired token is not a refusal of the key, but one without permission is', async () => {
     const { token, login } = await byToken({ period: '1h' });
     const clock = new TestClock();
     const transit = transitOf(login, clock);
@@ -96,7 +96,7 @@ let vault;
     await expect(node.answer(elsewhere)).rejects.toThrow(/^Vault key other: permission denied$/);
   });
 
-  test('sealed or frozen it costs a bounded time, and answers again when it is back', async () => {
+  test('a sealed or frozen Vault causes a bounded delay, and is used again when it is back', async () => {
     const { login } = await byToken({});
     const { start, clock } = await nodes(login);
     const node = start();

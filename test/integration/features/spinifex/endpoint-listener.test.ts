@@ -217,7 +217,7 @@ test('a peer that stalls in any layer is closed after ten seconds', async () => 
   expect(reasons).toEqual(['timeout', 'timeout']);
 });
 
-test('peers that hang up early free their places at once', async () => {
+test('peers that hang up early free their slots at once', async () => {
   const { to, clock } = await start();
   for (const length of [0, 5, 16, 30, 1000]) {
     const relay = connect({ ...to, ...host });

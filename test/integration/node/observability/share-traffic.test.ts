@@ -33,7 +33,7 @@ async function start(id: number): Promise<TrafficExchange> {
   return share;
 }
 
-test('any node tells what all did, also one that is gone, and one that has just started', async () => {
+test('any node reports the traffic of all nodes, including one that is gone and one that has just started', async () => {
   await clock.advance(3_600_000);
   const [one, two] = [await start(1), await start(2)];
   await clock.advance(5_000);

@@ -132,8 +132,8 @@ function node(changes: Partial<LifecycleSources> & { readonly skewMs?: number } 
   return { lifecycle: new Lifecycle(sources, limits), stop };
 }
 
-describe('what is due', () => {
-  test('goes from a bucket without versions, and no day sooner', async () => {
+describe('expiration', () => {
+  test('deletes an object from an unversioned bucket, and not a day early', async () => {
     const bucket = await bucketWith([{ Filter: { Prefix: 'logs/' }, Expiration: { Days: 2 } }]);
     await write(bucket, 'logs/a');
     await write(bucket, 'other');
@@ -147,7 +147,7 @@ describe('what is due', () => {
     expect(lifecycle.report).toMatchObject({ expired: 1, passedOver: 0, running: false, holder: '1' });
   });
 
-  test('is hidden by a delete marker where there are versions; one named null where they are suspended', async () => {
+  test('adds a delete marker in a versioned bucket, with the id null if versioning is suspended', async () => {
     const enabled = await bucketWith([{ Expiration: { Days: 1 } }], 'Enabled');
     const suspended = await bucketWith([{ Expiration: { Days: 1 } }], 'Suspended');
     for (const bucket of [enabled, suspended]) await write(bucket, 'a');
@@ -159,7 +159,7 @@ describe('what is due', () => {
     expect(marker?.record.nullVersion).toBe(true);
   });
 
-  test('are noncurrent versions beyond those that are kept, then the marker that is left, in one pass', async () => {
+  test('deletes noncurrent versions beyond those to keep, then the remaining marker, in one pass', async () => {
     const rule = {
       NoncurrentVersionExpiration: { NoncurrentDays: 1 },
       Expiration: { ExpiredObjectDeleteMarker: true },
@@ -183,7 +183,7 @@ describe('what is due', () => {
     expect(lifecycle.report).toMatchObject({ noncurrent: 7, markers: 1 });
   });
 
-  test('is a marker no sooner than the last version behind it', async () => {
+  test('deletes a marker no sooner than the last version behind it', async () => {
     const bucket = await bucketWith([{ Expiration: { Days: 1 } }], 'Enabled');
     await write(bucket, 'a');
     await remove(bucket, 'a');
@@ -192,7 +192,7 @@ describe('what is due', () => {
     expect(await listed(bucket)).toEqual(['a marker', 'a old']);
   });
 
-  test('are uploads that no client completes', async () => {
+  test('aborts uploads that no client completes', async () => {
     const bucket = await bucketWith([
       { Filter: { Prefix: 'up/' }, AbortIncompleteMultipartUpload: { DaysAfterInitiation: 1 } },
     ]);
@@ -217,7 +217,7 @@ describe('what is due', () => {
   });
 });
 
-describe('what changed since it was judged stays', () => {
+describe('an entry that changed after it was evaluated is kept', () => {
   /** A node at whose deletions something happens just before them. */
   function disturbed(disturb: (key: string) => Promise<void>): Lifecycle {
     const objects = createObjectStore(context);
@@ -266,7 +266,7 @@ describe('what changed since it was judged stays', () => {
 });
 
 describe('passes', () => {
-  test('are made once in a day, sooner for rules that are new, and on request', async () => {
+  test('run once a day, sooner for new rules, and on request', async () => {
     const bucket = await bucketWith([{ Expiration: { Date: '1970-01-02T00:00:00Z' } }]);
     clock.skip(3 * DAY_MS);
     const { lifecycle } = node();
@@ -284,7 +284,7 @@ describe('passes', () => {
     expect(await listed(bucket)).toEqual([]);
   });
 
-  test('end nothing by a clock that is far from that of the stream', async () => {
+  test('expire nothing if the clock is far from that of the stream', async () => {
     const bucket = await bucketWith([{ Expiration: { Days: 1 } }]);
     await write(bucket, 'a');
     clock.skip(9 * DAY_MS);
@@ -296,7 +296,7 @@ describe('passes', () => {
     expect(await listed(bucket)).toEqual([]);
   });
 
-  test('of a node that dies are gone on with by another one, once its lease is over', async () => {
+  test('of a dead node are resumed by another node once its lease has expired', async () => {
     const bucket = await bucketWith([{ Expiration: { Days: 1 } }]);
     for (let at = 0; at < 1100; at += 1) await write(bucket, `k${String(at).padStart(4, '0')}`);
     clock.skip(2 * DAY_MS);
@@ -334,7 +334,7 @@ describe('passes', () => {
     expect(second.lifecycle.report.holder).toBe('2');
   }, 60_000);
 
-  test('end with the rules, also in the middle', async () => {
+  test('stop when the rules are deleted, even in the middle', async () => {
     const bucket = await bucketWith([{ Expiration: { Days: 1 } }]);
     await write(bucket, 'a');
     clock.skip(2 * DAY_MS);

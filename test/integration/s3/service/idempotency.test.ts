@@ -107,7 +107,7 @@ const put = (text: string, key = 'cat'): object => ({
 });
 
 describe('a request with an idempotency key', () => {
-  test('is done once and answered the same when it is repeated at another node', async () => {
+  test('runs once, and gets the same reply when it is repeated on another node', async () => {
     await node(1);
     await node(2);
     const first = await ask('putobject', put('meow'), { at: 1 });
@@ -117,7 +117,7 @@ describe('a request with an idempotency key', () => {
     expect(done).toHaveLength(1);
   });
 
-  test('keeps its answer when what it did has been undone since', async () => {
+  test('keeps its reply even if its effect has been undone since', async () => {
     await node(1);
     const created = await ask('createbucket', { Bucket: 'films' });
     await bench.ask('DeleteBucket', { Bucket: 'films' });
@@ -125,7 +125,7 @@ describe('a request with an idempotency key', () => {
     expect(await bench.buckets.head('films')).toBeUndefined();
   });
 
-  test('is remembered by a node that was not there, and by a server that was restarted', async () => {
+  test('is remembered by a node that was absent, and by a server that was restarted', async () => {
     const one = await node(1);
     const first = await ask('putobject', put('meow'));
     await one.stop();
@@ -148,7 +148,7 @@ describe('a request with an idempotency key', () => {
     expect(done).toHaveLength(1);
   });
 
-  test('means nothing to another account or operation', async () => {
+  test('is not shared with another account or operation', async () => {
     await node(1);
     await ask('putobject', put('meow'));
     expect((await ask('putobject', put('meow'), { account: OTHER_ACCOUNT })).json()).toMatchObject({
@@ -167,7 +167,7 @@ describe('a request with an idempotency key', () => {
     expect(done).toHaveLength(2);
   });
 
-  test('is done once when it comes many times at once', async () => {
+  test('runs once when it arrives many times concurrently', async () => {
     await node(1);
     await node(2);
     hold = () => systemClock.sleep(100);

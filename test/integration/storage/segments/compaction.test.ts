@@ -53,7 +53,7 @@ async function gone(directory: string, file: string): Promise<void> {
 }
 
 describe('compaction', () => {
-  test('moves what is alive out of a mostly dead segment and removes it; nothing changes for readers', async () => {
+  test('moves live shards out of a mostly dead segment and removes it, without affecting readers', async () => {
     await inTemporaryDirectory(async (directory) => {
       let shards = await openStore(directory, TEN);
       await fill(shards, 0, 25);
@@ -78,7 +78,7 @@ describe('compaction', () => {
     }, FAST_DISK);
   });
 
-  test('leaves alone: segments at 70 % and above, active ones, and those with a writer that has not ended', async () => {
+  test('skips segments at 70 % and above, active ones, and those with an open writer', async () => {
     await inTemporaryDirectory(async (directory) => {
       const shards = await openStore(directory, TEN);
       await fill(shards, 0, 9);
@@ -96,7 +96,7 @@ describe('compaction', () => {
     }, FAST_DISK);
   });
 
-  test('waits for no reader: the segment stays under it and goes after it', async () => {
+  test('does not wait for a reader, and removes the segment after the reader ends', async () => {
     await inTemporaryDirectory(async (directory) => {
       const shards = await openStore(directory, TEN);
       await fill(shards, 0, 11);
@@ -111,7 +111,7 @@ describe('compaction', () => {
     }, FAST_DISK);
   });
 
-  test('loses every race against deletes and replacements, and brings nothing back', async () => {
+  test('lets concurrent deletes and replacements win, and resurrects nothing', async () => {
     await inTemporaryDirectory(async (directory) => {
       const files = new FaultyFiles();
       const shards = await openStore(directory, { ...TEN, files });
@@ -138,7 +138,7 @@ describe('compaction', () => {
     }, FAST_DISK);
   });
 
-  test('leaves a damaged shard in place and does everything else; a replacement frees its segment', async () => {
+  test('leaves a damaged shard in place and moves the rest; a replacement frees its segment', async () => {
     await inTemporaryDirectory(async (directory) => {
       const shards = await openStore(directory, TEN);
       await fill(shards, 0, 21);
@@ -172,7 +172,7 @@ describe('compaction', () => {
     }, FAST_DISK);
   });
 
-  test('keeps the disk use of a store that is rewritten all the time near its live bytes', async () => {
+  test('keeps the disk use of a constantly rewritten store near its live bytes', async () => {
     await inTemporaryDirectory(async (directory) => {
       const shards = await openStore(directory, TEN);
       const live: number[] = [];
@@ -192,7 +192,7 @@ describe('compaction', () => {
     }, FAST_DISK);
   });
 
-  test('gives up an active segment that is mostly dead, so that it can be reclaimed', async () => {
+  test('retires an active segment that is mostly dead, so that it can be reclaimed', async () => {
     await inTemporaryDirectory(async (directory) => {
       const shards = await openStore(directory, TEN);
       await fill(shards, 0, 8);
@@ -217,8 +217,8 @@ test('a replacing commit takes the place of the shard; the old bytes are dead', 
   }, FAST_DISK);
 });
 
-describe('compaction by itself', () => {
-  test('begins when the disk runs full, long before its interval', async () => {
+describe('automatic compaction', () => {
+  test('starts when the disk fills up, long before its interval', async () => {
     await inTemporaryDirectory(async (directory) => {
       const files = new FaultyFiles();
       const watermarks = { nearFull: 0.15, full: 0.05 };
@@ -239,7 +239,7 @@ describe('compaction by itself', () => {
     }, FAST_DISK);
   });
 
-  test('rests between its steps, until it is asked for: then it goes on at full speed', async () => {
+  test('pauses between steps, and runs at full speed when it is requested', async () => {
     await inTemporaryDirectory(async (directory) => {
       // A step would be followed by a day of rest.
       const shards = await openStore(directory, { ...TEN, compaction: { intervalMs: 1, bytesPerS: 1 } });
@@ -283,7 +283,7 @@ describe('compaction by itself', () => {
     }, FAST_DISK);
   });
 
-  test('ends writers that were forgotten and returns their space; writers that move are left alone', async () => {
+  test('ends abandoned writers and frees their space, but leaves active writers alone', async () => {
     await inTemporaryDirectory(async (directory) => {
       const clock = new TestClock({ startMs: 1_000_000, hasRealTimers: true });
       const shards = await openStore(directory, { ...TEN, clock });
@@ -306,9 +306,9 @@ describe('compaction by itself', () => {
   });
 });
 
-describe('a disk that refuses while a segment is compacted', () => {
+describe('a disk error during compaction', () => {
   for (const code of ['EIO', 'ENOSPC']) {
-    test(`at any single call (${code}) costs no shard, and the next pass or start goes on`, async () => {
+    test(`at any single call (${code}) loses no shard, and the next pass or start continues`, async () => {
       let reached = true;
       let calls = 0;
       for (let nth = 1; reached; nth += 1) {

@@ -99,7 +99,7 @@ test('a reader that runs ahead into extents which are being written leaves nothi
     await shards.close();
   }));
 
-test('the place of a shard that was given up halfway serves the next one', () =>
+test('the space of a shard that was aborted halfway is reused for the next one', () =>
   inTemporaryDirectory(async (directory) => {
     const shards = await openStore(directory);
     const writer = await shards.append({
@@ -131,7 +131,7 @@ test('the place of a shard that was given up halfway serves the next one', () =>
     }),
   );
 
-  test('a burst stays in memory, what follows it does not, and after a rest there is room for the next one', () =>
+  test('a burst stays in memory, later writes do not, and after an idle period the next burst does', () =>
     inTemporaryDirectory(async (directory) => {
       const clock = new TestClock({ startMs: 1_000_000, hasRealTimers: true });
       const shards = await openStore(directory, { clock, cachedBurstBytes: 5 * MIB });
@@ -148,7 +148,7 @@ test('the place of a shard that was given up halfway serves the next one', () =>
       await shards.close();
     }));
 
-  test('the rest of its last page is zeros, whatever was in the memory before', () =>
+  test('the last page of a shard is padded with zeros, whatever the buffer held before', () =>
     inTemporaryDirectory(async (directory) => {
       const used = [MIB / 4, MIB / 2].map((bytes) => bodyBuffers.take(bytes).fill('secret'));
       for (const memory of used) bodyBuffers.give(Buffer.from(memory.buffer).fill('secret'));
@@ -161,7 +161,7 @@ test('the place of a shard that was given up halfway serves the next one', () =>
       expect(rest).toEqual(Buffer.alloc(1024));
     }));
 
-  test('who announces much and sends little holds little of the disk', () =>
+  test('a writer that declares a large shard and sends little holds little disk space', () =>
     inTemporaryDirectory(async (directory) => {
       const shards = await openStore(directory);
       const writer = await shards.append({
@@ -176,7 +176,7 @@ test('the place of a shard that was given up halfway serves the next one', () =>
       await shards.close();
     }));
 
-  test('room that the disk does not have is refused with the code of the system', () =>
+  test('a shard that does not fit on the disk is refused with the system error code', () =>
     inTemporaryDirectory(async (directory) => {
       const file = await systemFiles.open(join(directory, 'file'), 'create');
       await expect(file.beginDirect().allocate(2 ** 63 - 2 ** 20, 2 ** 30)).rejects.toMatchObject({

@@ -68,7 +68,7 @@ async function storeAll(shards, numbers) {
   for (const number of numbers) await store(shards, keyOf(number), 100);
 }
 
-test('shards that come one by one share one transaction, a second later', () =>
+test('shards that arrive one by one share one index transaction a second later', () =>
   withStore({}, async ({ shards, index, clock, killed }) => {
     await storeAll(shards, [1, 2, 3]);
     expect(index.writes).toBe(0);
@@ -78,7 +78,7 @@ test('shards that come one by one share one transaction, a second later', () =>
     expect(index.writes).toBe(1);
   }));
 
-test('lists have them in their places, page by page', () =>
+test('listings include unindexed shards in key order, page by page', () =>
   withStore({}, async ({ shards }) => {
     await storeAll(shards, [2, 4, 9]);
     await shards.delete([keyOf(9)]);
@@ -92,7 +92,7 @@ test('lists have them in their places, page by page', () =>
     }
   }));
 
-test('the last shard of a full segment is kept when the transaction before it takes the mark away', () =>
+test('the last shard of a full segment survives a crash after the previous transaction cleared the mark', () =>
   withStore(
     { segmentBytesMax: 4096 + 2 * storedBytesOf(100) + 200, lateness: { msMax: 1000, rowsMax: 1 } },
     async ({ shards, killed }) => {
@@ -107,7 +107,7 @@ test('the last shard of a full segment is kept when the transaction before it ta
     },
   ));
 
-test('an index that cannot be written loses nothing, takes a bounded number more, and catches up', () =>
+test('an unwritable index loses nothing, accepts a bounded number of further shards, and catches up', () =>
   withStore({ lateness: { msMax: 1000, rowsMax: 2 } }, async ({ shards, index, clock, killed }) => {
     index.isFull = true;
     await storeAll(shards, [1, 2]);
@@ -122,7 +122,7 @@ test('an index that cannot be written loses nothing, takes a bounded number more
     expect(await numbersIn(await killed())).toEqual([0, 2, 4]);
   }));
 
-test('a start syncs the rows that it takes over: a killed process may not have', () =>
+test('a start syncs the rows that it recovers, because a killed process may not have synced them', () =>
   withStore({}, async ({ shards, killed }) => {
     await storeAll(shards, [1]);
     const open = async (path, mode) => {

@@ -10,7 +10,7 @@ async function waitAfter(batches, cpuUtilization, sinceMs = 0) {
   return company.waitMs();
 }
 
-test('many on a busy machine wait for each other, 15 ms at most since the last batch began', async () => {
+test('on a busy machine callers are batched, for at most 15 ms since the last batch began', async () => {
   expect(await waitAfter([500, 500], 1)).toBe(15);
   expect(await waitAfter([5, 5], 1, 10)).toBe(5);
   expect(await waitAfter([5, 5], 1, 20)).toBe(0);

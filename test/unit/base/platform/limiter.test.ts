@@ -14,7 +14,7 @@ async function stateOf(waiting: Promise<unknown>): Promise<string> {
   ]);
 }
 
-test('places are given in the order of asking; who does not fit into the line is refused at once', async () => {
+test('slots are granted in order, and a caller is refused at once when the queue is full', async () => {
   const limiter = new Limiter(1, 2);
   const release = await limiter.acquire();
   const [second, third] = [limiter.acquire(), limiter.acquire()];

@@ -44,23 +44,26 @@ test.each([
   ['memory', { memoryBytes: 90 }, { memoryBytes: 86 }, { memoryBytes: 84 }],
   ['heap', { heapBytes: 90 }, { heapBytes: 86 }, { heapBytes: 84 }],
   ['descriptors', { descriptors: 95 }, { descriptors: 86 }, { descriptors: 84 }],
-] as const)('%s: from nine tenths of the limit on, until well below', async (kind, high, still, low) => {
-  const { watch, clock, state } = watched();
-  expect(watch.reason()).toBeUndefined();
-  for (const [change, expected] of [
-    [high, kind],
-    [still, kind],
-    [low, undefined],
-    [still, undefined],
-  ] as const) {
-    state.reading = { ...EASE, ...change };
-    await clock.advance(1_000);
-    expect(watch.reason()).toBe(expected);
-  }
-  watch.stop();
-});
+] as const)(
+  '%s: pressure begins at 90 percent of the limit, and ends well below it',
+  async (kind, high, still, low) => {
+    const { watch, clock, state } = watched();
+    expect(watch.reason()).toBeUndefined();
+    for (const [change, expected] of [
+      [high, kind],
+      [still, kind],
+      [low, undefined],
+      [still, undefined],
+    ] as const) {
+      state.reading = { ...EASE, ...change };
+      await clock.advance(1_000);
+      expect(watch.reason()).toBe(expected);
+    }
+    watch.stop();
+  },
+);
 
-test('a limit that is not known is none', async () => {
+test('an unknown limit is treated as no limit', async () => {
   const { watch, clock, state } = watched();
   state.reading = { ...EASE, descriptors: 1e6, descriptorsLimit: 0 };
   await clock.advance(1_000);
@@ -68,7 +71,7 @@ test('a limit that is not known is none', async () => {
   watch.stop();
 });
 
-test('one stall of the event loop is no pressure; being late all the time is', async () => {
+test('one stall of the event loop is not pressure, but constant lag is', async () => {
   const { watch, clock } = watched();
   clock.lateMs += 60_000;
   await clock.advance(100);
@@ -84,7 +87,7 @@ test('one stall of the event loop is no pressure; being late all the time is', a
   watch.stop();
 });
 
-test('what a process really uses is below what it may', () => {
+test('the real usage of a process is below its limits', () => {
   const reading = readProcess();
   expect(reading.memoryBytes).toBeGreaterThan(1_000_000);
   expect(reading.memoryBytes).toBeLessThan(reading.memoryLimitBytes);
@@ -93,7 +96,7 @@ test('what a process really uses is below what it may', () => {
   expect(reading.descriptors).toBeLessThan(reading.descriptorsLimit);
 });
 
-test('pages of a table that was read are no memory of the process: a large view would else stop a node', () =>
+test('mapped pages of a table do not count as process memory, so a large view cannot stop a node', () =>
   inTemporaryDirectory(async (directory) => {
     const { root, rows } = openRows(join(directory, 'rows'), ['rows'], { noSync: true });
     const keys = Array.from({ length: 200 }, (_, at) => Buffer.from([1, at]));

@@ -25,7 +25,7 @@ function waitFor(code: ErrorCode) {
   return state;
 }
 
-test('a cluster that does not answer is waited for as long as it takes, with a line now and then', async () => {
+test('a cluster that does not answer is waited for indefinitely, with periodic log lines', async () => {
   const state = waitFor('metadata-unavailable');
   await state.clock.advance(20 * MINUTE_MS);
   expect(state.ending).toBe('waits');
@@ -36,7 +36,7 @@ test('a cluster that does not answer is waited for as long as it takes, with a l
   expect(state.ending).toBe('done');
 });
 
-test('the short wait of a healthy start is no warning', async () => {
+test('the short wait of a healthy start causes no warning', async () => {
   const state = waitFor('metadata-unavailable');
   await state.clock.advance(9_000);
   expect(state.lines).toEqual([]);
@@ -44,7 +44,7 @@ test('the short wait of a healthy start is no warning', async () => {
   expect(state.lines).toMatchObject([{ waitedS: 10 }]);
 });
 
-test('what the cluster says for a minute is believed', async () => {
+test('an error that the cluster returns for a minute is final', async () => {
   const state = waitFor('metadata-fenced');
   await state.clock.advance(MINUTE_MS / 2);
   expect(state.ending).toBe('waits');
@@ -52,7 +52,7 @@ test('what the cluster says for a minute is believed', async () => {
   expect(state.ending).toBe('metadata-fenced');
 });
 
-test('what will not pass is not waited for', async () => {
+test('a permanent error is not retried', async () => {
   const state = waitFor('invalid-config');
   await state.clock.advance(0);
   expect(state.ending).toBe('invalid-config');

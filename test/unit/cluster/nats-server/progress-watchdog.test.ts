@@ -72,7 +72,7 @@ function watched(work: Promise<unknown>): { ending: string } {
   return seen;
 }
 
-test('a server that reads for an hour before it answers is waited for, and the operator hears of it', async () => {
+test('a server that reads for an hour before it answers is waited for, and the wait is reported', async () => {
   const starting = start();
   const seen = watched(starting);
   await until('reading');
@@ -83,7 +83,7 @@ test('a server that reads for an hour before it answers is waited for, and the o
   expect((await starting).exits).toBe(0);
 });
 
-test('a server that writes for an hour before it ends is left to it', async () => {
+test('a server that writes for an hour before it exits is not killed', async () => {
   say('listen');
   const server = await start();
   const pid = server.pid!;
@@ -99,7 +99,7 @@ test('a server that writes for an hour before it ends is left to it', async () =
   expect(await recordOf(pid)).toBeUndefined();
 });
 
-test('a server that does nothing is given up after a minute, at its start and at its end', async () => {
+test('a server without progress times out after a minute, at startup and at shutdown', async () => {
   say('silent');
   const seen = watched(start());
   await until('reading');
@@ -110,7 +110,7 @@ test('a server that does nothing is given up after a minute, at its start and at
   expect(existsSync(join(directory, 'written'))).toBe(false);
 });
 
-test('a process that is told to end takes along a server that is still reading', async () => {
+test('a process that is told to stop also stops a server that is still reading', async () => {
   const seen = watched(start());
   await until('reading');
   const stopping = NatsSupervisor.stopAll();

@@ -14,7 +14,7 @@ const MIB = 1024 * 1024;
 describe('parts of a version', () => {
   const sizes = (plan) => plan.parts.map(({ start, end }) => end - start);
 
-  test('are those it was uploaded in, with their numbers and the checksum of their checksums', () => {
+  test('match the uploaded parts, with their numbers and composite checksum', () => {
     const parts = [
       { number: 2, size: 6 * MIB, checksum: 'AAAAAA==' },
       { number: 7, size: 3, checksum: 'BBBBBB==' },
@@ -27,7 +27,7 @@ describe('parts of a version', () => {
     expect(plan.checksum).toMatchObject({ algorithm: 'crc32', type: 'COMPOSITE' });
   });
 
-  test('are pieces where it was one body, or was cut too coarsely for a thin line', () => {
+  test('are split up if it was a single body, or its parts are too large for a slow link', () => {
     expect(sizes(planParts({ size: 20 * MIB }))).toEqual([8 * MIB, 8 * MIB, 4 * MIB]);
     const coarse = [{ number: 1, size: 100 * MIB }];
     const plan = planParts({ size: 100 * MIB, parts: coarse, checksums: { sha256: 'x-1' } });
@@ -36,14 +36,14 @@ describe('parts of a version', () => {
     expect(plan.checksum).toBeUndefined();
   });
 
-  test('are never more than S3 takes', () => {
+  test('never exceed the number that S3 allows', () => {
     const { parts } = planParts({ size: 5 * 1024 * 1024 * MIB });
     expect(parts.length).toBeLessThanOrEqual(10_000);
     expect(parts.at(-1).end).toBe(5 * 1024 * 1024 * MIB);
   });
 });
 
-test('a line that is slow carries one large body at a time, a quick one several', async () => {
+test('a slow link carries one large body at a time, and a fast one several', async () => {
   const clock = new TestClock();
   const gate = new TransferGate(clock);
   let [underWay, most] = [0, 0];
@@ -93,7 +93,7 @@ describe('the bandwidth limit of a site', () => {
     return Math.round((endedMs - beganMs) / 1000);
   }
 
-  test('is limited by day and free in its hours, also after midnight', async () => {
+  test('applies by day and not in the unlimited hours, also after midnight', async () => {
     const config = { ...MIB_PER_SECOND, fullSpeed };
     for (const [hour, minute, seconds] of [
       [12, 0, 20],
@@ -111,7 +111,7 @@ describe('the bandwidth limit of a site', () => {
     expect(await secondsOf(await at(23, 0, MIB_PER_SECOND), 20)).toBe(20);
   });
 
-  test('can be none by day: what has begun ends, and the next one waits for the evening', async () => {
+  test('can be zero by day: a running transfer finishes, and the next one waits for the evening', async () => {
     const site = await at(5, 59, { bytesPerSecondMax: 0, fullSpeed });
     const { clock, bandwidth } = site;
     await bandwidth.begin(new AbortController().signal);
@@ -125,7 +125,7 @@ describe('the bandwidth limit of a site', () => {
   });
 });
 
-describe('uploads that are open elsewhere', () => {
+describe('open uploads at the destination', () => {
   const stored = new Map();
   let sequence = 0;
   const values = {
@@ -164,7 +164,7 @@ describe('uploads that are open elsewhere', () => {
   });
 });
 
-describe('how far the copies of a version are', () => {
+describe('the replication status of a version', () => {
   const ruleTo = (name, more = {}) => ({
     Status: 'Enabled',
     Destination: { Bucket: `arn:aws:s3:${name}::b` },
@@ -180,7 +180,7 @@ describe('how far the copies of a version are', () => {
     expect(pendingFor(done, near, rules)).toBeUndefined();
   });
 
-  test('with several it is pending until all have it, and failed where one refused it', () => {
+  test('with several destinations it is pending until all have it, and failed if one refused it', () => {
     const rules = [near, far];
     const half = withCopy({ replication: 'PENDING' }, near, { state: 'FAILED' }, rules);
     expect(half.replication).toBe('PENDING');
@@ -188,7 +188,7 @@ describe('how far the copies of a version are', () => {
     expect(withCopy(half, far, { state: 'COMPLETED' }, rules).replication).toBe('FAILED');
   });
 
-  test('a destination that comes later gets what is there only where its rule says so', () => {
+  test('a destination that is added later gets existing versions only if its rule says so', () => {
     const later = ruleTo('far', { ExistingObjectReplication: { Status: 'Enabled' } });
     expect(pendingFor({ replication: 'COMPLETED' }, far, [near, far])).toBeUndefined();
     expect(pendingFor({ replication: 'COMPLETED' }, later, [near, later])).toBe('bytes');

@@ -324,7 +324,7 @@ describe('transfers', () => {
     expect(bench.shards.openDownloads).toBe(2 * readers.length);
   });
 
-  test('a slow reader turns to the re-encoded blob, and keeps no shard open meanwhile', async () => {
+  test('a slow reader switches to the re-encoded blob, and keeps no shard open meanwhile', async () => {
     const { clock, bench, get } = await downloading({});
     const body = await get();
     await clock.advance(1_000);
@@ -376,7 +376,7 @@ describe('transfers', () => {
   });
 });
 
-test('memory is returned once when the node is calm after a burst, and repeatedly near the limit', () => {
+test('memory is released once when the node is idle after a burst, and repeatedly near the limit', () => {
   const state = { utilization: 0, reserved: 0, calls: [] };
   const release = new MemoryRelease({
     reservedBytes: () => state.reserved,

@@ -97,7 +97,7 @@ test('messages are unchanged however the reads divide them, and a PONG follows t
   }
 });
 
-test('an account that holds all it can leaves room for another', () => {
+test('an account at its limit leaves room for another', () => {
   const held = new HeldRequests({ add: () => undefined }, LOGIN_LIMITS);
   const message = { data: Buffer.alloc(MIB / 2) } as never;
   let count = 0;

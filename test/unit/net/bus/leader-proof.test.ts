@@ -29,12 +29,12 @@ test('only the voters of the leader count, while replicas are added and removed'
   expect(leadershipOf(heard({ a: leader, b: follower('B') }))).toEqual(led('a', 3));
 });
 
-test('a leader that has not carried out all of its log says so', () => {
+test('a leader that has not applied its whole log reports this', () => {
   const leader = { ...server('LEADER', 3), applied: 8 };
   expect(leadershipOf(heard({ a: leader, b: server('FOLLOWER', 3) }))).toMatchObject({ isApplied: false });
 });
 
-test('a server that is gone says nothing; those that are there prove the leader all the same', async () => {
+test('the remaining servers confirm the leader when one server is gone', async () => {
   let hear;
   const asked = [];
   const connection = {
@@ -57,7 +57,7 @@ test('a server that is gone says nothing; those that are there prove the leader 
   expect(await asking).toEqual(led('a', 3));
 });
 
-test('a question without an answer is put again, less and less often', async () => {
+test('an unanswered request is retried with backoff', async () => {
   const clock = new TestClock();
   const askedMs = [];
   const nats = { publish: () => askedMs.push(clock.monotonicMs()) };

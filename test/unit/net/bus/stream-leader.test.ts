@@ -43,17 +43,17 @@ test('a server that knows no leader proves nothing: it may lack what was acknowl
   expect(await follower.extent(1)).toMatchObject({ kind: 'unanswered', leaderless: true });
 });
 
-test('nor does one that names another server', async () => {
+test('a server that names another server as leader proves nothing', async () => {
   const follower = clientOf({ name: 'c', raft_group: 'S-R3F', leader: 'n2', replicas: peers('n2', 'n3') });
   expect(await follower.extent(1)).toMatchObject({ kind: 'unanswered' });
 });
 
-test('a single server leads, with a word of a cluster or without', async () => {
+test('a single server is the leader, with or without cluster information', async () => {
   expect(await clientOf({ leader: 'n1' }).extent(1)).toMatchObject(believed);
   expect(await clientOf().extent(1)).toMatchObject(believed);
 });
 
-test('while servers elect a leader they drop questions: the next one does not wait for that', async () => {
+test('a request that servers drop during an election does not delay the next one', async () => {
   const clock = new TestClock();
   const admin = await StreamAdmin.open(connectionTo(undefined, 2), clock);
   const state = admin.state('KV_s3');

@@ -75,7 +75,7 @@ describe('the windows of a connection', () => {
     expect([...tenants, ...system].reduce((sum, bytes) => sum + bytes)).toBeLessThanOrEqual(48 * MIB);
   });
 
-  test('are given back once, and a narrow stream takes no wide one', () => {
+  test('are released once, and a narrow stream takes no wide window', () => {
     const windows = new StreamWindows();
     const { release } = windows.take('1', WIDEST);
     release();
@@ -89,7 +89,7 @@ describe('the windows of a connection', () => {
 describe('a sender', () => {
   const body = { lengthBytes: 3, bytes: once(Buffer.from('abc')) };
 
-  test('whose owner begins waits in the node’s line as long as the owner does', async () => {
+  test('that its owner starts waits in the queue of the node as long as the owner does', async () => {
     const sender = new BodySender(link, { ...body, bytes: once(Buffer.from('abc')) }, 'owner');
     sender.onTick(20 * HALF_MINUTE_MS);
     sender.start('_INBOX.data', { chunk: 1024, window: 4 });
@@ -98,7 +98,7 @@ describe('a sender', () => {
     expect(sentTo).toEqual(['_INBOX.stream.1', '_INBOX.data']);
   });
 
-  test('whose receiver begins waits half a minute, and longer when it is reminded', async () => {
+  test('that its receiver starts waits half a minute, and longer after a keep-alive', async () => {
     const sender = new BodySender(link, body, 'receiver');
     const running = sender.run();
     await clock.advance(20_000);
@@ -114,7 +114,7 @@ describe('a receiver', () => {
   const receive = (): BodyReceiver =>
     new BodyReceiver({ link, ack: 'ack', lengthBytes: 3, shape: SHAPE, ownerFinishes: true, onClose() {} });
 
-  test('waits for a sender that pings from its line, five minutes at most', async () => {
+  test('waits at most five minutes for a queued sender that pings', async () => {
     const receiver = receive();
     const reading = receiver.next();
     for (let n = 0; n < 11; n += 1) {
@@ -129,7 +129,7 @@ describe('a receiver', () => {
     expect(await state(reading)).toBe('body-stalled');
   });
 
-  test('gives a sender half a minute between chunks, whatever it pings', async () => {
+  test('allows a sender half a minute between chunks, regardless of pings', async () => {
     const receiver = receive();
     const first = receiver.next();
     const piece = { subject: 'd', reply: 'ack.1', sizeBytes: 1, bytes: Buffer.from('a') };
@@ -187,7 +187,7 @@ describe('a receiver', () => {
   });
 });
 
-describe('a receiver with a pipe past NATS', () => {
+describe('a receiver with a pipe that bypasses NATS', () => {
   /** Brings these portions, then its end as often as it is asked; `reads` counts, and too many fail. */
   function pipeOf(...portions: string[]): { reader: PipeReader; reads: () => number } {
     let reads = 0;

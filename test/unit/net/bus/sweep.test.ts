@@ -4,7 +4,7 @@ import { Sweep } from '../../../../src/net/bus/sweep.ts';
 import { TestClock } from '../../../support/test-clock.ts';
 
 describe('a sweep', () => {
-  test('has no timer when there is nothing left to look at', async () => {
+  test('has no timer when there is nothing left to check', async () => {
     const clock = new TestClock();
     const left = [true, false];
     const sweep = new Sweep(clock, 100, () => left.shift() ?? false);

@@ -75,7 +75,7 @@ async function present(ticket: string | Uint8Array, client: string, to = '_INBOX
   return pipe;
 }
 
-test('a ticket is good once, in the hands of its client, who is let in for no longer', async () => {
+test('a ticket is valid once and only for its client, who is admitted only while it is valid', async () => {
   expect(registry.isExpected(ALICE)).toBe(false);
   const { ticket } = registry.grant(ALICE, holder('body'))!.header;
   expect([registry.isExpected(ALICE), registry.isExpected(BOB)]).toEqual([true, false]);
@@ -86,7 +86,7 @@ test('a ticket is good once, in the hands of its client, who is let in for no lo
   expect([registry.isExpected(ALICE), registry.open]).toEqual([false, 0]);
 });
 
-test('a node that receives says nothing more; one that sends has to know where to', async () => {
+test('a receiving node only acknowledges the ticket, and a sending node requires a destination', async () => {
   const { ticket } = registry.grant(ALICE, holder('upload', 'receives'))!.header;
   const pipe = await present(ticket, ALICE, '');
   expect([pipe.written, pipe.ended, taken]).toEqual([[1], true, ['upload -']]);
@@ -94,7 +94,7 @@ test('a node that receives says nothing more; one that sends has to know where t
   expect((await present(download.ticket, ALICE, '')).aborted).toMatchObject({ code: 'peer-protocol' });
 });
 
-test('a ticket is void after its time, when it is withdrawn, and when its body has another way', async () => {
+test('a ticket is invalid after it expires, when it is withdrawn, and when its body takes another route', async () => {
   const old = registry.grant(ALICE, holder('old'))!;
   await clock.advance(TICKET_TTL_MS);
   expect([registry.isExpected(ALICE), registry.open]).toEqual([false, 0]);
@@ -109,7 +109,7 @@ test('a ticket is void after its time, when it is withdrawn, and when its body h
   expect([taken, registry.open]).toEqual([[], 0]);
 });
 
-test('there is room for so many tickets, and for so many of one client; a used one makes room', async () => {
+test('tickets are limited in total and per client, and a used ticket frees its slot', async () => {
   const own = Array.from({ length: TICKETS_PER_CLIENT_MAX }, () => registry.grant(ALICE, holder('a')));
   expect(own.every((ticket) => ticket !== undefined)).toBe(true);
   expect(registry.grant(ALICE, holder('a'))).toBeUndefined();
@@ -127,7 +127,7 @@ test('there is room for so many tickets, and for so many of one client; a used o
   expect(registry.open).toBe(0);
 });
 
-test('who presents nothing is cut off, and so many at once are heard', async () => {
+test('a client that presents no ticket is disconnected, and the number of pending clients is limited', async () => {
   const mute = Array.from({ length: TICKETS_PRESENTED_MAX }, () => new SpokenPipe(Buffer.of(1)));
   const clientOf = (at: number): string =>
     `${at % (TICKETS_PRESENTED_MAX / TICKETS_PRESENTED_PER_CLIENT_MAX)}`;
@@ -151,8 +151,8 @@ test('who presents nothing is cut off, and so many at once are heard', async () 
 
 test.each([
   ['another version', Buffer.alloc(35, 2)],
-  ['a subject without end', Buffer.concat([Buffer.of(1), Buffer.alloc(32), Buffer.from([0xff, 0xff])])],
-])('%s is refused before anything is kept of it', async (_what, bytes) => {
+  ['an oversized subject', Buffer.concat([Buffer.of(1), Buffer.alloc(32), Buffer.from([0xff, 0xff])])],
+])('%s is refused before any of it is stored', async (_what, bytes) => {
   const pipe = new SpokenPipe(bytes);
   registry.receive(pipe, ALICE);
   await clock.advance(0);

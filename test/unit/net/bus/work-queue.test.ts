@@ -4,7 +4,7 @@ import { expect, test } from '@jest/globals';
 import { WorkQueue } from '../../../../src/net/bus/jetstream/work-queue.ts';
 import { TestClock } from '../../../support/test-clock.ts';
 
-test('one pull serves for minutes, and its loss is noticed after 22 s', async () => {
+test('one pull request lasts for minutes, and its loss is noticed after 22 s', async () => {
   const clock = new TestClock();
   const inboxes = new Set();
   let pulls = 0;

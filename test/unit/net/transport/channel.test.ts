@@ -57,7 +57,7 @@ function rig(role: 'dialer' | 'acceptor', clock: Clock = systemClock): Rig {
   return { pipe, channel, streams, log };
 }
 
-describe('a channel between honest ends', () => {
+describe('a channel between well-behaved peers', () => {
   test('a small reply with its end is one raw write', async () => {
     const { pipe, streams } = rig('acceptor');
     pipe.push(PREFACE, data('question'), FIN);
@@ -102,7 +102,7 @@ describe('a channel between honest ends', () => {
     expect(log).toEqual(['welcomed', 'idle', 'idle']);
   });
 
-  test('a stream given up before its first byte says nothing and frees the channel', async () => {
+  test('a stream that is aborted before its first byte sends nothing and frees the channel', async () => {
     const { pipe, channel, log } = rig('dialer');
     await tick();
     channel.open().abort(new PredastoreError('cancelled', 'never mind'));
@@ -237,7 +237,7 @@ describe('a channel whose pipe fails', () => {
     expect(log.at(-1)).toBe('gone pipe peer-unreachable');
   });
 
-  test('a refusal instead of a preface says that the peer does not know us', () => {
+  test('a refusal instead of a preface is reported as the peer not knowing us', () => {
     const { pipe, log } = rig('dialer');
     pipe.push(Buffer.from(frame.REFUSAL));
     expect(log).toEqual(['gone violation peer-rejected']);

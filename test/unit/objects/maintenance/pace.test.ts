@@ -29,7 +29,7 @@ test('four workers together move no more than the rate', async () => {
   expect(tookMs).toBeLessThanOrEqual(1_000);
 });
 
-test('time in which nothing was moved is not saved up', async () => {
+test('idle time does not accumulate credit', async () => {
   const clock = new TestClock();
   const pace = new Throttle(clock, 1_000);
   clock.skip(3_600_000);

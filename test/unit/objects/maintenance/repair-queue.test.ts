@@ -34,7 +34,7 @@ async function fateOf(repair: () => Promise<unknown>, redeliveries = 0): Promise
   return fate;
 }
 
-test('an entry goes when its shard is whole, and comes again ever later while it cannot be', async () => {
+test('an entry is removed when its shard is intact, and retried with backoff until then', async () => {
   const fails = () => Promise.reject(new Error('too few nodes are up'));
   expect(await fateOf(() => Promise.resolve('rebuilt'))).toEqual(['done']);
   expect(await fateOf(fails)).toEqual(['later', 2_000]);

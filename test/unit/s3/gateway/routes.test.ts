@@ -151,7 +151,7 @@ describe('no sub-resource falls through', () => {
   const KEPT_BY_ID = /^GetBucket(Analytics|IntelligentTiering|Inventory|Metrics)Configuration$/;
   const served = new Set(routedOperations());
 
-  test.each(AWS_OPERATIONS)('$name is what answers, or 501', async (operation) => {
+  test.each(AWS_OPERATIONS)('$name answers, or the reply is 501', async (operation) => {
     const { name, method, level, subResources, isNamedInUrl } = operation;
     if (KEPT_BY_ID.test(name) || name === 'WriteGetObjectResponse') return;
     const ofUpload = /^(ListParts|AbortMultipartUpload|CompleteMultipartUpload|UploadPart.*)$/.test(name);
@@ -167,7 +167,7 @@ describe('no sub-resource falls through', () => {
     else expect(await refusalOf(found)).toBe('NotImplemented');
   });
 
-  test('nor does an operation that is newer than any list', async () => {
+  test('an unknown future operation does not fall through either', async () => {
     const name = 'GetObjectHoroscope';
     expect(nameOf('GET', '/bkt/k?horoscope')).toBe('GetObject');
     expect(await refusalOf(routed('GET', `/bkt/k?horoscope&x-id=${name}`))).toBe('NotImplemented');

@@ -39,24 +39,24 @@ async function made(reserve: SpaceReserve): Promise<readonly string[]> {
   return readdir(directory);
 }
 
-test('the reserve takes up its room on the disk, once for each file system', async () => {
+test('the reserve allocates its space once for each file system', async () => {
   expect(await made(reserveIn(directory, join(directory, 'missing'), directory))).toEqual(['space-reserve']);
   const { size, blocks } = await stat(join(directory, 'space-reserve'));
   expect(size).toBe(RESERVE_BYTES);
   expect(blocks * 512).toBeGreaterThanOrEqual(RESERVE_BYTES);
 });
 
-test('where little is free no reserve is made', async () => {
+test('no reserve is created when little space is free', async () => {
   availableBytes = 8 * RESERVE_BYTES - 1;
   expect(await made(reserveIn(directory))).toEqual([]);
 });
 
-test('what a crash left of a reserve is not taken for one', async () => {
+test('a partial reserve left by a crash does not count as a reserve', async () => {
   await writeFile(join(directory, 'space-reserve.new'), 'half');
   expect(await made(reserveIn(directory))).toEqual(['space-reserve']);
 });
 
-test('a start on a full disk gets the room of the reserve; any other start leaves it alone', async () => {
+test('a start on a full disk releases the reserve, and any other start keeps it', async () => {
   await made(reserveIn(directory));
   availableBytes = 2 * MIB;
   await reserveIn(directory).makeRoom();
@@ -67,7 +67,7 @@ test('a start on a full disk gets the room of the reserve; any other start leave
   await reserveIn(directory).makeRoom();
 });
 
-test('a reserve that was given up is made again when there is room, without a new start', async () => {
+test('a released reserve is re-created when there is space, without a restart', async () => {
   availableBytes = 0;
   const reserve = reserveIn(directory);
   reserve.start();

@@ -45,17 +45,17 @@ async function rests(
   return clock.restsMs;
 }
 
-describe('compaction rests', () => {
+describe('compaction pauses', () => {
   test('as long as a step took when the store is idle, and twelve times as long beside others', async () => {
     expect(await rests(MIB, 0)).toEqual([100, 100, 100]);
     expect(await rests(MIB, 1)).toEqual([1150, 1150, 1150]);
   });
 
-  test('so long that it keeps to its rate', async () => {
+  test('long enough to keep to its rate', async () => {
     expect(await rests(32 * MIB, 0)).toEqual([400, 400, 400]);
   });
 
-  test('less when the disk runs full, whatever the load, and not at all when it is full', async () => {
+  test('less when the disk is filling up, whatever the load, and not at all when it is full', async () => {
     expect(await rests(MIB, 1, { pressure: () => 'nearfull' })).toEqual([100, 100, 100]);
     expect(await rests(32 * MIB, 1, { pressure: () => 'full' })).toEqual([]);
   });
@@ -96,7 +96,7 @@ describe('compaction rests', () => {
     expect(await rests(MIB, 1, { settings: undefined })).toEqual([]);
   });
 
-  test('no longer when it is hurried, and as usual afterwards', async () => {
+  test('not at all when it is hurried, and as usual afterwards', async () => {
     const clock = new TestClock({ startMs: 1_000_000 });
     const settings = { intervalMs: 0, bytesPerS: 1 };
     const pace = new CompactionThrottle({ clock, settings, pressure: () => 'none', foreground: () => 0 });

@@ -11,7 +11,7 @@ function watched(): { clock: TestClock; watch: IdleTimeout; stalls: () => number
 }
 
 describe('the idle watch', () => {
-  test('reports one stall after the limit of waiting, and no timer stays', async () => {
+  test('reports one stall after the timeout, and leaves no timer', async () => {
     const { clock, watch, stalls } = watched();
     watch.begin();
     await clock.advance(999);
@@ -38,7 +38,7 @@ describe('the idle watch', () => {
     expect(stalls()).toBe(1);
   });
 
-  test('dripping does not help', async () => {
+  test('trickling data does not prevent a stall', async () => {
     const { clock, watch, stalls } = watched();
     for (let turn = 0; turn < 10; turn += 1) {
       watch.begin();
@@ -50,7 +50,7 @@ describe('the idle watch', () => {
     expect(stalls()).toBe(1);
   });
 
-  test('real progress is forgiven for ever', async () => {
+  test('steady progress never counts as a stall', async () => {
     const { clock, watch, stalls } = watched();
     for (let turn = 0; turn < 100; turn += 1) {
       watch.begin();

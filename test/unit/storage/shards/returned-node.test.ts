@@ -39,7 +39,7 @@ test.each([
   expect(await connection.openStream()).toBe(used);
 });
 
-test('who dialled while it was gone gets through', async () => {
+test('a client that dialled while the node was gone gets through', async () => {
   listening = undefined;
   const opening = connection.openStream();
   listening = 'second';
