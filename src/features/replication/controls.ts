@@ -3,12 +3,14 @@
 // Requests are stored in a KV bucket that backups omit. Once the upgrade is finalized, the pause is also a
 // metadata record. Replication is paused while either says so.
 
-import type { KvBucket } from '../../net/bus/jetstream/kv-bucket.ts';
+import { present } from '../../base/core/assert.ts';
+import { leaseStore, type KvBucket } from '../../net/bus/jetstream/kv-bucket.ts';
 import type { RequestOf } from '../../contracts/operations.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
 import { fields, flag } from '../../contracts/stored-fields.ts';
-import type { MetadataPlane } from '../../metadata/metadata-store.ts';
+import type { Expectation, MetadataPlane, Versioned } from '../../metadata/metadata-store.ts';
 import { recordKind, SINGLE } from '../../metadata/records/record-kind.ts';
+import { tryCompareAndSet } from '../../metadata/tables/record-table.ts';
 import type { LeaderLease } from '../events/leader-lease.ts';
 import type { Clock } from '../../base/platform/clock.ts';
 
@@ -52,7 +54,7 @@ export interface ControlState {
 
 type Values = Pick<KvBucket, 'read' | 'write'>;
 type Metadata = Pick<MetadataPlane, 'records' | 'members'>;
-type Stored = Awaited<ReturnType<Values['read']>>;
+type Stored = Versioned<Uint8Array> | undefined;
 
 export class Controls {
   readonly #values: Values;
@@ -69,11 +71,11 @@ export class Controls {
   }
 
   async read(): Promise<ControlState> {
-    const [isPaused, scopes] = await Promise.all([this.#isPaused(), this.#values.read(SCOPES_KEY)]);
-    const verify = await this.#values.read(VERIFY_KEY);
+    const [isPaused, scopes] = await Promise.all([this.#isPaused(), this.#get(SCOPES_KEY)]);
+    const verify = await this.#get(VERIFY_KEY);
     // A request that arrived between the reads must not count as done together with a later one.
-    if ((await this.#values.read(SCOPES_KEY))?.sequence !== scopes?.sequence) return this.read();
-    const verifications = [{ request: verify?.sequence ?? 0 }, ...verificationsIn(scopes)];
+    if ((await this.#get(SCOPES_KEY))?.revision !== scopes?.revision) return this.read();
+    const verifications = [{ request: verify?.revision ?? 0 }, ...verificationsIn(scopes)];
     const verifyRequest = Math.max(...verifications.map(({ request }) => request));
     return { isPaused, verifyRequest, verifications };
   }
@@ -81,9 +83,9 @@ export class Controls {
   async request({ action, refill }: RequestOf<'AdminReplication'>): Promise<void> {
     if (refill !== undefined && action !== 'verify')
       throw new S3Error('InvalidRequest', '`refill` needs the action `verify`.');
-    if (action === 'verify') await this.#write(VERIFY_KEY, Buffer.from('requested'));
+    if (action === 'verify') await this.#write(VERIFY_KEY, 'requested');
     else if (action !== undefined) {
-      await this.#write(PAUSED_KEY, action === 'pause' ? Buffer.from('paused') : undefined);
+      await this.#write(PAUSED_KEY, action === 'pause' ? 'paused' : '');
       await this.#recordPause();
     }
     // Written last: a leader of an earlier release records the revision of VERIFY_KEY as done, but does not
@@ -103,21 +105,17 @@ export class Controls {
   async #isPaused(): Promise<boolean> {
     const record = await this.#metadata.records(PAUSE).read(SINGLE);
     if (record?.paused === true) return true;
-    const isPaused = await this.#hasPausedKey();
+    const isPaused = isSet(await this.#get(PAUSED_KEY));
     // The pause was requested before the upgrade was finalized.
     if (isPaused && record === undefined && this.#metadata.members.isFinalized) await this.#recordPause();
     return isPaused;
-  }
-
-  async #hasPausedKey(): Promise<boolean> {
-    return ((await this.#values.read(PAUSED_KEY))?.payload.length ?? 0) > 0;
   }
 
   /** Copies the key into the record. Each attempt reads the key, so a slow node repeats no old request. */
   #recordPause(): Promise<void> {
     return this.#metadata.records(PAUSE).change(SINGLE, async (before) => {
       if (!this.#metadata.members.isFinalized) return before;
-      const paused = await this.#hasPausedKey();
+      const paused = isSet(await this.#get(PAUSED_KEY));
       return before?.paused === paused ? before : { v: 1, paused };
     });
   }
@@ -125,57 +123,66 @@ export class Controls {
   /** Returns false if the list is full. */
   async #addScope(scope: Scope): Promise<boolean> {
     const { sequence: done } = await this.#lease.position();
-    for (let tries = 0; tries < WRITE_TRIES_MAX; tries += 1) {
-      const kept = await this.#values.read(SCOPES_KEY);
+    return this.#change(SCOPES_KEY, (kept) => {
       const others = verificationsIn(kept).filter((it) => it.request > done && !isSameScope(it, scope));
-      if (others.length >= SCOPES_MAX) return false;
-      const value = Buffer.from(JSON.stringify({ v: 1, scopes: [...others, scope] }));
-      const outcome = await this.#values.write({
-        key: SCOPES_KEY,
-        value,
-        expectedSequence: kept?.sequence ?? 0,
-      });
-      if (outcome.kind === 'written') return true;
-      await this.#clock.sleep(WRITE_AGAIN_MS);
-    }
-    throw contended();
+      if (others.length >= SCOPES_MAX) return undefined;
+      return Buffer.from(JSON.stringify({ v: 1, scopes: [...others, scope] }));
+    });
   }
 
   /**
    * All nodes receive a request at the same time. The first one writes it, and the others accept that write.
+   * An empty value deletes the key.
    */
-  async #write(key: string, value: Uint8Array | undefined): Promise<void> {
+  async #write(key: string, value: string): Promise<void> {
     let first: number | undefined;
-    for (let tries = 0; tries < WRITE_TRIES_MAX; tries += 1) {
-      const kept = await this.#values.read(key);
-      const sequence = kept?.sequence ?? 0;
-      first ??= sequence;
-      const isSet = kept !== undefined && kept.payload.length > 0;
-      if (value === undefined ? !isSet : isSet && sequence > first) return;
-      if ((await this.#values.write({ key, value, expectedSequence: sequence })).kind === 'written') return;
-      await this.#clock.sleep(WRITE_AGAIN_MS);
-    }
-    throw contended();
+    await this.#change(key, (kept) => {
+      const revision = kept?.revision ?? 0;
+      first ??= revision;
+      const isDone = value === '' ? !isSet(kept) : isSet(kept) && revision > first;
+      return isDone ? undefined : Buffer.from(value);
+    });
   }
+
+  /** Returns false if `edit` returned undefined, which writes nothing. */
+  async #change(key: string, edit: (kept: Stored) => Uint8Array | undefined): Promise<boolean> {
+    const store = leaseStore(this.#values, key);
+    const write = async (value: Uint8Array | undefined, expected: Expectation) => {
+      const revision = typeof expected === 'object' ? expected.revision : undefined;
+      const outcome = await store.put(present(value, 'the new value'), revision);
+      if (outcome.kind === 'conflict') await this.#clock.sleep(WRITE_AGAIN_MS);
+      return outcome;
+    };
+    const change = await tryCompareAndSet(
+      { triesMax: WRITE_TRIES_MAX, read: () => store.get(), write },
+      (kept) => edit(kept) ?? kept?.record,
+    );
+    if (change !== undefined) return change.revision !== undefined;
+    throw new S3Error(
+      'ServiceUnavailable',
+      'Other requests keep changing the state of replication. Try again.',
+    );
+  }
+
+  #get(key: string): Promise<Stored> {
+    return leaseStore(this.#values, key).get();
+  }
+}
+
+function isSet(stored: Stored): stored is NonNullable<Stored> {
+  return stored !== undefined && stored.record.length > 0;
 }
 
 /** The last entry has no `request`, because that is the revision of the value itself. */
 function verificationsIn(stored: Stored): readonly Verification[] {
-  if (stored === undefined || stored.payload.length === 0) return [];
-  const { v, scopes } = JSON.parse(Buffer.from(stored.payload).toString('utf8')) as {
+  if (!isSet(stored)) return [];
+  const { v, scopes } = JSON.parse(Buffer.from(stored.record).toString('utf8')) as {
     readonly v: number;
     readonly scopes: readonly Partial<Verification>[];
   };
-  return v === 1 ? scopes.map((scope) => ({ request: stored.sequence, ...scope })) : [];
+  return v === 1 ? scopes.map((scope) => ({ request: stored.revision, ...scope })) : [];
 }
 
 function isSameScope(one: Scope, other: Scope): boolean {
   return one.site === other.site && one.bucket === other.bucket && one.refill === other.refill;
-}
-
-function contended(): S3Error {
-  return new S3Error(
-    'ServiceUnavailable',
-    'Other requests keep changing the state of replication. Try again.',
-  );
 }

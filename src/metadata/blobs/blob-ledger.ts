@@ -19,6 +19,7 @@ import type { StreamTrust } from '../log/stream-trust.ts';
 import { ABSENT_MARK } from '../snapshots/retained-rows.ts';
 import { retainedAt } from '../snapshots/snapshot-lookup.ts';
 import { orphanMarkSubject, retainedSubject } from '../subjects.ts';
+import { tryCompareAndSet } from '../tables/record-table.ts';
 import type { TableParts } from '../tables/table-parts.ts';
 import { holderAt, holderPage, type BlobHolder, type HolderPage, type HolderQuery } from './blob-holders.ts';
 import { BlobReplacement, type Replacement, type ReplacementOutcome } from './blob-replacement.ts';
@@ -149,16 +150,16 @@ export class BlobLedger extends ViewBlobs {
     condition: ViewCondition | undefined,
   ): Promise<{ readonly ending: 'revised' | 'unchanged' | 'contended'; readonly revision: number }> {
     const { log, read } = this.#parts;
-    for (let tries = 0; tries < REVISE_TRIES_MAX; tries += 1) {
-      const kept = await read(subject);
-      if (kept === undefined) return { ending: 'unchanged', revision: Infinity };
-      const { revision } = kept;
-      const record = await runInSlices(withBlobs(subject, kept.record, change));
-      if (record === undefined) return { ending: 'unchanged', revision };
-      const expected = { revision };
-      const outcome = await log.commit({ subject, record, expected, note: REVISED, condition });
-      if (outcome.kind === 'committed') return { ending: 'revised', revision };
-    }
-    return { ending: 'contended', revision: Infinity };
+    const outcome = await tryCompareAndSet<Buffer, Uint8Array | undefined>(
+      {
+        triesMax: REVISE_TRIES_MAX,
+        read: () => read(subject),
+        write: (record, expected) => log.commit({ subject, record, expected, note: REVISED, condition }),
+      },
+      async (kept) => kept && ((await runInSlices(withBlobs(subject, kept.record, change))) ?? kept.record),
+    );
+    const revision = outcome?.before?.revision ?? Infinity;
+    if (outcome === undefined) return { ending: 'contended', revision };
+    return { ending: outcome.revision === undefined ? 'unchanged' : 'revised', revision };
   }
 }

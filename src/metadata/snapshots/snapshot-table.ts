@@ -15,12 +15,13 @@ import { assert } from '../../base/core/assert.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
 import { METADATA_RETRY_TIMEOUT_MS } from '../../base/core/limits.ts';
 import { Limiter } from '../../base/platform/limiter.ts';
-import type { Expectation, Versioned } from '../log/commits.ts';
+import type { CommitOutcome, Expectation, Versioned } from '../log/commits.ts';
 import type { ViewComparison } from '../quorum/view-comparison.ts';
 import { decoded, decodeObject } from '../records/record-codec.ts';
 import type { MetadataCapacity } from '../space/metadata-capacity.ts';
 import { lastPolicySubject, SNAPSHOT_COUNTER_SUBJECT, snapshotSubject } from '../subjects.ts';
 import type { ObjectAddress } from '../tables/object-table.ts';
+import { compareAndSet } from '../tables/record-table.ts';
 import { commitAndAwaitView, type TableParts } from '../tables/table-parts.ts';
 import type { ListPage, ListQuery } from '../view/listing.ts';
 import { decodedRow } from '../view/view-rows.ts';
@@ -33,7 +34,6 @@ import { covers, locate, retainedAt, retainedBlobs, type Located } from './snaps
 
 /** Each conflict means that another node has created a snapshot. */
 const CREATE_TRIES_MAX = 20;
-const CHANGE_TRIES_MAX = 5;
 const WAITING_CREATIONS_MAX = 256;
 
 export interface SnapshotAddress extends ObjectAddress {
@@ -143,24 +143,29 @@ export class SnapshotTable {
     number: number,
     changed: (record: SnapshotRecord) => SnapshotRecord | undefined,
   ): Promise<SnapshotRecord | undefined> {
-    const { read, comparison, view } = this.#parts;
+    const { comparison, view } = this.#parts;
     const subject = snapshotSubject(number);
-    for (let tries = 0; tries < CHANGE_TRIES_MAX; tries += 1) {
-      const { generation } = view;
-      const before = decoded(await read(subject), decodeSnapshot);
-      if (before === undefined || before.record.deleted === true) return undefined;
-      const after = changed(before.record);
-      if (after === before.record) return after;
-      if (after === undefined) await comparison.confirmOwnView();
-      if (view.generation !== generation) continue;
-      const { buckets } = before.record;
-      const next: StoredSnapshot = after
-        ? { ...after, number, buckets }
-        : { ...before.record, deleted: true };
-      const commit = { subject, record: encodeSnapshot(next), expected: { revision: before.revision } };
-      if ((await commitAndAwaitView(this.#parts, commit)).kind === 'committed') return after ?? before.record;
-    }
-    throw new PredastoreError('metadata-unavailable', `snapshot ${number} keeps changing`);
+    let { generation } = view;
+    const read = async () => {
+      generation = view.generation;
+      return decoded(await this.#parts.read(subject), decodeSnapshot);
+    };
+    // A view that was replaced after the read counts as a conflict.
+    const write = async (next: StoredSnapshot | undefined, expected: Expectation): Promise<CommitOutcome> =>
+      view.generation === generation
+        ? commitAndAwaitView(this.#parts, { subject, record: next && encodeSnapshot(next), expected })
+        : { kind: 'conflict' };
+    let result: SnapshotRecord | undefined;
+    await compareAndSet({ what: `snapshot ${number}`, read, write }, async (kept) => {
+      const before = kept?.record.deleted === true ? undefined : kept?.record;
+      const after = before && changed(before);
+      result = after ?? before;
+      if (before === undefined || after === before) return kept?.record;
+      if (after !== undefined) return { ...after, number, buckets: before.buckets };
+      await comparison.confirmOwnView();
+      return { ...before, deleted: true as const };
+    });
+    return result;
   }
 
   /**

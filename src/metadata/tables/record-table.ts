@@ -12,30 +12,47 @@ const TRIES_MAX = 5;
 
 /** One record. `Written` includes undefined if the record can be removed. */
 interface StoredRecord<Kept, Written> {
-  /** What error messages call it. */
-  readonly what: string;
   readonly triesMax?: number | undefined;
   /** Includes every change that was acknowledged before the call. */
   readonly read: () => Promise<Versioned<Kept> | undefined>;
   readonly write: (record: Written, expected: Expectation) => Promise<CommitOutcome>;
 }
 
+type Edit<Kept, Written> = (before: Versioned<Kept> | undefined) => Written | Promise<Written>;
+
+interface Change<Kept, Written> {
+  readonly before: Versioned<Kept> | undefined;
+  readonly after: Written;
+  /** The revision of `after`. Absent if nothing was written. */
+  readonly revision?: number;
+}
+
 /**
- * Replaces a record by what `edit` returns, and resolves with that. `edit` runs again after a conflict, may
- * throw to refuse, and returns the record that it got to write nothing.
+ * Replaces a record by what `edit` returns. `edit` runs again after a conflict, may throw to refuse, and
+ * returns the record that it got to write nothing. Resolves with undefined if every attempt had a conflict.
  */
-export async function compareAndSet<Kept, Written>(
-  { what, triesMax = TRIES_MAX, read, write }: StoredRecord<Kept, Written>,
-  edit: (before: Versioned<Kept> | undefined) => Written | Promise<Written>,
-): Promise<Written> {
+export async function tryCompareAndSet<Kept, Written>(
+  { triesMax = TRIES_MAX, read, write }: StoredRecord<Kept, Written>,
+  edit: Edit<Kept, Written>,
+): Promise<Change<Kept, Written> | undefined> {
   for (let tries = 0; tries < triesMax; tries += 1) {
     const before = await read();
     const after: Written = await edit(before);
-    if (Object.is(after, before?.record)) return after;
-    const expected = before === undefined ? 'absent' : { revision: before.revision };
-    if ((await write(after, expected)).kind === 'committed') return after;
+    if (Object.is(after, before?.record)) return { before, after };
+    const outcome = await write(after, before === undefined ? 'absent' : { revision: before.revision });
+    if (outcome.kind === 'committed') return { before, after, revision: outcome.revision };
   }
-  throw new PredastoreError('metadata-unavailable', `${what} keeps changing`);
+  return undefined;
+}
+
+/** Likewise, but resolves with the new record, or rejects with an error that names `what`. */
+export async function compareAndSet<Kept, Written>(
+  stored: StoredRecord<Kept, Written> & { readonly what: string },
+  edit: Edit<Kept, Written>,
+): Promise<Written> {
+  const change = await tryCompareAndSet(stored, edit);
+  if (change !== undefined) return change.after;
+  throw new PredastoreError('metadata-unavailable', `${stored.what} keeps changing`);
 }
 
 /** The record at a subject. A committed write is in the view when it resolves. */
@@ -44,7 +61,7 @@ export function storedAt<Kept extends object>(
   subject: string,
   decode: (bytes: Uint8Array) => Kept,
   what = `the record ${subject}`,
-): StoredRecord<Kept, Kept | undefined> {
+): StoredRecord<Kept, Kept | undefined> & { readonly what: string } {
   return {
     what,
     read: async () => decoded(await parts.read(subject), decode),
