@@ -45,7 +45,6 @@ export interface Scope {
 export type Verification = Scope & { readonly request: number };
 
 export interface ControlState {
-  readonly isPaused: boolean;
   /** Identifies the last request for a verification; 0 if there was none. */
   readonly verifyRequest: number;
   /** May include some that are done. */
@@ -71,13 +70,23 @@ export class Controls {
   }
 
   async read(): Promise<ControlState> {
-    const [isPaused, scopes] = await Promise.all([this.#isPaused(), this.#get(SCOPES_KEY)]);
+    const scopes = await this.#get(SCOPES_KEY);
     const verify = await this.#get(VERIFY_KEY);
     // A request that arrived between the reads must not count as done together with a later one.
     if ((await this.#get(SCOPES_KEY))?.revision !== scopes?.revision) return this.read();
     const verifications = [{ request: verify?.revision ?? 0 }, ...verificationsIn(scopes)];
     const verifyRequest = Math.max(...verifications.map(({ request }) => request));
-    return { isPaused, verifyRequest, verifications };
+    return { verifyRequest, verifications };
+  }
+
+  /** Reads the record from the local view, so the caller passes a metadata barrier first. */
+  async isPaused(): Promise<boolean> {
+    const isRequested = isSet(await this.#get(PAUSED_KEY));
+    if (!this.#metadata.members.isFinalized) return isRequested;
+    if (this.#metadata.records(PAUSE).get(SINGLE)?.paused === true) return true;
+    // The pause was requested before the upgrade was finalized, or its node stopped before it was recorded.
+    if (isRequested) await this.#recordPause();
+    return isRequested;
   }
 
   async request({ action, refill }: RequestOf<'AdminReplication'>): Promise<void> {
@@ -102,21 +111,17 @@ export class Controls {
     if (!(await this.#addScope(scope))) await this.request({ action: 'verify' });
   }
 
-  async #isPaused(): Promise<boolean> {
-    const record = await this.#metadata.records(PAUSE).read(SINGLE);
-    if (record?.paused === true) return true;
-    const isPaused = isSet(await this.#get(PAUSED_KEY));
-    // The pause was requested before the upgrade was finalized.
-    if (isPaused && record === undefined && this.#metadata.members.isFinalized) await this.#recordPause();
-    return isPaused;
-  }
-
-  /** Copies the key into the record. Each attempt reads the key, so a slow node repeats no old request. */
+  /**
+   * Copies the key into the record. Each attempt reads the key, and the first one writes even an unchanged
+   * record, so that a slow node with an older request has a conflict.
+   */
   #recordPause(): Promise<void> {
+    let attempts = 0;
     return this.#metadata.records(PAUSE).change(SINGLE, async (before) => {
       if (!this.#metadata.members.isFinalized) return before;
       const paused = isSet(await this.#get(PAUSED_KEY));
-      return before?.paused === paused ? before : { v: 1, paused };
+      attempts += 1;
+      return attempts > 1 && before?.paused === paused ? before : { v: 1, paused };
     });
   }
 

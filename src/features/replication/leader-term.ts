@@ -37,7 +37,7 @@ export interface LeaderTermParts {
   readonly buckets: Pick<MetadataStore['buckets'], 'list'>;
   readonly reader: VersionReader;
   readonly sites: Pick<ReplicationSites, 'refresh' | 'route'>;
-  readonly controls: Pick<Controls, 'read' | 'verify'>;
+  readonly controls: Pick<Controls, 'read' | 'isPaused' | 'verify'>;
   readonly values: DestinationWatchParts['values'];
   readonly openFeed: (listener: ChangeListener, signal: AbortSignal) => Promise<ChangeFeed>;
   readonly newSiteReplicator: (access: TermAccess, signal: AbortSignal) => SiteReplicator;
@@ -159,8 +159,10 @@ export class LeaderTerm {
   async #refresh(): Promise<void> {
     const { controls, sites, buckets, clock } = this.#parts;
     // In this order, a verification covers every rule and site that was added before it was requested.
-    const { isPaused, verifyRequest, verifications } = await controls.read();
+    const { verifyRequest, verifications } = await controls.read();
     const all = await buckets.list();
+    // The list has passed the barrier that this needs.
+    const isPaused = await controls.isPaused();
     const current = await sites.refresh();
     if (
       await this.#destinations.check(

@@ -27,7 +27,10 @@ afterEach(async () => {
 
 /** Without `values`, the KV bucket is empty, as it is after a loss. */
 const controls = (values = memoryValues()) => new Controls(values, systemClock, {}, node.plane);
-const isPaused = async (values) => (await controls(values).read()).isPaused;
+const isPaused = async (values) => {
+  await node.plane.buckets.list();
+  return controls(values).isPaused();
+};
 const stored = async () => (await (await new Kvm(node.bus.control.nats).open('s3')).get(KEY))?.json();
 
 test('a pause holds in restored metadata until it is lifted', async () => {
@@ -51,4 +54,24 @@ test('a pause from before the upgrade was finalized holds, and becomes a record 
   expect([await isPaused(values), await stored(), await isPaused()]).toEqual([true, golden, true]);
   await controls(values).request({ action: 'resume' });
   expect(await isPaused(values)).toBe(false);
+}, 60_000);
+
+test('a pause that a slow node records after the resume does not hold', async () => {
+  const values = memoryValues();
+  await controls(values).request({ action: 'resume' });
+  // The slow node sees its own key, and the resume completes before it writes the record.
+  const read = async (key) => {
+    const kept = await values.read(key);
+    if (kept?.payload.length > 0) await controls(values).request({ action: 'resume' });
+    return kept;
+  };
+  await controls({ ...values, read }).request({ action: 'pause' });
+  expect([await isPaused(values), await stored()]).toEqual([false, { v: 1, paused: false }]);
+}, 60_000);
+
+test('a pause whose node crashed before it wrote the record is recorded later', async () => {
+  const values = memoryValues();
+  await controls(values).request({ action: 'resume' });
+  await values.write({ key: 'replication-paused', value: Buffer.from('paused') });
+  expect([await isPaused(values), await stored()]).toEqual([true, { v: 1, paused: true }]);
 }, 60_000);
