@@ -5,6 +5,7 @@
 
 import { S3Error } from '../contracts/s3-errors.ts';
 import { decodeText, lowerCased, trimmed } from '../base/core/text.ts';
+import { isObject } from '../contracts/stored-fields.ts';
 
 type Match = 'eq' | 'starts-with';
 
@@ -36,7 +37,7 @@ export function parsePostPolicy(base64: string): PostPolicy {
   const decoded = decodeText(Buffer.from(base64, 'base64'));
   if (decoded.kind === 'foreign') throw invalid(`The policy is ${decoded.encoding}: write it in UTF-8.`);
   const document = jsonOf(decoded.text);
-  if (!isRecord(document)) throw invalid('Invalid JSON.');
+  if (!isObject(document)) throw invalid('Invalid JSON.');
   const { expiration, conditions, ...others } = document;
   const [unexpected] = Object.keys(others);
   if (unexpected !== undefined) throw invalid(`Unexpected: ${JSON.stringify(unexpected)}`);
@@ -104,7 +105,7 @@ function holds(match: Match, field: string, value: string, wanted: string): bool
  */
 function parseCondition(condition: unknown): readonly Condition[] {
   if (Array.isArray(condition)) return [parseListCondition(condition)];
-  if (!isRecord(condition)) throw invalid('Invalid condition test: must be a List or Object.');
+  if (!isObject(condition)) throw invalid('Invalid condition test: must be a List or Object.');
   const [entry, ...others] = Object.entries(condition);
   if (entry === undefined || others.length > 0)
     throw invalid('Invalid Simple-Condition: Simple-Conditions must have exactly one property specified.');
@@ -160,10 +161,6 @@ function jsonOf(text: string): unknown {
   } catch (error) {
     throw new S3Error('InvalidPolicyDocument', 'Invalid Policy: Invalid JSON.', {}, error);
   }
-}
-
-function isRecord(value: unknown): value is Readonly<Record<string, unknown>> {
-  return typeof value === 'object' && value !== null && !Array.isArray(value);
 }
 
 function invalid(what: string): S3Error {

@@ -21,6 +21,10 @@ type FieldsOf<Needed extends Checks, Others extends Checks> = Flat<
 >;
 export type Fields = Readonly<Record<string, unknown>>;
 
+export function isObject(value: unknown): value is Fields {
+  return typeof value === 'object' && value !== null && !Array.isArray(value);
+}
+
 /** Makes a check from a predicate. The type comes from the declaration that it is assigned to. */
 export function is(holds: (value: unknown) => boolean): Check<never> {
   return (value) => (holds(value) ? undefined : '');
@@ -29,9 +33,8 @@ export function is(holds: (value: unknown) => boolean): Check<never> {
 export const text: Check<string> = is((value) => typeof value === 'string');
 export const count: Check<number> = is((value) => Number.isSafeInteger(value) && Number(value) >= 0);
 export const flag: Check<boolean> = is((value) => typeof value === 'boolean');
-export const anyFields: Check<Fields> = is(
-  (value) => typeof value === 'object' && value !== null && !Array.isArray(value),
-);
+export const anyFields: Check<Fields> = is(isObject);
+export const firstVersion: Check<1> = is((value) => value === 1);
 
 export function oneOf<const Choices extends readonly string[]>(...choices: Choices): Check<Choices[number]> {
   return is((value) => choices.some((choice) => choice === value));
@@ -51,9 +54,9 @@ export function list<T>(item: Check<T>): Check<readonly T[]> {
 /** Fields of any name, all of one type. */
 export function mapOf<T>(item: Check<T>): Check<Readonly<Record<string, T>>> {
   return (value) => {
-    if (anyFields(value) !== undefined) return '';
-    for (const name of Object.keys(value as Fields)) {
-      const where = item((value as Fields)[name]);
+    if (!isObject(value)) return '';
+    for (const name of Object.keys(value)) {
+      const where = item(value[name]);
       if (where !== undefined) return `.${name}${where}`;
     }
     return undefined;
@@ -70,9 +73,9 @@ export function fields<Needed extends Checks, Others extends Checks>(
     isNeeded: !(name in others),
   }));
   return (value) => {
-    if (anyFields(value) !== undefined) return '';
+    if (!isObject(value)) return '';
     for (const { name, check, isNeeded } of checks) {
-      const found = (value as Fields)[name];
+      const found = value[name];
       if (found === undefined && !isNeeded) continue;
       const where = check(found);
       if (where !== undefined) return `.${name}${where}`;
@@ -94,4 +97,18 @@ export function checked<T>(check: Check<T>, value: unknown, what: string): T {
   const where = check(value);
   if (where === undefined) return value as T;
   throw new PredastoreError('metadata-corrupt', `malformed ${what}${where}`);
+}
+
+/**
+ * Parses JSON and returns the value if it passes `check`. Otherwise it returns undefined, and not the
+ * parser's error, which quotes the text and could reveal a secret.
+ */
+export function parsed<T>(check: Check<T>, json: string | Uint8Array = ''): T | undefined {
+  let value: unknown;
+  try {
+    value = JSON.parse(typeof json === 'string' ? json : Buffer.from(json).toString('utf8'));
+  } catch {
+    return undefined;
+  }
+  return check(value) === undefined ? (value as T) : undefined;
 }

@@ -5,8 +5,9 @@
 //   2. Unknown fields are ignored, so that a later Spinifex can add some. RESTRICTIONS lists the exceptions.
 
 import { IAM_LIST_MAX, IAM_RECORD_BYTES_MAX } from '../../base/core/limits.ts';
-import { isObject, parseIdentityPolicy, PolicyProblem, type Json, type Policy } from '../policy/document.ts';
+import { parseIdentityPolicy, PolicyProblem, type Json, type Policy } from '../policy/document.ts';
 import type { SecretBox } from './secret-box.ts';
+import { anyFields, isObject, parsed } from '../../contracts/stored-fields.ts';
 
 export interface RecordProblem {
   /** Absent if the problem concerns the whole record. */
@@ -75,12 +76,8 @@ class UnreadableRecord extends Error {
 function parseObject(bytes: Uint8Array): Json {
   if (bytes.length > IAM_RECORD_BYTES_MAX)
     throw new UnreadableRecord({ reason: `has more than ${IAM_RECORD_BYTES_MAX} bytes` });
-  try {
-    const value: unknown = JSON.parse(Buffer.from(bytes).toString('utf8'));
-    if (isObject(value)) return value;
-  } catch {
-    // Reported below without the parser's message, which quotes the record.
-  }
+  const value = parsed(anyFields, bytes);
+  if (value !== undefined) return value;
   throw new UnreadableRecord({ reason: 'is not a JSON object' });
 }
 

@@ -1,8 +1,8 @@
 // Finds the claims of an OpenID Connect token by their paths, for trust policies and the console's sign-in.
 
 import { isDeepStrictEqual } from 'node:util';
-import { isObject } from './document.ts';
 import type { RequestValue } from './pattern.ts';
+import { isObject } from '../../contracts/stored-fields.ts';
 
 type Claims = Readonly<Record<string, unknown>>;
 

@@ -19,6 +19,7 @@ import { parseIpRange } from '../../base/core/ip-range.ts';
 import { Pattern } from './pattern.ts';
 import { Principals, type PrincipalAliases } from './principal.ts';
 import { reachOfStatement, type Matcher, type PolicyRequest, type Statement } from './statement.ts';
+import { anyFields, isObject, parsed } from '../../contracts/stored-fields.ts';
 
 /** A policy's verdict on a request. `allow-account` delegates the decision to the caller's account. */
 export type PolicyVerdict = 'deny' | 'allow' | 'allow-account' | 'none';
@@ -174,12 +175,8 @@ export function openDocument(text: string): { version: string; statements: reado
 }
 
 function parseJson(text: string): Json {
-  try {
-    const value: unknown = JSON.parse(text);
-    if (isObject(value)) return value;
-  } catch {
-    // Reported below without the parser's message, whose position means nothing in an S3 error.
-  }
+  const value = parsed(anyFields, text);
+  if (value !== undefined) return value;
   throw new PolicyProblem('This policy contains invalid Json');
 }
 
@@ -404,8 +401,4 @@ export function textsOf(value: unknown): readonly string[] | undefined {
 function sidOf(statement: Json): { sid?: string } {
   const { Sid: sid } = statement;
   return typeof sid === 'string' ? { sid } : {};
-}
-
-export function isObject(value: unknown): value is Json {
-  return typeof value === 'object' && value !== null && !Array.isArray(value);
 }

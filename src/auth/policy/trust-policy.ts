@@ -12,7 +12,6 @@ import { compileCondition, type Condition, type ConditionText } from './conditio
 import {
   checkFields,
   conditionTexts,
-  isObject,
   oneOf,
   openDocument,
   PolicyProblem,
@@ -22,6 +21,7 @@ import {
   type Json,
 } from './document.ts';
 import { Principals } from './principal.ts';
+import { isObject } from '../../contracts/stored-fields.ts';
 
 export const ASSUME_ROLE = 'sts:assumerole';
 export const ASSUME_ROLE_WITH_WEB_IDENTITY = 'sts:assumerolewithwebidentity';

@@ -13,6 +13,7 @@ import { clusterFields } from '../../contracts/cluster-record.ts';
 import {
   count,
   fields,
+  firstVersion,
   flag,
   is,
   list,
@@ -37,7 +38,6 @@ export const ROLES_NEED_FINALIZE =
 const hex = (bytes: number): Check<string> =>
   that(text, (value) => value.length === 2 * bytes && /^[0-9a-f]*$/.test(value));
 const port = that(count, (value) => value >= 1 && value <= 65_535);
-const version: Check<1> = is((value) => value === 1);
 const nodeId: Check<NodeId> = is(
   (value) => Number.isInteger(value) && Number(value) >= 1 && Number(value) <= NODE_ID_MAX,
 );
@@ -46,11 +46,11 @@ const weight: Check<number> = is((value) => typeof value === 'number');
 const LOCAL_FILES: readonly string[] = [NODE_FILES.environment, NODE_FILES.setup, NODE_FILES.nodeKey];
 const fileName = that(text, (name) => /^\w[\w.-]{0,99}$/.test(name) && !LOCAL_FILES.includes(name));
 
-export const endorsementFields = fields({ v: version, ca: text, signature: text }, {});
+export const endorsementFields = fields({ v: firstVersion, ca: text, signature: text }, {});
 
 export const joinRequestFields = fields(
   {
-    v: version,
+    v: firstVersion,
     step: oneOf('check', 'probe', 'join'),
     secret: hex(24),
     peerId: hex(32),

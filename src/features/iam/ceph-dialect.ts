@@ -5,10 +5,11 @@
 //   1. Only requests and replies are translated. A stored policy means the same with and without the setting.
 //   2. Another account sees no difference, except that its `RoleArn` may name a role in Ceph's form.
 
-import { isObject, textsOf, type Json } from '../../auth/policy/document.ts';
+import { textsOf, type Json } from '../../auth/policy/document.ts';
 import { isNestedTooDeeply } from '../../contracts/document-limits.ts';
 import { operations } from '../../contracts/operations.ts';
 import { mapHandlers, type OperationTable } from '../../s3/service/handler.ts';
+import { anyFields, isObject, parsed } from '../../contracts/stored-fields.ts';
 
 type Translation = (text: string) => string;
 /** The beginning of a condition key, and its replacement. */
@@ -87,13 +88,8 @@ function percentEncoded(translate: Translation): Translation {
 /** Returns a malformed document unchanged, so that the handler refuses it with its own error. */
 function withStatements(text: string, change: (statement: Json) => Json): string {
   if (isNestedTooDeeply(text)) return text;
-  let document: unknown;
-  try {
-    document = JSON.parse(text);
-  } catch {
-    return text;
-  }
-  if (!isObject(document)) return text;
+  const document = parsed(anyFields, text);
+  if (document === undefined) return text;
   const changed = (one: unknown): unknown => (isObject(one) ? change(one) : one);
   const { Statement: given } = document;
   return JSON.stringify({

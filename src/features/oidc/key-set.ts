@@ -1,7 +1,8 @@
 // Parses a JSON Web Key Set, and keeps the public keys that can verify signatures.
 
 import { createPublicKey, type JsonWebKey } from 'node:crypto';
-import { badAnswer, isJsonObject, parseJsonObject, type JsonObject } from './provider-http.ts';
+import { badAnswer, parseJsonObject, type JsonObject } from './provider-http.ts';
+import { isObject } from '../../contracts/stored-fields.ts';
 
 const KEYS_MAX = 200;
 const RSA_BITS_MIN = 2048;
@@ -14,7 +15,7 @@ export interface KeySet {
 /** Keys for encryption, weak keys and keys of unknown types are left out, as RFC 7517 asks. */
 export function parseKeySet(text: string): KeySet {
   const { keys } = parseJsonObject(text, 'the key set');
-  if (!Array.isArray(keys) || !keys.every(isJsonObject)) throw badAnswer('the key set has no list "keys"');
+  if (!Array.isArray(keys) || !keys.every(isObject)) throw badAnswer('the key set has no list "keys"');
   if (keys.length > KEYS_MAX) throw badAnswer(`the key set has more than ${KEYS_MAX} keys`);
   if (keys.some((key) => 'd' in key || 'k' in key))
     throw badAnswer('the key set contains a private or symmetric key');

@@ -7,6 +7,7 @@ import { fetchText, type HttpOptions, type TextResponse } from '../../net/outbou
 import { lagFree, type Clock } from '../../base/platform/clock.ts';
 import { trustedContext } from '../../base/platform/trusted-authorities.ts';
 import { isListedAsPlain, publicOnly } from './public-addresses.ts';
+import { isObject } from '../../contracts/stored-fields.ts';
 
 /** For the whole exchange, from the connection to the end of the response. */
 export const PROVIDER_TIMEOUT_MS = 5_000;
@@ -90,10 +91,6 @@ export function isHttpsUrl(address: string): boolean {
   return protocol === 'https:' && username + password === '';
 }
 
-export function isJsonObject(value: unknown): value is JsonObject {
-  return typeof value === 'object' && value !== null && !Array.isArray(value);
-}
-
 /** The error has no cause, because that of `JSON.parse` quotes the text. */
 export function parseJsonObject(text: string, what: string): JsonObject {
   let value: unknown;
@@ -102,7 +99,7 @@ export function parseJsonObject(text: string, what: string): JsonObject {
   } catch {
     throw badAnswer(`${what} is not JSON`);
   }
-  if (!isJsonObject(value)) throw badAnswer(`${what} is not a JSON object`);
+  if (!isObject(value)) throw badAnswer(`${what} is not a JSON object`);
   return value;
 }
 

@@ -7,7 +7,6 @@
 //   1. A session cannot change or drop its source identity or a transitive tag by assuming another role.
 //   2. No message repeats a key or a value, because messages are logged.
 
-import { isObject } from '../../auth/policy/document.ts';
 import type { RequestValues } from '../../auth/policy/pattern.ts';
 import { SET_SOURCE_IDENTITY, TAG_SESSION } from '../../auth/policy/trust-policy.ts';
 import type { RequestOf } from '../../contracts/operations.ts';
@@ -22,6 +21,7 @@ import {
 import type { WebIdentity } from '../../contracts/web-identity.ts';
 import { TAG_KEY_CHARACTERS_MAX, TAG_VALUE_CHARACTERS_MAX } from '../../base/core/limits.ts';
 import { isTagText } from '../../s3/service/tagging/tags.ts';
+import { isObject } from '../../contracts/stored-fields.ts';
 
 /** Of all keys and values. The access keys and snapshot schedules of a session store its tags. */
 const TAGS_CHARS_MAX = 4_096;

@@ -2,7 +2,7 @@
 // read it and the next dispatcher continues it. Only the dispatcher writes a status.
 
 import type { KvBucket } from '../../net/bus/jetstream/kv-bucket.ts';
-import { count, fields, list, text, type TypeOf } from '../../contracts/stored-fields.ts';
+import { anyFields, count, fields, list, parsed, text, type TypeOf } from '../../contracts/stored-fields.ts';
 
 const VERSION = 1;
 /** A value of the KV bucket has at most 4 KiB. */
@@ -78,11 +78,6 @@ function keyOf(webhookId: string): string {
 
 /** Undefined if the value is deleted, damaged or of another version. The counts then start again. */
 function decode(payload: Uint8Array | undefined): WebhookStatus | undefined {
-  if (payload === undefined || payload.length === 0) return undefined;
-  try {
-    const { v, ...status } = JSON.parse(Buffer.from(payload).toString('utf8')) as Record<string, unknown>;
-    return v === VERSION && statusFields(status) === undefined ? (status as WebhookStatus) : undefined;
-  } catch {
-    return undefined;
-  }
+  const { v, ...status } = parsed(anyFields, payload) ?? {};
+  return v === VERSION && statusFields(status) === undefined ? (status as WebhookStatus) : undefined;
 }

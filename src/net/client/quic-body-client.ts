@@ -16,7 +16,6 @@ import {
   ticketFrame,
   type BytePipe,
 } from '../bus/body/byte-pipe.ts';
-import { isObject } from '../bus/rpc/envelope.ts';
 import type { TicketHeader } from '../../contracts/messages.ts';
 import { isClientKey } from '../bus/body/ticket-registry.ts';
 import { errorOf, PredastoreError } from '../../base/core/errors.ts';
@@ -30,6 +29,7 @@ import { Limiter } from '../../base/platform/limiter.ts';
 import type { Logger } from '../../base/platform/log.ts';
 import { settled } from '../../base/platform/task.ts';
 import type { Transport, TransportConnection } from '../transport/transport.ts';
+import { isObject } from '../../contracts/stored-fields.ts';
 
 /** A pipe whose ticket was admitted. */
 export interface AdmittedPipe {

@@ -12,29 +12,29 @@ import { readFile } from 'node:fs/promises';
 import { messageOf, systemCodeOf } from '../../base/core/errors.ts';
 import type { Logger } from '../../base/platform/log.ts';
 import { PRIVATE_MODE, replaceFile } from '../../base/platform/atomic-file.ts';
+import { count, fields, firstVersion, text, type TypeOf } from '../../contracts/stored-fields.ts';
 
-export interface ScrubCheckpoint {
-  /** The key of the last shard that was checked, as text; empty at the start of a pass. */
-  readonly after: string;
-  /** Milliseconds since 1970. */
-  readonly startedMs: number;
-  readonly shards: number;
-  readonly damaged: number;
-  /** When the last pass ended; 0: none has. */
-  readonly completedMs: number;
-}
+const checkpointFields = fields(
+  {
+    /** The key of the last shard that was checked, as text; empty at the start of a pass. */
+    after: text,
+    /** Milliseconds since 1970. */
+    startedMs: count,
+    shards: count,
+    damaged: count,
+    /** When the last pass ended; 0: none has. */
+    completedMs: count,
+  },
+  {},
+);
+export type ScrubCheckpoint = TypeOf<typeof checkpointFields>;
 
 /** As `Notes.stream`: every record was carried over, so the next stream is adopted without a check. */
 export const NEXT_STREAM = 'next';
 
-export interface Notes {
-  readonly v: 1;
-  /**
-   * Identity of the metadata stream that the shards of this node were written under; empty: not known yet.
-   */
-  readonly stream: string;
-  readonly scrub: ScrubCheckpoint;
-}
+/** `stream` identifies the metadata stream that this node's shards were written under; empty: not known. */
+const notesFields = fields({ v: firstVersion, stream: text, scrub: checkpointFields }, {});
+export type Notes = TypeOf<typeof notesFields>;
 
 const BLANK: Notes = {
   v: 1,
@@ -73,7 +73,7 @@ export class MaintenanceState {
 async function readNotes(path: string, logger: Logger): Promise<Notes> {
   try {
     const notes: unknown = JSON.parse(await readFile(path, 'utf8'));
-    if (areNotes(notes)) return notes;
+    if (notesFields(notes) === undefined) return notes as Notes;
     logger.warn('the maintenance state file has an unknown format; resetting it', { path });
   } catch (error) {
     if (systemCodeOf(error) !== 'ENOENT') {
@@ -84,14 +84,4 @@ async function readNotes(path: string, logger: Logger): Promise<Notes> {
     }
   }
   return BLANK;
-}
-
-function areNotes(value: unknown): value is Notes {
-  if (typeof value !== 'object' || value === null) return false;
-  const notes = value as Partial<Record<keyof Notes, unknown>>;
-  const scrub = notes.scrub as Partial<Record<keyof ScrubCheckpoint, unknown>> | null | undefined;
-  if (notes.v !== 1 || typeof notes.stream !== 'string' || typeof scrub !== 'object' || scrub === null)
-    return false;
-  const counts = [scrub.startedMs, scrub.shards, scrub.damaged, scrub.completedMs];
-  return typeof scrub.after === 'string' && counts.every((count) => Number.isSafeInteger(count));
 }

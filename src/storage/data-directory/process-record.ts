@@ -6,16 +6,15 @@
 
 import { mkdir, readFile, rm } from 'node:fs/promises';
 import { dirname } from 'node:path';
-import { messageOf, systemCodeOf } from '../../base/core/errors.ts';
+import { systemCodeOf } from '../../base/core/errors.ts';
 import { PUBLIC_MODE, replaceFile } from '../../base/platform/atomic-file.ts';
 import type { Clock } from '../../base/platform/clock.ts';
 import { ifExists } from '../../base/platform/if-exists.ts';
+import { count, fields, parsed, text, type TypeOf } from '../../contracts/stored-fields.ts';
 
-export interface ProcessRecord {
-  readonly pid: number;
-  /** Clock ticks between boot and start of the process, as the kernel counts them. */
-  readonly startTicks: string;
-}
+/** `startTicks` is the time between boot and the start of the process, in the kernel's clock ticks. */
+const recordFields = fields({ pid: count, startTicks: text }, {});
+export type ProcessRecord = TypeOf<typeof recordFields>;
 
 const POLL_MS = 20;
 /** Fields of /proc/<pid>/stat after the command name, which may itself hold blanks and brackets. */
@@ -26,10 +25,10 @@ const START_FIELD = 19;
 export async function recordOf(pid: number): Promise<ProcessRecord | undefined> {
   const stat = await ifExists(readFile(`/proc/${pid}/stat`, 'utf8'), ['ESRCH']);
   if (stat === undefined) return undefined;
-  const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
-  const startTicks = fields[START_FIELD];
+  const columns = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
+  const startTicks = columns[START_FIELD];
   // A zombie has exited, but its parent has not reaped it yet.
-  if (startTicks === undefined || fields[STATE_FIELD] === 'Z') return undefined;
+  if (startTicks === undefined || columns[STATE_FIELD] === 'Z') return undefined;
   return { pid, startTicks };
 }
 
@@ -42,26 +41,11 @@ export async function writeRecord(file: string, pid: number): Promise<void> {
 
 /** The process of a record file, when it is still the one that was recorded. */
 export async function runningProcess(file: string): Promise<ProcessRecord | undefined> {
-  const recorded = await readRecord(file);
+  // The record may be missing, or a crash may have left it incomplete.
+  const recorded = parsed(recordFields, await ifExists(readFile(file, 'utf8')));
   if (recorded === undefined) return undefined;
   const now = await recordOf(recorded.pid);
   return now?.startTicks === recorded.startTicks ? now : undefined;
-}
-
-async function readRecord(file: string): Promise<ProcessRecord | undefined> {
-  try {
-    const value: unknown = JSON.parse(await readFile(file, 'utf8'));
-    return isRecord(value) ? value : undefined;
-  } catch (error) {
-    // The record is missing, or a crash left it incomplete.
-    if (systemCodeOf(error) === 'ENOENT' || messageOf(error).includes('JSON')) return undefined;
-    throw error;
-  }
-}
-
-function isRecord(value: unknown): value is ProcessRecord {
-  if (typeof value !== 'object' || value === null) return false;
-  return 'pid' in value && 'startTicks' in value && Number.isInteger(value.pid);
 }
 
 /** Sends a signal; false when the process is gone. */

@@ -22,6 +22,7 @@ import {
 import { refusal } from '../tokens/token-rules.ts';
 import { admitMachine } from './admit-machine.ts';
 import type { EnrollmentParts } from './enrollment-parts.ts';
+import { parsed } from '../../../contracts/stored-fields.ts';
 
 const CONCURRENT_REQUESTS_MAX = 16;
 const BODY_TIMEOUT_MS = 10_000;
@@ -88,14 +89,9 @@ async function readRequest(request: JoinHttpRequest): Promise<JoinRequest> {
   const body = await collect(request, JOIN_REQUEST_BYTES_MAX).catch((error: unknown) => {
     throw new PredastoreError('body-incomplete', 'the request ended early', error);
   });
-  let value: unknown;
-  try {
-    value = JSON.parse(body.toString('utf8'));
-  } catch {
-    throw malformed; // The parser's own message would quote the secret.
-  }
-  if (joinRequestFields(value) !== undefined) throw malformed;
-  return value as JoinRequest;
+  const value = parsed(joinRequestFields, body);
+  if (value === undefined) throw malformed;
+  return value;
 }
 
 function send(response: JoinHttpResponse, status: number, document: object): void {

@@ -16,6 +16,7 @@ import { headers, type MsgHdrs, type RequestOptions } from '@nats-io/transport-n
 import { assert } from '../../../base/core/assert.ts';
 import { messageOf, PredastoreError } from '../../../base/core/errors.ts';
 import type { BusConnection } from '../connection.ts';
+import { anyFields, parsed } from '../../../contracts/stored-fields.ts';
 
 export interface OutgoingMessage {
   readonly subject: string;
@@ -397,13 +398,9 @@ function messageIdOf(headerText: string): string {
   return MESSAGE_ID_LINE.exec(headerText)?.[1]?.trim() ?? '';
 }
 
+/** The callers report undefined as a malformed answer. */
 function parseReply(bytes: Buffer): object | undefined {
-  try {
-    const value: unknown = JSON.parse(bytes.toString('utf8'));
-    return typeof value === 'object' && value !== null ? value : undefined;
-  } catch {
-    return undefined; // reported by the callers as a malformed answer
-  }
+  return parsed(anyFields, bytes);
 }
 
 function isInfo(reply: InfoReply | undefined): reply is StreamInfo {

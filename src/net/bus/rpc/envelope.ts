@@ -8,6 +8,7 @@ import { REQUEST_HEADER_BYTES_MAX } from '../../../base/core/limits.ts';
 import type { WireClaim } from '../../../contracts/messages.ts';
 import { S3Error, isS3ErrorCode } from '../../../contracts/s3-errors.ts';
 import type { CallContext } from './operation.ts';
+import { anyFields, isObject, parsed } from '../../../contracts/stored-fields.ts';
 
 /** Version of the envelope and of the stream protocol, carried in every protocol header. */
 export const PROTOCOL_VERSION = 1;
@@ -176,16 +177,7 @@ export function textOf(data: Uint8Array): string {
 
 /** A JSON object from a peer, or undefined. */
 export function parseObject(text: string): Readonly<Record<string, unknown>> | undefined {
-  try {
-    const value: unknown = JSON.parse(text);
-    return isObject(value) ? value : undefined;
-  } catch {
-    return undefined; // malformed input of a peer: the caller answers it
-  }
-}
-
-export function isObject(value: unknown): value is Record<string, unknown> {
-  return typeof value === 'object' && value !== null && !Array.isArray(value);
+  return parsed(anyFields, text);
 }
 
 /** Encodes an error for the bus. The payload is only `{"Code","Message"}`. */

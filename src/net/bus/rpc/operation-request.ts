@@ -21,7 +21,6 @@ import {
   HEADER,
   NAME,
   PROTOCOL_VERSION,
-  isObject,
   parseObject,
   readAnnounced,
   readClaims,
@@ -29,6 +28,7 @@ import {
 } from './envelope.ts';
 import type { AcceptHeader } from '../../../contracts/messages.ts';
 import { isClientKey } from '../body/ticket-registry.ts';
+import { isObject } from '../../../contracts/stored-fields.ts';
 
 export type RequestBody =
   | { readonly kind: 'none' }

@@ -11,9 +11,10 @@
 
 import { createHmac, timingSafeEqual } from 'node:crypto';
 import type { Clock } from '../../../base/platform/clock.ts';
-import { isObject, parseObject } from './envelope.ts';
+import { parseObject } from './envelope.ts';
 import type { RequestOrigin } from '../../../base/core/request-origin.ts';
 import type { CallContext } from './operation.ts';
+import { isObject } from '../../../contracts/stored-fields.ts';
 
 const SIGNATURE_VERSION = 1;
 /** Allows for clock differences between nodes. A request itself is in transit for seconds at most. */

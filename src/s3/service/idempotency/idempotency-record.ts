@@ -5,6 +5,15 @@
 
 import { deflateRawSync, inflateRawSync } from 'node:zlib';
 import { IDEMPOTENCY_ANSWER_BYTES_MAX, RESULT_BYTES_MAX } from '../../../base/core/limits.ts';
+import {
+  anyFields,
+  count,
+  fields,
+  firstVersion,
+  oneOf,
+  parsed,
+  text,
+} from '../../../contracts/stored-fields.ts';
 
 const VERSION = 1;
 /** Smaller replies are stored uncompressed. */
@@ -38,48 +47,39 @@ export interface DoneRecord {
 
 export type IdempotencyRecord = ClaimRecord | DoneRecord;
 
+const storedFields = fields(
+  { v: firstVersion, state: oneOf('claimed', 'done'), print: text },
+  { claim: text, node: count, bodySha256: text, answer: anyFields, packed: text },
+);
+
 export function encodeClaim(record: ClaimRecord): Buffer {
   return Buffer.from(JSON.stringify({ v: VERSION, ...record }));
 }
 
 export function encodeDone({ print, bodySha256, answer }: DoneRecord): Buffer {
   const head = { v: VERSION, state: 'done', print, ...(bodySha256 === undefined ? {} : { bodySha256 }) };
-  const text = JSON.stringify(answer);
-  if (text.length <= COMPRESS_BYTES) return Buffer.from(JSON.stringify({ ...head, answer }));
-  const packed = deflateRawSync(text);
+  const json = JSON.stringify(answer);
+  if (json.length <= COMPRESS_BYTES) return Buffer.from(JSON.stringify({ ...head, answer }));
+  const packed = deflateRawSync(json);
   const isKept = packed.length <= IDEMPOTENCY_ANSWER_BYTES_MAX;
   return Buffer.from(JSON.stringify({ ...head, ...(isKept ? { packed: packed.toString('base64') } : {}) }));
 }
 
 export function decodeRecord(bytes: Uint8Array): IdempotencyRecord | 'unreadable' {
+  const record = parsed(storedFields, bytes);
+  if (record === undefined) return 'unreadable';
+  const { state, print, claim, node, bodySha256, packed } = record;
+  if (state === 'claimed')
+    return claim === undefined || node === undefined ? 'unreadable' : { state, claim, node, print };
   try {
-    const record = JSON.parse(Buffer.from(bytes).toString('utf8')) as Record<string, unknown>;
-    if (record['v'] !== VERSION || typeof record['print'] !== 'string') return 'unreadable';
-    return record['state'] === 'claimed' ? readClaim(record) : readDone(record);
+    const answer = packed === undefined ? (record.answer as Answer | undefined) : unpack(packed);
+    return { state, print, ...(bodySha256 !== undefined && { bodySha256 }), ...(answer && { answer }) };
   } catch {
-    return 'unreadable'; // not written by us, or damaged: the caller refuses the key
+    return 'unreadable'; // The compressed reply is damaged, so the caller refuses the key.
   }
 }
 
-function readClaim({ print, claim, node }: Record<string, unknown>): ClaimRecord | 'unreadable' {
-  if (typeof claim !== 'string' || typeof node !== 'number') return 'unreadable';
-  return { state: 'claimed', claim, node, print: String(print) };
-}
-
-function readDone(record: Record<string, unknown>): DoneRecord | 'unreadable' {
-  if (record['state'] !== 'done') return 'unreadable';
-  const { bodySha256, packed } = record;
-  const plain = record['answer'] as Answer | undefined;
-  const answer = typeof packed === 'string' ? unpack(packed) : plain;
-  return {
-    state: 'done',
-    print: String(record['print']),
-    ...(typeof bodySha256 === 'string' ? { bodySha256 } : {}),
-    ...(answer === undefined ? {} : { answer }),
-  };
-}
-
 function unpack(packed: string): Answer {
-  const text = inflateRawSync(Buffer.from(packed, 'base64'), { maxOutputLength: RESULT_BYTES_MAX });
-  return JSON.parse(text.toString('utf8')) as Answer;
+  const json = inflateRawSync(Buffer.from(packed, 'base64'), { maxOutputLength: RESULT_BYTES_MAX });
+  return JSON.parse(json.toString('utf8')) as Answer;
 }
