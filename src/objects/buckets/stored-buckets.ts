@@ -15,6 +15,7 @@ import {
 import { isUnfinishedFork } from '../../contracts/forks.ts';
 import type { BucketRecord } from '../../contracts/records.ts';
 import type { MetadataStore, Versioned } from '../../metadata/metadata-store.ts';
+import { tryCompareAndSet } from '../../metadata/tables/record-table.ts';
 import type { Clock } from '../../base/platform/clock.ts';
 import type { Random } from '../../base/platform/random.ts';
 import { inParallel } from '../../base/platform/parallel.ts';
@@ -35,7 +36,6 @@ export interface BucketContext {
   readonly random: Random;
 }
 
-const CREATE_TRIES_MAX = 5;
 /** The page size for listing open uploads while a bucket is deleted. */
 const UPLOADS_PAGE = 1000;
 
@@ -82,12 +82,11 @@ async function createBucket(
     ...(request.settings === undefined ? {} : { settings: request.settings }),
     ...(request.fork && { fork: request.fork }),
   };
-  for (let attempt = 0; attempt < CREATE_TRIES_MAX; attempt += 1) {
-    const existing = await buckets.get(request.name);
-    if (existing !== undefined) return { kind: 'exists', record: existing.record };
-    const outcome = await buckets.put(record, 'absent');
-    if (outcome.kind === 'committed') return { kind: 'created', record };
-  }
+  const change = await tryCompareAndSet<BucketRecord, BucketRecord>(
+    { read: () => buckets.get(request.name), write: (next, expected) => buckets.put(next, expected) },
+    (existing) => existing?.record ?? record,
+  );
+  if (change !== undefined) return { kind: change.before ? 'exists' : 'created', record: change.after };
   throw new PredastoreError(
     'metadata-unavailable',
     'the bucket was not created because of concurrent changes; retry',
@@ -181,34 +180,48 @@ async function listBuckets(context: BucketContext, request: ListBucketsRequest):
  */
 const REVISE_TRIES_MAX = 32;
 
+type Refusal = 'absent' | 'refused' | 'too-large';
+
 async function reviseBucket(
   { metadata }: BucketContext,
   bucket: Pick<BucketRecord, 'id' | 'name'>,
   revision: Revision,
 ): Promise<ReviseOutcome> {
-  for (let attempt = 0; attempt < REVISE_TRIES_MAX; attempt += 1) {
-    const current = await metadata.buckets.get(bucket.name);
-    if (current?.record.id !== bucket.id) return { kind: 'absent' };
-    const revised = revision(current.record);
-    if (revised === undefined) return { kind: 'refused' };
-    const record = withoutEmptySettings({ ...revised, state: 'active' });
-    assert(
-      record.id === bucket.id && record.name === bucket.name && record.account === current.record.account,
-      'a revision keeps the identity of its bucket',
-    );
-    if (settingsBytes(record) > BUCKET_SETTINGS_BYTES_MAX) return { kind: 'too-large' };
-    const outcome = await metadata.buckets.put(record, { revision: current.revision });
-    if (outcome.kind === 'conflict') continue;
-    if (retentionSettings(record) !== retentionSettings(current.record))
-      await metadata.buckets.enforce(outcome.revision);
-    if (await metadata.reached(outcome.revision, METADATA_RETRY_TIMEOUT_MS))
-      return { kind: 'revised', record };
-    throw new PredastoreError(
-      'metadata-unavailable',
-      'the bucket was changed, but this node does not see it yet',
-    );
-  }
-  return { kind: 'conflict' };
+  const { buckets } = metadata;
+  let refusal: Refusal = 'absent';
+  const change = await tryCompareAndSet<BucketRecord, BucketRecord | undefined>(
+    {
+      triesMax: REVISE_TRIES_MAX,
+      read: () => buckets.get(bucket.name),
+      write: (next, expected) => buckets.put(present(next, 'the revised bucket'), expected),
+    },
+    (current) => {
+      const next = current?.record.id === bucket.id ? revised(current.record, revision) : 'absent';
+      if (typeof next === 'object') return next;
+      refusal = next;
+      return current?.record;
+    },
+  );
+  if (change === undefined) return { kind: 'conflict' };
+  const { before, after: record, revision: written } = change;
+  if (before === undefined || record === undefined || written === undefined) return { kind: refusal };
+  if (retentionSettings(record) !== retentionSettings(before.record)) await buckets.enforce(written);
+  if (await metadata.reached(written, METADATA_RETRY_TIMEOUT_MS)) return { kind: 'revised', record };
+  throw new PredastoreError(
+    'metadata-unavailable',
+    'the bucket was changed, but this node does not see it yet',
+  );
+}
+
+function revised(before: BucketRecord, revision: Revision): BucketRecord | Refusal {
+  const after = revision(before);
+  if (after === undefined) return 'refused';
+  const record = withoutEmptySettings({ ...after, state: 'active' });
+  assert(
+    record.id === before.id && record.name === before.name && record.account === before.account,
+    'a revision keeps the identity of its bucket',
+  );
+  return settingsBytes(record) > BUCKET_SETTINGS_BYTES_MAX ? 'too-large' : record;
 }
 
 /** Omits an empty `settings` field, as in the record of a bucket that was never configured. */
