@@ -33,7 +33,7 @@ const isPaused = async (values) => {
 };
 const stored = async () => (await (await new Kvm(node.bus.control.nats).open('s3')).get(KEY))?.json();
 
-test('a pause holds in restored metadata until it is lifted', async () => {
+test('a pause persists in restored metadata until it is lifted', async () => {
   await controls().request({ action: 'pause' });
   expect(isOperatorNote(`$KV.s3.${KEY}`)).toBe(true);
   await (await jetstreamManager(node.bus.control.nats)).streams.delete('KV_s3');
