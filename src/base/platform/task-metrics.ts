@@ -2,7 +2,7 @@
 
 import type { Clock } from './clock.ts';
 import type { Metrics } from './metrics.ts';
-import { tasksOf } from './task.ts';
+import { taskTotalsOf } from './task.ts';
 
 /** The label `task` is the task's name with underscores. Tasks of one name share their series. */
 export function publishTaskMetrics(clock: Clock, metrics: Metrics): void {
@@ -13,10 +13,10 @@ export function publishTaskMetrics(clock: Clock, metrics: Metrics): void {
   metrics.beforeRender?.(() => {
     runs.clear();
     failures.clear();
-    for (const status of tasksOf(clock)) {
-      const labels = { task: status.name.toLowerCase().replace(/\W+/g, '_') };
-      runs.add(status.runs, labels);
-      failures.add(status.failures, labels);
+    for (const [name, totals] of taskTotalsOf(clock)) {
+      const labels = { task: name.toLowerCase().replace(/\W+/g, '_') };
+      runs.add(totals.runs, labels);
+      failures.add(totals.failures, labels);
     }
     return Promise.resolve();
   });

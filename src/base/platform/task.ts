@@ -51,15 +51,37 @@ interface TaskStatus {
   readonly lastError: { readonly reason: string; readonly atMs: number } | undefined;
 }
 
-const tasksByClock = new WeakMap<Clock, Set<Task>>();
+interface Totals {
+  runs: number;
+  failures: number;
+}
+
+interface Registry {
+  readonly tasks: Set<Task>;
+  readonly totals: Map<string, Totals>;
+}
+
+const registries = new WeakMap<Clock, Registry>();
+
+function registryOf(clock: Clock): Registry {
+  const registry = registries.get(clock) ?? { tasks: new Set(), totals: new Map() };
+  registries.set(clock, registry);
+  return registry;
+}
 
 /** The tasks that run on `clock`, and those that a failure has ended. */
 export function tasksOf(clock: Clock): TaskStatus[] {
-  return [...(tasksByClock.get(clock) ?? [])].map((task) => task.status);
+  return [...registryOf(clock).tasks].map((task) => task.status);
+}
+
+/** By name. They include the tasks that have stopped, so they never fall. */
+export function taskTotalsOf(clock: Clock): ReadonlyMap<string, Readonly<Totals>> {
+  return registryOf(clock).totals;
 }
 
 export class Task {
   readonly #options: TaskOptions;
+  readonly #totals: Totals;
   #woken = new AbortController();
   #isStopped = false;
   #running: Promise<void> = Promise.resolve();
@@ -69,7 +91,10 @@ export class Task {
   #lastError: TaskStatus['lastError'];
 
   constructor(options: TaskOptions) {
+    const { totals } = registryOf(options.clock);
     this.#options = options;
+    this.#totals = totals.get(options.name) ?? { runs: 0, failures: 0 };
+    totals.set(options.name, this.#totals);
   }
 
   get status(): TaskStatus {
@@ -125,6 +150,7 @@ export class Task {
   /** Records a failure. A step calls it for the failures that it handles itself. */
   noteFailure(reason: string): void {
     this.#failures += 1;
+    this.#totals.failures += 1;
     this.#lastError = { reason, atMs: this.#options.clock.nowMs() };
   }
 
@@ -159,11 +185,10 @@ export class Task {
   /** The task replaces a failed one of the same name, which bounds the list. */
   #register(): Set<Task> {
     const { clock, name } = this.#options;
-    const listed = tasksByClock.get(clock) ?? new Set<Task>();
+    const listed = registryOf(clock).tasks;
     for (const task of listed)
       if (task.#state === 'failed' && task.#options.name === name) listed.delete(task);
-    tasksByClock.set(clock, listed.add(this));
-    return listed;
+    return listed.add(this);
   }
 
   /** Resolves with the pause that follows. */
@@ -185,6 +210,7 @@ export class Task {
 
   #endStep(): void {
     this.#runs += 1;
+    this.#totals.runs += 1;
     if (this.#state === 'running') this.#state = 'waiting';
   }
 
