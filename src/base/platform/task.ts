@@ -14,6 +14,8 @@ import type { Logger } from './log.ts';
 
 /** A pause that sets no timer. */
 export const AT_ONCE = -1;
+/** In place of a pause: the work is complete, and the task ends. */
+export const DONE = -2;
 /** Node.js has no longer timers. */
 const PAUSE_MAX_MS = 2 ** 31 - 1;
 
@@ -24,11 +26,13 @@ export interface TaskOptions {
   /** Stops the task, as `stop` does. */
   readonly signal?: AbortSignal;
   /** May resolve with the pause that follows it, for example to throttle itself. */
-  readonly step: (task: Task) => Promise<number | undefined> | Promise<void>;
+  readonly step: ((task: Task) => Promise<number | undefined>) | ((task: Task) => Promise<void> | void);
   /** The pause after any other step. Absent: the longest, almost 25 days. */
   readonly intervalMs?: number | (() => number);
   /** The pause before the first step. Absent: the first step begins within `run`. */
   readonly firstAfterMs?: number;
+  /** Sets both `intervalMs` and `firstAfterMs`. */
+  readonly everyMs?: number | (() => number);
   /** A pause of this length ends on a multiple of it, so that an idle node wakes once for several tasks. */
   readonly sharedTickMs?: number;
   /** Subscribes to events that end the pause. Returns the function that unsubscribes. */
@@ -154,23 +158,30 @@ export class Task {
     this.#lastError = { reason, atMs: this.#options.clock.nowMs() };
   }
 
+  /** For work that a step begins but does not wait for. Records and logs its failure. */
+  supervise(work: Promise<unknown>, logger: Logger): void {
+    work.catch((error: unknown) => this.noteFailure(messageOf(error)));
+    supervise(work, logger, this.#options.name);
+  }
+
   readonly #halt = (): void => {
     this.#isStopped = true;
     this.wake();
   };
 
   async #loop(): Promise<void> {
-    const { clock, signal, firstAfterMs, wakeOn } = this.#options;
+    const { signal, wakeOn } = this.#options;
     const listed = this.#register();
     const unsubscribe = wakeOn?.(() => this.wake());
     if (signal?.aborted === true) this.#halt();
     signal?.addEventListener('abort', this.#halt);
     try {
-      if (firstAfterMs !== undefined) await clock.sleep(this.#delayOf(firstAfterMs), this.interrupted);
+      const firstAfterMs = this.#firstAfterMs();
+      if (firstAfterMs !== undefined) await this.#pause(firstAfterMs);
       while (!this.#isStopped) {
-        if (this.interrupted.aborted) this.#woken = new AbortController();
         const pauseMs = await this.#step();
-        if (pauseMs !== AT_ONCE) await clock.sleep(this.#delayOf(pauseMs), this.interrupted);
+        if (pauseMs === DONE) break;
+        if (pauseMs !== AT_ONCE) await this.#pause(pauseMs);
       }
       listed.delete(this);
     } catch (error) {
@@ -194,6 +205,7 @@ export class Task {
   /** Resolves with the pause that follows. */
   async #step(): Promise<number> {
     const { step, onFailure, retryMs } = this.#options;
+    if (this.interrupted.aborted) this.#woken = new AbortController();
     this.#state = 'running';
     try {
       const pauseMs = await step(this);
@@ -214,15 +226,27 @@ export class Task {
     if (this.#state === 'running') this.#state = 'waiting';
   }
 
+  #firstAfterMs(): number | undefined {
+    return this.#options.everyMs === undefined ? this.#options.firstAfterMs : this.#intervalMs();
+  }
+
   #intervalMs(): number {
-    const { intervalMs = Infinity } = this.#options;
+    const { everyMs = Infinity, intervalMs = everyMs } = this.#options;
     return typeof intervalMs === 'number' ? intervalMs : intervalMs();
   }
 
-  #delayOf(pauseMs: number): number {
+  #pause(pauseMs: number): Promise<void> {
     const { clock, sharedTickMs } = this.#options;
-    return pauseMs === sharedTickMs ? untilTickMs(clock, pauseMs) : Math.min(pauseMs, PAUSE_MAX_MS);
+    const delayMs = pauseMs === sharedTickMs ? untilTickMs(clock, pauseMs) : Math.min(pauseMs, PAUSE_MAX_MS);
+    return clock.sleep(delayMs, this.interrupted);
   }
+}
+
+/** An `onFailure` that logs a warning, unless the task is stopping. */
+export function warnOfFailure(logger: Logger, message: string): NonNullable<TaskOptions['onFailure']> {
+  return (reason, isStopping) => {
+    if (!isStopping) logger.warn(message, { reason });
+  };
 }
 
 /** Logs a failure of background work; `what` names the work in the message. */

@@ -104,8 +104,7 @@ export async function startDisks(plan: DisksPlan, runtime: Runtime): Promise<Run
       disks.attach(clusterLink(parts, disks, runtime.clock));
     },
     stop: async () => {
-      diskGauges.stop();
-      await storeGauges.stop();
+      await Promise.all([diskGauges.stop(), storeGauges.stop()]);
       await carried.stop();
       await disks.store.close();
     },

@@ -111,13 +111,7 @@ export class HealthMonitor {
     const step = async (): Promise<void> => {
       if (this.#isScraped) await this.health();
     };
-    return new Task({
-      name: 'monitoring the health of the cluster',
-      clock,
-      firstAfterMs: intervalMs(),
-      intervalMs,
-      step,
-    });
+    return new Task({ name: 'monitoring the health of the cluster', clock, everyMs: intervalMs, step });
   }
 
   async #round(): Promise<Health> {

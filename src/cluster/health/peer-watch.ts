@@ -19,7 +19,7 @@ import { PEER_PROBE_MAX_MS } from '../../base/core/limits.ts';
 import { settledWithin, type Clock, type Timer } from '../../base/platform/clock.ts';
 import type { Logger } from '../../base/platform/log.ts';
 import { portText, type Port, type ProbeResult } from '../../base/platform/port-probe.ts';
-import { supervise } from '../../base/platform/task.ts';
+import { supervise, Task } from '../../base/platform/task.ts';
 
 const INTERVAL_MIN_MS = 15_000;
 /** A longer interval in large clusters keeps the load per node constant. */
@@ -69,13 +69,18 @@ export class PeerWatch {
   readonly #parts: PeerWatchParts;
   readonly #watched = new Map<string, Watched>();
   readonly #unsubscribe: () => void;
-  #round: Timer | undefined;
+  readonly #rounds: Task;
   #isStopped = false;
 
   constructor(parts: PeerWatchParts) {
     this.#parts = parts;
     this.#unsubscribe = parts.onReturn((node) => this.#forget(({ port }) => port.node === node));
-    this.#scheduleRound();
+    this.#rounds = new Task({
+      name: 'probing the ports of other nodes',
+      clock: parts.clock,
+      everyMs: () => Math.max(INTERVAL_MIN_MS, this.#watched.size * INTERVAL_PER_PORT_MS),
+      step: () => void this.unreachableNodes(),
+    }).start(parts.logger);
   }
 
   /** The ports that do not answer, confirmed ones first. */
@@ -113,17 +118,8 @@ export class PeerWatch {
   stop(): Promise<void> {
     this.#isStopped = true;
     this.#unsubscribe();
-    this.#round?.cancel();
     this.#forget(() => true);
-    return Promise.resolve();
-  }
-
-  #scheduleRound(): void {
-    const intervalMs = Math.max(INTERVAL_MIN_MS, this.#watched.size * INTERVAL_PER_PORT_MS);
-    this.#round = this.#parts.clock.after(intervalMs, () => {
-      this.unreachableNodes();
-      this.#scheduleRound();
-    });
+    return this.#rounds.stop();
   }
 
   #current(): readonly Watched[] {

@@ -125,8 +125,7 @@ export class LocalRole {
       name: 'checking for blocked NATS routes',
       clock: this.#parts.runtime.clock,
       signal: this.#stopping.signal,
-      firstAfterMs: ROUTE_NOTICE_INTERVAL_MS,
-      intervalMs: ROUTE_NOTICE_INTERVAL_MS,
+      everyMs: ROUTE_NOTICE_INTERVAL_MS,
       step: () => this.#reportBlockedRoutes(),
     }).start(this.#parts.runtime.logger);
   }

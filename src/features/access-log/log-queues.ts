@@ -9,12 +9,12 @@ import type { LogBatch, LogDelivery } from '../../contracts/access-log.ts';
 import type { BucketRecord } from '../../contracts/records.ts';
 import { s3ErrorOf } from '../../contracts/s3-error-of.ts';
 import { messageOf } from '../../base/core/errors.ts';
-import type { Clock, Timer } from '../../base/platform/clock.ts';
+import type { Clock } from '../../base/platform/clock.ts';
 import { Limiter } from '../../base/platform/limiter.ts';
 import type { Logger } from '../../base/platform/log.ts';
 import type { CounterMetric, Metrics } from '../../base/platform/metrics.ts';
 import type { Random } from '../../base/platform/random.ts';
-import { supervise } from '../../base/platform/task.ts';
+import { supervise, Task } from '../../base/platform/task.ts';
 
 const DELIVERY_MS = 5 * 60 * 1000;
 const RETRY_FOR_MS = 60 * 60 * 1000;
@@ -63,9 +63,9 @@ export class LogQueues {
   readonly #limiter = new Limiter(DELIVERIES_AT_ONCE, Infinity);
   readonly #failures: CounterMetric;
   readonly #dropped: CounterMetric;
+  readonly #closing = new AbortController();
   #heldBytes = 0;
   #openBytes = 0;
-  #timer: Timer;
 
   constructor(options: LogQueuesOptions) {
     this.#options = options;
@@ -79,7 +79,13 @@ export class LogQueues {
       'predastore_bucket_log_dropped_total',
       'Lines of bucket logs that were never delivered',
     );
-    this.#timer = this.#flushLater();
+    new Task({
+      name: 'delivering bucket logs',
+      clock: options.clock,
+      signal: this.#closing.signal,
+      everyMs: DELIVERY_MS,
+      step: (task) => task.supervise(this.flush(), options.logger),
+    }).start(options.logger);
   }
 
   add(source: BucketRecord, logging: LoggingSettings, line: string): void {
@@ -106,7 +112,7 @@ export class LogQueues {
 
   /** Discards what has not been delivered. Call `flush` first. */
   close(): void {
-    this.#timer.cancel();
+    this.#closing.abort();
     let lines = 0;
     for (const queue of this.#queues.values()) {
       this.#seal(queue);
@@ -114,13 +120,6 @@ export class LogQueues {
     }
     if (lines > 0)
       this.#options.logger.warn('lines of bucket logs were not delivered before the stop', { lines });
-  }
-
-  #flushLater(): Timer {
-    return this.#options.clock.after(DELIVERY_MS, () => {
-      this.#timer = this.#flushLater();
-      supervise(this.flush(), this.#options.logger, 'delivering bucket logs');
-    });
   }
 
   #queueOf({ id, name: bucket, account, region }: BucketRecord, logging: LoggingSettings): Queue {

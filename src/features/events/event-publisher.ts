@@ -40,7 +40,7 @@ import type { Clock } from '../../base/platform/clock.ts';
 import type { Logger } from '../../base/platform/log.ts';
 import type { CounterMetric, Metrics } from '../../base/platform/metrics.ts';
 import type { Random } from '../../base/platform/random.ts';
-import { AT_ONCE, supervise, Task } from '../../base/platform/task.ts';
+import { AT_ONCE, supervise, Task, warnOfFailure } from '../../base/platform/task.ts';
 import { notifiedAt, wasNotifiedAfter } from './bucket-history.ts';
 import {
   accountEventSubject,
@@ -135,9 +135,7 @@ export class EventPublisher {
         const position = await task.whenChosen(lease.take(signal, (known) => this.#isIdle(known)));
         if (position !== undefined) await this.#serve(position);
       },
-      onFailure: (reason, isStopping) => {
-        if (!isStopping) logger.warn('publishing events was interrupted', { reason });
-      },
+      onFailure: warnOfFailure(logger, 'publishing events was interrupted'),
     }).start(logger);
   }
 
@@ -263,7 +261,12 @@ class Following {
     signal.addEventListener('abort', stop);
     if (signal.aborted) stop();
     const renewing = new AbortController();
-    const renewal = this.#renew(renewing.signal);
+    const onLost = (): void => {
+      this.#lostLease = true;
+      stop();
+    };
+    const position = (): EventPosition => ({ active: true, sequence: this.#position });
+    const renewal = lease.renew('event publisher', position, { signal: renewing.signal, logger, onLost });
     try {
       await this.#tail.run();
     } finally {
@@ -272,7 +275,7 @@ class Following {
       await renewal;
     }
     if (this.#lostLease) return 'lease lost';
-    await lease.hold({ active: true, sequence: this.#position });
+    await lease.hold(position());
     return this.#position;
   }
 
@@ -287,23 +290,6 @@ class Following {
   #stop(): void {
     const { logger } = this.#parts;
     if (this.#tail !== undefined) supervise(this.#tail.stop(), logger, 'stopping the event publisher');
-  }
-
-  /** Keeps the lease while nothing is committed. */
-  async #renew(signal: AbortSignal): Promise<void> {
-    const { clock, logger, lease } = this.#parts;
-    for (;;) {
-      await clock.sleep(LEASE_RENEW_MS, signal);
-      if (signal.aborted) return;
-      try {
-        if (await lease.hold({ active: true, sequence: this.#position })) continue;
-        this.#lostLease = true;
-        this.#stop();
-        return;
-      } catch (error) {
-        logger.warn('the lease of the event publisher was not renewed', { reason: messageOf(error) });
-      }
-    }
   }
 
   async #apply({ messages, applied }: TailBatch): Promise<void> {

@@ -13,6 +13,8 @@ import { leaseStore, type KvSettings, type KvBucket } from '../../net/bus/jetstr
 import type { NodeId } from '../../base/core/ids.ts';
 import { untilTickMs, type Clock } from '../../base/platform/clock.ts';
 import { KvLease, type LeaseStore } from '../../base/platform/kv-lease.ts';
+import type { Logger } from '../../base/platform/log.ts';
+import { DONE, Task } from '../../base/platform/task.ts';
 
 /** How often the lease is renewed and the position is stored. */
 export const LEASE_RENEW_MS = 4_000;
@@ -98,6 +100,31 @@ export class LeaderLease {
   /** The checkpoint that the leader, whichever node that is, wrote last. */
   async position(): Promise<EventPosition> {
     return recordIn((await this.#store.get())?.record);
+  }
+
+  /**
+   * Renews the lease with the current `position` until `signal` fires, there is no position, or another node
+   * has the lease. `leader` names the holder's role.
+   */
+  renew(
+    leader: string,
+    position: () => EventPosition | undefined,
+    { signal, logger, onLost }: { signal: AbortSignal; logger: Logger; onLost?: () => void },
+  ): Promise<void> {
+    return new Task({
+      name: `renewing the lease of the ${leader}`,
+      clock: this.#parts.clock,
+      signal,
+      everyMs: LEASE_RENEW_MS,
+      step: async () => {
+        const current = position();
+        if (current === undefined) return DONE;
+        if (await this.hold(current)) return undefined;
+        onLost?.();
+        return DONE;
+      },
+      onFailure: (reason) => logger.warn(`the lease of the ${leader} was not renewed`, { reason }),
+    }).run();
   }
 
   /** Renews the lease and stores the checkpoint. Resolves with false if another node has the lease. */

@@ -12,8 +12,9 @@ import { keyUseFields, keyUseGroupOf, type KeyUse, type KeyUseTable } from '../.
 import { operations } from '../../contracts/operations.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import { ACCESS_KEYS_MAX } from '../../base/core/limits.ts';
-import type { Clock, Timer } from '../../base/platform/clock.ts';
+import type { Clock } from '../../base/platform/clock.ts';
 import type { Logger } from '../../base/platform/log.ts';
+import { DONE, Task, warnOfFailure } from '../../base/platform/task.ts';
 import { isAuthenticated } from '../../s3/service/access/bus-callers.ts';
 import { mapHandlers, type OperationTable } from '../../s3/service/handler.ts';
 
@@ -44,9 +45,9 @@ export class KeyUses {
   readonly #subscription: Subscription;
   /** The uses that are not stored yet, by the ARN of the caller. */
   readonly #recent = new Map<string, KeyUse>();
-  /** Stays set while the uses are being stored. */
-  #timer: Timer | undefined;
-  #isStopped = false;
+  readonly #stopping = new AbortController();
+  /** Set while there are uses to store. */
+  #task: Task | undefined;
 
   constructor(parts: KeyUsesParts) {
     this.#parts = parts;
@@ -87,26 +88,33 @@ export class KeyUses {
   }
 
   stop(): void {
-    this.#isStopped = true;
-    this.#timer?.cancel();
+    this.#stopping.abort();
     this.#subscription.unsubscribe();
   }
 
   #note(arn: string, use: KeyUse): void {
     if (this.#recent.size < 2 * ACCESS_KEYS_MAX || this.#recent.has(arn)) this.#recent.set(arn, use);
-    this.#timer ??= this.#storeLater();
+    this.#task ??= this.#storeLater();
   }
 
-  #storeLater(): Timer | undefined {
+  #storeLater(): Task {
     const { clock, logger } = this.#parts;
-    if (this.#isStopped) return undefined;
-    return clock.after(STORE_DELAY_MS, () => {
-      void this.#store()
-        .catch((error: unknown) =>
-          logger.warn('cannot store when access keys were last used; the node will try again', { error }),
-        )
-        .finally(() => (this.#timer = this.#recent.size > 0 ? this.#storeLater() : undefined));
-    });
+    return new Task({
+      name: 'storing the uses of access keys',
+      clock,
+      signal: this.#stopping.signal,
+      everyMs: STORE_DELAY_MS,
+      step: async () => {
+        await this.#store();
+        if (this.#recent.size > 0) return undefined;
+        this.#task = undefined;
+        return DONE;
+      },
+      onFailure: warnOfFailure(
+        logger,
+        'cannot store when access keys were last used; the node will try again',
+      ),
+    }).start(logger);
   }
 
   async #store(): Promise<void> {
@@ -119,7 +127,7 @@ export class KeyUses {
       else this.#recent.delete(arn);
     }
     for (const [group, entries] of groups) {
-      if (this.#isStopped || !isFinalized()) return;
+      if (this.#stopping.signal.aborted || !isFinalized()) return;
       await this.#parts.table.change(group, (before) => {
         const uses = new Map(Object.entries(before?.uses ?? {}).filter(([id]) => arnOfKey(id) !== undefined));
         for (const [, id, use] of entries) uses.set(id, later(uses.get(id), use) ?? use);

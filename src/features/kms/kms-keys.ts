@@ -18,7 +18,7 @@ import { withDeletionCancelled } from '../../metadata/tables/key-tables.ts';
 import type { CustomerKey, KmsSecrets } from '../../objects/customer-key.ts';
 import { settledWithin } from '../../base/platform/clock.ts';
 import type { Random } from '../../base/platform/random.ts';
-import { supervise } from '../../base/platform/task.ts';
+import { supervise, Task } from '../../base/platform/task.ts';
 import { requestedKmsKey } from '../../s3/service/encryption/rules.ts';
 import type { ChosenKey, KeyService } from '../../s3/service/handler.ts';
 import type { KeyErasure } from './erasure/key-erasure.ts';
@@ -64,7 +64,7 @@ export class KmsKeys implements KmsSecrets, KeyService {
   readonly #unwrapped = new Map<string, CustomerKey>();
   readonly #vault: VaultSecrets;
   readonly #deletion: KeyDeletion;
-  #isStopped = false;
+  #task: Task | undefined;
 
   constructor(parts: KmsKeysParts) {
     this.#parts = parts;
@@ -73,15 +73,20 @@ export class KmsKeys implements KmsSecrets, KeyService {
   }
 
   start(): void {
+    const { clock, logger } = this.#parts;
     this.#deletion.observe({ isStart: true });
-    this.#scheduleDeletions();
+    this.#task = new Task({
+      name: 'deleting KMS keys that are due',
+      clock,
+      everyMs: LOOK_EVERY_MS,
+      step: (task) => task.supervise(this.#deleteDue(), logger),
+    }).start(logger);
   }
 
-  stop(): Promise<void> {
-    this.#isStopped = true;
+  async stop(): Promise<void> {
     this.#vault.clearCache();
     this.#unwrapped.clear();
-    return Promise.resolve();
+    await this.#task?.stop();
   }
 
   secretOf({ key: arn, generation }: KmsUse): CustomerKey | Promise<CustomerKey> {
@@ -339,14 +344,6 @@ export class KmsKeys implements KmsSecrets, KeyService {
       rotations: Math.max(0, secrets.length - 1),
       ...(state === 'deleted' && { erasure: this.#parts.erasure.reportOn(id) }),
     };
-  }
-
-  #scheduleDeletions(): void {
-    this.#parts.clock.after(LOOK_EVERY_MS, () => {
-      if (this.#isStopped) return;
-      supervise(this.#deleteDue(), this.#parts.logger, 'deleting KMS keys that are due');
-      this.#scheduleDeletions();
-    });
   }
 
   #deleteDue(): Promise<void> {

@@ -7,10 +7,9 @@
 //   3. The lease holds the last completed request for a verification, so the next leader repeats an
 //      unfinished one.
 
-import { messageOf } from '../../base/core/errors.ts';
 import { LEASE_RENEW_MS, type LeaderLease } from '../events/leader-lease.ts';
 import { untilTickMs } from '../../base/platform/clock.ts';
-import { AT_ONCE, supervise, Task } from '../../base/platform/task.ts';
+import { AT_ONCE, DONE, Task } from '../../base/platform/task.ts';
 import { LeaderTerm, type LeaderTermParts } from './leader-term.ts';
 import type { StatusReport } from './status/status-report.ts';
 
@@ -39,7 +38,7 @@ export class Replicator {
   }
 
   start(): void {
-    supervise(this.#findRules(), this.#parts.logger, 'reading the replication rules');
+    this.#findRules();
     const { clock, logger } = this.#parts;
     this.#task = new Task({
       name: 'replication',
@@ -58,20 +57,20 @@ export class Replicator {
   }
 
   /** Rules whose sites were all removed still need a leader, who counts their versions as excluded. */
-  async #findRules(): Promise<void> {
+  #findRules(): void {
     const { buckets, clock, logger } = this.#parts;
-    const { signal } = this.#stopping;
-    while (!signal.aborted) {
-      try {
-        this.#hasRules = (await buckets.list()).some(
-          ({ record }) => record.settings?.replication !== undefined,
-        );
-        return;
-      } catch (error) {
-        logger.debug('the replication rules cannot be read yet', { reason: messageOf(error) });
-        await clock.sleep(LEASE_RENEW_MS, signal);
-      }
-    }
+    new Task({
+      name: 'reading the replication rules',
+      clock,
+      signal: this.#stopping.signal,
+      step: async () => {
+        const all = await buckets.list();
+        this.#hasRules = all.some(({ record }) => record.settings?.replication !== undefined);
+        return DONE;
+      },
+      retryMs: LEASE_RENEW_MS,
+      onFailure: (reason) => logger.debug('the replication rules cannot be read yet', { reason }),
+    }).start(logger);
   }
 
   async #step(task: Task): Promise<number> {

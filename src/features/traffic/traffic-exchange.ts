@@ -14,6 +14,7 @@ import type { ReplyOf } from '../../contracts/operations.ts';
 import { is } from '../../contracts/stored-fields.ts';
 import { messageOf } from '../../base/core/errors.ts';
 import type { NodeId } from '../../base/core/ids.ts';
+import { Task } from '../../base/platform/task.ts';
 import { TrafficMeter } from '../../s3/gateway/traffic-meter.ts';
 import type { ShardRepairTotals } from '../../objects/maintenance/shard-repairer.ts';
 import type { Runtime } from '../../contracts/config/node-settings.ts';
@@ -72,7 +73,14 @@ export class TrafficExchange {
       if (node !== self) this.#hour.add(node, samples, clock.nowMs());
     });
     this.#subscriptions = [listening];
-    this.#running = Promise.all([this.#tell(), this.#inherit()]);
+    const sampling = new Task({
+      name: 'exchanging traffic samples',
+      clock,
+      signal: this.#stopping.signal,
+      everyMs: () => SAMPLE_MS - (clock.nowMs() % SAMPLE_MS),
+      step: () => this.#sample(),
+    });
+    this.#running = Promise.all([sampling.run(), this.#inherit()]);
     // The others learn at once that this node was upgraded.
     this.#publish();
   }
@@ -120,22 +128,16 @@ export class TrafficExchange {
     return this.#hour.samples(this.#runtime.clock.nowMs() - SETTLED_MS);
   }
 
-  async #tell(): Promise<void> {
-    const { clock } = this.#runtime;
-    const { signal } = this.#stopping;
-    for (;;) {
-      const nowMs = clock.nowMs();
-      await clock.sleep(SAMPLE_MS - (nowMs % SAMPLE_MS), signal);
-      if (signal.aborted) return;
-      // A timer may ring a moment early.
-      const slot = slotAt(clock.nowMs() + SAMPLE_MS / 2) - 1;
-      this.#recent = [
-        ...this.#recent.slice(1 - TOLD_AGAIN),
-        { slot, ...this.meter.take(), ...this.#repairs() },
-      ];
-      this.#hour.add(this.#self, this.#recent, clock.nowMs());
-      this.#publish();
-    }
+  #sample(): void {
+    const nowMs = this.#runtime.clock.nowMs();
+    // A timer may ring a moment early.
+    const slot = slotAt(nowMs + SAMPLE_MS / 2) - 1;
+    this.#recent = [
+      ...this.#recent.slice(1 - TOLD_AGAIN),
+      { slot, ...this.meter.take(), ...this.#repairs() },
+    ];
+    this.#hour.add(this.#self, this.#recent, nowMs);
+    this.#publish();
   }
 
   #publish(): void {

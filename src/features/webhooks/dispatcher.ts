@@ -3,10 +3,9 @@
 // The lease is separate from that of the event publisher, so a large backlog never delays the publisher. A
 // cluster without webhooks sends no request for it.
 
-import { messageOf } from '../../base/core/errors.ts';
-import { LEASE_RENEW_MS, type LeaderLease } from '../events/leader-lease.ts';
+import type { LeaderLease } from '../events/leader-lease.ts';
 import { untilTickMs } from '../../base/platform/clock.ts';
-import { Task, type TaskOptions } from '../../base/platform/task.ts';
+import { Task, warnOfFailure, type TaskOptions } from '../../base/platform/task.ts';
 import { DispatchSession, type SessionParts } from './dispatch-session.ts';
 
 /** The key of the lease in the KV bucket `s3_events`. */
@@ -42,12 +41,14 @@ export class WebhookDispatcher {
   }
 
   async #lead(task: Task, signal: AbortSignal): Promise<number | undefined> {
-    const { clock, lease } = this.#parts;
+    const { clock, lease, logger } = this.#parts;
     this.#hasSeenWebhook ||= !this.#isIdle();
     if (!this.#hasSeenWebhook) return untilTickMs(clock, IDLE_POLL_MS);
     if ((await task.whenChosen(lease.take(signal, () => this.#isIdle()))) === undefined) return undefined;
     const term = new AbortController();
-    const renewing = this.#renew(signal).finally(() => term.abort());
+    const renewing = lease
+      .renew('webhook dispatcher', () => (this.#isIdle() ? undefined : NO_POSITION), { signal, logger })
+      .finally(() => term.abort());
     const deliver = (): Promise<void> => new DispatchSession(this.#parts).run(term.signal);
     await this.#taskOf('delivering to webhooks', term.signal, deliver).run();
     await renewing;
@@ -58,25 +59,9 @@ export class WebhookDispatcher {
     return this.#parts.table.list().length === 0;
   }
 
-  /** Resolves when the lease is lost or no longer needed. */
-  async #renew(signal: AbortSignal): Promise<void> {
-    const { clock, lease, logger } = this.#parts;
-    for (;;) {
-      await clock.sleep(LEASE_RENEW_MS, signal);
-      if (signal.aborted || this.#isIdle()) return;
-      try {
-        if (!(await lease.hold(NO_POSITION))) return;
-      } catch (error) {
-        logger.warn('the lease of the webhook dispatcher was not renewed', { reason: messageOf(error) });
-      }
-    }
-  }
-
   #taskOf(name: string, signal: AbortSignal, step: TaskOptions['step']): Task {
     const { clock, logger } = this.#parts;
-    const onFailure = (reason: string, isStopping: boolean): void => {
-      if (!isStopping) logger.warn('delivering to webhooks was interrupted', { reason });
-    };
+    const onFailure = warnOfFailure(logger, 'delivering to webhooks was interrupted');
     return new Task({ name, clock, signal, step, intervalMs: AFTER_FAILURE_MS, onFailure });
   }
 }

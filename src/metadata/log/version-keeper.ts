@@ -59,8 +59,7 @@ export class VersionKeeper {
       name: 'keeping the cluster version of the stream',
       clock: this.#parts.clock,
       signal,
-      firstAfterMs: INTERVAL_MS,
-      intervalMs: INTERVAL_MS,
+      everyMs: INTERVAL_MS,
       sharedTickMs: INTERVAL_MS,
       step: () => this.#keepSettings(),
     }).run();

@@ -12,6 +12,7 @@
 import { count, fields } from '../../contracts/stored-fields.ts';
 import { messageOf, PredastoreError } from '../../base/core/errors.ts';
 import type { CounterMetric, Metrics } from '../../base/platform/metrics.ts';
+import { Task } from '../../base/platform/task.ts';
 import { Barrier } from '../log/barrier.ts';
 import type { MetadataLog } from '../log/metadata-log.ts';
 import { ViewPoll, type PollParts } from './view-poll.ts';
@@ -91,21 +92,29 @@ export class ViewComparison {
   }
 
   /** Compares periodically until `signal` fires. */
-  async run(signal: AbortSignal): Promise<void> {
+  run(signal: AbortSignal): Promise<void> {
     const { view, clock } = this.#parts;
-    for (let pauseMs = FIRST_RETRY_MS; ; pauseMs = Math.min(INTERVAL_MS, 2 * pauseMs)) {
-      await clock.sleep(pauseMs, signal);
-      if (signal.aborted) return;
-      if (view.fence === '') await this.compareQuietly();
-      if (this.#standing === 'agreed') pauseMs = INTERVAL_MS;
-    }
+    let pauseMs = FIRST_RETRY_MS;
+    const step = async (task: Task): Promise<number> => {
+      if (view.fence === '') await this.compareQuietly(task);
+      pauseMs = this.#standing === 'agreed' ? INTERVAL_MS : Math.min(INTERVAL_MS, 2 * pauseMs);
+      return pauseMs;
+    };
+    return new Task({
+      name: 'comparing the metadata views',
+      clock,
+      signal,
+      firstAfterMs: pauseMs,
+      step,
+    }).run();
   }
 
   /** For callers that go on without a result. */
-  async compareQuietly(): Promise<void> {
+  async compareQuietly(task?: Task): Promise<void> {
     try {
       await this.compare();
     } catch (error) {
+      task?.noteFailure(messageOf(error));
       this.#parts.logger.debug('Could not compare the metadata views', { reason: messageOf(error) });
     }
   }

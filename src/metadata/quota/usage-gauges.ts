@@ -25,10 +25,7 @@ export function startUsageGauges(
   { clock, logger, metrics }: Pick<Runtime, 'clock' | 'logger' | 'metrics'>,
 ): UsageGauges {
   const gauges = gaugesOf(metrics);
-  const step = (): Promise<void> => {
-    update(gauges, usage);
-    return Promise.resolve();
-  };
+  const step = (): void => update(gauges, usage);
   return new Task({ name: 'publishing the usage', clock, intervalMs: INTERVAL_MS, step }).start(logger);
 }
 

@@ -12,8 +12,8 @@ import { StreamTail, type TailOptions } from '../../net/bus/jetstream/stream-tai
 import { messageOf, PredastoreError } from '../../base/core/errors.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import { METADATA_RETRY_TIMEOUT_MS } from '../../base/core/limits.ts';
-import { untilTickMs } from '../../base/platform/clock.ts';
 import { noMetrics, type Metrics } from '../../base/platform/metrics.ts';
+import { Task } from '../../base/platform/task.ts';
 import { ViewFeed } from '../log/view-feed.ts';
 import type { FollowerParts, ViewFollower } from '../log/view-follower.ts';
 import { removeView } from '../view/view-directory.ts';
@@ -37,7 +37,7 @@ export interface HealerParts extends FollowerParts, Omit<TailOptions, 'start'> {
 }
 
 /** Runs until the node closes. */
-export async function healView(parts: HealerParts): Promise<void> {
+export function healView(parts: HealerParts): Promise<void> {
   const { view, sender, trust, follower, self, clock, logger, metrics, signal } = parts;
   const gauge = metrics.gauge(
     'predastore_metadata_view_rotten',
@@ -45,11 +45,9 @@ export async function healView(parts: HealerParts): Promise<void> {
   );
   let not = [self];
   let pauseMs = LOOK_MS;
-  for (;;) {
-    await clock.sleep(pauseMs === LOOK_MS ? untilTickMs(clock, LOOK_MS) : pauseMs, signal);
-    if (signal.aborted) return;
+  const step = async (task: Task): Promise<number> => {
     gauge.set(Number(view.damage !== undefined));
-    if (view.damage === undefined || trust.fenced || follower.fetch !== undefined) continue;
+    if (view.damage === undefined || trust.fenced || follower.fetch !== undefined) return pauseMs;
     logger.error('The metadata view is damaged. Replacing it.', { reason: view.damage });
     const asked = not.length;
     try {
@@ -60,6 +58,7 @@ export async function healView(parts: HealerParts): Promise<void> {
       logger.info('Replaced the damaged metadata view');
       [not, pauseMs] = [[self], LOOK_MS];
     } catch (error) {
+      task.noteFailure(messageOf(error));
       logger.error('Cannot replace the damaged metadata view yet (docs/recovery.md)', {
         reason: messageOf(error),
       });
@@ -70,7 +69,10 @@ export async function healView(parts: HealerParts): Promise<void> {
     } finally {
       sender.neededFrom = Infinity;
     }
-  }
+    return pauseMs;
+  };
+  const schedule = { clock, signal, firstAfterMs: LOOK_MS, sharedTickMs: LOOK_MS };
+  return new Task({ ...schedule, name: 'replacing a damaged metadata view', step }).run();
 }
 
 /** Adds the node that sent its view to `not`, so that it is not asked again. */

@@ -10,12 +10,13 @@
 
 import type { SnapshotRecord } from '../../contracts/snapshots.ts';
 import { assert } from '../../base/core/assert.ts';
-import { messageOf, PredastoreError } from '../../base/core/errors.ts';
+import { PredastoreError } from '../../base/core/errors.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import { untilTickMs, type Clock } from '../../base/platform/clock.ts';
 import type { Logger } from '../../base/platform/log.ts';
 import type { CounterMetric, GaugeMetric, Metrics } from '../../base/platform/metrics.ts';
 import { TimeSlice } from '../../base/platform/steps.ts';
+import { Task, warnOfFailure } from '../../base/platform/task.ts';
 import { snapshotSubject } from '../subjects.ts';
 import { unneededPolicies } from './last-policies.ts';
 import type { SnapshotParts } from './snapshot-table.ts';
@@ -55,19 +56,20 @@ export class SnapshotCollector {
   }
 
   /** Runs until the signal fires. Without deleted snapshots it only looks at the catalog in memory. */
-  async run(): Promise<void> {
+  run(): Promise<void> {
     const { clock, logger } = this.#parts;
-    for (let pauseMs = POLL_MS; !this.#isStopping();) {
-      await clock.sleep(untilTickMs(clock, pauseMs), this.#signal);
-      pauseMs = POLL_MS;
-      try {
+    return new Task({
+      name: 'releasing the space of deleted snapshots',
+      clock,
+      signal: this.#signal,
+      everyMs: () => untilTickMs(clock, POLL_MS),
+      retryMs: RETRY_MS,
+      sharedTickMs: RETRY_MS,
+      step: async () => {
         if (await this.#isOwnTurn()) await this.#collectAll();
-      } catch (error) {
-        if (this.#isStopping()) return;
-        logger.warn('Cannot release the space of deleted snapshots yet', { reason: messageOf(error) });
-        pauseMs = RETRY_MS;
-      }
-    }
+      },
+      onFailure: warnOfFailure(logger, 'Cannot release the space of deleted snapshots yet'),
+    }).run();
   }
 
   #isStopping(): boolean {

@@ -14,7 +14,7 @@ import {
 } from '../../contracts/roles.ts';
 import type { Clock } from '../../base/platform/clock.ts';
 import type { Logger } from '../../base/platform/log.ts';
-import { Task } from '../../base/platform/task.ts';
+import { Task, warnOfFailure } from '../../base/platform/task.ts';
 import { REVOCATIONS } from '../records/kinds.ts';
 import { decoded, encodeRecord } from '../records/record-codec.ts';
 import { REVOCATION_CLOCK_SUBJECT } from '../subjects.ts';
@@ -95,12 +95,9 @@ export class RevokedSessions implements RevokedSessionTable {
       name: 'removing old session revocations',
       clock,
       signal,
-      firstAfterMs: POLL_MS,
-      intervalMs: POLL_MS,
+      everyMs: POLL_MS,
       step: () => this.#expire(),
-      onFailure: (reason, isStopping) => {
-        if (!isStopping) logger.warn('cannot remove old revocations yet', { reason });
-      },
+      onFailure: warnOfFailure(logger, 'cannot remove old revocations yet'),
     }).run();
   }
 

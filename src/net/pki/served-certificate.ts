@@ -70,8 +70,7 @@ export class ServedCertificate {
     served.#task = new Task({
       name: 'renewing the certificate',
       clock: runtime.clock,
-      firstAfterMs: source.intervalMs,
-      intervalMs: source.intervalMs,
+      everyMs: source.intervalMs,
       step: () => served.look(),
     }).start(runtime.logger);
     return served;

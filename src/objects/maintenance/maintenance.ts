@@ -4,7 +4,7 @@
 import type { BlobRecord } from '../../contracts/records.ts';
 import { AWS_CALENDAR } from '../expiry.ts';
 import { DAY_MS } from '../../base/platform/clock.ts';
-import { supervise, Task, type TaskOptions } from '../../base/platform/task.ts';
+import { supervise, Task, warnOfFailure, type TaskOptions } from '../../base/platform/task.ts';
 import type { WriteId } from '../../base/core/ids.ts';
 import { RepairQueue } from './repair-queue.ts';
 import { RepairSweep, type SweepReport } from './repair-sweep.ts';
@@ -221,9 +221,7 @@ function taskOf({ clock, logger }: MaintenanceContext, options: Omit<TaskOptions
     clock,
     firstAfterMs: Math.min(firstAfterMs, DAY_MS),
     intervalMs: () => Math.min(typeof intervalMs === 'number' ? intervalMs : intervalMs(), DAY_MS),
-    onFailure: (reason, isStopping) => {
-      if (!isStopping) logger.warn(`${options.name} was interrupted`, { reason });
-    },
+    onFailure: warnOfFailure(logger, `${options.name} was interrupted`),
   });
 }
 

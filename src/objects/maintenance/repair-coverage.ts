@@ -107,19 +107,17 @@ export class SweepCoverage {
 
   async #run(): Promise<void> {
     if (!this.#parts.isRepairEnabled) return;
-    const step = (): Promise<void> => {
+    const step = (): void => {
       this.#noticeAbsence();
       if (!this.#wasObstructed) this.#retryIfDue();
       if (this.#isJournalDue())
         supervise(this.#askJournal(), this.#parts.logger, 'reading the repair journal');
-      return Promise.resolve();
     };
     await new Task({
       name: 'scheduling repair sweeps',
       clock: this.#parts.clock,
       signal: this.#stopping.signal,
-      firstAfterMs: TICK_MS,
-      intervalMs: TICK_MS,
+      everyMs: TICK_MS,
       sharedTickMs: TICK_MS,
       step,
     }).run();

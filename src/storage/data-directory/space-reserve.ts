@@ -14,11 +14,11 @@ import { randomFillSync } from 'node:crypto';
 import { stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { messageOf } from '../../base/core/errors.ts';
-import type { Clock, Timer } from '../../base/platform/clock.ts';
+import type { Clock } from '../../base/platform/clock.ts';
 import type { Files } from '../../base/platform/files.ts';
 import { ifExists } from '../../base/platform/if-exists.ts';
 import type { Logger } from '../../base/platform/log.ts';
-import { supervise } from '../../base/platform/task.ts';
+import { Task } from '../../base/platform/task.ts';
 
 const MIB = 1024 * 1024;
 /** Enough for dozens of starts, and small compared with the 5 % of a disk that writers leave free. */
@@ -41,12 +41,17 @@ export interface SpaceReserveParts {
 
 export class SpaceReserve {
   readonly #parts: SpaceReserveParts;
-  #timer: Timer | undefined;
-  #making: Promise<void> = Promise.resolve();
-  #stopped = false;
+  readonly #task: Task;
 
   constructor(parts: SpaceReserveParts) {
     this.#parts = parts;
+    this.#task = new Task({
+      name: 'making the space reserve',
+      clock: parts.clock,
+      intervalMs: LOOK_INTERVAL_MS,
+      step: () => this.#makeMissing(),
+      onFailure: (reason) => parts.logger.error('making the space reserve failed', { reason }),
+    });
   }
 
   /** Releases the reserve on each full disk. Call it before a start writes anything. */
@@ -66,16 +71,11 @@ export class SpaceReserve {
 
   /** Creates the missing reserve files now, and checks again periodically. */
   start(): void {
-    if (this.#stopped) return;
-    this.#making = this.#makeMissing();
-    supervise(this.#making, this.#parts.logger, 'making the space reserve');
-    this.#timer = this.#parts.clock.after(LOOK_INTERVAL_MS, () => this.start());
+    this.#task.start(this.#parts.logger);
   }
 
-  async stop(): Promise<void> {
-    this.#stopped = true;
-    this.#timer?.cancel();
-    await Promise.allSettled([this.#making]); // how it ended was logged
+  stop(): Promise<void> {
+    return this.#task.stop();
   }
 
   async #makeMissing(): Promise<void> {
@@ -86,6 +86,7 @@ export class SpaceReserve {
         const { availableBytes } = await files.statfs(directory);
         if (availableBytes >= PLENTY_BYTES) await this.#make(directory);
       } catch (error) {
+        this.#task.noteFailure(messageOf(error));
         logger.warn('failed to create the space reserve', { directory, reason: messageOf(error) });
       }
     }

@@ -1,8 +1,8 @@
 // Publishes the state and the space of each disk as gauges.
 
 import type { Runtime } from '../../contracts/config/node-settings.ts';
-import type { Timer } from '../../base/platform/clock.ts';
 import type { GaugeMetric } from '../../base/platform/metrics.ts';
+import { Task } from '../../base/platform/task.ts';
 import { disksStatus, type DiskStatus } from './disk-report.ts';
 import type { NodeDisks } from './node-disks.ts';
 
@@ -13,7 +13,7 @@ interface DiskGauge {
   readonly value: (disk: DiskStatus) => number;
 }
 
-export function startDiskGauges(disks: NodeDisks, { clock, metrics }: Runtime): { stop(): void } {
+export function startDiskGauges(disks: NodeDisks, { clock, logger, metrics }: Runtime): Pick<Task, 'stop'> {
   const gauges: readonly DiskGauge[] = [
     {
       metric: metrics.gauge('predastore_disk_failed', '1 if the disk is unmounted, hangs or returns errors', [
@@ -48,15 +48,12 @@ export function startDiskGauges(disks: NodeDisks, { clock, metrics }: Runtime): 
       value: (disk) => disk.shards,
     },
   ];
-  let timer: Timer;
-  const publish = (): void => {
+  const step = (): void => {
     const status = disksStatus(disks);
     for (const { metric, value } of gauges) {
       metric.clear();
       for (const disk of status.disks) metric.set(value(disk), { disk: String(disk.disk) });
     }
-    timer = clock.after(INTERVAL_MS, publish);
   };
-  publish();
-  return { stop: () => timer.cancel() };
+  return new Task({ name: 'measuring the disks', clock, intervalMs: INTERVAL_MS, step }).start(logger);
 }

@@ -196,7 +196,7 @@ export class Disk {
   async start(isNew: boolean): Promise<void> {
     this.#isNew = isNew;
     const { clock, tickMs } = this.#parts;
-    const schedule = { clock, signal: this.#stopping.signal, firstAfterMs: tickMs, intervalMs: tickMs };
+    const schedule = { clock, signal: this.#stopping.signal, everyMs: tickMs };
     new Task({ ...schedule, name: 'watching a disk', step: () => this.#watch() }).start(this.#logger);
     await Promise.allSettled([this.guard(this.#check())]); // `condition` has the outcome
   }

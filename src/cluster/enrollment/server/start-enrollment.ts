@@ -3,7 +3,7 @@
 
 import type { Runtime } from '../../../contracts/config/node-settings.ts';
 import type { RequestOf } from '../../../contracts/operations.ts';
-import { messageOf } from '../../../base/core/errors.ts';
+import { Task, warnOfFailure } from '../../../base/platform/task.ts';
 import type { DataDirectory } from '../../../storage/data-directory/data-directory.ts';
 import type { MetadataPlane } from '../../../metadata/metadata-store.ts';
 import { openS3Authority, pemOf } from '../../../net/pki/s3-authority.ts';
@@ -68,21 +68,17 @@ export async function startEnrollment(plan: EnrollmentPlan, runtime: Runtime): P
   };
 }
 
-async function removeOldTokens(
-  { tokens, clock, logger }: EnrollmentParts,
-  signal: AbortSignal,
-): Promise<void> {
-  for (;;) {
-    await clock.sleep(CLEANUP_INTERVAL_MS, signal);
-    if (signal.aborted) return;
-    try {
+function removeOldTokens({ tokens, clock, logger }: EnrollmentParts, signal: AbortSignal): Promise<void> {
+  return new Task({
+    name: 'removing old join tokens',
+    clock,
+    signal,
+    everyMs: CLEANUP_INTERVAL_MS,
+    step: async () => {
       const seen = tokens.peek();
       if (withoutOldTokens(seen, clock.nowMs()) !== seen)
         await tokens.change((record) => withoutOldTokens(record, clock.nowMs()));
-    } catch (error) {
-      logger.warn('cannot remove old join tokens; the next attempt is in an hour', {
-        reason: messageOf(error),
-      });
-    }
-  }
+    },
+    onFailure: warnOfFailure(logger, 'cannot remove old join tokens; the next attempt is in an hour'),
+  }).run();
 }

@@ -81,8 +81,7 @@ export class KeyErasure {
       name: 'erasing deleted KMS keys',
       clock: this.#parts.clock,
       signal: this.#stopping.signal,
-      firstAfterMs: TICK_MS,
-      intervalMs: TICK_MS,
+      everyMs: TICK_MS,
       step: () => this.#pass({ onlyIfDue: true }),
     }).start(this.#parts.logger);
   }

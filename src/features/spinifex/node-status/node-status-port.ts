@@ -12,7 +12,7 @@ import { nativeCore } from '../../../base/native/addon.ts';
 import { natsServerName } from '../../../cluster/nats-server/nats-conf.ts';
 import { watchCertificateFiles, type ServedCertificate } from '../../../net/pki/served-certificate.ts';
 import { nativeCoreProblem } from '../../../base/platform/native-status.ts';
-import { supervise } from '../../../base/platform/task.ts';
+import { DONE, Task } from '../../../base/platform/task.ts';
 import { addressOf } from '../../../net/transport/quic/quic-core.ts';
 import { LeaderCheck, type LeaderObserver } from './leader-check.ts';
 import { StatusServer } from './status-server.ts';
@@ -47,11 +47,10 @@ export class NodeStatusPort {
   readonly #plan: NodeStatusPlan;
   readonly #role: MetaRole;
   readonly #runtime: Runtime;
-  readonly #stopping = new AbortController();
   #ownCertificate: ServedCertificate | undefined;
   #server: StatusServer | undefined;
   #check: LeaderCheck | undefined;
-  #reopening: Promise<void> = Promise.resolve();
+  #reopening: Task | undefined;
 
   private constructor(plan: NodeStatusPlan, role: MetaRole, runtime: Runtime) {
     this.#plan = plan;
@@ -65,8 +64,13 @@ export class NodeStatusPort {
     if (metaRole === undefined) return undefined;
     const port = new NodeStatusPort(plan, metaRole, runtime);
     if ((await port.#open()) === 'retry') {
-      port.#reopening = port.#reopen();
-      supervise(port.#reopening, runtime.logger, 'opening the NodeStatus port');
+      port.#reopening = new Task({
+        name: 'opening the NodeStatus port',
+        clock: runtime.clock,
+        firstAfterMs: REOPEN_INTERVAL_MS,
+        step: async () => ((await port.#open()) === 'retry' ? REOPEN_INTERVAL_MS : DONE),
+        progress: () => port.problem,
+      }).start(runtime.logger);
     }
     return port;
   }
@@ -78,16 +82,9 @@ export class NodeStatusPort {
   }
 
   async stop(): Promise<void> {
-    this.#stopping.abort();
-    await this.#reopening;
+    await this.#reopening?.stop();
     await this.#ownCertificate?.stop();
     await this.#server?.close();
-  }
-
-  async #reopen(): Promise<void> {
-    const { signal } = this.#stopping;
-    do await this.#runtime.clock.sleep(REOPEN_INTERVAL_MS, signal);
-    while (!signal.aborted && (await this.#open()) === 'retry');
   }
 
   async #open(): Promise<'done' | 'retry'> {

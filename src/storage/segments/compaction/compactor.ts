@@ -59,8 +59,7 @@ export class Compactor {
       name: 'compaction',
       clock: parts.clock,
       signal: this.#stopping.signal,
-      firstAfterMs: intervalMs,
-      intervalMs,
+      everyMs: intervalMs,
       step: async () => {
         await this.#sharedPass();
       },
