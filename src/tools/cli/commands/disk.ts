@@ -7,6 +7,7 @@ import { processNodes } from '../../../contracts/config/config.ts';
 import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
 import { PredastoreError } from '../../../base/core/errors.ts';
 import type { NodeId } from '../../../base/core/ids.ts';
+import { timeLeftText } from '../durations.ts';
 import type { Input } from '../command-table.ts';
 import { EXIT, misuse, notFound, report } from '../command.ts';
 import type { ClusterAccess } from './cluster-access.ts';
@@ -16,7 +17,6 @@ type Reply = ReplyOf<'AdminDisks'>;
 
 /** Taking a disk back can include a rebuild of its index. */
 const CHANGE_TIMEOUT_MS = 120_000;
-const MINUTE_S = 60;
 
 export async function disk(input: Input<'disk'>): Promise<number> {
   const { subcommand, flags } = input;
@@ -128,6 +128,5 @@ function describeMove(move: Reply['moves'][number]): string {
   if (move.complete) return 'The other disks have all of its shards, so it can be removed.';
   const copied = `Copied ${move.moved_shards} shards (${bytesText(move.moved_bytes)}); ${bytesText(move.left_bytes)} remain`;
   const { eta_seconds: seconds } = move;
-  if (seconds === undefined) return `${copied}.`;
-  return `${copied}, about ${seconds < MINUTE_S ? `${seconds} s` : `${Math.ceil(seconds / MINUTE_S)} min`}.`;
+  return seconds === undefined ? `${copied}.` : `${copied}, about ${timeLeftText(seconds)}.`;
 }

@@ -7,12 +7,12 @@ import { NODE_ID_MAX, nodeId, type NodeId } from '../../../base/core/ids.ts';
 import { RING_WEIGHT_MAX } from '../../../base/core/limits.ts';
 import type { Membership } from '../../../cluster/health/verdict.ts';
 import { releaseText } from '../../../base/platform/version.ts';
+import { timeLeftText } from '../durations.ts';
 import type { Input } from '../command-table.ts';
 import { misuse, notFound, report } from '../command.ts';
 import { NodeCalls, withCalls, type NodeAnswer } from './node-calls.ts';
 
 const MIB = 1024 * 1024;
-const MINUTE_S = 60;
 const WEIGHT_MIN = 0.01;
 const DOMAIN_PATTERN = /^\P{C}{1,255}$/u;
 /** Counting reads every record: a minute for a million. */
@@ -191,9 +191,5 @@ function describeMoving({ repair }: ReplyOf<'AdminMaintenance'>): string {
   const took = `took over ${repair.moved_shards ?? 0} shards (${((repair.moved_bytes ?? 0) / MIB).toFixed(1)} MiB)`;
   if (!repair.running) return took;
   const part = `${repair.sweep_blobs} of ${repair.sweep_total ?? repair.sweep_blobs} blobs`;
-  return `${took}, sweeping: ${part}, ${repair.sweep_moving ?? 0} to move, ${timeText(repair.eta_seconds ?? 0)} left`;
-}
-
-function timeText(seconds: number): string {
-  return seconds < MINUTE_S ? `${seconds} s` : `${Math.ceil(seconds / MINUTE_S)} min`;
+  return `${took}, sweeping: ${part}, ${repair.sweep_moving ?? 0} to move, ${timeLeftText(repair.eta_seconds ?? 0)} left`;
 }

@@ -13,14 +13,13 @@ import type { Input } from '../command-table.ts';
 import { EXIT, misuse, notFound, report } from '../command.ts';
 import { allPages, withCalls, type NodeCalls } from './node-calls.ts';
 import { readPolicyFile, readTrustPolicyFile } from './policy-file.ts';
+import { periodSeconds, periodText } from '../durations.ts';
 
 type Flags = Input<'role'>['flags'];
 type Role = ReplyOf<'AdminListRoles'>['roles'][number];
 type Settings = Omit<RequestOf<'AdminSetRole'>, keyof NameInAccount>;
 type Trust = NonNullable<Settings['trust']>;
 type Action = (calls: NodeCalls, role: NameInAccount, settings: Settings) => Promise<[Role, string[]]>;
-
-const UNIT_SECONDS: Readonly<Record<string, number>> = { d: 86_400, h: 3_600, m: 60 };
 
 export function role(input: Input<'role'>): Promise<number> {
   const { flags, subcommand, args } = input;
@@ -171,25 +170,14 @@ function trustIn(flags: Flags): Settings {
   return { trust_policy: readTrustPolicyFile(file) };
 }
 
-/** NaN unless the text is like `90m`, `8h` or `30d`. */
-function secondsIn(text: string): number {
-  const [, count, unit = ''] = /^(\d{1,4})([dhm])$/.exec(text) ?? [];
-  return Number(count) * (UNIT_SECONDS[unit] ?? Number.NaN);
-}
-
-function timeText(seconds: number): string {
-  const [unit, size] = Object.entries(UNIT_SECONDS).find(([, one]) => seconds % one === 0) ?? ['m', 60];
-  return `${Math.floor(seconds / size)}${unit}`;
-}
-
 function keySecondsIn(text: string): number {
-  const seconds = secondsIn(text);
+  const seconds = periodSeconds(text, 'dhm');
   if (seconds >= ROLE_KEY_SECONDS.min && seconds <= ROLE_KEY_SECONDS.max) return seconds;
   throw misuse(`--max-key-age ${text}: give a time from 1h to 365d, such as 12h or 7d`);
 }
 
 function sessionSecondsIn(text: string): number {
-  const seconds = secondsIn(text);
+  const seconds = periodSeconds(text, 'dhm');
   if (seconds >= ROLE_SESSION_SECONDS.min && seconds <= ROLE_SESSION_SECONDS.max) return seconds;
   throw misuse(`--max-session ${text}: give a time from 1h to 12h, such as 8h or 90m`);
 }
@@ -199,8 +187,10 @@ function describe({ arn, description, scope, ...limits }: Role): string {
   return `${arn}  ${[
     ...(description === '' ? [] : [JSON.stringify(description)]),
     ...(scope === undefined ? [] : [`${access} in ${scope.buckets.join(' ') || 'all buckets'}`]),
-    `sessions of up to ${timeText(limits.max_session_seconds)}`,
-    ...(limits.max_key_seconds === undefined ? [] : [`keys of up to ${timeText(limits.max_key_seconds)}`]),
+    `sessions of up to ${periodText(limits.max_session_seconds, 'm')}`,
+    ...(limits.max_key_seconds === undefined
+      ? []
+      : [`keys of up to ${periodText(limits.max_key_seconds, 'm')}`]),
   ].join(', ')}`;
 }
 

@@ -1,4 +1,4 @@
-// Parses the scopes, names and periods that the snapshot commands take, and formats periods.
+// Parses the scopes, names and periods that the snapshot commands take.
 
 import type { RequestOf } from '../../../contracts/operations.ts';
 import {
@@ -10,13 +10,7 @@ import {
 import type { Input } from '../command-table.ts';
 import { misuse } from '../command.ts';
 import { parseBucket } from '../store/location.ts';
-
-const UNIT_SECONDS = new Map([
-  ['d', 86_400],
-  ['h', 3600],
-  ['m', 60],
-  ['s', 1],
-]);
+import { periodSeconds } from '../durations.ts';
 
 export function scopeIn({
   bucket: names,
@@ -38,14 +32,7 @@ export function nameIn(text: string): string {
 }
 
 export function secondsIn(what: string, text: string): number {
-  const [, digits = '', unit = ''] = /^(\d+)([a-z])$/.exec(text) ?? [];
-  const seconds = Number(digits) * (UNIT_SECONDS.get(unit) ?? 0);
+  const seconds = periodSeconds(text);
   if (seconds > 0 && seconds <= PERIOD_SECONDS_MAX) return seconds;
   throw misuse(`${what} takes a period such as 15m, 12h or 30d, at most ${LOCK_DAYS_MAX}d, not "${text}"`);
-}
-
-/** In the largest unit that divides it. */
-export function periodText(seconds: number): string {
-  const [unit, length] = [...UNIT_SECONDS].find(([, each]) => seconds % each === 0) ?? ['s', 1];
-  return `${seconds / length}${unit}`;
 }

@@ -4,9 +4,10 @@ import type { ReplyOf } from '../../../contracts/operations.ts';
 import { INTERVAL_SECONDS_MIN } from '../../../contracts/snapshot-schedules.ts';
 import type { Input } from '../command-table.ts';
 import { EXIT, misuse, report } from '../command.ts';
-import { nameIn, periodText, scopeIn, secondsIn } from './snapshot-arguments.ts';
+import { nameIn, scopeIn, secondsIn } from './snapshot-arguments.ts';
 import { withSnapshotCalls } from './snapshot-calls.ts';
 import { pagesOf } from './tenant-calls.ts';
+import { periodText } from '../durations.ts';
 
 type Schedule = ReplyOf<'ListSnapshotSchedules'>['Schedules'][number];
 

@@ -8,8 +8,9 @@ import { isPredastoreError } from '../../../base/core/errors.ts';
 import { draftToken } from '../../../cluster/enrollment/tokens/draft-token.ts';
 import { decodeToken, encodeToken } from '../../../cluster/enrollment/tokens/join-token.ts';
 import { timeText } from '../../../cluster/enrollment/tokens/token-rules.ts';
-import { DAY_MS, systemClock } from '../../../base/platform/clock.ts';
+import { systemClock } from '../../../base/platform/clock.ts';
 import { systemRandom } from '../../../base/platform/random.ts';
+import { periodSeconds } from '../durations.ts';
 import type { Input } from '../command-table.ts';
 import { EXIT, misuse, notFound, report } from '../command.ts';
 import { clusterAccess } from './cluster-access.ts';
@@ -17,7 +18,6 @@ import { withCalls } from './node-calls.ts';
 
 const UNAVAILABLE_MS_MAX = 20_000;
 const RETRY_PAUSE_MS = 1_000;
-const UNIT_MS: Readonly<Record<string, number>> = { s: 1_000, m: 60_000, h: 3_600_000, d: DAY_MS };
 
 type TokenReport = ReplyOf<'AdminJoinTokens'>['tokens'][number];
 
@@ -93,8 +93,7 @@ function revoke(input: Input<'token'>): Promise<number> {
 }
 
 function ttlOf(text: string): number {
-  const [, count, unit = ''] = /^(\d+)([smhd])$/.exec(text) ?? [];
-  const ttlMs = Number(count) * (UNIT_MS[unit] ?? NaN);
+  const ttlMs = periodSeconds(text) * 1_000;
   if (ttlMs > 0 && ttlMs <= JOIN_TOKEN_TTL_MS_MAX) return ttlMs;
   throw misuse(`--ttl must be from 1s to 7d, such as 30m or 12h, got "${text}".`);
 }
