@@ -12,7 +12,7 @@ import { s3ErrorOf } from '../../contracts/s3-error-of.ts';
 import type { Clock } from '../../base/platform/clock.ts';
 import type { LogFields, Logger } from '../../base/platform/log.ts';
 import type { CounterMetric, Metrics } from '../../base/platform/metrics.ts';
-import { TokenBucket } from '../../s3/rate-limits/token-bucket.ts';
+import { TokenBucket } from '../../base/platform/token-bucket.ts';
 
 const LOGGED_REFUSALS = { rate: 10, burst: 200 };
 

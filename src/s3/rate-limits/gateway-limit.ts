@@ -5,7 +5,7 @@ import type { CallContext } from '../../net/bus/rpc/operation.ts';
 import { isOperationName, operations } from '../../contracts/operations.ts';
 import type { Clock } from '../../base/platform/clock.ts';
 import type { Refusals } from './refusals.ts';
-import { TokenBuckets, type Rate } from './token-bucket.ts';
+import { TokenBuckets, type Rate } from '../../base/platform/token-bucket.ts';
 
 /** A `rate` of 0 means no limit. */
 export interface ActionRates extends Rate {

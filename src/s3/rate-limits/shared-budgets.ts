@@ -15,7 +15,7 @@ import { json, PeerNotice, type Subscription } from '../../net/bus/peer-endpoint
 import { count, fields, is, list, text, type Check, type TypeOf } from '../../contracts/stored-fields.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import type { Clock, Timer } from '../../base/platform/clock.ts';
-import { TokenBuckets, type TokenBucket } from './token-bucket.ts';
+import { TokenBuckets, type TokenBucket } from '../../base/platform/token-bucket.ts';
 
 const REPORT_INTERVAL_MS = 50;
 /**

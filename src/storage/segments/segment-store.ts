@@ -14,7 +14,7 @@ import { shardKeyText, type ShardKey } from '../../base/core/shard-key.ts';
 import { ifExists } from '../../base/platform/if-exists.ts';
 import type { Logger } from '../../base/platform/log.ts';
 import { BatchDelay } from '../../base/platform/batch-delay.ts';
-import { PageCacheBudget } from './write/page-cache-budget.ts';
+import { pageCacheBudget } from './write/page-cache-budget.ts';
 import { Committer, type CommitRequest } from './write/committer.ts';
 import type { Expectation } from './write/publisher.ts';
 import { Compactor } from './compaction/compactor.ts';
@@ -271,7 +271,7 @@ class SegmentStore implements DiskStore {
   readonly #numbers: ShardNumbers;
   readonly #nonces: NonceSource;
   readonly #space: FreeSpace;
-  readonly #pageCacheBudget: PageCacheBudget;
+  readonly #takePageCache: (bytes: number) => boolean;
   readonly #committer: Committer;
   readonly #metrics: StoreMetrics;
   readonly #access: ShardAccess;
@@ -289,7 +289,7 @@ class SegmentStore implements DiskStore {
     this.#numbers = new ShardNumbers(state);
     this.#nonces = randomNonces(options.random, clock);
     this.#space = new FreeSpace(options);
-    this.#pageCacheBudget = new PageCacheBudget(clock, options.cachedBurstBytes, options.cpuUtilization);
+    this.#takePageCache = pageCacheBudget(clock, options.cachedBurstBytes, options.cpuUtilization);
     this.#metrics = storeMetrics(metrics);
     this.#latency = new RecentLatency(clock);
     this.#access = new ShardAccess({ ...parts, ...options, metrics: this.#metrics, latency: this.#latency });
@@ -351,7 +351,7 @@ class SegmentStore implements DiskStore {
     const isCached =
       lengthBytes < this.#parts.options.directBytesMin ||
       this.#writers.count >= DIRECT_WRITERS_MAX ||
-      this.#pageCacheBudget.take(lengthBytes);
+      this.#takePageCache(lengthBytes);
     const { segments } = this.#parts;
     const reservation = await segments.reserve(lengthBytes, isCached ? 'new' : 'direct');
     const expects: Expectation = { kind: request.replaces === true ? 'anything' : 'absent' };

@@ -1,11 +1,11 @@
 // Token buckets that may go into debt, and a set of them that forgets the idle ones.
 
-import type { Clock } from '../../base/platform/clock.ts';
+import type { Clock } from './clock.ts';
 
 const EVICTION_INTERVAL_MS = 10_000;
 
 export interface Rate {
-  /** Tokens added per second; above zero. */
+  /** Tokens added per second. `waitMs` needs it to be above zero. */
   readonly rate: number;
   /** Tokens that the bucket holds at most, and at first. */
   readonly burst: number;
@@ -26,6 +26,14 @@ export class TokenBucket {
 
   get isFull(): boolean {
     return this.waitMs(this.#rate.burst) === 0;
+  }
+
+  /** Returns false, and takes nothing, if the bucket holds fewer tokens. */
+  tryTake(tokens: number): boolean {
+    this.#refill();
+    if (tokens > this.#tokens) return false;
+    this.#tokens -= tokens;
+    return true;
   }
 
   /** How long it takes until the bucket holds `tokens`; 0 if it does now. */
