@@ -16,9 +16,9 @@ import {
   type LoginVerdict,
 } from '../../../net/bus/logins/login-checks.ts';
 import { messageOf } from '../../../base/core/errors.ts';
-import type { Clock, Timer } from '../../../base/platform/clock.ts';
+import type { Clock } from '../../../base/platform/clock.ts';
 import type { Logger } from '../../../base/platform/log.ts';
-import { supervise } from '../../../base/platform/task.ts';
+import { DONE, Task } from '../../../base/platform/task.ts';
 import { RouteBacklogs, type RoutedServer } from './route-backlogs.ts';
 
 const CHECK_INTERVAL_MS = 2_000;
@@ -63,8 +63,8 @@ export class ConnectedLogins {
   readonly #lockouts: Lockouts;
   readonly #routes: RouteBacklogs;
   /** The periodic checks that are scheduled or running. */
-  readonly #timers = new Map<string, Timer>();
-  #isStopped = false;
+  readonly #repeating = new Set<string>();
+  readonly #stopping = new AbortController();
 
   constructor(parts: ConnectedLoginsParts) {
     this.#parts = parts;
@@ -83,8 +83,8 @@ export class ConnectedLogins {
       return `account ${account} already has ${CONNECTIONS_PER_ACCOUNT_MAX} connections to this server`;
     const confirmedMs = this.#parts.clock.monotonicMs();
     this.#logins.set(keyOf(connection), { connection, user: check.user, account, check, confirmedMs });
-    this.#repeat('checking the connected NATS logins', CHECK_INTERVAL_MS, () => this.#checkAll());
-    this.#repeat('checking the NATS routes', ROUTE_CHECK_INTERVAL_MS, () => this.#checkRoutes());
+    this.#repeat('checking the connected NATS logins', CHECK_INTERVAL_MS, (task) => this.#checkAll(task));
+    this.#repeat('checking the NATS routes', ROUTE_CHECK_INTERVAL_MS, (task) => this.#checkRoutes(task));
     return undefined;
   }
 
@@ -101,24 +101,25 @@ export class ConnectedLogins {
   }
 
   stop(): void {
-    this.#isStopped = true;
-    for (const timer of this.#timers.values()) timer.cancel();
+    this.#stopping.abort();
   }
 
-  #repeat(name: string, intervalMs: number, check: () => Promise<void>): void {
-    if (this.#isStopped || this.#logins.size === 0 || this.#timers.has(name)) return;
+  /** Repeats `check` until no login is left. */
+  #repeat(name: string, everyMs: number, check: (task: Task) => Promise<void>): void {
+    if (this.#repeating.has(name)) return;
+    this.#repeating.add(name);
     const { clock, logger } = this.#parts;
-    const timer = clock.after(intervalMs, () => {
-      const round = check().finally(() => {
-        this.#timers.delete(name);
-        this.#repeat(name, intervalMs, check);
-      });
-      supervise(round, logger, name);
-    });
-    this.#timers.set(name, timer);
+    const step = async (task: Task): Promise<number> => {
+      await check(task);
+      if (this.#logins.size > 0) return everyMs;
+      this.#repeating.delete(name);
+      return DONE;
+    };
+    const onFailure = (reason: string): void => logger.error(`${name} failed`, { reason });
+    new Task({ name, clock, signal: this.#stopping.signal, everyMs, step, onFailure }).start(logger);
   }
 
-  async #checkRoutes(): Promise<void> {
+  async #checkRoutes(task: Task): Promise<void> {
     try {
       const growth = await this.#routes.read();
       if (growth.sent === 0 && growth.received === 0) return;
@@ -128,6 +129,7 @@ export class ConnectedLogins {
         this.#report(sender, `its account ${direction} more than NATS could pass on`);
       }
     } catch (error) {
+      task.noteFailure(messageOf(error));
       // `#checkAll` warns if the server does not answer.
       this.#parts.logger.debug('could not check the NATS routes', { reason: messageOf(error) });
     }
@@ -137,10 +139,11 @@ export class ConnectedLogins {
     if (sender !== undefined) this.#parts.report({ user: sender.user, account: sender.account, reason });
   }
 
-  async #checkAll(): Promise<void> {
+  async #checkAll(task: Task): Promise<void> {
     const { clock, logger } = this.#parts;
     const warn = (error: unknown): void => {
-      if (!this.#isStopped)
+      task.noteFailure(messageOf(error));
+      if (!this.#stopping.signal.aborted)
         logger.warn('could not check the connected NATS logins', { reason: messageOf(error) });
     };
     await this.#readConnections().catch(warn);
@@ -180,7 +183,7 @@ export class ConnectedLogins {
   /** The longest unconfirmed go first, so that a round that fails halfway does not skip the same ones. */
   async #confirm(): Promise<void> {
     const waiting = [...this.#logins.values()].sort((a, b) => a.confirmedMs - b.confirmedMs);
-    while (waiting.length > 0 && !this.#isStopped) {
+    while (waiting.length > 0 && !this.#stopping.signal.aborted) {
       const batch = waiting.splice(0, CHECKS_PER_REQUEST_MAX);
       const askedMs = this.#parts.clock.monotonicMs();
       const verdicts = await this.#parts.check(batch.map(({ check }) => check));
@@ -193,7 +196,7 @@ export class ConnectedLogins {
   }
 
   #disconnect(login: Login, reason: string): void {
-    if (this.#isStopped) return;
+    if (this.#stopping.signal.aborted) return;
     const { connection, account, user } = login;
     login.isDisconnected = true;
     this.#parts.logger.info('disconnected a NATS login', { accessKeyId: user, account, reason });

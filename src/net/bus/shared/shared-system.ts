@@ -12,7 +12,7 @@ import { SHARED_NATS_CLAIMANT } from '../../admission/shares.ts';
 import type { ReplyOf } from '../../../contracts/operations.ts';
 import { messageOf, PredastoreError } from '../../../base/core/errors.ts';
 import type { GaugeMetric, Metrics } from '../../../base/platform/metrics.ts';
-import { supervise } from '../../../base/platform/task.ts';
+import { DONE, Task } from '../../../base/platform/task.ts';
 import type { DialedServer } from '../body/chunk-wire.ts';
 import type { Bus, BusConnection, BusOptions } from '../connection.ts';
 import { keepConnecting } from '../keep-connecting.ts';
@@ -76,7 +76,13 @@ export class SharedSystem {
       '1 while this node is connected to the shared NATS system',
     );
     this.#up.set(0);
-    supervise(this.#run(), options.connect.logger, 'serving the shared NATS system');
+    new Task({
+      name: 'serving the shared NATS system',
+      clock: options.connect.clock,
+      signal: this.#stopping.signal,
+      step: (task) => this.#connectAndServe(task),
+      progress: () => this.#problem,
+    }).start(options.connect.logger);
   }
 
   status(): SharedSystemStatus {
@@ -100,28 +106,27 @@ export class SharedSystem {
     return `NATS refused its subscription to ${refusedSubscription}. Allow that for its NATS user, and restart it`;
   }
 
-  async #run(): Promise<void> {
+  async #connectAndServe(task: Task): Promise<number> {
     const { connect, replyPrefixes } = this.#options;
     const { signal } = this.#stopping;
     const options: BusOptions = { ...connect, isPaced: true, shared: { replyPrefixes, checkServer } };
-    for (;;) {
-      const bus = await keepConnecting(options, signal, (reason) => (this.#problem = reason));
-      if (bus === undefined) return;
-      try {
-        if (await this.#isOwnSystem(bus)) {
-          this.#problem = OWN_SYSTEM;
-          connect.logger.warn(`the shared NATS system is not served: ${OWN_SYSTEM}`);
-          return;
-        }
-        if (!signal.aborted) await this.#serve(bus);
-      } catch (error) {
-        this.#problem = `the connection failed: ${messageOf(error)}`;
-      } finally {
-        await this.#stopServing(0);
-        await bus.close();
+    const bus = await keepConnecting(options, signal, (reason) => (this.#problem = reason));
+    if (bus === undefined) return DONE;
+    try {
+      if (await this.#isOwnSystem(bus)) {
+        this.#problem = OWN_SYSTEM;
+        connect.logger.warn(`the shared NATS system is not served: ${OWN_SYSTEM}`);
+        return DONE;
       }
-      await connect.clock.sleep(RESTART_DELAY_MS, signal);
+      if (!signal.aborted) await this.#serve(bus);
+    } catch (error) {
+      this.#problem = `the connection failed: ${messageOf(error)}`;
+      task.noteFailure(this.#problem);
+    } finally {
+      await this.#stopServing(0);
+      await bus.close();
     }
+    return RESTART_DELAY_MS;
   }
 
   /** Addresses and server names cannot decide this, because one set of servers can have several accounts. */
