@@ -4,7 +4,7 @@ import { expect, test } from '@jest/globals';
 import { silentLogger } from '../../../../src/base/platform/log.ts';
 import { createMetrics } from '../../../../src/base/platform/prometheus.ts';
 import { publishTaskMetrics } from '../../../../src/base/platform/task-metrics.ts';
-import { AT_ONCE, Task, tasksOf } from '../../../../src/base/platform/task.ts';
+import { AT_ONCE, DONE, Task, tasksOf } from '../../../../src/base/platform/task.ts';
 import { TestClock } from '../../../support/test-clock.ts';
 
 /** Starts a task, and records when its steps begin. */
@@ -20,6 +20,20 @@ test('a step is followed by the pause that it returns, or else by the interval',
   const { clock, times } = started({ firstAfterMs: 5, step: async (count) => [30, AT_ONCE][count - 1] });
   await clock.advance(200);
   expect(times).toEqual([5, 35, 35, 135]);
+});
+
+test('a task may wait one interval first, and ends when a step is done', async () => {
+  const step = async (count) => (count === 2 ? DONE : undefined);
+  const { clock, times } = started({ everyMs: 100, step });
+  await clock.advance(500);
+  expect([times, tasksOf(clock), clock.pending]).toEqual([[100, 200], [], 0]);
+});
+
+test('the failure of work that a step does not wait for is recorded, and the task goes on', async () => {
+  const step = (_count, task) => task.supervise(Promise.reject(new Error('no disk')), silentLogger);
+  const { clock, task } = started({ step });
+  await clock.advance(150);
+  expect(task.status).toMatchObject({ runs: 2, failures: 2, lastError: { reason: 'no disk' } });
 });
 
 test('a pause of the shared length ends on a multiple of it', async () => {
@@ -86,6 +100,20 @@ test('a task is on standby while its node is not chosen', async () => {
   expect(task.status.state).toBe('standby');
   await clock.advance(100);
   expect(task.status.state).toBe('waiting');
+});
+
+test('the counters keep the runs and failures of a task that has stopped', async () => {
+  const step = async (_count, task) => task.noteFailure('no disk');
+  const { clock, task } = started({ step });
+  new Task({ name: 'sweeping', clock, step: async () => undefined }).start(silentLogger);
+  const metrics = createMetrics();
+  publishTaskMetrics(clock, metrics);
+  await clock.advance(100);
+  await task.stop();
+  expect((await metrics.render()).match(/^predastore_task_.*/gm)).toEqual([
+    'predastore_task_runs_total{task="sweeping"} 3',
+    'predastore_task_failures_total{task="sweeping"} 2',
+  ]);
 });
 
 test('every scrape has the runs and failures of each task', async () => {
