@@ -27,21 +27,11 @@ import { systemClock } from '../../src/base/platform/clock.ts';
 import { silentLogger } from '../../src/base/platform/log.ts';
 import { systemRandom } from '../../src/base/platform/random.ts';
 import { testAdmission } from './admission.ts';
-import { underLoad } from './load.ts';
 
 export const CONTEXT: CallContext = { requestId: 'TEST-1', accountId: '123456789012' };
 
 export function busOptions(servers: readonly string[], name: string): BusOptions {
   return { servers, name, clock: systemClock, random: systemRandom, logger: silentLogger };
-}
-
-/** Waits until something that takes a moment is so; throws when it never is. */
-export async function eventually(isSo: () => boolean, limitMs = underLoad(5_000)): Promise<void> {
-  const deadline = performance.now() + limitMs;
-  while (!isSo()) {
-    if (performance.now() > deadline) throw new Error('it never came to be so');
-    await systemClock.sleep(10);
-  }
 }
 
 /** Bytes that differ everywhere, so that a swap or a shift shows. */

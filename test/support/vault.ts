@@ -7,9 +7,9 @@ import { request } from 'node:https';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { json } from 'node:stream/consumers';
-import { eventually } from './bus-fixture.ts';
 import { freezeProcess } from './freeze-process.ts';
 import { isInstalled } from './outside-client.ts';
+import { until } from './until.ts';
 
 const PROGRAM = process.env['VAULT_BIN'] ?? 'vault';
 const ROOT_TOKEN = 'root';
@@ -43,7 +43,7 @@ export class TestVault {
     const directory = await mkdtemp(join(tmpdir(), 'predastore-vault-'));
     const address = `https://127.${randomInt(20, 250)}.${randomInt(1, 250)}.1:8200`;
     const vault = new TestVault(address, directory);
-    await eventually(() => vault.#printed.includes('Root Token'));
+    await until(() => vault.#printed.includes('Root Token'));
     vault.#ca = await readFile(vault.caFile);
     return vault;
   }

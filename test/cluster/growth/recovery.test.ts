@@ -7,7 +7,7 @@ import { EARLIER_PROCEDURES } from '../../support/earlier-procedures.ts';
 import { VerifyingClient } from '../../support/growth/client.ts';
 import { Machines } from '../../support/machines.ts';
 import { SeededChance } from '../../support/seeded-chance.ts';
-import { until } from '../../support/until.ts';
+import { until, untilValue } from '../../support/until.ts';
 
 const WAIT_MS = 240_000;
 jest.setTimeout(2 * WAIT_MS);
@@ -17,14 +17,9 @@ let machines, first, second, third;
 
 const diskOf = (number) => join(first.directory, `disk-${number}`);
 
-async function untilHealth(holds) {
-  let health;
-  const look = async () => {
-    ({ health } = JSON.parse((await first.predastore('status', '--json')).stdout));
-    return holds(health);
-  };
-  await until(look, WAIT_MS).catch(() => Promise.reject(new Error(JSON.stringify(health))));
-  return health;
+function untilHealth(holds) {
+  const read = async () => JSON.parse((await first.predastore('status', '--json')).stdout).health;
+  return untilValue(read, holds, WAIT_MS);
 }
 
 const untilOneMayFail = () => untilHealth((now) => now.caught_up && now.failures_tolerated === 1);

@@ -6,7 +6,7 @@ import { CreateBucketCommand, PutObjectCommand } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
 import { Machines } from '../../support/machines.ts';
 import { FAST_DISK, temporaryDirectory } from '../../support/segment-stores.ts';
-import { until } from '../../support/until.ts';
+import { until, untilValue } from '../../support/until.ts';
 
 const WAIT_MS = 120_000;
 jest.setTimeout(3 * WAIT_MS);
@@ -15,13 +15,9 @@ let machines, machine, disk;
 
 const put = (Key) => machine.s3(10).send(new PutObjectCommand({ Bucket: 'bucket', Key, Body: Key }));
 
-async function untilHealth(holds) {
-  let health;
-  await until(async () => {
-    ({ health } = JSON.parse((await machine.predastore('status', '--json')).stdout));
-    return holds(health);
-  }, WAIT_MS).catch(() => Promise.reject(new Error(JSON.stringify(health))));
-  return health;
+function untilHealth(holds) {
+  const read = async () => JSON.parse((await machine.predastore('status', '--json')).stdout).health;
+  return untilValue(read, holds, WAIT_MS);
 }
 
 beforeAll(async () => {

@@ -190,7 +190,7 @@ test('no acknowledged write loses its event when the publishing machine loses po
     }
   };
   const writers = [1, 2, 3, 4].map(writer);
-  while (acknowledged.length < 8) await systemClock.sleep(10);
+  await until(() => acknowledged.length >= 8);
   await cluster.powerOff(dying);
   isOff = true;
   await Promise.all(writers);

@@ -22,7 +22,6 @@ import {
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { StreamAdmin } from '../../../src/net/bus/jetstream/stream-admin.ts';
 import type { ReplyOf } from '../../../src/contracts/operations.ts';
-import { systemClock } from '../../../src/base/platform/clock.ts';
 import { NO_READ_CACHE, TEST_CREDENTIALS, TestCluster } from '../../support/cluster.ts';
 import { documentedCommands } from '../../support/documented-commands.ts';
 import { EARLIER_PROCEDURES } from '../../support/earlier-procedures.ts';
@@ -372,11 +371,7 @@ test('a stream that is lost and re-created while nodes run causes 503 and an ala
   const reader = cluster.s3(2, 1);
   expect((await bodyOf(reader, 'plain')).equals(objects.get('plain')!)).toBe(true);
   await cluster.remakeMetadataStream();
-  const deadline = Date.now() + 60_000;
-  while ((await cluster.ask<ReplyOf<'AdminStatus'>>(2, 'AdminStatus')).state !== 'Fenced') {
-    if (Date.now() > deadline) throw new Error('never fenced');
-    await systemClock.sleep(100);
-  }
+  await until(async () => (await cluster.ask<ReplyOf<'AdminStatus'>>(2, 'AdminStatus')).state === 'Fenced');
   const absent: unknown = await bodyOf(reader, 'never-written').catch((error: unknown) => error);
   expect(absent).toMatchObject({ $metadata: { httpStatusCode: 503 } });
   const refused: unknown = await reader

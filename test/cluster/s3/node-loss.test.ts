@@ -12,6 +12,7 @@ import {
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { NO_READ_CACHE, TestCluster } from '../../support/cluster.ts';
 import { isVerifiable, verifiableBytes } from '../../support/verifiable-bytes.ts';
+import { until } from '../../support/until.ts';
 
 const Bucket = 'objects';
 let cluster: TestCluster;
@@ -51,7 +52,7 @@ test('kill -9 of a machine during PUTs and GETs: the others go on, every acknowl
   const patient = cluster.s3(1, 6);
   const run = { over: false };
   const writers = [1, 2].map((n) => writeUntil(() => run.over, patient, `kill${n}`));
-  while (acknowledged.size < 10) await new Promise((resolve) => setTimeout(resolve, 50));
+  await until(() => acknowledged.size >= 10);
   const keys = [...acknowledged.keys()];
   const reader = (async () => {
     for (let n = 0; !run.over; n += 1)
@@ -59,7 +60,7 @@ test('kill -9 of a machine during PUTs and GETs: the others go on, every acknowl
   })();
   await cluster.powerOff(3);
   const before = acknowledged.size;
-  while (acknowledged.size < before + 10) await new Promise((resolve) => setTimeout(resolve, 50));
+  await until(() => acknowledged.size >= before + 10);
   run.over = true;
   await Promise.all([...writers, reader]);
   await expectAll(patient);

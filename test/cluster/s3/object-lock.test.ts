@@ -26,6 +26,7 @@ import {
 } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { TestCluster } from '../../support/cluster.ts';
+import { untilValue } from '../../support/until.ts';
 
 const DAY_MS = 86_400_000;
 const LOCKED = { name: 'AccessDenied', message: 'Access Denied because object protected by object lock.' };
@@ -225,16 +226,7 @@ describe('a version', () => {
     expect(await refusalOf(retain(version, {}, true))).toMatchObject(LOCKED);
     const governance = { Mode: 'GOVERNANCE', RetainUntilDate: inDays(1) } as const;
     expect(await refusalOf(retain(version, governance, true))).toMatchObject(LOCKED);
-    const deadline = Date.now() + 60_000;
-    while (Date.now() < deadline) {
-      const refused = await remove(version).then(
-        () => false,
-        () => true,
-      );
-      if (!refused) break;
-      expect(Date.now()).toBeLessThan(deadline);
-      await new Promise((resolve) => setTimeout(resolve, 200));
-    }
+    await untilValue(() => remove(version));
     expect(Date.now()).toBeGreaterThanOrEqual(Math.floor(soon.getTime() / 1000) * 1000);
   });
 

@@ -9,10 +9,9 @@ import { createClient, storeOver, type Store } from '../../../src/net/client/ind
 import type { ReplyOf } from '../../../src/contracts/operations.ts';
 import { collect } from '../../../src/base/core/body.ts';
 import { OPERATIONS_RUNNING_MAX } from '../../../src/base/core/limits.ts';
-import { systemClock } from '../../../src/base/platform/clock.ts';
 import { TEST_CREDENTIALS, TestCluster } from '../../support/cluster.ts';
 import type { S3Wire, WireReply } from '../../support/faults/s3-wire.ts';
-import { until } from '../../support/until.ts';
+import { until, untilValue } from '../../support/until.ts';
 
 /** More than there are request slots, and more downloads than the budget holds. */
 const SLOW_CLIENTS = OPERATIONS_RUNNING_MAX + 20;
@@ -66,9 +65,11 @@ function pausedDownload(): Promise<IncomingMessage> {
 }
 
 async function untilMetric(name: string, value: number): Promise<void> {
-  const deadlineMs = performance.now() + 25_000;
-  while ((await metric(name)) !== value && performance.now() < deadlineMs) await systemClock.sleep(100);
-  expect({ [name]: await metric(name) }).toEqual({ [name]: value });
+  await untilValue(
+    () => metric(name),
+    (now) => now === value,
+    25_000,
+  );
 }
 
 async function expectSmallRequestsServed(): Promise<void> {

@@ -8,6 +8,7 @@ import { createClient, storeOver, type Store } from '../../../src/net/client/ind
 import { METADATA_STREAM } from '../../../src/metadata/subjects.ts';
 import { systemClock } from '../../../src/base/platform/clock.ts';
 import { TEST_CREDENTIALS, TestCluster } from '../../support/cluster.ts';
+import { until } from '../../support/until.ts';
 
 /**
  * The metadata timeout (10 s), and what a loaded machine adds; for coming back also an election of the
@@ -83,12 +84,12 @@ test('when the metadata leader is killed, requests wait or get 503, and none get
       outcomes.push(written, await outcomeOf(get('known')));
     }
   });
-  while (acknowledged.length < 8) await systemClock.sleep(10);
+  await until(() => acknowledged.length >= 8);
   const led = await leader();
   await cluster.killNats(led);
   const before = acknowledged.length;
   // Its s3d starts it again; meanwhile the others lead.
-  while (acknowledged.length < before + 20) await systemClock.sleep(10);
+  await until(() => acknowledged.length >= before + 20);
   isOver = true;
   await Promise.all(working);
   expect(new Set(outcomes.map(({ code }) => code)).size).toBeLessThanOrEqual(2);

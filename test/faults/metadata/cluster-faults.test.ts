@@ -44,6 +44,7 @@ async function writeUntil(
   bucketId: string,
   name: string,
   done: () => boolean,
+  onAcknowledged: () => void,
 ): Promise<WriteLog> {
   const acknowledged = new Map<string, number>();
   const unknown = new Set<string>();
@@ -53,6 +54,7 @@ async function writeUntil(
       const outcome = await plane.objects.put({ bucketId, key }, someObject(), 'absent');
       if (outcome.kind !== 'committed') throw new Error(`${key}: conflict, but nobody else writes it`);
       acknowledged.set(key, outcome.revision);
+      onAcknowledged();
     } catch (error) {
       if (!isPredastoreError(error) || error.code !== 'metadata-unavailable') throw error;
       unknown.add(key);
@@ -72,18 +74,31 @@ async function listAll(plane: MetadataPlane, bucketId: string): Promise<Map<stri
   }
 }
 
+/** `untilWritesGoOn` resolves when every writer has had several more writes acknowledged. */
+type Fault = (leader: TestNatsServer, untilWritesGoOn: () => Promise<void>) => Promise<void>;
+
 /** Runs eight writers on two nodes while `fault` happens, and then looks for every acknowledged write everywhere. */
-async function underFault(bucketId: string, fault: (leader: TestNatsServer) => Promise<void>): Promise<void> {
+async function underFault(bucketId: string, fault: Fault): Promise<void> {
   const probe = await planes.open(nats.urls, 9);
   const leader = await leaderOf(probe.plane);
   const one = (await planes.open(urlsAwayFrom(leader), 1)).plane;
   const two = (await planes.open(urlsAwayFrom(leader), 2)).plane;
   let done = false;
-  const writers = Array.from({ length: 8 }, (_, at) =>
-    writeUntil(at % 2 === 0 ? one : two, bucketId, `w${at}`, () => done),
+  const counts = Array.from({ length: 8 }, () => 0);
+  const writers = counts.map((_, at) =>
+    writeUntil(
+      at % 2 === 0 ? one : two,
+      bucketId,
+      `w${at}`,
+      () => done,
+      () => (counts[at] += 1),
+    ),
   );
   await until(async () => (await listAll(probe.plane, bucketId)).size > 50 + writers.length);
-  await fault(leader);
+  await fault(leader, () => {
+    const before = [...counts];
+    return until(() => counts.every((count, at) => count >= before[at] + 10));
+  });
   done = true;
   const logs = await Promise.all(writers);
   const acknowledged = new Map(logs.flatMap((log) => [...log.acknowledged]));
@@ -101,19 +116,20 @@ async function underFault(bucketId: string, fault: (leader: TestNatsServer) => P
 
 describe('no acknowledged write is lost, doubled or denied, and every listing shows all of them', () => {
   test('when the leader of the stream is killed', async () => {
-    await underFault('kill', async (leader) => {
+    await underFault('kill', async (leader, untilWritesGoOn) => {
       await leader.kill('SIGKILL');
-      await sleep(7_000);
+      await untilWritesGoOn();
       leader.start();
       await nats.waitReady();
     });
   }, 90_000);
 
   test('when the leader freezes and comes back', async () => {
-    await underFault('freeze', async (leader) => {
+    await underFault('freeze', async (leader, untilWritesGoOn) => {
       leader.pause();
-      await sleep(9_000);
+      await untilWritesGoOn();
       leader.resume();
+      // The old leader gets time to do harm before it learns of the new one.
       await sleep(1_000);
     });
   }, 90_000);

@@ -2,7 +2,6 @@
 
 import { cp, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { setTimeout as sleep } from 'node:timers/promises';
 
 import { jetstreamManager } from '@nats-io/jetstream';
 import { connect } from '@nats-io/transport-node';
@@ -40,12 +39,7 @@ afterEach(async () => {
   await nats.stop();
 });
 
-async function untilFenced({ plane }: TestPlane): Promise<void> {
-  for (let tries = 0; !(await plane.status()).fenced; tries += 1) {
-    if (tries > 200) throw new Error('never fenced');
-    await sleep(50);
-  }
-}
+const untilFenced = ({ plane }: TestPlane) => until(async () => (await plane.status()).fenced, 20_000);
 
 async function remakeStream({ bus }: TestPlane): Promise<void> {
   const manager = await jetstreamManager(bus.control.nats);

@@ -19,6 +19,7 @@ import { awsSigner } from '../../support/aws-signer.ts';
 import { startNats, type TestNats } from '../../support/nats-server.ts';
 import { ACCOUNT, OTHER_ACCOUNT, REGION } from '../../support/service-bench.ts';
 import { SpinifexIam, statement, type Document, type Grants } from '../../support/spinifex-iam.ts';
+import { untilValue } from '../../support/until.ts';
 
 const EVERYTHING = statement('Allow', '*');
 const DENIED = '403 AccessDenied';
@@ -460,10 +461,5 @@ async function kvOf(nc: NatsConnection, name: string): ReturnType<Kvm['open']> {
 }
 
 async function eventuallyIs(ask: () => Promise<string>, wanted: string): Promise<void> {
-  const deadline = performance.now() + 20_000;
-  for (;;) {
-    const last = await ask();
-    if (last === wanted) return;
-    if (performance.now() > deadline) throw new Error(`it stayed ${last}, not ${wanted}`);
-  }
+  await untilValue(ask, (answer) => answer === wanted, 20_000);
 }

@@ -12,6 +12,7 @@ import { silentLogger } from '../../../src/base/platform/log.ts';
 import { AccessBench, outcomeOf } from '../../support/access-bench.ts';
 import { startNats } from '../../support/nats-server.ts';
 import { CAPTURED, SpinifexIam } from '../../support/spinifex-iam.ts';
+import { untilValue } from '../../support/until.ts';
 
 const ACCOUNT = '000000000002';
 const DENIED = '403 AccessDenied';
@@ -52,11 +53,11 @@ const stored = async (bucket, key) => (await new Kvm(connection).open(bucket)).g
 
 /** A change reaches the node through its watch of the bucket. */
 async function listBecomes(keys, wanted) {
-  const deadline = performance.now() + 20_000;
-  let last;
-  do last = await list(keys);
-  while (last !== wanted && performance.now() < deadline);
-  expect(last).toBe(wanted);
+  await untilValue(
+    () => list(keys),
+    (listed) => listed === wanted,
+    20_000,
+  );
 }
 
 describe('the records of Spinifex 1.17', () => {

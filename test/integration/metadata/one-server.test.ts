@@ -4,9 +4,9 @@ import { afterAll, afterEach, beforeAll, describe, expect, test } from '@jest/gl
 
 import { nodeId } from '../../../src/base/core/ids.ts';
 import type { ReclaimEntry } from '../../../src/metadata/metadata-store.ts';
-import { systemClock } from '../../../src/base/platform/clock.ts';
 import { keysOf, MetadataPlanes, someBlob, someBucket, someObject } from '../../support/metadata-planes.ts';
 import { startNats, type TestNats } from '../../support/nats-server.ts';
+import { until } from '../../support/until.ts';
 
 let nats: TestNats;
 const planes = new MetadataPlanes();
@@ -263,7 +263,7 @@ describe('the view', () => {
       const reply = await bus.control.nats.request('$JS.API.CONSUMER.LIST.KV_s3');
       return reply.json<{ consumers: { config: object }[] }>().consumers.map(({ config }) => config);
     };
-    while ((await consumers()).length === 0) await systemClock.sleep(10);
+    await until(async () => (await consumers()).length !== 0);
     for (const config of await consumers()) expect(config).not.toHaveProperty('filter_subject');
   });
 

@@ -9,6 +9,7 @@ import { SeededChance } from '../seeded-chance.ts';
 import { startDifficultClients } from './difficult-clients.ts';
 import type { FaultCluster } from './fault-cluster.ts';
 import { PROFILES, type ProfileName } from './links.ts';
+import { pause } from './call-log.ts';
 
 export type FaultName =
   | 'kill-machine'
@@ -204,7 +205,3 @@ const BEGIN: Readonly<Record<FaultName, Begin>> = {
     return () => cluster.bringUp(cluster.nodes);
   },
 };
-
-function pause(ms: number): Promise<void> {
-  return new Promise((resolve) => setTimeout(resolve, ms));
-}

@@ -4,8 +4,8 @@ import { randomBytes } from 'node:crypto';
 import { describe, expect, test } from '@jest/globals';
 import { bodyOf } from '../../../src/base/core/body.ts';
 import { EARLY_READS_MAX } from '../../../src/base/core/limits.ts';
-import { eventually } from '../../support/bus-fixture.ts';
 import { ObjectBench } from '../../support/object-bench.ts';
+import { until } from '../../support/until.ts';
 
 const nameOf = (bench: ObjectBench, key: string): string => `${bench.bucket.id}\0${key}`;
 
@@ -32,7 +32,7 @@ describe('an early read', () => {
     bench.metadata.held.set(nameOf(bench, 'a'), { ...held, record: { ...held.record, kms } });
     bench.context.kmsSecrets = { secretOf: () => customerKey };
     await expect(bench.read('a')).rejects.toThrow('key-wrong');
-    await eventually(() => bench.shards.openDownloads === 0);
+    await until(() => bench.shards.openDownloads === 0);
     const permitKms = async () => {};
     expect((await bench.read('a', { permitKms })).equals(bytes)).toBe(true);
     expect(bench.shards.reads).toHaveLength(6);
@@ -44,7 +44,7 @@ describe('an early read', () => {
     const readsAtAnswer: number[] = [];
     bench.metadata.before = async (step) => {
       if (step !== 'object.get') return;
-      await eventually(() => bench.shards.reads.length === 2);
+      await until(() => bench.shards.reads.length === 2);
       readsAtAnswer.push(bench.shards.reads.length);
     };
     await bench.read('a');
@@ -59,7 +59,7 @@ describe('an early read', () => {
     await bench.put('a', now);
     bench.metadata.glimpsed = () => behind;
     expect((await bench.read('a')).equals(now)).toBe(true);
-    await eventually(() => bench.shards.openDownloads === 0);
+    await until(() => bench.shards.openDownloads === 0);
   });
 
   test('of a record with the same revision but of another request is not used', async () => {
@@ -71,7 +71,7 @@ describe('an early read', () => {
     const { revision } = bench.metadata.held.get(nameOf(bench, 'a'))!;
     bench.metadata.glimpsed = () => ({ ...other, revision });
     expect((await bench.read('a')).equals(now)).toBe(true);
-    await eventually(() => bench.shards.openDownloads === 0);
+    await until(() => bench.shards.openDownloads === 0);
   });
 
   test('of an object that was deleted since returns no object', async () => {
@@ -81,7 +81,7 @@ describe('an early read', () => {
     await bench.objects.remove({ ...bench.at('a'), conditions: {}, requestId: 'r' });
     bench.metadata.glimpsed = () => behind;
     await expect(bench.read('a')).rejects.toThrow('no-such-key');
-    await eventually(() => bench.shards.openDownloads === 0);
+    await until(() => bench.shards.openDownloads === 0);
   });
 
   test('is skipped by a process that is already serving many GETs', async () => {
@@ -93,7 +93,7 @@ describe('an early read', () => {
       if (step === 'object.get') await silent;
     };
     const reads = Array.from({ length: EARLY_READS_MAX + 5 }, () => bench.read('a'));
-    await eventually(() => bench.shards.reads.length >= 2 * EARLY_READS_MAX);
+    await until(() => bench.shards.reads.length >= 2 * EARLY_READS_MAX);
     for (let turn = 0; turn < 10; turn += 1) await new Promise((resolve) => setImmediate(resolve));
     expect(bench.shards.reads).toHaveLength(2 * EARLY_READS_MAX);
     release();

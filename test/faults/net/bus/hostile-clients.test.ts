@@ -6,13 +6,13 @@ import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { createInbox, headers, type Msg, type MsgHdrs, type NatsConnection } from '@nats-io/transport-node';
 
 import { STREAMS_PER_CONNECTION_MAX } from '../../../../src/base/core/limits.ts';
-import { systemClock } from '../../../../src/base/platform/clock.ts';
 import { AccessBench } from '../../../support/access-bench.ts';
-import { BusFixture, eventually, patternBytes } from '../../../support/bus-fixture.ts';
+import { BusFixture, patternBytes } from '../../../support/bus-fixture.ts';
 import { awsSigner } from '../../../support/aws-signer.ts';
 import { startNats, type TestNats } from '../../../support/nats-server.ts';
 import { asReply, call, getStream, request } from '../../../support/plain-s3.ts';
 import { ACCOUNT, OTHER_ACCOUNT, REGION } from '../../../support/service-bench.ts';
+import { until, untilValue } from '../../../support/until.ts';
 
 const KEYS = { accessKeyId: 'AKIAOURS', secretAccessKey: 'ours' };
 const MIB = 1024 * 1024;
@@ -165,13 +165,12 @@ describe('with offered bodies that are never fetched', () => {
       const { ack } = JSON.parse(msg.headers!.get('S3-Body')) as { ack: string };
       plain.publish(`${ack}.x`, '{"Code":"RequestTimeout","Message":"no"}');
     }
-    await eventually(() => fixture.store.openReads === 0);
-    const deadlineMs = systemClock.monotonicMs() + 10_000;
-    let bytes: Buffer | undefined;
-    while (bytes === undefined && systemClock.monotonicMs() < deadlineMs) {
-      bytes = await getStream(plain, 'big').catch(() => undefined);
-      await systemClock.sleep(20);
-    }
-    expect(bytes?.length).toBe(MIB);
+    await until(() => fixture.store.openReads === 0);
+    const bytes = await untilValue(
+      () => getStream(plain, 'big'),
+      () => true,
+      10_000,
+    );
+    expect(bytes.length).toBe(MIB);
   }, 60_000);
 });

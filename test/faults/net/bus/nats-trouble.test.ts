@@ -8,7 +8,7 @@ import type { OperationServer } from '../../../../src/net/bus/rpc/operation-serv
 import { connectStore, type Store } from '../../../../src/net/client/index.ts';
 import { CALL_SILENCE_TIMEOUT_MS } from '../../../../src/base/core/limits.ts';
 import { systemClock } from '../../../../src/base/platform/clock.ts';
-import { BusFixture, eventually, patternBytes } from '../../../support/bus-fixture.ts';
+import { BusFixture, patternBytes } from '../../../support/bus-fixture.ts';
 import { startNats, type TestNats } from '../../../support/nats-server.ts';
 import { until } from '../../../support/until.ts';
 import { underLoad } from '../../../support/load.ts';
@@ -124,7 +124,7 @@ test('the server disconnects a client that does not read its replies, and no oth
     socket.write(`PUB s3.getobject _INBOX.slow.${at} ${document.length}\r\n${document}\r\n`);
   }
   const durations: number[] = [];
-  await eventually(() => executions() > before);
+  await until(() => executions() > before);
   while (executions() < before + asks) {
     const startedMs = performance.now();
     await store.headBucket({ Bucket: 'b' });
@@ -137,7 +137,7 @@ test('the server disconnects a client that does not read its replies, and no oth
   await until(async () => /slow consumer/i.test(await nats.server.logTail()), underLoad(5_000));
   // A paused socket hears of its end only once it reads what is left.
   socket.resume();
-  await eventually(() => isCutOff, underLoad(5_000));
+  await until(() => isCutOff, underLoad(5_000));
   await store.headBucket({ Bucket: 'b' });
 }, 60_000);
 

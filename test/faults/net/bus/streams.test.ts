@@ -12,18 +12,11 @@ import type { Client } from '../../../../src/net/client/client.ts';
 import { collect } from '../../../../src/base/core/body.ts';
 import { nodeId } from '../../../../src/base/core/ids.ts';
 import { systemClock } from '../../../../src/base/platform/clock.ts';
-import {
-  BusFixture,
-  CONTEXT,
-  eventually,
-  inPieces,
-  md5,
-  patternBytes,
-  serve,
-} from '../../../support/bus-fixture.ts';
+import { BusFixture, CONTEXT, inPieces, md5, patternBytes, serve } from '../../../support/bus-fixture.ts';
 import { startNats, type TestNats } from '../../../support/nats-server.ts';
 import { PlainUpload, asReply, call, request } from '../../../support/plain-s3.ts';
 import { underLoad } from '../../../support/load.ts';
+import { untilValue, until } from '../../../support/until.ts';
 
 const KIB = 1024;
 const MIB = 1024 * KIB;
@@ -229,9 +222,9 @@ describe('a receiver that breaks the protocol', () => {
     let chunks = 0;
     nc.subscribe(data, { callback: () => void (chunks += 1) });
     nc.publish(`${ack}.0`, '{"chunk":4096,"window":2}', { reply: data });
-    await eventually(() => chunks === 2);
+    await until(() => chunks === 2);
     nc.publish(`${ack}${tail}`, payload);
-    await eventually(() => fixture.store.openReads === 0);
+    await until(() => fixture.store.openReads === 0);
   });
 
   test('declines without starting: the source is released at once', async () => {
@@ -274,9 +267,9 @@ describe('a receiver that breaks the protocol', () => {
     const data = createInbox();
     leaving.subscribe(data);
     leaving.publish(`${ack}.0`, '', { reply: data });
-    await eventually(() => fixture.store.openReads === 1);
+    await until(() => fixture.store.openReads === 1);
     await leaving.close();
-    await eventually(() => fixture.store.openReads === 0);
+    await until(() => fixture.store.openReads === 0);
   });
 });
 
@@ -289,7 +282,7 @@ describe('peers that die', () => {
     await leaving.flush();
     await leaving.close();
     const started = performance.now();
-    await eventually(() => fixture.store.calls[0]?.signal.aborted === true);
+    await until(() => fixture.store.calls[0]?.signal.aborted === true);
     expect(performance.now() - started).toBeLessThan(underLoad(4_000));
     expect(fixture.store.objects.size).toBe(0);
   });
@@ -297,9 +290,9 @@ describe('peers that die', () => {
   test('kill -9 of the process at the other end of a download is noticed', async () => {
     fixture.store.objects.set('big', patternBytes(64 * MIB));
     const child = spawnReader(nats.urls[0]!);
-    await eventually(() => fixture.store.openReads === 1);
+    await until(() => fixture.store.openReads === 1);
     child.kill('SIGKILL');
-    await eventually(() => fixture.store.openReads === 0);
+    await until(() => fixture.store.openReads === 0);
   });
 
   test('a nats-server that dies fails streams both ways at once, and everything works when it is back', async () => {
@@ -332,21 +325,15 @@ describe('peers that die', () => {
       const meanwhile = client.call('HeadBucket', { Bucket: 'b' }, { context: CONTEXT });
       await expect(meanwhile).rejects.toMatchObject({ code: 'ServiceUnavailable' });
       await own.server.restart();
-      await eventually(() => there.store.openReads === 0);
-      const deadline = performance.now() + underLoad(5_000);
-      for (;;) {
-        const again = await client
-          .call('GetObject', { Bucket: 'b', Key: 'big' }, { context: CONTEXT })
-          .catch(() => undefined);
-        if (again !== undefined) {
-          let bytes = 0;
-          for await (const piece of again.body!.bytes) bytes += piece.length;
-          expect(bytes).toBe(big.length);
-          break;
-        }
-        if (performance.now() > deadline) throw new Error('not back');
-        await systemClock.sleep(50);
-      }
+      await until(() => there.store.openReads === 0);
+      const again = await untilValue(
+        () => client.call('GetObject', { Bucket: 'b', Key: 'big' }, { context: CONTEXT }),
+        () => true,
+        underLoad(5_000),
+      );
+      let bytes = 0;
+      for await (const piece of again.body!.bytes) bytes += piece.length;
+      expect(bytes).toBe(big.length);
     } finally {
       await there.close();
       await own.stop();
@@ -420,7 +407,7 @@ describe('beside hundreds of slow streams', () => {
   test('that are read slowly, a download finishes, and so do they', async () => {
     await slowNode(2);
     const readers = Array.from({ length: SLOW }, async () => readSlowly(await get('slow', CONTEXT, 2)));
-    await eventually(() => held === SLOW, underLoad(15_000));
+    await until(() => held === SLOW, underLoad(15_000));
     expect((await collect(await get('new', CONTEXT, 2), slow.length)).equals(slow)).toBe(true);
     goOn();
     expect(new Set(await Promise.all(readers))).toEqual(new Set([true]));
@@ -435,7 +422,7 @@ describe('beside hundreds of slow streams', () => {
         return codeOf(error);
       }),
     );
-    await eventually(() => held + refused === writers.length, underLoad(15_000));
+    await until(() => held + refused === writers.length, underLoad(15_000));
     expect(held).toBeGreaterThan(SLOW);
     for (const context of [OTHER, SYSTEM]) expect(await put('new', fast, context)).toBe(sha1(fast));
     goOn();

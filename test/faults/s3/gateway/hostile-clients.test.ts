@@ -62,7 +62,7 @@ describe('bodies', () => {
 
   test('a sender that disconnects leaves nothing behind', async () => {
     connection.send(`${signedHead(PUT).head}Content-Length: 100\r\n\r\nhalf of it`);
-    await new Promise((resolve) => setTimeout(resolve, 50));
+    await until(() => gateway.store.calls.length === 1);
     connection.close();
     await new Promise((resolve) => setTimeout(resolve, 50));
     expect(stored()).toBe(0);
@@ -440,8 +440,7 @@ describe('replies', () => {
     connection.socket.pause();
     connection.send(`${signedHead(GET).head}\r\n`);
     // Eight idle timeouts where the kernel's send queue hides the client's progress, two behind the front.
-    for (let waitedMs = 0; !stopped && waitedMs < 10_000; waitedMs += 100)
-      await new Promise((resolve) => setTimeout(resolve, 100));
+    await until(() => stopped, 20_000);
     expect(stopped).toBe(true);
   });
 
@@ -504,7 +503,7 @@ describe('replies', () => {
       });
     });
     connection.send(`${signedHead({ method: 'HEAD', path: '/photos' }).head}\r\n`);
-    while (gateway.store.calls.length < 2) await new Promise((resolve) => setTimeout(resolve, 5));
+    await until(() => gateway.store.calls.length >= 2);
     connection.close();
     expect(await givenUp).toBe(true);
   });

@@ -21,6 +21,7 @@ import { systemClock } from '../../../../src/base/platform/clock.ts';
 import { silentLogger } from '../../../../src/base/platform/log.ts';
 import { systemRandom } from '../../../../src/base/platform/random.ts';
 import { freePort } from '../../../support/nats-server.ts';
+import { until } from '../../../support/until.ts';
 
 const master = Buffer.alloc(32, 42);
 let binary: string;
@@ -72,14 +73,6 @@ async function login(role: NatsRole, masterKey = master): Promise<NatsConnection
   return connection;
 }
 
-async function eventually(check: () => Promise<boolean>): Promise<void> {
-  const deadline = performance.now() + 15_000;
-  while (!(await check())) {
-    if (performance.now() > deadline) throw new Error('it did not happen');
-    await systemClock.sleep(50);
-  }
-}
-
 beforeAll(async () => {
   const cacheDirectory = fileURLToPath(new URL('../../../../.cache', import.meta.url));
   binary = await ensureNatsServer({ cacheDirectory, logger: silentLogger });
@@ -110,8 +103,8 @@ describe('the process', () => {
     const supervisor = await start(0);
     const first = supervisor.pid!;
     process.kill(first, 'SIGKILL');
-    await eventually(async () => supervisor.pid !== undefined && supervisor.pid !== first);
-    await eventually(async () => (await login('node').catch(() => undefined)) !== undefined);
+    await until(async () => supervisor.pid !== undefined && supervisor.pid !== first);
+    await until(async () => (await login('node').catch(() => undefined)) !== undefined);
     expect(supervisor.exits).toBe(1);
   });
 
@@ -124,7 +117,7 @@ describe('the process', () => {
     const pids = [supervisor.pid!];
     for (const exits of [1, 2]) {
       process.kill(pids.at(-1)!, 'SIGKILL');
-      await eventually(async () => supervisor.pid !== undefined && supervisor.pid !== pids.at(-1));
+      await until(async () => supervisor.pid !== undefined && supervisor.pid !== pids.at(-1));
       pids.push(supervisor.pid!);
       expect(supervisor.exits).toBe(exits);
     }
@@ -237,7 +230,7 @@ test('three servers form one JetStream cluster with the derived route password',
   config = await configOf(3);
   await Promise.all([start(0), start(1), start(2)]);
   const node = await login('node');
-  await eventually(async () => {
+  await until(async () => {
     const manager = await jetstreamManager(node, { timeout: 2000 }).catch(() => undefined);
     if (manager === undefined) return false;
     const info = await manager.streams

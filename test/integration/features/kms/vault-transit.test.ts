@@ -16,7 +16,6 @@ import { VaultTransit } from '../../../../src/features/kms/vault-transit.ts';
 import { systemClock } from '../../../../src/base/platform/clock.ts';
 import { silentLogger } from '../../../../src/base/platform/log.ts';
 import { systemRandom } from '../../../../src/base/platform/random.ts';
-import { eventually } from '../../../support/bus-fixture.ts';
 import { kmsNodes } from '../../../support/kms-nodes.ts';
 import { TestClock } from '../../../support/test-clock.ts';
 import { until } from '../../../support/until.ts';
@@ -131,12 +130,12 @@ test('a key that Vault encrypts works on every node, and is refreshed before the
   mood = 'sealed';
   for (let minute = 0; minute < 2; minute += 1) {
     await node.choose(account, 'alias/a');
-    await eventually(() => questions === 3 + minute);
+    await until(() => questions === 3 + minute);
     await clock.advance(60_000);
   }
   mood = 'well';
   await node.choose(account, 'alias/a');
-  await eventually(() => questions === 5);
+  await until(() => questions === 5);
   await clock.advance(100_000);
   await expect(node.choose(account, 'alias/a')).resolves.toMatchObject({ generation: 1 });
   expect(questions).toBe(5);

@@ -5,10 +5,10 @@ import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { VaultTransit } from '../../../../src/features/kms/vault-transit.ts';
 import { silentLogger } from '../../../../src/base/platform/log.ts';
 import { noMetrics } from '../../../../src/base/platform/metrics.ts';
-import { eventually } from '../../../support/bus-fixture.ts';
 import { kmsNodes } from '../../../support/kms-nodes.ts';
 import { TestClock } from '../../../support/test-clock.ts';
 import { hasVault, TestVault } from '../../../support/vault.ts';
+import { until } from '../../../support/until.ts';
 
 const account = '111122223333';
 const MANUAL = new URL('../../../../docs/encryption.md', import.meta.url);
@@ -76,7 +76,7 @@ let vault;
     transit.start();
     await clock.advance(1);
     let isRenewed = false;
-    await eventually(() => {
+    await until(() => {
       void renewed().then((is) => (isRenewed = is));
       return isRenewed;
     });
@@ -103,7 +103,7 @@ let vault;
     await vault.ask('sys/seal');
     const watcher = transitOf(login, new TestClock());
     watcher.start();
-    await eventually(() => watcher.problem === 'Vault is sealed');
+    await until(() => watcher.problem === 'Vault is sealed');
     watcher.stop();
     await expect(node.choose(account, 'alias/a')).rejects.toMatchObject({ code: 'ServiceUnavailable' });
     await vault.unseal();

@@ -5,7 +5,7 @@ import { afterAll, beforeAll, beforeEach, expect, test } from '@jest/globals';
 import type { ChunkPiece } from '../../../../src/net/bus/body/chunk-filter.ts';
 import { ChunkWire, connectWired } from '../../../../src/net/bus/body/chunk-wire.ts';
 import { BulkLink } from '../../../../src/net/bus/body/bulk-link.ts';
-import { BusFixture, eventually, patternBytes } from '../../../support/bus-fixture.ts';
+import { BusFixture, patternBytes } from '../../../support/bus-fixture.ts';
 import { startNats, type TestNats } from '../../../support/nats-server.ts';
 import { until } from '../../../support/until.ts';
 
@@ -44,7 +44,7 @@ test('chunks are sent and received in order among other messages, also after a s
       expect(wire.send(`${BASE}a`, 'r.1', big)).toBe(true);
       expect(wire.send(`${BASE}a`, 'r.2', Buffer.from('small'))).toBe(true);
       connection.publish(`${BASE}a`, 'no reply, so no chunk');
-      await eventually(() => heard.length === 2);
+      await until(() => heard.length === 2);
       expect(heard).toEqual([`${BASE}a.note before`, `${BASE}a no reply, so no chunk`]);
       expect(bytesOf()).toEqual(Buffer.concat([big, Buffer.from('small')]));
       expect(pieces.filter(({ isFirst }) => isFirst).map(({ reply }) => reply)).toEqual(['r.1', 'r.2']);
@@ -64,7 +64,7 @@ test('a chunk goes to exactly the subject that was checked, also if that is not 
     await connection.flush();
     // The low byte of U+012E is a dot, and that of other letters is a space or a line end.
     wire.send('peer.a\u012eb', 'r.1', Buffer.from('chunk'));
-    await eventually(() => heard.length === 1);
+    await until(() => heard.length === 1);
     expect(heard).toEqual(['peer.a\u012eb']);
   } finally {
     await connection.close();

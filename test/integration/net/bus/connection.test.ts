@@ -12,9 +12,10 @@ import { connectClient } from '../../../../src/net/client/index.ts';
 import { issueNatsCertificate, natsAuthorityPem } from '../../../../src/net/pki/nats-certificates.ts';
 import { systemClock } from '../../../../src/base/platform/clock.ts';
 import { systemRandom } from '../../../../src/base/platform/random.ts';
-import { BusFixture, CONTEXT, busOptions, eventually } from '../../../support/bus-fixture.ts';
+import { BusFixture, CONTEXT, busOptions } from '../../../support/bus-fixture.ts';
 import { freePort, startNats, type TestNats } from '../../../support/nats-server.ts';
 import { underLoad } from '../../../support/load.ts';
+import { until } from '../../../support/until.ts';
 
 let nats: TestNats | undefined;
 
@@ -206,19 +207,14 @@ describe('losing the server', () => {
     }
     const hanging = client.call('PutObject', { Bucket: 'b', Key: 'k' }, { context: CONTEXT, body });
     const failed = expect(hanging).rejects.toMatchObject({ code: 'ServiceUnavailable' });
-    await eventually(() => fixture.store.calls.length === 1);
+    await until(() => fixture.store.calls.length === 1);
     await server.kill();
     await failed;
     expect(lost).toBeGreaterThan(0);
     expect(bus.control.connected).toBe(false);
     await server.restart();
-    await eventually(() => bus.control.connected);
-    const deadline = performance.now() + underLoad(5_000);
-    for (;;) {
-      const call = client.call('HeadBucket', { Bucket: 'b' }, { context: CONTEXT });
-      if ((await call.catch(() => undefined)) !== undefined) break;
-      expect(performance.now()).toBeLessThan(deadline);
-    }
+    await until(() => bus.control.connected);
+    await until(() => client.call('HeadBucket', { Bucket: 'b' }, { context: CONTEXT }).then(() => true));
     await fixture.close();
   });
 

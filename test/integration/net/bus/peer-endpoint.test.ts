@@ -5,8 +5,9 @@ import { silentLogger } from '../../../../src/base/platform/log.ts';
 import { count, fields } from '../../../../src/contracts/stored-fields.ts';
 import { connectBus } from '../../../../src/net/bus/connection.ts';
 import { json, jsonOrNull, PeerEndpoint, PeerNotice } from '../../../../src/net/bus/peer-endpoint.ts';
-import { busOptions, eventually } from '../../../support/bus-fixture.ts';
+import { busOptions } from '../../../support/bus-fixture.ts';
 import { startNats } from '../../../support/nats-server.ts';
+import { until } from '../../../support/until.ts';
 
 const TIMEOUT_MS = 20_000;
 const number = fields({ n: count }, {});
@@ -61,7 +62,7 @@ test('malformed requests and failing handlers are logged, get no reply and do no
   connection.subscribe('replies', { onMessage: (message) => replies.push(message.string()) });
   for (const request of ['{}', '{"n":1}', '{"n":2}'])
     connection.publish('failing', request, { reply: 'replies' });
-  await eventually(() => reasonsOn('failing').length === 3);
+  await until(() => reasonsOn('failing').length === 3);
   expect(reasonsOn('failing')).toEqual(['malformed request on failing.n', 'thrown', 'rejected']);
   expect([await endpoint.ask(connection, { n: 3 }), replies]).toEqual([{ n: 3 }, []]);
 });
@@ -82,6 +83,6 @@ test('a listener gets the well-formed notices of other nodes, with their sender'
   notice.announce(connection, 1, { n: 10 });
   connection.publish('news.2', '{}');
   notice.announce(connection, 3, { n: 30 });
-  await eventually(() => heard.length > 0);
+  await until(() => heard.length > 0);
   expect([heard, reasonsOn('news.*')]).toEqual([[[3, 30]], ['malformed notice on news.2.n']]);
 });

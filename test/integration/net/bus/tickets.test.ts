@@ -21,9 +21,10 @@ import { systemRandom } from '../../../../src/base/platform/random.ts';
 import { createTransport } from '../../../../src/net/transport/create-transport.ts';
 import { generateNodeKey } from '../../../../src/net/transport/node-key.ts';
 import type { Transport, TransportStream } from '../../../../src/net/transport/transport.ts';
-import { BusFixture, CONTEXT, eventually, inPieces, patternBytes } from '../../../support/bus-fixture.ts';
+import { BusFixture, CONTEXT, inPieces, patternBytes } from '../../../support/bus-fixture.ts';
 import { startNats, type TestNats } from '../../../support/nats-server.ts';
 import { call, request } from '../../../support/plain-s3.ts';
+import { until } from '../../../support/until.ts';
 
 const MIB = 1024 * 1024;
 const HERE = '127.0.0.1';
@@ -117,7 +118,7 @@ describe('a client with QUIC and a node that grants tickets', () => {
       expect(part.length).toBeGreaterThan(0);
       break;
     }
-    await eventually(() => fixture.store.openReads === 0);
+    await until(() => fixture.store.openReads === 0);
     await put('after', patternBytes(MIB));
   });
 
@@ -133,7 +134,7 @@ describe('a client with QUIC and a node that grants tickets', () => {
     });
     const more = Buffer.concat([bytes, bytes.subarray(0, 1)]);
     await expect(put('k', bytes, inPieces(more, 100_000))).rejects.toMatchObject({ name: 'S3Error' });
-    await eventually(() => fixture.store.calls.length === 3);
+    await until(() => fixture.store.calls.length === 3);
     expect(fixture.store.objects.has('k')).toBe(false);
     await put('k', bytes);
   });

@@ -404,7 +404,7 @@ describe('keep-alive messages', () => {
   test('come to callers that ask for them, with an empty payload', async () => {
     const seen: string[] = [];
     const slow = serve('HeadBucket', async () => {
-      while (seen.length < 2) await systemClock.sleep(20);
+      await until(() => seen.length >= 2);
       throw new S3Error('NoSuchBucket');
     });
     await fixture.node(1, { operations: [slow] });

@@ -8,17 +8,10 @@ import type { OperationServer } from '../../../../src/net/bus/rpc/operation-serv
 import type { Client } from '../../../../src/net/client/client.ts';
 import { S3Error } from '../../../../src/contracts/s3-errors.ts';
 import { systemClock } from '../../../../src/base/platform/clock.ts';
-import {
-  BusFixture,
-  CONTEXT,
-  eventually,
-  inPieces,
-  md5,
-  patternBytes,
-  serve,
-} from '../../../support/bus-fixture.ts';
+import { BusFixture, CONTEXT, inPieces, md5, patternBytes, serve } from '../../../support/bus-fixture.ts';
 import { startNats, type TestNats } from '../../../support/nats-server.ts';
 import { underLoad } from '../../../support/load.ts';
+import { until } from '../../../support/until.ts';
 
 const MIB = 1024 * 1024;
 const SIZES = [0, 1, 100, 64 * 1024, 512 * 1024, 512 * 1024 + 1, 3 * MIB + 17, 64 * MIB];
@@ -270,11 +263,11 @@ describe('failures', () => {
         expect(piece.length).toBeGreaterThan(0);
         break;
       }
-      await eventually(() => fixture.store.openReads === 0);
+      await until(() => fixture.store.openReads === 0);
       expect(fixture.store.openReads).toBe(0);
       const unread = await client.call('GetObject', { Bucket: 'b', Key: 'big' }, { context: CONTEXT });
       await unread.body!.bytes[Symbol.asyncIterator]().return!();
-      await eventually(() => fixture.store.openReads === 0);
+      await until(() => fixture.store.openReads === 0);
       expect(fixture.store.openReads).toBe(0);
     },
   );
@@ -314,10 +307,10 @@ describe('failures', () => {
     const aborter = new AbortController();
     const { signal } = aborter;
     const call = client.call('PutObject', { Bucket: 'b', Key: 'k' }, { context: CONTEXT, body, signal });
-    await eventually(() => hasBegun);
+    await until(() => hasBegun);
     aborter.abort();
     await expect(call).rejects.toMatchObject({ code: 'RequestTimeout' });
-    await eventually(() => letGo && fixture.store.calls[0]?.signal.aborted === true);
+    await until(() => letGo && fixture.store.calls[0]?.signal.aborted === true);
     expect(fixture.store.objects.size).toBe(0);
   });
 });
@@ -400,7 +393,7 @@ describe('a direct call', () => {
     expect([count('PutObject'), count('GetObject')]).toEqual([1, 1]);
     await client.call('HeadBucket', { Bucket: 'b' }, { context: CONTEXT });
     // The observer has a connection of its own, which may be served after that of the answer.
-    await eventually(() => seen.includes('s3.node.1.headbucket'));
+    await until(() => seen.includes('s3.node.1.headbucket'));
     expect(seen).toEqual(['s3.node.1.headbucket']);
   });
 
@@ -421,7 +414,7 @@ describe('a direct call', () => {
       { Bucket: 'b', Key: 'k' },
       { context: CONTEXT, body: incoming(patternBytes(10)) },
     );
-    await eventually(() => server.inFlight === 1);
+    await until(() => server.inFlight === 1);
     const stopped = server.stop(5_000);
     finish();
     await expect(put).resolves.toBeDefined();

@@ -6,9 +6,10 @@ import { TrafficExchange } from '../../../../src/features/traffic/traffic-exchan
 import { silentLogger } from '../../../../src/base/platform/log.ts';
 import { noMetrics } from '../../../../src/base/platform/metrics.ts';
 import { systemRandom } from '../../../../src/base/platform/random.ts';
-import { BusFixture, eventually } from '../../../support/bus-fixture.ts';
+import { BusFixture } from '../../../support/bus-fixture.ts';
 import { TestClock } from '../../../support/test-clock.ts';
 import { startNats, type TestNats } from '../../../support/nats-server.ts';
+import { until } from '../../../support/until.ts';
 
 let nats: TestNats;
 let fixture: BusFixture;
@@ -42,7 +43,7 @@ test('any node reports the traffic of all nodes, including one that is gone and 
   two.meter.finished(503, 30);
   two.repairs = () => ({ rebuiltBytes: 70, movedBytes: 7, failures: 1 });
   await clock.advance(12_000);
-  await eventually(() => total(one) === 2);
+  await until(() => total(one) === 2);
   expect(one.answer()).toEqual({
     seconds: 15,
     until: '1970-01-01T01:00:15.000Z',
@@ -63,10 +64,10 @@ test('any node reports the traffic of all nodes, including one that is gone and 
   // Its first question is answered by who was there.
   const three = await start(3);
   await clock.advance(2_000);
-  await eventually(() => total(three) === 2);
+  await until(() => total(three) === 2);
   three.meter.finished(200, 5);
   await clock.advance(15_000);
-  await eventually(() => total(one) === 3);
+  await until(() => total(one) === 3);
   expect(requestsOf(three)).toEqual(requestsOf(one));
   await Promise.all([one.stop(), three.stop()]);
 });
@@ -74,13 +75,13 @@ test('any node reports the traffic of all nodes, including one that is gone and 
 test('a node of an earlier release is reported until it is upgraded or stops', async () => {
   const one = await start(1);
   const earlier = await fixture.plain();
-  await eventually(() => {
+  await until(() => {
     for (const id of [7, 8]) earlier.publish(`s3.traffic.${id}`, '[]');
     return one.earlierNodes.length === 2;
   });
   await earlier.flush();
   const seven = await start(7);
-  await eventually(() => one.earlierNodes.join() === '8');
+  await until(() => one.earlierNodes.join() === '8');
   await clock.advance(32_000);
   expect(one.earlierNodes).toEqual([]);
   await Promise.all([one.stop(), seven.stop()]);

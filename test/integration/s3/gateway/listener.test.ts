@@ -447,7 +447,7 @@ describe('closing', () => {
     });
     const connection = await RawConnection.open(gateway.port);
     connection.send(`${signedHead({ method: 'HEAD', path: '/photos' }).head}\r\n`);
-    while (gateway.store.calls.length === 0) await systemClock.sleep(5);
+    await until(() => gateway.store.calls.length !== 0);
     const closing = gateway.listener.close(5000);
     await expect(RawConnection.open(gateway.port)).rejects.toMatchObject({ code: 'ECONNREFUSED' });
     release();
@@ -467,7 +467,7 @@ describe('closing', () => {
     );
     const connection = await RawConnection.open(gateway.port);
     connection.send(`${signedHead({ method: 'HEAD', path: '/photos' }).head}\r\n`);
-    while (gateway.store.calls.length === 0) await systemClock.sleep(5);
+    await until(() => gateway.store.calls.length !== 0);
     await gateway.listener.close(50);
     await connection.end();
   });

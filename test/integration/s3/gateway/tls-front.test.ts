@@ -130,7 +130,7 @@ test('a slow reader slows the server without growing its memory', async () => {
     } while (taken > before);
     expect(taken).toBeLessThan(32 * MIB);
     socket.resume();
-    while (taken < 64 * MIB) await systemClock.sleep(20);
+    await until(() => taken >= 64 * MIB);
     socket.destroy();
   });
 });
@@ -234,7 +234,7 @@ withCore('every failed handshake is reported once with its reason, and a port ch
     await once(tcp(front.port, ''), 'close');
     for (const [at, [, client]] of clients.entries()) {
       client(front.port);
-      while (failures.length <= at) await systemClock.sleep(5);
+      await until(() => failures.length > at);
     }
     front.secure({ ...certificates.second, minVersion: 'TLSv1.3' });
     dial(front.port, { maxVersion: 'TLSv1.2' });

@@ -15,7 +15,7 @@ import {
 } from '../../../../src/s3/service/idempotency/idempotency-store.ts';
 import { withIdempotency } from '../../../../src/s3/service/idempotency/idempotent.ts';
 import { TestClock } from '../../../support/test-clock.ts';
-import { BusFixture, eventually, patternBytes, serve } from '../../../support/bus-fixture.ts';
+import { BusFixture, patternBytes, serve } from '../../../support/bus-fixture.ts';
 import { startNats, type TestNats } from '../../../support/nats-server.ts';
 import {
   ACCOUNT,
@@ -23,6 +23,7 @@ import {
   benchWithBucket,
   type ServiceBench,
 } from '../../../support/service-bench.ts';
+import { until } from '../../../support/until.ts';
 
 /** Ten times as fast as life, for leases. */
 const QUICK = new TestClock({ speed: 10 });
@@ -187,7 +188,7 @@ describe('a request with an idempotency key', () => {
     let finish: () => void = () => undefined;
     hold = () => new Promise((resolve) => (finish = resolve));
     const first = ask('putobject', put('meow'), { at: 1 });
-    await eventually(() => done.length === 1);
+    await until(() => done.length === 1);
     // Twice the lease: the repetition gives up first.
     const again = await ask('putobject', put('meow'), { at: 2 });
     expect(again.json()).toMatchObject({ Code: 'OperationAborted' });

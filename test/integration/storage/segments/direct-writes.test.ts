@@ -9,7 +9,6 @@ import { bodyBuffers } from '../../../../src/base/core/buffer-pool.ts';
 import { nativeCore } from '../../../../src/base/native/addon.ts';
 import { systemFiles } from '../../../../src/base/platform/files.ts';
 import { extentBytes } from '../../../../src/storage/segments/format/extent.ts';
-import { eventually } from '../../../support/bus-fixture.ts';
 import { TestClock } from '../../../support/test-clock.ts';
 import {
   bytesOf,
@@ -21,6 +20,7 @@ import {
   openStore,
   store,
 } from '../../../support/segment-stores.ts';
+import { until } from '../../../support/until.ts';
 
 const [KIB, MIB] = [1024, 1024 * 1024];
 /** At the edges of windows and of what is allocated at once; 256 fragments end with a page. */
@@ -75,7 +75,7 @@ test.each([0, Infinity])('an idle writer writes its window early (direct from %d
       await writer.write(bytes.subarray(at, (at = end)));
       give.mockClear();
       await clock.advance(500);
-      if (end <= 128 * KIB) await eventually(() => give.mock.calls.length > 0);
+      if (end <= 128 * KIB) await until(() => give.mock.calls.length > 0);
     }
     give.mockRestore();
     await writer.write(bytes.subarray(at));

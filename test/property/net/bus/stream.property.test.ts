@@ -8,8 +8,9 @@ import { BodyReceiver } from '../../../../src/net/bus/body/body-receiver.ts';
 import { BodySender } from '../../../../src/net/bus/body/body-sender.ts';
 import { agreeShape } from '../../../../src/net/bus/body/body-stream.ts';
 import { PredastoreError } from '../../../../src/base/core/errors.ts';
-import { BusFixture, eventually, patternBytes } from '../../../support/bus-fixture.ts';
+import { BusFixture, patternBytes } from '../../../support/bus-fixture.ts';
 import { startNats, type TestNats } from '../../../support/nats-server.ts';
+import { until } from '../../../support/until.ts';
 
 let nats: TestNats;
 let fixture: BusFixture;
@@ -91,7 +92,7 @@ describe('a stream', () => {
         if (plan.stopAfter < 0 && fails) expect(failure).toMatchObject({ code: 'SignatureDoesNotMatch' });
         // In flight: the window, one chunk being filled, and the piece that the source has in hand.
         expect(ahead).toBeLessThanOrEqual(plan.chunk * (plan.window + 1) + 5_000);
-        await eventually(() => near.streams + far.streams === 0);
+        await until(() => near.streams + far.streams === 0);
       }),
       { numRuns: 150 },
     );

@@ -11,6 +11,7 @@ import { recordOf } from '../../../../src/storage/data-directory/process-record.
 import { systemRandom } from '../../../../src/base/platform/random.ts';
 import { TestClock } from '../../../support/test-clock.ts';
 import { freePort } from '../../../support/nats-server.ts';
+import { until } from '../../../support/until.ts';
 
 const BINARY = fileURLToPath(new URL('../../../support/slow-nats-server.js', import.meta.url));
 const HOUR_MS = 3_600_000;
@@ -49,9 +50,7 @@ async function start(): Promise<NatsSupervisor> {
   });
 }
 
-async function until(file: string): Promise<void> {
-  while (!existsSync(join(directory, file))) await clock.sleep(5);
-}
+const untilFile = (file: string) => until(() => existsSync(join(directory, file)));
 
 /** Lets time pass for the supervisor, much faster than for the server: until `isOver`, or for `ms`. */
 async function pass(ms: number, isOver = (): boolean => false): Promise<void> {
@@ -75,7 +74,7 @@ function watched(work: Promise<unknown>): { ending: string } {
 test('a server that reads for an hour before it answers is waited for, and the wait is reported', async () => {
   const starting = start();
   const seen = watched(starting);
-  await until('reading');
+  await untilFile('reading');
   await pass(HOUR_MS);
   expect(seen.ending).toBe('');
   expect(lines.join()).toMatch(/load its streams/);
@@ -89,7 +88,7 @@ test('a server that writes for an hour before it exits is not killed', async () 
   const pid = server.pid!;
   const stopping = server.stop();
   const seen = watched(stopping);
-  await until('writing');
+  await untilFile('writing');
   await pass(HOUR_MS);
   expect(seen.ending).toBe('');
   expect(lines.join()).toMatch(/is writing its state/);
@@ -102,7 +101,7 @@ test('a server that writes for an hour before it exits is not killed', async () 
 test('a server without progress times out after a minute, at startup and at shutdown', async () => {
   say('silent');
   const seen = watched(start());
-  await until('reading');
+  await untilFile('reading');
   const isOver = (): boolean => seen.ending !== '';
   await pass(HOUR_MS, isOver);
   while (!isOver()) await pass(HOUR_MS, isOver);
@@ -112,9 +111,9 @@ test('a server without progress times out after a minute, at startup and at shut
 
 test('a process that is told to stop also stops a server that is still reading', async () => {
   const seen = watched(start());
-  await until('reading');
+  await untilFile('reading');
   const stopping = NatsSupervisor.stopAll();
-  await until('writing');
+  await untilFile('writing');
   say('end');
   await stopping;
   await pass(1_000);

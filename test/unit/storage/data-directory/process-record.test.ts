@@ -10,6 +10,7 @@ import {
   writeRecord,
 } from '../../../../src/storage/data-directory/process-record.ts';
 import { systemClock } from '../../../../src/base/platform/clock.ts';
+import { until } from '../../../support/until.ts';
 
 let directory: string;
 let file: string;
@@ -44,9 +45,11 @@ describe('a recorded process', () => {
   });
 
   test('that ignores SIGTERM is killed after the grace', async () => {
-    const pid = start('process.on("SIGTERM", () => {}); setInterval(() => {}, 1000)');
+    const ready = join(directory, 'ready');
+    const announce = `fs.writeFileSync(${JSON.stringify(ready)}, '')`;
+    const pid = start(`process.on("SIGTERM", () => {}); ${announce}; setInterval(() => {}, 1000)`);
     await writeRecord(file, pid);
-    await systemClock.sleep(300);
+    await until(() => existsSync(ready));
     expect(await stop(100)).toBe(true);
     expect(await recordOf(pid)).toBeUndefined();
   });
