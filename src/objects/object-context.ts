@@ -1,7 +1,7 @@
 // The dependencies that object operations receive from their process. Reading and writing blobs needs only
 // the `BlobContext`.
 
-import type { CommitQueue } from './commit/commit-queue.ts';
+import type { KeyLocks } from '../base/platform/key-locks.ts';
 import type { KmsSecrets } from './customer-key.ts';
 import type { ChangeHolds, MetadataStore } from '../metadata/metadata-store.ts';
 import type { RingMember } from '../contracts/records.ts';
@@ -18,7 +18,7 @@ export interface ObjectContext extends BlobContext {
   readonly metadata: MetadataStore;
   /** Absent: no node has read leases. */
   readonly holds?: Pick<ChangeHolds, 'wait'>;
-  readonly turns: CommitQueue;
+  readonly turns: KeyLocks;
   readonly kmsSecrets: KmsSecrets;
 }
 

@@ -1,7 +1,7 @@
 // The objects room on memory peers: real object and multipart stores over MemoryMetadata and MemoryShards.
 
 import { BodyScheduler } from '../../src/objects/body-scheduler.ts';
-import { CommitQueue } from '../../src/objects/commit/commit-queue.ts';
+import { KeyLocks } from '../../src/base/platform/key-locks.ts';
 import type { BucketRecord, ObjectRecord } from '../../src/contracts/records.ts';
 import { bodyOf, collect, type IncomingBody } from '../../src/base/core/body.ts';
 import { nodeId } from '../../src/base/core/ids.ts';
@@ -36,7 +36,7 @@ export class ObjectBench {
       self: nodeId(1),
       coding: { k: 2, m: 1, floor: 2 },
       ring: () => ring,
-      turns: new CommitQueue(),
+      turns: new KeyLocks(),
       bodyTurns: new BodyScheduler(clock),
       erasureCode: createErasureCode,
       shards: this.shards,

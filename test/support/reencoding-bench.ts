@@ -6,7 +6,7 @@ import { bodyOf, collect } from '../../src/base/core/body.ts';
 import { nodeId } from '../../src/base/core/ids.ts';
 import { shardKeyText } from '../../src/base/core/shard-key.ts';
 import { BodyScheduler } from '../../src/objects/body-scheduler.ts';
-import { CommitQueue } from '../../src/objects/commit/commit-queue.ts';
+import { KeyLocks } from '../../src/base/platform/key-locks.ts';
 import { createMultipartStore } from '../../src/objects/multipart/stored-uploads.ts';
 import { createObjectStore } from '../../src/objects/stored-objects.ts';
 import { systemClock } from '../../src/base/platform/clock.ts';
@@ -63,7 +63,7 @@ export class ReencodingBench {
         return coding();
       },
       ring: () => this.ring,
-      turns: new CommitQueue(),
+      turns: new KeyLocks(),
       kmsSecrets: { secretOf: (use) => this.kmsSecrets.secretOf(use) },
       bodyTurns: new BodyScheduler(systemClock),
       erasureCode: createErasureCode,

@@ -1,7 +1,7 @@
 // Builds the object, multipart and bucket stores on top of this node's metadata plane and shard client.
 
 import { BodyScheduler } from '../../objects/body-scheduler.ts';
-import { CommitQueue } from '../../objects/commit/commit-queue.ts';
+import { KeyLocks } from '../../base/platform/key-locks.ts';
 import { createBucketStore } from '../../objects/buckets/stored-buckets.ts';
 import type { BucketStore } from '../../objects/buckets/bucket-store.ts';
 import type { Config } from '../../contracts/config/config.ts';
@@ -75,7 +75,7 @@ function createObjectContext(
     },
     ring: () => ring,
     holds: metadata.leases.holds,
-    turns: new CommitQueue(),
+    turns: new KeyLocks(),
     kmsSecrets,
     freeSpace,
     bodyTurns: new BodyScheduler(clock),

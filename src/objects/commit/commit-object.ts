@@ -188,14 +188,17 @@ async function removeVersion(
   });
 }
 
-/** Queues the commit behind others for the same key. In an unversioned bucket it runs at once. */
+/**
+ * Queues the commit behind this node's others for the same key. Each is based on the current version, so all
+ * but one would fail, and a writer could starve. An unversioned write reads no record, and runs at once.
+ */
 export function runSerialized<T>(
   context: ObjectContext,
   { bucket, key }: ObjectLocator,
   commit: () => Promise<T>,
 ): Promise<T> {
   if (versioningOf(context, bucket) === undefined) return commit();
-  return context.turns.run(`${bucket.id}\0${key}`, commit);
+  return context.turns.run([`${bucket.id}\0${key}`], commit);
 }
 
 type ReplicaPlace =

@@ -14,7 +14,7 @@
 //      pass after a crash removes the second copy.
 
 import { PredastoreError, errorCodeOf, messageOf } from '../../base/core/errors.ts';
-import type { ShardKey } from '../../base/core/shard-key.ts';
+import { shardKeyText, type ShardKey } from '../../base/core/shard-key.ts';
 import { nextTurn, type Clock } from '../../base/platform/clock.ts';
 import type { Logger } from '../../base/platform/log.ts';
 import type { CounterMetric, Metrics } from '../../base/platform/metrics.ts';
@@ -26,7 +26,7 @@ import type { DiskAllocator } from './disk-allocator.ts';
 import { BalancePlan } from './disk-balance.ts';
 import { holds, whileAnyStalled } from './disk-set.ts';
 import { guardedReader, type GuardedWriter } from './guarded-transfers.ts';
-import type { KeyLocks } from './key-locks.ts';
+import type { KeyLocks } from '../../base/platform/key-locks.ts';
 
 const PAGE_KEYS = 128;
 /** Shards that are moved at once, so that they share their fsyncs. */
@@ -222,7 +222,7 @@ export class DiskMover {
       this.#movedBytes.add(bytes);
     }
     await whileAnyStalled(this.#parts.disks());
-    const verifiedBytes = await this.#parts.locks.run([key], () =>
+    const verifiedBytes = await this.#parts.locks.run([shardKeyText(key)], () =>
       this.#dropOneCopy(this.#worseHolder(disk, key), key),
     );
     // A read-only disk keeps its shards, so a pass that begins again verifies every earlier copy.
@@ -266,7 +266,7 @@ export class DiskMover {
         await target.write(chunk);
       }
       await whileAnyStalled(this.#parts.disks());
-      await locks.run([key], async () => {
+      await locks.run([shardKeyText(key)], async () => {
         if (holds(disk, key) && this.#otherHolder(disk, key) === undefined) await target.commit(record);
       });
       return reader.stat.lengthBytes;

@@ -35,7 +35,7 @@ import type { Disk } from './disk.ts';
 import type { DiskAllocator } from './disk-allocator.ts';
 import { capacityBytes, freeBytes } from './disk-space.ts';
 import { guardedReader, type GuardedWriter } from './guarded-transfers.ts';
-import type { KeyLocks } from './key-locks.ts';
+import type { KeyLocks } from '../../base/platform/key-locks.ts';
 
 /** Reads that may wait for a stalled disk. More would take the slots that the other disks need. */
 const WAITING_READS_MAX = 64;
@@ -43,6 +43,7 @@ const WAITING_READS_MAX = 64;
 export interface DiskSetParts {
   readonly disks: () => readonly Disk[];
   readonly allocator: DiskAllocator;
+  /** Two changes to a shard on several disks could otherwise each delete the copy that the other needs. */
   readonly locks: KeyLocks;
   readonly watermarks: Watermarks;
   readonly logger: Logger;
@@ -78,7 +79,8 @@ export class DiskSet implements ShardStore {
     if (isAlone) return writer;
     return {
       write: (chunk) => writer.write(chunk),
-      commit: (record) => this.#parts.locks.run([request.key], () => this.#commit(request, writer, record)),
+      commit: (record) =>
+        this.#parts.locks.run([shardKeyText(request.key)], () => this.#commit(request, writer, record)),
       abort: () => writer.abort(),
     };
   }
@@ -142,7 +144,7 @@ export class DiskSet implements ShardStore {
     const disks = this.#disks();
     const [only] = disks;
     if (only === undefined || disks.length > 1)
-      return this.#parts.locks.run(keys, () => this.#deleteOnAll(keys));
+      return this.#parts.locks.run(keys.map(shardKeyText), () => this.#deleteOnAll(keys));
     return allowsDeletion(only) ? only.use((store) => store.delete(keys)) : 0;
   }
 

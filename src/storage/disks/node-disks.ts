@@ -24,7 +24,7 @@ import { deviceOf, isDeviceError } from './disk-probe.ts';
 import { pathOf, writeDiskList, type DiskEntry, type DiskList } from './disk-records.ts';
 import { DiskSet } from './disk-set.ts';
 import { initialDisks, type InitialPlan } from './initial-disks.ts';
-import { KeyLocks } from './key-locks.ts';
+import { KeyLocks } from '../../base/platform/key-locks.ts';
 
 export interface NodeDisksPlan extends InitialPlan {
   readonly keys: MasterKeys;

@@ -7,7 +7,7 @@ import type { MetadataPlane } from '../../../src/metadata/metadata-store.ts';
 import { encodeObject } from '../../../src/metadata/records/record-codec.ts';
 import { versionName, versionSubject } from '../../../src/metadata/subjects.ts';
 import { commitOnce, decideCommit } from '../../../src/objects/commit/commit-object.ts';
-import { CommitQueue } from '../../../src/objects/commit/commit-queue.ts';
+import { KeyLocks } from '../../../src/base/platform/key-locks.ts';
 import type { ObjectContext } from '../../../src/objects/object-context.ts';
 import { retryCommit } from '../../../src/objects/commit/retry-commit.ts';
 import { removeObject } from '../../../src/objects/commit/remove-object.ts';
@@ -31,7 +31,7 @@ afterAll(() => nats.stop());
 
 /** What the objects room needs of a node to commit and remove. */
 function contextOf(metadata: MetadataPlane): ObjectContext {
-  const parts = { metadata, clock: systemClock, random: systemRandom, turns: new CommitQueue() };
+  const parts = { metadata, clock: systemClock, random: systemRandom, turns: new KeyLocks() };
   return { ...parts, ring: () => ({ hasLeft: () => false }) } as unknown as ObjectContext;
 }
 

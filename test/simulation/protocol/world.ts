@@ -11,7 +11,7 @@
 //   and every key is a linearizable register.
 
 import { BodyScheduler } from '../../../src/objects/body-scheduler.ts';
-import { CommitQueue } from '../../../src/objects/commit/commit-queue.ts';
+import { KeyLocks } from '../../../src/base/platform/key-locks.ts';
 import { bodyOf, collect } from '../../../src/base/core/body.ts';
 import { nodeId } from '../../../src/base/core/ids.ts';
 import type { BucketRecord } from '../../../src/contracts/records.ts';
@@ -342,7 +342,7 @@ export class World implements PlantedWorld, TroubledWorld {
       self: nodeId(id),
       coding: { k: K, m: M, floor: plant.floor ?? K },
       ring: () => ring,
-      turns: new CommitQueue(),
+      turns: new KeyLocks(),
       bodyTurns: new BodyScheduler(base.clock),
       erasureCode: createErasureCode,
       shards: plant.shards?.(client, this) ?? client,

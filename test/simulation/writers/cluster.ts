@@ -14,7 +14,7 @@ import { startReclaimer } from '../../../src/objects/maintenance/reclaimer.ts';
 import { ShardRepairer } from '../../../src/objects/maintenance/shard-repairer.ts';
 import { METADATA_STREAM } from '../../../src/metadata/subjects.ts';
 import { BodyScheduler } from '../../../src/objects/body-scheduler.ts';
-import { CommitQueue } from '../../../src/objects/commit/commit-queue.ts';
+import { KeyLocks } from '../../../src/base/platform/key-locks.ts';
 import { silentLogger } from '../../../src/base/platform/log.ts';
 import { noMetrics } from '../../../src/base/platform/metrics.ts';
 import { createErasureCode } from '../../../src/storage/shards/erasure/reed-solomon.ts';
@@ -114,7 +114,7 @@ export class Cluster {
       ...common,
       coding: { k: 1, m: 1, floor: 2 },
       ring: () => ring,
-      turns: new CommitQueue(),
+      turns: new KeyLocks(),
       bodyTurns: new BodyScheduler(clock),
       erasureCode: createErasureCode,
       holds: metadata.leases.holds,

@@ -7,7 +7,7 @@ import { AWS_CALENDAR } from '../../../../src/objects/expiry.ts';
 import { Lifecycle, type LifecycleSources } from '../../../../src/objects/maintenance/lifecycle.ts';
 import type { MetadataPlane } from '../../../../src/metadata/metadata-store.ts';
 import { commitOnce, decideCommit } from '../../../../src/objects/commit/commit-object.ts';
-import { CommitQueue } from '../../../../src/objects/commit/commit-queue.ts';
+import { KeyLocks } from '../../../../src/base/platform/key-locks.ts';
 import type { ObjectContext } from '../../../../src/objects/object-context.ts';
 import { createObjectStore } from '../../../../src/objects/stored-objects.ts';
 import { createMultipartStore } from '../../../../src/objects/multipart/stored-uploads.ts';
@@ -36,7 +36,7 @@ afterAll(async () => {
 });
 beforeEach(async () => {
   clock = new TestClock({ startMs: 1_000_000, hasRealTimers: true });
-  const parts = { metadata: plane, clock, random: systemRandom, turns: new CommitQueue(), self: 1 };
+  const parts = { metadata: plane, clock, random: systemRandom, turns: new KeyLocks(), self: 1 };
   context = parts as unknown as ObjectContext;
   // Every test begins with buckets of its own and without a history of passes.
   for (const { record, revision } of await plane.buckets.list())

@@ -10,7 +10,7 @@ import { nodeId, type NodeId } from '../../../../src/base/core/ids.ts';
 import { Orphans } from '../../../../src/objects/maintenance/orphans.ts';
 import { startReclaimer, type Reclaimer } from '../../../../src/objects/maintenance/reclaimer.ts';
 import { BodyScheduler } from '../../../../src/objects/body-scheduler.ts';
-import { CommitQueue } from '../../../../src/objects/commit/commit-queue.ts';
+import { KeyLocks } from '../../../../src/base/platform/key-locks.ts';
 import type { ObjectStore } from '../../../../src/objects/object-store.ts';
 import { createObjectStore } from '../../../../src/objects/stored-objects.ts';
 import { systemClock } from '../../../../src/base/platform/clock.ts';
@@ -62,7 +62,7 @@ beforeAll(async () => {
     self: NODES[0]!,
     coding: { k: 2, m: 1, floor: 2 },
     ring: () => ring,
-    turns: new CommitQueue(),
+    turns: new KeyLocks(),
     bodyTurns: new BodyScheduler(systemClock),
     erasureCode: createErasureCode,
     shards: nodes.client,
