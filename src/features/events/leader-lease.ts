@@ -15,6 +15,7 @@ import { untilTickMs, type Clock } from '../../base/platform/clock.ts';
 import { KvLease, type LeaseStore } from '../../base/platform/kv-lease.ts';
 import type { Logger } from '../../base/platform/log.ts';
 import { DONE, Task } from '../../base/platform/task.ts';
+import { count, fields, firstVersion, flag, parsed, text } from '../../contracts/stored-fields.ts';
 
 /** How often the lease is renewed and the position is stored. */
 export const LEASE_RENEW_MS = 4_000;
@@ -22,6 +23,7 @@ const LEASE_MS = 16_000;
 const POLL_MS = 2_000;
 const PUBLISHER = 'publisher';
 const VERSION = 1;
+const recordFields = fields({ v: firstVersion, active: flag, sequence: count }, { holder: text });
 
 /** Sequence of the metadata stream up to which every event is in the event stream. */
 export interface EventPosition {
@@ -169,16 +171,6 @@ function nodeOf(holder: string): string {
  * again.
  */
 function recordIn(payload: Uint8Array | undefined): EventPosition & { readonly holder: string } {
-  const none = { holder: '', active: false, sequence: 0 };
-  if (payload === undefined || payload.length === 0) return none;
-  try {
-    const { v, holder, active, sequence } = JSON.parse(Buffer.from(payload).toString('utf8')) as Record<
-      string,
-      unknown
-    >;
-    if (v !== VERSION || typeof active !== 'boolean' || typeof sequence !== 'number') return none;
-    return { holder: typeof holder === 'string' ? holder : '', active, sequence };
-  } catch {
-    return none;
-  }
+  const { holder = '', active = false, sequence = 0 } = parsed(recordFields, payload) ?? {};
+  return { holder, active, sequence };
 }
