@@ -1,7 +1,7 @@
 import { expect, test } from '@jest/globals';
 import { KeyLocks } from '../../../../src/base/platform/key-locks.ts';
 
-test('each waits for those before it of the same name, and for no other', async () => {
+test('a caller waits for earlier holders of the same key, and for no others', async () => {
   const turns = new KeyLocks();
   const order: string[] = [];
   let release = (): void => {};
@@ -18,7 +18,7 @@ test('each waits for those before it of the same name, and for no other', async 
   expect(order).toEqual(['b1', 'a1', 'a2']);
 });
 
-test('a failure is that of its own turn, and no line is left when it is over', async () => {
+test('a failure affects only its own caller, and no queue remains afterwards', async () => {
   const turns = new KeyLocks();
   const failing = turns.run(['a'], () => Promise.reject(new Error('lost')));
   const next = turns.run(['a'], () => Promise.resolve('won'));
