@@ -61,7 +61,7 @@ export class VersionKeeper {
       signal,
       everyMs: INTERVAL_MS,
       sharedTickMs: INTERVAL_MS,
-      step: () => this.#keepSettings(),
+      step: (task) => this.#keepSettings(task),
     }).run();
   }
 
@@ -88,7 +88,7 @@ export class VersionKeeper {
       throw new PredastoreError('metadata-unavailable', 'the cluster version could not be stored');
   }
 
-  async #keepSettings(): Promise<void> {
+  async #keepSettings(task?: Task): Promise<void> {
     const { view, admin, catchUp, logger } = this.#parts;
     const inSettings = admin.lastState(METADATA_STREAM)?.clusterVersion ?? 0;
     if (!view.decoded.isFinalized || view.fence !== '' || inSettings >= CLUSTER_VERSION) return;
@@ -98,6 +98,7 @@ export class VersionKeeper {
       this.#failure = undefined;
     } catch (error) {
       const reason = messageOf(error);
+      task?.noteFailure(reason);
       if (reason !== this.#failure)
         logger.warn('cannot store the cluster version in the settings of the metadata stream', { reason });
       this.#failure = reason;

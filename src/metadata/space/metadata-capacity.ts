@@ -91,6 +91,7 @@ export class MetadataCapacity {
   readonly #looks = new Barrier<void>(() => this.#look());
   /** The reading that is nearest to its limit. */
   #nearest: CapacityReading | undefined;
+  #task: Task | undefined;
   #fullness = 0;
   #isLow = false;
   #isFull = false;
@@ -165,7 +166,8 @@ export class MetadataCapacity {
   /** Reads the limits periodically until `signal` fires. */
   run(signal: AbortSignal): Promise<void> {
     const schedule = { clock: this.#options.clock, signal, intervalMs: LOOK_INTERVAL_MS };
-    return new Task({ ...schedule, name: 'measuring the space for metadata', step: () => this.look() }).run();
+    this.#task = new Task({ ...schedule, name: 'measuring the space for metadata', step: () => this.look() });
+    return this.#task.run();
   }
 
   get #wasRefused(): boolean {
@@ -179,6 +181,7 @@ export class MetadataCapacity {
     try {
       readings = [...(await read())].sort((one, other) => fullnessOf(one) - fullnessOf(other));
     } catch (error) {
+      this.#task?.noteFailure(messageOf(error));
       logger.debug('the room for metadata cannot be read', { reason: messageOf(error) });
       return;
     }

@@ -112,6 +112,7 @@ export class ServedCertificate {
       this.#problem = '';
     } catch (error) {
       const problem = messageOf(error);
+      this.#task?.noteFailure(problem);
       if (problem === this.#problem) return;
       this.#problem = problem;
       this.#runtime.logger.warn(

@@ -9,6 +9,8 @@ import {
   type CapacityUse,
 } from '../../../src/metadata/space/metadata-capacity.ts';
 import { noMetrics } from '../../../src/base/platform/metrics.ts';
+import { silentLogger } from '../../../src/base/platform/log.ts';
+import { tasksOf } from '../../../src/base/platform/task.ts';
 import { TestClock } from '../../support/test-clock.ts';
 
 const GIB = 1024 ** 3;
@@ -86,4 +88,15 @@ test('incoming records bring the next capacity check forward, the more so the le
   expect(looks()).toBe(before);
   room.grown(1024 ** 2);
   expect(looks()).toBe(before + 1);
+});
+
+test('the task reports a reading that failed as its last error', async () => {
+  const [clock, stopping] = [new TestClock(), new AbortController()];
+  const read = () => Promise.reject(new Error('no answer'));
+  const room = new MetadataCapacity({ read, clock, logger: silentLogger, metrics: noMetrics });
+  const running = room.run(stopping.signal);
+  await room.look();
+  expect(tasksOf(clock)).toMatchObject([{ lastError: { reason: 'no answer' } }]);
+  stopping.abort();
+  await running;
 });
