@@ -6,9 +6,10 @@
 
 import type { VaultConfig, VaultLoginConfig } from '../../contracts/config/config.ts';
 import { errorCodeOf, messageOf, PredastoreError } from '../../base/core/errors.ts';
-import type { Clock, Timer } from '../../base/platform/clock.ts';
+import type { Clock } from '../../base/platform/clock.ts';
 import type { Logger } from '../../base/platform/log.ts';
 import { readSecretFile } from '../../base/platform/text-file.ts';
+import { Task } from '../../base/platform/task.ts';
 import type { VaultForbidden, VaultServer } from './vault-server.ts';
 
 const RENEW_MS_MIN = 60_000;
@@ -38,7 +39,7 @@ export class VaultLogin {
   #session: Session | undefined;
   /** When a 403 last caused a login. */
   #replacedMs = -Infinity;
-  #timer: Timer | undefined;
+  readonly #stopping = new AbortController();
   #warning = '';
   #lifetimeMs = 0;
 
@@ -47,12 +48,16 @@ export class VaultLogin {
   }
 
   start(): void {
-    if (this.#parts.config.login.kind === 'token') this.#renewAfter(0);
+    const { config, clock, logger } = this.#parts;
+    if (config.login.kind !== 'token') return;
+    const schedule = { clock, signal: this.#stopping.signal, firstAfterMs: 0 };
+    new Task({ ...schedule, name: 'renewing the Vault token', step: (task) => this.#renew(task) }).start(
+      logger,
+    );
   }
 
   stop(): void {
-    this.#timer?.cancel();
-    this.#timer = undefined;
+    this.#stopping.abort();
   }
 
   async token(): Promise<string> {
@@ -99,16 +104,8 @@ export class VaultLogin {
     return session;
   }
 
-  #renewAfter(delayMs: number): void {
-    this.#timer = this.#parts.clock.after(delayMs, () => {
-      void this.#renew().then((nextMs) => {
-        if (this.#timer !== undefined) this.#renewAfter(nextMs);
-      });
-    });
-  }
-
   /** Returns the delay until the next renewal. */
-  async #renew(): Promise<number> {
+  async #renew(task: Task): Promise<number> {
     const { server } = this.#parts;
     try {
       const request = { path: 'auth/token/renew-self', body: {}, token: await this.token() };
@@ -118,6 +115,7 @@ export class VaultLogin {
       this.#lifetimeMs = lifetimeMs;
       return Math.min(RENEW_MS_MAX, Math.max(RENEW_MS_MIN, lifetimeMs / 3));
     } catch (error) {
+      task.noteFailure(messageOf(error));
       this.#warnOnce(messageOf(error));
       return errorCodeOf(error) === 'peer-rejected' ? RENEW_MS_MAX : RENEW_MS_MIN;
     }
