@@ -10,7 +10,7 @@ import { createHash } from 'node:crypto';
 import type { SecretCipher } from '../../auth/secret-cipher.ts';
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import type { BucketRecord, KmsKeyRecord, KmsUse } from '../../contracts/records.ts';
-import { S3Error } from '../../contracts/s3-errors.ts';
+import { invalidRequest, S3Error } from '../../contracts/s3-errors.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
 import { ACCESS_KEYS_MAX, ACCESS_KEYS_PER_PAGE_MAX, KEY_BUCKETS_MAX } from '../../base/core/limits.ts';
 import type { KmsKeyTable } from '../../metadata/metadata-store.ts';
@@ -122,7 +122,7 @@ export class KmsKeys implements KmsSecrets, KeyService {
     if (action === 'create') return this.#only(await this.#create(request));
     if (action === undefined) await this.#refreshDeletions();
     if (name === undefined) {
-      if (action !== undefined) throw refusal(`${action} needs a key`);
+      if (action !== undefined) throw invalidRequest(`${action} needs a key`);
       return this.#page(request);
     }
     const found = await this.#require(account, name);
@@ -135,7 +135,7 @@ export class KmsKeys implements KmsSecrets, KeyService {
     if (action === 'delete') await this.#deletion.requireAgreeingClock();
     const next = action === 'rotate' ? await this.#nextSecrets(found) : NO_SECRETS;
     const changed = await this.#parts.keys.change(found.id, (before) => this.#changed(before, request, next));
-    if (changed === undefined) throw refusal(`there is no key ${found.id}`);
+    if (changed === undefined) throw invalidRequest(`there is no key ${found.id}`);
     this.#deletion.observe();
     this.#parts.logger.warn('A KMS key was changed', { id: found.id, action, state: changed.state });
     return changed;
@@ -161,7 +161,7 @@ export class KmsKeys implements KmsSecrets, KeyService {
       .filter(({ alias, state }) => state !== 'deleted' && (name === alias || name === ALIAS_PREFIX + alias))
       .slice(0, HINTED_ACCOUNTS_MAX);
     const hint = ` in this account. Add --account ${owners.map((key) => key.account).join(' or ')}.`;
-    throw refusal(`there is no key ${name}${owners.length === 0 ? '' : hint}`);
+    throw invalidRequest(`there is no key ${name}${owners.length === 0 ? '' : hint}`);
   }
 
   /** Makes a listing show the present state. A listing still works while the stream does not answer. */
@@ -196,15 +196,15 @@ export class KmsKeys implements KmsSecrets, KeyService {
   }
 
   async #create({ account, alias = '', description = '', guard }: Request): Promise<KmsKeyRecord> {
-    if (account === undefined) throw refusal('create needs an account');
-    if (alias.startsWith(RESERVED_ALIASES)) throw refusal('aliases that begin with aws/ are reserved');
+    if (account === undefined) throw invalidRequest('create needs an account');
+    if (alias.startsWith(RESERVED_ALIASES)) throw invalidRequest('aliases that begin with aws/ are reserved');
     if (this.#parts.keys.list().length >= ACCESS_KEYS_MAX)
-      throw refusal(`there are ${ACCESS_KEYS_MAX} keys already`);
+      throw invalidRequest(`there are ${ACCESS_KEYS_MAX} keys already`);
     if (alias !== '' && (await this.#find(account, ALIAS_PREFIX + alias)) !== undefined)
-      throw refusal(`the account has a key ${ALIAS_PREFIX}${alias} already`);
+      throw invalidRequest(`the account has a key ${ALIAS_PREFIX}${alias} already`);
     const id = uuidOf(this.#parts.random.bytes(UUID_BYTES));
     const record = await this.#newRecord({ id, account, alias, description, ...(guard && { guard }) });
-    if (!(await this.#parts.keys.add(record))) throw refusal(`there is a key ${id} already`);
+    if (!(await this.#parts.keys.add(record))) throw invalidRequest(`there is a key ${id} already`);
     this.#parts.logger.warn('A KMS key was created', { id, account, alias });
     return record;
   }
@@ -258,9 +258,9 @@ export class KmsKeys implements KmsSecrets, KeyService {
     { action, days = DEFAULT_WAIT_DAYS }: Request,
     { secret, rewrapped }: NextSecrets,
   ): KmsKeyRecord {
-    if (before.state === 'deleted') throw refusal(`key ${before.id} has been deleted`);
+    if (before.state === 'deleted') throw invalidRequest(`key ${before.id} has been deleted`);
     if (before.state === 'deleting' && action !== 'restore')
-      throw refusal(`key ${before.id} is about to be deleted: restore it first`);
+      throw invalidRequest(`key ${before.id} is about to be deleted: restore it first`);
     switch (action) {
       case 'rotate':
         return { ...before, secrets: [...before.secrets.map((one) => rewrapped.get(one) ?? one), secret] };
@@ -355,8 +355,4 @@ export class KmsKeys implements KmsSecrets, KeyService {
 function uuidOf(bytes: Uint8Array): string {
   const hex = Buffer.from(bytes.subarray(0, UUID_BYTES)).toString('hex');
   return hex.replace(/^(.{8})(.{4})(.{4})(.{4})(.{12})$/, '$1-$2-$3-$4-$5');
-}
-
-function refusal(message: string): S3Error {
-  return new S3Error('InvalidRequest', message);
 }

@@ -29,7 +29,7 @@ const HOUR = new PeerEndpoint({
   timeoutMs: 2_000,
 });
 /** The last samples go along with each new one, for those who were not connected. */
-const TOLD_AGAIN = 8;
+const RESENT_SAMPLES = 8;
 /** By then what all nodes did in a sample has been heard. */
 const SETTLED_MS = 2_000;
 /** The highest cluster version that the sender supports. Releases before 0.4.0 do not send it. */
@@ -88,7 +88,7 @@ export class TrafficExchange {
   /** The running nodes, with or without storage, whose release is earlier than this one. */
   get earlierNodes(): readonly NodeId[] {
     const sinceMs = this.#runtime.clock.monotonicMs() - SILENCE_MS;
-    return [...this.#earlier].flatMap(([node, heardMs]) => (heardMs > sinceMs ? node : []));
+    return [...this.#earlier].flatMap(([node, receivedMs]) => (receivedMs > sinceMs ? node : []));
   }
 
   /** Resolves when this node has run long enough to have received a message from every running node. */
@@ -133,7 +133,7 @@ export class TrafficExchange {
     // A timer may ring a moment early.
     const slot = slotAt(nowMs + SAMPLE_MS / 2) - 1;
     this.#recent = [
-      ...this.#recent.slice(1 - TOLD_AGAIN),
+      ...this.#recent.slice(1 - RESENT_SAMPLES),
       { slot, ...this.meter.take(), ...this.#repairs() },
     ];
     this.#hour.add(this.#self, this.#recent, nowMs);

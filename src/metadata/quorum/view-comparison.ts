@@ -86,9 +86,9 @@ export class ViewComparison {
   async allowsHandover(): Promise<boolean> {
     const { view } = this.#parts;
     const isSound = (): boolean => view.fence === '' && view.damage === undefined;
-    const isVouchedFor = (): boolean => this.#standing === 'agreed' || this.#standing === 'leading';
-    if (isSound() && !isVouchedFor()) await this.compare();
-    return isSound() && isVouchedFor();
+    const isConfirmed = (): boolean => this.#standing === 'agreed' || this.#standing === 'leading';
+    if (isSound() && !isConfirmed()) await this.compare();
+    return isSound() && isConfirmed();
   }
 
   /** Compares periodically until `signal` fires. */

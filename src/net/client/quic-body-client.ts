@@ -110,8 +110,8 @@ export class QuicBodyClient {
     try {
       const frame = ticketFrame(Buffer.from(ticket.ticket, 'base64url'), to);
       // A receiver sends nothing after the ticket.
-      const said = to === '' ? pipe.write(frame) : pipe.end(frame);
-      await this.#inTime(Promise.all([said, readAdmission(reader)]), (late) => {
+      const written = to === '' ? pipe.write(frame) : pipe.end(frame);
+      await this.#inTime(Promise.all([written, readAdmission(reader)]), (late) => {
         pipe.abort(late);
       });
     } catch (error) {

@@ -42,11 +42,11 @@ const RETRY_TICKS = 150;
 /** The retry delay for other causes, such as permissions, which an operator may correct at any time. */
 const REOPEN_TICKS = 10;
 /**
- * After this many device errors in at least SICK_FILES files, a disk is no longer written to, even if its
- * probe succeeds. It fails if the last one was the error of a read.
+ * After this many device errors in at least FAILING_FILES_MIN files, a disk is no longer written to, even if
+ * its probe succeeds. It fails if the last one was the error of a read.
  */
-const SICK_ERRORS = 32;
-const SICK_FILES = 4;
+const DEVICE_ERRORS_MIN = 32;
+const FAILING_FILES_MIN = 4;
 const INDEX_CACHE_TICKS = 150;
 const STALL_CHECKS_PER_TICK = 20;
 const CLOSE_WAIT_MS = 5_000;
@@ -403,8 +403,8 @@ export class Disk {
       this.#errors = { sinceTick: this.#tick, count: 0, paths: new Set() };
     const errors = this.#errors;
     errors.count += 1;
-    if (errors.paths.size < SICK_FILES) errors.paths.add(path);
-    if (errors.count < SICK_ERRORS || errors.paths.size < SICK_FILES) return;
+    if (errors.paths.size < FAILING_FILES_MIN) errors.paths.add(path);
+    if (errors.count < DEVICE_ERRORS_MIN || errors.paths.size < FAILING_FILES_MIN) return;
     errors.count = 0;
     if (isRead) this.#fail(this.#describe(error), RETRY_TICKS);
     else this.#access.suspend(error);

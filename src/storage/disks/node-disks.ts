@@ -239,10 +239,10 @@ export class NodeDisks {
   }
 
   #noteConditions(): void {
-    const ailing = this.#all.filter(({ condition }) => condition !== 'ok');
+    const unhealthy = this.#all.filter(({ condition }) => condition !== 'ok');
     // Their shards are about to be rebuilt or copied on other disks.
-    for (const disk of ailing) disk.entry = { ...disk.entry, hasDuplicates: true };
-    if (ailing.length === 0) measureCapacity(this.#all);
+    for (const disk of unhealthy) disk.entry = { ...disk.entry, hasDuplicates: true };
+    if (unhealthy.length === 0) measureCapacity(this.#all);
   }
 
   #announce(event: string): void {

@@ -341,7 +341,7 @@ class SegmentStore implements DiskStore {
     assert(key.index >= 0 && key.index < SHARDS_MAX, 'a shard index is within the code');
     assert(Number.isSafeInteger(lengthBytes) && lengthBytes >= 0, 'a shard has a length');
     const pressure = await this.#space.pressureAfter(extentBytes({ format: 2, lengthBytes }));
-    if (pressure !== 'none') this.#compactor.kick();
+    if (pressure !== 'none') this.#compactor.startUnderPressure();
     if (pressure === 'full') {
       throw new PredastoreError('store-full', 'the disk is full: free space is below the full watermark');
     }

@@ -8,6 +8,7 @@
 //      starts does not count as a node that is down.
 
 import { timingSafeEqual } from 'node:crypto';
+import { invalidRequest } from '../../../contracts/s3-errors.ts';
 import { listenAddressesOf } from '../../free-addresses.ts';
 import { isLoopback } from '../../../contracts/config/address.ts';
 import { withAutomaticMembers } from '../../members/member-plan.ts';
@@ -35,7 +36,7 @@ import {
   type ProbeReply,
 } from '../join-protocol.ts';
 import { digestOf, endpointText } from '../tokens/join-token.ts';
-import { CREATE_ANOTHER, refusal, withClaim, type ClusterFacts } from '../tokens/token-rules.ts';
+import { CREATE_ANOTHER, withClaim, type ClusterFacts } from '../tokens/token-rules.ts';
 import type { EnrollmentParts } from './enrollment-parts.ts';
 import { collectNodeFiles, encodedFile } from './node-files.ts';
 import { portPlanOf, probeMachine } from './port-tests.ts';
@@ -87,15 +88,15 @@ function requireSecret({ tokens, tokenKey }: EnrollmentParts, tokenId: string, s
   const isValid =
     stored !== undefined &&
     timingSafeEqual(digestBytes(digestOf({ ...stored, secret }, tokenKey)), digestBytes(stored.digest));
-  if (!isValid) throw refusal(`the secret of the token is wrong. ${CREATE_ANOTHER}`);
+  if (!isValid) throw invalidRequest(`the secret of the token is wrong. ${CREATE_ANOTHER}`);
 }
 
 /** The node of an earlier release would use up the token, and then refuse the metadata. */
 function requireRelease({ members }: EnrollmentParts, { clusterVersion = 0, onlyRole }: JoinRequest): void {
   // Another node may answer the next step, and one of an earlier release would give the machine both roles.
-  if (onlyRole !== undefined && !members.isFinalized) throw refusal(ROLES_NEED_FINALIZE);
+  if (onlyRole !== undefined && !members.isFinalized) throw invalidRequest(ROLES_NEED_FINALIZE);
   if (!members.isFinalized || clusterVersion >= CLUSTER_VERSION) return;
-  throw refusal(
+  throw invalidRequest(
     `this machine has an earlier release than the cluster. Install ${predastoreVersion()}, then repeat the command.`,
   );
 }
@@ -140,7 +141,7 @@ function ownNodeOf(
 function requireUsableAddress({ nodes }: Config, { host, shardPort, s3Port }: OwnNode): void {
   const unreachable = nodes.find((node) => isLoopback(node.host) !== isLoopback(host));
   if (unreachable !== undefined) {
-    throw refusal(
+    throw invalidRequest(
       isLoopback(host)
         ? `node ${unreachable.id} at ${unreachable.host} cannot reach the loopback address ${host}. Pass a network address with --address.`
         : `node ${unreachable.id} has the loopback address ${unreachable.host}, which other machines cannot reach. Give the nodes network addresses first.`,
@@ -153,7 +154,7 @@ function requireUsableAddress({ nodes }: Config, { host, shardPort, s3Port }: Ow
     if (taken === false) continue;
     const address = endpointText(taken);
     const remedy = `Choose another --address or other ports, or remove node ${id} first if this machine replaces it`;
-    throw refusal(`${address} belongs to node ${id}. ${remedy}.`);
+    throw invalidRequest(`${address} belongs to node ${id}. ${remedy}.`);
   }
 }
 
@@ -161,7 +162,7 @@ function validated({ settings, files }: SharedSettings, node: OwnNode): Config {
   try {
     return parseNodeConfig(nodeConfigText(settings, node), 'the configuration of the new node', files);
   } catch (error) {
-    throw isPredastoreError(error) ? refusal(error.message) : error;
+    throw isPredastoreError(error) ? invalidRequest(error.message) : error;
   }
 }
 

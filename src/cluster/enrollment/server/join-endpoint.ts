@@ -5,7 +5,7 @@
 //   2. The size, the duration and the number of concurrent requests are limited.
 //   3. No part of a request or a reply is logged, except for the token id and the address.
 
-import { isS3Error } from '../../../contracts/s3-errors.ts';
+import { invalidRequest, isS3Error } from '../../../contracts/s3-errors.ts';
 import { collect } from '../../../base/core/body.ts';
 import { errorCodeOf, isPredastoreError, PredastoreError } from '../../../base/core/errors.ts';
 import type { JoinHttpRequest, JoinHttpResponse } from '../../../s3/gateway/node-routes.ts';
@@ -19,7 +19,6 @@ import {
   joinRequestFields,
   type JoinRequest,
 } from '../join-protocol.ts';
-import { refusal } from '../tokens/token-rules.ts';
 import { admitMachine } from './admit-machine.ts';
 import type { EnrollmentParts } from './enrollment-parts.ts';
 import { parsed } from '../../../contracts/stored-fields.ts';
@@ -84,7 +83,7 @@ export class JoinEndpoint {
 }
 
 async function readRequest(request: JoinHttpRequest): Promise<JoinRequest> {
-  const malformed = refusal('the request is malformed. Install the same release as on the nodes.');
+  const malformed = invalidRequest('the request is malformed. Install the same release as on the nodes.');
   if (!(Number(request.headers['content-length']) <= JOIN_REQUEST_BYTES_MAX)) throw malformed;
   const body = await collect(request, JOIN_REQUEST_BYTES_MAX).catch((error: unknown) => {
     throw new PredastoreError('body-incomplete', 'the request ended early', error);

@@ -7,6 +7,7 @@
 // Invariant: the cluster key that is handed out is the one with which the cluster runs.
 
 import { timingSafeEqual } from 'node:crypto';
+import { invalidRequest } from '../../../contracts/s3-errors.ts';
 import { sharedSettingsOf, type SharedSettings } from '../../../contracts/config/node-config-file.ts';
 import { isPredastoreError } from '../../../base/core/errors.ts';
 import { loadClusterKey } from '../../../storage/data-directory/node-keys.ts';
@@ -15,7 +16,6 @@ import { openTextFile } from '../../../base/platform/text-file.ts';
 import { NODE_FILES } from '../installed-node.ts';
 import { JOIN_FILES_BYTES_MAX, type JoinReply } from '../join-protocol.ts';
 import { tokenKeyOf } from '../tokens/join-token.ts';
-import { refusal } from '../tokens/token-rules.ts';
 import type { EnrollmentParts } from './enrollment-parts.ts';
 
 /** Leaves room for the configuration itself. */
@@ -37,7 +37,7 @@ export async function collectNodeFiles(parts: EnrollmentParts, hasStorage = true
     return { shared, files: [...referredFiles(shared), ...(await keyFiles(parts)), ca] };
   } catch (error) {
     if (!isPredastoreError(error)) throw error;
-    throw refusal(`node ${parts.layout.self} cannot pass on its configuration: ${error.message}`);
+    throw invalidRequest(`node ${parts.layout.self} cannot pass on its configuration: ${error.message}`);
   }
 }
 
@@ -62,7 +62,9 @@ async function keyFiles({ settings, layout, tokenKey }: EnrollmentParts): Promis
     if (!timingSafeEqual(tokenKeyOf(clusterKey), tokenKey)) {
       const remedy =
         'Put the earlier key into cluster.key, set PREDASTORE_CLUSTER_KEY_FILE and restart the node';
-      throw refusal(`${clusterKeyFile} of node ${layout.self} no longer holds the cluster key. ${remedy}.`);
+      throw invalidRequest(
+        `${clusterKeyFile} of node ${layout.self} no longer holds the cluster key. ${remedy}.`,
+      );
     }
     const separate = clusterKey.equals(encryptionKey) ? [] : [encodedFile(NODE_FILES.clusterKey, clusterKey)];
     return [encodedFile(NODE_FILES.encryptionKey, encryptionKey), ...separate];

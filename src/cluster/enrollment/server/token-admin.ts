@@ -1,5 +1,6 @@
 // Handles the admin operations on join tokens, and refuses to create a token that no machine could use.
 
+import { invalidRequest } from '../../../contracts/s3-errors.ts';
 import { withFixedErasure } from '../../layout/machines.ts';
 import { isLoopback, isWildcard } from '../../../contracts/config/address.ts';
 import { storageNodes, type Config } from '../../../contracts/config/config.ts';
@@ -8,14 +9,7 @@ import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
 import type { NodeId } from '../../../base/core/ids.ts';
 import { fingerprintOf } from '../join-protocol.ts';
 import { endpointText, type Endpoint } from '../tokens/join-token.ts';
-import {
-  refusal,
-  stateOf,
-  timeText,
-  withoutOldTokens,
-  withRevoked,
-  withToken,
-} from '../tokens/token-rules.ts';
+import { stateOf, timeText, withoutOldTokens, withRevoked, withToken } from '../tokens/token-rules.ts';
 import type { EnrollmentParts } from './enrollment-parts.ts';
 import { collectNodeFiles } from './node-files.ts';
 
@@ -29,7 +23,7 @@ export async function createToken(
   const endpoints = joinEndpointsOf(layout.config, layout.self);
   await collectNodeFiles(parts);
   if (caSha256 !== fingerprintOf(parts.authority.pem))
-    throw refusal(
+    throw invalidRequest(
       'this command has another cluster key than the nodes. Pass theirs with --cluster-key-file.',
     );
   // A joining node needs the cluster record, and a ring and a code that do not depend on a file.
@@ -60,14 +54,18 @@ function joinEndpointsOf({ nodes, s3, hostEntries, file }: Config, self: NodeId)
   const manually = 'or add the machine with a configuration file and `predastore node add`';
   if (hostEntries) {
     const remedy = 'Add a [[host]] entry to the file of every machine, and run `predastore node add`';
-    throw refusal(`${file} has [[host]] entries, and such a cluster issues no join tokens. ${remedy}.`);
+    throw invalidRequest(
+      `${file} has [[host]] entries, and such a cluster issues no join tokens. ${remedy}.`,
+    );
   }
   if (!s3.tls)
-    throw refusal(`joining sends the keys, but [s3] tls is false in ${file}. Enable TLS, ${manually}.`);
+    throw invalidRequest(
+      `joining sends the keys, but [s3] tls is false in ${file}. Enable TLS, ${manually}.`,
+    );
   // A gateway without storage cannot check a token.
   const serving = storageNodes({ nodes }).filter(({ gateway }) => gateway !== undefined);
   if (serving.length === 0)
-    throw refusal(
+    throw invalidRequest(
       `a machine joins through the S3 port of a storage node, and none has one. Set s3 = true in the [[storage]] entry of one node and restart it; you can undo that after the join.`,
     );
   const ordered = [...serving.filter(({ id }) => id === self), ...serving.filter(({ id }) => id !== self)];
@@ -77,7 +75,7 @@ function joinEndpointsOf({ nodes, s3, hostEntries, file }: Config, self: NodeId)
   });
   const distinct = new Map(endpoints.map((endpoint) => [endpointText(endpoint), endpoint]));
   if (distinct.size > 0) return [...distinct.values()].slice(0, JOIN_ENDPOINTS_MAX);
-  throw refusal(
+  throw invalidRequest(
     `no S3 endpoint listens on an address that other machines reach. Change [s3] host, ${manually}.`,
   );
 }

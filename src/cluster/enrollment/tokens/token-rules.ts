@@ -13,7 +13,7 @@ import {
   type JoinTokensRecord,
   type StoredJoinToken,
 } from '../../../contracts/join-tokens.ts';
-import { S3Error } from '../../../contracts/s3-errors.ts';
+import { invalidRequest } from '../../../contracts/s3-errors.ts';
 import { NODE_ID_MAX } from '../../../base/core/ids.ts';
 import { DAY_MS } from '../../../base/platform/clock.ts';
 
@@ -53,15 +53,18 @@ export function withToken(record: JoinTokensRecord, token: StoredJoinToken): Joi
   const nowMs = token.createdMs;
   const same = record.tokens.find(({ id }) => id === token.id);
   if (same?.digest === token.digest) return record;
-  if (same !== undefined) throw refusal(`there is a token with the id ${token.id} already. Try again.`);
+  if (same !== undefined)
+    throw invalidRequest(`there is a token with the id ${token.id} already. Try again.`);
   if (token.expiresMs <= nowMs || token.expiresMs > nowMs + JOIN_TOKEN_TTL_MS_MAX + CLOCK_SKEW_MS_MAX) {
     const times = `at ${timeText(token.expiresMs)}, but the node's clock says ${timeText(nowMs)}`;
-    throw refusal(`the token would expire ${times}. Check --ttl and the clocks.`);
+    throw invalidRequest(`the token would expire ${times}. Check --ttl and the clocks.`);
   }
   const { tokens } = withoutOldTokens(record, nowMs);
   const ended = tokens.filter((one) => stateOf(one, nowMs) !== 'open');
   if (tokens.length - ended.length >= OPEN_JOIN_TOKENS_MAX)
-    throw refusal(`${OPEN_JOIN_TOKENS_MAX} tokens are open. Revoke one with \`predastore token revoke ID\`.`);
+    throw invalidRequest(
+      `${OPEN_JOIN_TOKENS_MAX} tokens are open. Revoke one with \`predastore token revoke ID\`.`,
+    );
   const dropped = ended.slice(0, Math.max(0, tokens.length + 1 - JOIN_TOKENS_MAX));
   return { ...record, tokens: [...tokens.filter((one) => !dropped.includes(one)), token] };
 }
@@ -79,7 +82,7 @@ export function withClaim(
   facts: ClusterFacts,
 ): JoinTokensRecord {
   const token = record.tokens.find(({ id }) => id === tokenId);
-  if (token === undefined) throw refusal(`the cluster no longer has this token. ${CREATE_ANOTHER}`);
+  if (token === undefined) throw invalidRequest(`the cluster no longer has this token. ${CREATE_ANOTHER}`);
   requireUsable(token, machine.retryDigest, facts);
   // A repeated request keeps its id, unless a node with a configuration file has taken it meanwhile.
   const earlier = token.claim?.node;
@@ -87,7 +90,7 @@ export function withClaim(
   const node = isKept ? earlier : Math.max(record.lastNodeId, ...facts.knownIds) + 1;
   if (node > NODE_ID_MAX) {
     const remedy = 'Add this machine with a configuration file and an unused id.';
-    throw refusal(`node ${NODE_ID_MAX} exists or has existed, so no higher id is left. ${remedy}`);
+    throw invalidRequest(`node ${NODE_ID_MAX} exists or has existed, so no higher id is left. ${remedy}`);
   }
   const claimed = withReplaced(record, { ...token, claim: { ...machine, node, claimedMs: facts.nowMs } });
   return { ...claimed, lastNodeId: Math.max(record.lastNodeId, node) };
@@ -99,12 +102,13 @@ function requireUsable(
   { nowMs, hasStarted }: ClusterFacts,
 ): void {
   if (revokedMs !== undefined)
-    throw refusal(`the token was revoked at ${timeText(revokedMs)}. ${CREATE_ANOTHER}`);
+    throw invalidRequest(`the token was revoked at ${timeText(revokedMs)}. ${CREATE_ANOTHER}`);
   if (claim !== undefined && (claim.retryDigest !== retryDigest || hasStarted(claim))) {
     const user = `node ${claim.node} (${claim.host}) at ${timeText(claim.claimedMs)}`;
-    throw refusal(`the token was already used by ${user}. ${CREATE_ANOTHER}`);
+    throw invalidRequest(`the token was already used by ${user}. ${CREATE_ANOTHER}`);
   }
-  if (nowMs >= expiresMs) throw refusal(`the token expired at ${timeText(expiresMs)}. ${CREATE_ANOTHER}`);
+  if (nowMs >= expiresMs)
+    throw invalidRequest(`the token expired at ${timeText(expiresMs)}. ${CREATE_ANOTHER}`);
 }
 
 function withReplaced(record: JoinTokensRecord, token: StoredJoinToken): JoinTokensRecord {
@@ -113,8 +117,4 @@ function withReplaced(record: JoinTokensRecord, token: StoredJoinToken): JoinTok
 
 export function timeText(timeMs: number): string {
   return new Date(timeMs).toISOString().replace(/\.\d+Z$/, 'Z');
-}
-
-export function refusal(message: string): S3Error {
-  return new S3Error('InvalidRequest', message);
 }

@@ -163,8 +163,8 @@ export class TicketRegistry {
       throw new PredastoreError('cancelled', 'the body transfer has already started or ended');
     }
     // Written before anything that the holder writes in later turns.
-    const said = holder.node === 'sends' ? pipe.write(admission()) : pipe.end(admission());
-    settled(said, 'a pipe that is broken already fails the body');
+    const written = holder.node === 'sends' ? pipe.write(admission()) : pipe.end(admission());
+    settled(written, 'a pipe that is broken already fails the body');
   }
 
   #remove(hash: string): void {

@@ -233,7 +233,7 @@ export class StreamClient {
       'a batch has an id and messages',
     );
     const last = messages.length - 1;
-    const lined = messages.map((message, index) => {
+    const prepared = messages.map((message, index) => {
       const lines = headersOf(message) ?? headers();
       lines.append('Nats-Batch-Id', batchId);
       lines.append('Nats-Batch-Sequence', String(index + 1));
@@ -241,10 +241,10 @@ export class StreamClient {
       if (index === last) lines.append('Nats-Batch-Commit', '1');
       return { message, lines };
     });
-    const commit = lined.pop();
+    const commit = prepared.pop();
     assert(commit !== undefined, 'a batch has a last message');
     try {
-      for (const { message, lines } of lined) {
+      for (const { message, lines } of prepared) {
         this.#connection.nats.publish(message.subject, message.payload, { headers: lines });
       }
     } catch (error) {

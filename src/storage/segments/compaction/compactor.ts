@@ -34,7 +34,7 @@ const ROLL_UNDER_PRESSURE_BYTES = 1024 * 1024;
  * The minimum time between passes triggered by disk pressure, because a full disk triggers one on every
  * write.
  */
-const KICK_PAUSE_MS = 10_000;
+const PRESSURE_INTERVAL_MS = 10_000;
 /**
  * A segment with shards that cannot be moved is tried again after this long: repair may have replaced them.
  */
@@ -48,7 +48,7 @@ export class Compactor {
   readonly #setAside = new Map<number, number>();
   #pass: Promise<CompactionReport> | undefined;
   readonly #task: Task;
-  #kickableAtMs = -Infinity;
+  #nextPressurePassMs = -Infinity;
 
   constructor(parts: CompactorParts) {
     this.#parts = parts;
@@ -75,11 +75,11 @@ export class Compactor {
     if (settings !== undefined) this.#task.start(logger);
   }
 
-  /** Starts a pass because of disk pressure, at most once per KICK_PAUSE_MS. */
-  kick(): void {
+  /** Starts a pass because of disk pressure, at most once per PRESSURE_INTERVAL_MS. */
+  startUnderPressure(): void {
     const nowMs = this.#parts.clock.monotonicMs();
-    if (nowMs < this.#kickableAtMs) return;
-    this.#kickableAtMs = nowMs + KICK_PAUSE_MS;
+    if (nowMs < this.#nextPressurePassMs) return;
+    this.#nextPressurePassMs = nowMs + PRESSURE_INTERVAL_MS;
     this.#task.wake();
   }
 
