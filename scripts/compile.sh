@@ -7,7 +7,7 @@ tsc=node_modules/typescript7/bin/tsc
 "$tsc" -p tsconfig.build.json
 ./scripts/record-commit.sh
 node dist/scripts/bundle-opentelemetry.js
-node dist/scripts/bundle-cli.js
+node dist/scripts/bundle-programs.js
 "$tsc" -p src/tools/console
 cp src/tools/console/*.html src/tools/console/*.css src/tools/console/*.svg dist/src/tools/console/
 # The console imports these modules of @noble/hashes through the import map in index.html.

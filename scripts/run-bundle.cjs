@@ -1,23 +1,23 @@
-// Runs the bundle of the `predastore` command with its V8 code cache. The build copies this file to
-// dist/src/bin/predastore.cjs (see bundle-cli.ts).
+// Runs the bundle of a program with its V8 code cache. The build copies this file to
+// dist/src/bin/predastore.cjs and s3d.cjs (see bundle-programs.ts).
 //
 // V8 rejects a cache of another version of Node.js and compiles the source instead, which costs about 0.1 s.
 // `writeCodeCache` makes a cache for the Node.js that calls it.
-/* global __dirname */
+/* global __dirname, __filename */
 'use strict';
 
 const { existsSync, readFileSync, renameSync, writeFileSync } = require('node:fs');
 const { Script } = require('node:vm');
 
-const BUNDLE = `${__dirname}/predastore.bundle.cjs`;
-const CACHE = `${__dirname}/predastore.bundle.cache`;
+const BUNDLE = __filename.replace(/cjs$/, 'bundle.cjs');
+const CACHE = __filename.replace(/cjs$/, 'bundle.cache');
 
 /** The bundle is one function expression. */
 function compile(cachedData) {
   return new Script(readFileSync(BUNDLE, 'utf8'), { filename: BUNDLE, cachedData });
 }
 
-/** The entry points that bundle-cli.ts defines. */
+/** The entry points that bundle-programs.ts defines. */
 function programOf(script) {
   const program = {};
   script.runInThisContext()(program, require, __dirname);

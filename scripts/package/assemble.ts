@@ -8,6 +8,7 @@
 import { copyFileSync, cpSync, existsSync, readFileSync, rmSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { platformName } from '../../src/base/native/addon.ts';
+import { NODE_PROCESS_FLAGS } from '../../src/tools/cli/local/local-cluster.ts';
 import { writeLicences } from './licences.ts';
 import { filesIn, run, write } from './tools.ts';
 
@@ -27,8 +28,8 @@ export function assemble(tree: string, programs: Programs): string {
   write(join(tree, 'libexec/nats-server'), readFileSync(programs.natsServer), 0o755);
   write(join(tree, 'libexec/setup-system'), readFileSync('scripts/package/setup-system.sh'), 0o755);
   installDependencies(tree);
-  // The code cache of the command is valid only for the version of Node.js that wrote it.
-  run(join(tree, 'libexec/node'), ['-e', "require('./dist/src/bin/predastore.cjs').writeCodeCache()"], tree);
+  writeCodeCache(tree, 'predastore', []);
+  writeCodeCache(tree, 's3d', NODE_PROCESS_FLAGS);
   writeLaunchers(tree);
   writeSystemFiles(tree);
   writeLicences(tree, programs.node);
@@ -64,6 +65,12 @@ function isUnused(path: string, abi: string): boolean {
     return path.includes('musl') || builtFor !== abi;
   }
   return DEVELOPMENT_FILE.test(path) || /^(readme|changelog|history)\.md$/i.test(basename(path));
+}
+
+/** A code cache is valid only for the version and the V8 flags of the Node.js that wrote it. */
+function writeCodeCache(tree: string, program: string, flags: readonly string[]): void {
+  const script = `require('./dist/src/bin/${program}.cjs').writeCodeCache()`;
+  run(join(tree, 'libexec/node'), [...flags, '-e', script], tree);
 }
 
 function writeLaunchers(tree: string): void {

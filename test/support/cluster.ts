@@ -30,7 +30,7 @@ import { S3Wire } from './faults/s3-wire.ts';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 /** The built s3d. */
-export const ENTRY = process.env['PREDASTORE_S3D'] ?? join(ROOT, 'dist/src/bin/s3d.js');
+export const ENTRY = process.env['PREDASTORE_S3D'] ?? join(ROOT, 'dist/src/bin/s3d.cjs');
 const READY_LIMIT_MS = 60_000;
 const PORTS = { nats: 4222, routes: 6222, shards: 9991, s3: 8443 };
 /** `tsc` needs a while, jest none: tests use what was built. */

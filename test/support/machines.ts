@@ -252,7 +252,9 @@ export class Machine {
   }
 
   #program(path: string): string {
-    return this.release === undefined ? path : join(this.release, relative(ROOT, path));
+    if (this.release === undefined) return path;
+    // Earlier releases have no bundle of s3d.
+    return join(this.release, relative(ROOT, path).replace('s3d.cjs', 's3d.js'));
   }
 
   async #pids(): Promise<number[]> {

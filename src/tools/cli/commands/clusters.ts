@@ -60,7 +60,7 @@ export function localCluster(config: Config, directory: string): LocalCluster {
   return new LocalCluster({
     config,
     directory,
-    entry: fileURLToPath(new URL('../../../bin/s3d.js', import.meta.url)),
+    entry: fileURLToPath(new URL('../../../bin/s3d.cjs', import.meta.url)),
     environment: process.env,
     clock: systemClock,
     random: systemRandom,

@@ -26,7 +26,7 @@ const POLL_MS = 250;
 const NOTICE_INTERVAL_MS = 15_000;
 /** A node that joins a large cluster first copies the metadata view of another one. */
 const WAIT_MS_MAX = 15 * 60_000;
-const S3D = fileURLToPath(new URL('../../../bin/s3d.js', import.meta.url));
+const S3D = fileURLToPath(new URL('../../../bin/s3d.cjs', import.meta.url));
 /** The service user owns the directory of the log, so root must not follow a link there. */
 const LOG_FLAGS = constants.O_WRONLY | constants.O_APPEND | constants.O_CREAT | constants.O_NOFOLLOW;
 

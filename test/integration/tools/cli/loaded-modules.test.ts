@@ -3,11 +3,13 @@
 import { execFile, execFileSync, spawnSync } from 'node:child_process';
 import { pathToFileURL } from 'node:url';
 import { expect, test } from '@jest/globals';
+import { NODE_PROCESS_FLAGS } from '../../../../src/tools/cli/local/local-cluster.ts';
 import { ENTRY, PREDASTORE as BUNDLED } from '../../../support/cluster.ts';
 import { freePort } from '../../../support/nats-server.ts';
 
-/** The same program with a file for each module. The bundle evaluates the same modules. */
+/** The same programs with a file for each module. The bundles evaluate the same modules. */
 const PREDASTORE = BUNDLED.replace(/\.cjs$/, '.js');
+const S3D = ENTRY.replace(/\.cjs$/, '.js');
 
 /** Prints the address of every module that is imported. */
 const REPORT = `export async function load(url, context, next) {
@@ -67,9 +69,9 @@ test.each([
   [PREDASTORE, ['--help']],
   [PREDASTORE, ['help', 'kms']],
   [PREDASTORE, ['completion', 'bash']],
-  [ENTRY, ['--help']],
-  [ENTRY, ['-version']],
-  [ENTRY, ['segscan', '--help']],
+  [S3D, ['--help']],
+  [S3D, ['-version']],
+  [S3D, ['segscan', '--help']],
 ])(
   '%s %j loads no package and no handler',
   async (program, args) => {
@@ -96,10 +98,26 @@ test('the modules of `status` include neither the native core nor a library for 
   expect(stderr).not.toMatch(/node_modules\/(@peculiar|@noble|reflect-metadata|ajv|lmdb|express|pino)/);
 }, 60_000);
 
-test('V8 accepts the code cache of the bundle, with the flags of the launcher', () => {
-  const script = `require(${JSON.stringify(BUNDLED)}).load().cachedDataRejected`;
-  expect(execFileSync(process.execPath, ['--use-openssl-ca', '-p', script]).toString()).toBe('false\n');
-}, 60_000);
+test.each([
+  ['predastore', BUNDLED, ['--use-openssl-ca']],
+  ['s3d', ENTRY, NODE_PROCESS_FLAGS],
+])(
+  'V8 accepts the code cache of %s, with the flags of the launcher',
+  (_name, program, flags) => {
+    const script = `require(${JSON.stringify(program)}).load().cachedDataRejected`;
+    expect(execFileSync(process.execPath, [...flags, '-p', script]).toString()).toBe('false\n');
+  },
+  60_000,
+);
+
+test.each(['--require', '--import'])(
+  'the bundle of s3d runs after a module of %s',
+  (flag) => {
+    const printed = execFileSync(process.execPath, [flag, 'node:os', ENTRY, '--version']);
+    expect(printed.toString()).toMatch(/^s3d \d/);
+  },
+  60_000,
+);
 
 test('the bundle also runs on a V8 that rejects its code cache', () => {
   // The cache is valid only for the flags that it was made with.
