@@ -9,7 +9,14 @@ import { Ajv2020, type ErrorObject, type ValidateFunction } from 'ajv/dist/2020.
 import { isOperationName, operations, type OperationName } from './operations.ts';
 import type { AnyShape, Members, Shape } from './shape.ts';
 
-const ajv = new Ajv2020({ strict: true, allErrors: false, verbose: true });
+// A test checks the schemas against the meta-schema, whose compilation would cost every process 0.1 s.
+const ajv = new Ajv2020({
+  strict: true,
+  allErrors: false,
+  verbose: true,
+  meta: false,
+  validateSchema: false,
+});
 
 const validators = new WeakMap<Shape<unknown>, ValidateFunction>();
 
