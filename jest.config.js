@@ -37,7 +37,8 @@ export default {
       {
         jsc: { parser: { syntax: 'typescript' }, target: 'es2022' },
         module: { type: 'es6' },
-        sourceMaps: 'inline',
+        // Not inline: every test file would read and parse the maps of all its modules.
+        sourceMaps: true,
       },
     ],
   },
