@@ -9,7 +9,6 @@ import { once } from 'node:events';
 import { closeSync, openSync } from 'node:fs';
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { createServer, type ListenOptions, type Server } from 'node:net';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
@@ -17,6 +16,7 @@ import { fileURLToPath } from 'node:url';
 import { ensureNatsServer } from '../../src/cluster/nats-server/nats-binary.ts';
 import { silentLogger } from '../../src/base/platform/log.ts';
 import { freezeProcess } from './freeze-process.ts';
+import { memoryDirectory } from './memory-directory.ts';
 
 const CACHE_DIRECTORY = fileURLToPath(new URL('../../.cache', import.meta.url));
 const READY_TIMEOUT_MS = 30_000;
@@ -245,7 +245,7 @@ async function startOnNewPorts(options: TestNatsOptions): Promise<TestNats> {
     environmentPath: process.env['NATS_SERVER_BIN'],
     logger: silentLogger,
   });
-  const directory = await mkdtemp(join(tmpdir(), 'predastore-test-nats-'));
+  const directory = await mkdtemp(join(memoryDirectory(), 'predastore-test-nats-'));
   const names = options.servers === 3 ? ['n1', 'n2', 'n3'] : ['n1'];
   const routePorts = await Promise.all(names.map(() => freePort()));
   const servers = await Promise.all(
