@@ -20,13 +20,15 @@ import {
 import { startNats, type TestNats } from '../../support/nats-server.ts';
 
 let nats: TestNats;
+/** For the object of 10,000 parts, which every later view of the same server would have to read. */
+let separate: TestNats;
 const planes = new MetadataPlanes();
 
 beforeAll(async () => {
-  nats = await startNats();
+  [nats, separate] = await Promise.all([startNats(), startNats()]);
 });
 afterEach(() => planes.closeAll());
-afterAll(() => nats.stop());
+afterAll(() => Promise.all([nats.stop(), separate.stop()]));
 
 function revisionOf(outcome: CommitOutcome): number {
   if (outcome.kind !== 'committed') throw new Error('not committed');
@@ -200,7 +202,7 @@ describe('blobs of uploads', () => {
   });
 
   test('a completed object of 10 000 parts is written, read, listed, and its blobs counted', async () => {
-    const { plane } = await planes.open(nats.urls, 1);
+    const { plane } = await planes.open(separate.urls, 1);
     const blobs = Array.from({ length: 10_000 }, () => someBlob());
     const checksum = (): string => systemRandom.bytes(32).toString('base64');
     const parts = blobs.map(({ size }, at) => ({ number: at + 1, size, checksum: checksum() }));
@@ -283,7 +285,6 @@ describe('a view that is rebuilt from the start of the stream', () => {
     const want = await namedBy(live);
     expect(await namedBy(await planes.open(nats.urls, 3))).toEqual(want);
     expect(await namedBy(other)).toEqual(want);
-    // Every view also takes in the object of 10,000 parts from the test before.
   }, 90_000);
 });
 
