@@ -33,8 +33,10 @@ test-tools: build
 	@./scripts/fetch-test-clients.sh
 	@node dist/scripts/build-native.js
 
+# Two cores carry three clusters of processes at a time. The other tests often wait for a timeout, and get a fourth worker.
 test: test-tools ## every test but the long scenarios, against real servers
-	npm test -- --testPathIgnorePatterns $(LONG_TESTS)
+	npm test -- test/cluster/ --testPathIgnorePatterns $(LONG_TESTS)
+	npm test -- --maxWorkers 4 --testPathIgnorePatterns test/cluster/ $(LONG_TESTS)
 
 test-long: test-tools ## the long scenarios: recovery, faults of whole clusters, the console, planted bugs
 	npm test -- $(LONG_TESTS)
