@@ -10,6 +10,7 @@ import type { MetadataPlane } from '../metadata/metadata-store.ts';
 import type { Bus } from '../net/bus/connection.ts';
 import type { BucketStore } from '../objects/buckets/bucket-store.ts';
 import type { ObjectStore } from '../objects/object-store.ts';
+import type { Restorer } from '../objects/restore/restorer.ts';
 import type { OperationTable, ServiceParts } from '../s3/service/handler.ts';
 import type { AccessLog } from './access-log/start-access-log.ts';
 import type { ClusterKeys } from './keys/start-keys.ts';
@@ -21,6 +22,7 @@ export interface FeatureContext extends Pick<NodeSettings, 'config' | 'viperbloc
   readonly ring: ClusterRing;
   readonly objects: ObjectStore;
   readonly buckets: BucketStore;
+  readonly restorer: Restorer;
   readonly identities: Identities;
   readonly keys: ClusterKeys;
   readonly accessLog: AccessLog;
@@ -36,7 +38,7 @@ export interface Feature {
   /** Fields that the feature adds to the status of the node. */
   readonly status?: () => StatusFields;
   /** Starts work once the node serves requests. The node stops that work before it drains them. */
-  readonly afterServing?: () => { stop(): Promise<void> } | undefined;
+  readonly afterServing?: (service: ServiceParts) => { stop(): Promise<void> } | undefined;
   /** Called after the requests have drained. */
   readonly stop?: () => Promise<void>;
 }

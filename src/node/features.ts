@@ -11,6 +11,8 @@ import { startKeyAdmin } from '../features/keys/operations.ts';
 import { startOidc } from '../features/oidc/start-oidc.ts';
 import { startReplication } from '../features/replication/start-replication.ts';
 import { startRoles } from '../features/roles/start-roles.ts';
+import { startSnapshots } from '../features/snapshots/start-snapshots.ts';
+import { startAccountRemoval } from '../features/spinifex/account-removal/start-account-removal.ts';
 import { startStorageConfig } from '../features/spinifex/start-storage-config.ts';
 import { startSts } from '../features/sts/start-sts.ts';
 import { startWebhooks } from '../features/webhooks/start-webhooks.ts';
@@ -28,6 +30,8 @@ const FEATURES = {
   iam: startIam,
   'storage config': startStorageConfig,
   events: startEvents,
+  snapshots: startSnapshots,
+  'account removal': startAccountRemoval,
   'fast reads': startFastReads,
 } satisfies Record<string, StartFeature>;
 
@@ -58,10 +62,10 @@ export class Features {
     }
   }
 
-  async afterServing(): Promise<void> {
+  async afterServing(service: ServiceParts): Promise<void> {
     for (const { name, feature } of this.#running.values()) {
-      if (feature.afterServing !== undefined)
-        await this.#lifecycle.start(name, feature.afterServing, async (work) => work?.stop());
+      const start = feature.afterServing?.bind(feature, service);
+      if (start !== undefined) await this.#lifecycle.start(name, start, async (work) => work?.stop());
     }
   }
 

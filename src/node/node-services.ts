@@ -239,7 +239,7 @@ export class NodeServices {
       const local = { readiness, buckets: stores.buckets, accessLog, join: enrollment.endpoint };
       await this.#startGateway({ client, identities, ...local });
     }
-    await features.afterServing();
+    await features.afterServing(service.parts);
     await this.#startReclaimer(storageParts);
     enrollment.enterRing(changeRing);
   }

@@ -2,7 +2,7 @@
 // decision about a key and its commit.
 
 import { forkPages, restorePages } from '../../src/net/client/snapshot-pages.ts';
-import { snapshotParts } from '../../src/features/snapshots/start-snapshot-schedules.ts';
+import { snapshotParts } from '../../src/features/snapshots/start-snapshots.ts';
 import { createRestorer } from '../../src/objects/stored-objects.ts';
 import { SnapshotReadBench } from './snapshot-read-bench.ts';
 import { until } from './until.ts';

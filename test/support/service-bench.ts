@@ -20,6 +20,10 @@ import { keyOperations } from '../../src/features/keys/operations.ts';
 import { replicationOperations } from '../../src/features/replication/operations.ts';
 import { signInOperations } from '../../src/features/sts/sign-in.ts';
 import { stsOperations } from '../../src/features/sts/operations.ts';
+import { notificationOperations } from '../../src/features/events/notification-operations.ts';
+import { snapshotOperations } from '../../src/features/snapshots/operations.ts';
+import { lockReportOperations } from '../../src/features/spinifex/account-removal/lock-report.ts';
+import { withAccountRemoval } from '../../src/features/spinifex/account-removal/operations.ts';
 import { webhookOperations } from '../../src/features/webhooks/operations.ts';
 import { resultHandlers } from '../../src/s3/service/handler.ts';
 
@@ -77,19 +81,21 @@ const MAINTENANCE: ReplyOf<'AdminMaintenance'> = {
   orphans: { running: false, shards: 0, suspects: 0, collected: 0, held: '', completed: '' },
 };
 
-/** Stands in for a part that the bench lacks. Each of its methods throws. */
-function absent(code: S3Error['code'] = 'InvalidRequest'): never {
+/** Stands in for a part that the bench lacks. Each method throws, unless `working` has it. */
+function absent(code: S3Error['code'] = 'InvalidRequest', working = {}): never {
   const refuse = (): never => {
     throw new S3Error(code, 'The bench lacks this part.');
   };
-  return new Proxy({}, { get: () => refuse }) as never;
+  return new Proxy(working, { get: (own, name) => own[name] ?? refuse }) as never;
 }
 
 /** The handlers that a node and its features add to the S3 service. Other admin operations are refused. */
 function otherHandlers(parts) {
+  const noSts = { ...parts.sts, missingSupport: () => 'The bench issues no sessions.' };
+  const stsParts = parts.sts === WITHOUT_NODE.sts ? { ...parts, sts: noSts } : parts;
   const cluster = absent('ServiceUnavailable');
   const admin = operationNames.filter((name) => name.startsWith('Admin'));
-  const webhooks = Object.create(absent(), { listFor: { value: () => ({ Webhooks: [] }) } });
+  const webhooks = absent('InvalidRequest', { listFor: () => ({ Webhooks: [] }) });
   return {
     ...resultHandlers(Object.fromEntries(admin.map((name) => [name, cluster[name]]))),
     ...resultHandlers({
@@ -108,10 +114,13 @@ function otherHandlers(parts) {
       AdminMembership: async () => ({ epoch: 1, source: 'configuration', changed: '', nodes: [] }),
     }),
     ...iamOperations(parts),
-    ...keyOperations(absent('ServiceUnavailable'), parts.keyService ?? absent('NotImplemented'), parts),
+    ...lockReportOperations(parts),
+    ...notificationOperations(parts),
+    ...snapshotOperations(parts),
+    ...keyOperations(absent('ServiceUnavailable'), parts.keyService, parts),
     ...replicationOperations(parts, parts.sites ?? { access: absent(), admin: absent() }),
-    ...signInOperations({ ...parts, signIn: absent() }),
-    ...stsOperations(parts),
+    ...signInOperations({ ...stsParts, signIn: absent() }),
+    ...stsOperations(stsParts),
     ...webhookOperations(parts, webhooks),
   };
 }
@@ -136,6 +145,28 @@ const UNRESTRICTED = {
   blockPublicAccess: false,
   blockCustomerKeys: false,
   maxSnapshotLockDays: LOCK_DAYS_MAX,
+  unlimitedListAccounts: new Set(),
+  unlimitedListPrincipals: new Set(),
+  everyAccountPrincipals: new Set(),
+  unlimitedPages: { add: () => undefined },
+  isFinalized: () => false,
+  validateNotifications: 'with-webhooks',
+  webhooks: { arnsFor: () => [] },
+};
+
+/** Stand-ins for the parts that need a running node. They answer only what ordinary requests ask. */
+const WITHOUT_NODE = {
+  changeFeed: absent('ServiceUnavailable', { positionOf: () => undefined }),
+  sessions: absent('InvalidToken'),
+  sts: { missingSupport: () => undefined, audit: { issued: () => undefined, refused: () => undefined } },
+  usage: absent('ServiceUnavailable', { catchUp: async () => undefined, buckets: () => [] }),
+  snapshots: absent('ServiceUnavailable', {
+    historyProblem: () => undefined,
+    catalog: absent('ServiceUnavailable'),
+    schedules: absent('ServiceUnavailable'),
+  }),
+  userKeys: absent('AccessDenied', { refuseAsPrincipals: () => undefined, successorOf: () => undefined }),
+  keyService: absent('NotImplemented', { describe: () => ({ alias: '' }) }),
 };
 
 /** These need parts of a running node. A test that wants one wraps `table` itself. */
@@ -159,6 +190,7 @@ export class ServiceBench {
   constructor(options: Partial<ServiceParts> = {}) {
     this.parts = {
       ...UNRESTRICTED,
+      ...WITHOUT_NODE,
       objects: this.objects,
       multipart: new ObjectBench().multipart,
       buckets: this.buckets,
@@ -178,7 +210,8 @@ export class ServiceBench {
     const omitted = new Set(OMITTED_STAGES);
     if (this.parts.view === CURRENT_VIEW) omitted.add('current view');
     if (this.parts.leases === UNRESTRICTED.leases) omitted.add('held reply');
-    const pipeline = requestPipeline(this.parts, {}).filter(([name]) => !omitted.has(name));
+    const removeAccounts = (table) => withAccountRemoval(this.parts, table);
+    const pipeline = requestPipeline(this.parts, { removeAccounts }).filter(([name]) => !omitted.has(name));
     this.table = createService(this.parts, otherHandlers(this.parts), pipeline);
   }
 

@@ -5,7 +5,7 @@ import { parseIdentityPolicy } from '../../src/auth/policy/document.ts';
 import { SessionTokens } from '../../src/auth/sessions/session-tokens.ts';
 import { Sessions } from '../../src/auth/sessions/sessions.ts';
 import { createBucketStore } from '../../src/objects/buckets/stored-buckets.ts';
-import { snapshotParts } from '../../src/features/snapshots/start-snapshot-schedules.ts';
+import { snapshotParts } from '../../src/features/snapshots/start-snapshots.ts';
 import { systemClock } from '../../src/base/platform/clock.ts';
 import { silentLogger } from '../../src/base/platform/log.ts';
 import { noMetrics } from '../../src/base/platform/metrics.ts';
@@ -85,7 +85,7 @@ export class SnapshotService {
       counter: () => ({ add: (_amount, { code }) => this.failures.push(code) }),
     };
     node.bench = new ServiceBench(parts);
-    node.scheduler = new SnapshotScheduler(parts, {
+    node.scheduler = new SnapshotScheduler(node.bench.parts, {
       clock: { sleep, nowMs: () => this.nowMs },
       logger: silentLogger,
       metrics,

@@ -1,4 +1,5 @@
-// Starts this node's publisher of bucket events, which is active only while it holds the lease.
+// Starts bucket events: the operations on notification configurations, and this node's publisher, which is
+// active only while it holds the lease.
 
 import type { Bus } from '../../net/bus/connection.ts';
 import { hasNatsLogins, type Config } from '../../contracts/config/config.ts';
@@ -10,6 +11,7 @@ import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import type { Runtime } from '../../contracts/config/node-settings.ts';
 import { streamReplicas } from '../../cluster/nats-server/stream-replicas.ts';
 import { leaseBucket } from './lease-bucket.ts';
+import { notificationOperations } from './notification-operations.ts';
 import type { Feature, FeatureContext } from '../feature.ts';
 import { startWebhooks } from '../webhooks/start-webhooks.ts';
 
@@ -33,10 +35,11 @@ export async function hasPublishedEvents(
   );
 }
 
-export function startEvents(node: FeatureContext, runtime: Runtime): Feature {
+export function startEvents(node: FeatureContext, runtime: Runtime) {
   const { config, self, bus, metadata } = node;
-  const webhooks = node.started(startWebhooks).backlog;
+  const { backlog: webhooks, destinations } = node.started(startWebhooks);
   return {
+    handlers: (service) => notificationOperations({ ...service, ...destinations }),
     afterServing: () => {
       const servers = { replicas: streamReplicas(config), loginBus: hasNatsLogins(config) ? bus : undefined };
       const plan = { ...servers, self, metadata, connection: bus.control, webhooks };
@@ -44,5 +47,5 @@ export function startEvents(node: FeatureContext, runtime: Runtime): Feature {
       publisher.start();
       return publisher;
     },
-  };
+  } satisfies Feature;
 }

@@ -76,8 +76,7 @@ export async function authorizedKeys(
   if (context.origin?.endpoint !== undefined) throw denied('IAM is not available through a VPC endpoint.');
   if (!isAuthenticated(context)) throw denied('Sign the request with an access key to manage access keys.');
   const [account, identity] = [accountOf(context), await identityOf(parts, context)];
-  if (account === undefined || identity === undefined || parts.userKeys === undefined)
-    throw new S3Error('AccessDenied');
+  if (account === undefined || identity === undefined) throw new S3Error('AccessDenied');
   const caller = callerOf(call, account, identity);
   const keys = parts.userKeys.keysOf(caller);
   if (userName !== undefined && userName !== keys.userName)

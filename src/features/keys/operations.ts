@@ -38,7 +38,7 @@ export const keyOperations = (accessKeys: AdminKeys, kmsKeys: KmsKeys, parts: Se
       if (context.sessionToken === undefined) return accessKeys.create(request);
       await requireNamedByRole(parts, call, 'iam:CreateAccessKey', `arn:aws:iam::${request.account}:user/*`);
       const session = (await identityOf(parts, context))?.session;
-      assert(session?.role !== undefined && parts.userKeys !== undefined, 'a role has allowed the call');
+      assert(session?.role !== undefined, 'a role has allowed the call');
       const { id: sessionId, account, issuedMs, role, holder } = session;
       const expires = parts.userKeys.expiryFor({ sessionId, account, issuedMs, role });
       const key = await accessKeys.create(request, { expires, holder: holder?.id });

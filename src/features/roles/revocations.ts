@@ -24,7 +24,7 @@ import { NAMED_SCHEDULES_MAX, SESSION_ID, SESSION_ID_PREFIX } from '../../contra
 import type { ScheduleTable } from '../../contracts/snapshot-schedules.ts';
 import type { Logger } from '../../base/platform/log.ts';
 import { invalidRequest } from '../../s3/service/handler.ts';
-import { revokedIfOf } from '../../s3/service/snapshots/schedule-rules.ts';
+import { revokedIfOf } from '../snapshots/schedule-rules.ts';
 
 const IS_SESSION_ID = new RegExp(`^${SESSION_ID}$`);
 

@@ -17,16 +17,12 @@ import type { Logger } from '../../base/platform/log.ts';
 import type { CounterMetric, Metrics } from '../../base/platform/metrics.ts';
 import { Task } from '../../base/platform/task.ts';
 import { isRefusal } from '../../s3/service/access/current-view.ts';
-import { definedFields, invalidRequest, type ServiceParts } from '../../s3/service/handler.ts';
-import { operatorCaller, tenantCaller, type SnapshotCaller } from '../../s3/service/snapshots/caller.ts';
-import { deleteSnapshot, lockDaysOf, lockLimitMessage } from '../../s3/service/snapshots/locks.ts';
-import {
-  CLOCK_DIFFERENCE_MAX_MS,
-  expiredSnapshots,
-  isDue,
-} from '../../s3/service/snapshots/schedule-rules.ts';
-import { snapshotPartsOf, type SnapshotParts } from '../../s3/service/snapshots/snapshot-parts.ts';
-import { takeSnapshot } from '../../s3/service/snapshots/take-snapshot.ts';
+import { definedFields, invalidRequest } from '../../s3/service/handler.ts';
+import { operatorCaller, tenantCaller, type SnapshotCaller } from './caller.ts';
+import { deleteSnapshot, lockDaysOf, lockLimitMessage } from './locks.ts';
+import { CLOCK_DIFFERENCE_MAX_MS, expiredSnapshots, isDue } from './schedule-rules.ts';
+import type { SnapshotService } from './snapshot-parts.ts';
+import { takeSnapshot } from './take-snapshot.ts';
 
 const CHECK_INTERVAL_MS = 5_000;
 /** The pause after this node has found that its clock is wrong. */
@@ -54,16 +50,14 @@ class RunSuperseded extends Error {
 }
 
 export class SnapshotScheduler {
-  readonly #parts: ServiceParts;
-  readonly #snapshots: SnapshotParts;
+  readonly #parts: SnapshotService;
   readonly #runtime: SchedulerRuntime;
   readonly #failures: CounterMetric;
   readonly #stopping = new AbortController();
   readonly #task: Task;
 
-  constructor(parts: ServiceParts, runtime: SchedulerRuntime) {
+  constructor(parts: SnapshotService, runtime: SchedulerRuntime) {
     this.#parts = parts;
-    this.#snapshots = snapshotPartsOf(parts);
     this.#runtime = runtime;
     this.#failures = runtime.metrics.counter(
       'predastore_snapshot_schedule_failures_total',
@@ -89,7 +83,7 @@ export class SnapshotScheduler {
 
   /** Returns the pause before the next check. */
   async #runDue(): Promise<number> {
-    const { schedules, streamTimeMs } = this.#snapshots;
+    const { schedules, streamTimeMs } = this.#parts.snapshots;
     const due = schedules.viewedAll().filter((schedule) => this.#isDue(schedule));
     if (due.length === 0) return CHECK_INTERVAL_MS;
     const differenceMs = (await streamTimeMs()) - this.#parts.nowMs();
@@ -110,11 +104,11 @@ export class SnapshotScheduler {
 
   /** The schedule as the view has it now, unless it was replaced or deleted. */
   #current({ account, name, changed }: ScheduleRecord): ScheduleRecord | undefined {
-    const current = this.#snapshots.schedules.viewed(account, name);
+    const current = this.#parts.snapshots.schedules.viewed(account, name);
     return current?.changed === changed ? current : undefined;
   }
 
-  #isDue(schedule: ScheduleRecord, all = () => this.#snapshots.catalog.viewedAll()): boolean {
+  #isDue(schedule: ScheduleRecord, all = () => this.#parts.snapshots.catalog.viewedAll()): boolean {
     const current = this.#current(schedule);
     return current !== undefined && isDue(current, all, this.#parts.nowMs());
   }
@@ -168,11 +162,11 @@ export class SnapshotScheduler {
   /** Deletes the expired snapshots, and returns the first refusal. */
   async #expire(schedule: ScheduleRecord, caller: SnapshotCaller): Promise<S3Error | undefined> {
     const exists = (bucket: SnapshotBucket): boolean =>
-      this.#snapshots.sourceOf(bucket).deleted === undefined;
+      this.#parts.snapshots.sourceOf(bucket).deleted === undefined;
     const expired = (): ReturnType<typeof expiredSnapshots> =>
       this.#current(schedule) === undefined
         ? []
-        : expiredSnapshots(schedule, this.#snapshots.catalog.viewedAll(), this.#parts.nowMs(), exists);
+        : expiredSnapshots(schedule, this.#parts.snapshots.catalog.viewedAll(), this.#parts.nowMs(), exists);
     let refusal: S3Error | undefined;
     for (const snapshot of expired().slice(0, DELETIONS_PER_RUN_MAX)) {
       if (this.#stopping.signal.aborted) break;
@@ -189,7 +183,7 @@ export class SnapshotScheduler {
   }
 
   #record(schedule: ScheduleRecord, lastRun: ScheduleRun, onlyIfDue: boolean): Promise<void> {
-    return this.#snapshots.schedules.change(schedule.account, schedule.name, (before) => {
+    return this.#parts.snapshots.schedules.change(schedule.account, schedule.name, (before) => {
       if (before?.changed !== schedule.changed || (onlyIfDue && !this.#isDue(before)))
         throw new RunSuperseded();
       return { ...before, lastRun };
@@ -200,9 +194,9 @@ export class SnapshotScheduler {
     if (creator === undefined) return operatorCaller(account);
     const { role, holder, ...caller } = creator;
     const request = { account, durationSeconds: RUN_SESSION_SECONDS, isFinalized: holder !== undefined };
-    const session = role && (await this.#parts.sessions?.issueSession({ ...request, role }));
+    const session = role && (await this.#parts.sessions.issueSession({ ...request, role }));
     const token = session && { sessionToken: session.credential.sessionToken };
-    const successor = this.#parts.userKeys?.successorOf(account, caller.principalArn ?? '');
+    const successor = this.#parts.userKeys.successorOf(account, caller.principalArn ?? '');
     const rotated = successor !== undefined && { principalArn: successor };
     const context = { requestId: `schedule ${name}`, accountId: account, ...caller, ...token, ...rotated };
     const call = { operation: 'CreateSnapshot', context, parameters: {}, signal: this.#stopping.signal };

@@ -91,10 +91,10 @@ export async function audited<Session extends OpenedSession>(
 ): Promise<Session> {
   try {
     const session = await issuing;
-    sts?.audit.issued(call, session);
+    sts.audit.issued(call, session);
     return session;
   } catch (error) {
-    sts?.audit.refused(call, error);
+    sts.audit.refused(call, error);
     throw error;
   }
 }

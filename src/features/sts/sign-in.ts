@@ -84,6 +84,6 @@ function noRole({ roles }: SignedInUser): S3Error {
 }
 
 function refuse({ sts }: StsSource, call: OperationCall, error: unknown): never {
-  sts?.audit.refused(call, error);
+  sts.audit.refused(call, error);
   throw error;
 }

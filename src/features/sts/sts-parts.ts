@@ -20,8 +20,7 @@ export interface StsParts {
 }
 
 export interface StsSource {
-  /** Absent: no session is issued. */
-  readonly sts?: StsParts;
+  readonly sts: StsParts;
   /** Absent: every web identity token is refused. */
   readonly verifyWebIdentity?: VerifyWebIdentity;
 }
@@ -33,7 +32,6 @@ export function requireFinalized({ isFinalized }: StsParts, feature: string): vo
 
 /** Throws unless every node enforces the limits of sessions. */
 export function requireSts({ sts }: StsSource): StsParts {
-  if (sts === undefined) throw new S3Error('InvalidRequest', 'This node does not issue sessions.');
   const problem = sts.missingSupport();
   if (problem !== undefined) throw new S3Error('InvalidRequest', problem);
   return sts;

@@ -48,5 +48,10 @@ export function startWebhooks(plan: FeatureContext, runtime: Runtime) {
     handlers: (service) => webhookOperations(service, admin),
     stop: () => dispatcher.stop(),
   } satisfies Feature;
-  return { ...feature, admin, backlog };
+  const destinations = {
+    webhooks: admin,
+    isFinalized: () => metadata.members.isFinalized,
+    validateNotifications: config.s3.validateNotifications,
+  };
+  return { ...feature, destinations, backlog };
 }

@@ -33,6 +33,7 @@ import { createService, type OperationTable, type ServiceParts } from '../../s3/
 import { tracedHandler } from '../traced-parts.ts';
 import { streamReplicas } from '../../cluster/nats-server/stream-replicas.ts';
 import type { NodeSettings, Runtime } from '../../contracts/config/node-settings.ts';
+import { present } from '../../base/core/assert.ts';
 import { predastoreVersion } from '../../base/platform/version.ts';
 import type { ChangeFeed } from '../../s3/watch/change-feed.ts';
 import type { AccessLog } from '../../features/access-log/start-access-log.ts';
@@ -41,13 +42,10 @@ import type { Identities } from '../../cluster/start-identities.ts';
 import { natsLoginsOf } from '../../features/nats-logins/start-nats-logins.ts';
 import type { Stores } from './start-objects.ts';
 import { startSharedNats } from '../../cluster/nats-server/start-shared-nats.ts';
-import { snapshotParts, startScheduler } from '../../features/snapshots/start-snapshot-schedules.ts';
+import { startAccountRemoval } from '../../features/spinifex/account-removal/start-account-removal.ts';
 import { startSts } from '../../features/sts/start-sts.ts';
-import type { WebhookSource } from '../../s3/service/notification/destinations.ts';
-import type { SessionSupport } from '../../s3/service/policy/operations.ts';
 import { answerLoginChecks } from '../../net/bus/logins/login-checks.ts';
 import type { ClusterKeys } from '../../features/keys/start-keys.ts';
-import { startWebhooks } from '../../features/webhooks/start-webhooks.ts';
 import type { FeatureOperation, Features } from '../features.ts';
 
 interface ServerPlan {
@@ -83,7 +81,7 @@ export interface ServicePlan extends ServerPlan {
 export async function startService(
   plan: ServicePlan,
   runtime: Runtime,
-): Promise<Pick<OperationServer, 'direct' | 'stop'>> {
+): Promise<Pick<OperationServer, 'direct' | 'stop'> & { readonly parts: ServiceParts }> {
   const { bus, features } = plan;
   const parts = servicePartsOf(plan, runtime);
   const { keyUses } = features.started(startIam);
@@ -93,27 +91,27 @@ export async function startService(
   const table = cephAccount === undefined ? service : withCephDialect(service, cephAccount);
   const logins = natsLoginsOf(plan, parts);
   const server = await serveEverywhere({ ...plan, logins }, table, runtime);
-  const scheduler = startScheduler(parts, runtime);
   const stopLoginChecks =
     logins && answerLoginChecks(bus.control, (checks) => logins.judge(checks), bus.logger);
   return {
+    parts,
     direct: server.direct.bind(server),
     stop: async (drainMs) => {
       stopLoginChecks?.();
       keyUses.stop();
-      await Promise.all([scheduler.stop(), server.stop(drainMs)]);
+      await server.stop(drainMs);
     },
   };
 }
 
-function servicePartsOf(plan: ServicePlan, runtime: Runtime): ServiceParts & SessionSupport & WebhookSource {
+function servicePartsOf(plan: ServicePlan, runtime: Runtime): ServiceParts {
   const { config, stores, features } = plan;
   return {
     ...stores,
     snapshotBuckets: createSnapshotBuckets(plan.metadata, config.region),
     leases: plan.metadata.leases,
     identities: plan.identities.identities,
-    sessions: plan.identities.sessions,
+    sessions: present(plan.identities.sessions, 'the sessions of a node with a view'),
     sts: features.started(startSts).sts,
     accounts: plan.identities.accounts,
     nowMs: () => runtime.clock.nowMs(),
@@ -132,14 +130,10 @@ function servicePartsOf(plan: ServicePlan, runtime: Runtime): ServiceParts & Ses
     accountRemoval: accountRemovalOf(plan, runtime),
     userKeys: plan.keys.userKeys,
     keyService: plan.keys.keyService,
-    webhooks: features.started(startWebhooks).admin,
-    isFinalized: () => plan.metadata.members.isFinalized,
-    validateNotifications: config.s3.validateNotifications,
     explicitReplicaPermission: config.s3.explicitReplicaPermission,
     changeFeed: plan.changeFeed,
     usage: plan.metadata.usage,
-    snapshots: snapshotParts(plan.metadata),
-    maxSnapshotLockDays: config.s3.maxSnapshotLockDays,
+    snapshots: { historyProblem: () => plan.metadata.history.problem() },
     rateLimits: plan.rateLimits,
   };
 }
@@ -157,6 +151,7 @@ function pipelineOf(
     idempotency: openIdempotencyStore(plan, runtime),
     capacity: metadata.room,
     keyUses,
+    removeAccounts: (table) => plan.features.started(startAccountRemoval).wrap(parts, table),
     warnings: {
       accounts: parts.accounts,
       viewedBucket: (name) => metadata.viewedBucket(name),
@@ -199,7 +194,12 @@ export function startFencedService(
   const state: OperationHandler = async () => ({ result: { ...(await plan.adminStatus()) } });
   const health: OperationHandler = async () => ({ result: { ...(await plan.adminHealth()) } });
   const refusals = Object.fromEntries(operationNames.map((name) => [name, refuse])) as OperationTable;
-  const parts = { ...plan.identities, region: plan.config.region, nowMs: () => runtime.clock.nowMs() };
+  const parts = {
+    ...plan.identities,
+    everyAccountPrincipals: new Set<string>(),
+    region: plan.config.region,
+    nowMs: () => runtime.clock.nowMs(),
+  };
   const table = { ...refusals, AdminStatus: state, AdminHealth: health };
   return serve(plan, requireValidSessions(parts, table), runtime);
 }

@@ -12,13 +12,11 @@ import type { BucketStore } from '../../objects/buckets/bucket-store.ts';
 import type { CustomerKey } from '../../objects/customer-key.ts';
 import type { MultipartStore } from '../../objects/multipart/multipart-store.ts';
 import type { ChangeHolds, LeasedRecords, ObjectStore } from '../../objects/object-store.ts';
-import type { Restorer } from '../../objects/restore/restorer.ts';
 import type { CounterMetric } from '../../base/platform/metrics.ts';
 import type { RateLimiter } from '../rate-limits/rate-limiter.ts';
 import type { ChangeFeed } from '../watch/change-feed.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
-import type { AccountRemoval } from './account-removal/remover.ts';
-import type { SnapshotParts } from './snapshots/snapshot-parts.ts';
+import type { AccountRemoval } from './access/account-remover.ts';
 import type { UserKeyStore } from './user-key-store.ts';
 
 type AdminAnswer<Name extends OperationName> = (request: RequestOf<Name>) => Promise<ReplyOf<Name>>;
@@ -67,7 +65,7 @@ export interface LocalView {
   accessState(bucketName: string, accessKeyId: string): string;
 }
 
-/** Everything the operations need. A part is required if its absence would skip a check. */
+/** Everything the operations need. No part is optional, because its absence could skip a check. */
 export interface ServiceParts {
   readonly objects: ObjectStore;
   readonly multipart: MultipartStore;
@@ -79,11 +77,9 @@ export interface ServiceParts {
     readonly records: Pick<LeasedRecords, 'find'>;
     readonly holds: Pick<ChangeHolds, 'isHolding' | 'wait' | 'noted'>;
   };
-  /** Absent: listings have no position, and Watch is refused. */
-  readonly changeFeed?: Pick<ChangeFeed, 'poll' | 'positionOf'>;
+  readonly changeFeed: Pick<ChangeFeed, 'poll' | 'positionOf'>;
   readonly identities: IdentitySource;
-  /** Absent: every session token is refused. */
-  readonly sessions?: Sessions | undefined;
+  readonly sessions: Sessions;
   readonly accounts: AccountDirectory;
   /** The time, for conditions of policies. */
   readonly nowMs: () => number;
@@ -93,15 +89,15 @@ export interface ServiceParts {
    * Accounts whose listings without `MaxKeys` are returned as one page of up to `LIST_KEYS_UNLIMITED_MAX`
    * entries. This serves programs that never paginate and treat missing keys as deleted.
    */
-  readonly unlimitedListAccounts?: ReadonlySet<string>;
+  readonly unlimitedListAccounts: ReadonlySet<string>;
   /** Credentials with unlimited listings, by principal ARN. */
-  readonly unlimitedListPrincipals?: ReadonlySet<string>;
+  readonly unlimitedListPrincipals: ReadonlySet<string>;
   /** Credentials that act in the buckets of every account, by principal ARN. */
-  readonly everyAccountPrincipals?: ReadonlySet<string>;
-  /** Absent: no Spinifex manages accounts. */
-  readonly accountRemoval?: AccountRemoval | undefined;
+  readonly everyAccountPrincipals: ReadonlySet<string>;
+  /** Undefined: no Spinifex manages accounts. */
+  readonly accountRemoval: AccountRemoval | undefined;
   /** Counts the pages that exceeded AWS's limit, which shows whether unlimited listings are still needed. */
-  readonly unlimitedPages?: CounterMetric;
+  readonly unlimitedPages: CounterMetric;
   /** Replica headers need a policy that names the action, even in the bucket's own account. */
   readonly explicitReplicaPermission: boolean;
   /** Whether every node knows ETags that are made of a CRC (core/etag.ts). */
@@ -110,21 +106,16 @@ export interface ServiceParts {
   readonly blockPublicAccess: boolean;
   /** New buckets block SSE-C by default. */
   readonly blockCustomerKeys: boolean;
-  /** The ownership of new buckets whose request names none. Absent: AWS's default. */
-  readonly objectOwnership?: ObjectOwnership;
-  /** Usage and quotas. Absent: usage is not tracked. */
-  readonly usage?: UsageTable;
-  /** Absent: the snapshot operations are refused. */
-  readonly snapshots?: SnapshotParts;
-  /** The longest lock that a tenant may set on a snapshot. */
-  readonly maxSnapshotLockDays: number;
-  /** Present if `snapshots` is. */
-  readonly restorer?: Restorer;
+  /** The ownership of new buckets whose request names none. */
+  readonly objectOwnership: ObjectOwnership;
+  /** Usage and quotas. */
+  readonly usage: UsageTable;
+  /** Each says why the cluster cannot use snapshots or sessions yet. Policies may not name them until then. */
+  readonly snapshots: { readonly historyProblem: () => string | undefined };
+  readonly sts: { readonly missingSupport: () => string | undefined };
   readonly rateLimits: RateLimiter;
-  /** Absent: tenants cannot manage their keys. */
-  readonly userKeys?: UserKeyStore;
-  /** Absent: nothing is encrypted under keys of the cluster. */
-  readonly keyService?: KeyService;
+  readonly userKeys: UserKeyStore;
+  readonly keyService: KeyService;
 }
 
 /** Replies are never modified, so they can contain parts of records without copying. */

@@ -13,7 +13,6 @@ import {
   withCapacityCheck,
 } from './access/guards.ts';
 import { requireValidSessions } from './access/session-guard.ts';
-import { withAccountRemoval } from './account-removal/operations.ts';
 import { withHeldReplies } from './fast-reads/held-replies.ts';
 import type { OperationTable, ServiceParts } from './handler.ts';
 import type { IdempotencyStore } from './idempotency/idempotency-store.ts';
@@ -32,6 +31,7 @@ interface PipelineParts {
   readonly capacity: RecordCapacity;
   readonly keyUses: { readonly tracking: Wrapper };
   readonly warnings: WarningParts;
+  readonly removeAccounts: Wrapper;
 }
 
 export function requestPipeline(parts: ServiceParts, own: PipelineParts): readonly Stage[] {
@@ -67,6 +67,6 @@ export function requestPipeline(parts: ServiceParts, own: PipelineParts): readon
     // Turns the handler's 404 into a 403 for a caller who may not list the bucket.
     ['concealed key', (table) => concealKeys(parts, table)],
     // Last, because it extends four handlers for the removal of an account, and every check applies to it.
-    ['account removal', (table) => withAccountRemoval(parts, table)],
+    ['account removal', own.removeAccounts],
   ];
 }

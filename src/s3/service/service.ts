@@ -3,7 +3,6 @@
 // Handlers translate between the S3 API and the modules below, such as objects/ and buckets/. Subscriptions
 // and message envelopes belong to bus/.
 
-import { lockReportOperations } from './account-removal/lock-report.ts';
 import { aclOperations } from './acl/operations.ts';
 import { bucketOperations } from './buckets/operations.ts';
 import { corsOperations } from './cors/operations.ts';
@@ -11,14 +10,12 @@ import { encryptionOperations } from './encryption/operations.ts';
 import { lifecycleOperations } from './lifecycle/operations.ts';
 import { loggingOperations } from './logging/operations.ts';
 import { minorSettingOperations } from './minor-settings/operations.ts';
-import { notificationOperations } from './notification/operations.ts';
 import { objectLockOperations } from './object-lock/operations.ts';
 import { ownershipOperations } from './ownership/operations.ts';
 import { policyOperations } from './policy/operations.ts';
 import { publicAccessOperations } from './public-access/operations.ts';
 import { quotaOperations } from './quota/operations.ts';
 import { rateLimitOperations } from './rate-limits/operations.ts';
-import { snapshotOperations } from './snapshots/operations.ts';
 import { taggingOperations } from './tagging/operations.ts';
 import { versioningOperations } from './versioning/operations.ts';
 import { watchOperations } from './watch/operations.ts';
@@ -56,17 +53,14 @@ function s3Operations(parts: ServiceParts) {
     ...corsOperations(parts),
     ...encryptionOperations(parts),
     ...lifecycleOperations(parts),
-    ...lockReportOperations(parts),
     ...loggingOperations(parts),
     ...minorSettingOperations(parts),
-    ...notificationOperations(parts),
     ...objectLockOperations(parts),
     ...ownershipOperations(parts),
     ...policyOperations(parts),
     ...publicAccessOperations(parts),
     ...quotaOperations(parts),
     ...rateLimitOperations(parts),
-    ...snapshotOperations(parts),
     ...taggingOperations(parts),
     ...versioningOperations(parts),
     ...watchOperations(parts),

@@ -8,7 +8,7 @@
 //  3. An `every_account` credential acts as the account that owns the bucket, and as no other.
 //  4. As on AWS, only callers who may list the bucket learn whether a key exists.
 //  5. The policy of a VPC endpoint applies to every S3 action. It does not apply to the use of KMS keys.
-//  6. Policies and ACLs do not stop the removal of a Spinifex account (../account-removal/remover.ts).
+//  6. Policies and ACLs do not stop the removal of a Spinifex account (./account-remover.ts).
 
 import type { CallContext, OperationCall } from '../../../net/bus/rpc/operation.ts';
 import { invalidArgument, S3Error } from '../../../contracts/s3-errors.ts';
@@ -28,11 +28,11 @@ import { compileBucketAccess, type BucketAccess } from '../../../auth/bucket-acc
 import { accountOfArn, isRootArn, type Identity } from '../../../auth/identity.ts';
 import { endpointPolicyOf } from '../../../auth/policy/endpoint-policy.ts';
 import { accountCaller, ANONYMOUS, LOGGING_SERVICE } from '../../../auth/policy/principal.ts';
-import { isRemoving } from '../account-removal/remover.ts';
+import { isRemoving } from './account-remover.ts';
 import { leasedRecordOf } from '../fast-reads/leased-reads.ts';
 import { definedFields, type ServiceParts } from '../handler.ts';
 import { hasDefaultGrants, isGrantedByDefault } from '../multipart/default-grants.ts';
-import { requireFinished } from '../restore/unfinished-fork.ts';
+import { requireFinished } from '../buckets/unfinished-fork.ts';
 import { checkSnapshotAccess, concernsSnapshots } from '../snapshot-reads/snapshot-check.ts';
 import { requireSnapshotRead, resolveReadable, sourceNameOf } from '../snapshot-reads/snapshot-names.ts';
 import { accessDenied } from './access-denied.ts';
@@ -172,7 +172,7 @@ export async function requireKmsKey(
 }
 
 function aliasesOf({ keyService }: ServiceParts, owner = '', key: string): readonly string[] {
-  const alias = keyService?.describe(owner, key).alias ?? '';
+  const alias = keyService.describe(owner, key).alias;
   return alias === '' ? [] : [alias];
 }
 
@@ -338,7 +338,7 @@ export function isOfEveryAccount(
   parts: Pick<ServiceParts, 'everyAccountPrincipals'>,
   { principalArn }: CallContext,
 ): boolean {
-  return principalArn !== undefined && parts.everyAccountPrincipals?.has(principalArn) === true;
+  return principalArn !== undefined && parts.everyAccountPrincipals.has(principalArn);
 }
 
 /** The caller's effective identity in a bucket. A credential's policies restrict it in every account. */
@@ -522,9 +522,9 @@ function valuesOf(
   });
 }
 
-/** The identity of the caller; undefined: anonymous. */
+/** The identity of the caller; undefined: anonymous. A gateway has no `sessions`. */
 export function identityOf(
-  parts: Pick<ServiceParts, 'identities' | 'sessions'>,
+  parts: Pick<ServiceParts, 'identities'> & Partial<Pick<ServiceParts, 'sessions'>>,
   context: CallContext,
 ): Identity | undefined | Promise<Identity | undefined> {
   const accountId = accountOf(context);

@@ -53,7 +53,7 @@ async function isCharged(parts: ServiceParts, { context, parameters }: Operation
     if (typeof name !== 'string' || !isReadableBucketName(name)) continue;
     const record = await resolveReadable(parts, name);
     if (record?.settings?.requestPayment === undefined || record.account === context.accountId) continue;
-    if (parts.everyAccountPrincipals?.has(context.principalArn ?? '') !== true) return true;
+    if (!parts.everyAccountPrincipals.has(context.principalArn ?? '')) return true;
   }
   return false;
 }

@@ -18,10 +18,8 @@ import { requestValuesOf } from './request-values.ts';
 /** A policy that covers only some buckets grants no admin operations. */
 const WHOLE_STORE = 'arn:aws:s3:::*';
 
-export type OperatorParts = Pick<
-  ServiceParts,
-  'identities' | 'sessions' | 'everyAccountPrincipals' | 'region' | 'nowMs'
->;
+export type OperatorParts = Parameters<typeof identityOf>[0] &
+  Pick<ServiceParts, 'everyAccountPrincipals' | 'region' | 'nowMs'>;
 
 /**
  * The check at a gateway, which may have no view of the roles. A session of the operator's account passes it,

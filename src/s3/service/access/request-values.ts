@@ -327,7 +327,7 @@ export function kmsKeyOfWrite(
 ): string | undefined {
   const asked = bucket && requestedKmsKey(bucket, request);
   if (bucket === undefined || asked === undefined) return undefined;
-  return keyService?.describe(identity?.caller.accountId ?? bucket.account, asked.name).arn;
+  return keyService.describe(identity?.caller.accountId ?? bucket.account, asked.name).arn;
 }
 
 /** The encryption that an upload was created with. Undefined if there is no upload or it uses SSE-C. */

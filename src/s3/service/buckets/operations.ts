@@ -20,7 +20,7 @@ import type { BucketRecord } from '../../../contracts/records.ts';
 import type { BucketSettings } from '../../../contracts/bucket-settings.ts';
 import { OWNERSHIP_DEFAULT } from '../../../auth/bucket-access.ts';
 import { requestedAcl } from '../acl/access-lists.ts';
-import { forkRemains } from '../restore/unfinished-fork.ts';
+import { forkRemains } from './unfinished-fork.ts';
 import { checkedBucketTags } from '../tagging/tags.ts';
 import { ENCRYPTION_DEFAULT, ENCRYPTION_WITHOUT_CUSTOMER_KEYS } from '../encryption/rules.ts';
 
@@ -161,7 +161,7 @@ function requireRegion(region: string, asked: string): void {
 function ownershipOf(
   { objectOwnership: wanted }: ServiceParts,
   { ObjectOwnership: asked }: Readonly<RequestOf<'CreateBucket'>>,
-): ServiceParts['objectOwnership'] {
+): ServiceParts['objectOwnership'] | undefined {
   return asked ?? (wanted === OWNERSHIP_DEFAULT ? undefined : wanted);
 }
 

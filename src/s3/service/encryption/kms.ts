@@ -12,7 +12,7 @@ import {
   type KmsAccessRequest,
 } from '../access/access.ts';
 import type { ServiceParts } from '../handler.ts';
-import { requestedKmsKey, kmsNotImplemented } from './rules.ts';
+import { requestedKmsKey } from './rules.ts';
 import { writeKeyOf, type EncryptionFields } from './customer-key.ts';
 
 /** The key of a new object: an SSE-C key, a KMS key, or neither for SSE-S3. */
@@ -30,7 +30,6 @@ export async function writeEncryptionOf(
   const own = writeKeyOf(bucket, fields);
   const asked = own.customerKey === undefined ? requestedKmsKey(bucket, fields) : undefined;
   if (asked === undefined) return own;
-  if (parts.keyService === undefined) throw kmsNotImplemented();
   const { accountId } = call.context;
   if (accountId === undefined) throw signatureRequiredError();
   const context = encryptionContext(fields.SSEKMSEncryptionContext);

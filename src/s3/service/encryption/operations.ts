@@ -13,7 +13,7 @@ import { requireKey } from '../objects/object-headers.ts';
 import { writeWarnings } from '../objects/put-object.ts';
 import { absenceErrorOf } from '../reading/object-reading.ts';
 import { versionOf } from '../versioning/version-id.ts';
-import { checkedEncryption, withEncryptionRule, withoutEncryptionRule, kmsNotImplemented } from './rules.ts';
+import { checkedEncryption, withEncryptionRule, withoutEncryptionRule } from './rules.ts';
 
 export const encryptionOperations = (parts: ServiceParts) => ({
   ...onBucket(parts, {
@@ -64,7 +64,6 @@ function updateObjectEncryption(parts: ServiceParts): TypedHandler<'UpdateObject
     const version = versionOf(request.VersionId);
     const bucket = await authorizeBucket(parts, call, request, 's3:UpdateObjectEncryption');
     const { arn, bucketKey } = requestedNewKey(request, call, bucket);
-    if (parts.keyService === undefined) throw kmsNotImplemented();
     const permit = async (actions: readonly KeyAction[], use: KmsAccessRequest['use']): Promise<void> => {
       const object = { bucketName: bucket.name, key };
       for (const action of actions) await requireKmsKey(parts, call, { action, use, object });

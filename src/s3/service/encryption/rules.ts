@@ -88,14 +88,6 @@ export function requireCustomerKeysAllowed({ settings }: BucketRecord): void {
   );
 }
 
-/** The error for a node without a key service. */
-export function kmsNotImplemented(): S3Error {
-  return new S3Error(
-    'NotImplemented',
-    'Server side encryption with AWS KMS keys is not implemented; every object is encrypted with AES256.',
-  );
-}
-
 export const KMS = /^aws:kms(:dsse)?$/;
 
 export interface RequestedKmsKey {

@@ -26,7 +26,7 @@ import type { Claim } from './claim.ts';
 export function withIdempotency(
   table: OperationTable,
   store: IdempotencyStore,
-  sessions?: ServiceParts['sessions'],
+  sessions: ServiceParts['sessions'],
 ): OperationTable {
   return mapHandlers(table, (handler, name) =>
     operations[name].readOnly || operations[name].returnsSecret === true
@@ -45,7 +45,7 @@ function idempotent(
     if (idempotencyKey === undefined) return handler(call);
     requireUsable(call.context, idempotencyKey);
     // This also refuses a session that has ended.
-    const identity = sessionToken === undefined ? undefined : await sessions?.identityOf(sessionToken);
+    const identity = sessionToken === undefined ? undefined : await sessions.identityOf(sessionToken);
     const standing = await store.enter(
       scopeOf(call, idempotencyKey, identity?.session),
       fingerprintOfCall(call),

@@ -74,7 +74,7 @@ async function listPage(
   if (outcome.kind === 'no-such-bucket') throw noSuchBucket(request.Bucket);
   const found = limit === 0 ? EMPTY_PAGE : outcome.page;
   const page = isWhole ? found : fitting(found, nameOf);
-  if (page.entries.length > LIST_KEYS_MAX) parts.unlimitedPages?.add(1);
+  if (page.entries.length > LIST_KEYS_MAX) parts.unlimitedPages.add(1);
   const fields = fieldsOf(request, page, limit, view.withOwner ? ownerIn(parts, bucket) : undefined);
   const last = page.entries.at(-1);
   return {
@@ -89,14 +89,14 @@ function positionOf(
   bucket: BucketRecord,
   { position }: Pick<ListPage, 'position'>,
 ): { Position?: string } {
-  return position && changeFeed ? { Position: changeFeed.positionOf(bucket, position) } : {};
+  return position ? { Position: changeFeed.positionOf(bucket, position) } : {};
 }
 
 function isUnlimited(parts: ServiceParts, { context }: OperationCall, request: ListingRequest): boolean {
   if (request.MaxKeys !== undefined) return false;
   const { accountId, principalArn } = context;
-  if (accountId !== undefined && parts.unlimitedListAccounts?.has(accountId) === true) return true;
-  return principalArn !== undefined && parts.unlimitedListPrincipals?.has(principalArn) === true;
+  if (accountId !== undefined && parts.unlimitedListAccounts.has(accountId)) return true;
+  return principalArn !== undefined && parts.unlimitedListPrincipals.has(principalArn);
 }
 
 interface Page<Entry> {

@@ -56,7 +56,7 @@ async function requireWritableTarget(
     throw new S3Error('AccessDenied', `To enable logging you need s3:PutObject on ${resource}.`);
   }
   const asked = requestedKmsKey(target, {});
-  if (asked === undefined || parts.keyService === undefined) return;
+  if (asked === undefined) return;
   const { algorithm, bucketKey, name } = asked;
   const { arn } = parts.keyService.describe(target.account, name);
   const use = { algorithm, key: arn, ...(bucketKey && { bucketKey }) };

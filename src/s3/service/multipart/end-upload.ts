@@ -22,7 +22,7 @@ import { conditionsOf, quoted } from '../reading/object-reading.ts';
 import { customerKeyOf, encryptionOf, partKeyErrorOf } from '../encryption/customer-key.ts';
 import { definedFields, type ServiceParts, type TypedHandler, invalidRequest } from '../handler.ts';
 import { expirationFieldOf } from '../lifecycle/expiration.ts';
-import { eventCallerOf } from '../notification/event-caller.ts';
+import { eventCallerOf } from '../event-caller.ts';
 import { replicaIn } from '../replication/replica.ts';
 import { writtenVersionOf } from '../versioning/version-id.ts';
 import { locateUpload, noSuchUpload, requirePartNumber, uploadPermit } from './upload-locator.ts';

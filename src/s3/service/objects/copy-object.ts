@@ -11,7 +11,7 @@ import { encryptionOf } from '../encryption/customer-key.ts';
 import { contextOf, writeEncryptionOf } from '../encryption/kms.ts';
 import { definedFields, type ServiceParts, type TypedHandler, invalidRequest } from '../handler.ts';
 import { expirationFieldOf } from '../lifecycle/expiration.ts';
-import { eventCallerOf } from '../notification/event-caller.ts';
+import { eventCallerOf } from '../event-caller.ts';
 import { requestedLock, requireLockable } from '../object-lock/object-lock.ts';
 import { taggingOf } from '../tagging/tags.ts';
 import { writtenVersionOf } from '../versioning/version-id.ts';

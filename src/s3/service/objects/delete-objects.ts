@@ -8,7 +8,7 @@ import type { Conditions, RemoveOutcome, RemoveRequest } from '../../../objects/
 import { Limiter } from '../../../base/platform/limiter.ts';
 import { authorizeBucket, findBucket, noSuchBucket, refusedKeys } from '../access/access.ts';
 import { definedFields, type ServiceParts, type TypedHandler } from '../handler.ts';
-import { eventCallerOf } from '../notification/event-caller.ts';
+import { eventCallerOf } from '../event-caller.ts';
 import { objectLocked, bypassesGovernance } from '../object-lock/object-lock.ts';
 import { replicaIn } from '../replication/replica.ts';
 import { versionOf } from '../versioning/version-id.ts';

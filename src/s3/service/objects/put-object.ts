@@ -23,7 +23,7 @@ import { encryptionOf } from '../encryption/customer-key.ts';
 import { contextOf, writeEncryptionOf, type WriteEncryption } from '../encryption/kms.ts';
 import { definedFields, type LocalView, type ServiceParts, type TypedHandler } from '../handler.ts';
 import { expirationFieldOf } from '../lifecycle/expiration.ts';
-import { eventCallerOf } from '../notification/event-caller.ts';
+import { eventCallerOf } from '../event-caller.ts';
 import { requestedLock, requireDigest, requireLockable } from '../object-lock/object-lock.ts';
 import { earliestRetentionMs, replicaIn } from '../replication/replica.ts';
 import { taggingOf } from '../tagging/tags.ts';

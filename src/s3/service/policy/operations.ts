@@ -15,12 +15,7 @@ import { invalidRequest, type ServiceParts } from '../handler.ts';
 /** The names of variables that releases without sessions can parse. */
 const EARLIER_VARIABLE = /^[a-z0-9]+:[^~]+$/;
 
-export interface SessionSupport {
-  /** `missingSupport` says why the cluster cannot use sessions yet. */
-  readonly sts?: { readonly missingSupport: () => string | undefined };
-}
-
-export const policyOperations = (parts: ServiceParts & SessionSupport) => ({
+export const policyOperations = (parts: ServiceParts) => ({
   ...onBucket(
     parts,
     {
@@ -47,7 +42,7 @@ export const policyOperations = (parts: ServiceParts & SessionSupport) => ({
 
 /** A node that cannot read a policy denies every request in the bucket. */
 function requireReadableEverywhere({ snapshots }: ServiceParts, { statements }: Policy): void {
-  const problem = snapshots?.historyProblem();
+  const problem = snapshots.historyProblem();
   if (problem === undefined) return;
   const patterns = statements.flatMap(({ actions }) => actions.entries);
   if (patterns.some((pattern) => isOnlyOfSnapshots((action) => pattern.matches(action, () => undefined))))
@@ -60,7 +55,7 @@ function requireReadableEverywhere({ snapshots }: ServiceParts, { statements }: 
 }
 
 /** Releases without sessions cannot read the condition keys and variables of OIDC providers either. */
-function requireProviderKeysEverywhere({ sts }: SessionSupport, { statements }: Policy): void {
+function requireProviderKeysEverywhere({ sts }: ServiceParts, { statements }: Policy): void {
   const [name] = statements.flatMap(({ conditions, resources }) => [
     ...conditions.map(({ key }) => key).filter((key) => isSessionKey(key) && key !== TOKEN_ISSUE_TIME_KEY),
     ...resources.entries
@@ -68,7 +63,7 @@ function requireProviderKeysEverywhere({ sts }: SessionSupport, { statements }: 
       .filter((one) => !EARLIER_VARIABLE.test(one)),
   ]);
   if (name === undefined) return;
-  const problem = sts?.missingSupport();
+  const problem = sts.missingSupport();
   if (problem !== undefined)
     throw new S3Error('MalformedPolicy', `The key ${name.slice(0, 300)} is not available yet. ${problem}`);
 }
@@ -77,7 +72,7 @@ function readPolicy({ accounts, userKeys }: ServiceParts, text: string, bucket: 
   if (isNestedTooDeeply(text)) throw new S3Error('MalformedPolicy', 'The policy is nested too deeply.');
   try {
     refuseDerivedNames(text);
-    userKeys?.refuseAsPrincipals(text);
+    userKeys.refuseAsPrincipals(text);
     return parseBucketPolicy(text, { bucket, aliases: (name) => accounts.principalOf(name) });
   } catch (error) {
     if (error instanceof PolicyProblem) throw new S3Error('MalformedPolicy', error.message, {}, error);

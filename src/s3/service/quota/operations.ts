@@ -4,7 +4,6 @@ import type { Quota } from '../../../contracts/bucket-settings.ts';
 import type { RequestOf, ReplyOf } from '../../../contracts/operations.ts';
 import type { BucketRecord } from '../../../contracts/records.ts';
 import { S3Error } from '../../../contracts/s3-errors.ts';
-import { present } from '../../../base/core/assert.ts';
 import { USAGE_PER_PAGE_MAX } from '../../../base/core/limits.ts';
 import { storeSetting, currentBucket } from '../bucket-settings.ts';
 import {
@@ -22,7 +21,7 @@ import { decodeToken, encodeToken } from '../listing/listing.ts';
 export const quotaOperations = (parts: ServiceParts) => ({
   ...resultHandlers({
     AdminUsage: async ({ bucket, account, after = '' }) => {
-      const source = sourceOf(parts);
+      const source = parts.usage;
       await source.tryCatchUp();
       const wanted = reportedBuckets(parts, { name: bucket, account, after });
       const page = wanted.slice(0, USAGE_PER_PAGE_MAX);
@@ -38,17 +37,13 @@ export const quotaOperations = (parts: ServiceParts) => ({
       const { bucket: name, account } = request;
       if ((name === undefined) === (account === undefined))
         throw invalidRequest('A quota is for a bucket or for an account: name one of them.');
-      if (account !== undefined) await sourceOf(parts).setQuota(account, quota);
+      if (account !== undefined) await parts.usage.setQuota(account, quota);
       if (name !== undefined) await storeSetting(parts, await currentBucket(parts, name), 'quota', quota);
       return {};
     },
   }),
   ListBucketUsage: untyped(listBucketUsage(parts)),
 });
-
-function sourceOf({ usage }: ServiceParts): UsageTable {
-  return present(usage, 'a node knows how much there is');
-}
 
 interface Reported {
   /** For a deleted bucket, the name of its newest snapshot. */
@@ -65,7 +60,7 @@ interface Selection {
 
 /** The selected buckets by name, including deleted ones that still have snapshots. */
 function reportedBuckets(parts: ServiceParts, { name, account, after }: Selection): readonly Reported[] {
-  const source = sourceOf(parts);
+  const source = parts.usage;
   const deleted = source.deletedBuckets().flatMap(({ alias }) => {
     const bucket = parts.snapshotBuckets.viewed(alias);
     return bucket === undefined ? [] : [{ name: alias, bucket }];
@@ -121,7 +116,6 @@ function listBucketUsage(parts: ServiceParts): TypedHandler<'ListBucketUsage'> {
     const account = accountOf(call.context);
     if (account === undefined) throw new S3Error('AccessDenied');
     const { usage } = parts;
-    if (usage === undefined) return { result: { Buckets: [] } };
     const after = token === '' ? '' : decodeToken(token);
     await usage.catchUp();
     const listed: Reported[] = [];

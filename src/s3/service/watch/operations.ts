@@ -31,8 +31,6 @@ async function watch(
   const { Prefix = '', WaitMs = 0, MaxChanges = WATCH_CHANGES_MAX, IncludeVersions = false } = request;
   const action = IncludeVersions ? 's3:ListBucketVersions' : 's3:ListBucket';
   const bucket = await authorizeBucket(parts, call, request, action);
-  if (parts.changeFeed === undefined)
-    throw new S3Error('ServiceUnavailable', 'This node has no change feed.');
   call.admission?.yieldSlot();
   const page = await parts.changeFeed.poll({
     bucket,

@@ -4,7 +4,7 @@ import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { IamIdentities } from '../../../../src/auth/iam/iam-identities.ts';
 import { IAM_BUCKETS } from '../../../../src/auth/iam/records.ts';
 import { accountRemovalLines } from '../../../../src/tools/cli/commands/account-removal-text.ts';
-import { snapshotParts } from '../../../../src/features/snapshots/start-snapshot-schedules.ts';
+import { snapshotParts } from '../../../../src/features/snapshots/start-snapshots.ts';
 import { createRestorer } from '../../../../src/objects/stored-objects.ts';
 import { systemClock } from '../../../../src/base/platform/clock.ts';
 import { silentLogger } from '../../../../src/base/platform/log.ts';

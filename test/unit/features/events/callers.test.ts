@@ -5,7 +5,7 @@ import { expect, test } from '@jest/globals';
 import { eventDocument, eventNameOf } from '../../../../src/features/events/event-document.ts';
 import { decodeCaller, encodeCaller } from '../../../../src/contracts/event-caller.ts';
 import { withCaller } from '../../../../src/objects/commit/commit-note.ts';
-import { eventCallerOf } from '../../../../src/s3/service/notification/event-caller.ts';
+import { eventCallerOf } from '../../../../src/s3/service/event-caller.ts';
 import { someBucket, someObject } from '../../../support/metadata-planes.ts';
 import { ACCOUNT } from '../../../support/service-bench.ts';
 

@@ -39,6 +39,9 @@ test.each([
     accounts: { principalOf: () => undefined },
     rateLimits: { admitTo: () => undefined },
     sts: { missingSupport: () => 'Upgrade every node.' },
+    snapshots: { historyProblem: () => undefined },
+    userKeys: { refuseAsPrincipals: () => undefined },
+    everyAccountPrincipals: new Set(),
   });
   const Policy = document({ ...ALL, Principal: { AWS: ACCOUNT }, ...more });
   const call = { context: { accountId: ACCOUNT }, parameters: { Bucket: 'photos', Policy } };

@@ -1,16 +1,16 @@
 // Handles DiffSnapshots. The metadata finds the changed keys; this file authorizes the caller and fits a page
 // into one message.
 
-import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
-import type { BucketRecord, ObjectRecord } from '../../../contracts/records.ts';
-import { S3Error } from '../../../contracts/s3-errors.ts';
-import type { SnapshotRecord } from '../../../contracts/snapshots.ts';
-import { LIST_KEYS_MAX, LIST_PAGE_BYTES_MAX } from '../../../base/core/limits.ts';
-import { definedFields, invalidRequest, type ServiceParts } from '../handler.ts';
-import { decodeToken, encodeToken } from '../listing/listing.ts';
+import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
+import type { BucketRecord, ObjectRecord } from '../../contracts/records.ts';
+import { S3Error } from '../../contracts/s3-errors.ts';
+import type { SnapshotRecord } from '../../contracts/snapshots.ts';
+import { LIST_KEYS_MAX, LIST_PAGE_BYTES_MAX } from '../../base/core/limits.ts';
+import { definedFields, invalidRequest } from '../../s3/service/handler.ts';
+import { decodeToken, encodeToken } from '../../s3/service/listing/listing.ts';
 import type { SnapshotCaller } from './caller.ts';
 import { findSnapshot, findSource, noSuchSnapshot } from './find-snapshot.ts';
-import { snapshotPartsOf, type ChangedKey } from './snapshot-parts.ts';
+import type { ChangedKey, SnapshotService } from './snapshot-parts.ts';
 import { openSource } from './snapshot-source.ts';
 
 type Request = Readonly<RequestOf<'DiffSnapshots'>>;
@@ -24,13 +24,13 @@ interface Sides {
 }
 
 export async function diffSnapshots(
-  parts: ServiceParts,
+  parts: SnapshotService,
   caller: SnapshotCaller,
   request: Request,
 ): Promise<ReplyOf<'DiffSnapshots'>> {
   const { Prefix: prefix = '', MaxKeys: limit = LIST_KEYS_MAX, ContinuationToken: token = '' } = request;
   const { bucket, from, to } = await authorizedSides(parts, caller, request);
-  const page = await snapshotPartsOf(parts).catalog.changes({
+  const page = await parts.snapshots.catalog.changes({
     bucketId: bucket.id,
     from: from.number,
     to: to?.number,
@@ -47,7 +47,7 @@ export async function diffSnapshots(
 }
 
 async function authorizedSides(
-  parts: ServiceParts,
+  parts: SnapshotService,
   caller: SnapshotCaller,
   request: Request,
 ): Promise<Sides> {

@@ -9,12 +9,11 @@ import type { AclRecord, BucketRecord, ObjectRecord } from '../../../contracts/r
 import { S3Error } from '../../../contracts/s3-errors.ts';
 import { versionName, type ObjectLocator } from '../../../objects/object-store.ts';
 import type { RestoreKeyRequest } from '../../../objects/restore/restorer.ts';
-import { accessOf, isAllowedOnKey, requireKmsKey } from '../access/access.ts';
-import { requireCustomerKeysAllowed } from '../encryption/rules.ts';
-import type { ServiceParts } from '../handler.ts';
-import { liveVersion } from '../snapshot-reads/snapshot-check.ts';
-import type { ChangedKey } from '../snapshots/snapshot-parts.ts';
-import { requireReadable } from '../snapshots/snapshot-source.ts';
+import { accessOf, isAllowedOnKey, requireKmsKey } from '../../../s3/service/access/access.ts';
+import { requireCustomerKeysAllowed } from '../../../s3/service/encryption/rules.ts';
+import { liveVersion } from '../../../s3/service/snapshot-reads/snapshot-check.ts';
+import type { ChangedKey, SnapshotService } from '../snapshot-parts.ts';
+import { requireReadable } from '../snapshot-source.ts';
 
 type Fields = Readonly<Record<string, string | undefined>>;
 
@@ -29,7 +28,7 @@ const URIS = new Map([...GROUP_URIS].map(([uri, group]) => [group, uri]));
 
 /** Without a call the caller is an operator, to whom the settings of the bucket apply, but no policy. */
 export function restorePermissions(
-  parts: ServiceParts,
+  parts: SnapshotService,
   call: OperationCall | undefined,
   { bucket, snapshot }: { readonly bucket: BucketRecord; readonly snapshot: number },
   change: ChangedKey,
@@ -69,7 +68,7 @@ export function restorePermissions(
 
 /** Throws unless the caller may write the object to the fork. It gets no ACL there. */
 export async function requireForkWrite(
-  parts: ServiceParts,
+  parts: SnapshotService,
   call: OperationCall,
   { bucket, key }: ObjectLocator,
   { acl: _acl, ...record }: ObjectRecord,
@@ -87,7 +86,7 @@ export async function requireForkWrite(
  * them, so the caller must be allowed to change the tags of that version.
  */
 async function requireRetagging(
-  parts: ServiceParts,
+  parts: SnapshotService,
   call: OperationCall,
   bucket: BucketRecord,
   { key, before, after }: ChangedKey,
@@ -110,7 +109,7 @@ async function requireRetagging(
 
 /** Drops the ACL if ACLs are disabled now, and its public grants if they are blocked. */
 function permittedAcl(
-  parts: ServiceParts,
+  parts: SnapshotService,
   bucket: BucketRecord,
   acl: AclRecord | undefined,
 ): AclRecord | undefined {

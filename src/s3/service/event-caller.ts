@@ -2,10 +2,10 @@
 //
 // Source: https://docs.aws.amazon.com/AmazonS3/latest/userguide/notification-content-structure.html.
 
-import { addressOf, type OperationCall } from '../../../net/bus/rpc/operation.ts';
-import { serviceCaller, type EventCaller } from '../../../contracts/event-caller.ts';
-import { identityOf } from '../access/access.ts';
-import type { ServiceParts } from '../handler.ts';
+import { addressOf, type OperationCall } from '../../net/bus/rpc/operation.ts';
+import { serviceCaller, type EventCaller } from '../../contracts/event-caller.ts';
+import { identityOf } from './access/access.ts';
+import type { ServiceParts } from './handler.ts';
 
 /** The caller has been authorized, so its identity is cached. */
 export async function eventCallerOf(parts: ServiceParts, { context }: OperationCall): Promise<EventCaller> {

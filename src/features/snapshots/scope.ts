@@ -2,15 +2,15 @@
 // buckets that exist now and that the caller may use. An unfinished fork is left out, because its snapshot
 // would pass for that of a complete bucket.
 
-import { isUnfinishedFork } from '../../../contracts/forks.ts';
-import type { RequestOf } from '../../../contracts/operations.ts';
-import type { BucketRecord } from '../../../contracts/records.ts';
-import { S3Error } from '../../../contracts/s3-errors.ts';
-import { requireBucketName } from '../access/access.ts';
-import { invalidRequest, type ServiceParts } from '../handler.ts';
-import { forkIncomplete } from '../restore/unfinished-fork.ts';
+import { isUnfinishedFork } from '../../contracts/forks.ts';
+import type { RequestOf } from '../../contracts/operations.ts';
+import type { BucketRecord } from '../../contracts/records.ts';
+import { S3Error } from '../../contracts/s3-errors.ts';
+import { requireBucketName } from '../../s3/service/access/access.ts';
+import { invalidRequest } from '../../s3/service/handler.ts';
+import { forkIncomplete } from '../../s3/service/buckets/unfinished-fork.ts';
 import { controls, denied, type SnapshotCaller } from './caller.ts';
-import { snapshotPartsOf } from './snapshot-parts.ts';
+import type { SnapshotService } from './snapshot-parts.ts';
 
 export interface Scope {
   /** Undefined: all buckets. */
@@ -38,11 +38,11 @@ export function namesIn({
 
 /** Passes a barrier. */
 export async function resolveScope(
-  parts: ServiceParts,
+  parts: SnapshotService,
   caller: SnapshotCaller,
   { names, actions }: Scope,
 ): Promise<ResolvedScope> {
-  const existing = (await snapshotPartsOf(parts).allBuckets()).filter((bucket) =>
+  const existing = (await parts.snapshots.allBuckets()).filter((bucket) =>
     names === undefined
       ? controls(caller, bucket.account) && !isUnfinishedFork(bucket)
       : names.includes(bucket.name),

@@ -19,7 +19,7 @@ export interface AccountRemoval {
 }
 
 interface Parts {
-  readonly accountRemoval?: AccountRemoval | undefined;
+  readonly accountRemoval: AccountRemoval | undefined;
 }
 
 /** A request that checks many keys reads the record once. */

@@ -1,8 +1,8 @@
 // Decides when a schedule is due and which of its snapshots have expired. The functions are pure.
 
-import { holderOfRole } from '../../../auth/sessions/holders.ts';
-import type { ScheduleRecord, ScheduleRun } from '../../../contracts/snapshot-schedules.ts';
-import type { SnapshotBucket, SnapshotRecord } from '../../../contracts/snapshots.ts';
+import { holderOfRole } from '../../auth/sessions/holders.ts';
+import type { ScheduleRecord, ScheduleRun } from '../../contracts/snapshot-schedules.ts';
+import type { SnapshotBucket, SnapshotRecord } from '../../contracts/snapshots.ts';
 import { isLocked } from './locks.ts';
 
 /** A node whose clock differs more from that of the metadata stream's leader runs no schedule. */

@@ -3,15 +3,15 @@
 
 import { createHash } from 'node:crypto';
 import { unescape } from 'node:querystring';
-import { requireListing } from '../access/sent-keys.ts';
-import { onBucket, storeSetting } from '../bucket-settings.ts';
-import type { ServiceParts } from '../handler.ts';
-import type { NotificationFilter, NotificationSettings } from '../../../contracts/bucket-settings.ts';
-import { invalidArgument, S3Error } from '../../../contracts/s3-errors.ts';
-import { queuesAndTopicsOf } from '../../../contracts/event-types.ts';
-import { NOTIFICATIONS_MAX, RULE_ID_CHARACTERS_MAX } from '../../../base/core/limits.ts';
-import type { RequestOf } from '../../../contracts/operations.ts';
-import { requireReachable, withWebhooks, type WebhookSource } from './destinations.ts';
+import { requireListing } from '../../s3/service/access/sent-keys.ts';
+import { onBucket, storeSetting } from '../../s3/service/bucket-settings.ts';
+import type { ServiceParts } from '../../s3/service/handler.ts';
+import type { NotificationFilter, NotificationSettings } from '../../contracts/bucket-settings.ts';
+import { invalidArgument, S3Error } from '../../contracts/s3-errors.ts';
+import { queuesAndTopicsOf } from '../../contracts/event-types.ts';
+import { NOTIFICATIONS_MAX, RULE_ID_CHARACTERS_MAX } from '../../base/core/limits.ts';
+import type { RequestOf } from '../../contracts/operations.ts';
+import { requireReachable, withWebhooks, type WebhookSource } from '../webhooks/destinations.ts';
 
 export const notificationOperations = (parts: ServiceParts & WebhookSource) =>
   onBucket(parts, {

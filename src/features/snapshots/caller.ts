@@ -6,14 +6,14 @@
 //   2. Within that account, identity, bucket and VPC endpoint policies apply (auth/snapshot-access.ts).
 //   3. No policy applies to an operator.
 
-import type { Refusal } from '../../../auth/authorize.ts';
-import type { OperationCall } from '../../../net/bus/rpc/operation.ts';
-import { S3Error } from '../../../contracts/s3-errors.ts';
-import type { SourceRecord } from '../../../contracts/snapshot-buckets.ts';
-import { OPERATOR_OWNER } from '../../../contracts/snapshot-schedules.ts';
-import { reasonFor } from '../access/access-denied.ts';
-import { accountOf, isOfEveryAccount, refusalOnKey } from '../access/access.ts';
-import type { ServiceParts } from '../handler.ts';
+import type { Refusal } from '../../auth/authorize.ts';
+import type { OperationCall } from '../../net/bus/rpc/operation.ts';
+import { S3Error } from '../../contracts/s3-errors.ts';
+import type { SourceRecord } from '../../contracts/snapshot-buckets.ts';
+import { OPERATOR_OWNER } from '../../contracts/snapshot-schedules.ts';
+import { reasonFor } from '../../s3/service/access/access-denied.ts';
+import { accountOf, isOfEveryAccount, refusalOnKey } from '../../s3/service/access/access.ts';
+import type { ServiceParts } from '../../s3/service/handler.ts';
 
 /** The denied check, or only the action if the bucket belongs to another account. */
 type Denied = Refusal | { readonly action: string };

@@ -1,12 +1,12 @@
 // Builds the handlers of the snapshot operations. Each operation has one implementation, which tenants reach
 // through the operation itself and operators through AdminSnapshots.
 
-import type { OperationCall, OperationHandler } from '../../../net/bus/rpc/operation.ts';
-import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
-import type { SnapshotOperation } from '../../../contracts/operations/snapshots.ts';
-import { invalidRequest, mapHandlers, untyped, type ServiceParts } from '../handler.ts';
-import { forkBucket } from '../restore/fork-bucket.ts';
-import { restoreSnapshot } from '../restore/restore-snapshot.ts';
+import type { OperationCall, OperationHandler } from '../../net/bus/rpc/operation.ts';
+import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
+import type { SnapshotOperation } from '../../contracts/operations/snapshots.ts';
+import { invalidRequest, mapHandlers, untyped } from '../../s3/service/handler.ts';
+import { forkBucket } from './restore/fork-bucket.ts';
+import { restoreSnapshot } from './restore/restore-snapshot.ts';
 import { operatorCaller, tenantCaller, type SnapshotCaller } from './caller.ts';
 import { diffSnapshots } from './diff-snapshots.ts';
 import { findSnapshot } from './find-snapshot.ts';
@@ -15,10 +15,11 @@ import { deleteSnapshot, lockEndIn, lockSnapshot } from './locks.ts';
 import { deleteSchedule, listSchedules, putSchedule } from './schedules.ts';
 import { namesIn } from './scope.ts';
 import { takeSnapshot } from './take-snapshot.ts';
+import type { SnapshotService } from './snapshot-parts.ts';
 
 type Implementations = {
   readonly [Name in SnapshotOperation]: (
-    parts: ServiceParts,
+    parts: SnapshotService,
     caller: SnapshotCaller,
     request: Readonly<RequestOf<Name>>,
     call: OperationCall,
@@ -52,7 +53,7 @@ const HANDLERS: Implementations = {
 };
 
 export function snapshotOperations(
-  parts: ServiceParts,
+  parts: SnapshotService,
 ): Record<SnapshotOperation | 'AdminSnapshots', OperationHandler> {
   // The bus has validated the request against the declaration that the handler's type derives from.
   const run = (name: SnapshotOperation, caller: SnapshotCaller, request: unknown, call: OperationCall) =>

@@ -4,10 +4,9 @@
 import { isS3Error } from '../../../contracts/s3-errors.ts';
 import type { ScheduleRecord } from '../../../contracts/snapshot-schedules.ts';
 import type { SnapshotRecord } from '../../../contracts/snapshots.ts';
-import type { ServiceParts } from '../handler.ts';
-import { operatorCaller } from '../snapshots/caller.ts';
-import { deleteSnapshot, isLocked } from '../snapshots/locks.ts';
-import { snapshotPartsOf } from '../snapshots/snapshot-parts.ts';
+import { operatorCaller } from '../../snapshots/caller.ts';
+import { deleteSnapshot, isLocked } from '../../snapshots/locks.ts';
+import type { SnapshotService } from '../../snapshots/snapshot-parts.ts';
 import type { Attempt } from './bucket-emptier.ts';
 
 interface AccountSnapshots {
@@ -16,8 +15,8 @@ interface AccountSnapshots {
 }
 
 /** Passes a barrier. */
-export async function snapshotsOf(parts: ServiceParts, account: string): Promise<AccountSnapshots> {
-  const { catalog, schedules } = snapshotPartsOf(parts);
+export async function snapshotsOf(parts: SnapshotService, account: string): Promise<AccountSnapshots> {
+  const { catalog, schedules } = parts.snapshots;
   const isOwn = (record: { readonly account: string }): boolean => record.account === account;
   const snapshots = (await catalog.list()).filter(isOwn);
   return { snapshots, schedules: schedules.viewedAll().filter(isOwn) };
@@ -25,7 +24,7 @@ export async function snapshotsOf(parts: ServiceParts, account: string): Promise
 
 /** Deletes the schedules and the unlocked snapshots, and returns how many that were. */
 export async function deleteSnapshotsOf(
-  parts: ServiceParts,
+  parts: SnapshotService,
   account: string,
   { isOver }: Attempt,
 ): Promise<number> {
@@ -33,7 +32,7 @@ export async function deleteSnapshotsOf(
   let deleted = 0;
   for (const { name } of schedules) {
     if (isOver()) return deleted;
-    await snapshotPartsOf(parts).schedules.change(account, name, () => undefined);
+    await parts.snapshots.schedules.change(account, name, () => undefined);
     deleted += 1;
   }
   for (const snapshot of snapshots.filter((one) => !isLocked(one, parts.nowMs()))) {

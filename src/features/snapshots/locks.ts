@@ -6,20 +6,19 @@
 //   2. The end of a lock only moves later, also for an operator.
 //   3. A lock has expired when both this node's clock and that of the metadata stream's leader say so.
 
-import { invalidArgument, S3Error } from '../../../contracts/s3-errors.ts';
-import { LOCK_DAYS_MAX } from '../../../contracts/snapshot-schedules.ts';
-import type { SnapshotRecord } from '../../../contracts/snapshots.ts';
-import { DAY_MS } from '../../../base/platform/clock.ts';
-import type { ServiceParts } from '../handler.ts';
+import { invalidArgument, S3Error } from '../../contracts/s3-errors.ts';
+import { LOCK_DAYS_MAX } from '../../contracts/snapshot-schedules.ts';
+import type { SnapshotRecord } from '../../contracts/snapshots.ts';
+import { DAY_MS } from '../../base/platform/clock.ts';
 import { controls, requireOnAll, type SnapshotCaller } from './caller.ts';
 import { noSuchSnapshot } from './find-snapshot.ts';
-import { snapshotPartsOf } from './snapshot-parts.ts';
+import type { SnapshotService } from './snapshot-parts.ts';
 
 const TIME_WITH_ZONE = /^(\d{4}-\d\d-\d\d)T\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:\d\d)$/;
 
 /** The longest lock that the caller may set, in days. The configured limit does not apply to operators. */
-export function lockDaysOf(parts: ServiceParts, { call }: SnapshotCaller): number {
-  return (call && parts.maxSnapshotLockDays) ?? LOCK_DAYS_MAX;
+export function lockDaysOf(parts: SnapshotService, { call }: SnapshotCaller): number {
+  return call === undefined ? LOCK_DAYS_MAX : parts.maxSnapshotLockDays;
 }
 
 export function lockLimitMessage(days: number): string {
@@ -28,7 +27,7 @@ export function lockLimitMessage(days: number): string {
 }
 
 /** Checks the requested end of a lock, and returns it in UTC. */
-export function lockEndIn(parts: ServiceParts, caller: SnapshotCaller, text: string): string {
+export function lockEndIn(parts: SnapshotService, caller: SnapshotCaller, text: string): string {
   const [nowMs, days] = [parts.nowMs(), lockDaysOf(parts, caller)];
   const refusal = (message: string): S3Error => invalidArgument(message, 'locked-until', text);
   const [, day = ''] = TIME_WITH_ZONE.exec(text) ?? [];
@@ -46,7 +45,7 @@ export function isLocked({ lockedUntil }: SnapshotRecord, nowMs: number): boolea
 }
 
 export async function lockSnapshot(
-  parts: ServiceParts,
+  parts: SnapshotService,
   caller: SnapshotCaller,
   snapshot: SnapshotRecord,
   lockedUntil: string,
@@ -60,7 +59,7 @@ export async function lockSnapshot(
 
 /** `isWanted` is asked again on the view that the deletion is decided on. */
 export async function deleteSnapshot(
-  parts: ServiceParts,
+  parts: SnapshotService,
   caller: SnapshotCaller,
   snapshot: SnapshotRecord,
   isWanted = (): boolean => true,
@@ -69,7 +68,7 @@ export async function deleteSnapshot(
   await requireControl(parts, caller, snapshot, 's3:SnapshotDelete');
   const { lockedUntil } = snapshot;
   if (isLocked(snapshot, parts.nowMs())) throw locked(snapshot, refusal);
-  if (lockedUntil !== undefined && isLocked(snapshot, await snapshotPartsOf(parts).streamTimeMs()))
+  if (lockedUntil !== undefined && isLocked(snapshot, await parts.snapshots.streamTimeMs()))
     throw locked(snapshot, refusal);
   await change(parts, snapshot, (record) => {
     if (record.lockedUntil !== lockedUntil) throw locked(record, refusal);
@@ -78,23 +77,23 @@ export async function deleteSnapshot(
 }
 
 async function change(
-  parts: ServiceParts,
+  parts: SnapshotService,
   { number }: SnapshotRecord,
   changed: (record: SnapshotRecord) => SnapshotRecord | undefined,
 ): Promise<void> {
-  const outcome = await snapshotPartsOf(parts).catalog.change(number, changed);
+  const outcome = await parts.snapshots.catalog.change(number, changed);
   if (outcome === undefined) throw noSuchSnapshot(String(number));
 }
 
 async function requireControl(
-  parts: ServiceParts,
+  parts: SnapshotService,
   caller: SnapshotCaller,
   { account, buckets }: SnapshotRecord,
   action: string,
 ): Promise<void> {
   if (!controls(caller, account))
     throw new S3Error('AccessDenied', 'An operator took this snapshot. Ask an operator to change it.');
-  await requireOnAll(caller, action, buckets.map(snapshotPartsOf(parts).sourceOf));
+  await requireOnAll(caller, action, buckets.map(parts.snapshots.sourceOf));
 }
 
 function locked({ number, lockedUntil = '' }: SnapshotRecord, consequence: string): S3Error {

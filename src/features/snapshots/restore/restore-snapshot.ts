@@ -21,15 +21,14 @@ import { invalidArgument, S3Error } from '../../../contracts/s3-errors.ts';
 import { present } from '../../../base/core/assert.ts';
 import type { RestoreKeyOutcome } from '../../../objects/restore/restorer.ts';
 import { inParallel } from '../../../base/platform/parallel.ts';
-import { noSuchBucket } from '../access/access.ts';
-import type { ServiceParts } from '../handler.ts';
-import { eventCallerOf } from '../notification/event-caller.ts';
-import { fitting } from '../listing/listing.ts';
-import type { SnapshotCaller } from '../snapshots/caller.ts';
-import { findSnapshot, noSuchSnapshot } from '../snapshots/find-snapshot.ts';
-import { snapshotPartsOf, type ChangedKey } from '../snapshots/snapshot-parts.ts';
-import { openSource } from '../snapshots/snapshot-source.ts';
-import { pageToken, positionIn, restorerOf } from './pages.ts';
+import { noSuchBucket } from '../../../s3/service/access/access.ts';
+import { eventCallerOf } from '../../../s3/service/event-caller.ts';
+import { fitting } from '../../../s3/service/listing/listing.ts';
+import type { SnapshotCaller } from '../caller.ts';
+import { findSnapshot, noSuchSnapshot } from '../find-snapshot.ts';
+import type { ChangedKey, SnapshotService } from '../snapshot-parts.ts';
+import { openSource } from '../snapshot-source.ts';
+import { pageToken, positionIn } from './pages.ts';
 import { restorePermissions } from './restore-permissions.ts';
 
 type Request = Readonly<RequestOf<'RestoreSnapshot'>>;
@@ -45,7 +44,7 @@ interface Restore {
 }
 
 export async function restoreSnapshot(
-  parts: ServiceParts,
+  parts: SnapshotService,
   caller: SnapshotCaller,
   request: Request,
   call: OperationCall,
@@ -53,7 +52,7 @@ export async function restoreSnapshot(
   const restore = await authorizedRestore(parts, caller, request);
   const { bucket, snapshot, undo, prefix, dryRun } = restore;
   const identity = JSON.stringify([bucket.id, snapshot, undo, prefix, dryRun]);
-  const changes = await snapshotPartsOf(parts).catalog.changes({
+  const changes = await parts.snapshots.catalog.changes({
     bucketId: bucket.id,
     from: snapshot,
     to: undo,
@@ -71,12 +70,7 @@ export async function restoreSnapshot(
     const permissions = restorePermissions(parts, caller.call, { bucket, snapshot }, change);
     const requestId = `${call.context.requestId}-${index}`;
     const asked = { bucket, key, snapshot, expected: after?.record, dryRun, requestId, ...permissions };
-    outcomes.set(
-      key,
-      await restorerOf(parts)
-        .restoreKey({ ...asked, caller: eventCaller })
-        .catch(refusalOf),
-    );
+    outcomes.set(key, await parts.restorer.restoreKey({ ...asked, caller: eventCaller }).catch(refusalOf));
   };
   await inParallel(page.entries.entries(), restoreOne, RESTORE_COMMITS_AT_ONCE);
   await waitForLeases(parts, restore, call);
@@ -86,7 +80,7 @@ export async function restoreSnapshot(
 }
 
 async function authorizedRestore(
-  parts: ServiceParts,
+  parts: SnapshotService,
   caller: SnapshotCaller,
   request: Request,
 ): Promise<Restore> {
@@ -123,9 +117,9 @@ function refusalOf(error: unknown): S3Error {
   throw error;
 }
 
-/** The reply reveals changes of any key under the prefix (../fast-reads/held-replies.ts). */
+/** The reply reveals changes of any key under the prefix (../../../s3/service/fast-reads/held-replies.ts). */
 async function waitForLeases(
-  { leases }: ServiceParts,
+  { leases }: SnapshotService,
   { bucket, prefix }: Restore,
   call: OperationCall,
 ): Promise<void> {

@@ -10,14 +10,15 @@ import { isUnfinishedFork } from '../../../contracts/forks.ts';
 import type { RequestOf } from '../../../contracts/operations.ts';
 import type { BucketRecord } from '../../../contracts/records.ts';
 import { S3Error } from '../../../contracts/s3-errors.ts';
-import { authorizeCurrentBucket, noSuchBucket } from '../access/access.ts';
-import { changeBucket } from '../bucket-settings.ts';
-import type { OperationTable, ServiceParts } from '../handler.ts';
-import { isLocked } from '../snapshots/locks.ts';
+import { authorizeCurrentBucket, noSuchBucket } from '../../../s3/service/access/access.ts';
+import { changeBucket } from '../../../s3/service/bucket-settings.ts';
+import type { OperationTable } from '../../../s3/service/handler.ts';
+import { isLocked } from '../../snapshots/locks.ts';
 import { deleteSnapshotsOf, snapshotsOf } from './account-snapshots.ts';
 import { BucketEmptier, type Attempt } from './bucket-emptier.ts';
 import { accountOfPlaceholder, withDeletableKeys, withPlaceholder } from './listings.ts';
-import { isRemover, isRemoving, type AccountRemoval } from './remover.ts';
+import { isRemover, isRemoving, type AccountRemoval } from '../../../s3/service/access/account-remover.ts';
+import type { SnapshotService } from '../../snapshots/snapshot-parts.ts';
 
 /** Spinifex waits 120 s for a reply, and proxies often wait only 30 s. */
 const ATTEMPT_MS = 20_000;
@@ -26,7 +27,7 @@ const SEE_STATUS = '"predastore status" shows what locks keep.';
 
 type Extended = 'DeleteBucket' | 'ListBuckets' | 'ListMultipartUploads' | 'ListObjectsV2';
 
-export function withAccountRemoval(parts: ServiceParts, table: OperationTable): OperationTable {
+export function withAccountRemoval(parts: SnapshotService, table: OperationTable): OperationTable {
   const { accountRemoval: removal } = parts;
   if (removal === undefined) return table;
   const deletion = new BucketDeletion(parts, removal);
@@ -46,11 +47,11 @@ export function withAccountRemoval(parts: ServiceParts, table: OperationTable): 
 }
 
 class BucketDeletion {
-  readonly #parts: ServiceParts;
+  readonly #parts: SnapshotService;
   readonly #removal: AccountRemoval;
   readonly #emptier: BucketEmptier;
 
-  constructor(parts: ServiceParts, removal: AccountRemoval) {
+  constructor(parts: SnapshotService, removal: AccountRemoval) {
     this.#parts = parts;
     this.#removal = removal;
     this.#emptier = new BucketEmptier(parts);

@@ -1,10 +1,11 @@
-// Declares what the snapshot operations and the scheduler need of the metadata.
+// Declares what the snapshot operations and the scheduler need.
 
-import type { BucketRecord, ObjectRecord } from '../../../contracts/records.ts';
-import { S3Error } from '../../../contracts/s3-errors.ts';
-import type { SourceRecord } from '../../../contracts/snapshot-buckets.ts';
-import type { ScheduleTable } from '../../../contracts/snapshot-schedules.ts';
-import type { SnapshotBucket, SnapshotRecord } from '../../../contracts/snapshots.ts';
+import type { BucketRecord, ObjectRecord } from '../../contracts/records.ts';
+import type { SourceRecord } from '../../contracts/snapshot-buckets.ts';
+import type { ScheduleTable } from '../../contracts/snapshot-schedules.ts';
+import type { SnapshotBucket, SnapshotRecord } from '../../contracts/snapshots.ts';
+import type { Restorer } from '../../objects/restore/restorer.ts';
+import type { ServiceParts } from '../../s3/service/handler.ts';
 
 export interface ChangedKey {
   readonly key: string;
@@ -53,7 +54,9 @@ export interface SnapshotParts {
   readonly streamTimeMs: () => Promise<number>;
 }
 
-export function snapshotPartsOf({ snapshots }: { readonly snapshots?: SnapshotParts }): SnapshotParts {
-  if (snapshots === undefined) throw new S3Error('ServiceUnavailable', 'This service keeps no snapshots.');
-  return snapshots;
+export interface SnapshotService extends ServiceParts {
+  readonly snapshots: SnapshotParts;
+  readonly restorer: Restorer;
+  /** The longest lock that a tenant may set on a snapshot. */
+  readonly maxSnapshotLockDays: number;
 }

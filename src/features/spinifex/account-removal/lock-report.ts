@@ -6,10 +6,10 @@ import { REMOVAL_ENTRIES_MAX } from '../../../contracts/operations/account-remov
 import type { BucketRecord } from '../../../contracts/records.ts';
 import { lockVerdict } from '../../../objects/object-lock.ts';
 import { inParallel } from '../../../base/platform/parallel.ts';
-import { definedFields, resultHandlers, type ServiceParts } from '../handler.ts';
-import { isLocked } from '../snapshots/locks.ts';
-import { snapshotPartsOf } from '../snapshots/snapshot-parts.ts';
-import type { AccountRemoval } from './remover.ts';
+import { definedFields, resultHandlers } from '../../../s3/service/handler.ts';
+import { isLocked } from '../../snapshots/locks.ts';
+import type { SnapshotService } from '../../snapshots/snapshot-parts.ts';
+import type { AccountRemoval } from '../../../s3/service/access/account-remover.ts';
 import { versionPages, type Version } from './version-pages.ts';
 
 /** After this time the report counts only the first page of each bucket. */
@@ -18,7 +18,7 @@ const COUNTING_MS = 1_000;
 type Report = ReplyOf<'AdminAccountRemovals'>;
 type BucketLocks = Report['buckets'][number];
 
-export const lockReportOperations = (parts: ServiceParts) =>
+export const lockReportOperations = (parts: SnapshotService) =>
   resultHandlers({
     AdminAccountRemovals: () =>
       parts.accountRemoval === undefined
@@ -26,9 +26,9 @@ export const lockReportOperations = (parts: ServiceParts) =>
         : report(parts, parts.accountRemoval),
   });
 
-async function report(parts: ServiceParts, { isTerminating }: AccountRemoval): Promise<Report> {
+async function report(parts: SnapshotService, { isTerminating }: AccountRemoval): Promise<Report> {
   const endMs = parts.nowMs() + COUNTING_MS;
-  const { allBuckets, catalog } = snapshotPartsOf(parts);
+  const { allBuckets, catalog } = parts.snapshots;
   const lockable = (await allBuckets()).filter(({ settings }) => settings?.objectLock !== undefined);
   const everLocked = catalog.viewedAll().filter(({ lockedUntil }) => lockedUntil !== undefined);
   const terminating = new Set<string>();
@@ -51,7 +51,7 @@ async function report(parts: ServiceParts, { isTerminating }: AccountRemoval): P
   return { buckets: counted, snapshots: listed, omitted };
 }
 
-async function count(parts: ServiceParts, bucket: BucketRecord, endMs: number): Promise<BucketLocks> {
+async function count(parts: SnapshotService, bucket: BucketRecord, endMs: number): Promise<BucketLocks> {
   const { account, name } = bucket;
   const locks: BucketLocks = { account, bucket: name, legal_holds: 0, retained: 0, complete: true };
   for await (const { versions, next } of versionPages(parts.objects, bucket)) {

@@ -14,7 +14,7 @@ import { serviceCaller } from '../../../contracts/event-caller.ts';
 import { lockVerdict } from '../../../objects/object-lock.ts';
 import { versionName } from '../../../objects/object-store.ts';
 import { inParallel } from '../../../base/platform/parallel.ts';
-import type { ServiceParts } from '../handler.ts';
+import type { ServiceParts } from '../../../s3/service/handler.ts';
 import { versionPages, type Position, type Version, type VersionPage } from './version-pages.ts';
 
 const POSITIONS_MAX = 1000;

@@ -1,14 +1,14 @@
 // Authorizes the operations that take their snapshot from a parameter instead of a bucket name: restore, fork
 // and diff. They need what the same reads of the snapshot's read-only bucket would need.
 
-import type { OperationCall } from '../../../net/bus/rpc/operation.ts';
-import type { ObjectRecord } from '../../../contracts/records.ts';
-import type { SnapshotBucketRecord, SourceRecord } from '../../../contracts/snapshot-buckets.ts';
-import type { SnapshotRecord } from '../../../contracts/snapshots.ts';
-import { refusalOnKey, requireKmsKey } from '../access/access.ts';
-import type { ServiceParts } from '../handler.ts';
+import type { OperationCall } from '../../net/bus/rpc/operation.ts';
+import type { ObjectRecord } from '../../contracts/records.ts';
+import type { SnapshotBucketRecord, SourceRecord } from '../../contracts/snapshot-buckets.ts';
+import type { SnapshotRecord } from '../../contracts/snapshots.ts';
+import { refusalOnKey, requireKmsKey } from '../../s3/service/access/access.ts';
 import { denied, requireAction, type SnapshotCaller } from './caller.ts';
 import { findSnapshot, findSource } from './find-snapshot.ts';
+import type { SnapshotService } from './snapshot-parts.ts';
 
 interface SourceRequest {
   readonly action: string;
@@ -28,7 +28,7 @@ interface OpenedSource {
 
 /** Finds a bucket in a snapshot. The caller needs the action, and must be allowed to list the keys. */
 export async function openSource(
-  parts: ServiceParts,
+  parts: SnapshotService,
   caller: SnapshotCaller,
   { action, reference, bucketName, prefix, listsLive }: SourceRequest,
 ): Promise<OpenedSource> {
@@ -50,7 +50,7 @@ interface ReadObject {
 
 /** A restore or a fork makes the object readable under other rules, so the caller must be able to read it. */
 export async function requireReadable(
-  parts: ServiceParts,
+  parts: SnapshotService,
   call: OperationCall,
   { source, key, remedy }: ReadObject,
   { tags = {}, kms }: ObjectRecord,

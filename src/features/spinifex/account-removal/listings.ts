@@ -9,10 +9,10 @@
 import type { OperationHandler } from '../../../net/bus/rpc/operation.ts';
 import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
 import { isS3Error } from '../../../contracts/s3-errors.ts';
-import { noSuchBucket } from '../access/access.ts';
-import type { ServiceParts } from '../handler.ts';
+import { noSuchBucket } from '../../../s3/service/access/access.ts';
 import { snapshotsOf } from './account-snapshots.ts';
-import type { AccountRemoval } from './remover.ts';
+import type { AccountRemoval } from '../../../s3/service/access/account-remover.ts';
+import type { SnapshotService } from '../../snapshots/snapshot-parts.ts';
 
 /** It has the form of a snapshot's derived name, which no bucket can have, and no snapshot has this one. */
 const PLACEHOLDER = /^snapshots-of-(\d{12})-snap-1-xall-s3alias$/;
@@ -31,7 +31,7 @@ export function accountOfPlaceholder(bucketName: string): string | undefined {
 
 /** Wraps ListBuckets. */
 export function withPlaceholder(
-  parts: ServiceParts,
+  parts: SnapshotService,
   removal: AccountRemoval,
   listBuckets: OperationHandler,
 ): OperationHandler {
@@ -51,7 +51,7 @@ export function withPlaceholder(
 
 /** Wraps ListObjectsV2 or ListMultipartUploads. DeleteBucket removes the entries that this leaves out. */
 export function withDeletableKeys(
-  parts: ServiceParts,
+  parts: SnapshotService,
   removal: AccountRemoval,
   list: OperationHandler,
   field: 'Contents' | 'Uploads',

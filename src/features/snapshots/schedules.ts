@@ -4,27 +4,27 @@
 // Invariant: a caller needs every permission that the runs will use, and needs s3:SnapshotSchedule on the
 // buckets of a schedule that it replaces or deletes.
 
-import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
-import type { BucketRecord } from '../../../contracts/records.ts';
-import { S3Error } from '../../../contracts/s3-errors.ts';
-import { absentBucket } from '../../../contracts/snapshot-buckets.ts';
+import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
+import type { BucketRecord } from '../../contracts/records.ts';
+import { S3Error } from '../../contracts/s3-errors.ts';
+import { absentBucket } from '../../contracts/snapshot-buckets.ts';
 import {
   SCHEDULES_MAX,
   SCHEDULES_PER_ACCOUNT_MAX,
   type ScheduleCreator,
   type ScheduleRecord,
   type ScheduleRun,
-} from '../../../contracts/snapshot-schedules.ts';
-import { SNAPSHOTS_PER_BUCKET_MAX, type SnapshotRecord } from '../../../contracts/snapshots.ts';
-import { DAY_MS } from '../../../base/platform/clock.ts';
-import { identityOf } from '../access/access.ts';
-import { definedFields, invalidRequest, type ServiceParts } from '../handler.ts';
-import { decodeToken, encodeToken } from '../listing/listing.ts';
+} from '../../contracts/snapshot-schedules.ts';
+import { SNAPSHOTS_PER_BUCKET_MAX, type SnapshotRecord } from '../../contracts/snapshots.ts';
+import { DAY_MS } from '../../base/platform/clock.ts';
+import { identityOf } from '../../s3/service/access/access.ts';
+import { definedFields, invalidRequest } from '../../s3/service/handler.ts';
+import { decodeToken, encodeToken } from '../../s3/service/listing/listing.ts';
 import { controls, requireOnAll, type SnapshotCaller } from './caller.ts';
 import { lockDaysOf, lockLimitMessage } from './locks.ts';
 import { isOverdue, lastRunOf, revokedIfOf } from './schedule-rules.ts';
 import { namesIn, resolveScope } from './scope.ts';
-import { snapshotPartsOf } from './snapshot-parts.ts';
+import type { SnapshotService } from './snapshot-parts.ts';
 
 type PutRequest = Readonly<RequestOf<'PutSnapshotSchedule'>>;
 type Described = ReplyOf<'ListSnapshotSchedules'>['Schedules'][number];
@@ -38,11 +38,11 @@ const OVERDUE: ScheduleRun['error'] = {
 };
 
 export async function putSchedule(
-  parts: ServiceParts,
+  parts: SnapshotService,
   caller: SnapshotCaller,
   request: PutRequest,
 ): Promise<Record<string, never>> {
-  const { schedules, catalog, historyProblem } = snapshotPartsOf(parts);
+  const { schedules, catalog, historyProblem } = parts.snapshots;
   const names = namesIn(request);
   await requireRunnable(parts, caller, names, request);
   const problem = historyProblem();
@@ -79,7 +79,7 @@ export async function putSchedule(
 }
 
 async function requireRunnable(
-  parts: ServiceParts,
+  parts: SnapshotService,
   caller: SnapshotCaller,
   names: readonly string[] | undefined,
   request: PutRequest,
@@ -122,7 +122,7 @@ function requireRoom(all: readonly ScheduleRecord[], account: string): void {
 
 /** The session of an access key stands for its key. No token is stored. */
 async function creatorOf(
-  parts: ServiceParts,
+  parts: SnapshotService,
   { call }: SnapshotCaller,
 ): Promise<ScheduleCreator | undefined> {
   if (call === undefined) return undefined;
@@ -143,7 +143,7 @@ async function creatorOf(
 }
 
 export async function deleteSchedule(
-  parts: ServiceParts,
+  parts: SnapshotService,
   caller: SnapshotCaller,
   { Name: name }: Readonly<RequestOf<'DeleteSnapshotSchedule'>>,
 ): Promise<Record<string, never>> {
@@ -157,12 +157,12 @@ export async function deleteSchedule(
 
 /** Authorizes the caller on the existing schedule, and changes it unless its buckets have changed since. */
 async function changeSchedule(
-  parts: ServiceParts,
+  parts: SnapshotService,
   caller: SnapshotCaller,
   name: string,
   changed: (before: ScheduleRecord | undefined) => ScheduleRecord | undefined,
 ): Promise<void> {
-  const { schedules, allBuckets } = snapshotPartsOf(parts);
+  const { schedules, allBuckets } = parts.snapshots;
   const buckets = await allBuckets();
   const authorized = schedules.viewed(caller.account, name);
   if (authorized !== undefined) await requireOnAll(caller, SCHEDULE, bucketsOf(caller, authorized, buckets));
@@ -193,11 +193,11 @@ function standIn(account: string, name: string): BucketRecord {
 }
 
 export async function listSchedules(
-  parts: ServiceParts,
+  parts: SnapshotService,
   caller: SnapshotCaller,
   { ContinuationToken: token = '' }: Readonly<RequestOf<'ListSnapshotSchedules'>>,
 ): Promise<ReplyOf<'ListSnapshotSchedules'>> {
-  const { schedules, catalog, allBuckets } = snapshotPartsOf(parts);
+  const { schedules, catalog, allBuckets } = parts.snapshots;
   const after = token === '' ? '' : decodeToken(token);
   const buckets = await allBuckets();
   const rest = schedules

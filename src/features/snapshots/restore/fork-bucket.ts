@@ -12,16 +12,16 @@ import { RESTORE_COMMITS_AT_ONCE, RESTORE_KEYS_MAX } from '../../../contracts/re
 import { S3Error } from '../../../contracts/s3-errors.ts';
 import type { SnapshotBucketRecord } from '../../../contracts/snapshot-buckets.ts';
 import { inParallel } from '../../../base/platform/parallel.ts';
-import { noSuchBucket, requireAccount, requireBucketName } from '../access/access.ts';
-import { changeBucket, currentBucket } from '../bucket-settings.ts';
-import { defaultSettings } from '../buckets/operations.ts';
-import { requestedKmsKey } from '../encryption/rules.ts';
-import type { ServiceParts } from '../handler.ts';
-import type { SnapshotCaller } from '../snapshots/caller.ts';
-import { noSuchSnapshot } from '../snapshots/find-snapshot.ts';
-import { openSource, requireReadable } from '../snapshots/snapshot-source.ts';
-import { pageToken, positionIn, restorerOf } from './pages.ts';
+import { noSuchBucket, requireAccount, requireBucketName } from '../../../s3/service/access/access.ts';
+import { changeBucket, currentBucket } from '../../../s3/service/bucket-settings.ts';
+import { defaultSettings } from '../../../s3/service/buckets/operations.ts';
+import { requestedKmsKey } from '../../../s3/service/encryption/rules.ts';
+import type { SnapshotCaller } from '../caller.ts';
+import { noSuchSnapshot } from '../find-snapshot.ts';
+import { openSource, requireReadable } from '../snapshot-source.ts';
+import { pageToken, positionIn } from './pages.ts';
 import { requireForkWrite } from './restore-permissions.ts';
+import type { SnapshotService } from '../snapshot-parts.ts';
 
 type Request = Readonly<RequestOf<'ForkBucket'>>;
 
@@ -34,7 +34,7 @@ interface Fork {
 }
 
 export async function forkBucket(
-  parts: ServiceParts,
+  parts: SnapshotService,
   caller: SnapshotCaller,
   request: Request,
   call: OperationCall,
@@ -68,7 +68,7 @@ export async function forkBucket(
 
 /** Returns the bucket of the requested name. Only a call without a token creates it. */
 async function openBucket(
-  parts: ServiceParts,
+  parts: SnapshotService,
   request: Request,
   source: SnapshotBucketRecord,
 ): Promise<BucketRecord> {
@@ -112,7 +112,7 @@ function forkOf(bucket: BucketRecord, source: SnapshotBucketRecord): Fork {
 }
 
 async function copyPage(
-  parts: ServiceParts,
+  parts: SnapshotService,
   { bucket, progress, source }: Fork,
   {
     caller,
@@ -140,7 +140,7 @@ async function copyPage(
       await requireForkWrite(parts, caller.call, { bucket, key }, record);
     };
     const requestId = `${call.context.requestId}-${index}`;
-    const { kind } = await restorerOf(parts).forkKey({
+    const { kind } = await parts.restorer.forkKey({
       bucket,
       key,
       source,

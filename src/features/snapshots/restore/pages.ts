@@ -1,17 +1,10 @@
-// Provides what the pages of a restore and of a fork have in common: the restorer and continuation tokens.
+// Provides what the pages of a restore and of a fork have in common: continuation tokens.
 
 import { createHash } from 'node:crypto';
 import { invalidArgument } from '../../../contracts/s3-errors.ts';
-import { present } from '../../../base/core/assert.ts';
-import type { Restorer } from '../../../objects/restore/restorer.ts';
-import type { ServiceParts } from '../handler.ts';
-import { decodeToken, encodeToken } from '../listing/listing.ts';
+import { decodeToken, encodeToken } from '../../../s3/service/listing/listing.ts';
 
 const DIGEST_LENGTH = 16;
-
-export function restorerOf({ restorer }: ServiceParts): Restorer {
-  return present(restorer, 'a node that has snapshots can restore them');
-}
 
 /** `identity` names the work that the token belongs to, so that it cannot continue any other. */
 export function pageToken(identity: string, position: string): string {

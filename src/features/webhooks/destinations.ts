@@ -8,21 +8,21 @@
 //     an upgrade nor a new webhook therefore starts to send events that went nowhere.
 //  3. A refusal is the same for a webhook that does not exist and for one of another account.
 
-import type { NotificationSettings } from '../../../contracts/bucket-settings.ts';
-import { queuesAndTopicsOf, unreachableOf } from '../../../contracts/event-types.ts';
-import type { BucketRecord } from '../../../contracts/records.ts';
-import { invalidArgument } from '../../../contracts/s3-errors.ts';
-import { isWebhookTarget, webhookArn, webhookNameOf } from '../../../contracts/webhooks.ts';
+import type { NotificationSettings } from '../../contracts/bucket-settings.ts';
+import { queuesAndTopicsOf, unreachableOf } from '../../contracts/event-types.ts';
+import type { BucketRecord } from '../../contracts/records.ts';
+import { invalidArgument } from '../../contracts/s3-errors.ts';
+import { isWebhookTarget, webhookArn, webhookNameOf } from '../../contracts/webhooks.ts';
 
 const AWS_ARN = /^arn:aws:(?:sqs|sns):(?<region>[^:]*):(?<account>[^:]*):(?<name>[^:]+)$/;
 const MINIO_ARN = /^arn:minio:sqs:(?<region>[^:]*):(?<name>[^:]+):webhook$/;
 
 export interface WebhookSource {
   /** Answers from the local view, which has passed the barrier of the request. */
-  readonly webhooks?: { arnsFor(account: string): readonly string[] };
-  readonly isFinalized?: () => boolean;
+  readonly webhooks: { arnsFor(account: string): readonly string[] };
+  readonly isFinalized: () => boolean;
   /** `[s3] validate_notifications`. */
-  readonly validateNotifications?: 'always' | 'with-webhooks' | 'never';
+  readonly validateNotifications: 'always' | 'with-webhooks' | 'never';
 }
 
 /** Returns the configuration to store. */
@@ -31,13 +31,13 @@ export function withWebhooks(
   bucket: BucketRecord,
   given: NotificationSettings,
 ): NotificationSettings {
-  const usable = webhooks?.arnsFor(bucket.account) ?? [];
+  const usable = webhooks.arnsFor(bucket.account);
   const stored = queuesAndTopicsOf(bucket.settings?.notification);
   const selected = (Id: string, arn: string): { readonly webhook?: string } => {
     const before = stored.find((one) => one.Id === Id && one.arn === arn);
     const name = before === undefined ? nameInStandardArn(arn, bucket) : before.webhook;
     if (name === undefined || isWebhookTarget(arn)) return {};
-    const isUsable = usable.includes(webhookArn(name)) && isFinalized?.() === true;
+    const isUsable = usable.includes(webhookArn(name)) && isFinalized();
     return isUsable || before !== undefined ? { webhook: name } : {};
   };
   const { TopicConfigurations: topics, QueueConfigurations: queues } = given;
@@ -65,8 +65,8 @@ export function requireReachable(
   notification: NotificationSettings,
   skipsValidation: boolean,
 ): void {
-  const { webhooks, validateNotifications: validation = 'with-webhooks' } = source;
-  const usable = webhooks?.arnsFor(bucket.account) ?? [];
+  const { webhooks, validateNotifications: validation } = source;
+  const usable = webhooks.arnsFor(bucket.account);
   requireOwnArns(notification, usable);
   if (skipsValidation || validation === 'never') return;
   if (validation === 'with-webhooks' && usable.length === 0) return;
@@ -75,12 +75,11 @@ export function requireReachable(
     ({ Id, arn }) => !stored.some((one) => one.Id === Id && one.arn === arn),
   );
   if (added === undefined) return;
-  const remedy =
-    source.isFinalized?.() === true
-      ? remedyOf(
-          usable.map((arn) => `arn:aws:sqs:${bucket.region}:${bucket.account}:${webhookNameOf(arn) ?? ''}`),
-        )
-      : `SQS and SNS ARNs select webhooks only after \`predastore upgrade finalize\`. ${remedyOf(usable)}`;
+  const remedy = source.isFinalized()
+    ? remedyOf(
+        usable.map((arn) => `arn:aws:sqs:${bucket.region}:${bucket.account}:${webhookNameOf(arn) ?? ''}`),
+      )
+    : `SQS and SNS ARNs select webhooks only after \`predastore upgrade finalize\`. ${remedyOf(usable)}`;
   throw invalidArgument(
     `Unable to validate the following destination configurations: ${added.arn} is no webhook of the bucket's account, and would receive no events. ${remedy}`,
     'ARN',

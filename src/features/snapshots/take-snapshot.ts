@@ -7,14 +7,14 @@
 //   2. Names and limits are checked in the compare-and-set of the catalog, so concurrent callers cannot
 //      break them.
 
-import type { BucketRecord } from '../../../contracts/records.ts';
-import { S3Error } from '../../../contracts/s3-errors.ts';
-import { OPERATOR_OWNER } from '../../../contracts/snapshot-schedules.ts';
-import type { SnapshotRecord } from '../../../contracts/snapshots.ts';
-import { definedFields, invalidRequest, type ServiceParts } from '../handler.ts';
+import type { BucketRecord } from '../../contracts/records.ts';
+import { S3Error } from '../../contracts/s3-errors.ts';
+import { OPERATOR_OWNER } from '../../contracts/snapshot-schedules.ts';
+import type { SnapshotRecord } from '../../contracts/snapshots.ts';
+import { definedFields, invalidRequest } from '../../s3/service/handler.ts';
 import type { SnapshotCaller } from './caller.ts';
 import { resolveScope, type ResolvedScope } from './scope.ts';
-import { snapshotPartsOf } from './snapshot-parts.ts';
+import type { SnapshotService } from './snapshot-parts.ts';
 
 const TRIES_MAX = 8;
 
@@ -34,7 +34,7 @@ export interface TakenSnapshot extends Pick<ResolvedScope, 'problem'> {
 }
 
 export async function takeSnapshot(
-  parts: ServiceParts,
+  parts: SnapshotService,
   caller: SnapshotCaller,
   order: SnapshotOrder,
 ): Promise<TakenSnapshot> {
@@ -55,12 +55,12 @@ export async function takeSnapshot(
 }
 
 async function commit(
-  parts: ServiceParts,
+  parts: SnapshotService,
   { account }: SnapshotCaller,
   { name, lockedUntil, schedule, check }: SnapshotOrder,
   buckets: readonly BucketRecord[],
 ): Promise<SnapshotRecord> {
-  const { catalog, historyProblem } = snapshotPartsOf(parts);
+  const { catalog, historyProblem } = parts.snapshots;
   const outcome = await catalog.create((number, existing) => {
     const problem = historyProblem();
     if (problem !== undefined) throw invalidRequest(problem);
@@ -84,8 +84,8 @@ async function commit(
 }
 
 /** No caller was told of the snapshot or of its lock. One that another caller has locked since is kept. */
-async function withdraw(parts: ServiceParts, { number, lockedUntil }: SnapshotRecord): Promise<void> {
-  await snapshotPartsOf(parts).catalog.change(number, (record) =>
+async function withdraw(parts: SnapshotService, { number, lockedUntil }: SnapshotRecord): Promise<void> {
+  await parts.snapshots.catalog.change(number, (record) =>
     record.lockedUntil === lockedUntil ? undefined : record,
   );
 }

@@ -3,22 +3,15 @@
 // Invariant: a caller sees only the buckets that it has the permission for, and only the names of its own
 // account's snapshots and schedules.
 
-import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
-import { invalidArgument } from '../../../contracts/s3-errors.ts';
-import {
-  SNAPSHOT_BUCKETS_PER_PAGE_MAX,
-  SNAPSHOTS_PER_PAGE_MAX,
-} from '../../../contracts/snapshot-schedules.ts';
-import {
-  snapshotBucketName,
-  type SnapshotBucket,
-  type SnapshotRecord,
-} from '../../../contracts/snapshots.ts';
-import { definedFields, type ServiceParts } from '../handler.ts';
-import { decodeToken, encodeToken } from '../listing/listing.ts';
+import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
+import { invalidArgument } from '../../contracts/s3-errors.ts';
+import { SNAPSHOT_BUCKETS_PER_PAGE_MAX, SNAPSHOTS_PER_PAGE_MAX } from '../../contracts/snapshot-schedules.ts';
+import { snapshotBucketName, type SnapshotBucket, type SnapshotRecord } from '../../contracts/snapshots.ts';
+import { definedFields } from '../../s3/service/handler.ts';
+import { decodeToken, encodeToken } from '../../s3/service/listing/listing.ts';
 import { controls, type SnapshotCaller } from './caller.ts';
 import { findSnapshot } from './find-snapshot.ts';
-import { snapshotPartsOf } from './snapshot-parts.ts';
+import type { SnapshotService } from './snapshot-parts.ts';
 
 type Described = ReplyOf<'CreateSnapshot'>;
 type Members = readonly SnapshotBucket[];
@@ -30,7 +23,7 @@ interface Cursor {
 }
 
 export async function listSnapshots(
-  parts: ServiceParts,
+  parts: SnapshotService,
   caller: SnapshotCaller,
   request: Readonly<RequestOf<'ListSnapshots'>>,
 ): Promise<ReplyOf<'ListSnapshots'>> {
@@ -54,7 +47,7 @@ export async function listSnapshots(
 }
 
 export function describeSnapshot(
-  parts: ServiceParts,
+  parts: SnapshotService,
   caller: SnapshotCaller,
   { number, name, account, created, lockedUntil, schedule }: SnapshotRecord,
   buckets: Members,
@@ -71,23 +64,23 @@ export function describeSnapshot(
     Buckets: buckets.slice(0, SNAPSHOT_BUCKETS_PER_PAGE_MAX).map((member) => ({
       Name: member.name,
       Alias: snapshotBucketName(member, number),
-      ...(snapshotPartsOf(parts).sourceOf(member).deleted !== undefined && { Deleted: true }),
+      ...(parts.snapshots.sourceOf(member).deleted !== undefined && { Deleted: true }),
     })),
   });
 }
 
 async function candidatesOf(
-  parts: ServiceParts,
+  parts: SnapshotService,
   caller: SnapshotCaller,
   reference: string | undefined,
 ): Promise<readonly SnapshotRecord[]> {
   if (reference !== undefined) return [await findSnapshot(parts, caller, reference)];
-  return snapshotPartsOf(parts).catalog.list();
+  return parts.snapshots.catalog.list();
 }
 
 /** Returns a function that finds the visible buckets of a snapshot. It authorizes each bucket only once. */
 function visibility(
-  parts: ServiceParts,
+  parts: SnapshotService,
   caller: SnapshotCaller,
   only: string | undefined,
 ): (snapshot: SnapshotRecord) => Promise<Members> {
@@ -96,7 +89,7 @@ function visibility(
     const reached = buckets.filter(({ name, account }) => (only ?? name) === name && caller.reaches(account));
     for (const member of reached) {
       if (verdicts.has(member.id)) continue;
-      const refusal = await caller.refusal('s3:ListSnapshots', snapshotPartsOf(parts).sourceOf(member));
+      const refusal = await caller.refusal('s3:ListSnapshots', parts.snapshots.sourceOf(member));
       verdicts.set(member.id, refusal === undefined);
     }
     return reached.filter(({ id }) => verdicts.get(id) === true);

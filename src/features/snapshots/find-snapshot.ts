@@ -2,12 +2,11 @@
 //
 // Invariant: a snapshot without any of the caller's buckets gives the same error as a missing one.
 
-import { S3Error } from '../../../contracts/s3-errors.ts';
-import type { SourceRecord } from '../../../contracts/snapshot-buckets.ts';
-import type { SnapshotRecord } from '../../../contracts/snapshots.ts';
-import type { ServiceParts } from '../handler.ts';
+import { S3Error } from '../../contracts/s3-errors.ts';
+import type { SourceRecord } from '../../contracts/snapshot-buckets.ts';
+import type { SnapshotRecord } from '../../contracts/snapshots.ts';
 import type { SnapshotCaller } from './caller.ts';
-import { snapshotPartsOf } from './snapshot-parts.ts';
+import type { SnapshotService } from './snapshot-parts.ts';
 
 const NUMBER = /^[1-9]\d{0,14}$/;
 
@@ -15,11 +14,11 @@ const NUMBER = /^[1-9]\d{0,14}$/;
  * A name is looked up among the caller's own snapshots. This passes a barrier, and authorizes no action.
  */
 export async function findSnapshot(
-  parts: ServiceParts,
+  parts: SnapshotService,
   caller: SnapshotCaller,
   reference: string,
 ): Promise<SnapshotRecord> {
-  const { catalog } = snapshotPartsOf(parts);
+  const { catalog } = parts.snapshots;
   const found = NUMBER.test(reference)
     ? await catalog.get(Number(reference))
     : (await catalog.list()).find(({ account, name }) => account === caller.account && name === reference);
@@ -29,13 +28,13 @@ export async function findSnapshot(
 
 /** The bucket that had this name when the snapshot was taken. */
 export function findSource(
-  parts: ServiceParts,
+  parts: SnapshotService,
   caller: SnapshotCaller,
   snapshot: SnapshotRecord,
   bucketName: string,
 ): SourceRecord {
   const member = snapshot.buckets.find(({ name, account }) => name === bucketName && caller.reaches(account));
-  if (member !== undefined) return snapshotPartsOf(parts).sourceOf(member);
+  if (member !== undefined) return parts.snapshots.sourceOf(member);
   throw new S3Error('NoSuchBucket', `Snapshot ${snapshot.number} does not contain this bucket.`, {
     fields: { BucketName: bucketName },
   });

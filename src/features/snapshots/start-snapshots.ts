@@ -1,0 +1,35 @@
+// Starts the snapshots of a node: their operations, including restores and forks, and their schedules.
+// Copy-on-write is in metadata/snapshots/. S3 reads of a snapshot are in s3/service/snapshot-reads/.
+
+import { sourceIn } from '../../objects/buckets/snapshot-buckets.ts';
+import type { Runtime } from '../../contracts/config/node-settings.ts';
+import type { MetadataPlane } from '../../metadata/metadata-store.ts';
+import type { ServiceParts } from '../../s3/service/handler.ts';
+import type { Feature, FeatureContext } from '../feature.ts';
+import { snapshotOperations } from './operations.ts';
+import { SnapshotScheduler } from './scheduler.ts';
+import type { SnapshotParts, SnapshotService } from './snapshot-parts.ts';
+
+export function startSnapshots({ config, metadata, restorer }: FeatureContext, runtime: Runtime) {
+  const { maxSnapshotLockDays } = config.s3;
+  const own = { snapshots: snapshotParts(metadata), restorer, maxSnapshotLockDays };
+  const partsOf = (service: ServiceParts): SnapshotService => ({ ...service, ...own });
+  const logger = runtime.logger.child({ part: 'schedules' });
+  const feature = {
+    handlers: (service) => snapshotOperations(partsOf(service)),
+    afterServing: (service) => new SnapshotScheduler(partsOf(service), { ...runtime, logger }),
+  } satisfies Feature;
+  return { ...feature, partsOf };
+}
+
+/** @internal Tests build the parts without a node. */
+export function snapshotParts(metadata: MetadataPlane): SnapshotParts {
+  return {
+    catalog: metadata.snapshots,
+    schedules: metadata.schedules,
+    historyProblem: () => metadata.history.problem(),
+    allBuckets: async () => (await metadata.buckets.list()).map(({ record }) => record),
+    sourceOf: (covered) => sourceIn(metadata, covered),
+    streamTimeMs: () => metadata.kmsKeys.streamTimeMs(),
+  };
+}
