@@ -10,6 +10,8 @@ interface Traits {
   readonly readOnly: boolean;
   /** It accepts the name of a snapshot as its bucket. */
   readonly readsSnapshots?: true;
+  /** Its reply describes one object, with its size. A lease may answer it. */
+  readonly readsObject?: true;
   /** Its reply reveals the objects under `Prefix`. */
   readonly listsKeys?: true;
   /** It may wait for long. Its caller is authenticated again afterwards, and its duration is no latency. */
@@ -25,10 +27,29 @@ interface Traits {
   readonly revealsAccessKeys?: true;
 }
 
+/** The traits that do not follow from the kind. */
+interface OwnTraits {
+  /**
+   * Its reply contains credentials. They are issued from a current view, and are not stored for idempotent
+   * retries. The gateway sends them over plain HTTP only where it also accepts SSE-C keys that way.
+   */
+  readonly returnsSecret?: true | undefined;
+  /** With it, a session could give itself access that never expires. */
+  readonly grantsAccess?: true | undefined;
+  /**
+   * The gateway ignores unknown query parameters, as AWS does. Clients add those of other stores (MinIO's
+   * `metadata=true`), and browsers add cache busters.
+   */
+  readonly ignoresUnknown?: true | undefined;
+  /** Its HTTP replies name the bucket's region in a header, even errors, because a HEAD reply has no body. */
+  readonly namesRegion?: true | undefined;
+}
+
 const KINDS = {
   read: { readOnly: true },
   // For a snapshot, an operation that reads a bucket setting answers with the current one of the source.
   'read-bucket-or-snapshot': { readOnly: true, readsSnapshots: true },
+  'read-object': { readOnly: true, readsSnapshots: true, readsObject: true },
   // ListMultipartUploads is one, because an upload that has left the list may have replaced an object.
   'list-objects': { readOnly: true, readsSnapshots: true, listsKeys: true },
   watch: { readOnly: true, listsKeys: true, longPoll: true },
@@ -43,7 +64,7 @@ const KINDS = {
 type Declaration = Fields &
   ({ readonly kind: Exclude<keyof typeof KINDS, 'create'> } | { readonly needsAccount: string | false });
 
-interface Fields {
+interface Fields extends OwnTraits {
   readonly kind: keyof typeof KINDS;
   /** AWS's message, if anonymous callers are refused first, whatever policies and ACLs allow. */
   readonly needsAccount?: string | false;
@@ -67,11 +88,6 @@ interface Fields {
   readonly status?: 202 | 204;
   /** The permission that it needs; some requests need more (required-actions.ts). */
   readonly action?: string;
-  /**
-   * Its reply contains credentials. They are issued from a current view, and are not stored for idempotent
-   * retries. The gateway sends them over plain HTTP only where it also accepts SSE-C keys that way.
-   */
-  readonly returnsSecret?: true;
   readonly takesBody?: true;
   readonly returnsBody?: true;
   /** Additional headers that a reply may carry. */
@@ -82,11 +98,8 @@ interface Fields {
   readonly reply: Members;
 }
 
-export interface DescribedOperation<
-  Name extends string = string,
-  Request = unknown,
-  Reply = unknown,
-> extends Traits {
+export interface DescribedOperation<Name extends string = string, Request = unknown, Reply = unknown>
+  extends Traits, OwnTraits {
   /** AWS names in PascalCase, and `AdminStatus`. */
   readonly name: Name;
   readonly about: string;
@@ -104,7 +117,6 @@ export interface DescribedOperation<
   readonly action?: string;
   readonly needsAccount: string | false;
   readonly direct: boolean;
-  readonly returnsSecret?: true;
   readonly takesBody: boolean;
   readonly returnsBody: boolean;
   readonly replyHeaders: readonly string[];
@@ -133,6 +145,7 @@ export function operation<const Name extends string, const D extends Declaration
   declaration: D,
 ): DeclaredOperation<Name, D> {
   const { subject = `s3.${name.toLowerCase()}`, everyNode, about, support, errors, action } = declaration;
+  const { returnsSecret, grantsAccess, ignoresUnknown, namesRegion } = declaration;
   const description: DescribedOperation<Name> = {
     name,
     about,
@@ -146,7 +159,10 @@ export function operation<const Name extends string, const D extends Declaration
     ...KINDS[declaration.kind],
     needsAccount: declaration.needsAccount ?? false,
     direct: declaration.direct ?? false,
-    ...(declaration.returnsSecret && { returnsSecret: true }),
+    returnsSecret,
+    grantsAccess,
+    ignoresUnknown,
+    namesRegion,
     takesBody: declaration.takesBody ?? false,
     returnsBody: declaration.returnsBody ?? false,
     replyHeaders: declaration.replyHeaders ?? [],

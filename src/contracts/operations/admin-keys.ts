@@ -172,6 +172,7 @@ export const adminListKeys = operation('AdminListKeys', {
 
 export const adminLimitKey = operation('AdminLimitKey', {
   kind: 'change',
+  grantsAccess: true,
   about: 'Changes the permissions or expiry of an access key. Omitted fields are kept.',
   subject: 's3.admin.limitkey',
   errors: ['InsufficientStorage', 'InvalidRequest', 'ServiceUnavailable'],

@@ -111,6 +111,7 @@ export const createBucket = operation('CreateBucket', {
 
 export const headBucket = operation('HeadBucket', {
   kind: 'read-bucket-or-snapshot',
+  namesRegion: true,
   about: 'Reports whether a bucket exists and may be used.',
   http: 'HEAD bucket',
   action: 's3:ListBucket',

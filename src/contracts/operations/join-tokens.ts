@@ -19,6 +19,7 @@ const token = object({
 
 export const adminCreateJoinToken = operation('AdminCreateJoinToken', {
   kind: 'change',
+  grantsAccess: true,
   about:
     'Stores the digest of a join token. The caller generates the secret, and needs the cluster key to compute the digest.',
   subject: 's3.admin.createjointoken',

@@ -50,6 +50,8 @@ const objectPage = {
 
 export const listObjectsV2 = operation('ListObjectsV2', {
   kind: 'list-objects',
+  namesRegion: true,
+  ignoresUnknown: true,
   direct: true,
   about: 'Lists the objects of a bucket, page by page.',
   http: 'GET bucket?list-type',
@@ -77,6 +79,7 @@ export const listObjectsV2 = operation('ListObjectsV2', {
 
 export const listObjects = operation('ListObjects', {
   kind: 'list-objects',
+  namesRegion: true,
   direct: true,
   about: 'Lists the objects of a bucket, version 1 of the API.',
   http: 'GET bucket',
@@ -105,6 +108,7 @@ const listedVersion = {
 
 export const listObjectVersions = operation('ListObjectVersions', {
   kind: 'list-objects',
+  ignoresUnknown: true,
   direct: true,
   about: 'Lists the versions of all objects: by key, newest first.',
   http: 'GET bucket?versions',

@@ -71,6 +71,7 @@ const settings = {
 
 export const adminAddOidcProvider = operation('AdminAddOidcProvider', {
   kind: 'change',
+  grantsAccess: true,
   about: 'Registers an OpenID Connect provider for an account, without contacting it.',
   subject: 's3.admin.addoidcprovider',
   errors: CHANGE_ERRORS,
@@ -80,6 +81,7 @@ export const adminAddOidcProvider = operation('AdminAddOidcProvider', {
 
 export const adminSetOidcProvider = operation('AdminSetOidcProvider', {
   kind: 'change',
+  grantsAccess: true,
   about: 'Changes the named settings of an OpenID Connect provider. Existing sessions continue.',
   subject: 's3.admin.setoidcprovider',
   errors: CHANGE_ERRORS,

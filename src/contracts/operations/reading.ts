@@ -132,7 +132,8 @@ const read = {
 } as const;
 
 export const getObject = operation('GetObject', {
-  kind: 'read-bucket-or-snapshot',
+  kind: 'read-object',
+  ignoresUnknown: true,
   direct: true,
   about: 'Reads an object or a range of it.',
   support: { remark: 'one range, `partNumber`, conditions, response overrides' },
@@ -155,7 +156,8 @@ export const getObject = operation('GetObject', {
 });
 
 export const headObject = operation('HeadObject', {
-  kind: 'read-bucket-or-snapshot',
+  kind: 'read-object',
+  ignoresUnknown: true,
   direct: true,
   about: 'Describes an object.',
   http: 'HEAD object',

@@ -76,6 +76,7 @@ const role = { ...summary, policy, trust_policy: trustPolicy, scope };
 
 export const adminCreateRole = operation('AdminCreateRole', {
   kind: 'change',
+  grantsAccess: true,
   about:
     'Creates a role. It needs `trust` or `trust_policy`, and `policy` or at least one of `buckets` and `read_only`.',
   subject: 's3.admin.createrole',
@@ -86,6 +87,7 @@ export const adminCreateRole = operation('AdminCreateRole', {
 
 export const adminSetRole = operation('AdminSetRole', {
   kind: 'change',
+  grantsAccess: true,
   about:
     'Changes the named settings of a role. A new policy applies to its sessions at once; a new trust policy does not end them.',
   subject: 's3.admin.setrole',

@@ -19,8 +19,8 @@ export interface Access {
   readonly sizeBytes?: number | undefined;
 }
 
-const READS: ReadonlySet<string> = new Set(['GetObject', 'HeadObject']);
-const UPLOADS: ReadonlySet<string> = new Set(['PutObject', 'UploadPart']);
+const READS: ReadonlySet<string> = new Set(operationNames.filter((name) => operations[name].readsObject));
+const UPLOADS: ReadonlySet<string> = new Set(operationNames.filter((name) => operations[name].takesBody));
 const FOLDER_REDIRECT_STATUS = 302;
 
 /** The request itself. */

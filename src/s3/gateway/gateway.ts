@@ -96,11 +96,6 @@ export interface Gateway {
 const GLOBAL_REGION = 'us-east-1';
 const CLIENT_CLOSED_STATUS = 499;
 const REGION_HEADER = 'x-amz-bucket-region';
-/**
- * Operations whose replies name the bucket's region in a header, even errors, because a HEAD reply has no
- * body.
- */
-const REPLIES_WITH_REGION: ReadonlySet<string> = new Set(['HeadBucket', 'ListObjects', 'ListObjectsV2']);
 const UNSIGNED: Authentication = { kind: 'anonymous', payload: UNSIGNED_PAYLOAD };
 
 export function createGateway(options: GatewayOptions, gate = new RequestGate(options.clock)): Gateway {
@@ -238,7 +233,7 @@ class RequestHandler {
     const target = parseTarget(url, hostBucket);
     const headers = readableHeaders(request.headers, request.rawHeaders, target.query);
     const operation = this.#operationOf(entry, target, headers);
-    if (REPLIES_WITH_REGION.has(operation.name)) response.setHeader(REGION_HEADER, this.#options.region);
+    if (operation.namesRegion === true) response.setHeader(REGION_HEADER, this.#options.region);
     if (operation.unsigned !== true && operation.ofOperators !== true && headers.origin !== undefined) {
       exchange.crossOrigin = this.#crossOrigin(exchange, target);
     }

@@ -39,7 +39,8 @@ export interface Operation {
   readonly signedInBody?: true;
   /** An admin operation, which concerns the cluster and not a bucket. */
   readonly ofOperators?: true;
-  /** See `longPoll` in contracts/declaration.ts. */
+  /** See contracts/declaration.ts for these two. */
+  readonly namesRegion?: true | undefined;
   readonly longPoll?: true | undefined;
   readonly handle: Handler;
 }

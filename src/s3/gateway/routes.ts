@@ -46,14 +46,6 @@ const SPECIAL: Partial<Record<OperationName, Handler>> = {
   Watch: watch,
 };
 
-/**
- * Operations that ignore unknown parameters, as AWS does. Clients add those of other stores (MinIO's
- * `metadata=true`), and browsers add cache busters.
- */
-const IGNORES_UNKNOWN: ReadonlySet<string> = new Set<OperationName>([
-  ...(['GetObject', 'HeadObject', 'ListObjectsV2', 'ListObjectVersions'] as const),
-]);
-
 interface Route {
   readonly operation: Operation;
   /** Query parameters that belong to the operation; absent: any. Others are refused. */
@@ -71,12 +63,12 @@ const OPTIONS_OF_STS: Operation = { ...OPTIONS_OBJECT, handle: optionsOfSts };
 const ROUTES: ReadonlyMap<string, Route> = new Map([
   ['POST bucket', { operation: POST_OBJECT, parameters: [] }],
   ...operationNames.flatMap((name): [string, Route][] => {
-    const { http, request, longPoll } = operations[name];
+    const { http, request, longPoll, namesRegion, ignoresUnknown } = operations[name];
     if (http === undefined) return [];
-    const operation = { name, longPoll, handle: SPECIAL[name] ?? declaredHandler(name) };
+    const operation = { name, longPoll, namesRegion, handle: SPECIAL[name] ?? declaredHandler(name) };
     const members = Object.values(request.parts.members ?? {});
     const parameters = members.flatMap(({ place }) => place.query ?? []);
-    return [[http, IGNORES_UNKNOWN.has(name) ? { operation } : { operation, parameters }]];
+    return [[http, ignoresUnknown === true ? { operation } : { operation, parameters }]];
   }),
 ]);
 
@@ -95,12 +87,11 @@ export function routedOperations(): readonly string[] {
 const OWN_BUCKET_CHANGES: readonly string[] = ['fork', 'restore-snapshot'];
 
 /**
- * Every sub-resource that AWS knows, served or not. `test/unit/s3/gateway/routes.test.ts` compares it with
- * the model in AWS's own SDK.
+ * Every sub-resource that AWS knows, served or not, and those of this store's own operations.
+ * `test/unit/s3/gateway/routes.test.ts` compares it with the model in AWS's own SDK.
  */
 const SUB_RESOURCES: Readonly<Record<RequestTarget['level'], ReadonlySet<string>>> = {
-  // These are all extensions of this store.
-  service: new Set(['snapshot-diff', 'snapshot-lock', 'snapshot-schedules', 'snapshots', 'usage']),
+  service: new Set(servedSubResources('service')),
   bucket: new Set([
     ...['abac', 'accelerate', 'acl', 'analytics', 'cors', 'delete', 'encryption', 'intelligent-tiering'],
     ...['inventory', 'lifecycle', 'list-type', 'location', 'logging', 'metadataAnnotationTable'],
@@ -114,15 +105,17 @@ const SUB_RESOURCES: Readonly<Record<RequestTarget['level'], ReadonlySet<string>
     ...['notification', 'object-lock', 'ownershipControls', 'policy', 'policyStatus', 'publicAccessBlock'],
     ...['replication', 'requestPayment', 'session', 'tagging', 'uploads', 'versioning', 'versions'],
     'website',
-    // Extensions of this store.
-    ...['watch', 'webhooks'],
-    ...OWN_BUCKET_CHANGES,
+    ...servedSubResources('bucket'),
   ]),
   object: new Set([
     ...['acl', 'annotation', 'append', 'attributes', 'encryption', 'legal-hold', 'renameObject', 'restore'],
     ...['retention', 'select', 'tagging', 'torrent', 'uploadId', 'uploads'],
   ]),
 };
+
+function servedSubResources(level: RequestTarget['level']): string[] {
+  return [...ROUTES.keys()].flatMap((http) => http.split(` ${level}?`).slice(1));
+}
 
 export function isBucketSubResource(name: string): boolean {
   return SUB_RESOURCES.bucket.has(name);

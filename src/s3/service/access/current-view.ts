@@ -29,10 +29,9 @@ const SMALL_PUT_BYTES_MAX = 512 * 1024;
 export function withCurrentView(parts: ServiceParts, table: OperationTable): OperationTable {
   const { view, leases } = parts;
   return mapHandlers(table, (handler, name) => {
-    const { readOnly, queueGroup, longPoll, returnsSecret } = operations[name];
+    const { readOnly, queueGroup, longPoll, returnsSecret, readsObject } = operations[name];
     if (longPoll === true || returnsSecret === true) return writing(view, handler);
-    if (name === 'GetObject' || name === 'HeadObject')
-      return leasing(leases.records, handler, reading(parts, view, handler));
+    if (readsObject === true) return leasing(leases.records, handler, reading(parts, view, handler));
     if (!name.startsWith('Admin')) return readOnly ? reading(parts, view, handler) : writing(view, handler);
     // Reports and calls to all nodes must also work while the metadata is unavailable.
     return readOnly || queueGroup === undefined ? handler : operating(parts, view, handler);

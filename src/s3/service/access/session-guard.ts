@@ -2,21 +2,11 @@
 // ended, and whether it may use the admin API. Not every operation evaluates a policy before it answers.
 
 import type { OperationCall, OperationReply } from '../../../net/bus/rpc/operation.ts';
-import { operations, type OperationName } from '../../../contracts/operations.ts';
+import { operations } from '../../../contracts/operations.ts';
 import { S3Error } from '../../../contracts/s3-errors.ts';
 import { mapHandlers, type OperationTable } from '../handler.ts';
 import { identityOf } from './access.ts';
 import { isOperator, requireNamedByRole, type OperatorParts } from './operators.ts';
-
-/** With each of these, a session could give itself access that never expires. */
-const GRANTING: ReadonlySet<OperationName> = new Set([
-  'AdminLimitKey',
-  'AdminCreateRole',
-  'AdminSetRole',
-  'AdminAddOidcProvider',
-  'AdminSetOidcProvider',
-  'AdminCreateJoinToken',
-]);
 
 export function requireValidSessions(parts: OperatorParts, table: OperationTable): OperationTable {
   return mapHandlers(table, (handler, name) => {
@@ -28,7 +18,8 @@ export function requireValidSessions(parts: OperatorParts, table: OperationTable
       // For NATS callers, NATS permissions decide.
       if (isAdmin && context.origin !== undefined && !(await isOperator(parts, context, name)))
         throw new S3Error('AccessDenied');
-      if (GRANTING.has(name)) await requireNamedByRole(parts, call, 'predastore:GrantAccess');
+      if (operations[name].grantsAccess === true)
+        await requireNamedByRole(parts, call, 'predastore:GrantAccess');
       return handler(call);
     };
     return (call) => (call.context.sessionToken === undefined ? handler(call) : ofSession(call));
