@@ -87,7 +87,6 @@ export async function adminStatusOf(sources: StatusSources): Promise<ReplyOf<'Ad
     ...sources.reencoding?.(),
     ...sources.features?.status(),
     ...statusPortOf(sources),
-    ...webhooksOf(sources),
     ...conflictsOf(sources),
     ...(viewProblem !== undefined && { view_problem: viewProblem }),
     ...certificateOf(sources),
@@ -122,11 +121,6 @@ function conflictsOf({ layout, metadata }: StatusSources): StatusFields {
 function statusPortOf({ statusPort }: StatusSources): StatusFields {
   const problem = statusPort?.problem;
   return problem === undefined ? {} : { node_status_problem: problem.slice(0, 1024) };
-}
-
-function webhooksOf({ metadata }: StatusSources): StatusFields {
-  const webhooks = metadata.webhooks.list().length;
-  return webhooks === 0 ? {} : { webhooks };
 }
 
 function redundancyOf(

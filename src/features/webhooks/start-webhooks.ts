@@ -46,6 +46,7 @@ export function startWebhooks(plan: FeatureContext, runtime: Runtime) {
   });
   const feature = {
     handlers: (service) => webhookOperations(service, admin),
+    status: () => (table.list().length === 0 ? {} : { webhooks: table.list().length }),
     stop: () => dispatcher.stop(),
   } satisfies Feature;
   const destinations = {

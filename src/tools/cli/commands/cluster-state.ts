@@ -3,7 +3,7 @@
 
 import type { SecureContext } from 'node:tls';
 import { storageNodes, type Config, type NodeConfig } from '../../../contracts/config/config.ts';
-import type { ReplyOf } from '../../../contracts/operations.ts';
+import type { OperationName, ReplyOf } from '../../../contracts/operations.ts';
 import { isPredastoreError } from '../../../base/core/errors.ts';
 import { nodeId, type NodeId } from '../../../base/core/ids.ts';
 import { METADATA_LOW_FRACTION } from '../../../base/core/limits.ts';
@@ -12,11 +12,9 @@ import { isReady, type NodeObservation } from '../../../cluster/health/shard-sta
 import { healthOf, type Health, type Membership } from '../../../cluster/health/verdict.ts';
 import { trustedContext } from '../../../base/platform/trusted-authorities.ts';
 import { endpointOf, probeEndpoint, READY_PATH, type ProbeOutcome } from '../local/endpoint-probe.ts';
-import type { AccountRemovals } from './account-removal-text.ts';
 import type { ClusterAccess } from './cluster-access.ts';
 import { NodeCalls } from './node-calls.ts';
 import { sumOf, trafficIn, type Traffic } from './traffic.ts';
-import type { WebhookReport } from './webhook-text.ts';
 
 const METRICS_PATH = '/-/metrics';
 const TRAFFIC_TIMEOUT_MS = 2_000;
@@ -107,18 +105,14 @@ export class ClusterWatcher {
     return calls?.askAny('AdminTraffic', {}, TRAFFIC_TIMEOUT_MS).catch(() => undefined);
   }
 
-  /** The state of the webhooks, or why it is unknown. Undefined if no ready node knows of a webhook. */
-  async webhooks({ nodes }: ClusterState): Promise<readonly WebhookReport[] | string | undefined> {
-    const node = nodes.find(({ status }) => status?.ready === true && status.webhooks !== undefined);
-    const answer =
-      node && (await this.#calls?.ask<ReplyOf<'AdminListWebhooks'>>(node.id, 'AdminListWebhooks', {}));
-    return answer?.kind === 'answer' ? answer.result.webhooks : answer?.reason;
-  }
-
-  /** What locks keep of terminating accounts, or why it is unknown. Undefined without Spinifex. */
-  async accountRemovals({ nodes }: ClusterState): Promise<AccountRemovals | string | undefined> {
-    const node = nodes.find(({ status }) => status?.ready === true && status.removes_accounts === true);
-    const answer = node && (await this.#calls?.ask<AccountRemovals>(node.id, 'AdminAccountRemovals', {}));
+  /** The reply of a ready node whose status has the field, or why it is unknown. Undefined if none has it. */
+  async askNodeWith<Reply>(
+    { nodes }: ClusterState,
+    field: keyof ReplyOf<'AdminStatus'>,
+    operation: OperationName,
+  ): Promise<Reply | string | undefined> {
+    const node = nodes.find(({ status }) => status?.ready === true && Boolean(status[field]));
+    const answer = node && (await this.#calls?.ask<Reply>(node.id, operation, {}));
     return answer?.kind === 'answer' ? answer.result : answer?.reason;
   }
 

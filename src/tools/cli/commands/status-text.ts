@@ -6,16 +6,13 @@
 import { bytesText } from '../../../base/core/amounts.ts';
 import { counted, nodeList } from '../../../cluster/health/phrases.ts';
 import type { Health, Membership } from '../../../cluster/health/verdict.ts';
-import { accountRemovalLines, type AccountRemovals } from './account-removal-text.ts';
 import { describeNode, type ClusterState, type NodeState } from './cluster-state.ts';
-import { webhookStatusLines, type WebhookReport } from './webhook-text.ts';
 
 export interface StatusFindings extends ClusterState {
   readonly natsProblem: string | undefined;
   readonly hasConfig: boolean;
-  /** A string says why they could not be listed. */
-  readonly webhooks?: readonly WebhookReport[] | string | undefined;
-  readonly removals?: AccountRemovals | string | undefined;
+  /** What the features of the cluster report. */
+  readonly featureLines?: readonly string[];
 }
 
 type Status = NonNullable<NodeState['status']>;
@@ -35,8 +32,7 @@ export function statusLines(findings: StatusFindings): readonly string[] {
     ...upgradeOf(nodes),
     ...rebalancingOf(findings),
     ...reencodingOf(nodes),
-    ...webhookStatusLines(findings.webhooks),
-    ...accountRemovalLines(findings.removals),
+    ...(findings.featureLines ?? []),
     '',
     ...nodes.flatMap((node) => [describeNode(node), ...detailsOf(node, findings).map((line) => `  ${line}`)]),
     '',

@@ -1,10 +1,13 @@
 // predastore status [CLUSTER]: the state of every node, and the health verdict of the cluster.
 
+import type { ReplyOf } from '../../../contracts/operations.ts';
 import type { Input } from '../command-table.ts';
 import { misuse, report } from '../command.ts';
+import { accountRemovalLines } from './account-removal-text.ts';
 import { clusterAccess } from './cluster-access.ts';
 import { ClusterWatcher } from './cluster-state.ts';
 import { placeOf, statusLines, summaryOf, type StatusFindings } from './status-text.ts';
+import { webhookStatusLines } from './webhook-text.ts';
 
 export async function status(input: Input<'status'>): Promise<number> {
   const { flags } = input;
@@ -16,18 +19,27 @@ export async function status(input: Input<'status'>): Promise<number> {
   try {
     const cluster = await watcher.assess();
     const { nodes, health } = cluster;
-    const [webhooks, removals] = await Promise.all([
-      watcher.webhooks(cluster),
-      watcher.accountRemovals(cluster),
+    const [listed, removals] = await Promise.all([
+      watcher.askNodeWith<ReplyOf<'AdminListWebhooks'>>(cluster, 'webhooks', 'AdminListWebhooks'),
+      watcher.askNodeWith<ReplyOf<'AdminAccountRemovals'>>(
+        cluster,
+        'removes_accounts',
+        'AdminAccountRemovals',
+      ),
     ]);
+    const webhooks = typeof listed === 'object' ? listed.webhooks : listed;
     const findings = {
       ...cluster,
-      webhooks,
-      removals,
+      featureLines: [...webhookStatusLines(webhooks), ...accountRemovalLines(removals)],
       natsProblem: watcher.natsProblem,
       hasConfig: access.config !== undefined,
     };
-    report(flags, documentOf(findings), statusLines(findings));
+    const document = {
+      ...documentOf(findings),
+      [typeof webhooks === 'string' ? 'webhooks_problem' : 'webhooks']: webhooks,
+      [typeof removals === 'string' ? 'account_removals_problem' : 'account_removals']: removals,
+    };
+    report(flags, document, statusLines(findings));
     const isAtRisk = health.unprotected_objects === true && !allowsUnprotected;
     const isBehind = waits && (!health.caught_up || isAtRisk);
     return nodes.every((node) => node.ready) && !isBehind ? 0 : 1;
@@ -41,7 +53,7 @@ export async function status(input: Input<'status'>): Promise<number> {
  * `status` is the reply of `s3.admin.status`, and `health` has the form of the reply of `s3.admin.health`.
  */
 function documentOf(findings: StatusFindings): object {
-  const { nodes, health, natsProblem, webhooks, removals } = findings;
+  const { nodes, health, natsProblem } = findings;
   return {
     summary: summaryOf(findings),
     ready: nodes.every((node) => node.ready),
@@ -52,7 +64,5 @@ function documentOf(findings: StatusFindings): object {
     }),
     health,
     nats_problem: natsProblem,
-    ...(typeof webhooks === 'string' ? { webhooks_problem: webhooks } : { webhooks }),
-    [typeof removals === 'string' ? 'account_removals_problem' : 'account_removals']: removals,
   };
 }

@@ -3,7 +3,7 @@
 import type { ReplyOf } from '../../../contracts/operations.ts';
 import { counted } from '../../../cluster/health/phrases.ts';
 
-export type WebhookReport = ReplyOf<'AdminListWebhooks'>['webhooks'][number];
+type WebhookReport = ReplyOf<'AdminListWebhooks'>['webhooks'][number];
 
 /** `--json` has all accounts. */
 const ACCOUNTS_SHOWN_MAX = 10;
