@@ -73,7 +73,6 @@ export class SnapshotService {
       region: REGION,
       nowMs: () => this.nowMs + node.skewMs,
     };
-    node.parts = parts;
     const sleep = (_delayMs, signal) =>
       new Promise((resolve) => {
         node.wake = resolve;
@@ -85,7 +84,8 @@ export class SnapshotService {
       counter: () => ({ add: (_amount, { code }) => this.failures.push(code) }),
     };
     node.bench = new ServiceBench(parts);
-    node.scheduler = new SnapshotScheduler(node.bench.parts, {
+    node.parts = node.bench.parts;
+    node.scheduler = new SnapshotScheduler(node.parts, {
       clock: { sleep, nowMs: () => this.nowMs },
       logger: silentLogger,
       metrics,

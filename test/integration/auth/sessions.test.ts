@@ -24,7 +24,7 @@ import { AccessBench, outcomeOf } from '../../support/access-bench.ts';
 import { awsSigner } from '../../support/aws-signer.ts';
 import { MetadataPlanes } from '../../support/metadata-planes.ts';
 import { startNats } from '../../support/nats-server.ts';
-import { ACCOUNT, OTHER_ACCOUNT, REGION } from '../../support/service-bench.ts';
+import { ACCOUNT, OTHER_ACCOUNT, REGION, ServiceBench } from '../../support/service-bench.ts';
 import { allow, assume, changeRole, deny, policyOf, putRole } from '../../support/session-fixtures.ts';
 import { SpinifexIam, statement } from '../../support/spinifex-iam.ts';
 import { BOUNDARY, formBody, signedFields } from '../../support/upload-form.ts';
@@ -253,7 +253,7 @@ describe('the permissions of a session', () => {
     const key = `arn:aws:kms:${REGION}:${ACCOUNT}:key/1`;
     const mayDecrypt = async (alias, rolePolicy, policy) => {
       const keyService = { describe: () => ({ alias }) };
-      const parts = { sessions: bench.sessions, keyService, region: REGION, nowMs: Date.now };
+      const parts = { ...new ServiceBench({ keyService }).parts, sessions: bench.sessions };
       const call = { context: await sessionOf(rolePolicy, { policy }), parameters: {} };
       const asked = { action: 'kms:Decrypt', use: { key }, object: { bucketName: 'photos', key: 'cat' } };
       return (await outcomeOf(requireKmsKey(parts, call, asked))) === 'ok';

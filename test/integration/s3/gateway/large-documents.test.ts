@@ -2,7 +2,6 @@
 
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { createHash } from 'node:crypto';
-import { ConfiguredCredentials } from '../../../../src/auth/credentials.ts';
 import { admitAnonymousDocument } from '../../../../src/s3/service/access/anonymous-documents.ts';
 import { BenchClient } from '../../../support/bench-client.ts';
 import { ObjectBench } from '../../../support/object-bench.ts';
@@ -20,7 +19,7 @@ let gateway: TestGateway;
 
 beforeAll(async () => {
   const bench = await benchOn(new ObjectBench(), { region: REGION });
-  const parts = { buckets: bench.buckets, accounts: new ConfiguredCredentials([]) };
+  const { parts } = bench;
   gateway = await startGateway({
     client: new BenchClient(bench),
     admitAnonymous: (name, bucket) => admitAnonymousDocument(parts, name, bucket),

@@ -65,7 +65,7 @@ test.each([
 });
 
 test.each([
-  [undefined, [], 'ok'],
+  ['with-webhooks', [], 'ok'],
   ['always', [], 'InvalidArgument'],
   ['never', ['other'], 'ok'],
 ])('validate_notifications = %s with the webhooks %j: %s', async (validateNotifications, names, outcome) => {
