@@ -17,6 +17,7 @@ import { loginOf } from '../../../cluster/nats-server/start-bus.ts';
 import { systemClock } from '../../../base/platform/clock.ts';
 import { silentLogger } from '../../../base/platform/log.ts';
 import { readPrivateText } from '../../../base/platform/text-file.ts';
+import { EXIT, report } from '../command.ts';
 import { commandErrorOf } from './admin-errors.ts';
 import { refusal, clusterAccess, type ClusterAccess, type AccessInput } from './cluster-access.ts';
 
@@ -38,6 +39,21 @@ export async function withCalls(
   } finally {
     await calls.close();
   }
+}
+
+/** Implements a command that asks any node once, and prints the reply: as its lines, or whole with --json. */
+export function printReply<Name extends OperationName>(
+  input: AccessInput & { readonly flags: { readonly json?: boolean } },
+  operation: Name,
+  request: RequestOf<Name>,
+  linesOf: (reply: ReplyOf<Name>) => readonly string[],
+): Promise<number> {
+  return withCalls(input, (calls) =>
+    calls.askAny<Name>(operation, request).then((reply) => {
+      report(input.flags, reply, linesOf(reply));
+      return EXIT.ok;
+    }),
+  );
 }
 
 /** Fetches every page of an admin listing. The cursor of the first page is empty. */

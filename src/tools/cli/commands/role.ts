@@ -11,7 +11,7 @@ import {
 import { definedFields } from '../../../s3/service/handler.ts';
 import type { Input } from '../command-table.ts';
 import { EXIT, misuse, notFound, report } from '../command.ts';
-import { allPages, withCalls, type NodeCalls } from './node-calls.ts';
+import { allPages, printReply, withCalls, type NodeCalls } from './node-calls.ts';
 import { readPolicyFile, readTrustPolicyFile } from './policy-file.ts';
 import { periodSeconds, periodText } from '../durations.ts';
 
@@ -38,11 +38,9 @@ export function role(input: Input<'role'>): Promise<number> {
 export function session(input: Input<'session'>): Promise<number> {
   if (input.subcommand === 'revoke-subject') return revokeSubject(input);
   const [id = ''] = input.args;
-  return withCalls(input, async (calls) => {
-    const reply = await calls.askAny('AdminRevokeSession', { access_key_id: id });
-    report(input.flags, reply, [`${id}  ${reply.already_revoked ? 'was already revoked' : 'is revoked'}`]);
-    return EXIT.ok;
-  });
+  return printReply(input, 'AdminRevokeSession', { access_key_id: id }, (reply) => [
+    `${id}  ${reply.already_revoked ? 'was already revoked' : 'is revoked'}`,
+  ]);
 }
 
 function revokeSubject(input: Input<'session'>): Promise<number> {
@@ -51,19 +49,13 @@ function revokeSubject(input: Input<'session'>): Promise<number> {
   const [subject = ''] = args;
   if (provider === undefined) throw misuse('the provider of the subject is missing: pass --provider ISSUER');
   const identity = { provider, subject, ...(account !== undefined && { account: checkedAccount(account) }) };
-  return withCalls(input, async (calls) => {
-    const reply = await calls.askAny('AdminRevokeSession', { web_identity: identity });
-    report(flags, reply, [
-      `${subject}  all sessions are revoked; revoked keys: ${reply.revoked_keys ?? 0}`,
-      ...(reply.stopped_schedules ?? []).map(
-        (name) => `snapshot schedule ${name}  fails until it is replaced`,
-      ),
-      'The subject can sign in again if the provider issues a new token and a role trusts it.',
-      'Bucket settings belong to their account and stay: review the policies, ACLs, webhook targets, and the',
-      'replication, lifecycle and logging rules that it could change. So do its changes as an operator.',
-    ]);
-    return EXIT.ok;
-  });
+  return printReply(input, 'AdminRevokeSession', { web_identity: identity }, (reply) => [
+    `${subject}  all sessions are revoked; revoked keys: ${reply.revoked_keys ?? 0}`,
+    ...(reply.stopped_schedules ?? []).map((name) => `snapshot schedule ${name}  fails until it is replaced`),
+    'The subject can sign in again if the provider issues a new token and a role trusts it.',
+    'Bucket settings belong to their account and stay: review the policies, ACLs, webhook targets, and the',
+    'replication, lifecycle and logging rules that it could change. So do its changes as an operator.',
+  ]);
 }
 
 const ACTIONS: Readonly<Record<Exclude<Input<'role'>['subcommand'], 'list'>, Action>> = {
