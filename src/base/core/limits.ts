@@ -385,6 +385,11 @@ export const SHARD_WRITE_STALL_MS = 3_000;
 export const SHARD_QUEUE_RUNS_MAX = 2;
 
 // --- Metadata
+/**
+ * A node whose clock differs more from that of the metadata stream's leader applies no lifecycle rule, runs
+ * no snapshot schedule and deletes no KMS key. Clocks under NTP differ far less.
+ */
+export const CLOCK_DIFFERENCE_MAX_MS = 5 * 60_000;
 /** Largest record: below the 1 MiB max_payload of a default NATS server, with room for headers. */
 export const METADATA_RECORD_BYTES_MAX = 768 * KIB;
 /**

@@ -13,7 +13,7 @@
 
 import type { KmsKeyRecord } from '../../contracts/records.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
-import { CLOCK_DIFFERENCE_MAX_MS } from '../../objects/maintenance/lifecycle-lease.ts';
+import { CLOCK_DIFFERENCE_MAX_MS } from '../../base/core/limits.ts';
 import type { KmsKeyTable } from '../../metadata/metadata-store.ts';
 import { DAY_MS, type Clock } from '../../base/platform/clock.ts';
 import type { Logger } from '../../base/platform/log.ts';

@@ -4,9 +4,8 @@ import { holderOfRole } from '../../auth/sessions/holders.ts';
 import type { ScheduleRecord, ScheduleRun } from '../../contracts/snapshot-schedules.ts';
 import type { SnapshotBucket, SnapshotRecord } from '../../contracts/snapshots.ts';
 import { isLocked } from './locks.ts';
+import { CLOCK_DIFFERENCE_MAX_MS } from '../../base/core/limits.ts';
 
-/** A node whose clock differs more from that of the metadata stream's leader runs no schedule. */
-export const CLOCK_DIFFERENCE_MAX_MS = 5 * 60_000;
 /**
  * Each run adds one snapshot and deletes at most this many for their age alone. Retention thus catches up
  * after downtime, but a clock that jumps ahead cannot delete the whole history at once.

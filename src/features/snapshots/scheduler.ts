@@ -16,11 +16,12 @@ import { DAY_MS, type Clock } from '../../base/platform/clock.ts';
 import type { Logger } from '../../base/platform/log.ts';
 import type { CounterMetric, Metrics } from '../../base/platform/metrics.ts';
 import { Task } from '../../base/platform/task.ts';
+import { CLOCK_DIFFERENCE_MAX_MS } from '../../base/core/limits.ts';
 import { isRefusal } from '../../s3/service/access/current-view.ts';
 import { definedFields, invalidRequest } from '../../s3/service/handler.ts';
 import { operatorCaller, tenantCaller, type SnapshotCaller } from './caller.ts';
 import { deleteSnapshot, lockDaysOf, lockLimitMessage } from './locks.ts';
-import { CLOCK_DIFFERENCE_MAX_MS, expiredSnapshots, isDue } from './schedule-rules.ts';
+import { expiredSnapshots, isDue } from './schedule-rules.ts';
 import type { SnapshotService } from './snapshot-parts.ts';
 import { takeSnapshot } from './take-snapshot.ts';
 

@@ -16,12 +16,11 @@ import type {
 import type { LifecycleTable } from '../../metadata/metadata-store.ts';
 import type { Clock } from '../../base/platform/clock.ts';
 import { KvLease } from '../../base/platform/kv-lease.ts';
+import { CLOCK_DIFFERENCE_MAX_MS } from '../../base/core/limits.ts';
 
 /** How often the checkpoint is stored during a pass. */
 const RENEW_MS = 5_000;
 const LEASE_MS = 30_000;
-/** Far more than clocks under NTP differ, far less than the shortest rule. */
-export const CLOCK_DIFFERENCE_MAX_MS = 5 * 60_000;
 
 export interface LeaseParts {
   readonly table: LifecycleTable;
