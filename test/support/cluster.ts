@@ -5,13 +5,13 @@
 
 import { spawn, type ChildProcessWithoutNullStreams } from 'node:child_process';
 import { randomInt } from 'node:crypto';
-import { existsSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { Agent } from 'node:https';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { S3Client } from '@aws-sdk/client-s3';
+import { S3Client, type S3ClientConfig } from '@aws-sdk/client-s3';
 import type { Bus } from '../../src/net/bus/connection.ts';
 import { jetstreamManager } from '@nats-io/jetstream';
 import { ClusterAccess } from '../../src/tools/cli/commands/cluster-access.ts';
@@ -19,7 +19,7 @@ import { NodeCalls } from '../../src/tools/cli/commands/node-calls.ts';
 import { loadConfig } from '../../src/contracts/config/load-config.ts';
 import type { OperationName } from '../../src/contracts/operations.ts';
 import { nodeId, type NodeId } from '../../src/base/core/ids.ts';
-import { LocalCluster } from '../../src/tools/cli/local/local-cluster.ts';
+import { LocalCluster, type LocalClusterOptions } from '../../src/tools/cli/local/local-cluster.ts';
 import { ensureNatsServer } from '../../src/cluster/nats-server/nats-binary.ts';
 import { systemClock } from '../../src/base/platform/clock.ts';
 import { startBus } from '../../src/cluster/nats-server/start-bus.ts';
@@ -32,7 +32,7 @@ const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 /** The built s3d. */
 export const ENTRY = process.env['PREDASTORE_S3D'] ?? join(ROOT, 'dist/src/bin/s3d.cjs');
 const READY_LIMIT_MS = 60_000;
-const PORTS = { nats: 4222, routes: 6222, shards: 9991, s3: 8443 };
+export const PORTS = { nats: 4222, routes: 6222, shards: 9991, s3: 8443 };
 /** `tsc` needs a while, jest none: tests use what was built. */
 export const PREDASTORE = join(ROOT, 'dist/src/bin/predastore.cjs');
 const BUILD_HINT = `${ENTRY} is missing: run \`npm run build\` before tests of whole clusters`;
@@ -68,49 +68,135 @@ export interface TestClusterOptions {
   readonly logLevel?: string;
 }
 
+/** The first three bytes of loopback addresses that no other cluster is likely to use. */
+export function randomNetwork(): string {
+  return `127.${randomInt(20, 250)}.${randomInt(1, 250)}`;
+}
+
+/** The path of the nats-server that nodes run. */
+export function natsServerPath(): Promise<string> {
+  return ensureNatsServer({ cacheDirectory: join(ROOT, '.cache'), logger: silentLogger });
+}
+
+/** The processes of a cluster with any configuration file. `TestCluster` and `FaultCluster` build on it. */
+export class NodeProcesses extends LocalCluster {
+  readonly options: LocalClusterOptions;
+
+  private constructor(options: LocalClusterOptions) {
+    super(options);
+    this.options = options;
+  }
+
+  /** Creates the key and the certificates beside `file`, whose directory it then owns. Starts no node. */
+  static async create(file: string, options: Partial<LocalClusterOptions> = {}): Promise<NodeProcesses> {
+    try {
+      if (!existsSync(ENTRY)) throw new Error(BUILD_HINT);
+      const processes = new NodeProcesses({
+        config: loadConfig(file),
+        directory: dirname(file),
+        entry: ENTRY,
+        clock: systemClock,
+        random: systemRandom,
+        ...options,
+        environment: { ...process.env, NATS_SERVER_BIN: await natsServerPath(), ...options.environment },
+      });
+      await processes.prepare();
+      return processes;
+    } catch (error) {
+      await rm(dirname(file), { recursive: true, force: true });
+      throw error;
+    }
+  }
+
+  /** Starts nodes and waits until they are ready. */
+  async bringUp(nodes: readonly number[], limitMs = READY_LIMIT_MS): Promise<void> {
+    for (const node of nodes) await this.start(nodeId(node));
+    await this.untilReady(nodes.map(nodeId), limitMs);
+  }
+
+  /** Kills s3d and its NATS server at once, as a power cut would, except that the page cache survives. */
+  async powerOff(node: number): Promise<void> {
+    await this.signalMachine(nodeId(node), 'SIGKILL');
+    await this.untilGone(node);
+  }
+
+  async untilGone(node: number): Promise<void> {
+    while ((await this.pidOf(nodeId(node))) !== undefined) await systemClock.sleep(10);
+  }
+
+  log(node: number): Promise<string> {
+    return readFile(this.logFile(nodeId(node)), 'utf8');
+  }
+
+  /** A client that tries once and reports everything. The caller closes it. */
+  wire(node: number, options: WireSettings): S3Wire {
+    const { accessKeyId, secretAccessKey } = TEST_CREDENTIALS;
+    const [endpoint, ca] = [this.endpoint(nodeId(node)), readFileSync(this.certificates.caFile)];
+    return new S3Wire({ endpoint, region: TEST_REGION, accessKeyId, secretAccessKey, ca, ...options });
+  }
+
+  /** Kills every process, also frozen ones. A drain would cost seconds for each test file. */
+  async halt(): Promise<void> {
+    for (const { id } of this.nodes) await this.signalMachine(id, 'SIGKILL');
+    await this.stopAll();
+  }
+
+  /** Kills every process and removes every file. */
+  async close(): Promise<void> {
+    await this.halt();
+    await rm(this.directory, { recursive: true, force: true });
+  }
+}
+
+interface WireSettings {
+  readonly silenceMs: number;
+  readonly socketsMax?: number;
+  readonly nowMs?: () => number;
+}
+
+/** An SDK client of a node. The caller destroys it. */
+export function sdkClientOf(ca: Buffer, config: S3ClientConfig, maxSockets = Infinity): S3Client {
+  // The agent drops an idle connection before the node does, or a request could meet the node's close.
+  const httpsAgent = new Agent({ ca, keepAlive: true, maxSockets, timeout: 60_000 });
+  return new S3Client({
+    forcePathStyle: true,
+    requestHandler: { httpsAgent, requestTimeout: 60_000 },
+    ...config,
+  });
+}
+
 export class TestCluster {
-  readonly #cluster: LocalCluster;
-  readonly #ca: Buffer;
+  readonly #cluster: NodeProcesses;
   readonly #clients: S3Client[] = [];
   #calls: Promise<NodeCalls> | undefined;
 
-  readonly #natsServer: string;
-
-  private constructor(cluster: LocalCluster, ca: Buffer, natsServer: string) {
+  private constructor(cluster: NodeProcesses) {
     this.#cluster = cluster;
-    this.#ca = ca;
-    this.#natsServer = natsServer;
   }
 
   /** Starts a cluster and waits until every node is ready; leaves nothing behind when that fails. */
   static async start(options: TestClusterOptions): Promise<TestCluster> {
-    if (!existsSync(ENTRY)) throw new Error(BUILD_HINT);
-    const cacheDirectory = join(ROOT, '.cache');
-    const natsServer = await ensureNatsServer({ cacheDirectory, logger: silentLogger });
     const directory = await mkdtemp(join(tmpdir(), 'predastore-cluster-'));
     const [file, laterFile] = [join(directory, 'cluster.toml'), join(directory, 'later.toml')];
     const { nodes, later = 0 } = options;
-    const network = `127.${randomInt(20, 250)}.${randomInt(1, 250)}`;
-    await writeFile(file, tomlOf(options, network, nodes));
-    await writeFile(laterFile, tomlOf(options, network, nodes + later));
-    const cluster = new LocalCluster({
-      config: loadConfig(laterFile),
+    const network = randomNetwork();
+    await writeFile(
+      file,
+      tomlOf(options, (id) => `${network}.${id}`, nodes),
+    );
+    await writeFile(
+      laterFile,
+      tomlOf(options, (id) => `${network}.${id}`, nodes + later),
+    );
+    const cluster = await NodeProcesses.create(laterFile, {
       configFileOf: (id) => (id > nodes ? laterFile : file),
-      directory,
-      entry: ENTRY,
-      environment: { ...process.env, NATS_SERVER_BIN: natsServer },
       logLevel: options.logLevel ?? 'info',
-      clock: systemClock,
-      random: systemRandom,
     });
     try {
-      await cluster.prepare();
-      const first = idsOf(cluster).slice(0, nodes);
-      for (const id of first) await cluster.start(id);
-      await cluster.untilReady(first, READY_LIMIT_MS);
-      return new TestCluster(cluster, await readFile(cluster.certificates.caFile), natsServer);
+      await cluster.bringUp(idsOf(cluster).slice(0, nodes));
+      return new TestCluster(cluster);
     } catch (error) {
-      await removeAll(cluster);
+      await cluster.close();
       throw error;
     }
   }
@@ -119,7 +205,10 @@ export class TestCluster {
   async reconfigure(options: TestClusterOptions): Promise<void> {
     const network = this.#cluster.nodes[0]!.host.replace(/\.\d+$/, '');
     for (const name of ['cluster.toml', 'later.toml'])
-      await writeFile(join(this.directory, name), tomlOf(options, network, options.nodes));
+      await writeFile(
+        join(this.directory, name),
+        tomlOf(options, (id) => `${network}.${id}`, options.nodes),
+      );
   }
 
   /** Runs a shell script in the data directory of a node, with the programs on PATH and the variables of its unit. */
@@ -167,46 +256,31 @@ export class TestCluster {
     maxAttempts = 1,
     credentials: { accessKeyId: string; secretAccessKey: string } = TEST_CREDENTIALS,
   ): S3Client {
-    const client = new S3Client({
+    const ca = readFileSync(this.#cluster.certificates.caFile);
+    const config = {
       endpoint: this.endpoint(node),
       region: TEST_REGION,
       credentials,
-      forcePathStyle: true,
       maxAttempts,
-      requestHandler: {
-        // The agent drops an idle connection before the node does, or a request could meet the node's close.
-        httpsAgent: new Agent({ ca: this.#ca, keepAlive: true, maxSockets: 64, timeout: 60_000 }),
-        requestTimeout: 60_000,
-      },
-    });
+    };
+    const client = sdkClientOf(ca, config, 64);
     this.#clients.push(client);
     return client;
   }
 
   /** A client that tries once and tells everything; the test closes it. */
-  wire(node: number, options: { readonly silenceMs: number; readonly socketsMax?: number }): S3Wire {
-    const { accessKeyId, secretAccessKey } = TEST_CREDENTIALS;
-    const endpoint = this.endpoint(node);
-    return new S3Wire({
-      endpoint,
-      region: TEST_REGION,
-      accessKeyId,
-      secretAccessKey,
-      ca: this.#ca,
-      ...options,
-    });
+  wire(node: number, options: WireSettings): S3Wire {
+    return this.#cluster.wire(node, options);
   }
 
-  /** Kills s3d and its NATS server at once, as a power cut of the machine would. */
-  async powerOff(node: number): Promise<void> {
-    await this.#cluster.signalMachine(nodeId(node), 'SIGKILL');
-    await this.#untilGone(nodeId(node));
+  powerOff(node: number): Promise<void> {
+    return this.#cluster.powerOff(node);
   }
 
   /** Kills only the s3d process; its NATS server goes on, orphaned. */
   async killProcess(node: number): Promise<void> {
     await this.#cluster.signal(nodeId(node), 'SIGKILL');
-    await this.#untilGone(nodeId(node));
+    await this.#cluster.untilGone(node);
   }
 
   /** Kills only the NATS server of a node; its s3d starts it again. */
@@ -246,7 +320,7 @@ export class TestCluster {
     };
     const args = Object.entries(flags).flatMap(([name, value]) => [`--${name}`, value]);
     return spawn(process.execPath, [ENTRY, ...args], {
-      env: { ...process.env, NATS_SERVER_BIN: this.#natsServer },
+      env: { ...process.env, NATS_SERVER_BIN: this.#cluster.options.environment['NATS_SERVER_BIN'] },
     });
   }
 
@@ -256,9 +330,8 @@ export class TestCluster {
   }
 
   /** Starts a node that was stopped or killed, and waits until it is ready. */
-  async restart(node: number): Promise<void> {
-    await this.#cluster.start(nodeId(node));
-    await this.#cluster.untilReady([nodeId(node)], READY_LIMIT_MS);
+  restart(node: number): Promise<void> {
+    return this.#cluster.bringUp([node]);
   }
 
   /** Of s3d; undefined when it does not run. */
@@ -311,7 +384,7 @@ export class TestCluster {
   }
 
   log(node: number): Promise<string> {
-    return readFile(this.#cluster.logFile(nodeId(node)), 'utf8');
+    return this.#cluster.log(node);
   }
 
   /** Ends every process, also frozen ones, and removes every file. */
@@ -321,11 +394,7 @@ export class TestCluster {
       (calls) => calls.close(),
       () => undefined,
     );
-    await removeAll(this.#cluster);
-  }
-
-  async #untilGone(id: NodeId): Promise<void> {
-    while ((await this.#cluster.pidOf(id)) !== undefined) await systemClock.sleep(10);
+    await this.#cluster.close();
   }
 }
 
@@ -343,17 +412,15 @@ function idsOf(cluster: LocalCluster): readonly NodeId[] {
   return cluster.nodes.map(({ id }) => id);
 }
 
-async function removeAll(cluster: LocalCluster): Promise<void> {
-  // Nothing of value is left in a test's cluster: no drain, which would cost seconds per test file.
-  for (const id of idsOf(cluster)) await cluster.signalMachine(id, 'SIGKILL');
-  await cluster.stopAll();
-  await rm(cluster.directory, { recursive: true, force: true });
-}
-
-function tomlOf(options: TestClusterOptions, network: string, nodes: number): string {
+/** The configuration file of `nodes` nodes, of which the first `options.nodes` have a NATS server. */
+export function tomlOf(
+  options: TestClusterOptions,
+  hostOf: (node: number) => string,
+  nodes = options.nodes,
+): string {
   const { dataShards, parityShards, config = '' } = options;
   const entries = Array.from({ length: nodes }, (_, index) => {
-    const host = `${network}.${index + 1}`;
+    const host = hostOf(index + 1);
     const server = `
 [[db]]
 id = ${index + 1}

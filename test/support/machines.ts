@@ -4,22 +4,18 @@
 // The directories are temporary, so no test touches /etc, /var/lib or systemd.
 
 import { spawn } from 'node:child_process';
-import { randomInt } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
 import { mkdir, mkdtemp, open, readFile, rm } from 'node:fs/promises';
-import { Agent } from 'node:https';
 import { tmpdir } from 'node:os';
 import { join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { S3Client } from '@aws-sdk/client-s3';
+import type { S3Client } from '@aws-sdk/client-s3';
 import { endpointOf } from '../../src/tools/cli/local/endpoint-probe.ts';
 import { loadConfig } from '../../src/contracts/config/load-config.ts';
 import { runningProcess, signalProcess } from '../../src/storage/data-directory/process-record.ts';
 import { readInstalledNode } from '../../src/cluster/enrollment/installed-node.ts';
-import { ensureNatsServer } from '../../src/cluster/nats-server/nats-binary.ts';
 import { natsRecordFile } from '../../src/cluster/nats-server/nats-supervisor.ts';
-import { silentLogger } from '../../src/base/platform/log.ts';
-import { ENTRY, PREDASTORE } from './cluster.ts';
+import { ENTRY, PREDASTORE, natsServerPath, randomNetwork, sdkClientOf } from './cluster.ts';
 import { until } from './until.ts';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
@@ -53,8 +49,8 @@ export class Machines {
   }
 
   /** `network` is the first three bytes of the addresses. */
-  static async create(network = `127.${randomInt(20, 250)}.${randomInt(1, 250)}`): Promise<Machines> {
-    const natsServer = await ensureNatsServer({ cacheDirectory: join(ROOT, '.cache'), logger: silentLogger });
+  static async create(network = randomNetwork()): Promise<Machines> {
+    const natsServer = await natsServerPath();
     return new Machines(await mkdtemp(join(tmpdir(), 'predastore-machines-')), network, natsServer);
   }
 
@@ -175,19 +171,8 @@ export class Machine {
   /** A client of this node's endpoint, in the network namespace of the test. It is closed with the machine. */
   s3(maxAttempts = 1, otherKey?: { accessKeyId: string; secretAccessKey: string }): S3Client {
     const { region, ca, ...credentials } = this.access;
-    const requestHandler = {
-      httpsAgent: new Agent({ ca, keepAlive: true, timeout: 60_000 }),
-      requestTimeout: 60_000,
-    };
     const { endpoint } = this;
-    const client = new S3Client({
-      endpoint,
-      region,
-      credentials: otherKey ?? credentials,
-      forcePathStyle: true,
-      maxAttempts,
-      requestHandler,
-    });
+    const client = sdkClientOf(ca, { endpoint, region, credentials: otherKey ?? credentials, maxAttempts });
     this.#clients.push(client);
     return client;
   }

@@ -1,42 +1,28 @@
 // What the test fixtures of Viperblock and Spinifex write runs as it is: a gate, a meta node and three stores on one host, in one process.
 
 import { execFile } from 'node:child_process';
-import { randomBytes, randomInt } from 'node:crypto';
-import { mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
+import { randomBytes } from 'node:crypto';
+import { mkdtemp, readdir, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { CreateBucketCommand, GetObjectCommand, PutObjectCommand, S3Client } from '@aws-sdk/client-s3';
 import { Agent } from 'node:https';
 import { readFileSync } from 'node:fs';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import { loadConfig } from '../../../src/contracts/config/load-config.ts';
 import { nodeId } from '../../../src/base/core/ids.ts';
-import { LocalCluster } from '../../../src/tools/cli/local/local-cluster.ts';
-import { systemClock } from '../../../src/base/platform/clock.ts';
-import { systemRandom } from '../../../src/base/platform/random.ts';
-import { ENTRY, PREDASTORE } from '../../support/cluster.ts';
+import { PREDASTORE, NodeProcesses, randomNetwork } from '../../support/cluster.ts';
 import { SYSTEM_KEY, fixtureFile } from '../../support/spinifex-files.ts';
 
-const READY_LIMIT_MS = 60_000;
-const address = `127.${randomInt(20, 250)}.${randomInt(1, 250)}.1`;
-let cluster: LocalCluster;
+const address = `${randomNetwork()}.1`;
+let cluster: NodeProcesses;
 let s3: S3Client;
 
 beforeAll(async () => {
   const directory = await mkdtemp(join(tmpdir(), 'fixture-'));
   const file = join(directory, 'predastore.toml');
   await writeFile(file, fixtureFile(address, [8443, 7660, 6660, 6661, 6662]));
-  cluster = new LocalCluster({
-    config: loadConfig(file),
-    directory,
-    entry: ENTRY,
-    environment: process.env,
-    clock: systemClock,
-    random: systemRandom,
-  });
-  await cluster.prepare();
-  await cluster.start(nodeId(1));
-  await cluster.untilReady([nodeId(1)], READY_LIMIT_MS);
+  cluster = await NodeProcesses.create(file);
+  await cluster.bringUp([1]);
   const ca = readFileSync(cluster.certificates.caFile);
   s3 = new S3Client({
     endpoint: cluster.endpoint(nodeId(1)),
@@ -49,8 +35,7 @@ beforeAll(async () => {
 
 afterAll(async () => {
   s3.destroy();
-  await cluster.stopAll();
-  await rm(cluster.directory, { recursive: true });
+  await cluster.close();
 }, 60_000);
 
 test('each store keeps its shards in a directory of its own, and an import can read all of it', async () => {

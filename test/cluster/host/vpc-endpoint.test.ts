@@ -3,7 +3,7 @@
 
 import { randomBytes, randomInt } from 'node:crypto';
 import { readFileSync } from 'node:fs';
-import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { mkdtemp, readFile, writeFile } from 'node:fs/promises';
 import { Agent, request } from 'node:https';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -11,14 +11,11 @@ import { S3 } from '@aws-sdk/client-s3';
 import { afterAll, beforeAll, describe, expect, test } from '@jest/globals';
 import { createSigner } from '../../../src/auth/signer.ts';
 import { OriginSigner } from '../../../src/net/bus/rpc/origin-signature.ts';
-import { LocalCluster } from '../../../src/tools/cli/local/local-cluster.ts';
 import { createClient } from '../../../src/net/client/client.ts';
-import { loadConfig } from '../../../src/contracts/config/load-config.ts';
 import { nodeId } from '../../../src/base/core/ids.ts';
 import { systemClock } from '../../../src/base/platform/clock.ts';
-import { systemRandom } from '../../../src/base/platform/random.ts';
 import { outcomeOf } from '../../support/access-bench.ts';
-import { ENTRY, nodeBusOf } from '../../support/cluster.ts';
+import { nodeBusOf, NodeProcesses } from '../../support/cluster.ts';
 import { createAuthority, startRelay } from '../../support/endpoint-relay.ts';
 import { ENDPOINT, GUEST, policyOf, proxyHeader } from '../../support/proxy-header.ts';
 import { ACCESS_KEY, REGION, SECRET_KEY } from '../../support/test-gateway.ts';
@@ -100,13 +97,8 @@ beforeAll(async () => {
   relayCertificate = await authority.issue('host');
   await writeFile(join(directory, 'ca.pem'), authority.ca);
   await writeFile(join(directory, 'predastore.toml'), fileOf(directory));
-  const config = loadConfig(join(directory, 'predastore.toml'));
-  const runtime = { clock: systemClock, random: systemRandom };
-  cluster = new LocalCluster({ config, directory, entry: ENTRY, environment: process.env, ...runtime });
-  await cluster.prepare();
-  const ids = [nodeId(1), nodeId(2)];
-  for (const id of ids) await cluster.start(id);
-  await cluster.untilReady(ids, 90_000);
+  cluster = await NodeProcesses.create(join(directory, 'predastore.toml'));
+  await cluster.bringUp([1, 2], 90_000);
   ca = readFileSync(cluster.certificates.caFile);
   direct = clientOf(cluster.endpoint(nodeId(1)));
   await direct.createBucket({ Bucket });
@@ -117,8 +109,7 @@ beforeAll(async () => {
 
 afterAll(async () => {
   for (const cleanup of cleanups) cleanup();
-  await cluster.stopAll();
-  await rm(cluster.directory, { recursive: true });
+  await cluster.close();
 }, 60_000);
 
 describe.each([1, 2])('through host %d', (host) => {

@@ -1,21 +1,17 @@
 // A real node under Spinifex's file, with PREDASTORE_SHARED_NATS=iam and a NATS server that stands for Spinifex's.
 
 import { spawnSync } from 'node:child_process';
-import { randomBytes, randomInt } from 'node:crypto';
+import { randomBytes } from 'node:crypto';
 import { readFileSync } from 'node:fs';
-import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { mkdtemp, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { S3 } from '@aws-sdk/client-s3';
 import { connect } from '@nats-io/transport-node';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
-import { LocalCluster } from '../../../src/tools/cli/local/local-cluster.ts';
 import { connectStore } from '../../../src/net/client/index.ts';
-import { loadConfig } from '../../../src/contracts/config/load-config.ts';
 import { nodeId } from '../../../src/base/core/ids.ts';
-import { systemClock } from '../../../src/base/platform/clock.ts';
-import { systemRandom } from '../../../src/base/platform/random.ts';
-import { ENTRY, PREDASTORE } from '../../support/cluster.ts';
+import { PREDASTORE, NodeProcesses, randomNetwork } from '../../support/cluster.ts';
 import { startNats } from '../../support/nats-server.ts';
 import { SYSTEM_KEY, fixtureFile } from '../../support/spinifex-files.ts';
 import { until } from '../../support/until.ts';
@@ -29,17 +25,13 @@ beforeAll(async () => {
   await nats.server.kill();
   const directory = await mkdtemp(join(tmpdir(), 'shared-nats-'));
   const file = join(directory, 'predastore.toml');
-  const address = `127.${randomInt(20, 250)}.${randomInt(1, 250)}.1`;
+  const address = `${randomNetwork()}.1`;
   const host = fixtureFile(address, [8443, 7660, 6660]).replace('2\nparity = 1', '1\nparity = 0');
   const iam = `[iam]\nnats_url = "${nats.server.url}"\nnats_token = "${token}"\nmaster_key_path = "master.key"\n`;
   await writeFile(join(directory, 'master.key'), randomBytes(32), { mode: 0o600 });
   await writeFile(file, host + iam, { mode: 0o600 });
-  const environment = { ...process.env, PREDASTORE_SHARED_NATS: 'iam' };
-  const runtime = { clock: systemClock, random: systemRandom };
-  cluster = new LocalCluster({ config: loadConfig(file), directory, entry: ENTRY, environment, ...runtime });
-  await cluster.prepare();
-  await cluster.start(nodeId(1));
-  await cluster.untilReady([nodeId(1)], 100_000);
+  cluster = await NodeProcesses.create(file, { environment: { PREDASTORE_SHARED_NATS: 'iam' } });
+  await cluster.bringUp([1], 100_000);
   s3 = new S3({
     ...{ endpoint: cluster.endpoint(nodeId(1)), region: 'ap-southeast-2', credentials: SYSTEM_KEY },
     forcePathStyle: true,
@@ -49,9 +41,8 @@ beforeAll(async () => {
 
 afterAll(async () => {
   s3?.destroy();
-  await cluster.stopAll();
+  await cluster.close();
   await nats.stop();
-  await rm(cluster.directory, { recursive: true });
 }, LIMIT_MS);
 
 function status() {

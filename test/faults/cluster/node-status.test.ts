@@ -1,23 +1,19 @@
 // What Spinifex's probe learns from real nodes while they start, lose their quorum and are fenced.
 
 import { execFile } from 'node:child_process';
-import { randomInt } from 'node:crypto';
 import { createSocket } from 'node:dgram';
-import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
+import { mkdtemp, readFile, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from '@jest/globals';
 import { jetstreamManager } from '@nats-io/jetstream';
-import { LocalCluster } from '../../../src/tools/cli/local/local-cluster.ts';
-import { loadConfig } from '../../../src/contracts/config/load-config.ts';
 import { nativeCore } from '../../../src/base/native/addon.ts';
 import { systemClock } from '../../../src/base/platform/clock.ts';
-import { systemRandom } from '../../../src/base/platform/random.ts';
-import { ENTRY, nodeBusOf, PREDASTORE } from '../../support/cluster.ts';
+import { nodeBusOf, PREDASTORE, NodeProcesses, randomNetwork } from '../../support/cluster.ts';
 import { hasGoClient, probe, probeWithGo } from '../../support/node-status.ts';
 import { until } from '../../support/until.ts';
 
-const network = `127.${randomInt(20, 250)}.${randomInt(1, 250)}`;
+const network = randomNetwork();
 const HOSTS = [1, 2, 3];
 const PORTS = { gate: 8443, meta: 7660, blob: 6660 };
 /** Longer than a node reuses an observation. */
@@ -43,23 +39,10 @@ beforeAll(async () => {
     '[[auth]]\naccess_key_id = "AKIATESTTESTTESTTEST"\nsecret_access_key = "test-secret-access-key"';
   const head = `version = 1\nregion = "us-east-1"\n[rs]\ndata = 1\nparity = 1\n${key}\naccount_id = "111111111111"\n`;
   await writeFile(file, head + HOSTS.map(hostOf).join(''));
-  cluster = new LocalCluster({
-    config: loadConfig(file),
-    directory,
-    entry: ENTRY,
-    environment: process.env,
-    logLevel: 'info',
-    clock: systemClock,
-    random: systemRandom,
-  });
-  await cluster.prepare();
+  cluster = await NodeProcesses.create(file, { logLevel: 'info' });
 }, 60_000);
 
-afterAll(async () => {
-  for (const id of HOSTS) await cluster.signalMachine(id, 'SIGKILL');
-  await cluster.stopAll();
-  await rm(cluster.directory, { recursive: true, force: true });
-}, 60_000);
+afterAll(() => cluster.close(), 60_000);
 
 /** Through the Go client where it is built. */
 async function statusOf(id) {

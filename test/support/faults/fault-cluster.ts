@@ -3,37 +3,26 @@
 // Each node has a configuration of its own, in which the others live at the addresses of `Links`. Needs `npm run build`.
 
 import { execFile } from 'node:child_process';
-import { existsSync, readFileSync } from 'node:fs';
-import { mkdir, mkdtemp, open, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
+import { mkdir, mkdtemp, open, readdir, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { jetstreamManager } from '@nats-io/jetstream';
 import { ClusterAccess } from '../../../src/tools/cli/commands/cluster-access.ts';
 import { ClusterWatcher, leaderOf } from '../../../src/tools/cli/commands/cluster-state.ts';
-import { loadConfig } from '../../../src/contracts/config/load-config.ts';
 import { nodeId } from '../../../src/base/core/ids.ts';
-import {
-  LocalCluster,
-  NODE_PROCESS_FLAGS,
-  type LocalClusterOptions,
-} from '../../../src/tools/cli/local/local-cluster.ts';
+import { LocalCluster, NODE_PROCESS_FLAGS } from '../../../src/tools/cli/local/local-cluster.ts';
 import { dataDirectoryOf } from '../../../src/storage/data-directory/data-directory.ts';
-import { ensureNatsServer } from '../../../src/cluster/nats-server/nats-binary.ts';
 import { systemClock } from '../../../src/base/platform/clock.ts';
-import { silentLogger } from '../../../src/base/platform/log.ts';
 import { systemRandom } from '../../../src/base/platform/random.ts';
-import { ENTRY, NO_READ_CACHE, nodeBusOf, TEST_CREDENTIALS, TEST_REGION } from '../cluster.ts';
+import { ENTRY, NO_READ_CACHE, nodeBusOf, NodeProcesses, PORTS, tomlOf } from '../cluster.ts';
 import type { SeededChance } from '../seeded-chance.ts';
 import { until } from '../until.ts';
 import { Links } from './links.ts';
 import { NodeClocks } from './node-clocks.ts';
 import { S3Wire } from './s3-wire.ts';
 
-const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 const READY_LIMIT_MS = 120_000;
-const PORTS = { nats: 4222, routes: 6222, shards: 9991, s3: 8443 };
 const MARKS_AT_ONCE = 250;
 const COMMAND_LIMIT_MS = 120_000;
 const BALLAST = 'ballast';
@@ -70,10 +59,9 @@ export interface CommandResult {
 
 export class FaultCluster {
   readonly links: Links;
-  readonly cluster: LocalCluster;
+  readonly cluster: NodeProcesses;
   readonly nodes: readonly number[];
   readonly clocks: NodeClocks;
-  readonly #launch: LocalClusterOptions;
   /** The `s3d.js` of each node that was upgraded. */
   readonly #upgraded = new Map<number, string>();
   #isClosed = false;
@@ -81,23 +69,19 @@ export class FaultCluster {
   readonly #wires: S3Wire[] = [];
 
   private constructor(parts: {
-    cluster: LocalCluster;
+    cluster: NodeProcesses;
     links: Links;
     nodes: readonly number[];
-    launch: LocalClusterOptions;
     mounts: string[];
   }) {
     this.cluster = parts.cluster;
     this.links = parts.links;
     this.nodes = parts.nodes;
     this.clocks = new NodeClocks(parts.cluster.directory);
-    this.#launch = parts.launch;
     this.#mounts = parts.mounts;
   }
 
   static async start(options: FaultClusterOptions): Promise<FaultCluster> {
-    if (!existsSync(ENTRY)) throw new Error(`${ENTRY} is missing: run \`npm run build\` first`);
-    const natsServer = await ensureNatsServer({ cacheDirectory: join(ROOT, '.cache'), logger: silentLogger });
     const directory = await mkdtemp(join(tmpdir(), 'predastore-faults-'));
     const nodes = Array.from({ length: options.nodes }, (_, index) => index + 1);
     const network = process.env['FAULTS_NETWORK'] ?? `127.35.${systemRandom.bytes(1)[0]!}`;
@@ -106,29 +90,22 @@ export class FaultCluster {
     const fileOf = (node: number): string => join(directory, `cluster-${node}.toml`);
     for (const self of nodes) {
       const seen = (other: number): string => (other === self ? hostOf(other) : proxyOf(self, other));
-      await writeFile(fileOf(self), tomlOf(options, seen));
+      await writeFile(fileOf(self), faultTomlOf(options, seen));
     }
-    await writeFile(fileOf(0), tomlOf(options, hostOf));
-    const launch: LocalClusterOptions = {
-      config: loadConfig(fileOf(0)),
+    await writeFile(fileOf(0), faultTomlOf(options, hostOf));
+    const cluster = await NodeProcesses.create(fileOf(0), {
       configFileOf: fileOf,
-      directory,
       entry: options.entry ?? ENTRY,
-      ...(options.processFlags === undefined ? {} : { processFlags: options.processFlags }),
-      environment: { ...process.env, NATS_SERVER_BIN: natsServer },
-      clock: systemClock,
-      random: systemRandom,
-    };
-    const cluster = new LocalCluster(launch);
+      processFlags: options.processFlags ?? NODE_PROCESS_FLAGS,
+    });
     const ports = { tcp: [PORTS.nats, PORTS.routes, PORTS.shards], udp: [PORTS.shards] };
     const links = new Links({ nodes, hostOf, proxyOf, ports, chance: options.chance.fork('links') });
     const mounts: string[] = [];
     try {
-      await cluster.prepare();
       await links.open();
       if (options.diskBytes !== undefined)
         for (const node of nodes) mounts.push(await mountDisk(directory, node, options.diskBytes));
-      const started = new FaultCluster({ cluster, links, nodes, launch, mounts });
+      const started = new FaultCluster({ cluster, links, nodes, mounts });
       await started.bringUp(nodes);
       return started;
     } catch (error) {
@@ -139,28 +116,18 @@ export class FaultCluster {
   }
 
   wire(node: number, silenceMs: number): S3Wire {
-    const wire = new S3Wire({
-      endpoint: this.cluster.endpoint(nodeId(node)),
-      region: TEST_REGION,
-      accessKeyId: TEST_CREDENTIALS.accessKeyId,
-      secretAccessKey: TEST_CREDENTIALS.secretAccessKey,
-      ca: readFileSync(this.cluster.certificates.caFile),
-      silenceMs,
-      // A node refuses a signature whose time is far from its own.
-      nowMs: () => this.clocks.nowMs(node),
-    });
+    // A node refuses a signature whose time is far from its own.
+    const wire = this.cluster.wire(node, { silenceMs, nowMs: () => this.clocks.nowMs(node) });
     this.#wires.push(wire);
     return wire;
   }
 
-  /** s3d and its NATS server at once, as power loss does (but what the kernel holds of files stays). */
-  async powerOff(node: number): Promise<void> {
-    await this.cluster.signalMachine(nodeId(node), 'SIGKILL');
-    await this.untilGone(node);
+  powerOff(node: number): Promise<void> {
+    return this.cluster.powerOff(node);
   }
 
-  async untilGone(node: number): Promise<void> {
-    while ((await this.cluster.pidOf(nodeId(node))) !== undefined) await systemClock.sleep(10);
+  untilGone(node: number): Promise<void> {
+    return this.cluster.untilGone(node);
   }
 
   async isRunning(node: number): Promise<boolean> {
@@ -170,9 +137,9 @@ export class FaultCluster {
   /** Starts a node that is down, and does not wait until it is ready. */
   async launch(node: number): Promise<void> {
     if (this.#isClosed) throw new Error(`node ${node} cannot be started: the cluster is closed`);
-    const { processFlags = NODE_PROCESS_FLAGS, entry } = this.#launch;
+    const { processFlags = NODE_PROCESS_FLAGS, entry } = this.cluster.options;
     const launcher = new LocalCluster({
-      ...this.#launch,
+      ...this.cluster.options,
       entry: this.#upgraded.get(node) ?? entry,
       processFlags: [...processFlags, ...this.clocks.processFlags(node)],
     });
@@ -191,7 +158,7 @@ export class FaultCluster {
 
   /** Runs `predastore ARGS` against this cluster, with the newest build that a node has. */
   predastore(...args: readonly string[]): Promise<CommandResult> {
-    const entry = this.#upgraded.size > 0 ? ENTRY : this.#launch.entry;
+    const entry = this.#upgraded.size > 0 ? ENTRY : this.cluster.options.entry;
     return this.#command([join(dirname(entry), 'predastore.js'), ...args, this.cluster.config.file]);
   }
 
@@ -199,14 +166,14 @@ export class FaultCluster {
   s3d(node: number, command: string): Promise<CommandResult> {
     const { config, directory, encryptionKeyFile } = this.cluster;
     return this.#command([
-      ...[this.#upgraded.get(node) ?? this.#launch.entry, command],
+      ...[this.#upgraded.get(node) ?? this.cluster.options.entry, command],
       ...['--config', config.file, '--node', String(node)],
       ...['--base-path', directory, '--encryption-key-file', encryptionKeyFile],
     ]);
   }
 
   #command(args: readonly string[]): Promise<CommandResult> {
-    const env = { ...this.#launch.environment, PREDA_DIR: this.cluster.directory };
+    const env = { ...this.cluster.options.environment, PREDA_DIR: this.cluster.directory };
     return new Promise((resolve) => {
       execFile(process.execPath, args, { env, timeout: COMMAND_LIMIT_MS }, (error, stdout, stderr) =>
         resolve({ isOk: error === null, text: `${stdout}${stderr}`.trim() }),
@@ -337,7 +304,7 @@ export class FaultCluster {
   }
 
   log(node: number): Promise<string> {
-    return readFile(this.cluster.logFile(nodeId(node)), 'utf8');
+    return this.cluster.log(node);
   }
 
   /** Kills every process, and leaves the logs and data directories where they are. */
@@ -361,43 +328,13 @@ async function mountDisk(directory: string, node: number, bytes: number): Promis
   return segments;
 }
 
-async function endAll(cluster: LocalCluster, links: Links, mounts: readonly string[]): Promise<void> {
-  for (const { id } of cluster.nodes) await cluster.signalMachine(id, 'SIGKILL');
-  await cluster.stopAll();
+async function endAll(cluster: NodeProcesses, links: Links, mounts: readonly string[]): Promise<void> {
+  await cluster.halt();
   await links.close();
   for (const mount of mounts) await run('umount', ['-l', mount]);
 }
 
-function tomlOf(options: FaultClusterOptions, hostOf: (node: number) => string): string {
-  const { nodes, dataShards, parityShards, transport, config = '' } = options;
-  const entries = Array.from({ length: nodes }, (_, index) => {
-    const host = hostOf(index + 1);
-    return `
-[[db]]
-id = ${index + 1}
-host = "${host}"
-port = ${PORTS.nats}
-cluster_port = ${PORTS.routes}
-[[storage]]
-id = ${index + 1}
-host = "${host}"
-port = ${PORTS.shards}
-`;
-  });
-  return `version = 1
-region = "${TEST_REGION}"
-transport = "${transport}"
-[rs]
-data = ${dataShards}
-parity = ${parityShards}
-[[auth]]
-access_key_id = "${TEST_CREDENTIALS.accessKeyId}"
-secret_access_key = "${TEST_CREDENTIALS.secretAccessKey}"
-account_id = "${TEST_CREDENTIALS.accountId}"
-[s3]
-port = ${PORTS.s3}
-${options.hasReadCache === true ? '' : NO_READ_CACHE}
-${entries.join('')}
-${config}
-`;
+function faultTomlOf(options: FaultClusterOptions, hostOf: (node: number) => string): string {
+  const s3 = options.hasReadCache === true ? '' : NO_READ_CACHE;
+  return `transport = "${options.transport}"\n${tomlOf({ ...options, s3 }, hostOf)}`;
 }
