@@ -110,7 +110,7 @@ export interface ServiceParts {
   readonly objectOwnership: ObjectOwnership;
   /** Usage and quotas. */
   readonly usage: UsageTable;
-  /** Each says why the cluster cannot use snapshots or sessions yet. Policies may not name them until then. */
+  /** Why the cluster cannot use snapshots or sessions yet. Until it can, no policy may name them. */
   readonly snapshots: { readonly historyProblem: () => string | undefined };
   readonly sts: { readonly missingSupport: () => string | undefined };
   readonly rateLimits: RateLimiter;
