@@ -3,13 +3,12 @@
 
 import { natsNodes } from '../../contracts/config/config.ts';
 import type { ClusterRecord } from '../../contracts/cluster-record.ts';
-import { S3Error } from '../../contracts/s3-errors.ts';
+import { invalidRequest, S3Error } from '../../contracts/s3-errors.ts';
 import { present } from '../../base/core/assert.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import { nodeList } from '../health/phrases.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import type { Clock } from '../../base/platform/clock.ts';
-import { invalidRequest } from '../../s3/service/handler.ts';
 import type { ClusterLayout } from '../layout/cluster-layout.ts';
 import type { MemberPeers, ServerPorts } from './member-peers.ts';
 import { memberStateOf, withPlan, type MemberPlan, type Situation } from './member-plan.ts';

@@ -11,7 +11,7 @@ import type { MemberState } from '../../contracts/metadata-members.ts';
 import { withoutUndefined } from '../../contracts/config/schema.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import { nodeList } from '../health/phrases.ts';
-import { invalidRequest } from '../../s3/service/handler.ts';
+import { invalidRequest } from '../../contracts/s3-errors.ts';
 
 export const MEMBERS_MIN = 3;
 /** JetStream keeps at most five replicas of a stream. */

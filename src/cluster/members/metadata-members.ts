@@ -18,7 +18,7 @@ import { METADATA_STREAM } from '../../metadata/subjects.ts';
 import { natsServerName } from '../nats-server/nats-conf.ts';
 import { settledWithin } from '../../base/platform/clock.ts';
 import { Task, type TaskOptions } from '../../base/platform/task.ts';
-import { invalidRequest } from '../../s3/service/handler.ts';
+import { invalidRequest } from '../../contracts/s3-errors.ts';
 import { ringOfConfig } from '../cluster-ring.ts';
 import { followingRecord, type ClusterLayout } from '../layout/cluster-layout.ts';
 import { beginChange, BusyError, UnfitNodeError, type BeginParts } from './begin-change.ts';

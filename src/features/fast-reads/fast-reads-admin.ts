@@ -9,7 +9,7 @@ import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import { FAST_READ_LIMITS } from '../../contracts/fast-read-limits.ts';
 import type { Logger } from '../../base/platform/log.ts';
 import { currentBucket, storeSetting } from '../../s3/service/bucket-settings.ts';
-import { invalidRequest } from '../../s3/service/handler.ts';
+import { invalidRequest } from '../../contracts/s3-errors.ts';
 
 type Request = RequestOf<'AdminFastReads'>;
 type Reply = ReplyOf<'AdminFastReads'>;

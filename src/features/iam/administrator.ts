@@ -9,16 +9,10 @@ import { keyIdOfArn } from '../../auth/access-keys.ts';
 import { expiryOf } from '../../auth/identity.ts';
 import type { OperationCall, OperationHandler } from '../../net/bus/rpc/operation.ts';
 import { operations, type OperationName, type RequestOf } from '../../contracts/operations.ts';
-import { S3Error } from '../../contracts/s3-errors.ts';
+import { invalidRequest, S3Error } from '../../contracts/s3-errors.ts';
 import { identityOf } from '../../s3/service/access/access.ts';
 import { isAuthenticated } from '../../s3/service/access/bus-callers.ts';
-import {
-  invalidRequest,
-  mapHandlers,
-  untyped,
-  type Result,
-  type ServiceParts,
-} from '../../s3/service/handler.ts';
+import { mapHandlers, untyped, type Result, type ServiceParts } from '../../s3/service/handler.ts';
 import type { IamParts, IamSource } from './iam-parts.ts';
 
 export interface Administrator {

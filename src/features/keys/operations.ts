@@ -3,12 +3,8 @@
 import { assert } from '../../base/core/assert.ts';
 import { identityOf } from '../../s3/service/access/access.ts';
 import { requireNamedByRole } from '../../s3/service/access/operators.ts';
-import {
-  invalidRequest,
-  resultHandlers,
-  type AdminKeys,
-  type ServiceParts,
-} from '../../s3/service/handler.ts';
+import { invalidRequest } from '../../contracts/s3-errors.ts';
+import { resultHandlers, type AdminKeys, type ServiceParts } from '../../s3/service/handler.ts';
 import type { Feature, FeatureContext } from '../feature.ts';
 import type { KmsKeys } from '../kms/kms-keys.ts';
 

@@ -3,9 +3,9 @@
 import type { ReplicationRule } from '../../contracts/bucket-settings.ts';
 import type { RequestOf } from '../../contracts/operations.ts';
 import { destinationOf } from '../../contracts/replica.ts';
-import { invalidArgument, S3Error } from '../../contracts/s3-errors.ts';
+import { invalidRequest, invalidArgument, S3Error } from '../../contracts/s3-errors.ts';
 import { onBucket, storeSetting, requiredSetting } from '../../s3/service/bucket-settings.ts';
-import { type ServiceParts, resultHandlers, invalidRequest } from '../../s3/service/handler.ts';
+import { type ServiceParts, resultHandlers } from '../../s3/service/handler.ts';
 import { requireInstaller } from '../../s3/service/replication/permissions.ts';
 import type { Sites } from './sites/replication-sites.ts';
 

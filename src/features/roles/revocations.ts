@@ -19,11 +19,10 @@ import {
   type RevokedSessionTable,
   type RoleTable,
 } from '../../contracts/roles.ts';
-import type { S3Error } from '../../contracts/s3-errors.ts';
+import { invalidRequest, type S3Error } from '../../contracts/s3-errors.ts';
 import { NAMED_SCHEDULES_MAX, SESSION_ID, SESSION_ID_PREFIX } from '../../contracts/sessions.ts';
 import type { ScheduleTable } from '../../contracts/snapshot-schedules.ts';
 import type { Logger } from '../../base/platform/log.ts';
-import { invalidRequest } from '../../s3/service/handler.ts';
 import { revokedIfOf } from '../snapshots/schedule-rules.ts';
 
 const IS_SESSION_ID = new RegExp(`^${SESSION_ID}$`);

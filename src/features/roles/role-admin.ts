@@ -24,7 +24,7 @@ import {
 import type { Clock } from '../../base/platform/clock.ts';
 import type { Logger } from '../../base/platform/log.ts';
 import type { Random } from '../../base/platform/random.ts';
-import { invalidRequest } from '../../s3/service/handler.ts';
+import { invalidRequest } from '../../contracts/s3-errors.ts';
 import { trustPolicyOf, type ShorthandSources } from './trust-shorthand.ts';
 import { trustWarnings } from './trust-warnings.ts';
 

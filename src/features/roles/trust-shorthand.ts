@@ -11,7 +11,7 @@ import {
   roleArn,
   type ProviderTable,
 } from '../../contracts/roles.ts';
-import { invalidRequest } from '../../s3/service/handler.ts';
+import { invalidRequest } from '../../contracts/s3-errors.ts';
 
 type Shorthand = NonNullable<RequestOf<'AdminCreateRole'>['trust']>;
 

@@ -3,10 +3,10 @@
 
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import type { BucketRecord, ObjectRecord } from '../../contracts/records.ts';
-import { S3Error } from '../../contracts/s3-errors.ts';
+import { invalidRequest, S3Error } from '../../contracts/s3-errors.ts';
 import type { SnapshotRecord } from '../../contracts/snapshots.ts';
 import { LIST_KEYS_MAX, LIST_PAGE_BYTES_MAX } from '../../base/core/limits.ts';
-import { definedFields, invalidRequest } from '../../s3/service/handler.ts';
+import { definedFields } from '../../s3/service/handler.ts';
 import { decodeToken, encodeToken } from '../../s3/service/listing/listing.ts';
 import type { SnapshotCaller } from './caller.ts';
 import { findSnapshot, findSource, noSuchSnapshot } from './find-snapshot.ts';

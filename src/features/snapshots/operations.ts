@@ -4,7 +4,8 @@
 import type { OperationCall, OperationHandler } from '../../net/bus/rpc/operation.ts';
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import type { SnapshotOperation } from '../../contracts/operations/snapshots.ts';
-import { invalidRequest, mapHandlers, untyped } from '../../s3/service/handler.ts';
+import { invalidRequest } from '../../contracts/s3-errors.ts';
+import { mapHandlers, untyped } from '../../s3/service/handler.ts';
 import { forkBucket } from './restore/fork-bucket.ts';
 import { restoreSnapshot } from './restore/restore-snapshot.ts';
 import { operatorCaller, tenantCaller, type SnapshotCaller } from './caller.ts';

@@ -7,7 +7,7 @@
 //   2. A run has the permissions that the schedule's creator has at that time.
 //   3. A refusal is recorded in the schedule and ends the run of that interval. Any other failure is retried.
 
-import { isS3Error, S3Error } from '../../contracts/s3-errors.ts';
+import { invalidRequest, isS3Error, S3Error } from '../../contracts/s3-errors.ts';
 import type { ScheduleRecord, ScheduleRun } from '../../contracts/snapshot-schedules.ts';
 import type { SnapshotBucket } from '../../contracts/snapshots.ts';
 import { s3ErrorOf } from '../../contracts/s3-error-of.ts';
@@ -18,7 +18,7 @@ import type { CounterMetric, Metrics } from '../../base/platform/metrics.ts';
 import { Task } from '../../base/platform/task.ts';
 import { CLOCK_DIFFERENCE_MAX_MS } from '../../base/core/limits.ts';
 import { isRefusal } from '../../s3/service/access/current-view.ts';
-import { definedFields, invalidRequest } from '../../s3/service/handler.ts';
+import { definedFields } from '../../s3/service/handler.ts';
 import { operatorCaller, tenantCaller, type SnapshotCaller } from './caller.ts';
 import { deleteSnapshot, lockDaysOf, lockLimitMessage } from './locks.ts';
 import { expiredSnapshots, isDue } from './schedule-rules.ts';

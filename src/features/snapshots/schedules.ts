@@ -6,7 +6,7 @@
 
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import type { BucketRecord } from '../../contracts/records.ts';
-import { S3Error } from '../../contracts/s3-errors.ts';
+import { invalidRequest, S3Error } from '../../contracts/s3-errors.ts';
 import { absentBucket } from '../../contracts/snapshot-buckets.ts';
 import {
   SCHEDULES_MAX,
@@ -18,7 +18,7 @@ import {
 import { SNAPSHOTS_PER_BUCKET_MAX, type SnapshotRecord } from '../../contracts/snapshots.ts';
 import { DAY_MS } from '../../base/platform/clock.ts';
 import { identityOf } from '../../s3/service/access/access.ts';
-import { definedFields, invalidRequest } from '../../s3/service/handler.ts';
+import { definedFields } from '../../s3/service/handler.ts';
 import { decodeToken, encodeToken } from '../../s3/service/listing/listing.ts';
 import { controls, requireOnAll, type SnapshotCaller } from './caller.ts';
 import { lockDaysOf, lockLimitMessage } from './locks.ts';

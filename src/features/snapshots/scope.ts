@@ -5,9 +5,8 @@
 import { isUnfinishedFork } from '../../contracts/forks.ts';
 import type { RequestOf } from '../../contracts/operations.ts';
 import type { BucketRecord } from '../../contracts/records.ts';
-import { S3Error } from '../../contracts/s3-errors.ts';
+import { invalidRequest, S3Error } from '../../contracts/s3-errors.ts';
 import { requireBucketName } from '../../s3/service/access/access.ts';
-import { invalidRequest } from '../../s3/service/handler.ts';
 import { forkIncomplete } from '../../s3/service/buckets/unfinished-fork.ts';
 import { controls, denied, type SnapshotCaller } from './caller.ts';
 import type { SnapshotService } from './snapshot-parts.ts';

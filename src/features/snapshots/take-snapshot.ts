@@ -8,10 +8,10 @@
 //      break them.
 
 import type { BucketRecord } from '../../contracts/records.ts';
-import { S3Error } from '../../contracts/s3-errors.ts';
+import { invalidRequest, S3Error } from '../../contracts/s3-errors.ts';
 import { OPERATOR_OWNER } from '../../contracts/snapshot-schedules.ts';
 import type { SnapshotRecord } from '../../contracts/snapshots.ts';
-import { definedFields, invalidRequest } from '../../s3/service/handler.ts';
+import { definedFields } from '../../s3/service/handler.ts';
 import type { SnapshotCaller } from './caller.ts';
 import { resolveScope, type ResolvedScope } from './scope.ts';
 import type { SnapshotService } from './snapshot-parts.ts';

@@ -2,7 +2,8 @@
 
 import type { OperationCall } from '../../net/bus/rpc/operation.ts';
 import { onBucket } from '../../s3/service/bucket-settings.ts';
-import { invalidRequest, resultHandlers, type ServiceParts } from '../../s3/service/handler.ts';
+import { invalidRequest } from '../../contracts/s3-errors.ts';
+import { resultHandlers, type ServiceParts } from '../../s3/service/handler.ts';
 import type { WebhookAdmin } from './webhook-admin.ts';
 
 export const webhookOperations = (parts: ServiceParts, admin: WebhookAdmin) => ({

@@ -5,7 +5,7 @@
 
 import type { SecretCipher } from '../../auth/secret-cipher.ts';
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
-import { S3Error } from '../../contracts/s3-errors.ts';
+import { invalidRequest, S3Error } from '../../contracts/s3-errors.ts';
 import {
   allowsAccount,
   webhookArn,
@@ -26,7 +26,7 @@ import {
 } from './backlog-stream.ts';
 import { Endpoint } from './endpoint.ts';
 import { generateSecret } from './signature.ts';
-import { invalid, withSettings } from './webhook-settings.ts';
+import { withSettings } from './webhook-settings.ts';
 import { droppedByAccount, type StatusStore } from './webhook-status.ts';
 
 type Changed = ReplyOf<'AdminAddWebhook'>;
@@ -59,9 +59,9 @@ export class WebhookAdmin {
     const { table, missingSupport, random, logger } = this.#parts;
     await table.catchUp();
     const outdated = missingSupport();
-    if (outdated !== undefined) throw invalid(outdated);
+    if (outdated !== undefined) throw invalidRequest(outdated);
     if (table.list().length >= WEBHOOKS_MAX)
-      throw invalid(`A cluster has at most ${WEBHOOKS_MAX} webhooks. Remove one first.`);
+      throw invalidRequest(`A cluster has at most ${WEBHOOKS_MAX} webhooks. Remove one first.`);
     const generated = settings.secret === undefined && { secret: generateSecret(random) };
     const blank = {
       v: 1,
@@ -75,7 +75,7 @@ export class WebhookAdmin {
     await this.#createBacklog();
     await table.change(name, (before) => {
       if (before === undefined || before.id === record.id) return record;
-      throw invalid(`Webhook ${name} exists. Change it with \`predastore webhook set\`.`);
+      throw invalidRequest(`Webhook ${name} exists. Change it with \`predastore webhook set\`.`);
     });
     logger.info('a webhook was added', {
       webhook: name,
@@ -88,7 +88,7 @@ export class WebhookAdmin {
   async set({ name, rotate_secret: rotates, ...settings }: RequestOf<'AdminSetWebhook'>): Promise<Changed> {
     const { random, logger } = this.#parts;
     if (rotates === true && settings.secret !== undefined)
-      throw invalid('The request both gives a secret and asks for a generated one. Choose one.');
+      throw invalidRequest('The request both gives a secret and asks for a generated one. Choose one.');
     const generated = rotates === true && { secret: generateSecret(random) };
     const given = { ...settings, ...generated };
     const record = await this.#change(name, (before) => withSettings(before, given, this.#parts));
@@ -246,7 +246,7 @@ export class WebhookAdmin {
 
 function existing(name: string, record: WebhookRecord | undefined): WebhookRecord {
   if (record !== undefined) return record;
-  throw invalid(`There is no webhook ${name}. \`predastore webhook list\` shows the webhooks.`);
+  throw invalidRequest(`There is no webhook ${name}. \`predastore webhook list\` shows the webhooks.`);
 }
 
 function settingsOf({ name, url, accounts, secrets, token, ca }: WebhookRecord): Omit<Changed, 'secret'> {

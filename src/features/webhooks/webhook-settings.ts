@@ -2,7 +2,7 @@
 
 import type { SecretCipher } from '../../auth/secret-cipher.ts';
 import type { RequestOf } from '../../contracts/operations.ts';
-import { S3Error } from '../../contracts/s3-errors.ts';
+import { invalidRequest } from '../../contracts/s3-errors.ts';
 import { WEBHOOK_SECRETS_MAX, type WebhookRecord } from '../../contracts/webhooks.ts';
 import { checkCaCertificates } from '../../net/outbound/ca-setting.ts';
 import type { Random } from '../../base/platform/random.ts';
@@ -25,7 +25,7 @@ export function withSettings(
   const { ca: oldCa, token: _token, ...kept } = before;
   const { url = before.url, accounts = before.accounts, unset = [] } = settings;
   const both = unset.find((name) => name in settings);
-  if (both !== undefined) throw invalid(`The request both sets and unsets ${both}. Choose one.`);
+  if (both !== undefined) throw invalidRequest(`The request both sets and unsets ${both}. Choose one.`);
   const ca = unset.includes('ca') ? undefined : (settings.ca ?? oldCa);
   const token = tokenOf(before, settings, encryption);
   checkEndpoint(url, ca);
@@ -42,13 +42,13 @@ export function withSettings(
 function checkEndpoint(url: string, ca: string | undefined): void {
   const parsed = URL.canParse(url) ? new URL(url) : undefined;
   if (parsed?.protocol !== 'https:' && parsed?.protocol !== 'http:')
-    throw invalid('The URL is not valid. Write it like https://HOST/PATH or http://HOST:PORT/PATH.');
+    throw invalidRequest('The URL is not valid. Write it like https://HOST/PATH or http://HOST:PORT/PATH.');
   if (parsed.username + parsed.password !== '')
-    throw invalid('The URL contains a user name or password. Remove it, and use a bearer token.');
-  if (parsed.hash !== '') throw invalid('The URL has a fragment (#), which is never sent. Remove it.');
+    throw invalidRequest('The URL contains a user name or password. Remove it, and use a bearer token.');
+  if (parsed.hash !== '') throw invalidRequest('The URL has a fragment (#), which is never sent. Remove it.');
   if (ca === undefined) return;
   if (parsed.protocol === 'http:')
-    throw invalid('A CA certificate has no effect on an http URL. Use https, or remove the CA.');
+    throw invalidRequest('A CA certificate has no effect on an http URL. Use https, or remove the CA.');
   checkCaCertificates(ca);
 }
 
@@ -60,7 +60,7 @@ function tokenOf(
   const { bearer_token: token, unset = [] } = settings;
   if (token === undefined) return unset.includes('bearer_token') ? undefined : before.token;
   if (!/^[!-~]+$/.test(token))
-    throw invalid('The bearer token may contain only printable ASCII characters, and no spaces.');
+    throw invalidRequest('The bearer token may contain only printable ASCII characters, and no spaces.');
   return cipher.encrypt(secretName(before, 'token'), token, random);
 }
 
@@ -70,18 +70,14 @@ function secretsOf(before: WebhookRecord, settings: Settings, encryption: Encryp
   const { secret, unset = [] } = settings;
   const name = secretName(before, 'secret');
   if (secret !== undefined && !isSecret(secret))
-    throw invalid(
+    throw invalidRequest(
       'A signing secret is whsec_ followed by the base64 of 24 to 64 random bytes. Omit it to have one generated.',
     );
   const others = before.secrets.filter((old) => secret === undefined || cipher.decrypt(name, old) !== secret);
   const all = secret === undefined ? others : [cipher.encrypt(name, secret, random), ...others];
   if (unset.includes('old_secrets')) return all.slice(0, 1);
   if (all.length <= WEBHOOK_SECRETS_MAX) return all;
-  throw invalid(
+  throw invalidRequest(
     `A webhook has at most ${WEBHOOK_SECRETS_MAX} signing secrets. Once the receiver has the newest, run \`predastore webhook set ${before.name} --drop-old-secrets\`.`,
   );
-}
-
-export function invalid(message: string): S3Error {
-  return new S3Error('InvalidRequest', message);
 }

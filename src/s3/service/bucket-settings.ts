@@ -6,11 +6,11 @@ import type { OperationHandler, OperationCall } from '../../net/bus/rpc/operatio
 import type { Revision } from '../../objects/buckets/bucket-store.ts';
 import type { BucketRecord } from '../../contracts/records.ts';
 import { operations, type OperationName, type RequestOf } from '../../contracts/operations.ts';
-import { S3Error, type S3ErrorCode } from '../../contracts/s3-errors.ts';
+import { invalidRequest, S3Error, type S3ErrorCode } from '../../contracts/s3-errors.ts';
 import { present } from '../../base/core/assert.ts';
 import { BUCKET_SETTINGS_BYTES_MAX } from '../../base/core/limits.ts';
 import { authorizeCurrentBucket, noSuchBucket, type BucketRequest } from './access/access.ts';
-import { untyped, type Result, type ServiceParts, mapHandlers, invalidRequest } from './handler.ts';
+import { untyped, type Result, type ServiceParts, mapHandlers } from './handler.ts';
 
 type OnBucket = {
   [Name in OperationName]: RequestOf<Name> extends BucketRequest ? Name : never;

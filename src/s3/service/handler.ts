@@ -15,7 +15,6 @@ import type { ChangeHolds, LeasedRecords, ObjectStore } from '../../objects/obje
 import type { CounterMetric } from '../../base/platform/metrics.ts';
 import type { RateLimiter } from '../rate-limits/rate-limiter.ts';
 import type { ChangeFeed } from '../watch/change-feed.ts';
-import { S3Error } from '../../contracts/s3-errors.ts';
 import type { AccountRemoval } from './access/account-remover.ts';
 import type { UserKeyStore } from './user-key-store.ts';
 
@@ -184,8 +183,4 @@ export function definedFields<T extends object>(fields: { [Field in keyof T]: T[
 
 function strip<T extends object>(fields: { [Field in keyof T]: T[Field] | undefined }): T {
   return Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined)) as T;
-}
-
-export function invalidRequest(message: string): S3Error {
-  return new S3Error('InvalidRequest', message);
 }

@@ -2,7 +2,7 @@
 // request that would have the same effect, so the permission to restore or fork gets around no other rule.
 
 import { isDeepStrictEqual } from 'node:util';
-import { cannedAcl, GROUP_URIS, isPublicAcl, OBJECT_CANNED_ACLS } from '../../../auth/acl.ts';
+import { cannedAcl, isPublicAcl, OBJECT_CANNED_ACLS, URI_OF_GROUP } from '../../../auth/acl.ts';
 import type { OperationCall } from '../../../net/bus/rpc/operation.ts';
 import type { AclPermission } from '../../../contracts/acl-record.ts';
 import type { AclRecord, BucketRecord, ObjectRecord } from '../../../contracts/records.ts';
@@ -24,7 +24,6 @@ const GRANT_FIELDS: Readonly<Record<AclPermission, string>> = {
   WRITE_ACP: 'GrantWriteACP',
   FULL_CONTROL: 'GrantFullControl',
 };
-const URIS = new Map([...GROUP_URIS].map(([uri, group]) => [group, uri]));
 
 /** Without a call the caller is an operator, to whom the settings of the bucket apply, but no policy. */
 export function restorePermissions(
@@ -143,7 +142,7 @@ function aclFieldsOf(acl: AclRecord, { account }: BucketRecord): Fields {
   if (canned !== undefined) return { ACL: canned };
   const fields: Record<string, string> = {};
   for (const { to, may } of acl.grants) {
-    const uri = URIS.get(to);
+    const uri = URI_OF_GROUP.get(to);
     const grantee = uri === undefined ? `id=${to}` : `uri=${uri}`;
     const before = fields[GRANT_FIELDS[may]];
     fields[GRANT_FIELDS[may]] = before === undefined ? grantee : `${before}, ${grantee}`;

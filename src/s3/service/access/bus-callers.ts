@@ -17,8 +17,7 @@ import type { CallerCheck, UncheckedCall } from '../../../net/bus/rpc/operation-
 import { COVERED_HEADERS, HEADER, NAME, SIGNED_HEADERS, SIGNED_HOST } from '../../../net/bus/rpc/envelope.ts';
 import type { CallContext } from '../../../net/bus/rpc/operation.ts';
 import type { OriginSigner } from '../../../net/bus/rpc/origin-signature.ts';
-import { S3Error } from '../../../contracts/s3-errors.ts';
-import { invalidRequest } from '../handler.ts';
+import { invalidRequest, S3Error } from '../../../contracts/s3-errors.ts';
 
 /** `header`: identity headers are trusted. `signed`: callers must sign their requests. */
 export type BusTrust = 'header' | 'signed';

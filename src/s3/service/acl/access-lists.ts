@@ -10,12 +10,12 @@ import type { OperationCall } from '../../../net/bus/rpc/operation.ts';
 import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
 import type { AclGrant, AclPermission, AclRecord } from '../../../contracts/acl-record.ts';
 import type { BucketRecord } from '../../../contracts/records.ts';
-import { invalidArgument, S3Error } from '../../../contracts/s3-errors.ts';
+import { invalidRequest, invalidArgument, S3Error } from '../../../contracts/s3-errors.ts';
 import { ACL_GRANTS_MAX } from '../../../base/core/limits.ts';
 import { cannedAcl, GROUP_URIS, isCannedAcl, isPublicAcl, URI_OF_GROUP } from '../../../auth/acl.ts';
 import { accessOf } from '../access/access.ts';
 import { describeAccount } from '../account-fields.ts';
-import { type ServiceParts, invalidRequest } from '../handler.ts';
+import type { ServiceParts } from '../handler.ts';
 
 /** The fields in which a request may specify an ACL. */
 export type AclRequest = Readonly<

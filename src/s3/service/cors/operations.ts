@@ -1,9 +1,9 @@
 // Handles a bucket's CORS configuration, which is validated as on AWS, and the CORS preflight.
 
 import { onBucket, storeSetting, requiredSetting } from '../bucket-settings.ts';
-import { type ServiceParts, untyped, definedFields, type TypedHandler, invalidRequest } from '../handler.ts';
+import { type ServiceParts, untyped, definedFields, type TypedHandler } from '../handler.ts';
 import type { BucketSettings, CorsRule } from '../../../contracts/bucket-settings.ts';
-import { S3Error } from '../../../contracts/s3-errors.ts';
+import { invalidRequest, S3Error } from '../../../contracts/s3-errors.ts';
 import { CORS_RULES_MAX, RULE_ID_CHARACTERS_MAX } from '../../../base/core/limits.ts';
 import type { ReplyOf } from '../../../contracts/operations.ts';
 import { isSnapshotBucketName } from '../../../contracts/snapshot-buckets.ts';

@@ -4,10 +4,10 @@
 // A customer key is passed only to objects/. It never appears in a reply, an error or a log.
 
 import { createHash, timingSafeEqual } from 'node:crypto';
-import { invalidArgument, S3Error } from '../../../contracts/s3-errors.ts';
+import { invalidRequest, invalidArgument, S3Error } from '../../../contracts/s3-errors.ts';
 import type { BucketRecord, KmsUse } from '../../../contracts/records.ts';
 import type { CustomerKey } from '../../../objects/customer-key.ts';
-import { definedFields, invalidRequest } from '../handler.ts';
+import { definedFields } from '../handler.ts';
 import { KMS, type RequestedEncryption, requireCustomerKeysAllowed } from './rules.ts';
 
 export interface KeyFields {

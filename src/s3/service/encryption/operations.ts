@@ -2,11 +2,11 @@
 // encrypted at rest regardless of these settings.
 
 import { changeBucket, onBucket, withSetting, requiredSetting } from '../bucket-settings.ts';
-import { untyped, type ServiceParts, type TypedHandler, invalidRequest } from '../handler.ts';
+import { untyped, type ServiceParts, type TypedHandler } from '../handler.ts';
 import type { OperationCall } from '../../../net/bus/rpc/operation.ts';
 import type { RequestOf } from '../../../contracts/operations.ts';
 import type { BucketRecord, KmsUse } from '../../../contracts/records.ts';
-import { S3Error } from '../../../contracts/s3-errors.ts';
+import { invalidRequest, S3Error } from '../../../contracts/s3-errors.ts';
 import type { ReencryptOutcome } from '../../../objects/multipart/multipart-store.ts';
 import { authorizeBucket, requireKmsKey, type KmsAccessRequest } from '../access/access.ts';
 import { requireKey } from '../objects/object-headers.ts';

@@ -13,10 +13,10 @@ import type {
   OperationReply,
 } from '../../../net/bus/rpc/operation.ts';
 import { operations } from '../../../contracts/operations.ts';
-import { S3Error } from '../../../contracts/s3-errors.ts';
+import { invalidRequest, S3Error } from '../../../contracts/s3-errors.ts';
 import { IDEMPOTENCY_KEY_CHARS_MAX } from '../../../base/core/limits.ts';
 import type { SessionClaims } from '../../../contracts/sessions.ts';
-import { mapHandlers, type OperationTable, type ServiceParts, invalidRequest } from '../handler.ts';
+import { mapHandlers, type OperationTable, type ServiceParts } from '../handler.ts';
 import type { IncomingBody } from '../../../base/core/body.ts';
 import type { IdempotencyStore } from './idempotency-store.ts';
 import type { DoneRecord } from './idempotency-record.ts';

@@ -2,9 +2,9 @@
 
 import { createHash } from 'node:crypto';
 import { onBucket, storeSetting, requiredSetting } from '../bucket-settings.ts';
-import { type ServiceParts, invalidRequest } from '../handler.ts';
+import type { ServiceParts } from '../handler.ts';
 import type { LifecycleFilter, LifecycleRule } from '../../../contracts/bucket-settings.ts';
-import { invalidArgument, S3Error } from '../../../contracts/s3-errors.ts';
+import { invalidRequest, invalidArgument, S3Error } from '../../../contracts/s3-errors.ts';
 import { LIFECYCLE_RULES_MAX, RULE_ID_CHARACTERS_MAX } from '../../../base/core/limits.ts';
 import { DAY_MS } from '../../../base/platform/clock.ts';
 import type { RequestOf } from '../../../contracts/operations.ts';

@@ -4,7 +4,7 @@
 import { OBJECT_SIZE_HEADER } from '../../../contracts/access-log.ts';
 import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
 import type { ObjectRecord } from '../../../contracts/records.ts';
-import { invalidArgument, S3Error } from '../../../contracts/s3-errors.ts';
+import { invalidRequest, invalidArgument, S3Error } from '../../../contracts/s3-errors.ts';
 import { PART_BYTES_MIN } from '../../../base/core/limits.ts';
 import type {
   CompletedPart,
@@ -20,7 +20,7 @@ import {
 import { commitErrorOf } from '../objects/put-object.ts';
 import { conditionsOf, quoted } from '../reading/object-reading.ts';
 import { customerKeyOf, encryptionOf, partKeyErrorOf } from '../encryption/customer-key.ts';
-import { definedFields, type ServiceParts, type TypedHandler, invalidRequest } from '../handler.ts';
+import { definedFields, type ServiceParts, type TypedHandler } from '../handler.ts';
 import { expirationFieldOf } from '../lifecycle/expiration.ts';
 import { eventCallerOf } from '../event-caller.ts';
 import { replicaIn } from '../replication/replica.ts';

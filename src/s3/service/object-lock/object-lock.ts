@@ -2,10 +2,10 @@
 // errors.
 
 import type { BucketRecord, ObjectProperties, RetentionRecord } from '../../../contracts/records.ts';
-import { invalidArgument, S3Error } from '../../../contracts/s3-errors.ts';
+import { invalidRequest, invalidArgument, S3Error } from '../../../contracts/s3-errors.ts';
 import type { IncomingBody } from '../../../base/core/body.ts';
 import { carriesDigest, type BodyClaims } from '../objects/checksums.ts';
-import { definedFields, type ServiceParts, invalidRequest } from '../handler.ts';
+import { definedFields, type ServiceParts } from '../handler.ts';
 import type { OperationCall } from '../../../net/bus/rpc/operation.ts';
 import { isAllowedOnKey, type KeyRequest } from '../access/access.ts';
 

@@ -1,12 +1,11 @@
 // Converts between S3's checksum fields and internal digests. It parses the checksums that a request claims
 // for a body, object or part, and formats stored checksums for replies.
 
-import { S3Error } from '../../../contracts/s3-errors.ts';
+import { invalidRequest, S3Error } from '../../../contracts/s3-errors.ts';
 import type { RequestOf } from '../../../contracts/operations.ts';
 import type { ObjectRecord } from '../../../contracts/records.ts';
 import type { DigestAlgorithm, DigestClaim, IncomingBody } from '../../../base/core/body.ts';
 import type { ChecksumDiffers, ClaimedChecksum } from '../../../objects/multipart/multipart-store.ts';
-import { invalidRequest } from '../handler.ts';
 
 export type ChecksumAlgorithm = NonNullable<RequestOf<'PutObject'>['ChecksumAlgorithm']>;
 type ChecksumField = `Checksum${ChecksumAlgorithm}`;

@@ -2,14 +2,14 @@
 
 import { OBJECT_SIZE_HEADER } from '../../../contracts/access-log.ts';
 import type { RequestOf } from '../../../contracts/operations.ts';
-import { S3Error } from '../../../contracts/s3-errors.ts';
+import { invalidRequest, S3Error } from '../../../contracts/s3-errors.ts';
 import type { CopyOutcome, CopyRequest } from '../../../objects/multipart/multipart-store.ts';
 import { newObjectAcl } from '../acl/access-lists.ts';
 import { authorizeBucket } from '../access/access.ts';
 import { conditionsOf, quoted } from '../reading/object-reading.ts';
 import { encryptionOf } from '../encryption/customer-key.ts';
 import { contextOf, writeEncryptionOf } from '../encryption/kms.ts';
-import { definedFields, type ServiceParts, type TypedHandler, invalidRequest } from '../handler.ts';
+import { definedFields, type ServiceParts, type TypedHandler } from '../handler.ts';
 import { expirationFieldOf } from '../lifecycle/expiration.ts';
 import { eventCallerOf } from '../event-caller.ts';
 import { requestedLock, requireLockable } from '../object-lock/object-lock.ts';

@@ -4,13 +4,13 @@ import type { OperationCall } from '../../../net/bus/rpc/operation.ts';
 import { parseCopySource } from '../../../contracts/copy-source.ts';
 import type { RequestOf } from '../../../contracts/operations.ts';
 import type { BucketRecord, ObjectRecord } from '../../../contracts/records.ts';
-import { invalidArgument, S3Error } from '../../../contracts/s3-errors.ts';
+import { invalidRequest, invalidArgument, S3Error } from '../../../contracts/s3-errors.ts';
 import type { CopySource, SourceRefusal } from '../../../objects/multipart/multipart-store.ts';
 import { authorizeSourceBucket, isAllowedOnKey, noSuchBucket } from '../access/access.ts';
 import { conditionsOf, preconditionFailed } from '../reading/object-reading.ts';
 import { keyErrorOf, sourceKeyOf } from '../encryption/customer-key.ts';
 import { kmsPermit } from '../encryption/kms.ts';
-import { type ServiceParts, invalidRequest } from '../handler.ts';
+import type { ServiceParts } from '../handler.ts';
 import { noSuchVersion, versionFieldOf, versionOf } from '../versioning/version-id.ts';
 import { noSuchKey, requireKey } from './object-headers.ts';
 

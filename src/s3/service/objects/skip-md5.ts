@@ -6,7 +6,8 @@ import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
 import type { ObjectRecord } from '../../../contracts/records.ts';
 import type { IncomingBody } from '../../../base/core/body.ts';
 import { digestInEtag } from '../../../base/core/etag.ts';
-import { invalidRequest, type ServiceParts } from '../handler.ts';
+import { invalidRequest } from '../../../contracts/s3-errors.ts';
+import type { ServiceParts } from '../handler.ts';
 import { sentDigest } from './checksums.ts';
 
 /**

@@ -7,10 +7,10 @@ import { parseBucketPolicy, PolicyProblem, type Policy } from '../../../auth/pol
 import { isPublicPolicy } from '../../../auth/policy/public-policy.ts';
 import { refuseDerivedNames } from '../../../auth/policy/snapshot-names.ts';
 import { isNestedTooDeeply } from '../../../contracts/document-limits.ts';
-import { S3Error } from '../../../contracts/s3-errors.ts';
+import { invalidRequest, S3Error } from '../../../contracts/s3-errors.ts';
 import { accessOf, authorizeOwnBucket } from '../access/access.ts';
 import { notConfigured, onBucket, storeSetting, requiredSetting } from '../bucket-settings.ts';
-import { invalidRequest, type ServiceParts } from '../handler.ts';
+import type { ServiceParts } from '../handler.ts';
 
 /** The names of variables that releases without sessions can parse. */
 const EARLIER_VARIABLE = /^[a-z0-9]+:[^~]+$/;

@@ -3,17 +3,10 @@
 import type { Quota } from '../../../contracts/bucket-settings.ts';
 import type { RequestOf, ReplyOf } from '../../../contracts/operations.ts';
 import type { BucketRecord } from '../../../contracts/records.ts';
-import { S3Error } from '../../../contracts/s3-errors.ts';
+import { invalidRequest, S3Error } from '../../../contracts/s3-errors.ts';
 import { USAGE_PER_PAGE_MAX } from '../../../base/core/limits.ts';
 import { storeSetting, currentBucket } from '../bucket-settings.ts';
-import {
-  definedFields,
-  untyped,
-  type ServiceParts,
-  resultHandlers,
-  type TypedHandler,
-  invalidRequest,
-} from '../handler.ts';
+import { definedFields, untyped, type ServiceParts, resultHandlers, type TypedHandler } from '../handler.ts';
 import type { UsageTable, Usage } from '../../../contracts/usage.ts';
 import { accountOf, isAllowedOnKey } from '../access/access.ts';
 import { decodeToken, encodeToken } from '../listing/listing.ts';

@@ -5,7 +5,8 @@ import type { ReplyOf } from '../../../contracts/operations.ts';
 import type { RateLimitTable } from '../../../contracts/rate-limits.ts';
 import { USAGE_PER_PAGE_MAX } from '../../../base/core/limits.ts';
 import { storeSetting, currentBucket } from '../bucket-settings.ts';
-import { definedFields, type ServiceParts, resultHandlers, invalidRequest } from '../handler.ts';
+import { invalidRequest } from '../../../contracts/s3-errors.ts';
+import { definedFields, type ServiceParts, resultHandlers } from '../handler.ts';
 
 type Entry = ReplyOf<'AdminRateLimits'>['limits'][number];
 

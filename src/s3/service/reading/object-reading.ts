@@ -5,7 +5,7 @@ import { partOf } from '../../../objects/read/range-header.ts';
 import type { OperationCall } from '../../../net/bus/rpc/operation.ts';
 import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
 import type { BucketRecord, ObjectRecord } from '../../../contracts/records.ts';
-import { S3Error } from '../../../contracts/s3-errors.ts';
+import { invalidRequest, S3Error } from '../../../contracts/s3-errors.ts';
 import type {
   Conditions,
   FoundObject,
@@ -17,7 +17,7 @@ import { authorizeBucket, noSuchBucket } from '../access/access.ts';
 import { customerKeyOf, encryptionOf, keyErrorOf } from '../encryption/customer-key.ts';
 import { kmsPermit, mayDecrypt } from '../encryption/kms.ts';
 import { leasedRecordOf } from '../fast-reads/leased-reads.ts';
-import { definedFields, type ServiceParts, type TypedHandler, invalidRequest } from '../handler.ts';
+import { definedFields, type ServiceParts, type TypedHandler } from '../handler.ts';
 import { expirationFieldOf } from '../lifecycle/expiration.ts';
 import { requirePartNumber } from '../multipart/upload-locator.ts';
 import { lockFieldsOf, type LockVisibility, lockVisibilityOf } from '../object-lock/object-lock.ts';

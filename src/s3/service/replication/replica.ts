@@ -4,11 +4,11 @@
 import type { OperationCall } from '../../../net/bus/rpc/operation.ts';
 import type { BucketRecord } from '../../../contracts/records.ts';
 import { REPLICA_SOURCES_MAX } from '../../../contracts/replica.ts';
-import { invalidArgument } from '../../../contracts/s3-errors.ts';
+import { invalidRequest, invalidArgument } from '../../../contracts/s3-errors.ts';
 import { isVersionId, versionIdTimeMs } from '../../../base/core/ids.ts';
 import type { Replica } from '../../../objects/object-store.ts';
 import type { BucketRequest } from '../access/access.ts';
-import { type ServiceParts, invalidRequest } from '../handler.ts';
+import type { ServiceParts } from '../handler.ts';
 import { parseChecksum } from '../objects/checksums.ts';
 import type { RequestOf } from '../../../contracts/operations.ts';
 import { requireReplicaPermission, type ReplicaAction } from './permissions.ts';

@@ -3,10 +3,10 @@
 
 import type { WebsiteSettings, WebsiteRoutingRule } from '../../../contracts/bucket-settings.ts';
 import type { BucketRecord } from '../../../contracts/records.ts';
-import { S3Error, invalidArgument } from '../../../contracts/s3-errors.ts';
+import { invalidRequest, S3Error, invalidArgument } from '../../../contracts/s3-errors.ts';
 import { findBucket } from '../access/access.ts';
 import { onBucket, storeSetting, requiredSetting } from '../bucket-settings.ts';
-import { untyped, type ServiceParts, invalidRequest } from '../handler.ts';
+import { untyped, type ServiceParts } from '../handler.ts';
 import { WEBSITE_ROUTING_RULES_MAX } from '../../../base/core/limits.ts';
 
 export const websiteOperations = (parts: ServiceParts) => ({
