@@ -69,10 +69,10 @@ export async function openMetadata(options: MetadataOptions): Promise<StreamMeta
   reportDurability(options);
   const admin = await StreamAdmin.open(connection, options.clock);
   const view = await View.open(options);
-  const upkeep = new ViewMaintenance({ ...options, view });
+  const maintenance = new ViewMaintenance({ ...options, view });
   try {
     requireKnownVersion(view.decoded.version?.record, `the metadata in ${options.directory}`);
-    await upkeep.checkAtStart();
+    await maintenance.checkAtStart();
     await openStreams(options, admin, view);
   } catch (error) {
     await view.close();
@@ -101,7 +101,7 @@ export async function openMetadata(options: MetadataOptions): Promise<StreamMeta
     admin,
     room,
     disks,
-    upkeep,
+    maintenance,
     isWorthReopening: () => isWorthReopening(options, admin, view),
     comparison,
     deletions: new DeletionQuorum({ ...options, view, feed, log }),

@@ -323,13 +323,13 @@ function lacksOnlyOptional(answers: readonly PeerAnswer[]): boolean {
  */
 async function requireBestView({ connection, peers = [] }: StreamsOptions, view: View): Promise<void> {
   for (const answer of await askPeers(connection, peers)) {
-    const objection =
-      view.damage === undefined ? objectionToIntact(view, answer) : objectionToDamaged(view, answer);
-    if (objection !== undefined) throw new PredastoreError('metadata-unavailable', objection);
+    const refusal =
+      view.damage === undefined ? refusalIfIntact(view, answer) : refusalIfDamaged(view, answer);
+    if (refusal !== undefined) throw new PredastoreError('metadata-unavailable', refusal);
   }
 }
 
-function objectionToIntact(view: View, { id, stored }: PeerAnswer): string | undefined {
+function refusalIfIntact(view: View, { id, stored }: PeerAnswer): string | undefined {
   const { stream, applied } = originOf(view);
   if (stored?.stream !== stream || stored.applied <= applied) return undefined;
   const remedy = stored.isDamaged
@@ -339,7 +339,7 @@ function objectionToIntact(view: View, { id, stored }: PeerAnswer): string | und
 }
 
 /** Nodes that are behind could never fetch a damaged view, so it is the last resort. */
-function objectionToDamaged(view: View, { id, isRequired, stored }: PeerAnswer): string | undefined {
+function refusalIfDamaged(view: View, { id, isRequired, stored }: PeerAnswer): string | undefined {
   if (stored === undefined)
     return isRequired
       ? `the view of this node is damaged, and node ${id} may have an intact one: start it`

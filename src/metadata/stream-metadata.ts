@@ -132,7 +132,7 @@ export interface PlaneParts {
   readonly disks: Pick<ServerDisks, 'close'>;
   readonly connection: BusConnection;
   readonly directory: string;
-  readonly upkeep: ViewMaintenance;
+  readonly maintenance: ViewMaintenance;
   readonly comparison: ViewComparison;
   readonly deletions: DeletionQuorum;
   readonly lines?: ViewTransport;
@@ -291,13 +291,13 @@ export class StreamMetadata {
 
   /** Feeds and repairs the view, and truncates the stream. */
   #run(healing: HealerParts): Promise<unknown> {
-    const { logger, room, truncation, upkeep, comparison, view, feed, clock } = this.#parts;
+    const { logger, room, truncation, maintenance, comparison, view, feed, clock } = this.#parts;
     const { signal } = this.#closing;
     const running = Promise.all([
       // When the feed ends, its waiters are released.
       this.#tail.run().finally(() => feed.dismiss()),
       clock.sleep(WARMING_AFTER_MS, signal).then(() => warmView({ path: view.path, logger, signal })),
-      upkeep.run(signal),
+      maintenance.run(signal),
       comparison.run(signal),
       healView(healing),
       room.run(signal),
@@ -362,8 +362,8 @@ export class StreamMetadata {
    * background. A routine scrub accepts a recent verification.
    */
   async scrubView({ isRoutine = false } = {}): Promise<void> {
-    const { upkeep, comparison } = this.#parts;
-    if (!isRoutine || !upkeep.isRecentlyChecked) await upkeep.check(this.#closing.signal);
+    const { maintenance, comparison } = this.#parts;
+    if (!isRoutine || !maintenance.isRecentlyChecked) await maintenance.check(this.#closing.signal);
     await comparison.compareQuietly();
   }
 
@@ -400,13 +400,15 @@ export class StreamMetadata {
     // After the stream has lost records, a queued blob may be the last copy of an object.
     if (trust.fenced) return [];
     const beforeMs = this.#reclaimClock.graceCutoffMs(graceMs);
-    const ripe = view.read(() => view.reclaim.ripe(beforeMs, limit));
-    if (ripe.length === 0) return [];
+    const due = view.read(() => view.reclaim.dueEntries(beforeMs, limit));
+    if (due.length === 0) return [];
     // A delayed copy or completion may name these blobs. After this it is in the view, or is never stored.
-    const upTo = Math.max(...ripe.map(releasedAt));
+    const upTo = Math.max(...due.map(releasedAt));
     await this.#parts.log.revokeGuards(upTo);
     await this.#catchUpWritten();
-    return view.read(() => view.reclaim.ripe(beforeMs, limit)).filter((entry) => releasedAt(entry) <= upTo);
+    return view
+      .read(() => view.reclaim.dueEntries(beforeMs, limit))
+      .filter((entry) => releasedAt(entry) <= upTo);
   }
 
   async reclaimed(ids: readonly string[]): Promise<void> {

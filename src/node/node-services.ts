@@ -255,16 +255,16 @@ export class NodeServices {
     const { clock } = this.#runtime;
     const { ring } = data;
     const self = node.id;
-    const upkeep = { ...data, metadata, store: disks.store, heldDisks: disks.held };
-    const { maintenance, sweeps } = await this.#startMaintenance({ bus, membership }, upkeep);
+    const stored = { ...data, metadata, store: disks.store, heldDisks: disks.held };
+    const { maintenance, sweeps } = await this.#startMaintenance({ bus, membership }, stored);
     const lost = await this.#parts.start(
       'lost objects',
-      () => startLostObjects({ bus, layout, maintenance, ...upkeep }, this.#runtime),
+      () => startLostObjects({ bus, layout, maintenance, ...stored }, this.#runtime),
       ({ count }) => Promise.resolve().then(() => count.stop()),
     );
     disks.connect({ config, self, metadata, ring, maintenance, coverage: sweeps.coverage });
     const sources = { config, layout, self, metadata, membership, disks, sweeps, certificate, statusPort };
-    const reencoding = await this.#startReencoding({ bus, maintenance, ...upkeep });
+    const reencoding = await this.#startReencoding({ bus, maintenance, ...stored });
     const reported = { ...sources, features: this.#features, reencoding: reencoding.status };
     const reports = await this.#startReports(bus, ring, reported);
     const reach = await this.#startPeerWatch({ layout, ring, membership, shards });

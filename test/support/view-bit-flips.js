@@ -77,7 +77,7 @@ const QUESTIONS = [
   (view) =>
     view.read(() =>
       view.reclaim
-        .ripe(Date.now(), 10_000)
+        .dueEntries(Date.now(), 10_000)
         .map(({ blob }) => blob.write)
         .sort(),
     ),
@@ -90,7 +90,7 @@ const QUESTIONS = [
     return [
       (view) => view.recordAt(current)?.record.toString(),
       (view) => view.recordAt(archived)?.revision,
-      (view) => view.blobs.fateOf(write),
+      (view) => view.blobs.stateOf(write),
     ];
   }).flat(),
 ];

@@ -1,4 +1,4 @@
-// Runs the upkeep of what the disks of a node carry besides shards: their descriptions (history/) and the
+// Maintains what the disks of a node carry besides shards: their descriptions (history/) and the
 // mirrors of the metadata (mirror/).
 
 import { existsSync } from 'node:fs';

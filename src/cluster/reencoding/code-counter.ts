@@ -49,8 +49,8 @@ export class CodeCounter {
   }
 
   /** Lets the running scan, or the next one, take half of the event loop. */
-  hurry(): void {
-    this.#throttle.hurry();
+  expedite(): void {
+    this.#throttle.expedite();
   }
 
   /** Joins the running scan, if there is one. */

@@ -124,7 +124,7 @@ export class Reencoder {
     const { endedMs, tookMs } = this.#counter.lastScan;
     const isOld = clock.monotonicMs() - endedMs > Math.max(CENSUS_AGE_MAX_MS, CENSUS_AGE_FACTOR * tookMs);
     if (this.#counter.census === undefined || isOld) {
-      this.#counter.hurry();
+      this.#counter.expedite();
       const counting = this.#counter.count().catch((error: unknown) => {
         objects.logger.warn('the erasure codes could not be counted', { reason: messageOf(error) });
       });
@@ -234,7 +234,7 @@ export class Reencoder {
     else this.#estimate.add(nowMs, remaining);
     // The routine count after a start is slow, until it finds work that is waiting for it.
     if (state === 'counting' && (this.#counter.sample?.remaining(code).objects ?? 0) > 0)
-      this.#counter.hurry();
+      this.#counter.expedite();
     if (remaining === undefined) return undefined;
     if (state !== 'done') {
       this.#hasSeenWork = true;
@@ -293,7 +293,7 @@ export class Reencoder {
     if (signal.aborted) return;
     if (this.totals.failures === failuresBefore) this.#failure = undefined;
     // The counts may have drifted, so that they never reach zero.
-    this.#counter.hurry();
+    this.#counter.expedite();
     if (isRepeated) await this.#counter.count();
     this.#lastPass = { plan, endedMs: clock.monotonicMs() };
     this.#retryMs = Math.min(RETRY_MAX_MS, 2 * this.#retryMs);

@@ -105,7 +105,7 @@ export class ReencodingPass {
     const { metadata, objects } = this.#parts;
     const { signal } = this.#plan;
     const throttle = new ScanThrottle(objects, signal);
-    throttle.hurry();
+    throttle.expedite();
     throttle.beginScan();
     try {
       for await (const groups of chosen ?? groupsOf(metadata.blobs.records(), this.#plan.code)) {
@@ -170,7 +170,7 @@ export class ReencodingPass {
         const replaces = source.write;
         taken += 1;
         try {
-          if (metadata.blobs.fateOf(replaces) !== 'named') continue;
+          if (metadata.blobs.stateOf(replaces) !== 'named') continue;
           const writeId = nextWriteId();
           const watch = metadata.objects.watchWrite(writeId);
           watches.push(watch);

@@ -69,7 +69,7 @@ export class DispatchSession {
     });
     const following = tail.run().finally(() => this.#ending.abort());
     const ended = AbortSignal.any([signal, this.#ending.signal]);
-    // Requests stop at once, even if the upkeep is waiting for NATS.
+    // Requests stop at once, even if the maintenance task is waiting for NATS.
     const stopping = untilAborted(ended).then(async () => {
       this.#ending.abort();
       await Promise.all([tail.stop(), ...[...this.#senders.values()].map((sender) => sender.stop())]);
@@ -80,7 +80,7 @@ export class DispatchSession {
       signal: ended,
       intervalMs: UPKEEP_INTERVAL_MS,
       sharedTickMs: UPKEEP_INTERVAL_MS,
-      step: () => this.#upkeep(),
+      step: () => this.#maintain(),
       onFailure: (reason) => this.#report(reason),
     }).run();
     await Promise.all([stopping, following]);
@@ -135,7 +135,7 @@ export class DispatchSession {
     return removed;
   }
 
-  async #upkeep(): Promise<void> {
+  async #maintain(): Promise<void> {
     const { backlog } = this.#parts;
     await this.#addSenders();
     for (const sender of this.#dispatch()) await this.#retire(sender);

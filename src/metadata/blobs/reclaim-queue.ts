@@ -61,7 +61,7 @@ export class ReclaimQueue {
   }
 
   /** The oldest entries queued at or before `beforeMs`. */
-  ripe(beforeMs: number, limit: number): readonly ReclaimEntry[] {
+  dueEntries(beforeMs: number, limit: number): readonly ReclaimEntry[] {
     const { reclaim, references } = this.#view.tables;
     const entries: ReclaimEntry[] = [];
     for (const { key, value } of reclaim.getRange({ end: queueKey(beforeMs + 1, 0, 0) })) {

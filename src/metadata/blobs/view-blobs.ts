@@ -67,7 +67,7 @@ export class ViewBlobs {
   /**
    * Whether a blob is referenced, queued for reclaim, or `unknown`: never committed, or already reclaimed.
    */
-  fateOf(write: WriteId): 'named' | 'queued' | 'unknown' {
+  stateOf(write: WriteId): 'named' | 'queued' | 'unknown' {
     const { count, queued } = this.#view.read(({ references }) => readReference(references, write));
     if (count > 0) return 'named';
     return queued === undefined ? 'unknown' : 'queued';
@@ -139,9 +139,9 @@ export class ViewBlobs {
     const placed = new Map<WriteId, Placement>();
     const referenced: WriteId[] = [];
     for (const write of writes) {
-      const fate = this.fateOf(write);
-      if (fate === 'named') referenced.push(write);
-      if (fate === 'queued') placed.set(write, 'queued');
+      const state = this.stateOf(write);
+      if (state === 'named') referenced.push(write);
+      if (state === 'queued') placed.set(write, 'queued');
       yield;
     }
     for (const [subject, named] of yield* this.holdings(referenced)) {

@@ -7,7 +7,7 @@
 //   1. The node commits nothing until the check has passed, so the two histories do not diverge.
 //   2. No result is final, and none is stored. The node serves as soon as the cause is gone.
 //   3. `start-alone` excuses silent peers and the node's own disks. It never overrules a peer that is ahead.
-//   4. A peer that falls silent does not withdraw its objection. The operator stops it in order to recover.
+//   4. A peer that falls silent does not withdraw its refusal. The operator stops it in order to recover.
 
 import type { BusConnection } from '../../net/bus/connection.ts';
 import type { StreamAdmin, StreamState } from '../../net/bus/jetstream/stream-admin.ts';
@@ -120,10 +120,10 @@ export class RollbackCheck {
   async #judge(peers: readonly PeerReport[], isAlone: boolean): Promise<boolean> {
     const stream = await this.#parts.admin.state(METADATA_STREAM);
     if (stream === undefined) return false;
-    const objection =
+    const refusal =
       (await this.#objectionOf(peers, stream)) ??
       (isAlone ? undefined : await this.#objectionOfDisks(stream));
-    return objection === undefined ? this.#requireAnswers(peers, isAlone) : this.#wait('behind', objection);
+    return refusal === undefined ? this.#requireAnswers(peers, isAlone) : this.#wait('behind', refusal);
   }
 
   #requireAnswers(peers: readonly PeerReport[], isAlone: boolean): boolean | Promise<boolean> {

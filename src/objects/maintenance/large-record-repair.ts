@@ -47,7 +47,7 @@ export class LargeRecordRepair {
     const { clock, metadata } = this.#context;
     return this.#turns.run(async () => {
       if (clock.monotonicMs() - this.#failedMs < RETRY_MS) return false;
-      const isSettled = metadata.blobs.fateOf(write) === 'named' && (await this.#repairAround(write));
+      const isSettled = metadata.blobs.stateOf(write) === 'named' && (await this.#repairAround(write));
       return isSettled && !this.#limits.stopping.aborted;
     });
   }

@@ -123,7 +123,7 @@ export class Lifecycle {
   }
 
   /** Makes the next check start a pass over every bucket, even if none is due. */
-  hurry(): void {
+  expedite(): void {
     this.#isAsked = true;
   }
 

@@ -133,10 +133,10 @@ export class Maintenance {
 
   /** Starts a task now. With `accept`, an operator confirms that the orphans held back may be deleted. */
   ask(task: MaintenanceTask, accept = false): void {
-    if (task === 'repair') this.#sweep.hurry();
-    if (task === 'orphans') this.#orphans.hurry();
-    if (task === 'scrub') this.#scrub.hurry();
-    if (task === 'lifecycle') this.#lifecycle.hurry();
+    if (task === 'repair') this.#sweep.expedite();
+    if (task === 'orphans') this.#orphans.expedite();
+    if (task === 'scrub') this.#scrub.expedite();
+    if (task === 'lifecycle') this.#lifecycle.expedite();
     if (task === 'orphans' && accept) this.#orphans.accept();
     this.#tasks[task].wake();
   }
@@ -165,7 +165,7 @@ export class Maintenance {
     await this.#sweep.pass();
     this.#queue.dropUnreferenced();
     const { missing, protection } = this.#sweep.report;
-    if (missing === 0) this.#queue.hurry();
+    if (missing === 0) this.#queue.expedite();
     // A failed move between two members leaves no shard missing.
     this.#isCountDue = missing + (protection?.unplaced ?? 0) + this.damagedWrites.length > 0;
     if (this.#isCountDue) this.#counting.wake();

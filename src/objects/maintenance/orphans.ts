@@ -141,8 +141,8 @@ export class Orphans {
   }
 
   /** A caller is waiting for the next pass. */
-  hurry(): void {
-    this.#throttle.hurry();
+  expedite(): void {
+    this.#throttle.expedite();
   }
 
   async pass(): Promise<void> {
@@ -166,7 +166,7 @@ export class Orphans {
       this.#hold(reason);
       this.#suspects = suspects;
       // There are more orphans than one pass collects, and their space may be needed.
-      if (reason === '' && suspects.size === SUSPECTS_MAX) this.hurry();
+      if (reason === '' && suspects.size === SUSPECTS_MAX) this.expedite();
       if (reason === '') await this.#collectDue();
       this.#accepted = false;
       this.#suspectGauge.set(this.#suspects.size);
@@ -259,13 +259,13 @@ export class Orphans {
   async #lookAt(keys: readonly ShardKey[], walk: BlobWalk, look: Look): Promise<void> {
     const { blobs } = this.#context.metadata;
     look.predatesStream ||= keys.some(
-      ({ writeId }) => writeTimeMs(writeId) < look.newStreamMs && blobs.fateOf(writeId) === 'unknown',
+      ({ writeId }) => writeTimeMs(writeId) < look.newStreamMs && blobs.stateOf(writeId) === 'unknown',
     );
     const named = new Set<WriteId>();
     for (const key of keys.filter(({ writeId }) => !this.#isYoung(writeId))) {
-      const fate = blobs.fateOf(key.writeId);
-      if (fate === 'named') named.add(key.writeId);
-      if (fate !== 'unknown') continue;
+      const state = blobs.stateOf(key.writeId);
+      if (state === 'named') named.add(key.writeId);
+      if (state !== 'unknown') continue;
       look.unnamed.add(key);
       this.#suspect(key, look);
     }

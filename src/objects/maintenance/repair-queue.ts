@@ -61,14 +61,14 @@ export class RepairQueue {
   dropUnreferenced(): void {
     const { blobs } = this.#context.metadata;
     for (const [write, entries] of this.#postponedByWrite) {
-      if (!blobs.complete || blobs.fateOf(write) === 'named') continue;
+      if (!blobs.complete || blobs.stateOf(write) === 'named') continue;
       for (const { queued } of entries) queued.done();
       this.#postponedByWrite.delete(write);
     }
   }
 
   /** Shortens the delay of the postponed entries, which count as pending until they are delivered again. */
-  hurry(): void {
+  expedite(): void {
     const dueMs = this.#context.clock.monotonicMs() + POSTPONE_MS;
     for (const postponed of [...this.#postponedByWrite.values()].flat()) {
       if (postponed.dueMs <= dueMs) continue;
@@ -87,7 +87,7 @@ export class RepairQueue {
       records.close(),
     );
     // The next process cannot reach an entry before its delay has ended.
-    this.hurry();
+    this.expedite();
   }
 
   #work(records: LargeRecordRepair): Promise<void> {

@@ -134,8 +134,8 @@ export class RepairSweep {
   }
 
   /** A caller is waiting for the next pass. */
-  hurry(): void {
-    this.#throttle.hurry();
+  expedite(): void {
+    this.#throttle.expedite();
   }
 
   async pass(): Promise<void> {

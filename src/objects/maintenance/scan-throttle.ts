@@ -38,7 +38,7 @@ export class ScanThrottle extends DutyCycle {
   }
 
   /** A caller waits for the next scan, and therefore for the current one. */
-  hurry(): void {
+  expedite(): void {
     this.#fastMs = Infinity;
     this.#isNextWanted = true;
   }

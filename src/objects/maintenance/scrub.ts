@@ -91,7 +91,7 @@ export class Scrub {
   }
 
   /** Makes the current pass, or the next one, run at the highest allowed rate. */
-  hurry(): void {
+  expedite(): void {
     this.#hurried = true;
     this.#pace.bytesPerSecond = this.#limits.bytesPerSecondMax;
   }

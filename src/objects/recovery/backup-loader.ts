@@ -220,7 +220,7 @@ export class BackupLoader {
       return;
     }
     const writes = record.blobs.map(({ write }) => write);
-    if (writes.some((write) => this.#recent.has(write) || view.blobs.fateOf(write) === 'named'))
+    if (writes.some((write) => this.#recent.has(write) || view.blobs.stateOf(write) === 'named'))
       this.unproven.add(name());
     for (const write of writes) this.#recent.add(write);
     if (this.#recent.size < RECENT_MAX) return;

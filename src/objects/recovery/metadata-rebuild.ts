@@ -254,7 +254,7 @@ class MetadataRebuild {
     if (this.#replay?.covers(writeTimeMs(write)) === true) return !this.#isKnown(write);
     if (this.#replay?.hasKey(sealed.bucket, sealed.key) !== true) return false;
     const current = this.#recordAt(objectSubject(sealed.bucket, sealed.key), decodeObject);
-    const isNamed = this.#plan.view.blobs.fateOf(write) === 'named';
+    const isNamed = this.#plan.view.blobs.stateOf(write) === 'named';
     return current !== undefined && current.modified < sealed.record.modified && !isNamed;
   }
 
@@ -296,7 +296,7 @@ class MetadataRebuild {
   async #keepReplaced(): Promise<void> {
     const { reclaim } = this.#plan.view;
     for (;;) {
-      const queued = reclaim.ripe(Number.MAX_SAFE_INTEGER - 1, BATCH_ROWS);
+      const queued = reclaim.dueEntries(Number.MAX_SAFE_INTEGER - 1, BATCH_ROWS);
       if (queued.length === 0) return;
       await reclaim.remove(queued.map(({ id }) => id));
     }
@@ -329,7 +329,7 @@ class MetadataRebuild {
     const { copy, view, seals } = this.#plan;
     const writes = [origin, ...seals.reencodingsOf(origin).map(({ write }) => write)];
     return writes.some(
-      (write) => copy?.replaced.has(write) === true || view.blobs.fateOf(write) !== 'unknown',
+      (write) => copy?.replaced.has(write) === true || view.blobs.stateOf(write) !== 'unknown',
     );
   }
 

@@ -32,16 +32,16 @@ export function readFields<Name extends OperationName>(
   headers: Headers = request.headers,
 ): RequestOf<Name> {
   refuseUnsupported(headers, name);
-  const said: Record<string, unknown> = {};
+  const members: Record<string, unknown> = {};
   for (const [member, shape] of present(REQUESTS.get(name), 'a declared operation')) {
     const value = fieldOf(request, headers, member, shape);
-    if (value !== undefined) said[member] = value;
+    if (value !== undefined) members[member] = value;
     else if (shape.needed) requireValue(shape.place);
   }
-  if (said['SSECustomerKey'] !== undefined || said['CopySourceSSECustomerKey'] !== undefined)
+  if (members['SSECustomerKey'] !== undefined || members['CopySourceSSECustomerKey'] !== undefined)
     requireSecure(request);
   // The client validates the parameters against the shape that was used to read them.
-  return said as RequestOf<Name>;
+  return members as RequestOf<Name>;
 }
 
 /** The members of `sentBody` come from the description of the body, not from here. */

@@ -101,8 +101,8 @@ test('an object that was overwritten is not revised, and one that was removed do
   expect(await plane.objects.get(at('over'))).toBeUndefined();
   await plane.blobs.catchUp();
   expect(await plane.blobs.find(blob.write, () => true)).toBeUndefined();
-  expect(plane.blobs.fateOf(blob.write)).toBe('queued');
-  expect(plane.blobs.fateOf(someBlob().write)).toBe('unknown');
+  expect(plane.blobs.stateOf(blob.write)).toBe('queued');
+  expect(plane.blobs.stateOf(someBlob().write)).toBe('unknown');
 });
 
 test('the walk reports each blob of an object and its copy once', async () => {

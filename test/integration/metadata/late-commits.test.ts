@@ -52,7 +52,7 @@ function rivals(key: string) {
     async condemn(): Promise<string> {
       await two.blobs.markOrphans([blob.write]);
       await two.blobs.catchUp();
-      return two.blobs.fateOf(blob.write);
+      return two.blobs.stateOf(blob.write);
     },
   };
 }

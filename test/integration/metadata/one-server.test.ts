@@ -173,7 +173,7 @@ describe('buckets', () => {
 });
 
 describe('reclaim queue', () => {
-  const ripe = async (plane: {
+  const dueEntries = async (plane: {
     reclaimable: (graceMs: number, limit: number) => Promise<readonly ReclaimEntry[]>;
   }) => (await plane.reclaimable(0, 100)).map(({ blob }) => blob.write);
 
@@ -187,11 +187,11 @@ describe('reclaim queue', () => {
     await one.plane.objects.put(address, someObject({ blobs: [kept, dropped] }), 'any');
     await one.plane.objects.put(address, someObject({ blobs: [kept], meta: { rewritten: 'yes' } }), 'any');
     await keysOf(two.plane, 'reclaim');
-    expect(await ripe(two.plane)).toEqual([dropped.write]);
+    expect(await dueEntries(two.plane)).toEqual([dropped.write]);
     await one.plane.objects.put(address, someObject({ blobs: [last] }), 'any');
     await one.plane.objects.remove(address, 'r', 'any');
     await keysOf(two.plane, 'reclaim');
-    expect(new Set(await ripe(two.plane))).toEqual(new Set([dropped.write, kept.write, last.write]));
+    expect(new Set(await dueEntries(two.plane))).toEqual(new Set([dropped.write, kept.write, last.write]));
     expect(await two.plane.reclaimable(60_000, 100)).toEqual([]);
 
     // It survives a restart, and goes only when it is reported done.
@@ -211,7 +211,7 @@ describe('reclaim queue', () => {
     await plane.objects.put(address, someObject(), 'any');
     await plane.objects.put(address, someObject({ blobs: [blob] }), 'any');
     await keysOf(plane, 'reclaim2');
-    expect(await ripe(plane)).not.toContain(blob.write);
+    expect(await dueEntries(plane)).not.toContain(blob.write);
   });
 });
 

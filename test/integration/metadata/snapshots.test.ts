@@ -91,7 +91,7 @@ test('a retained record is repaired and re-encoded, also after the stream was tr
   );
   expect((await read(one, number, 'key')).record.blobs).toEqual([next]);
   await one.blobs.catchUp();
-  expect([one.blobs.fateOf(blob.write), await retainedCount(one)]).toEqual(['queued', 1]);
+  expect([one.blobs.stateOf(blob.write), await retainedCount(one)]).toEqual(['queued', 1]);
 });
 
 test('a move of shards reaches the retained record that an unwritten overwrite makes', async () => {
@@ -147,7 +147,7 @@ test('another node releases a deleted snapshot if the first one is down, and kee
   await remove(plane, newer);
   await until(async () => (await retainedCount(third.plane)) === 1);
   expect((await read(third.plane, older, 'kept')).record).toEqual(kept);
-  expect([kept, dropped].map(({ blobs }) => third.plane.blobs.fateOf(blobs[0].write))).toEqual([
+  expect([kept, dropped].map(({ blobs }) => third.plane.blobs.stateOf(blobs[0].write))).toEqual([
     'named',
     'queued',
   ]);

@@ -99,9 +99,9 @@ test('a shard that only one view considers an orphan is kept, and that view is r
   await tamper(3, ({ references }) => references.set(writeIdBytes(write), undefined));
   const plane = await open(3);
   const orphan = { writeId: someObject().blobs[0].write, index: 2 };
-  expect(plane.blobs.fateOf(write)).toBe('unknown');
+  expect(plane.blobs.stateOf(write)).toBe('unknown');
   expect(await plane.confirmUnused([{ writeId: write, index: 2 }, orphan])).toEqual([orphan]);
-  await until(async () => plane.blobs.fateOf(write) === 'named');
+  await until(async () => plane.blobs.stateOf(write) === 'named');
 });
 
 test('without a majority of the views no shard is deleted and nothing is truncated', async () => {
@@ -227,7 +227,7 @@ test('a single node rebuilds corrupt derived tables from its records', async () 
   await stop(1);
   await tamper(1, ({ references }) => references.setCorrupt(writeIdBytes(write), Buffer.from('garbage')));
   const plane = await open(1);
-  expect(() => plane.blobs.fateOf(write)).toThrow(ViewCorruptionError);
+  expect(() => plane.blobs.stateOf(write)).toThrow(ViewCorruptionError);
   await until(async () => !(await plane.status()).isViewDamaged);
-  expect(plane.blobs.fateOf(write)).toBe('named');
+  expect(plane.blobs.stateOf(write)).toBe('named');
 });

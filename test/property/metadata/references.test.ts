@@ -138,7 +138,7 @@ async function feed(view: View, messages: readonly TailMessage[]): Promise<void>
 }
 
 const queued = (view: View): WriteId[] =>
-  view.reclaim.ripe(systemClock.nowMs(), 10_000).map(({ blob }) => blob.write);
+  view.reclaim.dueEntries(systemClock.nowMs(), 10_000).map(({ blob }) => blob.write);
 
 function expectExact(view: View, model: Model): void {
   const named = model.named();
@@ -185,7 +185,7 @@ describe('a blob', () => {
         await view.rebuildAt(path, new AbortController().signal);
         await view.replaceWith(path);
         for (const write of model.seen.keys())
-          expect(view.blobs.fateOf(write)).toBe(model.named().has(write) ? 'named' : 'unknown');
+          expect(view.blobs.stateOf(write)).toBe(model.named().has(write) ? 'named' : 'unknown');
         await view.reset();
         await feed(view, model.messages);
         expectExact(view, model);
@@ -202,7 +202,7 @@ describe('a blob', () => {
     model.putObject('a', [gone, back]);
     model.removeObject('a');
     await feed(view, model.messages);
-    const ids = view.reclaim.ripe(systemClock.nowMs(), 10).map(({ id }) => id);
+    const ids = view.reclaim.dueEntries(systemClock.nowMs(), 10).map(({ id }) => id);
     model.putObject('b', [back]);
     await Promise.all([feed(view, model.messages), view.reclaim.remove(ids)]);
     expect(view.reclaim.length).toBe(0);

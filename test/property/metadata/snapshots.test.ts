@@ -202,7 +202,7 @@ class History {
     const found = await Promise.all(KEYS.map((key) => this.table.object({ snapshot, bucketId, key })));
     expect(found.map(etagOf)).toEqual(KEYS.map((key) => copy.get(key)?.etag));
     const blobs = found.flatMap((one) => one?.record.blobs ?? []);
-    expect(blobs.filter(({ write }) => this.view.blobs.fateOf(write) !== 'named')).toEqual([]);
+    expect(blobs.filter(({ write }) => this.view.blobs.stateOf(write) !== 'named')).toEqual([]);
   }
 
   async checkListing(snapshot, bucketId, copy) {
@@ -260,7 +260,7 @@ class History {
       ...BUCKETS.flatMap((id) => [...this.live.get(id).values()]),
     ];
     const named = new Set(records.flatMap(({ blobs }) => blobs.map(({ write }) => write)));
-    const fates = [...this.seen].map((write) => view.blobs.fateOf(write));
+    const fates = [...this.seen].map((write) => view.blobs.stateOf(write));
     expect(fates).toEqual([...this.seen].map((write) => (named.has(write) ? 'named' : 'queued')));
     expect(new Set([...view.blobs.pages()].flat().map(({ write }) => write))).toEqual(named);
   }
@@ -293,7 +293,7 @@ test.each(SEEDS)(
     await history.check();
     history.checkMinimal();
     // Watchers never saw a blob lose its last reference on its way to a retained row.
-    expect(released.filter(({ write }) => view.blobs.fateOf(write) === 'named')).toEqual([]);
+    expect(released.filter(({ write }) => view.blobs.stateOf(write) === 'named')).toEqual([]);
 
     const [atOnce, inPieces] = [await openView(), await openView()];
     await feed(atOnce, history.messages);

@@ -123,7 +123,7 @@ export class SnapshotClient {
       if (isGone(found)) return;
       if (found?.record.request !== model.get(key))
         wrong(`has ${found?.record.request} at ${key}, not ${model.get(key)}`);
-      const isReleased = found !== undefined && plane.blobs.fateOf(found.record.blobs[0].write) !== 'named';
+      const isReleased = found !== undefined && plane.blobs.stateOf(found.record.blobs[0].write) !== 'named';
       if (isReleased && !this.#deleting.has(snapshot)) wrong(`has lost the blob of ${key}`);
       this.counts.reads += 1;
     }

@@ -43,7 +43,7 @@ export interface TroubledWorld {
   crash(id: number): void;
   startAgain(id: number): void;
   mend(): void;
-  hurry(): void;
+  expedite(): void;
   skew(id: number, skewMs: number): void;
   alone<T>(work: () => T): Promise<T | undefined>;
 }
@@ -112,7 +112,7 @@ export class Nemesis {
       const { network, metadata } = this.#world;
       network.slowness = this.#chance.integer(10, 200);
       metadata.slowness = network.slowness / 4;
-      return () => this.#world.hurry();
+      return () => this.#world.expedite();
     },
     'late-commits': async (node) => {
       // Commits succeed, but take seconds; when some are under way all nodes but one die, and do not say what they hold.
@@ -123,7 +123,7 @@ export class Nemesis {
       return () => {
         // What the dead had sent may still arrive, and name shards of a disk that is replaced now.
         this.#heldUpMs = this.#world.time.nowMs;
-        this.#world.hurry();
+        this.#world.expedite();
         for (const id of others) this.#world.startAgain(id);
       };
     },

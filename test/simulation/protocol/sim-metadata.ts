@@ -120,7 +120,7 @@ export class SimMetadata {
       scrubView: async () => undefined,
       reclaimable: async (graceMs, limit) => {
         await this.#barrier(life, view);
-        return view.ripe(this.#time.nowMs - graceMs, limit);
+        return view.dueEntries(this.#time.nowMs - graceMs, limit);
       },
       reclaimed: async (ids) => {
         for (const id of ids) view.queue.delete(id);
@@ -183,7 +183,7 @@ export class SimMetadata {
         close: () => undefined,
       }),
       pages: () => view.pages(),
-      fateOf: (write) => {
+      stateOf: (write) => {
         if (view.names(write)) return 'named';
         return view.queue.has(write) ? 'queued' : 'unknown';
       },
@@ -372,7 +372,7 @@ export class SimView {
     }
   }
 
-  ripe(beforeMs: number, limit: number): readonly ReclaimEntry[] {
+  dueEntries(beforeMs: number, limit: number): readonly ReclaimEntry[] {
     const entries: ReclaimEntry[] = [];
     for (const [id, { blob, queuedMs }] of this.queue)
       if (queuedMs <= beforeMs && entries.length < limit) entries.push({ id, blob, queuedMs });

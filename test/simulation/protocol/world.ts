@@ -197,7 +197,7 @@ export class World implements PlantedWorld, TroubledWorld {
   /** Every link, disk and process as it should be; corrupt shards stay corrupt. */
   heal(): void {
     this.mend();
-    this.hurry();
+    this.expedite();
     for (const id of this.ids) {
       const disk = this.disks.get(id)!;
       disk.full = false;
@@ -239,7 +239,7 @@ export class World implements PlantedWorld, TroubledWorld {
     this.metadata.heal();
   }
 
-  hurry(): void {
+  expedite(): void {
     this.network.slowness = 1;
     this.metadata.slowness = 1;
   }

@@ -109,9 +109,9 @@ function readersOf(all: ViewTables): readonly (() => unknown)[] {
     () => [...recordsOf(all)],
     () => [...blobs.pages()],
     () => [...blobs.walk().around([blob.write])],
-    () => blobs.fateOf(blob.write),
+    () => blobs.stateOf(blob.write),
     () => blobs.hasUnreadable,
-    () => new ReclaimQueue({ tables: all } as never, silentLogger).ripe(Number.MAX_SAFE_INTEGER, LIMIT),
+    () => new ReclaimQueue({ tables: all } as never, silentLogger).dueEntries(Number.MAX_SAFE_INTEGER, LIMIT),
   ];
 }
 

@@ -94,12 +94,12 @@ describe.each([
     const copy = subjects.objectSubject('b1', 'a/copy.jpg');
     await apply(copy, record);
     for (const { subject } of holders) await apply(subject, Buffer.alloc(0));
-    expect([view.blobs.fateOf(write), (await view.blobs.find(write, () => true))?.write]).toEqual([
+    expect([view.blobs.stateOf(write), (await view.blobs.find(write, () => true))?.write]).toEqual([
       'named',
       write,
     ]);
     await apply(copy, Buffer.alloc(0));
-    expect(view.blobs.fateOf(write)).toBe('queued');
+    expect(view.blobs.stateOf(write)).toBe('queued');
   });
 
   test('its digest depends on the records and not on the format', async () => {

@@ -87,7 +87,7 @@ async function hasUnknownShard(disk: Disk, { metadata, clock, signal }: HistoryC
     if (keys.length === 0) return false;
     if (
       keys.some(
-        ({ writeId }) => writeTimeMs(writeId) < beforeMs && metadata.blobs.fateOf(writeId) === 'unknown',
+        ({ writeId }) => writeTimeMs(writeId) < beforeMs && metadata.blobs.stateOf(writeId) === 'unknown',
       )
     )
       return true;

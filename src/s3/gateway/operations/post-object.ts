@@ -39,13 +39,13 @@ export async function postObject(request: GatewayRequest): Promise<GatewayReply>
   const fields = textFields(form, request.bucket);
   const { signed, policy } = await authorized(request.asForm(), fields);
   const headers = formHeaders(form.fields);
-  const said = { ...readFields(signed, 'PutObject', headers), Key: fields.get('key') ?? '' };
+  const members = { ...readFields(signed, 'PutObject', headers), Key: fields.get('key') ?? '' };
   const file = await fileOf(form, source, boundary, lengthBytes);
   if (policy !== undefined) checkFileLength(policy, file.lengthBytes);
   const upload = describeFormFile(headers, file);
   const { result } = await signed.call(
     'PutObject',
-    { ...said, ...namedAlgorithm(fields), ...bodyFields(headers, upload) },
+    { ...members, ...namedAlgorithm(fields), ...bodyFields(headers, upload) },
     upload,
   );
   return formReply(request, fields, result.ETag, replyHeaders('PutObject', result));

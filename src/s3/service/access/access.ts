@@ -182,8 +182,8 @@ function keyContextOf(
   { bucketName, key }: KmsAccessRequest['object'],
 ): ReadonlyMap<string, string> {
   const arn = `arn:aws:s3:::${bucketName}${bucketKey === true ? '' : `/${key}`}`;
-  const said = JSON.parse(Buffer.from(context ?? '', 'base64').toString() || '{}') as Record<string, string>;
-  return new Map([...Object.entries(said), ['aws:s3:arn', arn]]);
+  const pairs = JSON.parse(Buffer.from(context ?? '', 'base64').toString() || '{}') as Record<string, string>;
+  return new Map([...Object.entries(pairs), ['aws:s3:arn', arn]]);
 }
 
 export function requireBucketName(name: string): void {
@@ -292,14 +292,18 @@ export function accessOf(parts: Pick<ServiceParts, 'accounts'>, bucket: BucketRe
 /** The view of a node holds one record for each bucket until it changes. */
 const compiled = new WeakMap<BucketRecord, BucketAccess>();
 
-interface Entrance {
+interface BucketAccessRequest {
   readonly request: BucketRequest;
   readonly action: string;
   readonly bucket: BucketRecord | undefined;
 }
 
-async function admit(parts: ServiceParts, call: OperationCall, entrance: Entrance): Promise<BucketRecord> {
-  const { bucket, request, action } = entrance;
+async function admit(
+  parts: ServiceParts,
+  call: OperationCall,
+  attempt: BucketAccessRequest,
+): Promise<BucketRecord> {
+  const { bucket, request, action } = attempt;
   if (bucket === undefined) throw noSuchBucket(request.Bucket);
   const found = identityOf(parts, call.context);
   const known = found instanceof Promise ? await found : found;

@@ -31,13 +31,13 @@ export async function authorizeCopySource(
   const { bucketName, key, versionId } = parseCopySource(request.CopySource);
   requireKey(key);
   const version = versionOf(versionId);
-  const entrance = {
+  const attempt = {
     Bucket: bucketName,
     Key: key,
     ExpectedBucketOwner: request.ExpectedSourceBucketOwner,
     ...(versionId === undefined ? {} : { VersionId: versionId }),
   };
-  const bucket = await authorizeSourceBucket(parts, call, entrance);
+  const bucket = await authorizeSourceBucket(parts, call, attempt);
   const conditions = conditionsOf(conditionFieldsOf(request));
   return {
     bucket,

@@ -54,7 +54,7 @@ export class CompactionThrottle extends DutyCycle {
   }
 
   /** Disables throttling and ends the current pause. */
-  hurry(): void {
+  expedite(): void {
     this.#hurried.abort();
   }
 

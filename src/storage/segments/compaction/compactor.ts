@@ -88,7 +88,7 @@ export class Compactor {
    * throttling.
    */
   run(): Promise<CompactionReport> {
-    this.#pace.hurry();
+    this.#pace.expedite();
     return this.#sharedPass();
   }
 
@@ -103,7 +103,7 @@ export class Compactor {
   /** Ends within one step of moving. */
   async stop(): Promise<void> {
     this.#stopping.abort();
-    this.#pace.hurry();
+    this.#pace.expedite();
     await this.#task.stop();
     await this.#pass?.catch(() => undefined);
   }

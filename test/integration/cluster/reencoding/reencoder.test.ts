@@ -188,7 +188,7 @@ test.each([1, 2])(
     );
     await bench.reclaim();
     for (const write of bench.storedWrites())
-      if (bench.plane.blobs.fateOf(write) === 'unknown') bench.deleteShards(write);
+      if (bench.plane.blobs.stateOf(write) === 'unknown') bench.deleteShards(write);
     for (const node of [1, 4]) bench.shards.fault(node, { down: true });
     expect(await bench.codes()).toEqual(['4+2']);
     await verify();

@@ -279,7 +279,7 @@ describe('passes', () => {
     await write(later, 'b');
     await lifecycle.pass();
     expect([await listed(bucket), await listed(later)]).toEqual([['a'], []]);
-    lifecycle.hurry();
+    lifecycle.expedite();
     await lifecycle.pass();
     expect(await listed(bucket)).toEqual([]);
   });

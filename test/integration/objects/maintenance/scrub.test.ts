@@ -49,7 +49,7 @@ afterEach(async () => {
 function scrubUntil(stopping: AbortSignal, state = context.state): Scrub {
   const own = { ...context, state };
   const scrub = new Scrub(own, new ShardRepairer(own, stopping), { limits: LIMITS, stopping });
-  scrub.hurry();
+  scrub.expedite();
   return scrub;
 }
 
@@ -76,7 +76,7 @@ test('a pass that is not due does nothing, unless it is requested', async () => 
   await scrub.pass();
   await scrub.pass();
   expect(looked).toHaveLength(SHARDS);
-  scrub.hurry();
+  scrub.expedite();
   await scrub.pass();
   expect(looked).toHaveLength(2 * SHARDS);
   expect(viewScrubs).toBe(2);

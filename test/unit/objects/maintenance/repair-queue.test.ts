@@ -8,7 +8,7 @@ import { someBlob } from '../../../support/metadata-planes.ts';
 import { until } from '../../../support/until.ts';
 
 /** What becomes of one entry when repairing its shard ends like this. */
-async function fateOf(repair: () => Promise<unknown>, redeliveries = 0): Promise<readonly unknown[]> {
+async function stateOf(repair: () => Promise<unknown>, redeliveries = 0): Promise<readonly unknown[]> {
   const blob = someBlob({ missing: [0] });
   const stopping = new AbortController();
   const fate = await new Promise<readonly unknown[]>((resolve) => {
@@ -25,7 +25,7 @@ async function fateOf(repair: () => Promise<unknown>, redeliveries = 0): Promise
       self: blob.nodes[0],
       clock: new TestClock(),
       logger: silentLogger,
-      metadata: { nextRepair, blobs: { fateOf: () => 'unknown' } },
+      metadata: { nextRepair, blobs: { stateOf: () => 'unknown' } },
     };
     const drain = new RepairQueue(context as never, { repair } as never, stopping.signal);
     void drain.run(1);
@@ -36,10 +36,10 @@ async function fateOf(repair: () => Promise<unknown>, redeliveries = 0): Promise
 
 test('an entry is removed when its shard is intact, and retried with backoff until then', async () => {
   const fails = () => Promise.reject(new Error('too few nodes are up'));
-  expect(await fateOf(() => Promise.resolve('rebuilt'))).toEqual(['done']);
-  expect(await fateOf(fails)).toEqual(['later', 2_000]);
-  expect(await fateOf(fails, 3)).toEqual(['later', 16_000]);
-  expect(await fateOf(fails, 1_000)).toEqual(['later', 300_000]);
+  expect(await stateOf(() => Promise.resolve('rebuilt'))).toEqual(['done']);
+  expect(await stateOf(fails)).toEqual(['later', 2_000]);
+  expect(await stateOf(fails, 3)).toEqual(['later', 16_000]);
+  expect(await stateOf(fails, 1_000)).toEqual(['later', 300_000]);
 });
 
 test.each(['stops', 'hurries'])('a postponed entry loses its long delay when the node %s', async (event) => {
@@ -48,13 +48,13 @@ test.each(['stops', 'hurries'])('a postponed entry loses its long delay when the
   const delays: number[] = [];
   const entries = [{ entry: { v: 1, blob }, redeliveries: 1_000, later: (ms: number) => delays.push(ms) }];
   const nextRepair = async () => entries.pop() ?? new Promise(() => undefined);
-  const metadata = { nextRepair, blobs: { fateOf: () => 'unknown' } };
+  const metadata = { nextRepair, blobs: { stateOf: () => 'unknown' } };
   const context = { self: blob.nodes[0], clock: new TestClock(), logger: silentLogger, metadata };
   const repair = () => Promise.reject(new Error('too few nodes are up'));
   const queue = new RepairQueue(context as never, { repair } as never, stopping.signal);
   const running = queue.run(1);
   await until(async () => delays.length > 0);
-  if (event === 'hurries') queue.hurry();
+  if (event === 'hurries') queue.expedite();
   stopping.abort();
   await running;
   expect(delays).toEqual([300_000, 2_000]);

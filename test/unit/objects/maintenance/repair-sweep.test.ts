@@ -53,7 +53,7 @@ test('the sweep runs at full speed while it finds losses', async () => {
 
 test('only a requested pass runs at full speed', async () => {
   const { sweep, share } = sweepOver(20_000);
-  sweep.hurry();
+  sweep.expedite();
   expect(await share()).toBe(0.5);
   expect(await share()).toBeLessThan(0.03);
 });
@@ -96,7 +96,7 @@ test('a move that reached only one of two records of a blob is finished', async 
 test('a request that arrives while a pass starts makes the next pass run at full speed', async () => {
   const { sweep, share } = sweepOver(20_000);
   const first = share();
-  sweep.hurry();
+  sweep.expedite();
   await first;
   expect(await share()).toBe(0.5);
 });

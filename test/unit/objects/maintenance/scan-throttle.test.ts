@@ -10,7 +10,7 @@ test.each([
   const clock = { monotonicMs: () => nowMs, sleep: async (ms) => (sleptMs = ms) };
   const share = new ScanThrottle({ clock, cpuUtilization: () => busy }, new AbortController().signal);
   share.beginScan();
-  if (isWanted) share.hurry();
+  if (isWanted) share.expedite();
   for (nowMs = 10; nowMs < 2_000; nowMs += 10) await share.rest();
   expect(sleptMs).toBe(restMs);
 });

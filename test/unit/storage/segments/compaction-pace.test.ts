@@ -102,7 +102,7 @@ describe('compaction pauses', () => {
     const pace = new CompactionThrottle({ clock, settings, pressure: () => 'none', foreground: () => 0 });
     pace.begin();
     const resting = pace.rest(1e6);
-    pace.hurry();
+    pace.expedite();
     await resting;
     await pace.rest(1e6);
     pace.calm();
@@ -110,7 +110,7 @@ describe('compaction pauses', () => {
     const last = pace.rest(1e6).then(() => (isOver = true));
     await new Promise(setImmediate);
     expect(isOver).toBe(false);
-    pace.hurry();
+    pace.expedite();
     await last;
   });
 });
