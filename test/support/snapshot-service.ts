@@ -11,6 +11,7 @@ import { silentLogger } from '../../src/base/platform/log.ts';
 import { noMetrics } from '../../src/base/platform/metrics.ts';
 import { systemRandom } from '../../src/base/platform/random.ts';
 import { SnapshotScheduler } from '../../src/features/snapshots/scheduler.ts';
+import { LOCK_DAYS_MAX } from '../../src/contracts/snapshot-schedules.ts';
 import { MetadataPlanes, someObject } from './metadata-planes.ts';
 import { startNats } from './nats-server.ts';
 import { REGION, ServiceBench } from './service-bench.ts';
@@ -100,7 +101,7 @@ export class SnapshotService {
   }
 
   /** Changes the configured limit of locks. */
-  limitLocks(days) {
+  limitLocks(days = LOCK_DAYS_MAX) {
     for (const node of this.nodes) {
       node.parts.maxSnapshotLockDays = days;
       node.bench = new ServiceBench(node.parts);
