@@ -16,9 +16,7 @@ import { invalidRequest, S3Error } from '../contracts/s3-errors.ts';
 import { assumedRoleArn } from '../contracts/sessions.ts';
 import { ACCESS_KEYS_MAX, ACCESS_KEYS_PER_PAGE_MAX, BUCKET_POLICY_BYTES_MAX } from '../base/core/limits.ts';
 import type { AccessKeyTable } from '../metadata/metadata-store.ts';
-import type { Clock } from '../base/platform/clock.ts';
-import type { Logger } from '../base/platform/log.ts';
-import type { Random } from '../base/platform/random.ts';
+import type { Runtime } from '../base/platform/runtime.ts';
 import type { AdminKeys } from '../s3/service/handler.ts';
 import { descendantsOf, newKeyId, newSecret } from './key-lineage.ts';
 import { deleteKey, removeUnusedUser, revokeDescendants } from './key-removal.ts';
@@ -26,7 +24,7 @@ import { deleteKey, removeUnusedUser, revokeDescendants } from './key-removal.ts
 /** A list omits the scope of a longer policy, so that a page of keys fits into one message. */
 const LISTED_POLICY_CHARACTERS_MAX = 1000;
 
-export interface AccessKeyChangesParts {
+export interface AccessKeyChangesParts extends Pick<Runtime, 'clock' | 'logger' | 'random'> {
   readonly keys: AccessKeyTable;
   readonly cipher: SecretCipher;
   /** Whether a configured key has this id. Such a key would take precedence. */
@@ -37,9 +35,6 @@ export interface AccessKeyChangesParts {
   readonly endRoleSessions: (id: string, revoked: readonly AccessKeyRecord[]) => Promise<void>;
   /** The names of the roles that an account manages through IAM. */
   readonly rolesOfTenant: (account: string) => readonly string[];
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly logger: Logger;
 }
 
 type Description = ReplyOf<'AdminLimitKey'>;

@@ -23,8 +23,7 @@ import type { BlobRecord, NodeRecord, RingMember, RingRecord } from '../contract
 import type { AskNode } from './health/observe.ts';
 import { Barrier } from '../metadata/log/barrier.ts';
 import type { MetadataPlane } from '../metadata/metadata-store.ts';
-import type { Clock } from '../base/platform/clock.ts';
-import type { Logger } from '../base/platform/log.ts';
+import type { Runtime } from '../base/platform/runtime.ts';
 import type { ClusterRing } from './cluster-ring.ts';
 import type { ClusterLayout } from './layout/cluster-layout.ts';
 import { describeMembers } from './layout/describe-members.ts';
@@ -51,14 +50,12 @@ const REMEDIES = {
   outside: 'it is not in the ring, so add it and drain it',
 };
 
-export interface RingChangeParts {
+export interface RingChangeParts extends Pick<Runtime, 'clock' | 'logger'> {
   readonly metadata: MetadataPlane;
   readonly ring: ClusterRing;
   readonly layout: ClusterLayout;
   readonly members: Pick<MetadataMembers, 'release'>;
   readonly ask: AskNode;
-  readonly clock: Clock;
-  readonly logger: Logger;
 }
 
 type Request = RequestOf<'AdminMembership'>;

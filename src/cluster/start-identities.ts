@@ -28,7 +28,7 @@ import { deriveSecret, loadSharedKey } from '../base/platform/master-key.ts';
 import { supervise } from '../base/platform/task.ts';
 import { ACCESS_KEY_PREFIX } from './key-lineage.ts';
 import { RemoteAccessKeys, recordsOfView } from './access-key-records.ts';
-import type { Runtime } from '../contracts/config/node-settings.ts';
+import type { Runtime } from '../base/platform/runtime.ts';
 import { loginOf } from './nats-server/start-bus.ts';
 
 /** In addition to the accounts, the bucket has the version of its records. */

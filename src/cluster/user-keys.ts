@@ -21,8 +21,7 @@ import { SESSION_ID_PREFIX, type AssumedRole } from '../contracts/sessions.ts';
 import { ACCESS_KEYS_MAX } from '../base/core/limits.ts';
 import type { AccessKeyTable } from '../metadata/metadata-store.ts';
 import type { Clock } from '../base/platform/clock.ts';
-import type { Logger } from '../base/platform/log.ts';
-import type { Random } from '../base/platform/random.ts';
+import type { Runtime } from '../base/platform/runtime.ts';
 import type { KeyCaller, KeysOfUser, UserKey, UserKeyStore } from '../s3/service/user-key-store.ts';
 import { ACCESS_KEY_PREFIX, descendantsOf, lineageAfter, newKeyId, newSecret } from './key-lineage.ts';
 import { deleteKey, removeKeys, withStatus } from './key-removal.ts';
@@ -36,7 +35,7 @@ const CLUSTER_KEYS_MAX = ACCESS_KEYS_MAX * 0.9;
 const PURGED_KEYS_MAX = 64;
 const NAMED_KEYS = new RegExp(`(?<=:user/|")${ACCESS_KEY_PREFIX}[A-Z2-7]{16}(?=")`, 'g');
 
-export interface UserKeysParts {
+export interface UserKeysParts extends Pick<Runtime, 'logger' | 'random'> {
   readonly keys: AccessKeyTable;
   readonly roleTables: RoleTables;
   readonly configured: ConfiguredCredentials;
@@ -45,8 +44,6 @@ export interface UserKeysParts {
   readonly missingSupport: () => string | undefined;
   readonly isFinalized: () => boolean;
   readonly clock: Pick<Clock, 'nowMs'>;
-  readonly random: Random;
-  readonly logger: Logger;
 }
 
 interface User {

@@ -8,7 +8,7 @@ import { TicketRegistry } from './bus/body/ticket-registry.ts';
 import { TICKET_CONNECTIONS_MAX } from '../base/core/limits.ts';
 import { createTransport } from './transport/create-transport.ts';
 import { generateNodeKey } from './transport/node-key.ts';
-import type { Runtime } from '../contracts/config/node-settings.ts';
+import type { Runtime } from '../base/platform/runtime.ts';
 
 export interface TicketListener {
   readonly registry: TicketRegistry;

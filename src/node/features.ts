@@ -2,7 +2,7 @@
 
 import { present } from '../base/core/assert.ts';
 import type { StatusFields } from '../cluster/node-status.ts';
-import type { Runtime } from '../contracts/config/node-settings.ts';
+import type { Runtime } from '../base/platform/runtime.ts';
 import { startEvents } from '../features/events/start-events.ts';
 import { startFastReads } from '../features/fast-reads/start-fast-reads.ts';
 import type { Feature, FeatureContext, StartFeature } from '../features/feature.ts';

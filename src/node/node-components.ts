@@ -2,7 +2,8 @@
 // process and its S3 listeners stay up. This module contains only wiring.
 
 import type { Components } from '../cluster/members/local-role.ts';
-import type { NodeSettings, Runtime } from '../contracts/config/node-settings.ts';
+import type { NodeSettings } from '../contracts/config/node-settings.ts';
+import type { Runtime } from '../base/platform/runtime.ts';
 import { PredastoreError } from '../base/core/errors.ts';
 import { loadNodeKeys, zeroizeKeys, type NodeKeys } from '../storage/data-directory/node-keys.ts';
 import { startAloneReader } from '../storage/data-directory/rollback-evidence.ts';

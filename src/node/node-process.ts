@@ -10,7 +10,8 @@ import { rejectGoData } from '../storage/data-directory/go-data.ts';
 import { clusterKeyFileOf } from '../storage/data-directory/node-keys.ts';
 import { placeMetadata } from '../storage/data-directory/place-metadata.ts';
 import { startNode, type RunningNode } from './node.ts';
-import type { NodeSettings, Runtime } from '../contracts/config/node-settings.ts';
+import type { NodeSettings } from '../contracts/config/node-settings.ts';
+import type { Runtime } from '../base/platform/runtime.ts';
 
 /**
  * Resolves when every node answers; stops those that were started when one cannot be, and the process should

@@ -24,7 +24,8 @@ import {
   type NodeKeys,
 } from '../storage/data-directory/node-keys.ts';
 import { nodeOf } from '../contracts/config/config.ts';
-import type { NodeSettings, Runtime } from '../contracts/config/node-settings.ts';
+import type { NodeSettings } from '../contracts/config/node-settings.ts';
+import type { Runtime } from '../base/platform/runtime.ts';
 import { startServedCertificate, type ServedCertificate } from '../net/pki/served-certificate.ts';
 import { SpaceReserve } from '../storage/data-directory/space-reserve.ts';
 import { startAdmission } from '../s3/start-admission.ts';

@@ -6,9 +6,7 @@ import type { KmsSecrets } from './customer-key.ts';
 import type { ChangeHolds, MetadataStore } from '../metadata/metadata-store.ts';
 import type { RingMember } from '../contracts/records.ts';
 import type { NodeId } from '../base/core/ids.ts';
-import type { Clock } from '../base/platform/clock.ts';
-import type { Logger } from '../base/platform/log.ts';
-import type { Random } from '../base/platform/random.ts';
+import type { Runtime } from '../base/platform/runtime.ts';
 import type { ErasureCode } from '../storage/shards/erasure/reed-solomon.ts';
 import type { ShardClient } from '../storage/shards/shard-client.ts';
 import type { BodyScheduler } from './body-scheduler.ts';
@@ -41,7 +39,7 @@ export interface PlacementRing {
   hasLeft?(node: NodeId): boolean;
 }
 
-export interface BlobContext {
+export interface BlobContext extends Pick<Runtime, 'clock' | 'logger' | 'random'> {
   readonly self: NodeId;
   readonly coding: Coding;
   readonly ring: () => PlacementRing;
@@ -51,9 +49,6 @@ export interface BlobContext {
   readonly shards: ShardClient;
   /** Shared by the whole process. */
   readonly bodyTurns: BodyScheduler;
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly logger: Logger;
   /** Receives reports of shards that are missing or unreadable on their node. */
   readonly damage?: Pick<DamageReports, 'report'>;
 }

@@ -14,7 +14,7 @@ import { collectGarbage } from '../base/platform/garbage-collection.ts';
 import { PressureWatch } from '../base/platform/pressure.ts';
 import { loopUtilizationMeter, memoryLimitBytes, readProcess } from '../base/platform/process-usage.ts';
 import { supervise } from '../base/platform/task.ts';
-import type { Runtime } from '../contracts/config/node-settings.ts';
+import type { Runtime } from '../base/platform/runtime.ts';
 
 export interface RunningAdmission {
   readonly admission: Admission;

@@ -26,6 +26,7 @@ import { Limiter } from '../base/platform/limiter.ts';
 import { memoryLimitBytes } from '../base/platform/process-usage.ts';
 import { supervise } from '../base/platform/task.ts';
 import type { Clock } from '../base/platform/clock.ts';
+import type { Runtime } from '../base/platform/runtime.ts';
 import type { Logger } from '../base/platform/log.ts';
 import { type Metrics, LATENCY_BUCKETS_S, type GaugeMetric } from '../base/platform/metrics.ts';
 import { Exchange } from './shards/exchange.ts';
@@ -51,11 +52,8 @@ import type { ShardStore } from './segments/shard-store.ts';
 import type { ShardDownload, ShardPut, ShardUpload, ShardPeer } from './shards/shard-client.ts';
 import type { PeerId, StreamHandler, TransportStream } from '../net/transport/transport.ts';
 
-export interface ShardServerOptions {
+export interface ShardServerOptions extends Pick<Runtime, 'clock' | 'logger' | 'metrics'> {
   readonly store: ShardStore;
-  readonly clock: Clock;
-  readonly logger: Logger;
-  readonly metrics: Metrics;
   /**
    * The limit on concurrent small uploads, and separately on other small operations. The same number may be
    * queued.

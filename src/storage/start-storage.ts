@@ -4,7 +4,7 @@ import type { Config } from '../contracts/config/config.ts';
 import { createTransport } from '../net/transport/create-transport.ts';
 import type { NodeKey } from '../net/transport/node-key.ts';
 import type { Membership, Transport } from '../net/transport/transport.ts';
-import type { Runtime } from '../contracts/config/node-settings.ts';
+import type { Runtime } from '../base/platform/runtime.ts';
 
 export interface TransportPlan {
   readonly config: Config;

@@ -2,7 +2,7 @@
 
 import { randomBytes } from 'node:crypto';
 import type { Config } from '../../src/contracts/config/config.ts';
-import type { Runtime } from '../../src/contracts/config/node-settings.ts';
+import type { Runtime } from '../../src/base/platform/runtime.ts';
 import type { ProviderRecord, ProviderTable, RoleRecord } from '../../src/contracts/roles.ts';
 import { createOidc, type Oidc, type OidcPlan } from '../../src/features/oidc/start-oidc.ts';
 import { systemClock, type Clock } from '../../src/base/platform/clock.ts';

@@ -1,9 +1,8 @@
 // Reads records from Spinifex's buckets, and reports the unreadable ones to the log and to `doctor`.
 
 import { LRUCache } from 'lru-cache';
-import type { Clock } from '../../base/platform/clock.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 import { LogThrottle } from '../../base/platform/log-throttle.ts';
-import type { Logger } from '../../base/platform/log.ts';
 import type { BucketListener } from './record-cache.ts';
 import type { Reading, RecordProblem } from './record-fields.ts';
 import { KNOWN_VERSION, READERS, VERSION_KEY, type IamBucket, type Records } from './records.ts';
@@ -26,11 +25,9 @@ export interface RecordBucket {
   watch(listener: BucketListener): void;
 }
 
-export interface SourceOptions {
+export interface SourceOptions extends Pick<Runtime, 'clock' | 'logger'> {
   readonly buckets: Readonly<Record<IamBucket, RecordBucket>>;
   readonly secrets: SecretBox;
-  readonly clock: Clock;
-  readonly logger: Logger;
 }
 
 export interface BucketInspection {

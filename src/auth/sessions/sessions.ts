@@ -26,7 +26,7 @@ import {
 import { assert } from '../../base/core/assert.ts';
 import { whenResolved, type MaybePromise } from '../../base/core/maybe-promise.ts';
 import type { Clock } from '../../base/platform/clock.ts';
-import type { Logger } from '../../base/platform/log.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 import type { Random } from '../../base/platform/random.ts';
 import type { Credential, CredentialSource } from '../credentials.ts';
 import { expiryOf, type Identity, type IdentitySource } from '../identity.ts';
@@ -41,15 +41,13 @@ export interface SessionTables {
   readonly revokedSessions: Pick<RevokedSessionTable, 'has' | 'revisionOf' | 'timeOf' | 'epoch'>;
 }
 
-export interface SessionsOptions {
+export interface SessionsOptions extends Pick<Runtime, 'logger' | 'random'> {
   readonly tokens: SessionTokens;
   readonly tables: SessionTables;
   /** The keys of the configuration and those created at run time, but not Spinifex's. */
   readonly keys: CredentialSource & IdentitySource;
   readonly spinifex?: IdentitySource | undefined;
   readonly clock: Pick<Clock, 'nowMs'>;
-  readonly random: Random;
-  readonly logger: Logger;
 }
 
 interface KeySessionRequest {

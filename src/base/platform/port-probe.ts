@@ -6,8 +6,8 @@ import { once } from 'node:events';
 import { lookup } from 'node:dns/promises';
 import { connect, createServer, isIPv6 } from 'node:net';
 import { messageOf, systemCodeOf } from '../core/errors.ts';
-import { lagFree, type Clock, type Timer } from './clock.ts';
-import type { Random } from './random.ts';
+import { lagFree, type Timer } from './clock.ts';
+import type { Runtime } from './runtime.ts';
 
 const PROBE_TIMEOUT_MS = 3_000;
 const RESEND_MS = 500;
@@ -36,10 +36,7 @@ export type ProbeResult =
   /** This machine could not send the probe. */
   | { readonly kind: 'error'; readonly reason: string };
 
-export interface ProbeRuntime {
-  readonly clock: Clock;
-  readonly random: Random;
-}
+export type ProbeRuntime = Pick<Runtime, 'clock' | 'random'>;
 
 type Finish = (result: ProbeResult) => void;
 

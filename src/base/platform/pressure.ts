@@ -8,9 +8,8 @@
 //   2. Memory, heap and descriptor pressure end at a lower threshold than they begin at (hysteresis), so that
 //      admission does not flap.
 
-import { untilTickMs, type Clock, type Timer } from './clock.ts';
-import type { Logger } from './log.ts';
-import type { Metrics } from './metrics.ts';
+import { untilTickMs, type Timer } from './clock.ts';
+import type { Runtime } from './runtime.ts';
 
 /** The current resource usage. A limit of zero means that none is known. */
 export interface ProcessReading {
@@ -27,13 +26,10 @@ export type PressureKind = 'event-loop' | 'memory' | 'heap' | 'descriptors';
 /** Returns the reason why the process refuses work now, or undefined if it accepts work. */
 export type PressureGauge = () => PressureKind | undefined;
 
-export interface PressureOptions {
+export interface PressureOptions extends Pick<Runtime, 'clock' | 'logger' | 'metrics'> {
   readonly read: () => ProcessReading;
   /** Receives each reading, about once a second. */
   readonly onReading?: (reading: ProcessReading) => void;
-  readonly clock: Clock;
-  readonly logger: Logger;
-  readonly metrics: Metrics;
 }
 
 const TICK_MS = 100;

@@ -8,9 +8,8 @@
 //      that the step fails.
 
 import { isPredastoreError, messageOf, type ErrorCode } from '../core/errors.ts';
-import type { Clock } from './clock.ts';
-import type { Logger } from './log.ts';
-import { backoffMs, type Random } from './random.ts';
+import type { Runtime } from './runtime.ts';
+import { backoffMs } from './random.ts';
 
 const RETRY_TIMEOUT_MS = 60_000;
 const RETRY_BASE_MS = 100;
@@ -21,10 +20,7 @@ const UNANSWERED: readonly ErrorCode[] = ['metadata-unavailable', 'peer-unreacha
 /** The kind of a failure: no answer, an error that may be temporary, or a permanent error. */
 export type FailureKind = 'unanswered' | 'temporary' | 'permanent';
 
-export interface RetryOptions {
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly logger: Logger;
+export interface RetryOptions extends Pick<Runtime, 'clock' | 'logger' | 'random'> {
   readonly retryTimeoutMs?: number | undefined;
 }
 

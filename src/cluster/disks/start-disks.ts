@@ -2,7 +2,8 @@
 
 import type { Capacity, CapacityPublisher } from '../layout/capacity-publisher.ts';
 import type { ClusterLayout } from '../layout/cluster-layout.ts';
-import type { NodeSettings, Runtime } from '../../contracts/config/node-settings.ts';
+import type { NodeSettings } from '../../contracts/config/node-settings.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 import type { ReplyOf } from '../../contracts/operations.ts';
 import { wrapError } from '../../base/core/errors.ts';
 import type { DataDirectory } from '../../storage/data-directory/data-directory.ts';

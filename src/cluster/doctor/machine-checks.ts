@@ -11,10 +11,10 @@ import { dataDirectoryOf, type DataDirectory } from '../../storage/data-director
 import { requireMetadataMounted } from '../../storage/data-directory/metadata-location.ts';
 import { clusterKeyFileOf } from '../../storage/data-directory/node-keys.ts';
 import { certificateFilesIn } from '../../net/pki/certificate-files.ts';
-import { settledWithin, type Clock } from '../../base/platform/clock.ts';
+import { settledWithin } from '../../base/platform/clock.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 import type { Files } from '../../base/platform/files.ts';
 import { nativeCoreState } from '../../base/platform/native-status.ts';
-import type { Random } from '../../base/platform/random.ts';
 import { checkCertificate } from './certificates.ts';
 import { attempt, failed, unknown, warning, type Check, type CheckName } from './check.ts';
 import { checkConfigFile } from './config-file.ts';
@@ -25,9 +25,7 @@ import { checkPorts } from './ports.ts';
 
 const DISK_TIMEOUT_MS = 10_000;
 
-export interface DoctorRuntime {
-  readonly clock: Clock;
-  readonly random: Random;
+export interface DoctorRuntime extends Pick<Runtime, 'clock' | 'random'> {
   readonly files: Files;
 }
 

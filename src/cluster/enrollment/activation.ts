@@ -6,7 +6,7 @@
 import { existsSync } from 'node:fs';
 import { readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
-import type { Runtime } from '../../contracts/config/node-settings.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 import type { RequestOf } from '../../contracts/operations.ts';
 import { checked, fields, is, text, type Check, type TypeOf } from '../../contracts/stored-fields.ts';
 import { messageOf, PredastoreError } from '../../base/core/errors.ts';

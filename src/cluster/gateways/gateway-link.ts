@@ -4,7 +4,7 @@
 // members/layout-exchange.ts looks for the record.
 
 import type { BusConnection } from '../../net/bus/connection.ts';
-import type { Runtime } from '../../contracts/config/node-settings.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 import { RUNNING_RELEASE } from '../../base/platform/version.ts';
 import { Task } from '../../base/platform/task.ts';
 import { followingRecord, type ClusterLayout } from '../layout/cluster-layout.ts';

@@ -10,7 +10,7 @@
 
 import type { BusConnection } from '../../net/bus/connection.ts';
 import type { Subscription } from '../../net/bus/peer-endpoint.ts';
-import type { Runtime } from '../../contracts/config/node-settings.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 import { withoutUndefined } from '../../contracts/config/schema.ts';
 import { isGatewayOnly } from '../../contracts/config/settings/topology.ts';
 import type { ClusterRecord, Machine } from '../../contracts/cluster-record.ts';

@@ -5,7 +5,7 @@ import { serveAccessKeys } from '../access-key-records.ts';
 import { GatewayLink } from './gateway-link.ts';
 import { GatewayRegistry } from './gateway-registry.ts';
 import type { ClusterLayout } from '../layout/cluster-layout.ts';
-import type { Runtime } from '../../contracts/config/node-settings.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 import type { DataDirectory } from '../../storage/data-directory/data-directory.ts';
 import { requireUnreservedId } from '../enrollment/activation.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';

@@ -3,9 +3,9 @@
 
 import type { NodeId } from '../../base/core/ids.ts';
 import { Barrier } from '../../metadata/log/barrier.ts';
-import { settledWithin, type Clock } from '../../base/platform/clock.ts';
-import type { Logger } from '../../base/platform/log.ts';
-import type { GaugeMetric, Metrics } from '../../base/platform/metrics.ts';
+import { settledWithin } from '../../base/platform/clock.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
+import type { GaugeMetric } from '../../base/platform/metrics.ts';
 import { supervise, Task } from '../../base/platform/task.ts';
 import { membersOf, observeNode, type AskNode } from './observe.ts';
 import { healthOf, type Health, type Membership } from './verdict.ts';
@@ -20,14 +20,11 @@ const SCRAPE_WAIT_MS = 1_000;
 /** The value of a gauge whose number is not known. */
 const UNKNOWN = -1;
 
-export interface MonitorParts {
+export interface MonitorParts extends Pick<Runtime, 'clock' | 'logger' | 'metrics'> {
   /** The storage nodes in this node's configuration file. */
   readonly configured: readonly NodeId[];
   readonly membership: () => Membership;
   readonly ask: AskNode;
-  readonly clock: Clock;
-  readonly logger: Logger;
-  readonly metrics: Metrics;
 }
 
 export class HealthMonitor {

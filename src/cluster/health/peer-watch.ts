@@ -16,8 +16,8 @@ import type { ReplyOf } from '../../contracts/operations.ts';
 import { PEER_PORTS_MAX } from '../../contracts/peer-ports.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import { PEER_PROBE_MAX_MS } from '../../base/core/limits.ts';
-import { settledWithin, type Clock, type Timer } from '../../base/platform/clock.ts';
-import type { Logger } from '../../base/platform/log.ts';
+import { settledWithin, type Timer } from '../../base/platform/clock.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 import { portText, type Port, type ProbeResult } from '../../base/platform/port-probe.ts';
 import { supervise, Task } from '../../base/platform/task.ts';
 
@@ -45,15 +45,13 @@ export interface PeerPort extends Port {
   readonly service: UnreachablePort['service'];
 }
 
-export interface PeerWatchParts {
+export interface PeerWatchParts extends Pick<Runtime, 'clock' | 'logger'> {
   /** The ports that this node needs now. */
   readonly ports: () => readonly PeerPort[];
   readonly probe: (port: Port) => Promise<ProbeResult>;
   /** Whether the circuit breaker refuses shard transfers to a node. */
   readonly isDown: (node: NodeId) => boolean;
   readonly onReturn: (listener: (node: NodeId) => void) => () => void;
-  readonly clock: Clock;
-  readonly logger: Logger;
 }
 
 interface Watched {

@@ -17,7 +17,7 @@ import type { ClusterLayout } from '../layout/cluster-layout.ts';
 import type { ClusterRing } from '../cluster-ring.ts';
 import type { ClusterMembership } from '../membership.ts';
 import { describeMembers } from '../layout/describe-members.ts';
-import type { Runtime } from '../../contracts/config/node-settings.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 
 interface HealthPlan {
   readonly config: Config;

@@ -4,7 +4,7 @@ import type { Bus } from '../../net/bus/connection.ts';
 import type { ClusterRing } from '../cluster-ring.ts';
 import type { ClusterLayout } from '../layout/cluster-layout.ts';
 import { storageNodes } from '../../contracts/config/config.ts';
-import type { Runtime } from '../../contracts/config/node-settings.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import { askOverBus } from './observe.ts';
 import { discardLost, listLost, type LostParts } from '../../objects/maintenance/lost/lost-admin.ts';

@@ -1,7 +1,7 @@
 // Publishes the capacity and the number of disks of this node in its member record, and updates the weights
 // of the ring from it (weights.ts). A failed attempt is repeated until the node stops.
 
-import type { Runtime } from '../../contracts/config/node-settings.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 import type { NodeRecord } from '../../contracts/records.ts';
 import { messageOf } from '../../base/core/errors.ts';
 import type { MemberTable } from '../../metadata/metadata-store.ts';

@@ -11,7 +11,8 @@
 
 import { isDeepStrictEqual } from 'node:util';
 import { nodeOf, type Config, type NodeConfig } from '../../contracts/config/config.ts';
-import type { NodeSettings, Runtime } from '../../contracts/config/node-settings.ts';
+import type { NodeSettings } from '../../contracts/config/node-settings.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 import { withoutUndefined } from '../../contracts/config/schema.ts';
 import { clusterFields, type ClusterRecord, type Machine } from '../../contracts/cluster-record.ts';
 import { assert, present } from '../../base/core/assert.ts';

@@ -3,7 +3,7 @@
 import type { CapacityPublisher } from './capacity-publisher.ts';
 import { RemovedNodeError, type ClusterLayout } from './cluster-layout.ts';
 import { logConfigConflicts, selfDescription } from './config-conflicts.ts';
-import type { Runtime } from '../../contracts/config/node-settings.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 import { VERSION_3_CAPABILITIES } from '../../contracts/cluster-version.ts';
 import type { NodeRecord } from '../../contracts/records.ts';
 import type { MemberTable } from '../../metadata/metadata-store.ts';

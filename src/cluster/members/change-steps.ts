@@ -20,8 +20,7 @@ import { nodeList } from '../health/phrases.ts';
 import { natsServerName } from '../nats-server/nats-conf.ts';
 import { OWN_STREAMS } from '../nats-server/nats-permissions.ts';
 import { describeBlockedRoutes } from '../nats-server/port-probes.ts';
-import type { Clock } from '../../base/platform/clock.ts';
-import type { Logger } from '../../base/platform/log.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 import type { ClusterLayout } from '../layout/cluster-layout.ts';
 import { memberStateOf, withoutMember } from './member-plan.ts';
 import { replicaPlanOf } from './replica-plan.ts';
@@ -31,12 +30,10 @@ const ACCOUNT = '$G';
 /** Until then a server that does not answer is probably still starting. */
 const SERVER_START_MS = 10_000;
 
-export interface StepParts {
+export interface StepParts extends Pick<Runtime, 'clock' | 'logger'> {
   readonly layout: ClusterLayout;
   readonly streams: StreamAdmin;
   readonly servers: ServerAdmin;
-  readonly clock: Clock;
-  readonly logger: Logger;
 }
 
 /** What the change waits for; undefined if the step is done. */

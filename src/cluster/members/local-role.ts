@@ -19,7 +19,8 @@
 
 import type { Bus } from '../../net/bus/connection.ts';
 import { natsNodes } from '../../contracts/config/config.ts';
-import type { NodeSettings, Runtime } from '../../contracts/config/node-settings.ts';
+import type { NodeSettings } from '../../contracts/config/node-settings.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 import type { DataDirectory } from '../../storage/data-directory/data-directory.ts';
 import type { NodeKeys } from '../../storage/data-directory/node-keys.ts';
 import type { RequestGate } from '../../s3/gateway/request-gate.ts';

@@ -3,7 +3,7 @@
 
 import type { BusConnection } from '../../net/bus/connection.ts';
 import { natsNodes, storageNodes } from '../../contracts/config/config.ts';
-import type { Runtime } from '../../contracts/config/node-settings.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 import { present } from '../../base/core/assert.ts';
 import { messageOf, PredastoreError } from '../../base/core/errors.ts';
 import type { NodeId } from '../../base/core/ids.ts';

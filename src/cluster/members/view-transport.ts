@@ -27,7 +27,7 @@ import type {
   TransportConnection,
   TransportStream,
 } from '../../net/transport/transport.ts';
-import type { Runtime } from '../../contracts/config/node-settings.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 import { startTransport } from '../../storage/start-storage.ts';
 
 /** Each try of a fetch has another key; the least recently used one is dropped. */

@@ -14,7 +14,7 @@ import { join } from 'node:path';
 import type { BusConnection } from '../../net/bus/connection.ts';
 import { StreamAdmin } from '../../net/bus/jetstream/stream-admin.ts';
 import { restoreSnapshot, takeSnapshot } from '../../net/bus/jetstream/stream-snapshot.ts';
-import type { Runtime } from '../../contracts/config/node-settings.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 import { anyFields, checked, fields } from '../../contracts/stored-fields.ts';
 import { messageOf, PredastoreError } from '../../base/core/errors.ts';
 import { METADATA_STREAM } from '../../metadata/subjects.ts';

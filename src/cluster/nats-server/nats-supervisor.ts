@@ -14,9 +14,9 @@ import { mkdir, open, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { PredastoreError, messageOf } from '../../base/core/errors.ts';
 import type { Clock } from '../../base/platform/clock.ts';
-import type { Logger } from '../../base/platform/log.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 import { PRIVATE_MODE, replaceFile } from '../../base/platform/atomic-file.ts';
-import { backoffMs, type Random } from '../../base/platform/random.ts';
+import { backoffMs } from '../../base/platform/random.ts';
 import { AT_ONCE, supervise, Task } from '../../base/platform/task.ts';
 import { SILENCE_MAX_MS, ProgressWatchdog } from './progress-watchdog.ts';
 import { greetingAt } from './port-probes.ts';
@@ -37,7 +37,7 @@ const RESTART_DELAY_MS = { least: 200, base: 400, max: 15_000 };
 const HEALTHY_UPTIME_MS = 60_000;
 const DIRECTORY_MODE = 0o700;
 
-export interface NatsSupervisorOptions {
+export interface NatsSupervisorOptions extends Pick<Runtime, 'clock' | 'logger' | 'random'> {
   readonly binary: string;
   /** The environment of the server. Default: that of this process. */
   readonly environment?: NodeJS.ProcessEnv | undefined;
@@ -48,9 +48,6 @@ export interface NatsSupervisorOptions {
   readonly serverName: string;
   readonly host: string;
   readonly port: number;
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly logger: Logger;
 }
 
 /** The path of the server's process record. */

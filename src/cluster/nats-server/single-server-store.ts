@@ -20,7 +20,8 @@ import { noMetrics } from '../../base/platform/metrics.ts';
 import { PRIVATE_MODE, replaceFile } from '../../base/platform/atomic-file.ts';
 import { dataDirectoryOf } from '../../storage/data-directory/data-directory.ts';
 import { moveAside } from '../../storage/data-directory/move-aside.ts';
-import type { NodeSettings, Runtime } from '../../contracts/config/node-settings.ts';
+import type { NodeSettings } from '../../contracts/config/node-settings.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 import { natsStoreOf } from './nats-conf.ts';
 import type { NatsSupervisor } from './nats-supervisor.ts';
 

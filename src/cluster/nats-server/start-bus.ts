@@ -13,7 +13,7 @@ import { natsEncrypted, natsUrls, type Config, type NatsLogin } from '../../cont
 import type { Logger } from '../../base/platform/log.ts';
 import { readSecretFile } from '../../base/platform/text-file.ts';
 import { INBOX_PREFIX } from './nats-permissions.ts';
-import type { Runtime } from '../../contracts/config/node-settings.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 
 export interface BusPlan {
   readonly config: Config;

@@ -11,7 +11,8 @@ import { issueNatsCertificate, natsAuthorityPem } from '../../net/pki/nats-certi
 import { natsServerName, renderNatsConf } from './nats-conf.ts';
 import { NatsSupervisor } from './nats-supervisor.ts';
 import { carryOverSingleServer, type LastMessagesReader } from './single-server-store.ts';
-import type { NodeSettings, Runtime } from '../../contracts/config/node-settings.ts';
+import type { NodeSettings } from '../../contracts/config/node-settings.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 
 const DIRECTORY_MODE = 0o700;
 

@@ -3,7 +3,7 @@
 import type { Admission } from '../../net/admission/admission.ts';
 import type { Bus } from '../../net/bus/connection.ts';
 import { SharedSystem, type SharedSystemOptions } from '../../net/bus/shared/shared-system.ts';
-import type { Runtime } from '../../contracts/config/node-settings.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 import type { SharedNatsSettings } from '../../contracts/config/shared-nats-settings.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import { loginOf } from './start-bus.ts';

@@ -2,7 +2,7 @@
 
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import type { Runtime } from '../../contracts/config/node-settings.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
 import type { DataDirectory } from '../../storage/data-directory/data-directory.ts';
 import { moveAside } from '../../storage/data-directory/move-aside.ts';

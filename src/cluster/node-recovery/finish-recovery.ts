@@ -7,7 +7,7 @@
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { natsNodes, storageNodes, type Config } from '../../contracts/config/config.ts';
-import type { Runtime } from '../../contracts/config/node-settings.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 import { errorCodeOf, messageOf, PredastoreError } from '../../base/core/errors.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import { moveAside } from '../../storage/data-directory/move-aside.ts';

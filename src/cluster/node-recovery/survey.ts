@@ -1,7 +1,8 @@
 // The types that the parts of `predastore recover` share. Each part looks at one kind of source, changes
 // nothing, and adds what it found and what it would do to the survey.
 
-import type { NodeSettings, Runtime } from '../../contracts/config/node-settings.ts';
+import type { NodeSettings } from '../../contracts/config/node-settings.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
 import type { DataDirectory } from '../../storage/data-directory/data-directory.ts';
 import type { NodeKeys } from '../../storage/data-directory/node-keys.ts';

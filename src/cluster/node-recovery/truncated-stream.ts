@@ -4,7 +4,7 @@ import type { BusConnection } from '../../net/bus/connection.ts';
 import { StreamAdmin } from '../../net/bus/jetstream/stream-admin.ts';
 import { StreamClient } from '../../net/bus/jetstream/stream-client.ts';
 import { StreamSession, type TailMessage } from '../../net/bus/jetstream/stream-session.ts';
-import type { Runtime } from '../../contracts/config/node-settings.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
 import { METADATA_STREAM, METADATA_SUBJECTS } from '../../metadata/subjects.ts';
 import { lagFree, within } from '../../base/platform/clock.ts';

@@ -13,8 +13,7 @@ import { invalidRequest } from '../../contracts/s3-errors.ts';
 import { SHARDS_MAX } from '../../base/core/limits.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import type { MoveRing } from '../../objects/repair/shard-moves.ts';
-import type { Clock } from '../../base/platform/clock.ts';
-import type { Logger } from '../../base/platform/log.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 import { nodeFailuresOfCode } from '../../storage/shards/placement.ts';
 import { refusalOf, type Observation } from './cluster-checks.ts';
 import { codeName, codeOf, isSameCode, type Code } from './codes.ts';
@@ -28,14 +27,12 @@ type Request = RequestOf<'AdminErasure'>;
 type Reply = ReplyOf<'AdminErasure'>;
 type Layout = Pick<ClusterLayout, 'self' | 'config' | 'record' | 'change'>;
 
-export interface ErasureAdminParts {
+export interface ErasureAdminParts extends Pick<Runtime, 'clock' | 'logger'> {
   readonly layout: Layout;
   readonly reencoder: Reencoder;
   readonly metadata: Pick<MetadataPlane, 'blobs'>;
   readonly ring: Pick<MoveRing, 'members'>;
   readonly observe: () => Promise<Observation>;
-  readonly clock: Clock;
-  readonly logger: Logger;
 }
 
 /** Undefined before the first `rs set`. Without a limit of its own, the job has that of repair. */

@@ -3,7 +3,7 @@
 import type { Bus } from '../../net/bus/connection.ts';
 import type { ClusterRing } from '../cluster-ring.ts';
 import type { ClusterLayout } from '../layout/cluster-layout.ts';
-import type { Runtime } from '../../contracts/config/node-settings.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 import { missingSupport } from '../../contracts/cluster-version.ts';
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import { askOverBus } from '../health/observe.ts';

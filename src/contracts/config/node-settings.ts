@@ -1,12 +1,7 @@
-// The inputs of a node: the shared configuration, its identity, its file paths and its runtime dependencies.
+// The inputs of a node: the shared configuration, its identity and its file paths.
 
 import type { Config, NodeConfig } from './config.ts';
 import type { SharedNatsSettings } from './shared-nats-settings.ts';
-import type { Clock } from '../../base/platform/clock.ts';
-import type { Logger, LogLevel } from '../../base/platform/log.ts';
-import type { Metrics } from '../../base/platform/metrics.ts';
-import type { Random } from '../../base/platform/random.ts';
-import type { Tracer } from '../../base/platform/tracer.ts';
 
 export interface NodeSettings {
   readonly config: Config;
@@ -38,14 +33,4 @@ export interface NodeSettings {
   readonly natsServerEnvironment?: NodeJS.ProcessEnv;
 }
 
-/** The shared services that every component receives, instead of using globals. */
-export interface Runtime {
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly logger: Logger;
-  /** The log level, for threads that need a logger of their own. Absent: they log nothing. */
-  readonly logLevel?: LogLevel;
-  readonly metrics: Metrics;
-  /** Absent: tracing is disabled. */
-  readonly tracer?: Tracer | undefined;
-}
+export type { Runtime } from '../../base/platform/runtime.ts';

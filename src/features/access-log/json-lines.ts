@@ -8,9 +8,9 @@
 import { createWriteStream, type WriteStream } from 'node:fs';
 import { stat } from 'node:fs/promises';
 import { parameterOf, type AccessRecord } from '../../s3/gateway/access-record.ts';
-import type { Clock, Timer } from '../../base/platform/clock.ts';
-import type { Logger } from '../../base/platform/log.ts';
-import type { CounterMetric, Metrics } from '../../base/platform/metrics.ts';
+import type { Timer } from '../../base/platform/clock.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
+import type { CounterMetric } from '../../base/platform/metrics.ts';
 import { settled } from '../../base/platform/task.ts';
 import { batchDeletionsOf, copySourceOf, type Access } from './accesses.ts';
 import { redacted, redactedName } from './redact.ts';
@@ -25,12 +25,9 @@ const GATHERED_BYTES_MAX = 256 * 1024;
 /** The maximum UTF-8 size of one UTF-16 code unit. */
 const UTF8_BYTES_MAX = 3;
 
-export interface JsonLinesOptions {
+export interface JsonLinesOptions extends Pick<Runtime, 'clock' | 'logger' | 'metrics'> {
   /** `-`: standard output. */
   readonly path: string;
-  readonly clock: Clock;
-  readonly logger: Logger;
-  readonly metrics: Metrics;
 }
 
 export class JsonLines {

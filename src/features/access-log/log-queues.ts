@@ -9,11 +9,9 @@ import type { LogBatch, LogDelivery } from '../../contracts/access-log.ts';
 import type { BucketRecord } from '../../contracts/records.ts';
 import { s3ErrorOf } from '../../contracts/s3-error-of.ts';
 import { messageOf } from '../../base/core/errors.ts';
-import type { Clock } from '../../base/platform/clock.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 import { Limiter } from '../../base/platform/limiter.ts';
-import type { Logger } from '../../base/platform/log.ts';
-import type { CounterMetric, Metrics } from '../../base/platform/metrics.ts';
-import type { Random } from '../../base/platform/random.ts';
+import type { CounterMetric } from '../../base/platform/metrics.ts';
 import { supervise, Task } from '../../base/platform/task.ts';
 
 const DELIVERY_MS = 5 * 60 * 1000;
@@ -30,12 +28,8 @@ const QUEUE_BYTES = 2048;
 const DELIVERIES_AT_ONCE = 4;
 const ID_BYTES = 8;
 
-export interface LogQueuesOptions {
+export interface LogQueuesOptions extends Runtime {
   readonly deliver: LogDelivery;
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly logger: Logger;
-  readonly metrics: Metrics;
   readonly heldBytesMax?: number;
 }
 

@@ -13,7 +13,7 @@ import { isSnapshotBucketName } from '../../contracts/snapshot-buckets.ts';
 import { isPredastoreError, PredastoreError } from '../../base/core/errors.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import { settledWithin } from '../../base/platform/clock.ts';
-import type { Runtime } from '../../contracts/config/node-settings.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 
 export interface AccessLogPlan {
   /** A path, or `-` for standard output; absent: none. */

@@ -36,10 +36,8 @@ import type { TailMessage } from '../../net/bus/jetstream/stream-session.ts';
 import type { StreamAdmin } from '../../net/bus/jetstream/stream-admin.ts';
 import { StreamTail, type TailBatch } from '../../net/bus/jetstream/stream-tail.ts';
 import { messageOf } from '../../base/core/errors.ts';
-import type { Clock } from '../../base/platform/clock.ts';
-import type { Logger } from '../../base/platform/log.ts';
-import type { CounterMetric, Metrics } from '../../base/platform/metrics.ts';
-import type { Random } from '../../base/platform/random.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
+import type { CounterMetric } from '../../base/platform/metrics.ts';
 import { AT_ONCE, supervise, Task, warnOfFailure } from '../../base/platform/task.ts';
 import { notifiedAt, wasNotifiedAfter } from './bucket-history.ts';
 import {
@@ -76,7 +74,7 @@ export interface WebhookSink {
   append(event: WebhookEvent): Promise<void>;
 }
 
-export interface EventPublisherParts {
+export interface EventPublisherParts extends Runtime {
   readonly connection: BusConnection;
   readonly admin: () => Promise<StreamAdmin>;
   readonly buckets: Pick<BucketTable, 'list'>;
@@ -87,10 +85,6 @@ export interface EventPublisherParts {
   readonly lease: LeaderLease;
   readonly events: EventLog;
   readonly webhooks: WebhookSink;
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly logger: Logger;
-  readonly metrics: Metrics;
 }
 
 /** The events of one key are published in order. */

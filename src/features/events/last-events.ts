@@ -3,7 +3,7 @@
 
 import { notCarried } from '../../cluster/nats-server/carried-streams.ts';
 import type { LastMessages } from '../../cluster/nats-server/single-server-store.ts';
-import type { Runtime } from '../../contracts/config/node-settings.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 import { BacklogStream } from '../webhooks/backlog-stream.ts';
 import { createPublisher } from './create-publisher.ts';
 

@@ -2,7 +2,7 @@
 
 import { streamReplicas } from '../../cluster/nats-server/stream-replicas.ts';
 import type { Config } from '../../contracts/config/config.ts';
-import type { Runtime } from '../../contracts/config/node-settings.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 import type { Bus } from '../../net/bus/connection.ts';
 import { KvBucket } from '../../net/bus/jetstream/kv-bucket.ts';
 import { leaseSettings } from './leader-lease.ts';

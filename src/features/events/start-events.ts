@@ -8,7 +8,7 @@ import { createPublisher } from './create-publisher.ts';
 import { NotifiedBuckets } from './event-targets.ts';
 import { publishedSequence } from './leader-lease.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
-import type { Runtime } from '../../contracts/config/node-settings.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 import { streamReplicas } from '../../cluster/nats-server/stream-replicas.ts';
 import { leaseBucket } from './lease-bucket.ts';
 import { notificationOperations } from './notification-operations.ts';

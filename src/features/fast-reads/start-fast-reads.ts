@@ -1,7 +1,7 @@
 // Wires the admin operation for fast reads, `--viperblock`, and the survey of free space.
 
 import { storageNodes } from '../../contracts/config/config.ts';
-import type { Runtime } from '../../contracts/config/node-settings.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 import { missingSupport } from '../../contracts/cluster-version.ts';
 import { answerFastReads, type FastReadsParts } from './fast-reads-admin.ts';
 import { FreeSpaceSurvey } from './free-space-survey.ts';

@@ -4,8 +4,7 @@ import type { CredentialSource } from '../../auth/credentials.ts';
 import type { RequestOf } from '../../contracts/operations.ts';
 import type { AccessKeyRecord } from '../../contracts/records.ts';
 import type { NameInAccount, ProviderTable, RoleRecord, RoleTable } from '../../contracts/roles.ts';
-import type { Logger } from '../../base/platform/log.ts';
-import type { Random } from '../../base/platform/random.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 import type { KeyUses } from './key-uses.ts';
 
 /** The records of access keys and of users (metadata/tables/key-tables.ts). */
@@ -28,7 +27,7 @@ interface RoleRules {
   withSettings(before: RoleRecord, settings: RequestOf<'AdminSetRole'>): RoleRecord;
 }
 
-export interface IamParts {
+export interface IamParts extends Pick<Runtime, 'logger' | 'random'> {
   readonly roles: RoleTable;
   readonly roleRules: RoleRules;
   readonly providers: ProviderTable;
@@ -41,8 +40,6 @@ export interface IamParts {
   readonly isFinalized: () => boolean;
   /** Throws if the metadata store is full. */
   readonly requireCapacity: () => void;
-  readonly random: Random;
-  readonly logger: Logger;
 }
 
 export interface IamSource {

@@ -12,8 +12,7 @@ import { keyUseFields, keyUseGroupOf, type KeyUse, type KeyUseTable } from '../.
 import { operations } from '../../contracts/operations.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import { ACCESS_KEYS_MAX } from '../../base/core/limits.ts';
-import type { Clock } from '../../base/platform/clock.ts';
-import type { Logger } from '../../base/platform/log.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 import { DONE, Task, warnOfFailure } from '../../base/platform/task.ts';
 import { isAuthenticated } from '../../s3/service/access/bus-callers.ts';
 import { mapHandlers, type OperationTable } from '../../s3/service/handler.ts';
@@ -27,7 +26,7 @@ const LAST_USE = new PeerEndpoint({
   timeoutMs: 2_000,
 });
 
-interface KeyUsesParts {
+interface KeyUsesParts extends Pick<Runtime, 'clock' | 'logger'> {
   readonly table: KeyUseTable;
   /** The ARN under which a key of this store signs; undefined if there is no such key. */
   readonly arnOfKey: (id: string) => string | undefined;
@@ -36,8 +35,6 @@ interface KeyUsesParts {
   readonly self: NodeId;
   /** All storage nodes, including this one. */
   readonly nodes: () => readonly NodeId[];
-  readonly clock: Clock;
-  readonly logger: Logger;
 }
 
 export class KeyUses {

@@ -2,7 +2,7 @@
 
 import { principalArnOf } from '../../auth/credentials.ts';
 import { storageNodes } from '../../contracts/config/config.ts';
-import type { Runtime } from '../../contracts/config/node-settings.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 import { checkIssuer } from '../oidc/provider-settings.ts';
 import type { IamParts, IamSource } from './iam-parts.ts';
 import { KeyUses } from './key-uses.ts';

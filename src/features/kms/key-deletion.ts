@@ -15,8 +15,8 @@ import type { KmsKeyRecord } from '../../contracts/records.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
 import { CLOCK_DIFFERENCE_MAX_MS } from '../../base/core/limits.ts';
 import type { KmsKeyTable } from '../../metadata/metadata-store.ts';
-import { DAY_MS, type Clock } from '../../base/platform/clock.ts';
-import type { Logger } from '../../base/platform/log.ts';
+import { DAY_MS } from '../../base/platform/clock.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 import type { PeerClocks } from './peer-clocks.ts';
 
 /** Assumed for deletions that an earlier release has scheduled. */
@@ -25,11 +25,9 @@ const RESTART_WAIT_DAYS = 1;
 /** Longer than RESTART_WAIT_DAYS, so that a restart shortly before the date does not cause a new period. */
 const OVERDUE_MS_MAX = 2 * DAY_MS;
 
-interface KeyDeletionParts {
+interface KeyDeletionParts extends Pick<Runtime, 'clock' | 'logger'> {
   readonly keys: KmsKeyTable;
   readonly peerClocks: Pick<PeerClocks, 'differencesMs'>;
-  readonly clock: Clock;
-  readonly logger: Logger;
 }
 
 interface Wait {

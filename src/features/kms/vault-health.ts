@@ -1,9 +1,8 @@
 // Tracks whether this node can use Vault, from a periodic health check and from the outcome of real requests.
 
 import { messageOf } from '../../base/core/errors.ts';
-import type { Clock } from '../../base/platform/clock.ts';
-import type { Logger } from '../../base/platform/log.ts';
-import type { GaugeMetric, Metrics } from '../../base/platform/metrics.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
+import type { GaugeMetric } from '../../base/platform/metrics.ts';
 import { Task } from '../../base/platform/task.ts';
 import type { VaultServer } from './vault-server.ts';
 
@@ -11,11 +10,8 @@ const CHECK_INTERVAL_MS = 15_000;
 /** A failed request counts for this long unless another one succeeds. */
 const FAILURE_EXPIRY_MS = 5 * 60_000;
 
-export interface VaultHealthParts {
+export interface VaultHealthParts extends Pick<Runtime, 'clock' | 'logger' | 'metrics'> {
   readonly server: Pick<VaultServer, 'checkHealth'>;
-  readonly clock: Clock;
-  readonly logger: Logger;
-  readonly metrics: Metrics;
 }
 
 export class VaultHealth {

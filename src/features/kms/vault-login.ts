@@ -6,8 +6,7 @@
 
 import type { VaultConfig, VaultLoginConfig } from '../../contracts/config/config.ts';
 import { errorCodeOf, messageOf, PredastoreError } from '../../base/core/errors.ts';
-import type { Clock } from '../../base/platform/clock.ts';
-import type { Logger } from '../../base/platform/log.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 import { readSecretFile } from '../../base/platform/text-file.ts';
 import { Task } from '../../base/platform/task.ts';
 import type { VaultForbidden, VaultServer } from './vault-server.ts';
@@ -21,11 +20,9 @@ const LOGIN_PAUSE_MS = 10_000;
 /** The same after a plain "permission denied", which is more often the policy than a revoked token. */
 const DENIED_LOGIN_PAUSE_MS = 5 * 60_000;
 
-export interface VaultLoginParts {
+export interface VaultLoginParts extends Pick<Runtime, 'clock' | 'logger'> {
   readonly config: Pick<VaultConfig, 'login'>;
   readonly server: VaultServer;
-  readonly clock: Clock;
-  readonly logger: Logger;
 }
 
 /** One AppRole login, which concurrent requests share. */

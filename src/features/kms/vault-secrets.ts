@@ -3,8 +3,7 @@
 import { S3Error } from '../../contracts/s3-errors.ts';
 import { errorCodeOf, messageOf } from '../../base/core/errors.ts';
 import type { CustomerKey } from '../../objects/customer-key.ts';
-import type { Clock } from '../../base/platform/clock.ts';
-import type { Logger } from '../../base/platform/log.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 import { UnwrappedKeyCache } from './unwrapped-key-cache.ts';
 import type { VaultTransit } from './vault-transit.ts';
 
@@ -18,11 +17,9 @@ export interface WrappedSecret {
   readonly arn: string;
 }
 
-export interface VaultSecretsParts {
+export interface VaultSecretsParts extends Pick<Runtime, 'clock' | 'logger'> {
   /** Absent if the configuration has no `[vault]`. */
   readonly vault?: KeyWrapper | undefined;
-  readonly clock: Clock;
-  readonly logger: Logger;
 }
 
 export class VaultSecrets {

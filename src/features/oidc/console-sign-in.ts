@@ -13,9 +13,7 @@ import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import { providerArn, type ProviderTable } from '../../contracts/roles.ts';
 import { invalidRequest, isS3Error, S3Error } from '../../contracts/s3-errors.ts';
 import type { SignedInUser, WebIdentity } from '../../contracts/web-identity.ts';
-import type { Clock } from '../../base/platform/clock.ts';
-import type { Logger } from '../../base/platform/log.ts';
-import type { Random } from '../../base/platform/random.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 import { providerUnavailable } from './cached-document.ts';
 import {
   createOAuthClient,
@@ -33,14 +31,11 @@ const RANDOM_BYTES = 32;
 /** Anonymous callers can cause failures, so each provider gets one warning in this time. */
 const WARNING_INTERVAL_MS = 60_000;
 
-interface Parts {
+interface Parts extends Pick<Runtime, 'clock' | 'logger' | 'random'> {
   readonly providers: Pick<ProviderTable, 'list' | 'catchUp'>;
   readonly connections: ProviderConnections;
   readonly verifier: TokenVerifier;
   readonly cipher: SecretCipher;
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly logger: Logger;
 }
 
 export class ConsoleSignIn {

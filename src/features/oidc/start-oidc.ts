@@ -2,7 +2,7 @@
 
 import { SecretCipher } from '../../auth/secret-cipher.ts';
 import { storageNodes, type Config } from '../../contracts/config/config.ts';
-import type { Runtime } from '../../contracts/config/node-settings.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 import { missingSupport } from '../../contracts/cluster-version.ts';
 import type { VerifyWebIdentity } from '../../contracts/web-identity.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';

@@ -6,9 +6,7 @@ import type { TailMessage } from '../../net/bus/jetstream/stream-session.ts';
 import { StreamTail, type TailFollower } from '../../net/bus/jetstream/stream-tail.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
 import { METADATA_STREAM, METADATA_SUBJECTS } from '../../metadata/subjects.ts';
-import type { Clock } from '../../base/platform/clock.ts';
-import type { Logger } from '../../base/platform/log.ts';
-import type { Random } from '../../base/platform/random.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 import { supervise } from '../../base/platform/task.ts';
 
 const CATCH_UP_LIMIT_MS = 1_000;
@@ -30,11 +28,8 @@ export interface ChangeFeed {
   catchUp(): Promise<number | undefined>;
 }
 
-export interface ChangeFeedParts {
+export interface ChangeFeedParts extends Pick<Runtime, 'clock' | 'logger' | 'random'> {
   readonly connection: BusConnection;
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly logger: Logger;
 }
 
 /** The feed runs until `signal` fires. */

@@ -10,9 +10,8 @@ import { messageOf } from '../../base/core/errors.ts';
 import type { MetadataStore } from '../../metadata/metadata-store.ts';
 import { decodeSummary } from '../../metadata/records/record-codec.ts';
 import { parseSubject } from '../../metadata/subjects.ts';
-import type { Clock } from '../../base/platform/clock.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 import { Limiter } from '../../base/platform/limiter.ts';
-import type { Logger } from '../../base/platform/log.ts';
 import type { ChangeFeed, ChangeListener } from './change-feed.ts';
 import type { Controls, Verification } from './controls.ts';
 import { DestinationWatch, type DestinationWatchParts } from './destination-watch.ts';
@@ -33,7 +32,7 @@ const PENDING_MARKS = ['":"PENDING"', '"state":"CHANGED"', '"replication":"REPLI
 
 export type TermAccess = Pick<SiteReplicatorParts, 'site' | 'bucketOf' | 'pendingOnly' | 'isRefill'>;
 
-export interface LeaderTermParts {
+export interface LeaderTermParts extends Pick<Runtime, 'clock' | 'logger'> {
   readonly buckets: Pick<MetadataStore['buckets'], 'list'>;
   readonly reader: VersionReader;
   readonly sites: Pick<ReplicationSites, 'refresh' | 'route'>;
@@ -41,8 +40,6 @@ export interface LeaderTermParts {
   readonly values: DestinationWatchParts['values'];
   readonly openFeed: (listener: ChangeListener, signal: AbortSignal) => Promise<ChangeFeed>;
   readonly newSiteReplicator: (access: TermAccess, signal: AbortSignal) => SiteReplicator;
-  readonly clock: Clock;
-  readonly logger: Logger;
 }
 
 interface RunningSite {

@@ -5,8 +5,9 @@
 // that group. One version at a time is tried as a probe, and the first success releases all others.
 
 import { versionName } from '../../metadata/subjects.ts';
-import type { Clock, Timer } from '../../base/platform/clock.ts';
-import { backoffMs, type Random } from '../../base/platform/random.ts';
+import type { Timer } from '../../base/platform/clock.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
+import { backoffMs } from '../../base/platform/random.ts';
 import type { QueuedKey } from './backlog.ts';
 import type { CopyFailure } from './copy-failure.ts';
 import { earlierKey, type ScanScope } from './scan-scheduler.ts';
@@ -41,12 +42,10 @@ interface Entry {
   isProbing: boolean;
 }
 
-export interface RetryScheduleParts {
+export interface RetryScheduleParts extends Pick<Runtime, 'clock' | 'random'> {
   readonly requeue: (entry: QueuedKey) => void;
   /** `when`: `later` if the versions are likely to fail again. */
   readonly rescan: (bucketId: string, scope: ScanScope, when: 'now' | 'later') => void;
-  readonly clock: Clock;
-  readonly random: Random;
 }
 
 export class RetrySchedule {

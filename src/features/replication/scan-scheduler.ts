@@ -2,8 +2,7 @@
 // other.
 
 import { messageOf } from '../../base/core/errors.ts';
-import type { Clock } from '../../base/platform/clock.ts';
-import type { Logger } from '../../base/platform/log.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 
 const LATER_MS = 60_000;
 const AFTER_FAILURE_MS = 5_000;
@@ -14,10 +13,8 @@ export interface ScanScope {
   readonly after?: string;
 }
 
-export interface ScanSchedulerParts {
+export interface ScanSchedulerParts extends Pick<Runtime, 'clock' | 'logger'> {
   readonly scan: (bucketId: string, scope: ScanScope) => Promise<void>;
-  readonly clock: Clock;
-  readonly logger: Logger;
 }
 
 interface Request extends ScanScope {

@@ -10,8 +10,8 @@ import type { ListedVersion } from '../../metadata/metadata-store.ts';
 import { NO_COPIES, pendingFor, withDeliveredCopies } from '../../objects/copy-state.ts';
 import { versionsOfKey } from '../../objects/read/find-record.ts';
 import { replicationRules } from '../../objects/replication-rules.ts';
-import type { Logger } from '../../base/platform/log.ts';
-import { backoffMs, type Random } from '../../base/platform/random.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
+import { backoffMs } from '../../base/platform/random.ts';
 import { Backlog, WORKERS_PER_SHARE, type SizeClass, type QueuedKey } from './backlog.ts';
 import { isConnectionFailure, SourceMonitor, type CopyFailure } from './copy-failure.ts';
 import { ownerHeadersOf } from './copy-headers.ts';
@@ -29,7 +29,7 @@ export const OPEN_UPLOADS = WORKERS.large;
 const RETRY_BASE_MS = 1_000;
 const RETRY_MAX_MS = 60_000;
 
-export interface SiteReplicatorParts extends CopyParts {
+export interface SiteReplicatorParts extends CopyParts, Pick<Runtime, 'logger' | 'random'> {
   readonly sites: Pick<ReplicationSites, 'route'>;
   readonly reader: VersionReader;
   /** Undefined if the bucket has no replication rules. */
@@ -39,8 +39,6 @@ export interface SiteReplicatorParts extends CopyParts {
   /** Whether the running verification is to send the replicas of a bucket even to their origin. */
   readonly isRefill: (bucket: BucketRecord) => boolean;
   readonly onResult: (ending: CopyEnding) => void;
-  readonly random: Random;
-  readonly logger: Logger;
 }
 
 type Version = Pick<ListedVersion, 'key' | 'record'>;

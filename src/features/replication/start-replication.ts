@@ -21,7 +21,7 @@ import { StatusReport } from './status/status-report.ts';
 import { UnreplicatedVersions } from './status/unreplicated-versions.ts';
 import { TransferGate } from './transfer-gate.ts';
 import { VersionReader } from './version-reader.ts';
-import type { Runtime } from '../../contracts/config/node-settings.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 import { leaseBucket } from '../events/lease-bucket.ts';
 import { resultHandlers } from '../../s3/service/handler.ts';
 import { withLoggedReads } from '../access-log/internal-accesses.ts';

@@ -1,7 +1,7 @@
 // Connects the admin operations for roles and revocations to the metadata and to the identities of a node.
 
 import { storageNodes, type Config } from '../../contracts/config/config.ts';
-import type { Runtime } from '../../contracts/config/node-settings.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 import { missingSupport } from '../../contracts/cluster-version.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import { Revocations } from './revocations.ts';

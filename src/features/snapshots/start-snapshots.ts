@@ -2,7 +2,7 @@
 // Copy-on-write is in metadata/snapshots/. S3 reads of a snapshot are in s3/service/snapshot-reads/.
 
 import { sourceIn } from '../../objects/buckets/snapshot-buckets.ts';
-import type { Runtime } from '../../contracts/config/node-settings.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import type { ServiceParts } from '../../s3/service/handler.ts';
 import type { Feature, FeatureContext } from '../feature.ts';

@@ -5,7 +5,7 @@ import type { Bus } from '../../net/bus/connection.ts';
 import { FallbackResponder } from '../../net/bus/rpc/fallback-responder.ts';
 import { natsNodes, type Config } from '../../contracts/config/config.ts';
 import type { StorageConfigReply } from '../../contracts/messages.ts';
-import type { Runtime } from '../../contracts/config/node-settings.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 import type { Feature, FeatureContext } from '../feature.ts';
 
 const SUBJECT = 'spinifex.storage.config';

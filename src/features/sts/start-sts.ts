@@ -1,7 +1,7 @@
 // Connects the STS operations to the roles, the keys and the members of the cluster.
 
 import { storageNodes } from '../../contracts/config/config.ts';
-import type { Runtime } from '../../contracts/config/node-settings.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 import { missingSupport } from '../../contracts/cluster-version.ts';
 import { present } from '../../base/core/assert.ts';
 import { SessionAudit } from './session-audit.ts';

@@ -17,7 +17,7 @@ import type { NodeId } from '../../base/core/ids.ts';
 import { Task } from '../../base/platform/task.ts';
 import { TrafficMeter } from '../../s3/gateway/traffic-meter.ts';
 import type { ShardRepairTotals } from '../../objects/maintenance/shard-repairer.ts';
-import type { Runtime } from '../../contracts/config/node-settings.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 import { SAMPLE_MS, slotAt, TrafficHistory, type TimedSample } from './traffic-history.ts';
 
 const sampleList = json<readonly TimedSample[]>(is(Array.isArray));

@@ -2,7 +2,7 @@
 
 import { SecretCipher } from '../../auth/secret-cipher.ts';
 import { storageNodes } from '../../contracts/config/config.ts';
-import type { Runtime } from '../../contracts/config/node-settings.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 import { missingSupport } from '../../contracts/cluster-version.ts';
 import { WEBHOOK_BACKLOG_EVENTS_MAX } from '../../contracts/webhooks.ts';
 import { LeaderLease } from '../events/leader-lease.ts';

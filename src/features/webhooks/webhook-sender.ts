@@ -18,9 +18,8 @@ import type { LastMessage } from '../../net/bus/jetstream/stream-client.ts';
 import { allowsAccount, type WebhookRecord, type WebhookTable } from '../../contracts/webhooks.ts';
 import { sumOf } from '../../base/core/amounts.ts';
 import { messageOf } from '../../base/core/errors.ts';
-import type { Clock, Timer } from '../../base/platform/clock.ts';
-import type { Logger } from '../../base/platform/log.ts';
-import type { Random } from '../../base/platform/random.ts';
+import type { Timer } from '../../base/platform/clock.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 import { supervise } from '../../base/platform/task.ts';
 import { AccountQueue, type Attempt } from './account-queue.ts';
 import type { BacklogStream, QueuedEvent } from './backlog-stream.ts';
@@ -45,13 +44,10 @@ const DROP_MESSAGES: Readonly<Record<DropReason, string>> = {
   discarded: 'an operator discarded the events of a webhook',
 };
 
-export interface SenderParts {
+export interface SenderParts extends Pick<Runtime, 'clock' | 'logger' | 'random'> {
   readonly table: Pick<WebhookTable, 'get' | 'catchUp'>;
   readonly backlog: BacklogStream;
   readonly cipher: SecretCipher;
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly logger: Logger;
   readonly metrics: WebhookMetrics;
   /** Called when the stream lacks a queued event, which means that the queues are out of date. */
   readonly onMissingEvent: () => void;

@@ -18,9 +18,8 @@ import {
   METADATA_REQUEST_TIMEOUT_MS,
   REPAIR_JOURNAL_BYTES_MAX,
 } from '../../base/core/limits.ts';
-import type { Clock } from '../../base/platform/clock.ts';
-import type { Logger } from '../../base/platform/log.ts';
-import { backoffMs, type Random } from '../../base/platform/random.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
+import { backoffMs } from '../../base/platform/random.ts';
 import { blob } from '../records/blob-pack.ts';
 import { decode } from '../records/record-codec.ts';
 import { REPAIR_STREAM, REPAIR_SUBJECTS, repairSubject } from '../subjects.ts';
@@ -85,13 +84,10 @@ export function repairStreamSettings(replicas: number): StreamSettings {
   };
 }
 
-export interface JournalParts {
+export interface JournalParts extends Pick<Runtime, 'clock' | 'logger' | 'random'> {
   readonly client: StreamClient;
   /** The entries that were written for this node. */
   readonly queue: WorkQueue;
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly logger: Logger;
 }
 
 export class RepairJournal {

@@ -15,8 +15,8 @@ import type { TailBatch } from '../../net/bus/jetstream/stream-tail.ts';
 import { FAST_READ_LIMITS } from '../../contracts/fast-read-limits.ts';
 import { hasFastReadOption } from '../../contracts/fast-reads.ts';
 import type { BucketRecord } from '../../contracts/records.ts';
-import type { Clock } from '../../base/platform/clock.ts';
-import type { CounterMetric, Metrics } from '../../base/platform/metrics.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
+import type { CounterMetric } from '../../base/platform/metrics.ts';
 import type { MetadataLog } from '../log/metadata-log.ts';
 import type { ViewFeed } from '../log/view-feed.ts';
 import { decodeObject, isDeleteMarker } from '../records/record-codec.ts';
@@ -28,12 +28,10 @@ import { Holds, type Revealed } from './holds.ts';
 /** The clock of this node may run this much faster than that of a node with a lease. */
 const CLOCK_RATE_RATIO_MAX = 1.1;
 
-export interface ChangeHoldsParts {
+export interface ChangeHoldsParts extends Pick<Runtime, 'clock' | 'metrics'> {
   readonly view: Pick<View, 'decoded'>;
   readonly feed: Pick<ViewFeed, 'start' | 'recordAt' | 'delivered'>;
   readonly log: Pick<MetadataLog, 'committedTo'>;
-  readonly clock: Clock;
-  readonly metrics: Metrics;
 }
 
 export const leaseMsOf = (bucket: BucketRecord | undefined): number =>

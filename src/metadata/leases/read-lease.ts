@@ -8,19 +8,17 @@
 //   3. A node that no leased read has reached for RENEWAL_IDLE_MS sends nothing.
 
 import { messageOf } from '../../base/core/errors.ts';
-import type { Clock, Timer } from '../../base/platform/clock.ts';
-import type { Logger } from '../../base/platform/log.ts';
+import type { Timer } from '../../base/platform/clock.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 import { supervise } from '../../base/platform/task.ts';
 
 const RENEWAL_IDLE_MS = 5_000;
 /** A renewal begins after this fraction of the lease, so it has the rest of the lease to finish. */
 const RENEWAL_FRACTION = 0.5;
 
-export interface ReadLeaseParts {
+export interface ReadLeaseParts extends Pick<Runtime, 'clock' | 'logger'> {
   /** Resolves with a sequence that the view has reached, and that covers every commit before the call. */
   readonly barrier: () => Promise<number>;
-  readonly clock: Clock;
-  readonly logger: Logger;
 }
 
 export interface Moment {

@@ -3,20 +3,16 @@
 import type { AppendOutcome } from '../../net/bus/jetstream/stream-client.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
 import { METADATA_RETRY_TIMEOUT_MS, METADATA_REQUEST_TIMEOUT_MS } from '../../base/core/limits.ts';
-import type { Clock } from '../../base/platform/clock.ts';
-import type { Logger } from '../../base/platform/log.ts';
-import { backoffMs, type Random } from '../../base/platform/random.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
+import { backoffMs } from '../../base/platform/random.ts';
 import type { MetadataCapacity } from '../space/metadata-capacity.ts';
 
 const RETRY_BASE_MS = 20;
 /** A leader election takes most of the time until the deadline, and a longer backoff would miss its end. */
 const RETRY_MAX_MS = 250;
 
-interface AttemptOptions {
+interface AttemptOptions extends Pick<Runtime, 'clock' | 'logger' | 'random'> {
   readonly room: Pick<MetadataCapacity, 'refused'>;
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly logger: Logger;
   readonly operation: string;
   readonly retry: () => void;
   readonly closing: AbortSignal;

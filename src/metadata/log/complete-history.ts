@@ -19,8 +19,8 @@ import { missingSupport } from '../../contracts/cluster-version.ts';
 import type { NodeRecord } from '../../contracts/records.ts';
 import { messageOf } from '../../base/core/errors.ts';
 import type { NodeId } from '../../base/core/ids.ts';
-import { untilTickMs, type Clock } from '../../base/platform/clock.ts';
-import type { Logger } from '../../base/platform/log.ts';
+import { untilTickMs } from '../../base/platform/clock.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 import { Task } from '../../base/platform/task.ts';
 import type { StreamTruncation } from '../space/stream-truncation.ts';
 import { METADATA_STREAM, snapshotSubject } from '../subjects.ts';
@@ -32,7 +32,7 @@ const COMPLETE_INTERVAL_MS = 10_000;
 /** Each NATS server applies new settings by itself, and may do so a moment after the stream's leader. */
 const REPLICA_UPDATE_MS = 1_000;
 
-interface HistoryParts {
+interface HistoryParts extends Pick<Runtime, 'clock' | 'logger'> {
   readonly self: NodeId;
   readonly admin: Pick<StreamAdmin, 'state' | 'lastState' | 'liftHistoryLimit' | 'recordCompleteFrom'>;
   readonly log: Pick<MetadataLog, 'mark'>;
@@ -42,8 +42,6 @@ interface HistoryParts {
   readonly members: () => readonly NodeRecord[];
   /** A read barrier. It rejects while the node is fenced. */
   readonly catchUp: () => Promise<unknown>;
-  readonly clock: Clock;
-  readonly logger: Logger;
 }
 
 export class CompleteHistory {

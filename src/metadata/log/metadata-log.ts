@@ -26,10 +26,8 @@ import { assert } from '../../base/core/assert.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
 import type { NodeId, WriteId } from '../../base/core/ids.ts';
 import { METADATA_HISTORY } from '../../base/core/limits.ts';
-import type { Clock } from '../../base/platform/clock.ts';
-import type { Logger } from '../../base/platform/log.ts';
-import type { CounterMetric, Metrics } from '../../base/platform/metrics.ts';
-import type { Random } from '../../base/platform/random.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
+import type { CounterMetric } from '../../base/platform/metrics.ts';
 import { Attempt } from './attempt.ts';
 import { encodeCaller } from '../../contracts/event-caller.ts';
 import { encodeNote } from './event-note.ts';
@@ -53,17 +51,13 @@ const GUARD = Buffer.from('.');
 const EVERY_WRITE_MARK = orphanMarkSubject(EVERY_PENDING_WRITE);
 const CONFLICT = { kind: 'conflict' } as const;
 
-export interface LogOptions extends Omit<ExtentOptions, 'client' | 'trust'> {
+export interface LogOptions extends Omit<ExtentOptions, 'client' | 'trust'>, Runtime {
   readonly client: StreamClient;
   readonly self: NodeId;
   readonly trust: Pick<StreamTrust, 'applied' | 'check' | 'pictures' | 'throwIfFenced'>;
   readonly room: Pick<MetadataCapacity, 'refuses' | 'require' | 'refused'>;
   /** Absent while the stream is being created, when it has no other writer. */
   readonly feed?: Pick<ViewFeed, 'position' | 'reach' | 'recordAt' | 'truncatedTo' | 'watch'>;
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly logger: Logger;
-  readonly metrics: Metrics;
 }
 
 export class MetadataLog {

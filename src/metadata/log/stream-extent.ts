@@ -10,8 +10,8 @@
 
 import type { Leadership, LeaderProof } from '../../net/bus/jetstream/leader-proof.ts';
 import type { ExtentOutcome, StreamClient } from '../../net/bus/jetstream/stream-client.ts';
-import type { Clock } from '../../base/platform/clock.ts';
-import type { CounterMetric, Metrics } from '../../base/platform/metrics.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
+import type { CounterMetric } from '../../base/platform/metrics.ts';
 import type { Attempt } from './attempt.ts';
 import { Barrier } from './barrier.ts';
 import type { StreamTrust } from './stream-trust.ts';
@@ -31,7 +31,7 @@ const QUESTIONS_AT_ONCE = 4;
 /** The minimum latency is multiplied by this with each answer, so that it adapts when routes change. */
 const FORGETTING = 1.001;
 
-export interface ExtentOptions {
+export interface ExtentOptions extends Pick<Runtime, 'clock' | 'metrics'> {
   readonly client: Pick<StreamClient, 'extent'>;
   readonly trust: Pick<StreamTrust, 'applied' | 'pictures'>;
   /** Proves which server leads the stream; absent if that cannot be queried. */
@@ -41,8 +41,6 @@ export interface ExtentOptions {
    * this.
    */
   readonly believesLeader?: boolean;
-  readonly clock: Clock;
-  readonly metrics: Metrics;
 }
 
 /** Supplied by MetadataLog: its retries, its check for a closed or fenced node, and its barrier message. */

@@ -10,9 +10,8 @@ import { StreamSession, type TailMessage } from '../../net/bus/jetstream/stream-
 import { PredastoreError } from '../../base/core/errors.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import { METADATA_REQUEST_TIMEOUT_MS } from '../../base/core/limits.ts';
-import { lagFree, within, type Clock } from '../../base/platform/clock.ts';
-import type { Logger } from '../../base/platform/log.ts';
-import type { Random } from '../../base/platform/random.ts';
+import { lagFree, within } from '../../base/platform/clock.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 import { supervise } from '../../base/platform/task.ts';
 import { METADATA_STREAM, METADATA_SUBJECTS } from '../subjects.ts';
 import type { View } from '../view/view.ts';
@@ -22,7 +21,7 @@ import type { FeedListener, ViewFeed } from './view-feed.ts';
 
 const MESSAGES_PER_STEP = 256;
 
-interface StreamMessagesParts {
+interface StreamMessagesParts extends Pick<Runtime, 'clock' | 'logger' | 'random'> {
   readonly self: NodeId;
   readonly view: Pick<View, 'stream'>;
   readonly feed: ViewFeed;
@@ -32,9 +31,6 @@ interface StreamMessagesParts {
   readonly catchUp: () => Promise<unknown>;
   /** Why the view cannot be read right now; undefined if it can. */
   readonly viewProblem: () => string | undefined;
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly logger: Logger;
 }
 
 export interface ReadRequest {

@@ -14,8 +14,7 @@
 import type { StreamAdmin } from '../../net/bus/jetstream/stream-admin.ts';
 import { CLUSTER_VERSION, requireKnownVersion } from '../../contracts/cluster-version.ts';
 import { messageOf, PredastoreError } from '../../base/core/errors.ts';
-import type { Clock } from '../../base/platform/clock.ts';
-import type { Logger } from '../../base/platform/log.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 import { Task } from '../../base/platform/task.ts';
 import { encodeRecord } from '../records/record-codec.ts';
 import { ANY_BUCKET, ANY_NODE, METADATA_STREAM, TRUNCATION_SUBJECT, VERSION_SUBJECT } from '../subjects.ts';
@@ -23,10 +22,9 @@ import { commitAndAwaitView, type TableParts } from '../tables/table-parts.ts';
 
 const INTERVAL_MS = 10_000;
 
-interface KeeperParts extends Pick<TableParts, 'log' | 'view' | 'delivered' | 'catchUp'> {
+interface KeeperParts
+  extends Pick<TableParts, 'log' | 'view' | 'delivered' | 'catchUp'>, Pick<Runtime, 'clock' | 'logger'> {
   readonly admin: Pick<StreamAdmin, 'lastState' | 'recordClusterVersion'>;
-  readonly clock: Clock;
-  readonly logger: Logger;
 }
 
 export class VersionKeeper {

@@ -8,9 +8,8 @@ import type { TailMessage } from '../../net/bus/jetstream/stream-session.ts';
 import type { TailBatch, TailPosition } from '../../net/bus/jetstream/stream-tail.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
 import { METADATA_RETRY_TIMEOUT_MS, RECENT_OBJECT_RECORDS_BYTES_MAX } from '../../base/core/limits.ts';
-import type { Clock } from '../../base/platform/clock.ts';
-import type { Logger } from '../../base/platform/log.ts';
-import type { GaugeMetric, Metrics } from '../../base/platform/metrics.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
+import type { GaugeMetric } from '../../base/platform/metrics.ts';
 import { isObjectSubject, uploadIdOfPart } from '../subjects.ts';
 import type { View } from '../view/view.ts';
 import { ViewWriter } from '../view/view-writer.ts';
@@ -48,11 +47,8 @@ export interface BatchFollower {
   readonly onReplaced: () => void;
 }
 
-export interface FeedParts {
+export interface FeedParts extends Pick<Runtime, 'clock' | 'logger' | 'metrics'> {
   readonly view: View;
-  readonly clock: Clock;
-  readonly logger: Logger;
-  readonly metrics: Metrics;
 }
 
 export class ViewFeed {

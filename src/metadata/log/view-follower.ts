@@ -11,8 +11,7 @@ import type { TailMessage } from '../../net/bus/jetstream/stream-session.ts';
 import type { TailBatch, TailFollower, TailPosition } from '../../net/bus/jetstream/stream-tail.ts';
 import { messageOf, PredastoreError } from '../../base/core/errors.ts';
 import type { NodeId } from '../../base/core/ids.ts';
-import type { Clock } from '../../base/platform/clock.ts';
-import type { Logger } from '../../base/platform/log.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 import type { ChangeHolds } from '../leases/change-holds.ts';
 import { decodeFloor, decodeTruncation } from '../records/record-codec.ts';
 import { storedMsOf } from '../recovery/stream-lineage.ts';
@@ -33,7 +32,7 @@ import type { ViewFeed } from './view-feed.ts';
 
 const FETCH_RETRY_MS = 1_000;
 
-export interface FollowerParts {
+export interface FollowerParts extends Pick<Runtime, 'clock' | 'logger'> {
   readonly self: NodeId;
   readonly view: View;
   readonly feed: ViewFeed;
@@ -44,8 +43,6 @@ export interface FollowerParts {
   readonly room: Pick<MetadataCapacity, 'grown'>;
   readonly connection: BusConnection;
   readonly lines?: ViewTransport;
-  readonly clock: Clock;
-  readonly logger: Logger;
   /** Called after every change of the members and of the ring. */
   readonly onMembers: () => void;
   readonly onFetched: (bytes: number) => void;

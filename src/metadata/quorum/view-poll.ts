@@ -10,8 +10,8 @@ import { count, fields, text, type Check, type TypeOf } from '../../contracts/st
 import { messageOf } from '../../base/core/errors.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import { METADATA_REQUEST_TIMEOUT_MS } from '../../base/core/limits.ts';
-import { lagFree, type Clock, type Timer } from '../../base/platform/clock.ts';
-import type { Logger } from '../../base/platform/log.ts';
+import { lagFree, type Timer } from '../../base/platform/clock.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 import type { ViewFeed } from '../log/view-feed.ts';
 import type { View } from '../view/view.ts';
 
@@ -25,13 +25,11 @@ const STRAGGLER_MS = 200;
 const place = fields({ stream: text, position: count }, {});
 type Place = TypeOf<typeof place>;
 
-export interface PollParts {
+export interface PollParts extends Pick<Runtime, 'clock' | 'logger'> {
   readonly connection: Pick<BusConnection, 'ask' | 'subscribe'>;
   readonly self: NodeId;
   readonly view: View;
   readonly feed: Pick<ViewFeed, 'isWrittenWithin'>;
-  readonly clock: Clock;
-  readonly logger: Logger;
 }
 
 export interface PollKind<Question, Answer> {

@@ -6,7 +6,7 @@ import type { UsageTable } from '../../contracts/usage.ts';
 import { bucketCharge } from './charge.ts';
 import type { GaugeMetric, Labels, Metrics } from '../../base/platform/metrics.ts';
 import { Task } from '../../base/platform/task.ts';
-import type { Runtime } from '../../contracts/config/node-settings.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 
 const INTERVAL_MS = 30_000;
 /** A series costs Prometheus memory. A gauge with more keeps those with the highest values. */

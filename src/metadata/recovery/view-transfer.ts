@@ -21,9 +21,9 @@ import { bodyBuffers } from '../../base/core/buffer-pool.ts';
 import { messageOf, PredastoreError } from '../../base/core/errors.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import { METADATA_REQUEST_TIMEOUT_MS, VIEW_CHUNK_BYTES } from '../../base/core/limits.ts';
-import type { Clock, Timer } from '../../base/platform/clock.ts';
+import type { Timer } from '../../base/platform/clock.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 import { systemFiles, type OpenFile } from '../../base/platform/files.ts';
-import type { Logger } from '../../base/platform/log.ts';
 import { settled } from '../../base/platform/task.ts';
 import type { ViewFeed } from '../log/view-feed.ts';
 import type { ViewImage } from '../view/view-image.ts';
@@ -115,7 +115,7 @@ interface WrittenView {
 
 type Handed = Awaited<ReturnType<View['image']>> & { readonly generation: number };
 
-export interface ViewSenderOptions {
+export interface ViewSenderOptions extends Pick<Runtime, 'clock' | 'logger'> {
   readonly connection: BusConnection;
   readonly self: NodeId;
   readonly view: View;
@@ -125,8 +125,6 @@ export interface ViewSenderOptions {
   readonly progress: () => Pick<ViewPosition, 'fetchedBytes' | 'isStalled'>;
   readonly directory: string;
   readonly lines?: ViewTransport;
-  readonly clock: Clock;
-  readonly logger: Logger;
 }
 
 export class ViewSender {
@@ -280,7 +278,7 @@ export class ViewSender {
   }
 }
 
-export interface FetchOptions {
+export interface FetchOptions extends Pick<Runtime, 'clock' | 'logger'> {
   readonly connection: BusConnection;
   readonly lines?: ViewTransport;
   /** The stream that the view must follow. */
@@ -291,8 +289,6 @@ export interface FetchOptions {
   readonly path: string;
   /** Called with the size of every piece that has been written. */
   readonly onFetched?: (bytes: number) => void;
-  readonly clock: Clock;
-  readonly logger: Logger;
   readonly signal: AbortSignal;
 }
 

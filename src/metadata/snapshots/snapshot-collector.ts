@@ -12,9 +12,9 @@ import type { SnapshotRecord } from '../../contracts/snapshots.ts';
 import { assert } from '../../base/core/assert.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
 import type { NodeId } from '../../base/core/ids.ts';
-import { untilTickMs, type Clock } from '../../base/platform/clock.ts';
-import type { Logger } from '../../base/platform/log.ts';
-import type { CounterMetric, GaugeMetric, Metrics } from '../../base/platform/metrics.ts';
+import { untilTickMs } from '../../base/platform/clock.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
+import type { CounterMetric, GaugeMetric } from '../../base/platform/metrics.ts';
 import { TimeSlice } from '../../base/platform/steps.ts';
 import { Task, warnOfFailure } from '../../base/platform/task.ts';
 import { snapshotSubject } from '../subjects.ts';
@@ -29,11 +29,11 @@ const TAKEOVER_MS = 5_000;
 /** After each batch the collector rests for as long as the batch took, within this limit. */
 const REST_MS_MAX = 1_000;
 
-export interface CollectorParts extends Pick<SnapshotParts, 'log' | 'view' | 'catchUp' | 'comparison'> {
+export interface CollectorParts
+  extends
+    Pick<SnapshotParts, 'log' | 'view' | 'catchUp' | 'comparison'>,
+    Pick<Runtime, 'clock' | 'logger' | 'metrics'> {
   readonly self: NodeId;
-  readonly clock: Clock;
-  readonly logger: Logger;
-  readonly metrics: Metrics;
 }
 
 export class SnapshotCollector {

@@ -14,9 +14,8 @@
 
 import { PredastoreError, messageOf } from '../../base/core/errors.ts';
 import { METADATA_LOW_FRACTION as LOW } from '../../base/core/limits.ts';
-import type { Clock } from '../../base/platform/clock.ts';
-import type { Logger } from '../../base/platform/log.ts';
-import type { GaugeMetric, Metrics } from '../../base/platform/metrics.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
+import type { GaugeMetric } from '../../base/platform/metrics.ts';
 import { supervise, Task } from '../../base/platform/task.ts';
 import { Barrier } from '../log/barrier.ts';
 
@@ -63,12 +62,9 @@ export interface CapacityReport {
   readonly isFull: boolean;
 }
 
-export interface MetadataCapacityOptions {
+export interface MetadataCapacityOptions extends Pick<Runtime, 'clock' | 'logger' | 'metrics'> {
   /** Reads every visible limit. The list is empty if none is known. */
   readonly read: () => Promise<readonly CapacityReading[]>;
-  readonly clock: Clock;
-  readonly logger: Logger;
-  readonly metrics: Metrics;
 }
 
 /**

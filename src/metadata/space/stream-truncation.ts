@@ -20,9 +20,8 @@ import type { BusConnection } from '../../net/bus/connection.ts';
 import type { StreamAdmin, StreamState } from '../../net/bus/jetstream/stream-admin.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import { METADATA_HISTORY, VIEW_ABSENCE_TIMEOUT_MS } from '../../base/core/limits.ts';
-import type { Clock } from '../../base/platform/clock.ts';
-import type { Logger } from '../../base/platform/log.ts';
-import type { GaugeMetric, Metrics } from '../../base/platform/metrics.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
+import type { GaugeMetric } from '../../base/platform/metrics.ts';
 import { AT_ONCE, Task } from '../../base/platform/task.ts';
 import type { MetadataLog } from '../log/metadata-log.ts';
 import { decodeTruncation, encodeRecord } from '../records/record-codec.ts';
@@ -47,7 +46,7 @@ const BYTES_PER_MESSAGE = 2 * 1024;
 /** However few messages are kept, some of the largest records fit. */
 const KEPT_BYTES_MIN = 64 * 1024 * 1024;
 
-export interface TruncationOptions {
+export interface TruncationOptions extends Pick<Runtime, 'clock' | 'logger' | 'metrics'> {
   readonly log: Pick<MetadataLog, 'last' | 'commit'>;
   readonly admin: Pick<StreamAdmin, 'state' | 'truncate' | 'limitHistory'>;
   readonly connection: Pick<BusConnection, 'ask'>;
@@ -63,9 +62,6 @@ export interface TruncationOptions {
   readonly keepForStragglers?: number;
   /** Up to where the events of commits are published. Absent if no events are published. */
   readonly publishedSequence?: () => Promise<number>;
-  readonly clock: Clock;
-  readonly logger: Logger;
-  readonly metrics: Metrics;
 }
 
 export class StreamTruncation {

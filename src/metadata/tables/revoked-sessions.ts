@@ -12,8 +12,7 @@ import {
   type RevocationRecord,
   type RevokedSessionTable,
 } from '../../contracts/roles.ts';
-import type { Clock } from '../../base/platform/clock.ts';
-import type { Logger } from '../../base/platform/log.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 import { Task, warnOfFailure } from '../../base/platform/task.ts';
 import { REVOCATIONS } from '../records/kinds.ts';
 import { decoded, encodeRecord } from '../records/record-codec.ts';
@@ -28,10 +27,7 @@ const KEPT_HOURS = SESSION_SECONDS_MAX / 3_600 + MARGIN_HOURS;
 const SUBJECT_KEPT_HOURS = 366 * 24;
 const POLL_MS = 300_000;
 
-export interface RevokedSessionsParts extends TableParts {
-  readonly clock: Clock;
-  readonly logger: Logger;
-}
+export interface RevokedSessionsParts extends TableParts, Pick<Runtime, 'clock' | 'logger'> {}
 
 export class RevokedSessions implements RevokedSessionTable {
   readonly #parts: RevokedSessionsParts;

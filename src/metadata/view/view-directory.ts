@@ -9,9 +9,8 @@ import { link, mkdir, readdir, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { TailPosition } from '../../net/bus/jetstream/stream-tail.ts';
 import { messageOf, wrapError } from '../../base/core/errors.ts';
-import type { Clock } from '../../base/platform/clock.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 import { systemFiles } from '../../base/platform/files.ts';
-import type { Logger } from '../../base/platform/log.ts';
 import { convertView, legacyStateOf } from './legacy-view.ts';
 import { canBeOpened, VIEW_FILE, VIEW_VERSION } from './view-file.ts';
 import { isViewCorruption, ViewCorruptionError } from './view-rows.ts';
@@ -32,10 +31,8 @@ const EARLIER_FILES = [
 const TEMPORARY = /^(?:metadata|records)\.fetch(?:ed|ing)-[0-9]+\.lmdb(?:-lock)?$/;
 const REPLACED_FILE = 'replaced.lmdb';
 
-export interface ViewDirectoryOptions {
+export interface ViewDirectoryOptions extends Pick<Runtime, 'clock' | 'logger'> {
   readonly directory: string;
-  readonly clock: Clock;
-  readonly logger: Logger;
 }
 
 let temporaries = 0;

@@ -4,7 +4,8 @@
 import { freemem } from 'node:os';
 import { dirname } from 'node:path';
 import { messageOf } from '../../base/core/errors.ts';
-import { DAY_MS, type Clock } from '../../base/platform/clock.ts';
+import { DAY_MS } from '../../base/platform/clock.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 import { systemFiles, type Files } from '../../base/platform/files.ts';
 import type { Logger } from '../../base/platform/log.ts';
 import { Task } from '../../base/platform/task.ts';
@@ -26,12 +27,10 @@ const PIECE_BYTES = 1024 * 1024;
 /** The largest share of the free memory that a preloaded view may take. */
 const SHARE_MAX = 0.75;
 
-export interface ViewMaintenanceParts {
+export interface ViewMaintenanceParts extends Pick<Runtime, 'clock' | 'logger'> {
   readonly view: View;
   /** Space that stays allocated beyond the end of the view. Default: none. */
   readonly viewReserveBytes?: number;
-  readonly clock: Clock;
-  readonly logger: Logger;
 }
 
 export class ViewMaintenance {

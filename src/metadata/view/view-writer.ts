@@ -14,8 +14,8 @@ import type { TailBatch, TailPosition } from '../../net/bus/jetstream/stream-tai
 import type { TailMessage } from '../../net/bus/jetstream/stream-session.ts';
 import { messageOf } from '../../base/core/errors.ts';
 import { TAIL_BATCH_MESSAGES } from '../../base/core/limits.ts';
-import type { Clock, Timer } from '../../base/platform/clock.ts';
-import type { Logger } from '../../base/platform/log.ts';
+import type { Timer } from '../../base/platform/clock.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 import type { View } from './view.ts';
 
 /**
@@ -31,10 +31,8 @@ const STALLED_MS = 30_000;
 const STALLED_FAILURES = 3;
 const GATHERED_MESSAGES_MAX = 4 * TAIL_BATCH_MESSAGES;
 
-export interface ViewWriterOptions {
+export interface ViewWriterOptions extends Pick<Runtime, 'clock' | 'logger'> {
   readonly view: View;
-  readonly clock: Clock;
-  readonly logger: Logger;
   /** True while a caller waits for what is gathered. */
   readonly awaited: () => boolean;
   /** Called after each transaction. */

@@ -11,17 +11,16 @@ import {
 } from '../../base/core/body-admission.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
 import type { Clock } from '../../base/platform/clock.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 import { Limiter } from '../../base/platform/limiter.ts';
-import type { CounterMetric, Metrics } from '../../base/platform/metrics.ts';
+import type { CounterMetric } from '../../base/platform/metrics.ts';
 import type { PressureGauge } from '../../base/platform/pressure.ts';
 import type { Claimant } from './fair-queue.ts';
 import { MemoryBudget } from './memory-budget.ts';
 import { RequestSlots, type Slot } from './request-slots.ts';
 import { SYSTEM_ACCOUNT } from './shares.ts';
 
-export interface AdmissionOptions {
-  readonly clock: Clock;
-  readonly metrics: Metrics;
+export interface AdmissionOptions extends Pick<Runtime, 'clock' | 'metrics'> {
   readonly budgetBytes: number;
   readonly uploadsMax: number;
   /**

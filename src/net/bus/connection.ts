@@ -27,6 +27,7 @@ import {
 
 import { PredastoreError, isPredastoreError, messageOf, systemCodeOf } from '../../base/core/errors.ts';
 import { within, type Clock } from '../../base/platform/clock.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 import type { Logger } from '../../base/platform/log.ts';
 import { backoffMs, type Random } from '../../base/platform/random.ts';
 import { supervise } from '../../base/platform/task.ts';
@@ -68,7 +69,7 @@ export interface BusTls {
   readonly handshakeFirst?: boolean;
 }
 
-export interface BusOptions {
+export interface BusOptions extends Pick<Runtime, 'clock' | 'logger' | 'random'> {
   /** May be a getter: it is read at every attempt to connect, and by `Bus.refreshServers`. */
   readonly servers: readonly string[];
   /** Tries the servers in the given order instead of at random. */
@@ -94,9 +95,6 @@ export interface BusOptions {
     /** It throws to end an attempt to connect. */
     readonly checkServer: (server: DialedServer) => void;
   };
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly logger: Logger;
 }
 
 export interface SubscribeOptions {

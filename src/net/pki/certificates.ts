@@ -18,7 +18,8 @@ import * as x509 from '@peculiar/x509';
 import { isWildcard } from '../../contracts/config/address.ts';
 import type { Config, NodeConfig } from '../../contracts/config/config.ts';
 import { PredastoreError, messageOf } from '../../base/core/errors.ts';
-import { DAY_MS, type Clock } from '../../base/platform/clock.ts';
+import { DAY_MS } from '../../base/platform/clock.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 import { PRIVATE_MODE, PUBLIC_MODE, replaceFile } from '../../base/platform/atomic-file.ts';
 import type { Random } from '../../base/platform/random.ts';
 import { certificateFilesIn, type CertificateFiles } from './certificate-files.ts';
@@ -34,13 +35,11 @@ const SERIAL_BYTES = 16;
 const ALWAYS_NAMED = ['localhost', '127.0.0.1', '::1'];
 const DIRECTORY_MODE = 0o700;
 
-export interface CertificateRequest {
+export interface CertificateRequest extends Pick<Runtime, 'clock' | 'random'> {
   readonly directory: string;
   /** Addresses and names clients use, in addition to those of the loopback. */
   readonly hosts: readonly string[];
   readonly authority: S3Authority;
-  readonly clock: Clock;
-  readonly random: Random;
 }
 
 /** Addresses and names by which clients call these nodes. */

@@ -15,7 +15,8 @@ import type { GaugeMetric } from '../../base/platform/metrics.ts';
 import { Task } from '../../base/platform/task.ts';
 import type { CertificateFiles } from './certificate-files.ts';
 import { endpointNames, ensureCertificates } from './certificates.ts';
-import type { NodeSettings, Runtime } from '../../contracts/config/node-settings.ts';
+import type { NodeSettings } from '../../contracts/config/node-settings.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 import { openS3Authority } from './s3-authority.ts';
 
 /**

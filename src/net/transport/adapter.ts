@@ -1,12 +1,11 @@
 // What all transport adapters share: their options, the peer identity check and the list of open endpoints.
 
 import { PredastoreError } from '../../base/core/errors.ts';
-import type { Clock } from '../../base/platform/clock.ts';
-import type { Logger } from '../../base/platform/log.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 import type { NodeKey } from './node-key.ts';
 import type { Membership, PeerId, TransportListener } from './transport.ts';
 
-export interface AdapterOptions {
+export interface AdapterOptions extends Pick<Runtime, 'clock' | 'logger'> {
   readonly nodeKey: NodeKey;
   /** Asked for every connection, both ways, right after the handshake. */
   readonly membership: Membership;
@@ -15,8 +14,6 @@ export interface AdapterOptions {
    * limits them.
    */
   readonly connectionsMax?: number;
-  readonly clock: Clock;
-  readonly logger: Logger;
 }
 
 /** The check of a dialled peer's proven identity; throws `peer-rejected`. */

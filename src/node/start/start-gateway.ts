@@ -29,7 +29,7 @@ import { passesGateway } from '../../s3/service/access/operators.ts';
 import { EndpointFront } from '../../features/spinifex/vpc-endpoint/endpoint-front.ts';
 import { HttpQuicServer } from '../../net/transport/quic/http-over-quic.ts';
 import { createWebsite } from '../../features/website/website.ts';
-import type { Runtime } from '../../contracts/config/node-settings.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 import type { ServedCertificate } from '../../net/pki/served-certificate.ts';
 import { PROJECT_DIRECTORY } from '../../base/platform/version.ts';
 import { createGatewayWorkers, startGatewayWorkers } from '../../s3/gateway-workers/start-gateway-workers.ts';

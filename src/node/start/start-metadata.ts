@@ -22,7 +22,7 @@ import { supervise } from '../../base/platform/task.ts';
 import { discardCarriedStreams, restoreCarriedStreams } from '../../cluster/nats-server/carried-streams.ts';
 import { storageOfServers, syncsEveryWrite } from '../../cluster/nats-server/nats-monitor.ts';
 import { OWN_STREAMS } from '../../cluster/nats-server/nats-permissions.ts';
-import type { Runtime } from '../../contracts/config/node-settings.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 import { natsServers, replicaNotices, streamReplicas } from '../../cluster/nats-server/stream-replicas.ts';
 import { BACKLOG_STREAM } from '../../features/webhooks/backlog-stream.ts';
 import { leaseBucket } from '../../features/events/lease-bucket.ts';

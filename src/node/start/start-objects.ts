@@ -22,7 +22,7 @@ import type { RunningAdmission } from '../../s3/start-admission.ts';
 import type { LocalView } from '../../s3/service/handler.ts';
 import { createErasureCode } from '../../storage/shards/erasure/reed-solomon.ts';
 import type { ShardClient } from '../../storage/shards/shard-client.ts';
-import type { Runtime } from '../../contracts/config/node-settings.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 
 export interface ObjectsPlan {
   readonly config: Config;

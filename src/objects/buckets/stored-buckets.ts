@@ -16,8 +16,7 @@ import { isUnfinishedFork } from '../../contracts/forks.ts';
 import type { BucketRecord } from '../../contracts/records.ts';
 import type { MetadataStore, Versioned } from '../../metadata/metadata-store.ts';
 import { tryCompareAndSet } from '../../metadata/tables/record-table.ts';
-import type { Clock } from '../../base/platform/clock.ts';
-import type { Random } from '../../base/platform/random.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 import { inParallel } from '../../base/platform/parallel.ts';
 import type {
   BucketPage,
@@ -30,10 +29,8 @@ import type {
   Revision,
 } from './bucket-store.ts';
 
-export interface BucketContext {
+export interface BucketContext extends Pick<Runtime, 'clock' | 'random'> {
   readonly metadata: MetadataStore;
-  readonly clock: Clock;
-  readonly random: Random;
 }
 
 /** The page size for listing open uploads while a bucket is deleted. */

@@ -7,14 +7,12 @@ import type { NodeId } from '../../base/core/ids.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import type { BlobContext } from '../object-context.ts';
 import type { MoveRing } from '../repair/shard-moves.ts';
-import type { Clock } from '../../base/platform/clock.ts';
-import type { Logger } from '../../base/platform/log.ts';
-import type { Metrics } from '../../base/platform/metrics.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 import type { ShardStore } from '../../storage/segments/shard-store.ts';
 import type { MaintenanceState } from './maintenance-state.ts';
 import type { Throttle } from '../../base/platform/throttle.ts';
 
-export interface MaintenanceContext {
+export interface MaintenanceContext extends Pick<Runtime, 'clock' | 'logger' | 'metrics'> {
   readonly self: NodeId;
   readonly metadata: MetadataPlane;
   /** The shards of this node. */
@@ -36,7 +34,4 @@ export interface MaintenanceContext {
   readonly pace: Throttle;
   /** How busy the processors are, from 0 to 1. Default: not at all. */
   readonly cpuUtilization?: () => number;
-  readonly clock: Clock;
-  readonly logger: Logger;
-  readonly metrics: Metrics;
 }

@@ -10,10 +10,9 @@ import { messageOf, PredastoreError } from '../../base/core/errors.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import { BackupDirectory, type BackupFile } from '../recovery/backup-directory.ts';
-import type { Clock } from '../../base/platform/clock.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 import type { Files } from '../../base/platform/files.ts';
-import type { Logger } from '../../base/platform/log.ts';
-import type { CounterMetric, GaugeMetric, Metrics } from '../../base/platform/metrics.ts';
+import type { CounterMetric, GaugeMetric } from '../../base/platform/metrics.ts';
 import { Throttle } from '../../base/platform/throttle.ts';
 
 export interface BackupLimits {
@@ -32,15 +31,12 @@ export interface BackupLimits {
   readonly share: number;
 }
 
-export interface BackupSources {
+export interface BackupSources extends Pick<Runtime, 'clock' | 'logger' | 'metrics'> {
   readonly self: NodeId;
   readonly metadata: Pick<MetadataPlane, 'snapshot'>;
   /** The directory of the backups, usually on the same disk as the shards. */
   readonly directory: string;
   readonly files: Files;
-  readonly clock: Clock;
-  readonly logger: Logger;
-  readonly metrics: Metrics;
 }
 
 export interface BackupReport {

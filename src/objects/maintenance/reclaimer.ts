@@ -7,13 +7,11 @@
 import type { NodeId } from '../../base/core/ids.ts';
 import type { ShardKey } from '../../base/core/shard-key.ts';
 import type { MetadataPlane, ReclaimEntry } from '../../metadata/metadata-store.ts';
-import type { Clock } from '../../base/platform/clock.ts';
-import type { Logger } from '../../base/platform/log.ts';
-import type { Metrics } from '../../base/platform/metrics.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 import { AT_ONCE, Task } from '../../base/platform/task.ts';
 import type { ShardClient } from '../../storage/shards/shard-client.ts';
 
-export interface ReclaimerOptions {
+export interface ReclaimerOptions extends Pick<Runtime, 'clock' | 'logger' | 'metrics'> {
   readonly self: NodeId;
   readonly metadata: Pick<MetadataPlane, 'reclaimable' | 'confirmUnused' | 'reclaimed'>;
   readonly shards: Pick<ShardClient, 'remove'>;
@@ -23,9 +21,6 @@ export interface ReclaimerOptions {
   readonly intervalMs: number;
   /** True while a metadata mirror that is behind may still name the blobs. Default: never. */
   readonly isPaused?: () => boolean;
-  readonly clock: Clock;
-  readonly logger: Logger;
-  readonly metrics: Metrics;
 }
 
 export interface Reclaimer {

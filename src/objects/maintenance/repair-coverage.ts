@@ -8,8 +8,7 @@
 
 import { messageOf } from '../../base/core/errors.ts';
 import type { WriteId } from '../../base/core/ids.ts';
-import type { Clock } from '../../base/platform/clock.ts';
-import type { Logger } from '../../base/platform/log.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 import { supervise, Task } from '../../base/platform/task.ts';
 import type { SweepReport } from './repair-sweep.ts';
 
@@ -28,7 +27,7 @@ const JOURNAL_WAIT_MS = 3_000;
 /** More degraded writes than this are left to a sweep. */
 const PENDING_MAX = 100_000;
 
-export interface CoverageParts {
+export interface CoverageParts extends Pick<Runtime, 'clock' | 'logger'> {
   readonly isRepairEnabled: boolean;
   readonly report: () => SweepReport;
   readonly requestSweep: () => void;
@@ -36,8 +35,6 @@ export interface CoverageParts {
   readonly journalled: () => Promise<number | undefined>;
   /** Why a sweep could not see every record right now, as a clause; undefined if it could. */
   readonly obstacle: () => string | undefined;
-  readonly clock: Clock;
-  readonly logger: Logger;
 }
 
 export class SweepCoverage {

@@ -18,7 +18,7 @@ import { cpuUtilization } from '../../base/platform/process-usage.ts';
 import type { BlobContext } from '../object-context.ts';
 import type { MoveRing } from '../repair/shard-moves.ts';
 import type { ShardStore } from '../../storage/segments/shard-store.ts';
-import type { Runtime } from '../../contracts/config/node-settings.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 import type { ObjectStore } from '../object-store.ts';
 import type { MultipartStore } from '../multipart/multipart-store.ts';
 

@@ -10,16 +10,13 @@ import { errorCodeOf, messageOf } from '../../base/core/errors.ts';
 import { shardKeyText } from '../../base/core/shard-key.ts';
 import type { BlobRecord } from '../../contracts/records.ts';
 import type { MetadataStore } from '../../metadata/metadata-store.ts';
-import type { Clock } from '../../base/platform/clock.ts';
-import type { Logger } from '../../base/platform/log.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 
 const REPORT_INTERVAL_MS = 60_000;
 const REPORTS_MAX = 10_000;
 
-export interface DamageReportParts {
+export interface DamageReportParts extends Pick<Runtime, 'clock' | 'logger'> {
   readonly metadata: Pick<MetadataStore, 'enqueueRepair'>;
-  readonly clock: Clock;
-  readonly logger: Logger;
 }
 
 export class DamageReports {

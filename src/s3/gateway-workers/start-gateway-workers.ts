@@ -1,7 +1,7 @@
 // Creates the worker threads of the gateway (`[s3] workers`), and starts them behind the HTTPS listener.
 
 import type { Config, NodeConfig } from '../../contracts/config/config.ts';
-import type { Runtime } from '../../contracts/config/node-settings.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 import type { RequestGate } from '../gateway/request-gate.ts';
 import type { ListenAddress } from './protocol.ts';
 import { WorkerPool } from './worker-pool.ts';

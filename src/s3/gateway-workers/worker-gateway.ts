@@ -15,9 +15,8 @@ import type { Listener } from '../gateway/listener.ts';
 import { RequestGate } from '../gateway/request-gate.ts';
 import { TrafficMeter } from '../gateway/traffic-meter.ts';
 import { startTracing, type Tracing } from '../../base/platform/tracing/start-tracing.ts';
-import { settledWithin, type Clock, type Timer } from '../../base/platform/clock.ts';
-import type { Logger } from '../../base/platform/log.ts';
-import type { Random } from '../../base/platform/random.ts';
+import { settledWithin, type Timer } from '../../base/platform/clock.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 import { openTlsFront } from '../../base/platform/tls-front.ts';
 import type { Channel } from './channel.ts';
 import type {
@@ -38,11 +37,7 @@ const REPORT_DELAY_MS = 250;
 /** A trace collector that does not answer must not delay the stop. */
 const LAST_TRACES_MS = 2_000;
 
-export interface WorkerRuntime {
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly logger: Logger;
-}
+export type WorkerRuntime = Pick<Runtime, 'clock' | 'logger' | 'random'>;
 
 export class WorkerGateway implements WorkerMethods {
   readonly #settings: WorkerSettings;

@@ -9,8 +9,8 @@ import { present } from '../../base/core/assert.ts';
 import { PredastoreError, wrapError } from '../../base/core/errors.ts';
 import type { GatewayOptions } from '../gateway/gateway.ts';
 import type { GateFollower, RequestGate } from '../gateway/request-gate.ts';
-import { settledWithin, within, type Clock, type Timer } from '../../base/platform/clock.ts';
-import type { Logger } from '../../base/platform/log.ts';
+import { settledWithin, within, type Timer } from '../../base/platform/clock.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 import type { CounterMetric, GaugeMetric, Metrics } from '../../base/platform/metrics.ts';
 import { SecuredSocket } from '../../base/platform/secured-socket.ts';
 import { supervise } from '../../base/platform/task.ts';
@@ -30,13 +30,10 @@ const STATE_INTERVAL_MS = 250;
 /** The extra time that a worker may take to answer, beyond the expected duration. */
 const ANSWER_MARGIN_MS = 3_000;
 
-export interface PoolPlan {
+export interface PoolPlan extends Pick<Runtime, 'clock' | 'logger' | 'metrics'> {
   readonly count: number;
   readonly settings: ProcessSettings;
   readonly gate: RequestGate;
-  readonly clock: Clock;
-  readonly logger: Logger;
-  readonly metrics: Metrics;
 }
 
 export class WorkerPool implements GateFollower {

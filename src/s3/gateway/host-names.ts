@@ -14,14 +14,13 @@ import { isOperationName, operations, type ReplyOf } from '../../contracts/opera
 import { S3Error } from '../../contracts/s3-errors.ts';
 import { isSnapshotBucketName } from '../../contracts/snapshot-buckets.ts';
 import { isBucketName } from '../../base/core/bucket-name.ts';
-import type { Clock } from '../../base/platform/clock.ts';
-import type { Logger } from '../../base/platform/log.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 import { isAdminCall } from './admin-calls.ts';
 import type { RequestTarget } from './request-target.ts';
 import { isBucketSubResource } from './routes.ts';
 import type { RequestContext, S3Client } from './s3-client.ts';
 
-export interface HostNameOptions {
+export interface HostNameOptions extends Pick<Runtime, 'clock' | 'logger'> {
   /** Domains whose subdomains name buckets. */
   readonly domains: readonly string[];
   /** Names that never begin with a bucket; `*` stands for every name outside `domains`. */
@@ -31,8 +30,6 @@ export interface HostNameOptions {
   /** Whether the certificate lists this very name, not just a wildcard that matches it. */
   readonly isCertified?: (name: string) => boolean;
   readonly client: S3Client;
-  readonly clock: Clock;
-  readonly logger: Logger;
 }
 
 export interface AddressedRequest {

@@ -11,6 +11,7 @@ import { assert } from '../../base/core/assert.ts';
 import { systemCodeOf } from '../../base/core/errors.ts';
 import { HTTP_HEAD_BYTES_MAX, REQUEST_BUFFER_BYTES_MAX } from '../../base/core/limits.ts';
 import type { Clock } from '../../base/platform/clock.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 import type { Logger } from '../../base/platform/log.ts';
 import { ALPN_PROTOCOLS, secureContextOf } from '../../base/platform/tls-fallback.ts';
 import {
@@ -51,9 +52,7 @@ export interface ListenOptions {
 /** Accepts connections, terminates their TLS and passes them to the HTTP server. */
 export type ListenerFront = Pick<TlsFront, 'port' | 'onSocket' | 'secure' | 'end' | 'closed'>;
 
-export interface ListenerContext {
-  readonly clock: Clock;
-  readonly logger: Logger;
+export interface ListenerContext extends Pick<Runtime, 'clock' | 'logger'> {
   readonly handshakeFailures?: HandshakeFailures;
   /** Absent: Node's own classes. */
   readonly messages?: MessageClasses;

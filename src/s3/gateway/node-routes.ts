@@ -11,8 +11,7 @@ import { Router, type Request, type Response } from 'express';
 import { createHash, timingSafeEqual } from 'node:crypto';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { isS3Error } from '../../contracts/s3-errors.ts';
-import type { Logger } from '../../base/platform/log.ts';
-import type { Metrics } from '../../base/platform/metrics.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 import { isAdminCall } from './admin-calls.ts';
 import { CONSOLE_PATH, type ConsolePages } from './console-pages.ts';
 import type { S3Client } from './s3-client.ts';
@@ -39,10 +38,8 @@ export interface JoinHttpResponse {
 
 export type JoinHandler = (request: JoinHttpRequest, response: JoinHttpResponse) => Promise<boolean>;
 
-export interface NodeRouteOptions {
+export interface NodeRouteOptions extends Pick<Runtime, 'logger' | 'metrics'> {
   readonly client: S3Client;
-  readonly logger: Logger;
-  readonly metrics: Metrics;
   /** Serve `/-/metrics`. */
   readonly exposeMetrics: boolean;
   /** The bearer token for metrics that identify tenants; without it they are not served. */

@@ -9,7 +9,7 @@ import { GatewayLimit } from './gateway-limit.ts';
 import { RateLimiter } from './rate-limiter.ts';
 import type { Refusals } from './refusals.ts';
 import { SharedBudgets } from './shared-budgets.ts';
-import type { Runtime } from '../../contracts/config/node-settings.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 
 interface RateLimitPlan {
   readonly self: NodeId;

@@ -16,7 +16,8 @@ import { s3ErrorOf } from '../../contracts/s3-error-of.ts';
 import { S3Error } from '../../contracts/s3-errors.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
 import type { MetadataPlane, StreamPoint } from '../../metadata/metadata-store.ts';
-import { nextTurn, type Clock } from '../../base/platform/clock.ts';
+import { nextTurn } from '../../base/platform/clock.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 import { Limiter } from '../../base/platform/limiter.ts';
 import type { CounterMetric, GaugeMetric, Metrics } from '../../base/platform/metrics.ts';
 import { MessageRange, type ChangeFilter, type ScanResult } from './message-range.ts';
@@ -45,11 +46,9 @@ const OTHER_HISTORY = 'The position is from before a restore of the metadata.';
 const POLLS_PER_NODE_MAX = 8_000;
 const POLLS_PER_ACCOUNT_MAX = 2_000;
 
-export interface ChangeFeedParts {
+export interface ChangeFeedParts extends Pick<Runtime, 'clock' | 'metrics'> {
   readonly metadata: Pick<MetadataPlane, 'messages' | 'history' | 'buckets' | 'accessKeys'>;
   readonly tokens: PositionTokens;
-  readonly clock: Clock;
-  readonly metrics: Metrics;
   /** Default: RECENT_BYTES_MAX. */
   readonly recentBytesMax?: number;
 }

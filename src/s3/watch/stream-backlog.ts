@@ -7,9 +7,9 @@
 import { S3Error } from '../../contracts/s3-errors.ts';
 import { errorCodeOf } from '../../base/core/errors.ts';
 import type { StreamMessages } from '../../metadata/metadata-store.ts';
-import type { Clock } from '../../base/platform/clock.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 import { Limiter } from '../../base/platform/limiter.ts';
-import type { CounterMetric, Metrics } from '../../base/platform/metrics.ts';
+import type { CounterMetric } from '../../base/platform/metrics.ts';
 import { MessageRange } from './message-range.ts';
 
 const READERS_MAX = 2;
@@ -20,10 +20,8 @@ const CACHED_RANGES_MAX = 4;
 /** A read begins this far before a position, to find a message that proves the history of the position. */
 const LOOKBACK_MESSAGES = 128;
 
-interface BacklogParts {
+interface BacklogParts extends Pick<Runtime, 'clock' | 'metrics'> {
   readonly messages: Pick<StreamMessages, 'read' | 'truncatedTo'>;
-  readonly clock: Clock;
-  readonly metrics: Metrics;
 }
 
 export interface BacklogRequest {

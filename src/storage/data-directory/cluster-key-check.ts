@@ -16,7 +16,7 @@ import { PredastoreError } from '../../base/core/errors.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import { settled } from '../../base/platform/task.ts';
 import { natsAuthorityPem } from '../../net/pki/nats-certificates.ts';
-import type { Runtime } from '../../contracts/config/node-settings.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 
 const LOOK_INTERVAL_MS = 1_500;
 /**

@@ -14,10 +14,9 @@ import { randomFillSync } from 'node:crypto';
 import { stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { messageOf } from '../../base/core/errors.ts';
-import type { Clock } from '../../base/platform/clock.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 import type { Files } from '../../base/platform/files.ts';
 import { ifExists } from '../../base/platform/if-exists.ts';
-import type { Logger } from '../../base/platform/log.ts';
 import { Task } from '../../base/platform/task.ts';
 
 const MIB = 1024 * 1024;
@@ -31,10 +30,8 @@ const PLENTY_BYTES = 8 * RESERVE_BYTES;
 const LOOK_INTERVAL_MS = 10 * 60_000;
 const RESERVE_FILE = 'space-reserve';
 
-export interface SpaceReserveParts {
+export interface SpaceReserveParts extends Pick<Runtime, 'clock' | 'logger'> {
   readonly files: Files;
-  readonly clock: Clock;
-  readonly logger: Logger;
   /** The node's directory first; then those below it that an operator may have mounted from elsewhere. */
   readonly directories: readonly string[];
 }

@@ -10,18 +10,15 @@ import { sumOf } from '../../base/core/amounts.ts';
 import { PredastoreError, errorCodeOf } from '../../base/core/errors.ts';
 import type { WriteId } from '../../base/core/ids.ts';
 import { shardKeyText, type ShardKey } from '../../base/core/shard-key.ts';
-import type { Logger } from '../../base/platform/log.ts';
-import type { Random } from '../../base/platform/random.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 import type { AppendRequest } from '../segments/shard-store.ts';
 import type { Disk } from './disk.ts';
 import { roomBytes } from './disk-space.ts';
 import { GuardedWriter } from './guarded-transfers.ts';
 
-export interface AllocatorParts {
+export interface AllocatorParts extends Pick<Runtime, 'logger' | 'random'> {
   readonly disks: () => readonly Disk[];
   readonly fullFraction: number;
-  readonly random: Random;
-  readonly logger: Logger;
   /** Whether this shard belongs to another node now, and only waits for the orphan collector. */
   readonly isLeftover: (key: ShardKey) => Promise<boolean>;
 }

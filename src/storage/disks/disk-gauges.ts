@@ -1,6 +1,6 @@
 // Publishes the state and the space of each disk as gauges.
 
-import type { Runtime } from '../../contracts/config/node-settings.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 import type { GaugeMetric } from '../../base/platform/metrics.ts';
 import { Task } from '../../base/platform/task.ts';
 import { disksStatus, type DiskStatus } from './disk-report.ts';

@@ -15,9 +15,9 @@
 
 import { PredastoreError, errorCodeOf, messageOf } from '../../base/core/errors.ts';
 import { shardKeyText, type ShardKey } from '../../base/core/shard-key.ts';
-import { nextTurn, type Clock } from '../../base/platform/clock.ts';
-import type { Logger } from '../../base/platform/log.ts';
-import type { CounterMetric, Metrics } from '../../base/platform/metrics.ts';
+import { nextTurn } from '../../base/platform/clock.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
+import type { CounterMetric } from '../../base/platform/metrics.ts';
 import { Task } from '../../base/platform/task.ts';
 import { Throttle } from '../../base/platform/throttle.ts';
 import { compareKeys } from '../segments/index/shard-index.ts';
@@ -40,16 +40,13 @@ const RETRY_KEYS_MAX = 10_000;
 /** Six hours. A disk may stay fuller than the others, for example beside a larger mirror. */
 const BALANCE_PAUSE_TICKS = 10_800;
 
-export interface MoverParts {
+export interface MoverParts extends Pick<Runtime, 'clock' | 'logger' | 'metrics'> {
   readonly disks: () => readonly Disk[];
   readonly allocator: DiskAllocator;
   readonly locks: KeyLocks;
   readonly bytesPerSecondMax: number;
   readonly fullFraction: number;
   readonly tickMs: number;
-  readonly clock: Clock;
-  readonly logger: Logger;
-  readonly metrics: Metrics;
   /** Resolves when the list of disks says that this one may have duplicates. */
   readonly markDuplicates: (disk: Disk) => Promise<void>;
   /** No other disk has a copy of any shard of this disk any more. */

@@ -15,7 +15,8 @@
 //   5. `use` and `lookUp` do not touch the index of a stalled disk, long before that disk counts as hung.
 
 import { PredastoreError, errorCodeOf, errorOf, messageOf, systemCodeOf } from '../../base/core/errors.ts';
-import { settledWithin, type Clock } from '../../base/platform/clock.ts';
+import { settledWithin } from '../../base/platform/clock.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 import type { Files, SpaceStat } from '../../base/platform/files.ts';
 import { ifExists } from '../../base/platform/if-exists.ts';
 import type { Logger } from '../../base/platform/log.ts';
@@ -54,12 +55,10 @@ const CLOSE_WAIT_MS = 5_000;
 type DiskCondition = 'opening' | 'ok' | 'read-only' | 'hung' | 'failed';
 export type MasterKeys = Pick<SegmentStoreOptions, 'masterKey' | 'previousMasterKey'>;
 
-export interface DiskParts {
+export interface DiskParts extends Pick<Runtime, 'clock' | 'logger'> {
   readonly owner: DiskOwner;
   readonly storeOptions: Omit<SegmentStoreOptions, 'directory' | 'files' | keyof MasterKeys>;
   readonly createFiles: () => Files;
-  readonly clock: Clock;
-  readonly logger: Logger;
   readonly tickMs: number;
   readonly threadsMax: () => number;
   /** Whether this is the node's only disk. */

@@ -11,7 +11,7 @@ import { sumOf } from '../../base/core/amounts.ts';
 import { errorOf, messageOf } from '../../base/core/errors.ts';
 import type { ShardKey } from '../../base/core/shard-key.ts';
 import type { DataDirectory } from '../data-directory/data-directory.ts';
-import type { Runtime } from '../../contracts/config/node-settings.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 import { createSystemFiles, POOL_THREADS, systemFiles, type Files } from '../../base/platform/files.ts';
 import { Limiter } from '../../base/platform/limiter.ts';
 import { memoryLimitBytes } from '../../base/platform/process-usage.ts';

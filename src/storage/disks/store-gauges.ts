@@ -2,7 +2,7 @@
 
 import { Task } from '../../base/platform/task.ts';
 import type { ShardStore } from '../segments/shard-store.ts';
-import type { Runtime } from '../../contracts/config/node-settings.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 
 const INTERVAL_MS = 10_000;
 

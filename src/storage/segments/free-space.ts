@@ -2,9 +2,8 @@
 // for each write, it caches the result of `statfs` and subtracts the bytes written since.
 
 import { messageOf } from '../../base/core/errors.ts';
-import type { Clock } from '../../base/platform/clock.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 import type { Files, SpaceStat } from '../../base/platform/files.ts';
-import type { Logger } from '../../base/platform/log.ts';
 
 /** Fractions of the file system that are still free. */
 export interface Watermarks {
@@ -23,10 +22,8 @@ const LOOK_INTERVAL_MS = 1000;
 /** … or for this many bytes, whichever ends first. */
 const LOOK_INTERVAL_BYTES = 64 * 1024 * 1024;
 
-export interface FreeSpaceParts {
+export interface FreeSpaceParts extends Pick<Runtime, 'clock' | 'logger'> {
   readonly files: Files;
-  readonly clock: Clock;
-  readonly logger: Logger;
   readonly directory: string;
   readonly watermarks: Watermarks;
 }

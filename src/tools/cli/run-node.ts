@@ -8,7 +8,7 @@ import { NatsSupervisor } from '../../cluster/nats-server/nats-supervisor.ts';
 import { startNodes } from '../../node/node-process.ts';
 import type { RunningNode } from '../../node/node.ts';
 import { v8FlagsFor, warningsAboutNode } from '../../base/platform/node-release.ts';
-import type { Runtime } from '../../contracts/config/node-settings.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 import { startTracing } from '../../base/platform/tracing/start-tracing.ts';
 import { RUNNING_RELEASE } from '../../base/platform/version.ts';
 import { systemClock } from '../../base/platform/clock.ts';

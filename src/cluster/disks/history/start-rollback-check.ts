@@ -3,7 +3,7 @@
 
 import type { ClusterLayout } from '../../layout/cluster-layout.ts';
 import { natsNodes, storageNodes } from '../../../contracts/config/config.ts';
-import type { Runtime } from '../../../contracts/config/node-settings.ts';
+import type { Runtime } from '../../../base/platform/runtime.ts';
 import { messageOf, PredastoreError } from '../../../base/core/errors.ts';
 import { NODE_ID_MAX, nodeId, type NodeId } from '../../../base/core/ids.ts';
 import type { DataDirectory } from '../../../storage/data-directory/data-directory.ts';

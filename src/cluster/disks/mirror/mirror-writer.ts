@@ -13,10 +13,10 @@ import { bytesText } from '../../../base/core/amounts.ts';
 import { messageOf, PredastoreError } from '../../../base/core/errors.ts';
 import type { ExportedView, ViewExport } from '../../../metadata/recovery/view-export.ts';
 import { VIEW_FILE } from '../../../metadata/view/view-file.ts';
-import { settledWithin, type Clock } from '../../../base/platform/clock.ts';
+import { settledWithin } from '../../../base/platform/clock.ts';
+import type { Runtime } from '../../../base/platform/runtime.ts';
 import type { OpenFile } from '../../../base/platform/files.ts';
 import { ifExists } from '../../../base/platform/if-exists.ts';
-import type { Random } from '../../../base/platform/random.ts';
 import { settled } from '../../../base/platform/task.ts';
 import type { Disk } from '../../../storage/disks/disk.ts';
 import type { DiskCipher } from '../../../storage/disks/disk-cipher.ts';
@@ -33,13 +33,11 @@ const PIECE_BYTES = 1024 * 1024;
 /** Gigabytes that are synced at once would delay the shards of the same disk. */
 const SYNC_BYTES = 16 * PIECE_BYTES;
 
-export interface MirrorWriterParts {
+export interface MirrorWriterParts extends Pick<Runtime, 'clock' | 'random'> {
   readonly source: Pick<ViewExport, 'follow' | 'image'>;
   readonly cipher: DiskCipher;
   /** A new mirror is due when the changes take more room than this and than the image. */
   readonly changesBytesMax: number;
-  readonly clock: Clock;
-  readonly random: Random;
 }
 
 interface Pending extends TailBatch {

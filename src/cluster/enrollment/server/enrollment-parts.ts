@@ -2,7 +2,8 @@
 
 import type { webcrypto } from 'node:crypto';
 import type { ClusterLayout } from '../../layout/cluster-layout.ts';
-import type { NodeSettings, Runtime } from '../../../contracts/config/node-settings.ts';
+import type { NodeSettings } from '../../../contracts/config/node-settings.ts';
+import type { Runtime } from '../../../base/platform/runtime.ts';
 import type { MemberTable } from '../../../metadata/metadata-store.ts';
 import type { JoinTokenTable } from '../../../metadata/tables/join-token-table.ts';
 

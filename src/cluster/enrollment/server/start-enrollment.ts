@@ -1,7 +1,7 @@
 // Starts the enrollment of a node: the admin operations on tokens, the join endpoint, the removal of old
 // tokens, and the node's own entry into the ring after it has joined.
 
-import type { Runtime } from '../../../contracts/config/node-settings.ts';
+import type { Runtime } from '../../../base/platform/runtime.ts';
 import type { RequestOf } from '../../../contracts/operations.ts';
 import { Task, warnOfFailure } from '../../../base/platform/task.ts';
 import type { DataDirectory } from '../../../storage/data-directory/data-directory.ts';

@@ -3,7 +3,7 @@
 import { findAddressProblem, type ListenerAddress } from '../../free-addresses.ts';
 import { newClusterRecord } from '../../layout/machines.ts';
 import { nodeConfigText } from '../../../contracts/config/node-config-file.ts';
-import type { Runtime } from '../../../contracts/config/node-settings.ts';
+import type { Runtime } from '../../../base/platform/runtime.ts';
 import { withoutUndefined } from '../../../contracts/config/schema.ts';
 import { PredastoreError } from '../../../base/core/errors.ts';
 import { nodeId } from '../../../base/core/ids.ts';

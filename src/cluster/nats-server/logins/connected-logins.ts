@@ -17,7 +17,7 @@ import {
 } from '../../../net/bus/logins/login-checks.ts';
 import { messageOf } from '../../../base/core/errors.ts';
 import type { Clock } from '../../../base/platform/clock.ts';
-import type { Logger } from '../../../base/platform/log.ts';
+import type { Runtime } from '../../../base/platform/runtime.ts';
 import { DONE, Task } from '../../../base/platform/task.ts';
 import { RouteBacklogs, type RoutedServer } from './route-backlogs.ts';
 
@@ -37,13 +37,11 @@ const FIRST_LOCKOUT_MS = 5_000;
 const LOCKOUT_MAX_MS = 320_000;
 const LOCKOUT_HISTORY_MS = 600_000;
 
-export interface ConnectedLoginsParts {
+export interface ConnectedLoginsParts extends Pick<Runtime, 'clock' | 'logger'> {
   readonly server: Pick<AuthCallout, 'listConnections' | 'disconnect'> & RoutedServer;
   /** Has every server, including this one, call `lockOut`. */
   readonly report: (flood: Flood) => void;
   readonly check: (logins: readonly LoginCheck[]) => Promise<readonly LoginVerdict[]>;
-  readonly clock: Clock;
-  readonly logger: Logger;
 }
 
 interface Login extends Sender {

@@ -16,7 +16,7 @@ import { askNodes, type LoginCheck, type LoginVerdict } from '../../../net/bus/l
 import { LOGIN_ID, loginOf, permissionsOf } from '../../../net/bus/logins/login-subjects.ts';
 import { isLoopback } from '../../../contracts/config/address.ts';
 import { natsNodes, natsUrlOf, type Config, type NatsNode } from '../../../contracts/config/config.ts';
-import type { Runtime } from '../../../contracts/config/node-settings.ts';
+import type { Runtime } from '../../../base/platform/runtime.ts';
 import { messageOf } from '../../../base/core/errors.ts';
 import { settledWithin } from '../../../base/platform/clock.ts';
 import { Limiter } from '../../../base/platform/limiter.ts';

@@ -11,9 +11,9 @@
 import { createHash } from 'node:crypto';
 import { messageOf } from '../../../base/core/errors.ts';
 import type { DeletedKeys, KeyErasureSteps } from '../../../metadata/space/key-erasure.ts';
-import { settledWithin, type Clock } from '../../../base/platform/clock.ts';
-import type { Logger } from '../../../base/platform/log.ts';
-import type { GaugeMetric, Metrics } from '../../../base/platform/metrics.ts';
+import { settledWithin } from '../../../base/platform/clock.ts';
+import type { Runtime } from '../../../base/platform/runtime.ts';
+import type { GaugeMetric } from '../../../base/platform/metrics.ts';
 import { Task } from '../../../base/platform/task.ts';
 import { FileErasure, type ErasedDirectories, type Remainder } from './file-erasure.ts';
 import { StreamErasure } from './stream-erasure.ts';
@@ -26,7 +26,7 @@ const REPORT_WAIT_MS = 2_000;
 const REPORTED_MAX = 16;
 const REPORTED_CHARACTERS_MAX = 1024;
 
-export interface KeyErasureParts {
+export interface KeyErasureParts extends Pick<Runtime, 'clock' | 'logger' | 'metrics'> {
   readonly steps: KeyErasureSteps;
   readonly directories: ErasedDirectories;
   /** The metadata mirrors that were begun before the view was last rewritten, as full sentences. */
@@ -35,9 +35,6 @@ export interface KeyErasureParts {
   readonly needsBackup: () => boolean;
   /** True if some NATS server does not belong to a storage node, so that no node can search its files. */
   readonly hasOtherNatsServers: () => boolean;
-  readonly clock: Clock;
-  readonly logger: Logger;
-  readonly metrics: Metrics;
 }
 
 export interface ErasureReport {

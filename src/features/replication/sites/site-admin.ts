@@ -8,8 +8,7 @@ import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
 import { invalidRequest, S3Error } from '../../../contracts/s3-errors.ts';
 import { SITES_MAX, type SiteConnection, type SiteRecord, type SiteTable } from '../../../contracts/sites.ts';
 import { present } from '../../../base/core/assert.ts';
-import type { Logger } from '../../../base/platform/log.ts';
-import type { Random } from '../../../base/platform/random.ts';
+import type { Runtime } from '../../../base/platform/runtime.ts';
 import type { SiteAccess } from './site-access.ts';
 import type { Site, SiteCatalog } from './site-catalog.ts';
 
@@ -18,13 +17,11 @@ type ConnectionChange = Omit<RequestOf<'AdminSetSite'>, 'name' | 'accounts' | 'b
 
 const MIB = 1024 ** 2;
 
-export interface SiteAdminParts {
+export interface SiteAdminParts extends Pick<Runtime, 'logger' | 'random'> {
   readonly catalog: SiteCatalog;
   readonly access: SiteAccess;
   readonly table: SiteTable;
   readonly cipher: SecretCipher;
-  readonly random: Random;
-  readonly logger: Logger;
 }
 
 export class SiteAdmin {

@@ -8,8 +8,8 @@
 import type { BucketRecord } from '../../../contracts/records.ts';
 import { assert } from '../../../base/core/assert.ts';
 import { messageOf } from '../../../base/core/errors.ts';
-import { settledWithin, type Clock } from '../../../base/platform/clock.ts';
-import type { Logger } from '../../../base/platform/log.ts';
+import { settledWithin } from '../../../base/platform/clock.ts';
+import type { Runtime } from '../../../base/platform/runtime.ts';
 import { Task } from '../../../base/platform/task.ts';
 import type { ReplicationSites } from '../sites/replication-sites.ts';
 import type { ScanOptions, VersionReader } from '../version-reader.ts';
@@ -26,11 +26,9 @@ const RECOUNT_REST_FACTOR = 9;
 const IDLE_MS = 1_000;
 const CATCH_UP_LIMIT_MS = 1_000;
 
-export interface InventoryParts {
+export interface InventoryParts extends Pick<Runtime, 'clock' | 'logger'> {
   readonly reader: VersionReader;
   readonly sites: Pick<ReplicationSites, 'route'>;
-  readonly clock: Clock;
-  readonly logger: Logger;
 }
 
 interface Bucket {

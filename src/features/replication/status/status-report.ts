@@ -9,9 +9,7 @@
 import type { ReplyOf } from '../../../contracts/operations.ts';
 import { messageOf } from '../../../base/core/errors.ts';
 import type { MetadataStore } from '../../../metadata/metadata-store.ts';
-import type { Clock } from '../../../base/platform/clock.ts';
-import type { Logger } from '../../../base/platform/log.ts';
-import type { Metrics } from '../../../base/platform/metrics.ts';
+import type { Runtime } from '../../../base/platform/runtime.ts';
 import type { CopyEnding } from '../copy-version.ts';
 import type { LeaderTerm } from '../leader-term.ts';
 import type { RemoteSite } from '../remote-site.ts';
@@ -25,13 +23,10 @@ const PROBLEM_LENGTH_MAX = 1024;
 type Reply = ReplyOf<'AdminReplication'>;
 type Summary = NonNullable<Reply['last_report']>;
 
-export interface StatusReportParts {
+export interface StatusReportParts extends Pick<Runtime, 'clock' | 'logger' | 'metrics'> {
   readonly buckets: Pick<MetadataStore['buckets'], 'list'>;
   readonly sites: Pick<ReplicationSites, 'refresh'>;
   readonly saved: SavedCounts;
-  readonly metrics: Metrics;
-  readonly clock: Clock;
-  readonly logger: Logger;
 }
 
 export class StatusReport {

@@ -8,7 +8,7 @@
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
 import type { NodeConfig } from '../../../contracts/config/config.ts';
-import type { Runtime } from '../../../contracts/config/node-settings.ts';
+import type { Runtime } from '../../../base/platform/runtime.ts';
 import { messageOf } from '../../../base/core/errors.ts';
 import type { Timer } from '../../../base/platform/clock.ts';
 import { supervise } from '../../../base/platform/task.ts';

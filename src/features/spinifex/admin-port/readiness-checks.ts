@@ -5,7 +5,7 @@
 //      RESULT_LIFETIME_MS.
 //   2. A check that has not passed within WAIT_MS has failed. It is not started again while it still runs.
 
-import type { Runtime } from '../../../contracts/config/node-settings.ts';
+import type { Runtime } from '../../../base/platform/runtime.ts';
 import { messageOf } from '../../../base/core/errors.ts';
 import { settledWithin } from '../../../base/platform/clock.ts';
 import type { RepairCounters } from './repair-reply.ts';

@@ -6,7 +6,8 @@
 
 import { isIPv6 } from 'node:net';
 import { natsNodes, nodeOf, type Config, type NodeConfig } from '../../../contracts/config/config.ts';
-import type { NodeSettings, Runtime } from '../../../contracts/config/node-settings.ts';
+import type { NodeSettings } from '../../../contracts/config/node-settings.ts';
+import type { Runtime } from '../../../base/platform/runtime.ts';
 import { messageOf } from '../../../base/core/errors.ts';
 import { nativeCore } from '../../../base/native/addon.ts';
 import { natsServerName } from '../../../cluster/nats-server/nats-conf.ts';

@@ -7,8 +7,7 @@
 
 import { QuicRole, type NativeCore } from '../../../base/native/addon.ts';
 import type { TlsMaterial } from '../../../net/pki/served-certificate.ts';
-import type { Clock } from '../../../base/platform/clock.ts';
-import type { Logger } from '../../../base/platform/log.ts';
+import type { Runtime } from '../../../base/platform/runtime.ts';
 import { supervise } from '../../../base/platform/task.ts';
 import {
   CoreEndpoint,
@@ -36,12 +35,10 @@ const LIMITS: QuicLimits = {
   socketBufferBytes: 256 * 1024,
 };
 
-export interface StatusServerOptions {
+export interface StatusServerOptions extends Pick<Runtime, 'clock' | 'logger'> {
   readonly ip: string;
   readonly port: number;
   readonly certificate: TlsMaterial;
-  readonly clock: Clock;
-  readonly logger: Logger;
   readonly answer: () => Promise<object>;
 }
 

@@ -17,8 +17,9 @@ import { endpointPolicyOf } from '../../../auth/policy/endpoint-policy.ts';
 import { messageOf, PredastoreError } from '../../../base/core/errors.ts';
 import type { ListenerFront } from '../../../s3/gateway/listener.ts';
 import { recordEndpoint } from '../../../s3/gateway/sender.ts';
-import { lagFree, type Clock, type Timer } from '../../../base/platform/clock.ts';
-import type { LogFields, Logger } from '../../../base/platform/log.ts';
+import { lagFree, type Timer } from '../../../base/platform/clock.ts';
+import type { Runtime } from '../../../base/platform/runtime.ts';
+import type { LogFields } from '../../../base/platform/log.ts';
 import { ALPN_PROTOCOLS, secureContextOf } from '../../../base/platform/tls-fallback.ts';
 import {
   handshakeFailureOf,
@@ -27,7 +28,7 @@ import {
   type FrontOptions,
 } from '../../../base/platform/tls-front.ts';
 import { LogThrottle } from '../../../base/platform/log-throttle.ts';
-import type { CounterMetric, Metrics } from '../../../base/platform/metrics.ts';
+import type { CounterMetric } from '../../../base/platform/metrics.ts';
 import { parseProxyHeader, PROXY_PREFIX_BYTES, proxyPayloadBytes, type ProxyHeader } from './proxy-header.ts';
 
 /** For the relay's handshake and header together, and again for the guest's handshake. */
@@ -44,7 +45,7 @@ const REJECTION_ADVICE = {
   overloaded: 'Too many handshakes are pending. Let only the hosts of Spinifex reach endpoint_port.',
 } as const;
 
-export interface EndpointFrontParts extends RejectionParts {
+export interface EndpointFrontParts extends Pick<Runtime, 'clock' | 'logger' | 'metrics'> {
   /** The file with the CA of the relays' certificates. */
   readonly caFile: string;
 }
@@ -282,21 +283,15 @@ async function readAuthority(file: string): Promise<Buffer> {
 
 type RejectionReason = keyof typeof REJECTION_ADVICE;
 
-interface RejectionParts {
-  readonly clock: Clock;
-  readonly logger: Logger;
-  readonly metrics: Metrics;
-}
-
 /**
  * Counts the connections that the VPC endpoint listener rejects, and logs each reason at most once a minute.
  */
 class Rejections {
-  readonly #parts: RejectionParts;
+  readonly #parts: Pick<Runtime, 'clock' | 'logger' | 'metrics'>;
   readonly #counter: CounterMetric;
   readonly #throttle: LogThrottle<RejectionReason>;
 
-  constructor(parts: RejectionParts) {
+  constructor(parts: Pick<Runtime, 'clock' | 'logger' | 'metrics'>) {
     this.#parts = parts;
     this.#throttle = new LogThrottle(parts.clock, REJECTION_LOG_INTERVAL_MS);
     this.#counter = parts.metrics.counter(

@@ -20,10 +20,9 @@ import {
   TICKETS_PRESENTED_MAX,
   TICKETS_PRESENTED_PER_CLIENT_MAX,
 } from '../../../base/core/limits.ts';
-import { within, type Clock } from '../../../base/platform/clock.ts';
-import type { Logger } from '../../../base/platform/log.ts';
+import { within } from '../../../base/platform/clock.ts';
+import type { Runtime } from '../../../base/platform/runtime.ts';
 import { noMetrics, type CounterMetric, type Metrics } from '../../../base/platform/metrics.ts';
-import type { Random } from '../../../base/platform/random.ts';
 import { settled, supervise } from '../../../base/platform/task.ts';
 import { PipeReader, TICKET_BYTES, admission, readTicketFrame, type BytePipe } from './byte-pipe.ts';
 import type { TicketHeader } from '../../../contracts/messages.ts';
@@ -42,10 +41,7 @@ export interface GrantedTicket {
   withdraw(): void;
 }
 
-export interface TicketRegistryOptions {
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly logger: Logger;
+export interface TicketRegistryOptions extends Pick<Runtime, 'clock' | 'logger' | 'random'> {
   readonly metrics?: Metrics;
   /** The `host:port` that clients dial, and the identity that the node proves there. */
   readonly address: string;

@@ -12,8 +12,9 @@ import { jetstream } from '@nats-io/jetstream';
 import { Kvm, type KvEntry } from '@nats-io/kv';
 import { isPredastoreError, messageOf, PredastoreError } from '../../../base/core/errors.ts';
 import { METADATA_RETRY_TIMEOUT_MS, METADATA_REQUEST_TIMEOUT_MS } from '../../../base/core/limits.ts';
-import { lagFree, type Clock } from '../../../base/platform/clock.ts';
-import { backoffMs, type Random } from '../../../base/platform/random.ts';
+import { lagFree } from '../../../base/platform/clock.ts';
+import type { Runtime } from '../../../base/platform/runtime.ts';
+import { backoffMs } from '../../../base/platform/random.ts';
 import type { BusConnection } from '../connection.ts';
 import { StreamAdmin, type StreamSettings } from './stream-admin.ts';
 import { StreamClient } from './stream-client.ts';
@@ -25,10 +26,8 @@ const RETRY_MAX_MS = 1_000;
 const NEW_KEYS_MAX = 0.9;
 const SIZE_CHECK_INTERVAL_MS = 1_000;
 
-export interface KvContext {
+export interface KvContext extends Pick<Runtime, 'clock' | 'random'> {
   readonly connection: BusConnection;
-  readonly clock: Clock;
-  readonly random: Random;
 }
 
 export interface KvSettings extends Pick<

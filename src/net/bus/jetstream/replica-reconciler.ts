@@ -7,8 +7,7 @@
 //   3. A stream is moved only to servers that are spread better over failure domains.
 
 import { messageOf } from '../../../base/core/errors.ts';
-import type { Clock } from '../../../base/platform/clock.ts';
-import type { Logger } from '../../../base/platform/log.ts';
+import type { Runtime } from '../../../base/platform/runtime.ts';
 import { Task } from '../../../base/platform/task.ts';
 import type { StreamAdmin } from './stream-admin.ts';
 
@@ -27,15 +26,13 @@ export interface ReplicaPlan {
   };
 }
 
-interface ReplicaReconcilerOptions {
+interface ReplicaReconcilerOptions extends Pick<Runtime, 'clock' | 'logger'> {
   readonly admin: Pick<StreamAdmin, 'state' | 'resize' | 'moveTo'>;
   /** This and `plan` may be getters: they are read at every step. */
   readonly streams: readonly string[];
   readonly plan: ReplicaPlan;
   /** The servers are embedded, so any placement of a stream was set here and may be dropped. */
   readonly ownsPlacement: boolean;
-  readonly clock: Clock;
-  readonly logger: Logger;
 }
 
 /** Runs until `signal` fires. */

@@ -13,9 +13,8 @@
 
 import { errorCodeOf, messageOf, PredastoreError } from '../../../base/core/errors.ts';
 import { TAIL_BATCH_MESSAGES } from '../../../base/core/limits.ts';
-import type { Clock } from '../../../base/platform/clock.ts';
-import type { Logger } from '../../../base/platform/log.ts';
-import { backoffMs, type Random } from '../../../base/platform/random.ts';
+import type { Runtime } from '../../../base/platform/runtime.ts';
+import { backoffMs } from '../../../base/platform/random.ts';
 import { supervise } from '../../../base/platform/task.ts';
 import type { StreamAdmin, StreamState } from './stream-admin.ts';
 import type { BusConnection } from '../connection.ts';
@@ -54,12 +53,9 @@ export interface TailFollower {
   apply(batch: TailBatch): Promise<void>;
 }
 
-export interface TailOptions {
+export interface TailOptions extends Pick<Runtime, 'clock' | 'logger' | 'random'> {
   readonly connection: BusConnection;
   readonly admin: StreamAdmin;
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly logger: Logger;
   readonly stream: string;
   readonly filter: string;
   /** The prefix of the consumers' names, which identifies their owner in `nats consumer ls`. */

@@ -5,19 +5,16 @@
 // request is left to it. The result is cached for PROBE_CACHE_MS.
 
 import { headers, type Msg, type Subscription } from '@nats-io/transport-node';
-import type { Clock } from '../../../base/platform/clock.ts';
-import type { Logger } from '../../../base/platform/log.ts';
+import type { Runtime } from '../../../base/platform/runtime.ts';
 import { supervise } from '../../../base/platform/task.ts';
 import { isReplySubject } from '../body/body-stream.ts';
 import type { BusConnection } from '../connection.ts';
 
-export interface FallbackResponderOptions {
+export interface FallbackResponderOptions extends Pick<Runtime, 'clock' | 'logger'> {
   readonly connection: BusConnection;
   readonly subject: string;
   readonly queueGroup: string;
   readonly document: () => object;
-  readonly clock: Clock;
-  readonly logger: Logger;
 }
 
 const PROBE_HEADER = 'Predastore-Probe';

@@ -9,9 +9,8 @@ import type { HeaderMap } from './envelope.ts';
 import type { CallContext, OperationHandler } from './operation.ts';
 import type { TicketRegistry } from '../body/ticket-registry.ts';
 import type { OperationDescription, OperationName } from '../../../contracts/operations.ts';
-import type { Clock } from '../../../base/platform/clock.ts';
+import type { Runtime } from '../../../base/platform/runtime.ts';
 import type { Limiter } from '../../../base/platform/limiter.ts';
-import type { Logger } from '../../../base/platform/log.ts';
 
 export interface ServedOperation {
   readonly description: OperationDescription;
@@ -45,9 +44,7 @@ export async function permitFor(
 }
 
 /** The dependencies that all exchanges share. */
-export interface ServerParts {
-  readonly clock: Clock;
-  readonly logger: Logger;
+export interface ServerParts extends Pick<Runtime, 'clock' | 'logger'> {
   readonly admission: Pick<Admission, 'admit'>;
   /** Operators have slots of their own, so they are answered however many users wait. */
   readonly operators: Limiter;

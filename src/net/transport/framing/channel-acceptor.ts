@@ -3,16 +3,13 @@
 
 import { PredastoreError, wrapError } from '../../../base/core/errors.ts';
 import { TRANSPORT_STREAMS_MAX } from '../../../base/core/limits.ts';
-import type { Clock } from '../../../base/platform/clock.ts';
-import type { Logger } from '../../../base/platform/log.ts';
+import type { Runtime } from '../../../base/platform/runtime.ts';
 import type { FramedStream } from './framed-stream.ts';
 import { Channel } from './channel.ts';
 import type { RawPipe } from './raw-pipe.ts';
 import type { PeerId, StreamHandler } from '../transport.ts';
 
-export interface ChannelAcceptorOptions {
-  readonly clock: Clock;
-  readonly logger: Logger;
+export interface ChannelAcceptorOptions extends Pick<Runtime, 'clock' | 'logger'> {
   readonly onStream: StreamHandler;
 }
 

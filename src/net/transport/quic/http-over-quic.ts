@@ -7,7 +7,7 @@ import { isIP } from 'node:net';
 import { messageOf, PredastoreError } from '../../../base/core/errors.ts';
 import { QuicRole, type NativeCore } from '../../../base/native/addon.ts';
 import { within, type Clock, type Timer } from '../../../base/platform/clock.ts';
-import type { Logger } from '../../../base/platform/log.ts';
+import type { Runtime } from '../../../base/platform/runtime.ts';
 import { supervise } from '../../../base/platform/task.ts';
 import { addressOf, CoreEndpoint, numbersOf, type CoreConnection } from './quic-core.ts';
 import type { QuicLimits } from './quic-library.ts';
@@ -47,11 +47,9 @@ export interface HttpQuicCertificate {
   readonly cert: string | Buffer;
 }
 
-export interface HttpQuicServerOptions extends HttpQuicCertificate {
+export interface HttpQuicServerOptions extends HttpQuicCertificate, Pick<Runtime, 'clock' | 'logger'> {
   readonly host: string;
   readonly port: number;
-  readonly clock: Clock;
-  readonly logger: Logger;
   readonly onSocket: (socket: QuicSocket) => void;
 }
 

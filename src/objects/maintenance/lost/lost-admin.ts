@@ -5,9 +5,8 @@ import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
 import { S3Error } from '../../../contracts/s3-errors.ts';
 import type { MetadataPlane } from '../../../metadata/metadata-store.ts';
 import type { Clock } from '../../../base/platform/clock.ts';
-import type { Logger } from '../../../base/platform/log.ts';
+import type { Runtime } from '../../../base/platform/runtime.ts';
 import { inParallel } from '../../../base/platform/parallel.ts';
-import type { Random } from '../../../base/platform/random.ts';
 import { TimeSlice } from '../../../base/platform/steps.ts';
 import { discardRecord } from './discard-record.ts';
 import { findUnreadable, type Finding } from './find-unreadable.ts';
@@ -20,12 +19,9 @@ const AFTER_CHECK_MS = 30_000;
 /** The corresponding limit from the start of the check, which may have to read large shards. */
 const WITH_CHECK_MS = 30 * 60_000;
 
-export interface LostParts {
+export interface LostParts extends Pick<Runtime, 'clock' | 'logger' | 'random'> {
   readonly metadata: MetadataPlane;
   readonly survey: () => Promise<SurveyParts>;
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly logger: Logger;
 }
 
 type Selection = RequestOf<'AdminListLost'>;

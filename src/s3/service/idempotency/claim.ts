@@ -6,16 +6,13 @@
 //     which requires IDEMPOTENCY_LEASE_MS without a renewal, the write has no effect and does not throw.
 
 import { IDEMPOTENCY_RENEW_MS } from '../../../base/core/limits.ts';
-import type { Clock, Timer } from '../../../base/platform/clock.ts';
-import type { Logger } from '../../../base/platform/log.ts';
+import type { Timer } from '../../../base/platform/clock.ts';
+import type { Runtime } from '../../../base/platform/runtime.ts';
 import { supervise } from '../../../base/platform/task.ts';
 import { encodeClaim, encodeDone, type Answer, type ClaimRecord } from './idempotency-record.ts';
 import type { KvLease } from '../../../base/platform/kv-lease.ts';
 
-export interface ClaimParts {
-  readonly clock: Clock;
-  readonly logger: Logger;
-}
+export type ClaimParts = Pick<Runtime, 'clock' | 'logger'>;
 
 export class Claim {
   readonly #parts: ClaimParts;

@@ -10,7 +10,7 @@ import {
   type ReplyOf,
   type RequestOf,
 } from '../../../contracts/operations.ts';
-import type { Clock } from '../../../base/platform/clock.ts';
+import type { Runtime } from '../../../base/platform/runtime.ts';
 import { LogThrottle } from '../../../base/platform/log-throttle.ts';
 import type { Logger } from '../../../base/platform/log.ts';
 import { mapHandlers, type OperationTable } from '../handler.ts';
@@ -32,10 +32,7 @@ const LOG_INTERVAL_MS = 600_000;
 
 type Message = Readonly<Record<string, unknown>>;
 
-export interface WarningParts extends NoEffectContext {
-  readonly clock: Clock;
-  readonly logger: Logger;
-}
+export interface WarningParts extends NoEffectContext, Pick<Runtime, 'clock' | 'logger'> {}
 
 /** Adds the header to the replies of operations that have a rule. */
 export function withNoEffectWarnings(table: OperationTable, parts: WarningParts): OperationTable {

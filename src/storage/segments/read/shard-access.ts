@@ -8,8 +8,7 @@
 import type { ByteRange } from '../../../base/core/body.ts';
 import { PredastoreError, isPredastoreError, messageOf, systemCodeOf } from '../../../base/core/errors.ts';
 import { shardKeyText, type ShardKey } from '../../../base/core/shard-key.ts';
-import type { Clock } from '../../../base/platform/clock.ts';
-import type { Logger } from '../../../base/platform/log.ts';
+import type { Runtime } from '../../../base/platform/runtime.ts';
 import type { RecentLatency } from '../compaction/recent-latency.ts';
 import type { KeyRing } from '../format/data-key.ts';
 import { diskError } from '../disk-errors.ts';
@@ -24,13 +23,11 @@ import type { ShardStat, ShardVerdict } from '../shard-store.ts';
 import { decodeRow } from '../format/sidecar-row.ts';
 import type { StoreMetrics } from '../store-metrics.ts';
 
-export interface ShardAccessParts {
+export interface ShardAccessParts extends Pick<Runtime, 'clock' | 'logger'> {
   readonly index: ShardIndex;
   readonly segments: SegmentSet;
   readonly keys: KeyRing;
   readonly cache: FileCache;
-  readonly clock: Clock;
-  readonly logger: Logger;
   readonly metrics: StoreMetrics;
   readonly blockingReadBytesMax: number;
   /** Records how long foreground reads wait for the disk. */

@@ -17,9 +17,9 @@
 
 import { messageOf } from '../../../base/core/errors.ts';
 import type { ShardKey } from '../../../base/core/shard-key.ts';
-import type { Clock, Timer } from '../../../base/platform/clock.ts';
+import type { Timer } from '../../../base/platform/clock.ts';
+import type { Runtime } from '../../../base/platform/runtime.ts';
 import { Limiter } from '../../../base/platform/limiter.ts';
-import type { Logger } from '../../../base/platform/log.ts';
 import type { Extent } from '../format/extent.ts';
 import { IndexPlan, type Planned } from '../index/index-plan.ts';
 import {
@@ -65,11 +65,9 @@ export interface Publication {
   readonly removed: readonly number[];
 }
 
-export interface PublisherParts {
+export interface PublisherParts extends Pick<Runtime, 'clock' | 'logger'> {
   readonly index: ShardIndex;
   readonly segments: SegmentSet;
-  readonly logger: Logger;
-  readonly clock: Clock;
   readonly lateness: IndexFlushLimits;
 }
 

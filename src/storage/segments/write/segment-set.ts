@@ -17,11 +17,9 @@
 import { join } from 'node:path';
 import { present } from '../../../base/core/assert.ts';
 import { PredastoreError, messageOf } from '../../../base/core/errors.ts';
-import type { Clock } from '../../../base/platform/clock.ts';
+import type { Runtime } from '../../../base/platform/runtime.ts';
 import type { Files, OpenFile } from '../../../base/platform/files.ts';
 import { ifExists } from '../../../base/platform/if-exists.ts';
-import type { Logger } from '../../../base/platform/log.ts';
-import type { Random } from '../../../base/platform/random.ts';
 import type { KeyRing, SegmentKey } from '../format/data-key.ts';
 import { diskError, onDisk } from '../disk-errors.ts';
 import { FILE_HEADER_BYTES, extentBytes } from '../format/extent.ts';
@@ -33,17 +31,14 @@ import { storeRewound, type StateFile } from '../format/state-file.ts';
 import { ENTRY_STEP_BYTES } from '../format/sidecar-row.ts';
 import { wholePages } from './window-sink.ts';
 
-export interface SegmentSetParts {
+export interface SegmentSetParts extends Pick<Runtime, 'clock' | 'logger' | 'random'> {
   readonly files: Files;
-  readonly clock: Clock;
-  readonly logger: Logger;
   /** `segments/` of the data directory. */
   readonly directory: string;
   readonly state: StateFile;
   readonly index: ShardIndex;
   readonly cache: FileCache;
   readonly keys: KeyRing;
-  readonly random: Random;
   readonly segmentBytesMax: number;
   readonly inlineBytesMax: number;
   /** Dead segments are not removed. */

@@ -9,10 +9,10 @@
 
 import { PredastoreError, wrapError } from '../../../base/core/errors.ts';
 import { PEER_OPEN_TIMEOUT_MS } from '../../../base/core/limits.ts';
-import { within, type Clock } from '../../../base/platform/clock.ts';
+import { within } from '../../../base/platform/clock.ts';
+import type { Runtime } from '../../../base/platform/runtime.ts';
 import { settled, supervise } from '../../../base/platform/task.ts';
 import type { NodeId } from '../../../base/core/ids.ts';
-import type { Logger } from '../../../base/platform/log.ts';
 import type { PeerAddress, PeerId, Transport } from '../../../net/transport/transport.ts';
 import type { TransportConnection, TransportStream } from '../../../net/transport/transport.ts';
 
@@ -25,12 +25,10 @@ export interface NodeLocation {
   readonly peerId: PeerId;
 }
 
-export interface NodeConnectionSettings {
+export interface NodeConnectionSettings extends Pick<Runtime, 'clock' | 'logger'> {
   readonly node: NodeId;
   readonly transport: Transport;
   readonly resolve: (node: NodeId) => NodeLocation | undefined;
-  readonly clock: Clock;
-  readonly logger: Logger;
   /** Called when the connection is lost unexpectedly. */
   readonly onLost: (reason: Error) => void;
 }

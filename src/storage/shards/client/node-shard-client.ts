@@ -9,10 +9,7 @@ import { RemotePeer } from './remote-peer.ts';
 import type { ByteRange } from '../../../base/core/body.ts';
 import type { NodeId } from '../../../base/core/ids.ts';
 import type { ShardKey } from '../../../base/core/shard-key.ts';
-import type { Clock } from '../../../base/platform/clock.ts';
-import type { Logger } from '../../../base/platform/log.ts';
-import type { Metrics } from '../../../base/platform/metrics.ts';
-import type { Random } from '../../../base/platform/random.ts';
+import type { Runtime } from '../../../base/platform/runtime.ts';
 import { supervise } from '../../../base/platform/task.ts';
 import type { Transport } from '../../../net/transport/transport.ts';
 import type { NodeLocation } from './node-connection.ts';
@@ -28,7 +25,7 @@ import type {
 
 export type { NodeLocation } from './node-connection.ts';
 
-export interface ShardClientOptions {
+export interface ShardClientOptions extends Runtime {
   readonly transport: Transport;
   /** The node of this process. */
   readonly self: NodeId;
@@ -43,10 +40,6 @@ export interface ShardClientOptions {
   readonly onReturn?: (listener: (node: NodeId) => void) => () => void;
   /** Like `onReturn`, for every node that announces its shutdown. */
   readonly onShutdownNotice?: (listener: (node: NodeId) => void) => () => void;
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly logger: Logger;
-  readonly metrics: Metrics;
 }
 
 interface RemoteNode {

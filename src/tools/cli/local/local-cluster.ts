@@ -9,10 +9,9 @@ import { join, resolve } from 'node:path';
 import { nodeOf, processNodes, type Config, type NodeConfig } from '../../../contracts/config/config.ts';
 import { PredastoreError } from '../../../base/core/errors.ts';
 import type { NodeId } from '../../../base/core/ids.ts';
-import type { Clock } from '../../../base/platform/clock.ts';
+import type { Runtime } from '../../../base/platform/runtime.ts';
 import { createMasterKey, loadMasterKey } from '../../../base/platform/master-key.ts';
 import { PRIVATE_MODE } from '../../../base/platform/atomic-file.ts';
-import type { Random } from '../../../base/platform/random.ts';
 import { certificateFilesIn, type CertificateFiles } from '../../../net/pki/certificate-files.ts';
 import { dataDirectoryOf, ensurePrivateDirectory } from '../../../storage/data-directory/data-directory.ts';
 import { ClusterDirectory } from './cluster-directory.ts';
@@ -41,7 +40,7 @@ const OWN_VARIABLES = [
   ...['HOST', 'PORT'].map((name) => `SPINIFEX_PREDASTORE_${name}`),
 ];
 
-export interface LocalClusterOptions {
+export interface LocalClusterOptions extends Pick<Runtime, 'clock' | 'random'> {
   readonly config: Config;
   readonly directory: string;
   /** The built `s3d.js`. */
@@ -57,8 +56,6 @@ export interface LocalClusterOptions {
   readonly logLevel?: string;
   /** Periodically receives a line that explains a long wait. */
   readonly onProgress?: (line: string) => void;
-  readonly clock: Clock;
-  readonly random: Random;
 }
 
 /**

@@ -14,7 +14,7 @@ import { join } from 'node:path';
 import { connect, type TLSSocket } from 'node:tls';
 import { afterEach, beforeEach, expect, test } from '@jest/globals';
 import { ensureCertificates } from '../../../../src/net/pki/certificates.ts';
-import type { Runtime } from '../../../../src/contracts/config/node-settings.ts';
+import type { Runtime } from '../../../../src/base/platform/runtime.ts';
 import { openS3Authority, s3AuthorityPem } from '../../../../src/net/pki/s3-authority.ts';
 import { ServedCertificate, type CertificateSource } from '../../../../src/net/pki/served-certificate.ts';
 import { systemClock } from '../../../../src/base/platform/clock.ts';

@@ -1,0 +1,19 @@
+// The services that a component receives instead of using globals, so that tests can replace them.
+
+import type { Clock } from './clock.ts';
+import type { Logger, LogLevel } from './log.ts';
+import type { Metrics } from './metrics.ts';
+import type { Random } from './random.ts';
+import type { Tracer } from './tracer.ts';
+
+/** The options of a component extend this type, or a `Pick` of the members that it uses. */
+export interface Runtime {
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+  /** The log level, for threads that need a logger of their own. Absent: they log nothing. */
+  readonly logLevel?: LogLevel;
+  readonly metrics: Metrics;
+  /** Absent: tracing is disabled. */
+  readonly tracer?: Tracer | undefined;
+}
