@@ -6,6 +6,8 @@ import type { ScheduleTable } from '../../contracts/snapshot-schedules.ts';
 import type { SnapshotBucket, SnapshotRecord } from '../../contracts/snapshots.ts';
 import type { Restorer } from '../../objects/restore/restorer.ts';
 import type { ServiceParts } from '../../s3/service/handler.ts';
+import type { ChangesQuery } from '../../metadata/snapshots/snapshot-diff.ts';
+import type { CreateOutcome } from '../../metadata/snapshots/snapshot-table.ts';
 
 export interface ChangedKey {
   readonly key: string;
@@ -13,25 +15,14 @@ export interface ChangedKey {
   readonly after?: { readonly record: ObjectRecord };
 }
 
-interface ChangesQuery {
-  readonly bucketId: string;
-  readonly from: number;
-  readonly to?: number | undefined;
-  readonly prefix: string;
-  readonly after: string;
-  readonly limit: number;
-}
-
-type Creation =
-  | { readonly kind: 'created'; readonly record: SnapshotRecord }
-  | { readonly kind: 'refused'; readonly reason: string };
-
 /** metadata/snapshots/snapshot-table.ts implements and documents these methods. */
 interface SnapshotCatalog {
   viewedAll(): readonly SnapshotRecord[];
   get(number: number): Promise<SnapshotRecord | undefined>;
   list(): Promise<readonly SnapshotRecord[]>;
-  create(decide: (number: number, existing: readonly SnapshotRecord[]) => SnapshotRecord): Promise<Creation>;
+  create(
+    decide: (number: number, existing: readonly SnapshotRecord[]) => SnapshotRecord,
+  ): Promise<CreateOutcome>;
   change(
     number: number,
     changed: (record: SnapshotRecord) => SnapshotRecord | undefined,

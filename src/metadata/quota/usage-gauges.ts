@@ -13,17 +13,13 @@ const INTERVAL_MS = 30_000;
 const SERIES_MAX = 1_000;
 const UNITS = ['bytes', 'objects'] as const;
 
-export interface UsageGauges {
-  stop(): Promise<void>;
-}
-
 type Used = Required<Quota>;
 type Sample = readonly [value: number, labels: Labels];
 
 export function startUsageGauges(
   usage: UsageTable,
   { clock, logger, metrics }: Pick<Runtime, 'clock' | 'logger' | 'metrics'>,
-): UsageGauges {
+): Pick<Task, 'stop'> {
   const gauges = gaugesOf(metrics);
   const step = (): void => update(gauges, usage);
   return new Task({ name: 'publishing the usage', clock, intervalMs: INTERVAL_MS, step }).start(logger);

@@ -6,12 +6,7 @@ import type { Runtime } from '../../base/platform/runtime.ts';
 
 const INTERVAL_MS = 10_000;
 
-export interface StoreGauges {
-  /** Ends after the look under way. */
-  stop(): Promise<void>;
-}
-
-export function startStoreGauges(store: ShardStore, { clock, logger, metrics }: Runtime): StoreGauges {
+export function startStoreGauges(store: ShardStore, { clock, logger, metrics }: Runtime): Pick<Task, 'stop'> {
   const gauges = {
     freeFraction: metrics.gauge(
       'predastore_segments_free_fraction',
