@@ -15,7 +15,7 @@ import { systemRandom } from '../../src/base/platform/random.ts';
 import { openSegmentStore } from '../../src/storage/segments/segment-store.ts';
 import { createShardClient } from '../../src/storage/shards/client/node-shard-client.ts';
 import type { ShardClient } from '../../src/storage/shards/shard-client.ts';
-import { createShardServer } from '../../src/storage/shard-server.ts';
+import { ShardServer } from '../../src/storage/shard-server.ts';
 import { createTransport } from '../../src/net/transport/create-transport.ts';
 import { generateNodeKey } from '../../src/net/transport/node-key.ts';
 
@@ -89,7 +89,7 @@ async function run(kind: 'quic' | 'tls' | 'local'): Promise<object[]> {
   const directory = mkdtempSync(join(tmpdir(), 'predastore-bench-'));
   const metrics = createMetrics();
   const store = await openSegmentStore({ directory, masterKey: Buffer.alloc(32, 1) });
-  const server = createShardServer({ store, clock: systemClock, logger: silentLogger, metrics });
+  const server = new ShardServer({ store, clock: systemClock, logger: silentLogger, metrics });
   const common = { clock: systemClock, logger: silentLogger, membership: () => true };
   const wire = kind === 'local' ? 'tls' : kind;
   const near = createTransport({ ...common, kind: wire, nodeKey: generateNodeKey() });

@@ -26,7 +26,7 @@ export function canonicalQuery(raw: string, omitted?: string): string {
     const name = canonicalPart(equals < 0 ? part : part.slice(0, equals));
     if (name !== omitted) pairs.push([name, equals < 0 ? '' : canonicalPart(part.slice(equals + 1))]);
   }
-  if (pairs.length > 1) pairs.sort((a, b) => order(a[0], b[0]) || order(a[1], b[1]));
+  if (pairs.length > 1) pairs.sort((a, b) => compareText(a[0], b[0]) || compareText(a[1], b[1]));
   return pairs.map(([name, value]) => `${name}=${value}`).join('&');
 }
 
@@ -35,7 +35,7 @@ function canonicalPart(raw: string): string {
 }
 
 /** By code unit, which for canonical text is by byte. */
-function order(a: string, b: string): number {
+export function compareText(a: string, b: string): number {
   if (a === b) return 0;
   return a < b ? -1 : 1;
 }

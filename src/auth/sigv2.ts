@@ -13,6 +13,7 @@ import { bytesOfText, decodedForm, lowerCased, textOfBytes, trimmed } from '../b
 import type { ReceivedRequest } from './signature-claim.ts';
 import { explained, unknownDomain } from './signature-mistakes.ts';
 import { withoutSessionToken } from './token-redaction.ts';
+import { compareText } from './canonical-request.ts';
 
 /**
  * Where version 2 signatures are accepted: nowhere, in presigned URLs, or also in the Authorization header.
@@ -216,12 +217,7 @@ function amzHeaders(
     all.set(lower, all.has(lower) ? `${all.get(lower) ?? ''},${value}` : value);
   }
   for (const [name, value] of headers) if (name.startsWith('x-amz-')) all.set(name, trimmed(value));
-  return [...all].sort(([a], [b]) => byName(a, b));
-}
-
-function byName(a: string, b: string): number {
-  if (a === b) return 0;
-  return a < b ? -1 : 1;
+  return [...all].sort(([a], [b]) => compareText(a, b));
 }
 
 /** The query parameters that may select the operation or its target. */
@@ -229,7 +225,7 @@ function resourceQuery(parameters: readonly Parameter[]): string {
   const named = parameters.filter(({ name }) => isOfResource(lowerCased(name)));
   if (named.length === 0) return '';
   refuseAmbiguous(named);
-  const sorted = named.toSorted((a, b) => byName(a.name, b.name));
+  const sorted = named.toSorted((a, b) => compareText(a.name, b.name));
   return `?${sorted.map(({ name, value = '' }) => (value === '' ? name : `${name}=${value}`)).join('&')}`;
 }
 

@@ -7,9 +7,10 @@ import { PredastoreError, messageOf, systemCodeOf } from '../base/core/errors.ts
 import { requireUnused, type DataDirectory } from '../storage/data-directory/data-directory.ts';
 import { natsRecordFile } from './nats-server/nats-supervisor.ts';
 import { runningProcess } from '../storage/data-directory/process-record.ts';
-import { ownerOf, type SocketAddress, type SocketOwner } from './socket-owner.ts';
+import { ownerOf, type SocketOwner } from './socket-owner.ts';
+import type { Port } from '../base/platform/port-probe.ts';
 
-export interface ListenerAddress extends SocketAddress {
+export interface ListenerAddress extends Port {
   /** The service that listens at the address. */
   readonly what: string;
 }

@@ -3,12 +3,7 @@
 import { readFile, readdir, readlink } from 'node:fs/promises';
 import { isIPv4 } from 'node:net';
 import { ifExists } from '../base/platform/if-exists.ts';
-
-export interface SocketAddress {
-  readonly host: string;
-  readonly port: number;
-  readonly protocol: 'tcp' | 'udp';
-}
+import type { Port } from '../base/platform/port-probe.ts';
 
 export interface SocketOwner {
   readonly pid: number;
@@ -25,7 +20,7 @@ const STATES = { tcp: '0A', udp: '07' } as const;
 const ANY_IPV4 = '00000000';
 
 /** Undefined when no process is found: it ended meanwhile, or belongs to another user. */
-export async function ownerOf(address: SocketAddress): Promise<SocketOwner | undefined> {
+export async function ownerOf(address: Port): Promise<SocketOwner | undefined> {
   const inodes = await inodesAt(address);
   if (inodes.size === 0) return undefined;
   for (const entry of await readdir('/proc')) {
@@ -36,7 +31,7 @@ export async function ownerOf(address: SocketAddress): Promise<SocketOwner | und
   return undefined;
 }
 
-async function inodesAt({ host, port, protocol }: SocketAddress): Promise<ReadonlySet<string>> {
+async function inodesAt({ host, port, protocol }: Port): Promise<ReadonlySet<string>> {
   const tables = await Promise.all([protocol, `${protocol}6`].map((name) => read(`/proc/net/${name}`)));
   const rows = tables.flatMap((table) => table.split('\n').slice(1));
   const found = rows.flatMap((row) => {

@@ -13,7 +13,7 @@ import type { ShardStore } from '../storage/segments/shard-store.ts';
 import { withStartupRetry } from '../base/platform/startup-retry.ts';
 import { createShardClient } from '../storage/shards/client/node-shard-client.ts';
 import type { ShardClient } from '../storage/shards/shard-client.ts';
-import { createShardServer, type ShardServer } from '../storage/shard-server.ts';
+import { ShardServer } from '../storage/shard-server.ts';
 import { loadOrCreateNodeKey } from '../net/transport/node-key.ts';
 import type { Membership, Transport } from '../net/transport/transport.ts';
 import type { DataDirectory } from '../storage/data-directory/data-directory.ts';
@@ -374,7 +374,7 @@ export class NodeParts {
     const { clock, logger, metrics } = this.#runtime;
     return this.#parts.start(
       'shard server',
-      () => createShardServer({ store, clock, logger: logger.child({ part: 'storage' }), metrics }),
+      () => new ShardServer({ store, clock, logger: logger.child({ part: 'storage' }), metrics }),
       (server) => server.close(),
     );
   }

@@ -64,15 +64,6 @@ export interface ShardServerOptions extends Pick<Runtime, 'clock' | 'logger' | '
   readonly largeTransfersMax?: number;
 }
 
-export interface ShardServer {
-  /** For `Transport.listen`. */
-  readonly onStream: StreamHandler;
-  /** Serves callers in this process directly, with the same shards, limits and metrics. */
-  readonly local: ShardPeer;
-  /** Refuses new requests, lets running ones end for a bounded time, aborts the rest. */
-  close(): Promise<void>;
-}
-
 const CLOSING = new PredastoreError('store-closed', 'the node is shutting down');
 /** A stream that ended in both directions is not aborted; the reason is never seen. */
 const FINISHED = new PredastoreError('cancelled', 'finished');
@@ -88,7 +79,9 @@ function largeTransfersFor(limitBytes: number): number {
   return Math.max(LARGE_TRANSFERS_MIN, Math.floor(limitBytes / MEMORY_BYTES_PER_TRANSFER));
 }
 
-class StreamShardServer implements ShardServer {
+/** The shard server of a node. The caller closes the storage engine after this server. */
+export class ShardServer {
+  /** Serves callers in this process directly, with the same shards, limits and metrics. */
   readonly local: ShardPeer;
   readonly #clock: Clock;
   readonly #logger: Logger;
@@ -114,6 +107,7 @@ class StreamShardServer implements ShardServer {
     });
   }
 
+  /** For `Transport.listen`. */
   readonly onStream: StreamHandler = (stream, peer) => {
     if (this.#closing) {
       stream.abort(CLOSING);
@@ -126,6 +120,7 @@ class StreamShardServer implements ShardServer {
     supervise(serving, this.#logger, 'serving a shard request');
   };
 
+  /** Refuses new requests, lets running ones end for a bounded time, aborts the rest. */
   async close(): Promise<void> {
     this.#closing = true;
     const timer = this.#clock.after(STORAGE_DRAIN_MS, () => {
@@ -288,11 +283,6 @@ async function refuse(exchange: Exchange, error: unknown): Promise<void> {
   } finally {
     exchange.close(reason);
   }
-}
-
-/** Creates the shard server of a node. The caller closes the storage engine after this server. */
-export function createShardServer(options: ShardServerOptions): ShardServer {
-  return new StreamShardServer(options);
 }
 
 interface StorageMetrics {

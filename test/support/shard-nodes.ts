@@ -15,7 +15,7 @@ import type { ShardStore } from '../../src/storage/segments/shard-store.ts';
 import type { SegmentStoreOptions } from '../../src/storage/segments/store-options.ts';
 import { createShardClient, type NodeLocation } from '../../src/storage/shards/client/node-shard-client.ts';
 import type { ShardClient } from '../../src/storage/shards/shard-client.ts';
-import { createShardServer, type ShardServer } from '../../src/storage/shard-server.ts';
+import { ShardServer } from '../../src/storage/shard-server.ts';
 import { PipeNetwork } from './pipe-transport.ts';
 import type { StreamHandler, Transport } from '../../src/net/transport/transport.ts';
 import { bytesOf, hashOf, openStore, recordOf } from './segment-stores.ts';
@@ -102,7 +102,7 @@ export class ShardNodes {
     this.directories.set(node, directory);
     const store = this.#options.wrapStore?.(engine) ?? engine;
     const { uploadsMax, readsMax, largeTransfersMax } = this.#options;
-    const server = createShardServer({
+    const server = new ShardServer({
       store,
       clock: this.#options.serverClock ?? systemClock,
       logger: silentLogger,

@@ -30,6 +30,7 @@ export interface FrontCertificate {
   readonly key: string | Buffer;
   /** PEM, with the chain. */
   readonly cert: string | Buffer;
+  /** Default TLSv1.2. */
   readonly minVersion?: 'TLSv1.2' | 'TLSv1.3';
 }
 

@@ -21,6 +21,7 @@ import { reserveOf } from '../../metadata/space/metadata-capacity.ts';
 import { deriveSecret } from '../../base/platform/master-key.ts';
 import { permissionsConf } from './nats-permissions.ts';
 import { spreadOf } from './stream-replicas.ts';
+import type { CertificateFiles } from '../../net/pki/certificate-files.ts';
 
 /** NATS's own default; Spinifex's servers have the same, so everything we send fits both. */
 const MAX_PAYLOAD_BYTES = 1024 * 1024;
@@ -50,13 +51,7 @@ export interface NatsConfInput {
   readonly directory: string;
   readonly masterKey: Uint8Array;
   /** Files of the certificate, where connections are encrypted; TLS is then required. */
-  readonly tls?: NatsTlsFiles;
-}
-
-export interface NatsTlsFiles {
-  readonly caFile: string;
-  readonly certFile: string;
-  readonly keyFile: string;
+  readonly tls?: CertificateFiles;
 }
 
 /** JetStream identifies a server by its name, and for some minutes ignores one that it has removed. */
@@ -111,11 +106,11 @@ function tags({ config, node }: NatsConfInput): string {
     : '';
 }
 
-function encryption(tls: NatsTlsFiles | undefined): string {
+function encryption(tls: CertificateFiles | undefined): string {
   return tls === undefined ? '' : `\ntls { ${tlsFiles(tls)}, timeout: ${HANDSHAKE_TIMEOUT_S} }\n`;
 }
 
-function tlsFiles({ caFile, certFile, keyFile }: NatsTlsFiles): string {
+function tlsFiles({ caFile, certFile, keyFile }: CertificateFiles): string {
   return `cert_file: ${quoted(certFile)}, key_file: ${quoted(keyFile)}, ca_file: ${quoted(caFile)}`;
 }
 

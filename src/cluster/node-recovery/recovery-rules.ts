@@ -87,7 +87,7 @@ export function nextRecoveryStep({ self, reports, silent, stream }: RecoveryFact
   }
   if (views.length === 0)
     return stream === undefined ? chooseRebuilder(self, reports) : judgeAlone(self, stream, reports);
-  return objectionTo(views, stream) ?? chooseSource(self, views, stream);
+  return reasonToRefuse(views, stream) ?? chooseSource(self, views, stream);
 }
 
 function chooseSource(
@@ -130,7 +130,7 @@ function join(self: NodeId, reports: readonly NodeReport[], stream: StreamFacts)
 }
 
 /** Finds views of one stream that no single one of them can stand for. */
-function objectionTo(
+function reasonToRefuse(
   views: readonly NodeReport[],
   stream: StreamFacts | undefined,
 ): RecoveryStep | undefined {

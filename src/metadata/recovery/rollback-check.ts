@@ -121,8 +121,7 @@ export class RollbackCheck {
     const stream = await this.#parts.admin.state(METADATA_STREAM);
     if (stream === undefined) return false;
     const refusal =
-      (await this.#objectionOf(peers, stream)) ??
-      (isAlone ? undefined : await this.#objectionOfDisks(stream));
+      (await this.#refusalOf(peers, stream)) ?? (isAlone ? undefined : await this.#refusalOfDisks(stream));
     return refusal === undefined ? this.#requireAnswers(peers, isAlone) : this.#wait('behind', refusal);
   }
 
@@ -186,7 +185,7 @@ export class RollbackCheck {
     return true;
   }
 
-  async #objectionOf(peers: readonly PeerReport[], stream: StreamState): Promise<string | undefined> {
+  async #refusalOf(peers: readonly PeerReport[], stream: StreamState): Promise<string | undefined> {
     for (const { id, stored = this.#lastAnswers.get(id) } of peers) {
       const lack = stored && (await this.#lackOf(stored, stream));
       if (lack !== undefined) return behindText(id, lack);
@@ -194,7 +193,7 @@ export class RollbackCheck {
     return undefined;
   }
 
-  async #objectionOfDisks(stream: StreamState): Promise<string | undefined> {
+  async #refusalOfDisks(stream: StreamState): Promise<string | undefined> {
     for (const position of this.#parts.plan.disks) {
       const lack = await this.#lackOf(position, stream);
       if (lack !== undefined) return diskAheadText(position.disk, lack);

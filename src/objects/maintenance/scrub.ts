@@ -55,7 +55,7 @@ export class Scrub {
   #shardsInStore = 0;
   #savedMs = 0;
   /** True if an operator requested this pass, which then runs at the highest allowed rate. */
-  #hurried = false;
+  #isExpedited = false;
 
   constructor(
     context: MaintenanceContext,
@@ -92,7 +92,7 @@ export class Scrub {
 
   /** Makes the current pass, or the next one, run at the highest allowed rate. */
   expedite(): void {
-    this.#hurried = true;
+    this.#isExpedited = true;
     this.#pace.bytesPerSecond = this.#limits.bytesPerSecondMax;
   }
 
@@ -105,12 +105,12 @@ export class Scrub {
   /** Runs one pass, resuming an interrupted one. Does nothing unless a pass is due or was requested. */
   async pass(): Promise<void> {
     const { clock, logger, metadata } = this.#context;
-    if (this.restMs() > 0 && !this.#hurried) return;
+    if (this.restMs() > 0 && !this.#isExpedited) return;
     this.#running = true;
     try {
       if (this.#note.after === '') {
         this.#note = { ...this.#note, startedMs: clock.nowMs(), shards: 0, damaged: 0 };
-        await metadata.scrubView({ isRoutine: !this.#hurried });
+        await metadata.scrubView({ isRoutine: !this.#isExpedited });
       }
       let keys = await this.#nextKeys();
       while (keys.length > 0 && !this.#stopping.aborted) {
@@ -119,7 +119,7 @@ export class Scrub {
         keys = await this.#nextKeys();
       }
       if (this.#stopping.aborted) return;
-      this.#hurried = false;
+      this.#isExpedited = false;
       this.#note = { ...this.#note, after: '', completedMs: clock.nowMs() };
       this.#completed.set(this.#note.completedMs / MS_PER_SECOND);
       const { shards, damaged } = this.#note;
@@ -136,7 +136,7 @@ export class Scrub {
     this.#shardsInStore = shards;
     const bytes = liveBytes + shards * SHARD_COST_BYTES;
     const due = (bytes * RATE_MARGIN * MS_PER_SECOND) / this.#limits.periodMs;
-    if (!this.#hurried) {
+    if (!this.#isExpedited) {
       this.#pace.bytesPerSecond = Math.min(this.#limits.bytesPerSecondMax, Math.max(RATE_MIN, due));
     }
     return store.keys(keyOf(this.#note.after), PAGE_KEYS);

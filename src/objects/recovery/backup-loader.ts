@@ -36,6 +36,7 @@ import type { FoundBlobs } from './found-blobs.ts';
 import { NameList } from './name-list.ts';
 import { SnapshotLoader } from './snapshot-loader.ts';
 import type { ViewFiller } from './view-filler.ts';
+import type { ObjectAddress } from '../../metadata/tables/object-table.ts';
 
 /** A backup that was read completely and found intact. */
 export interface VerifiedBackup {
@@ -79,15 +80,10 @@ export interface CopyParts {
 /** Larger than the number of records that the view filler buffers. */
 const RECENT_MAX = 20_000;
 
-interface Dropped {
-  readonly bucketId: string;
-  readonly key: string;
-}
-
 export class BackupLoader {
   readonly #parts: CopyParts;
   readonly #believesAbsence: boolean;
-  readonly #dropped: Dropped[] = [];
+  readonly #dropped: ObjectAddress[] = [];
   /** Bucket names by bucket id. */
   readonly #bucketNames = new Map<string, string>();
   /** Objects of the backup that are kept although they have too few shards. */

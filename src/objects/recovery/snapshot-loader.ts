@@ -19,6 +19,7 @@ import {
 } from '../../metadata/subjects.ts';
 import type { View } from '../../metadata/view/view.ts';
 import type { ViewFiller } from './view-filler.ts';
+import type { ObjectAddress } from '../../metadata/tables/object-table.ts';
 
 /**
  * Snapshots that were taken after the backup are lost, and clients may still use their bucket names. New
@@ -34,12 +35,7 @@ export interface SnapshotsReport {
   readonly created: readonly string[];
 }
 
-interface Key {
-  readonly bucketId: string;
-  readonly key: string;
-}
-
-interface RetainedRow extends Key {
+interface RetainedRow extends ObjectAddress {
   readonly number: number;
 }
 
@@ -63,7 +59,7 @@ export class SnapshotLoader {
    * Call it when the view has the whole backup, and before any other change. `dropped`: the current objects
    * that were left out.
    */
-  async finish(dropped: readonly Key[]): Promise<void> {
+  async finish(dropped: readonly ObjectAddress[]): Promise<void> {
     for (const { bucketId, key } of dropped) {
       const number = liveNumbers(this.#view.tables, bucketId).at(-1);
       if (number !== undefined && this.#retainedNumbers({ bucketId, key }).every((other) => other < number))
@@ -128,7 +124,7 @@ export class SnapshotLoader {
     return { restored, incomplete: [...incomplete].sort((a, b) => a - b), created: this.#created };
   }
 
-  #retainedNumbers({ bucketId, key }: Key): readonly number[] {
+  #retainedNumbers({ bucketId, key }: ObjectAddress): readonly number[] {
     return retainedAt(this.#view.tables, bucketId, Buffer.from(key)).map(({ number }) => number);
   }
 }

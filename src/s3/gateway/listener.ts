@@ -21,27 +21,19 @@ import {
   type FrontOptions,
   type HandshakeFailure,
   type TlsFront,
+  type FrontCertificate,
 } from '../../base/platform/tls-front.ts';
 import { Connection } from './connection.ts';
 import type { MessageClasses } from './express-messages.ts';
 import type { HandshakeFailures } from './handshake-failures.ts';
 import { PLAIN_REFUSAL, UnparsedRequests, watchHandshakes } from './unparsed-requests.ts';
 
-export interface TlsOptions {
-  /** PEM. */
-  readonly key: string | Buffer;
-  /** PEM, with the chain. */
-  readonly cert: string | Buffer;
-  /** Default TLSv1.2. */
-  readonly minVersion?: 'TLSv1.2' | 'TLSv1.3';
-}
-
 export interface ListenOptions {
   readonly host: string;
   /** With 0, the system chooses a free port. */
   readonly port: number;
   /** Absent: plain HTTP, for loopback and behind proxies that terminate TLS. */
-  readonly tls?: TlsOptions;
+  readonly tls?: FrontCertificate;
   readonly connectionsMax?: number;
   /** If it returns true, the reply to the current request asks the client to open a new connection. */
   readonly shouldReconnect?: ((socket: Socket) => boolean) | undefined;
@@ -133,7 +125,7 @@ export class Listener {
   }
 
   /** Sets the certificate for new connections. Open connections are unaffected. */
-  secure(tls: TlsOptions): void {
+  secure(tls: FrontCertificate): void {
     if (this.#front !== undefined) {
       this.#front.secure(withVersion(tls));
       return;
@@ -251,7 +243,7 @@ function listen(server: Server, { host, port }: ListenOptions): Promise<void> {
   });
 }
 
-function serverFor(tls: TlsOptions | undefined, { messages, clock }: ListenerContext): Server {
+function serverFor(tls: FrontCertificate | undefined, { messages, clock }: ListenerContext): Server {
   const options: ServerOptions = {
     ...messages,
     maxHeaderSize: HTTP_HEAD_BYTES_MAX,
@@ -274,6 +266,6 @@ function serverFor(tls: TlsOptions | undefined, { messages, clock }: ListenerCon
   return server;
 }
 
-function withVersion({ key, cert, minVersion = 'TLSv1.2' }: TlsOptions): Required<TlsOptions> {
+function withVersion({ key, cert, minVersion = 'TLSv1.2' }: FrontCertificate): Required<FrontCertificate> {
   return { key, cert, minVersion };
 }

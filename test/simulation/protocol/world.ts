@@ -31,7 +31,7 @@ import type { Random } from '../../../src/base/platform/random.ts';
 import { createShardClient } from '../../../src/storage/shards/client/node-shard-client.ts';
 import { createErasureCode } from '../../../src/storage/shards/erasure/reed-solomon.ts';
 import type { ShardStore } from '../../../src/storage/segments/shard-store.ts';
-import { createShardServer } from '../../../src/storage/shard-server.ts';
+import { ShardServer } from '../../../src/storage/shard-server.ts';
 import type { Transport } from '../../../src/net/transport/transport.ts';
 import {
   checkRegister,
@@ -324,7 +324,7 @@ export class World implements PlantedWorld, TroubledWorld {
     const chance = this.chance.fork(`node ${id}`);
     const random: Random = { bytes: (count) => chance.bytes(count), fraction: () => chance.fraction() };
     const base = { clock: life.clock, logger: silentLogger, metrics: noMetrics };
-    const server = createShardServer({ ...base, store });
+    const server = new ShardServer({ ...base, store });
     this.#listen(transport, id, server.onStream);
     const client = createShardClient({
       ...base,

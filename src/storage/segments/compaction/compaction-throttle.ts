@@ -46,7 +46,7 @@ export class CompactionThrottle extends DutyCycle {
   readonly #parts: CompactionThrottleParts;
   #foregroundBefore = 0;
   #yieldedMs = 0;
-  #hurried = new AbortController();
+  #expedited = new AbortController();
 
   constructor(parts: CompactionThrottleParts) {
     super(parts.clock);
@@ -55,13 +55,13 @@ export class CompactionThrottle extends DutyCycle {
 
   /** Disables throttling and ends the current pause. */
   expedite(): void {
-    this.#hurried.abort();
+    this.#expedited.abort();
   }
 
   /** Enables throttling again, for the next pass. */
   calm(): void {
     this.#yieldedMs = 0;
-    if (this.#hurried.signal.aborted) this.#hurried = new AbortController();
+    if (this.#expedited.signal.aborted) this.#expedited = new AbortController();
   }
 
   /** Pauses after a step that wrote `bytes`. The next step begins when it resolves. */
@@ -76,7 +76,7 @@ export class CompactionThrottle extends DutyCycle {
     const duty = isAlone || pressure() !== 'none' ? DUTY_WHEN_IDLE : DUTY_UNDER_LOAD;
     const rateMs = pressure() === 'none' ? (bytes / settings.bytesPerS) * 1000 - this.stepMs : 0;
     const untilMs = this.#parts.clock.monotonicMs() + rateMs;
-    await this.pause(duty, Math.min(rateMs, RATE_PAUSE_MS_MAX), this.#hurried.signal);
+    await this.pause(duty, Math.min(rateMs, RATE_PAUSE_MS_MAX), this.#expedited.signal);
     if (rateMs > RATE_PAUSE_MS_MAX) await this.#waitUntil(untilMs);
     if (settings.yielding !== undefined) await this.#yield(settings.yielding);
     this.begin();
@@ -85,18 +85,18 @@ export class CompactionThrottle extends DutyCycle {
   async #waitUntil(untilMs: number): Promise<void> {
     const { clock } = this.#parts;
     while (this.#mayWait() && clock.monotonicMs() < untilMs)
-      await clock.sleep(Math.min(RATE_PAUSE_MS_MAX, untilMs - clock.monotonicMs()), this.#hurried.signal);
+      await clock.sleep(Math.min(RATE_PAUSE_MS_MAX, untilMs - clock.monotonicMs()), this.#expedited.signal);
   }
 
   async #yield({ latencyMs, totalMsMax }: NonNullable<CompactionSettings['yielding']>): Promise<void> {
     const { clock, foregroundLatencyMs } = this.#parts;
     while (this.#mayWait() && this.#yieldedMs < totalMsMax && foregroundLatencyMs() > latencyMs) {
-      await clock.sleep(YIELD_STEP_MS, this.#hurried.signal);
+      await clock.sleep(YIELD_STEP_MS, this.#expedited.signal);
       this.#yieldedMs += YIELD_STEP_MS;
     }
   }
 
   #mayWait(): boolean {
-    return !this.#hurried.signal.aborted && this.#parts.pressure() === 'none';
+    return !this.#expedited.signal.aborted && this.#parts.pressure() === 'none';
   }
 }

@@ -21,27 +21,6 @@ import {
 } from './erasure-kernel.ts';
 import { type Matrix, invertMatrix, multiplyMatrices, power } from './galois-field.ts';
 
-export interface ErasureCode {
-  readonly k: number;
-  readonly m: number;
-  /**
-   * The M parity cells of K data cells. Every cell is read as if zero-padded to `cellBytes` (shorter ones,
-   * also empty ones, are allowed); the results are `into`, M buffers of exactly `cellBytes`, or fresh ones.
-   */
-  encode(data: readonly Uint8Array[], cellBytes: number, into?: readonly Uint8Array[]): readonly Uint8Array[];
-  /**
-   * Rebuilds the cells named in `wanted` from any K present ones. `cells` has K+M places, `undefined` for the
-   * missing; present cells are zero-padded as above. Results are `into`, or fresh buffers, of `cellBytes`, in
-   * the order of `wanted`.
-   */
-  reconstruct(
-    cells: readonly (Uint8Array | undefined)[],
-    cellBytes: number,
-    wanted: readonly number[],
-    into?: Uint8Array[],
-  ): Uint8Array[];
-}
-
 /** The number of cached reconstruction matrices per code. A cluster uses only a few at a time. */
 const REBUILDS_MAX = 256;
 
@@ -54,7 +33,7 @@ function fresh(count: number, cellBytes: number): Uint8Array[] {
   return Array.from({ length: count }, () => Buffer.allocUnsafeSlow(cellBytes));
 }
 
-class ReedSolomon implements ErasureCode {
+export class ErasureCode {
   readonly k: number;
   readonly m: number;
   readonly #kernel: ErasureKernel;
@@ -70,6 +49,10 @@ class ReedSolomon implements ErasureCode {
     this.#parity = prepareMatrix(this.#code.slice(k));
   }
 
+  /**
+   * The M parity cells of K data cells. Every cell is read as if zero-padded to `cellBytes` (shorter ones,
+   * also empty ones, are allowed); the results are `into`, M buffers of exactly `cellBytes`, or fresh ones.
+   */
   encode(
     data: readonly Uint8Array[],
     cellBytes: number,
@@ -82,6 +65,11 @@ class ReedSolomon implements ErasureCode {
     return into;
   }
 
+  /**
+   * Rebuilds the cells named in `wanted` from any K present ones. `cells` has K+M places, `undefined` for the
+   * missing; present cells are zero-padded as above. Results are `into`, or fresh buffers, of `cellBytes`, in
+   * the order of `wanted`.
+   */
   reconstruct(
     cells: readonly (Uint8Array | undefined)[],
     cellBytes: number,
@@ -140,7 +128,7 @@ export function createErasureCode(k: number, m: number): ErasureCode {
 export function createErasureCodeOn(kernel: ErasureKernel, k: number, m: number): ErasureCode {
   assert(Number.isInteger(k) && Number.isInteger(m), 'K and M are whole numbers');
   assert(k >= 1 && m >= 0 && k + m <= SHARDS_MAX, `K ≥ 1, M ≥ 0, K + M ≤ ${SHARDS_MAX}`);
-  return new ReedSolomon(k, m, kernel);
+  return new ErasureCode(k, m, kernel);
 }
 
 /** K + M rows of K coefficients; the first K are the identity. */

@@ -7,7 +7,7 @@ import { silentLogger } from '../../../../src/base/platform/log.ts';
 import { noMetrics } from '../../../../src/base/platform/metrics.ts';
 import type { ShardClient } from '../../../../src/storage/shards/shard-client.ts';
 import { presenceOf, presencesOf } from '../../../../src/storage/shards/shard-presence.ts';
-import { createShardServer } from '../../../../src/storage/shard-server.ts';
+import { ShardServer } from '../../../../src/storage/shard-server.ts';
 import { DiskNode } from '../../../support/disk-node.ts';
 import { keyOf, store } from '../../../support/segment-stores.ts';
 
@@ -26,7 +26,7 @@ beforeEach(async () => {
   for (const key of pair) await store(node.store, key, 300);
   keys = [...(node.holders(keyOf(1, 0))[0] === 1 ? pair : pair.reverse()), keyOf(2)];
   const parts = { store: node.store, clock: systemClock, logger: silentLogger, metrics: noMetrics };
-  const { local } = createShardServer(parts);
+  const { local } = new ShardServer(parts);
   shards = { get: (_node, key, range) => local.get(key, range), stat: (_node, asked) => local.stat(asked) };
 });
 afterEach(() => node.close());

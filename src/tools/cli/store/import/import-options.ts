@@ -17,6 +17,7 @@ import type { Environment } from '../../../../net/client/environment.ts';
 import type { Input } from '../../command-table.ts';
 import { misuse } from '../../command.ts';
 import { S3Source } from './s3-source.ts';
+import type { Credentials } from '../../../../net/client/request-signer.ts';
 
 const AT_ONCE = 16;
 const AT_ONCE_MAX = 256;
@@ -72,13 +73,7 @@ export async function openSource(options: ImportOptions, environment: Environmen
   });
 }
 
-interface SourceKey {
-  readonly accessKeyId: string;
-  readonly secretAccessKey: string;
-  readonly sessionToken?: string;
-}
-
-function sourceKeyOf({ source }: ImportOptions, environment: Environment): SourceKey {
+function sourceKeyOf({ source }: ImportOptions, environment: Environment): Credentials {
   // Prefer this to the environment, which may hold the keys of other stores.
   const configured = systemKeyOf(source);
   if (configured !== undefined) return configured;
