@@ -144,8 +144,6 @@ export interface RevokedSessionTable {
    * revocations, so it begins a new epoch. The value is a short text, and empty before the first restore.
    */
   epoch(): string;
-  /** Changes whenever a role, a provider, a revocation or the epoch does. */
-  revision(): number;
   /** Returns `full` at REVOKED_SESSIONS_MAX. The revocation is in the view when this resolves. */
   add(id: string): Promise<'added' | 'present' | 'full'>;
   /** Like `add`, but also writes a revocation that is present. Needs a finalized cluster. */

@@ -161,6 +161,7 @@ export class RoleAdmin {
     };
   }
 
+  /** Throws an S3Error for settings that it refuses. */
   withSettings(before: RoleRecord, request: Settings): RoleRecord {
     const { account, trust, trust_policy: given, max_key_seconds: maxKeySeconds } = request;
     if (maxKeySeconds !== undefined) this.#requireFinalized('A limit on the age of keys');

@@ -10,8 +10,9 @@ import { definedFields } from '../../s3/service/handler.ts';
 import { decodeToken, encodeToken } from '../../s3/service/listing/listing.ts';
 import type { SnapshotCaller } from './caller.ts';
 import { findSnapshot, findSource, noSuchSnapshot } from './find-snapshot.ts';
-import type { ChangedKey, SnapshotService } from './snapshot-parts.ts';
+import type { SnapshotService } from './snapshot-parts.ts';
 import { openSource } from './snapshot-source.ts';
+import type { ChangedKey } from '../../metadata/snapshots/snapshot-diff.ts';
 
 type Request = Readonly<RequestOf<'DiffSnapshots'>>;
 type Change = ReplyOf<'DiffSnapshots'>['Changes'][number];

@@ -1,39 +1,15 @@
 // Declares what the snapshot operations and the scheduler need.
 
-import type { BucketRecord, ObjectRecord } from '../../contracts/records.ts';
+import type { BucketRecord } from '../../contracts/records.ts';
 import type { SourceRecord } from '../../contracts/snapshot-buckets.ts';
 import type { ScheduleTable } from '../../contracts/snapshot-schedules.ts';
-import type { SnapshotBucket, SnapshotRecord } from '../../contracts/snapshots.ts';
+import type { SnapshotBucket } from '../../contracts/snapshots.ts';
 import type { Restorer } from '../../objects/restore/restorer.ts';
 import type { ServiceParts } from '../../s3/service/handler.ts';
-import type { ChangesQuery } from '../../metadata/snapshots/snapshot-diff.ts';
-import type { CreateOutcome } from '../../metadata/snapshots/snapshot-table.ts';
-
-export interface ChangedKey {
-  readonly key: string;
-  readonly before?: { readonly record: ObjectRecord };
-  readonly after?: { readonly record: ObjectRecord };
-}
-
-/** metadata/snapshots/snapshot-table.ts implements and documents these methods. */
-interface SnapshotCatalog {
-  viewedAll(): readonly SnapshotRecord[];
-  get(number: number): Promise<SnapshotRecord | undefined>;
-  list(): Promise<readonly SnapshotRecord[]>;
-  create(
-    decide: (number: number, existing: readonly SnapshotRecord[]) => SnapshotRecord,
-  ): Promise<CreateOutcome>;
-  change(
-    number: number,
-    changed: (record: SnapshotRecord) => SnapshotRecord | undefined,
-  ): Promise<SnapshotRecord | undefined>;
-  changes(
-    query: ChangesQuery,
-  ): Promise<{ readonly entries: readonly ChangedKey[]; readonly next?: string } | 'gone'>;
-}
+import type { SnapshotTable } from '../../metadata/snapshots/snapshot-table.ts';
 
 export interface SnapshotParts {
-  readonly catalog: SnapshotCatalog;
+  readonly catalog: Pick<SnapshotTable, 'viewedAll' | 'get' | 'list' | 'create' | 'change' | 'changes'>;
   readonly schedules: ScheduleTable;
   /** Why no snapshot can be taken yet, with the remedy; undefined if one can. */
   readonly historyProblem: () => string | undefined;

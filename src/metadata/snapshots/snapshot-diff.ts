@@ -34,7 +34,7 @@ export interface ChangesQuery {
 }
 
 /** `before` is the record in `from`, and `after` that in `to`. At least one of them is present. */
-export interface Change {
+export interface ChangedKey {
   readonly key: string;
   readonly before?: Versioned<ObjectRecord>;
   readonly after?: Versioned<ObjectRecord>;
@@ -42,7 +42,7 @@ export interface Change {
 
 export interface ChangesPage {
   /** There may be fewer than the limit, or none, although `next` is present. */
-  readonly entries: readonly Change[];
+  readonly entries: readonly ChangedKey[];
   /** The `after` of the next page; absent on the last one. */
   readonly next?: string;
 }
@@ -53,7 +53,7 @@ export async function diffPage(view: ReadView, query: ChangesQuery): Promise<Cha
     covers(tables, from, bucketId) && (to === LIVE || covers(tables, to, bucketId));
   if (!view.read(exist)) return 'gone';
   const keys = await firstChangedKeys(view, query);
-  const entries: Change[] = [];
+  const entries: ChangedKey[] = [];
   const slice = new TimeSlice();
   let [compared, bytes] = [0, 0];
   for (const key of keys.slice(0, limit)) {
@@ -74,7 +74,7 @@ function compare(
   tables: ViewTables,
   { bucketId, from, to = LIVE }: ChangesQuery,
   key: string,
-): { readonly change?: Change; readonly bytes: number } {
+): { readonly change?: ChangedKey; readonly bytes: number } {
   const rows = [from, to].map((snapshot) => locate(tables, snapshot, bucketId, bytesOf(key))?.row);
   const bytes = rows.reduce((sum, row) => sum + (row?.length ?? 0), 0);
   const [before, after] = rows.map((row) => row && decodedRow(row, decodeObject));

@@ -43,7 +43,7 @@ export interface SnapshotAddress extends ObjectAddress {
 /** The snapshot does not exist (any more), or does not cover the bucket. */
 export type Gone = 'gone';
 
-export type CreateOutcome =
+type CreateOutcome =
   | { readonly kind: 'created'; readonly record: SnapshotRecord }
   /** `reason` is a full sentence that names the limit and the remedy. */
   | { readonly kind: 'refused'; readonly reason: string };

@@ -57,10 +57,6 @@ export class RevokedSessions implements RevokedSessionTable {
     return this.#parts.view.decoded.sessions.epoch;
   }
 
-  revision(): number {
-    return this.#parts.view.decoded.sessions.revision;
-  }
-
   async add(accessKeyId: string): Promise<'added' | 'present' | 'full'> {
     const hour = await this.#hour();
     return this.has(accessKeyId) ? 'present' : this.#write(accessKeyId, { v: 1, hour });

@@ -17,6 +17,7 @@ import type { RateLimiter } from '../rate-limits/rate-limiter.ts';
 import type { ChangeFeed } from '../watch/change-feed.ts';
 import type { AccountRemoval } from './access/account-remover.ts';
 import type { UserKeyStore } from './user-key-store.ts';
+import type { RequestBarrier } from '../../metadata/log/commits.ts';
 
 type AdminAnswer<Name extends OperationName> = (request: RequestOf<Name>) => Promise<ReplyOf<Name>>;
 
@@ -58,8 +59,7 @@ export interface KeyService {
 
 /** This node's copy of the metadata, which `buckets.resolve` and `identities` answer from. */
 export interface LocalView {
-  /** See `RequestBarrier` in metadata/log/commits.ts. */
-  barrier(): { pass(): Promise<void>; isSoleWriter(): boolean; probableEnd(): number | undefined };
+  barrier(): RequestBarrier;
   /** A text that changes when the bucket, the access key, any role or any revocation changes in the view. */
   accessState(bucketName: string, accessKeyId: string): string;
 }

@@ -39,7 +39,8 @@ test('the golden records still decode, and backups include roles and providers',
 test('the records reach other nodes and survive restores, of which only a lossless one keeps the epoch', async () => {
   let one = await planes.open(nats.urls, 1);
   const two = await planes.open(nats.urls, 2);
-  const before = two.plane.revokedSessions.revision();
+  const revision = () => Number(two.plane.buckets.accessState('', '').split(' ').at(-1));
+  const before = revision();
   await one.plane.roles.change(account, role.name, () => role);
   await one.plane.providers.change(account, issuer, () => provider);
   expect(await one.plane.revokedSessions.add('PDSSA')).toBe('added');
@@ -50,7 +51,7 @@ test('the records reach other nodes and survive restores, of which only a lossle
     plane.revokedSessions.has('PDSSA'),
   ];
   expect(stateOf(two)).toEqual([[role], provider, true]);
-  expect(two.plane.revokedSessions.revision()).toBe(before + 3);
+  expect(revision()).toBe(before + 3);
   expect(two.plane.roles.principalId(`arn:aws:sts::${account}:assumed-role/backup/job`)).toBe(role.id);
   await planes.close(two);
 

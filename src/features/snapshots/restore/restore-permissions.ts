@@ -12,8 +12,9 @@ import type { RestoreKeyRequest } from '../../../objects/restore/restorer.ts';
 import { accessOf, isAllowedOnKey, requireKmsKey } from '../../../s3/service/access/access.ts';
 import { requireCustomerKeysAllowed } from '../../../s3/service/encryption/rules.ts';
 import { liveVersion } from '../../../s3/service/snapshot-reads/snapshot-check.ts';
-import type { ChangedKey, SnapshotService } from '../snapshot-parts.ts';
+import type { SnapshotService } from '../snapshot-parts.ts';
 import { requireReadable } from '../snapshot-source.ts';
+import type { ChangedKey } from '../../../metadata/snapshots/snapshot-diff.ts';
 
 type Fields = Readonly<Record<string, string | undefined>>;
 

@@ -26,10 +26,11 @@ import { eventCallerOf } from '../../../s3/service/event-caller.ts';
 import { fitting } from '../../../s3/service/listing/listing.ts';
 import type { SnapshotCaller } from '../caller.ts';
 import { findSnapshot, noSuchSnapshot } from '../find-snapshot.ts';
-import type { ChangedKey, SnapshotService } from '../snapshot-parts.ts';
+import type { SnapshotService } from '../snapshot-parts.ts';
 import { openSource } from '../snapshot-source.ts';
 import { pageToken, positionIn } from './pages.ts';
 import { restorePermissions } from './restore-permissions.ts';
+import type { ChangedKey } from '../../../metadata/snapshots/snapshot-diff.ts';
 
 type Request = Readonly<RequestOf<'RestoreSnapshot'>>;
 type Reply = ReplyOf<'RestoreSnapshot'>;
