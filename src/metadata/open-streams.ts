@@ -17,10 +17,8 @@ import { StreamClient } from '../net/bus/jetstream/stream-client.ts';
 import { isPredastoreError, PredastoreError, wrapError } from '../base/core/errors.ts';
 import type { NodeId } from '../base/core/ids.ts';
 import { METADATA_CONSUMERS_MAX, METADATA_HISTORY, METADATA_RECORD_BYTES_MAX } from '../base/core/limits.ts';
-import type { Clock } from '../base/platform/clock.ts';
-import type { Logger } from '../base/platform/log.ts';
+import type { Runtime } from '../base/platform/runtime.ts';
 import { noMetrics } from '../base/platform/metrics.ts';
-import type { Random } from '../base/platform/random.ts';
 import { withStartupRetry, classifyStartupFailure } from '../base/platform/startup-retry.ts';
 import { supervise } from '../base/platform/task.ts';
 import { repairStreamSettings } from './blobs/repair-journal.ts';
@@ -64,7 +62,7 @@ const THIRD_SERVER_MS = 6_000;
 const JOURNAL_OPEN_WAIT_MS = 100;
 const UNLIMITED = -1;
 
-export interface StreamsOptions {
+export interface StreamsOptions extends Pick<Runtime, 'clock' | 'logger' | 'random'> {
   readonly connection: BusConnection;
   /** This node. */
   readonly self: NodeId;
@@ -96,9 +94,6 @@ export interface StreamsOptions {
   readonly holdsShards?: boolean;
   /** Other evidence that this node has stored data before, as a clause. It has the same effect. */
   readonly earlierData?: () => Promise<string | undefined>;
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly logger: Logger;
 }
 
 /** Afterwards the streams exist, and the view either follows them, is fenced, or is empty. */

@@ -18,10 +18,7 @@ import { PredastoreError } from '../base/core/errors.ts';
 import type { NodeId } from '../base/core/ids.ts';
 import { METADATA_RETRY_TIMEOUT_MS } from '../base/core/limits.ts';
 import type { ShardKey } from '../base/core/shard-key.ts';
-import type { Clock } from '../base/platform/clock.ts';
-import type { Logger } from '../base/platform/log.ts';
-import type { Metrics } from '../base/platform/metrics.ts';
-import type { Random } from '../base/platform/random.ts';
+import type { Runtime } from '../base/platform/runtime.ts';
 import { supervise } from '../base/platform/task.ts';
 import { BlobLedger } from './blobs/blob-ledger.ts';
 import { ReclaimClock, releasedAt, type ReclaimEntry } from './blobs/reclaim-queue.ts';
@@ -120,7 +117,7 @@ export interface PlaneStatus {
   readonly room: CapacityReport;
 }
 
-export interface PlaneParts {
+export interface PlaneParts extends Runtime {
   readonly self: NodeId;
   readonly view: View;
   readonly feed: ViewFeed;
@@ -137,10 +134,6 @@ export interface PlaneParts {
   readonly deletions: DeletionQuorum;
   readonly lines?: ViewTransport;
   readonly truncation: Pick<StreamTruncation, 'run' | 'look' | 'truncateThrough'>;
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly logger: Logger;
-  readonly metrics: Metrics;
   readonly durability: Durability;
   readonly isWorthReopening: () => Promise<boolean>;
 }

@@ -8,7 +8,7 @@ import type { BusConnection } from '../../net/bus/connection.ts';
 import { ServerAdmin } from '../../net/bus/jetstream/server-admin.ts';
 import { StreamAdmin, type StreamState } from '../../net/bus/jetstream/stream-admin.ts';
 import { natsNodes } from '../../contracts/config/config.ts';
-import type { Runtime } from '../../contracts/config/node-settings.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 import { isGatewayOnly } from '../../contracts/config/settings/topology.ts';
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import { messageOf } from '../../base/core/errors.ts';

@@ -32,5 +32,3 @@ export interface NodeSettings {
   /** The environment of an embedded nats-server. Default: that of this process. */
   readonly natsServerEnvironment?: NodeJS.ProcessEnv;
 }
-
-export type { Runtime } from '../../base/platform/runtime.ts';

@@ -22,8 +22,7 @@ import {
   type RoleTable,
 } from '../../contracts/roles.ts';
 import type { Clock } from '../../base/platform/clock.ts';
-import type { Logger } from '../../base/platform/log.ts';
-import type { Random } from '../../base/platform/random.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 import { invalidRequest } from '../../contracts/s3-errors.ts';
 import { trustPolicyOf, type ShorthandSources } from './trust-shorthand.ts';
 import { trustWarnings } from './trust-warnings.ts';
@@ -33,7 +32,7 @@ const ROLE_ID_PREFIX = 'PDSR';
 const ROLE_ID_BYTES = 12;
 const KEY_ARN = /^arn:aws:iam::\d{12}:user\/(.+)$/;
 
-export interface RoleAdminParts extends ShorthandSources {
+export interface RoleAdminParts extends ShorthandSources, Pick<Runtime, 'logger' | 'random'> {
   readonly roles: RoleTable;
   /** Also true if Spinifex has suspended the account. Rejects if its records cannot be read. */
   readonly isSpinifexRole: (role: NameInAccount) => Promise<boolean>;
@@ -41,8 +40,6 @@ export interface RoleAdminParts extends ShorthandSources {
   readonly missingSupport: () => string | undefined;
   readonly isFinalized: () => boolean;
   readonly clock: Pick<Clock, 'nowMs'>;
-  readonly random: Random;
-  readonly logger: Logger;
 }
 
 type Settings = RequestOf<'AdminSetRole'>;

@@ -12,9 +12,9 @@ import type { ScheduleRecord, ScheduleRun } from '../../contracts/snapshot-sched
 import type { SnapshotBucket } from '../../contracts/snapshots.ts';
 import { s3ErrorOf } from '../../contracts/s3-error-of.ts';
 import { messageOf } from '../../base/core/errors.ts';
-import { DAY_MS, type Clock } from '../../base/platform/clock.ts';
-import type { Logger } from '../../base/platform/log.ts';
-import type { CounterMetric, Metrics } from '../../base/platform/metrics.ts';
+import { DAY_MS } from '../../base/platform/clock.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
+import type { CounterMetric } from '../../base/platform/metrics.ts';
 import { Task } from '../../base/platform/task.ts';
 import { CLOCK_DIFFERENCE_MAX_MS } from '../../base/core/limits.ts';
 import { isRefusal } from '../../s3/service/access/current-view.ts';
@@ -33,12 +33,6 @@ const DELETIONS_PER_RUN_MAX = 100;
 /** If a role's session created the schedule, each run gets a session like it. */
 const RUN_SESSION_SECONDS = 3_600;
 
-interface SchedulerRuntime {
-  readonly clock: Clock;
-  readonly logger: Logger;
-  readonly metrics: Metrics;
-}
-
 interface RunResult {
   readonly at: string;
   readonly snapshot?: number;
@@ -52,12 +46,12 @@ class RunSuperseded extends Error {
 
 export class SnapshotScheduler {
   readonly #parts: SnapshotService;
-  readonly #runtime: SchedulerRuntime;
+  readonly #runtime: Pick<Runtime, 'clock' | 'logger' | 'metrics'>;
   readonly #failures: CounterMetric;
   readonly #stopping = new AbortController();
   readonly #task: Task;
 
-  constructor(parts: SnapshotService, runtime: SchedulerRuntime) {
+  constructor(parts: SnapshotService, runtime: Pick<Runtime, 'clock' | 'logger' | 'metrics'>) {
     this.#parts = parts;
     this.#runtime = runtime;
     this.#failures = runtime.metrics.counter(

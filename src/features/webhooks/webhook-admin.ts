@@ -15,9 +15,7 @@ import {
 } from '../../contracts/webhooks.ts';
 import { sumOf } from '../../base/core/amounts.ts';
 import { messageOf } from '../../base/core/errors.ts';
-import type { Clock } from '../../base/platform/clock.ts';
-import type { Logger } from '../../base/platform/log.ts';
-import type { Random } from '../../base/platform/random.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 import {
   BACKLOG_STREAM,
   type BacklogCount,
@@ -36,16 +34,13 @@ type Report = ReplyOf<'AdminListWebhooks'>['webhooks'][number];
 const DISCARD_TIMEOUT_MS = 30_000;
 const DISCARD_POLL_MS = 200;
 
-export interface WebhookAdminParts {
+export interface WebhookAdminParts extends Pick<Runtime, 'clock' | 'logger' | 'random'> {
   readonly table: WebhookTable;
   readonly backlog: BacklogStream;
   readonly statuses: StatusStore;
   readonly cipher: SecretCipher;
   /** Says which nodes must be upgraded before the cluster can have webhooks. */
   readonly missingSupport: () => string | undefined;
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly logger: Logger;
 }
 
 export class WebhookAdmin {

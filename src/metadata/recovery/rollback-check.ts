@@ -12,8 +12,7 @@
 import type { BusConnection } from '../../net/bus/connection.ts';
 import type { StreamAdmin, StreamState } from '../../net/bus/jetstream/stream-admin.ts';
 import type { NodeId } from '../../base/core/ids.ts';
-import type { Clock } from '../../base/platform/clock.ts';
-import type { Logger } from '../../base/platform/log.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
 import { RepeatedNotice } from '../../base/platform/repeated-notice.ts';
 import type { MetadataLog } from '../log/metadata-log.ts';
 import { METADATA_STREAM } from '../subjects.ts';
@@ -49,7 +48,7 @@ export interface RollbackPlan {
   readonly onWaiting: (reason: string) => Promise<void>;
 }
 
-export interface RollbackParts {
+export interface RollbackParts extends Pick<Runtime, 'clock' | 'logger'> {
   readonly plan: RollbackPlan;
   readonly connection: BusConnection;
   readonly admin: Pick<StreamAdmin, 'state'>;
@@ -57,8 +56,6 @@ export interface RollbackParts {
   readonly log: Pick<MetadataLog, 'last' | 'mark'>;
   readonly view: View;
   readonly replicas: number;
-  readonly clock: Clock;
-  readonly logger: Logger;
 }
 
 type Position = Pick<StoredData, 'stream' | 'applied' | 'appliedMs' | 'state'>;

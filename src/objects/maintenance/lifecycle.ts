@@ -13,10 +13,8 @@ import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import { isEnabled, utcDay, type Calendar } from '../expiry.ts';
 import type { MultipartStore } from '../multipart/multipart-store.ts';
 import type { ObjectStore } from '../object-store.ts';
-import type { Clock } from '../../base/platform/clock.ts';
-import type { Logger } from '../../base/platform/log.ts';
-import type { CounterMetric, GaugeMetric, Metrics } from '../../base/platform/metrics.ts';
-import type { Random } from '../../base/platform/random.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
+import type { CounterMetric, GaugeMetric } from '../../base/platform/metrics.ts';
 import { BucketWalk, type LifecycleActionKind, type WalkParts } from './lifecycle-bucket.ts';
 import { LifecycleLease, type PlannedPass } from './lifecycle-lease.ts';
 import { Throttle } from '../../base/platform/throttle.ts';
@@ -26,17 +24,13 @@ const MS_PER_SECOND = 1000;
 const DEBUG_PASSES_A_DAY = 10;
 const HOLDER_CHANCE_BYTES = 6;
 
-export interface LifecycleSources {
+export interface LifecycleSources extends Runtime {
   readonly self: number;
   readonly metadata: Pick<MetadataPlane, 'lifecycle' | 'viewedBucket'> & {
     readonly buckets: Pick<MetadataPlane['buckets'], 'list'>;
   };
   readonly objects: Pick<ObjectStore, 'listVersions' | 'remove'>;
   readonly multipart: Pick<MultipartStore, 'listUploads' | 'abort'>;
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly logger: Logger;
-  readonly metrics: Metrics;
 }
 
 export interface LifecycleLimits {
