@@ -12,7 +12,8 @@ import { greetingAt } from '../nats-server/port-probes.ts';
 import { busOptionsOf } from '../nats-server/start-bus.ts';
 import { askReport, askStream } from './recovery-peers.ts';
 import { isServed, type NodeReport, type StreamFacts } from './recovery-rules.ts';
-import { refusal, type PeerAddress, type Survey } from './survey.ts';
+import { refusal, type Survey } from './survey.ts';
+import type { PeerAddress } from '../../net/transport/transport.ts';
 
 export interface SurveyedPeers {
   readonly layout: ClusterRecord | undefined;

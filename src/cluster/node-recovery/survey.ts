@@ -6,6 +6,7 @@ import type { Runtime } from '../../base/platform/runtime.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
 import type { DataDirectory } from '../../storage/data-directory/data-directory.ts';
 import type { NodeKeys } from '../../storage/data-directory/node-keys.ts';
+import type { PeerAddress } from '../../net/transport/transport.ts';
 
 export interface RecoverOptions {
   readonly disks: readonly string[];
@@ -15,11 +16,6 @@ export interface RecoverOptions {
   readonly rebuilds: boolean;
   readonly replacesView: boolean;
   readonly completesUploads: boolean;
-}
-
-export interface PeerAddress {
-  readonly host: string;
-  readonly port: number;
 }
 
 export interface FoundView {

@@ -19,12 +19,7 @@ import {
 } from '../../../cluster/node-recovery/recovery-plan.ts';
 import { rebuildView, type ShardMetadataReport } from '../../../cluster/node-recovery/shard-metadata.ts';
 import { NATS_PORT_DEFAULT } from '../../../cluster/node-recovery/survey-directory.ts';
-import {
-  refusal,
-  type PeerAddress,
-  type RecoverOptions,
-  type Survey,
-} from '../../../cluster/node-recovery/survey.ts';
+import { refusal, type RecoverOptions, type Survey } from '../../../cluster/node-recovery/survey.ts';
 import { systemClock } from '../../../base/platform/clock.ts';
 import { silentLogger } from '../../../base/platform/log.ts';
 import { systemRandom } from '../../../base/platform/random.ts';
@@ -33,6 +28,7 @@ import { EXIT, misuse, report, say } from '../command.ts';
 import { inspectView } from '../maintenance/view-report.ts';
 import { checkIndex, childChecks } from './file-checks.ts';
 import { becomeNodeUser, localNodes } from './local-nodes.ts';
+import type { PeerAddress } from '../../../net/transport/transport.ts';
 
 type Flags = Input<'recover'>['flags'];
 
