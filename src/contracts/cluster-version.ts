@@ -23,6 +23,9 @@ export const VERSION_3_CAPABILITIES: readonly string[] = [
   'sessions',
 ];
 
+/** The member tells the others which sequences it has disclosed (metadata/log/disclosures.ts). */
+export const POSITIONS_CAPABILITY = 'positions';
+
 export interface VersionRecord {
   readonly v: 1;
   readonly version: number;

@@ -13,18 +13,20 @@ import type { SpaceStat } from '../base/platform/files.ts';
 import type { Logger } from '../base/platform/log.ts';
 import type { Metrics } from '../base/platform/metrics.ts';
 import { RepairJournal } from './blobs/repair-journal.ts';
+import { Disclosures } from './log/disclosures.ts';
 import { MetadataLog } from './log/metadata-log.ts';
+import { PeerProof } from './log/peer-proof.ts';
 import { StreamTrust } from './log/stream-trust.ts';
 import { ViewFeed } from './log/view-feed.ts';
 import { isWorthReopening, openStreams, replicasOf, type StreamsOptions } from './open-streams.ts';
 import { DeletionQuorum } from './quorum/deletion-quorum.ts';
 import { ViewComparison } from './quorum/view-comparison.ts';
-import type { ViewTransport } from './recovery/view-transfer.ts';
+import { hasReached, type ViewTransport } from './recovery/view-transfer.ts';
 import { MetadataCapacity } from './space/metadata-capacity.ts';
 import { readCapacity, type ServerStorage } from './space/capacity-readings.ts';
 import { ServerDisks, type ServerDisksOptions } from './space/server-disks.ts';
 import { StreamTruncation, type TruncationOptions } from './space/stream-truncation.ts';
-import { StreamMetadata, type Durability } from './stream-metadata.ts';
+import { StreamMetadata, type Durability, type PlaneParts } from './stream-metadata.ts';
 import { METADATA_STREAM, REPAIR_STREAM, repairSubject } from './subjects.ts';
 import { ViewMaintenance, type ViewMaintenanceParts } from './view/view-maintenance.ts';
 import { View } from './view/view.ts';
@@ -64,7 +66,7 @@ export interface MetadataOptions
  * opens normally.
  */
 export async function openMetadata(options: MetadataOptions): Promise<StreamMetadata> {
-  const { connection, logger, metrics, servers } = options;
+  const { connection, logger, metrics } = options;
   judgeServer(connection, logger);
   reportDurability(options);
   const admin = await StreamAdmin.open(connection, options.clock);
@@ -81,15 +83,7 @@ export async function openMetadata(options: MetadataOptions): Promise<StreamMeta
   const trust = new StreamTrust(view, logger, metrics);
   const feed = new ViewFeed({ ...options, view });
   const { room, disks } = openRoom(options, admin);
-  const log = new MetadataLog({
-    ...options,
-    client: new StreamClient(connection, METADATA_STREAM).failOnLeaderChange(),
-    trust,
-    leadership: await proofOfLeader(options),
-    believesLeader: servers === 1 || options.believesLeader === true,
-    room,
-    feed,
-  });
+  const { log, disclosures, peers } = await openLog(options, { view, trust, feed, room });
   const comparison = new ViewComparison({ ...options, view, feed, log });
   const plane = new StreamMetadata({
     ...options,
@@ -97,6 +91,8 @@ export async function openMetadata(options: MetadataOptions): Promise<StreamMeta
     feed,
     trust,
     log,
+    disclosures,
+    peers,
     journal: repairJournal(options, admin),
     admin,
     room,
@@ -119,6 +115,29 @@ export async function openMetadata(options: MetadataOptions): Promise<StreamMeta
   if (!trust.fenced) await plane.completed();
   if (!trust.fenced) await openVersion(plane);
   return plane;
+}
+
+async function openLog(
+  options: MetadataOptions,
+  parts: Pick<PlaneParts, 'view' | 'trust' | 'feed' | 'room'>,
+): Promise<Pick<PlaneParts, 'log' | 'disclosures' | 'peers'>> {
+  const { connection, servers, clock } = options;
+  const disclosures = new Disclosures({
+    ...parts,
+    clock,
+    hasReached: (node, upTo) => hasReached(connection, node, { stream: parts.view.stream, upTo }),
+  });
+  const peers = new PeerProof({ ...options, ...parts, disclosures }, () => log.extent());
+  const log: MetadataLog = new MetadataLog({
+    ...options,
+    ...parts,
+    client: new StreamClient(connection, METADATA_STREAM).failOnLeaderChange(),
+    leadership: await proofOfLeader(options),
+    believesLeader: servers === 1 || options.believesLeader === true,
+    disclosures,
+    peerProof: peers,
+  });
+  return { log, disclosures, peers };
 }
 
 async function openVersion(plane: StreamMetadata): Promise<void> {

@@ -27,6 +27,8 @@ import { ChangeHolds } from './leases/change-holds.ts';
 import { LeasedRecords } from './leases/leased-records.ts';
 import type { Versioned } from './log/commits.ts';
 import { CompleteHistory } from './log/complete-history.ts';
+import type { Disclosures } from './log/disclosures.ts';
+import type { PeerProof } from './log/peer-proof.ts';
 import type { MetadataLog } from './log/metadata-log.ts';
 import { StreamMessages } from './log/stream-messages.ts';
 import type { StreamTrust } from './log/stream-trust.ts';
@@ -123,6 +125,8 @@ export interface PlaneParts extends Runtime {
   readonly feed: ViewFeed;
   readonly trust: StreamTrust;
   readonly log: MetadataLog;
+  readonly disclosures: Disclosures;
+  readonly peers: PeerProof;
   readonly journal: RepairJournal;
   readonly admin: StreamAdmin;
   readonly room: MetadataCapacity;
@@ -171,6 +175,9 @@ export class StreamMetadata {
   readonly leases: { readonly records: LeasedRecords; readonly holds: ChangeHolds };
   /** The capacity for more metadata. It is checked before a body is accepted. */
   readonly room: MetadataCapacity;
+  /** Code that reads the stream itself calls this before it acts on a message. */
+  readonly disclosures: Pick<Disclosures, 'ofMessages'>;
+  readonly peers: Pick<PeerProof, 'answer' | 'query'>;
   readonly #parts: PlaneParts;
   readonly #follower: ViewFollower;
   readonly #sender: ViewSender;
@@ -185,11 +192,14 @@ export class StreamMetadata {
     const { log, view, feed, clock, admin, room } = parts;
     this.#parts = parts;
     this.room = room;
+    this.disclosures = parts.disclosures;
+    this.peers = parts.peers;
     setMaxListeners(0, this.#closing.signal);
     const tables: TableParts = {
       log,
       view,
-      read: (subject) => this.#read(subject),
+      read: (subject) => this.#catchUp().then(() => this.#recordAt(subject)),
+      readCurrent: (subject) => log.readCurrent(() => this.#recordAt(subject)),
       peek: (subject) => feed.recordAt(subject),
       lastPartChange: (uploadId) => feed.lastPartChange(uploadId),
       catchUp: () => this.#catchUpWritten(),
@@ -198,7 +208,7 @@ export class StreamMetadata {
     this.records = (kind) => recordTable(tables, kind);
     this.objects = objectTable(tables);
     this.versions = versionTable(tables);
-    this.members = memberTable(tables);
+    this.members = memberTable(tables, parts.disclosures);
     this.history = new CompleteHistory({ ...parts, members: this.members.list, catchUp: tables.catchUp });
     this.version = new VersionKeeper({ ...parts, ...tables });
     this.leases = this.#openLeases();
@@ -250,16 +260,16 @@ export class StreamMetadata {
     this.#running = this.#run({ ...tailing, tail: this.#tail, sender: this.#sender });
   }
 
-  async #read(subject: string): ReturnType<TableParts['read']> {
+  #recordAt(subject: string): Versioned<Buffer> | undefined | ReturnType<TableParts['read']> {
     const { feed, log } = this.#parts;
-    await this.#catchUp();
     try {
       return feed.recordAt(subject);
     } catch (error) {
       // The row is corrupt. The stream still has the record, unless it was truncated.
-      const last = await log.last(subject);
-      if (last === undefined) throw error;
-      return last.payload.length === 0 ? undefined : { record: last.payload, revision: last.sequence };
+      return log.last(subject).then((last) => {
+        if (last === undefined) throw error;
+        return last.payload.length === 0 ? undefined : { record: last.payload, revision: last.sequence };
+      });
     }
   }
 

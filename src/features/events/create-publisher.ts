@@ -15,7 +15,7 @@ export interface PublisherPlan {
   readonly replicas: number;
   /** Set if tenants can log in to the servers of this bus. */
   readonly loginBus?: Bus | undefined;
-  readonly metadata: Pick<MetadataPlane, 'buckets' | 'leases' | 'localSequence'>;
+  readonly metadata: Pick<MetadataPlane, 'buckets' | 'disclosures' | 'leases' | 'localSequence'>;
   readonly webhooks: WebhookSink;
 }
 
@@ -29,6 +29,7 @@ export function createPublisher(
     connection,
     admin: () => StreamAdmin.open(connection),
     buckets: metadata.buckets,
+    disclosures: metadata.disclosures,
     holds: metadata.leases.holds,
     localSequence: () => metadata.localSequence,
     lease: new LeaderLease({ values, clock, holder }),

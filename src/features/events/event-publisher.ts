@@ -28,7 +28,7 @@ import {
   parseSubject,
   type RecordName,
 } from '../../metadata/subjects.ts';
-import type { BucketTable, ChangeHolds } from '../../metadata/metadata-store.ts';
+import type { BucketTable, ChangeHolds, MetadataPlane } from '../../metadata/metadata-store.ts';
 import type { BucketRecord } from '../../contracts/records.ts';
 import type { BusConnection } from '../../net/bus/connection.ts';
 import { StreamClient } from '../../net/bus/jetstream/stream-client.ts';
@@ -79,6 +79,7 @@ export interface EventPublisherParts extends Runtime {
   readonly admin: () => Promise<StreamAdmin>;
   readonly buckets: Pick<BucketTable, 'list'>;
   /** An event reveals its change, so it waits for the read leases of other nodes as a reply does. */
+  readonly disclosures: MetadataPlane['disclosures'];
   readonly holds: Pick<ChangeHolds, 'noted' | 'wait'>;
   /** The sequence of the last commit that this node has received. It sends nothing. */
   readonly localSequence: () => number;
@@ -307,8 +308,11 @@ class Following {
 
   /** Publishes different keys concurrently, and the events of one key in order. */
   async #publish(waiting: readonly OrderedEvent[]): Promise<void> {
-    const { events, webhooks, holds } = this.#parts;
-    await holds.noted(waiting.at(-1)?.change.sequence ?? 0);
+    const { events, webhooks, holds, disclosures } = this.#parts;
+    const sequence = waiting.at(-1)?.change.sequence ?? 0;
+    // A consumer that reads the object on any node must find the change.
+    await disclosures.ofMessages(sequence);
+    await holds.noted(sequence);
     const lines = new Map<string, OrderedEvent[]>();
     for (const event of waiting) {
       const line = lines.get(event.orderedBy) ?? [];

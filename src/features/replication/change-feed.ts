@@ -5,6 +5,7 @@ import { StreamAdmin } from '../../net/bus/jetstream/stream-admin.ts';
 import type { TailMessage } from '../../net/bus/jetstream/stream-session.ts';
 import { StreamTail, type TailFollower } from '../../net/bus/jetstream/stream-tail.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
+import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import { METADATA_STREAM, METADATA_SUBJECTS } from '../../metadata/subjects.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import { supervise } from '../../base/platform/task.ts';
@@ -30,11 +31,12 @@ export interface ChangeFeed {
 
 export interface ChangeFeedParts extends Pick<Runtime, 'clock' | 'logger' | 'random'> {
   readonly connection: BusConnection;
+  readonly metadata: Pick<MetadataPlane, 'disclosures'>;
 }
 
 /** The feed runs until `signal` fires. */
 export async function openChangeFeed(
-  { connection, clock, random, logger }: ChangeFeedParts,
+  { connection, metadata, clock, random, logger }: ChangeFeedParts,
   listener: ChangeListener,
   signal: AbortSignal,
 ): Promise<ChangeFeed> {
@@ -50,6 +52,8 @@ export async function openChangeFeed(
       return Promise.resolve(position);
     },
     apply: async (batch) => {
+      // The listener reads the objects, and must find these changes although no view may have them yet.
+      await metadata.disclosures.ofMessages(batch.applied);
       await listener.apply(batch.messages);
       applied = batch.applied;
     },

@@ -61,7 +61,8 @@ function startReplicator(node: FeatureContext, sites: ReplicationSites, runtime:
     report,
     lease,
     values,
-    openFeed: (listener, signal) => openChangeFeed({ connection: bus.control, ...common }, listener, signal),
+    openFeed: (listener, signal) =>
+      openChangeFeed({ connection: bus.control, metadata, ...common }, listener, signal),
     newSiteReplicator: (access, signal) => {
       const { site } = access;
       const transfers = {

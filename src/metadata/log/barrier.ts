@@ -55,9 +55,11 @@ export class Barrier<Answer = number> {
   }
 
   #start(): Promise<Answer> {
-    const mark = this.#mark().finally(() => {
+    const mark = this.#mark();
+    const finish = (): void => {
       if (this.#inFlight === mark) this.#inFlight = undefined;
-    });
+    };
+    mark.then(finish, finish);
     this.#inFlight = mark;
     return mark;
   }

@@ -38,6 +38,8 @@ import {
   type RequestBarrier,
   type WriteWatch,
 } from './commits.ts';
+import type { Disclosures } from './disclosures.ts';
+import type { PeerProof } from './peer-proof.ts';
 import { Guards, type Guard } from './guards.ts';
 import { newSequenceOf, SharedBarriers } from './shared-barriers.ts';
 import type { MetadataCapacity } from '../space/metadata-capacity.ts';
@@ -49,6 +51,7 @@ import type { CommitWatch, ViewFeed } from './view-feed.ts';
 const NO_PAYLOAD = new Uint8Array(0);
 const GUARD = Buffer.from('.');
 const EVERY_WRITE_MARK = orphanMarkSubject(EVERY_PENDING_WRITE);
+const NOTHING = (): undefined => undefined;
 const CONFLICT = { kind: 'conflict' } as const;
 
 export interface LogOptions extends Omit<ExtentOptions, 'client' | 'trust'>, Runtime {
@@ -58,6 +61,8 @@ export interface LogOptions extends Omit<ExtentOptions, 'client' | 'trust'>, Run
   readonly room: Pick<MetadataCapacity, 'refuses' | 'require' | 'refused'>;
   /** Absent while the stream is being created, when it has no other writer. */
   readonly feed?: Pick<ViewFeed, 'position' | 'reach' | 'recordAt' | 'truncatedTo' | 'watch'>;
+  readonly disclosures?: Disclosures;
+  readonly peerProof?: Pick<PeerProof, 'ask'>;
 }
 
 export class MetadataLog {
@@ -73,6 +78,7 @@ export class MetadataLog {
   readonly #instance: string;
   #commits = 0;
   #committedTo = 0;
+  #enforcedTo = 0;
 
   constructor(options: LogOptions) {
     this.#options = options;
@@ -98,11 +104,34 @@ export class MetadataLog {
   }
 
   /**
-   * The stream's last sequence, which covers every commit acknowledged on any node before the call.
-   * Concurrent callers share one query.
+   * The stream's last sequence, which covers every commit that was stored before the call. Concurrent callers
+   * share one query.
    */
   extent(): Promise<number> {
     return this.#answers.offerExtent(this.#extent.ask());
+  }
+
+  /**
+   * Calls `read` when the view has everything that any node has acknowledged or shown before the call. Unlike
+   * `extent`, this may miss a commit that is stored but that nobody has heard of.
+   */
+  readCurrent<T>(read: Read<T>): Promise<T> {
+    const { peerProof } = this.#options;
+    const asking = peerProof === undefined ? this.extent() : this.#answers.offerExtent(peerProof.ask());
+    return asking.then((sequence) => this.#readAt(sequence, read));
+  }
+
+  #readAt<T>(sequence: number, read: Read<T>): T | Promise<T> {
+    const { feed, disclosures } = this.#options;
+    if (feed === undefined || disclosures?.isReadableAt(sequence) === true) return this.#disclose(read);
+    return feed.reach(sequence).then(() => this.#disclose(read));
+  }
+
+  #disclose<T>(read: Read<T>): T | Promise<T> {
+    this.#refuse();
+    const result = read();
+    const waiting = this.#options.disclosures?.ofView();
+    return waiting === undefined ? result : Promise.all([result, waiting]).then(() => result);
   }
 
   /** Passing it sends nothing if this node has sent a commit or an extent query since the call. */
@@ -110,9 +139,10 @@ export class MetadataLog {
     const ticket = this.#answers.ticket();
     return {
       pass: async () => {
-        const sequence = (await this.#answers.answerTo(ticket)) ?? (await this.extent());
-        await this.#options.feed?.reach(sequence);
-        this.#refuse();
+        const answer = this.#answers.answerTo(ticket);
+        const sequence = answer instanceof Promise ? await answer : answer;
+        const passing = sequence === undefined ? this.readCurrent(NOTHING) : this.#readAt(sequence, NOTHING);
+        if (passing !== undefined) await passing;
       },
       isSoleWriter: () => this.#answers.isSoleWriter(this.#options.feed?.position ?? 0),
       probableEnd: () => this.#answers.probableEnd(ticket, this.#options.feed?.position ?? 0),
@@ -124,8 +154,13 @@ export class MetadataLog {
    * or will be checked against a view that contains `revision`. Sends nothing if this process has already
    * ensured that.
    */
-  revokeGuards(revision: number): Promise<void> {
-    return this.#guards.revoke(revision);
+  async revokeGuards(revision: number): Promise<void> {
+    const { disclosures } = this.#options;
+    await this.#guards.revoke(revision);
+    if (disclosures?.hasJoined !== true || revision <= this.#enforcedTo) return;
+    // Every later read must show those commits, even if their own nodes never learn that they were stored.
+    await disclosures.ofMessages(await this.extent());
+    this.#enforcedTo = Math.max(this.#enforcedTo, revision);
   }
 
   /** Must be called before any shard of the write is stored. Also prepares a guard for its commit. */
@@ -148,7 +183,7 @@ export class MetadataLog {
    * revision of the first.
    */
   async commitAll(commits: readonly Commit[]): Promise<CommitOutcome> {
-    const { room, feed } = this.#options;
+    const { room, feed, disclosures } = this.#options;
     requireRoom(room, commits);
     this.#commits += 1;
     const messageId = `${this.#instance}.${this.#commits.toString(36)}`;
@@ -163,7 +198,13 @@ export class MetadataLog {
       guard: undefined,
     };
     try {
-      return await this.#tryUntilKnown(pending);
+      const outcome = await this.#tryUntilKnown(pending);
+      const disclosing =
+        outcome.kind === 'committed'
+          ? disclosures?.ofMessages(outcome.revision, outcome.revision + commits.length - 1)
+          : disclosures?.ofView();
+      if (disclosing !== undefined) await disclosing;
+      return outcome;
     } catch (error) {
       // A try may still be on its way, so the guard is written again before its next use.
       if (pending.guard !== undefined) pending.guard.revision = undefined;
@@ -386,8 +427,11 @@ export class MetadataLog {
     const attempt = this.#begin('read');
     for (;;) {
       const outcome = await this.#options.client.last(subject, attempt.timeoutMs());
-      if (outcome.kind === 'message') return outcome.message;
       if (outcome.kind === 'none') return undefined;
+      if (outcome.kind === 'message') {
+        this.#options.disclosures?.note(outcome.message.sequence);
+        return outcome.message;
+      }
       await attempt.again(outcome.reason);
     }
   }
@@ -403,6 +447,8 @@ export class MetadataLog {
     return new Attempt({ room, clock, random, logger, operation, retry, closing: this.#closing.signal });
   }
 }
+
+type Read<T> = () => T | Promise<T>;
 
 /** A record that is being committed. */
 interface Place extends Commit {

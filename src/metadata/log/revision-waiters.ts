@@ -25,6 +25,10 @@ export class RevisionWaiters {
     return this.#waiters.size > 0;
   }
 
+  has(revision: number): boolean {
+    return this.#safe >= revision;
+  }
+
   /** True once the view is safe at `revision`; false after `limitMs`. */
   reached(revision: number, limitMs: number): Promise<boolean> {
     if (this.#safe >= revision) return Promise.resolve(true);

@@ -74,12 +74,13 @@ export interface ViewTransportClient {
 }
 
 /**
- * `position` asks how far the view is. `holding` is answered only by nodes whose view of `stream` reaches
+ * `position` asks how far the view is, after it has written what it has received up to `upTo`.
+ * `holding` is answered only by nodes whose view of `stream` reaches
  * `upTo` and has a format listed in `reads` (which earlier versions omit). `write` opens a snapshot for the
  * transfer. `read` returns a chunk of that snapshot, preceded by four bytes of CRC-32.
  */
 export type ViewTransferRequest =
-  | { readonly ask: 'position' }
+  | { readonly ask: 'position'; readonly upTo?: number }
   | { readonly ask: 'write'; readonly upTo: number; readonly guest?: string | undefined }
   | {
       readonly ask: 'holding';
@@ -127,6 +128,17 @@ export interface ViewSenderOptions extends Pick<Runtime, 'clock' | 'logger'> {
   readonly lines?: ViewTransport;
 }
 
+/** Whether `node` answers that its view of `stream` has the sequence `upTo`. */
+export async function hasReached(
+  connection: BusConnection,
+  node: NodeId,
+  { stream, upTo }: { readonly stream: string; readonly upTo: number },
+): Promise<boolean> {
+  const answer = await VIEW_TRANSFER.at(node).askIfReachable(connection, { ask: 'position', upTo });
+  const position = answer && (JSON.parse(answer.toString('utf8')) as ViewPosition);
+  return position?.stream === stream && position.applied >= upTo;
+}
+
 export class ViewSender {
   readonly #options: ViewSenderOptions;
   readonly #subscriptions: readonly Subscription[];
@@ -157,6 +169,7 @@ export class ViewSender {
   async #answer(question: ViewTransferRequest): Promise<Buffer | undefined> {
     switch (question.ask) {
       case 'position': {
+        if (question.upTo !== undefined) await this.#writeUpTo(question.upTo);
         const position = this.#position;
         const applied = Math.min(position.applied, this.neededFrom);
         return encode({ ...position, applied, ...this.#options.progress() });

@@ -6,10 +6,12 @@
 // member that returns at its old address after a restore of the metadata: no node may be left to accept it.
 
 import type { ClusterRecord } from '../../contracts/cluster-record.ts';
+import { POSITIONS_CAPABILITY } from '../../contracts/cluster-version.ts';
 import type { NodeRecord, RingRecord } from '../../contracts/records.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import type { CommitOutcome, Expectation, Versioned } from '../log/commits.ts';
+import type { Disclosures, Incarnation } from '../log/disclosures.ts';
 import { decodeCluster, decoded, decodeNode, decodeRing, encodeRecord } from '../records/record-codec.ts';
 import { CLUSTER_SUBJECT, nodeSubject, RING_SUBJECT, SUCCESSION_SUBJECT } from '../subjects.ts';
 import { compareAndSet, storedAt } from './record-table.ts';
@@ -19,7 +21,7 @@ const FORMER_ADDRESSES_MAX = 8;
 
 export type MemberTable = ReturnType<typeof memberTable>;
 
-export function memberTable(parts: TableParts) {
+export function memberTable(parts: TableParts, disclosures: Pick<Disclosures, 'join' | 'noteMemberChange'>) {
   const { log, view, read } = parts;
   const listeners = new Set<() => void>();
   return {
@@ -33,6 +35,14 @@ export function memberTable(parts: TableParts) {
         if (last.record.peerId !== record.peerId && !isRecovered) await requireRestored(parts, record, last);
         return succeeding(last.record, record);
       }),
+
+    /** Lets the reads of all nodes rely on this process. It is called between `register` and serving. */
+    offerPositions: (own: Incarnation): Promise<void> =>
+      disclosures.join(own, () =>
+        changeMember(parts, own.id, (last) =>
+          Promise.resolve(last?.record.startedAt === own.startedAt ? withPositions(last.record) : undefined),
+        ),
+      ),
 
     /** Changes the record of a member. Does nothing if there is none, or if `edit` returns its argument. */
     update: (id: NodeId, edit: (record: NodeRecord) => NodeRecord): Promise<void> =>
@@ -98,6 +108,7 @@ export function memberTable(parts: TableParts) {
 
     /** Called by the feed after membership changed. */
     notify: (): void => {
+      disclosures.noteMemberChange();
       for (const listener of listeners) listener();
     },
   };
@@ -111,14 +122,24 @@ async function changeMember(
   await compareAndSet(storedAt(parts, nodeSubject(id), decodeNode, `the record of node ${id}`), edit);
 }
 
-/** The record of a node that starts again keeps its last capacity and remembers its former addresses. */
+function withPositions(record: NodeRecord): NodeRecord {
+  return { ...record, capabilities: [...new Set(record.capabilities).add(POSITIONS_CAPABILITY)] };
+}
+
+/**
+ * The record of a node that starts again keeps its last capacity and remembers its former addresses. At the
+ * same address no earlier process can answer for it, so readers may go on asking there.
+ */
 function succeeding(last: NodeRecord, record: NodeRecord): NodeRecord {
   const { capacityBytes, disks } = last;
   const formerAddresses = [...(last.formerAddresses ?? []), `${last.host}:${last.port}`]
     .filter((address) => address !== `${record.host}:${record.port}`)
     .slice(-FORMER_ADDRESSES_MAX);
+  const isAtSameAddress = last.host === record.host && last.port === record.port;
   return {
-    ...record,
+    ...(isAtSameAddress && last.capabilities?.includes(POSITIONS_CAPABILITY)
+      ? withPositions(record)
+      : record),
     ...(capacityBytes !== undefined && disks !== undefined && { capacityBytes, disks }),
     ...(formerAddresses.length > 0 && { formerAddresses }),
   };

@@ -49,7 +49,7 @@ export interface HeadChange {
 
 export type ObjectTable = ReturnType<typeof objectTable>;
 
-export function objectTable({ log, view, read, peek, catchUp }: TableParts) {
+export function objectTable({ log, view, readCurrent, peek, catchUp }: TableParts) {
   // The feed returns the same buffer while it caches a record, so an object that is read range by range is
   // decoded once.
   const known = new WeakMap<Versioned<Buffer>, Versioned<ObjectRecord>>();
@@ -61,7 +61,7 @@ export function objectTable({ log, view, read, peek, catchUp }: TableParts) {
   return {
     /** The current version; it may be a delete marker. */
     get: async (address: ObjectAddress): Promise<Versioned<ObjectRecord> | undefined> =>
-      objectOf(await read(subjectOf(address))),
+      objectOf(await readCurrent(subjectOf(address))),
 
     /**
      * The record in the local view, which may be stale. It is only a hint of what `get` will return.

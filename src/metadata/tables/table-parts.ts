@@ -15,6 +15,8 @@ export interface TableParts {
    * stream.
    */
   readonly read: (subject: string) => Promise<Versioned<Buffer> | undefined>;
+  /** Like `read`, but cheaper: it may miss a stored commit that no node has acknowledged or shown yet. */
+  readonly readCurrent: TableParts['read'];
   /** The record of a subject as it was last delivered, without a barrier. */
   readonly peek: (subject: string) => Versioned<Buffer> | undefined;
   /** No part of the upload was delivered after this revision. */

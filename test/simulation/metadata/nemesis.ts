@@ -1,10 +1,12 @@
 // What happens to a simulated cluster: one fault after another, each with an end.
 
+import { nodeId } from '../../../src/base/core/ids.ts';
 import type { SeededChance } from '../../support/seeded-chance.ts';
 import { GIVEN_UP_MS } from './real-io.ts';
 import type { SimTime } from '../protocol/sim-time.ts';
 import type { SimBus } from './sim-bus.ts';
 import type { SimNode } from './sim-node.ts';
+import type { SimPeers } from './sim-peers.ts';
 import type { SimServers } from './sim-servers.ts';
 
 export const FAULTS = [
@@ -27,13 +29,19 @@ export const FAULTS = [
 ] as const;
 /** Histories with read leases also have a node whose view is steadily behind. */
 export const LEASE_FAULTS = [...FAULTS, 'distant', 'distant', 'distant', 'held-up', 'freeze'] as const;
-export type FaultName = (typeof LEASE_FAULTS)[number];
+/** Histories with peer proofs. These faults are short, or let the nodes go on asking each other. */
+export const PEER_FAULTS = [
+  ...(['lagging', 'lagging', 'removal', 'removal', 'isolation', 'pause', 'restart'] as const),
+  ...(['distant', 'losses', 'cut-off-leader', 'election', 'empty-disk'] as const),
+] as const;
+export type FaultName = (typeof LEASE_FAULTS | typeof PEER_FAULTS)[number];
 
 /** What a fault may reach of the world. */
 interface TroubledWorld {
   readonly time: SimTime;
   readonly servers: SimServers;
   readonly bus: SimBus;
+  readonly peers?: SimPeers | undefined;
   readonly nodes: readonly SimNode[];
 }
 
@@ -87,6 +95,37 @@ export class Nemesis {
       const { bus, nodes } = this.#world;
       bus.distant = { process: this.#chance.pick(nodes).process, delayMs: this.#chance.integer(100, 600) };
       return () => (bus.distant = undefined);
+    },
+    lagging: () => this.#lag(),
+    isolation: () => {
+      const { peers, nodes } = this.#world;
+      peers!.isolated = this.#chance.pick(nodes).id;
+      return () => (peers!.isolated = undefined);
+    },
+    pause: () => {
+      const { process } = this.#chance.pick(this.#world.nodes);
+      process.freeze();
+      return () => process.thaw();
+    },
+    restart: () => {
+      void this.#kill(1)();
+      return this.#lag();
+    },
+    // The node is removed while it is paused, wakes up and goes on serving, and at last joins again.
+    removal: async () => {
+      const [removed, other] = this.#chance.shuffled(this.#world.nodes);
+      const { process } = removed!;
+      process.freeze();
+      const removing = other!.plane?.members.forget(nodeId(removed!.id)).catch(() => false);
+      await Promise.race([removing, other!.process.ended]);
+      process.thaw();
+      const endLag = this.#lag();
+      return async () => {
+        removed!.kill();
+        removed!.start();
+        await this.#world.time.sleep(500);
+        await endLag();
+      };
     },
     slow: () => {
       const { servers } = this.#world;
@@ -147,6 +186,13 @@ export class Nemesis {
       return () => undefined;
     },
   };
+
+  /** The views are behind the commits, but not so far that the nodes stop asking each other. */
+  #lag(): End {
+    const { servers } = this.#world;
+    servers.lagMs = this.#chance.integer(30, 90);
+    return () => (servers.lagMs = 0);
+  }
 
   #kill(count: number): End {
     const nodes = this.#chance.shuffled(this.#world.nodes).slice(0, count);

@@ -12,6 +12,7 @@ import type { Random } from '../../../src/base/platform/random.ts';
 import type { SeededChance } from '../../support/seeded-chance.ts';
 import type { SimTime } from '../protocol/sim-time.ts';
 import type { SimBus } from './sim-bus.ts';
+import type { SimPeers } from './sim-peers.ts';
 import { SimProcess, type ClockFaults } from './sim-process.ts';
 import type { SimServer } from './sim-servers.ts';
 
@@ -26,6 +27,8 @@ export interface NodeParts {
   readonly directory: string;
   readonly logger: Logger;
   readonly options: Partial<MetadataOptions>;
+  /** Absent: every read asks the leader. */
+  readonly peers?: SimPeers | undefined;
   readonly clockFaults?: ClockFaults | undefined;
 }
 
@@ -34,6 +37,8 @@ export class SimNode {
   process: SimProcess;
   /** Absent while it starts, or is down. */
   plane: MetadataPlane | undefined;
+  /** Answers other nodes, also before the node serves. */
+  listening: MetadataPlane | undefined;
   /** Work on the disk after which it dies. */
   worksLeft = Infinity;
   readonly #parts: NodeParts;
@@ -66,6 +71,7 @@ export class SimNode {
     this.#parts.time.note(`kill ${this.id}`);
     this.process.kill();
     this.plane = undefined;
+    this.listening = undefined;
     this.worksLeft = Infinity;
     const before = this.directory;
     this.#lives += 1;
@@ -101,7 +107,7 @@ export class SimNode {
   }
 
   async #open(process: SimProcess): Promise<void> {
-    const { id, bus, server, logger, options } = this.#parts;
+    const { id, bus, server, logger, options, peers } = this.#parts;
     const chance = this.#parts.chance.fork(`life ${this.#lives}`);
     const random: Random = { bytes: (count) => chance.bytes(count), fraction: () => chance.fraction() };
     const plane = await openMetadata({
@@ -117,6 +123,8 @@ export class SimNode {
       metrics: noMetrics,
       ...options,
     });
+    if (process.isAlive) this.listening = plane;
+    plane.peers.query = peers?.queryOf(id, process);
     const startedAt = new Date(process.clock.nowMs()).toISOString();
     await plane.members.register({
       v: 1,
@@ -127,6 +135,7 @@ export class SimNode {
       startedAt,
       capabilities: VERSION_3_CAPABILITIES,
     });
+    if (peers) await plane.members.offerPositions({ id: nodeId(id), peerId: `p${id}`, startedAt });
     if (process.isAlive) this.plane = plane;
     this.#parts.time.note(`ready ${id}`);
   }

@@ -26,10 +26,11 @@ import {
 import { SeededChance } from '../../support/seeded-chance.ts';
 import { SimTime } from '../protocol/sim-time.ts';
 import { LeasedBucket } from './leased-bucket.ts';
-import { LEASE_FAULTS, Nemesis, type FaultName } from './nemesis.ts';
+import { LEASE_FAULTS, Nemesis, PEER_FAULTS, type FaultName } from './nemesis.ts';
 import { closeAll, onWork, settled } from './real-io.ts';
 import { SimBus } from './sim-bus.ts';
 import { EPOCH_MS } from './sim-jetstream.ts';
+import { SimPeers } from './sim-peers.ts';
 import { SimNode } from './sim-node.ts';
 import type { SimProcess } from './sim-process.ts';
 import { SimServers } from './sim-servers.ts';
@@ -73,6 +74,8 @@ export interface WorldOptions {
   readonly leaseMs?: number;
   /** With a lease: how fast the clocks of each node run. Default: as far apart as the manual allows. */
   readonly clockRates?: readonly number[];
+  /** Reads ask the other nodes where they may. */
+  readonly asksPeers?: boolean;
   /** A client mirrors the bucket by list-then-watch. Not with `endsEarly`. */
   readonly watches?: boolean;
   /** Another client takes, reads and deletes snapshots. */
@@ -107,6 +110,7 @@ export class World {
   readonly time = new SimTime();
   readonly servers: SimServers;
   readonly bus: SimBus;
+  readonly peers: SimPeers | undefined;
   readonly nodes: readonly SimNode[];
   readonly violations: string[] = [];
   snapshots: SnapshotClient | undefined;
@@ -132,6 +136,7 @@ export class World {
     this.time.settled = settled;
     this.servers = new SimServers(this.time, this.#chance.fork('servers'));
     this.bus = new SimBus(this.time, this.servers, this.#chance.fork('bus'));
+    this.peers = options.asksPeers ? new SimPeers(this, this.#chance.fork('peers')) : undefined;
     this.nodes = Array.from({ length: NODES }, (_, index) => {
       const id = index + 1;
       return new SimNode({
@@ -204,7 +209,7 @@ export class World {
     await this.#allReady();
     await this.#leased?.setLease(this.nodes[0]!.plane!, this.#options.leaseMs!);
     let isQuiet = false;
-    const { faults = this.#leased && LEASE_FAULTS } = this.#options;
+    const { faults = (this.#leased && LEASE_FAULTS) ?? (this.peers && PEER_FAULTS) } = this.#options;
     const nemesis = new Nemesis(this, this.#chance.fork('nemesis'), faults).run(() => isQuiet);
     const truncation = this.#truncate(() => isQuiet);
     let isHealed = false;

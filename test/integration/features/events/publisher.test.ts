@@ -58,6 +58,7 @@ function publisher(holder: string, events = new EventLog(bus.control, 1), overri
     ...parts,
     admin: () => StreamAdmin.open(connection),
     buckets: plane.buckets,
+    disclosures: plane.disclosures,
     holds: plane.leases.holds,
     localSequence: () => plane.localSequence,
     // The lease of a dead holder ends in a second instead of sixteen.

@@ -45,6 +45,7 @@ function startPublisher(webhooks = parts.backlog) {
     ...parts,
     admin: () => StreamAdmin.open(connection),
     buckets: plane.buckets,
+    disclosures: plane.disclosures,
     holds: plane.leases.holds,
     localSequence: () => plane.localSequence,
     lease: new LeaderLease({ values, clock, holder: `1.${random.bytes(4).toString('hex')}` }),

@@ -185,7 +185,8 @@ test('watchers see the deletion, and know the marker before it becomes current',
   const signal = new AbortController();
   const listener = { apply: async (some) => void messages.push(...some), missed: () => undefined };
   const connection = bench.base.stores.nodes[0].bus.control;
-  const parts = { connection, clock: systemClock, random: systemRandom, logger: silentLogger };
+  const metadata = { disclosures: { ofMessages: () => undefined } };
+  const parts = { connection, metadata, clock: systemClock, random: systemRandom, logger: silentLogger };
   const feed = await openChangeFeed(parts, listener, signal.signal);
   await discard({ bucket: Bucket });
   await until(async () => (await feed.catchUp()) !== undefined).finally(() => signal.abort());
