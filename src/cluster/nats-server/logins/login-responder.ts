@@ -11,7 +11,7 @@
 import { connectBus, type Bus, type BusOptions } from '../../../net/bus/connection.ts';
 import { AuthCallout, type LoginAttempt } from '../../../net/bus/logins/auth-callout.ts';
 import { deriveCalloutKeys, type CalloutKeys } from '../../../net/bus/logins/callout-keys.ts';
-import { onFloodReport, reportFlood } from '../../../net/bus/logins/floods.ts';
+import { onFloodReport, reportFlood } from '../../../net/bus/logins/flood-reports.ts';
 import { askNodes, type LoginCheck, type LoginVerdict } from '../../../net/bus/logins/login-checks.ts';
 import { LOGIN_ID, loginOf, permissionsOf } from '../../../net/bus/logins/login-subjects.ts';
 import { isLoopback } from '../../../contracts/config/address.ts';

@@ -1,13 +1,8 @@
-// Reports a login that floods to the processes that run the NATS servers, which disconnect it
-// (nats-server/logins/connected-logins.ts), and to the nodes, which drop what it has already sent.
+// Attributes the traffic of logins to their senders, and remembers which senders were reported for flooding
+// (flood-reports.ts), so that a node drops what they have already sent.
 
-import type { Subscription } from '@nats-io/transport-node';
 import type { Clock } from '../../../base/platform/clock.ts';
-import type { BusConnection } from '../connection.ts';
-import { parseObject, textOf } from '../rpc/envelope.ts';
 
-const SUBJECT = 's3.logins.flood';
-const VERSION = 1;
 /** The backlog of a reported login has ended after a silence this long. It is shorter than a lockout. */
 const SILENCE_MS = 2_000;
 
@@ -19,20 +14,6 @@ export interface Sender {
 
 export interface Flood extends Sender {
   readonly reason: string;
-}
-
-export function reportFlood(connection: BusConnection, flood: Flood): void {
-  connection.publish(SUBJECT, JSON.stringify({ v: VERSION, ...flood }));
-}
-
-export function onFloodReport(connection: BusConnection, listener: (flood: Flood) => void): Subscription {
-  return connection.subscribe(SUBJECT, {
-    onMessage: ({ data }) => {
-      const { v, user, account, reason } = parseObject(textOf(data)) ?? {};
-      if (v === VERSION && typeof user === 'string' && typeof account === 'string')
-        listener({ user, account, reason: String(reason) });
-    },
-  });
 }
 
 /** Sums amounts by account, and attributes each sum to the access key that contributed most. */

@@ -51,7 +51,8 @@ import {
   type ServerParts,
 } from './operation-parts.ts';
 import type { Bus, BusConnection } from '../connection.ts';
-import { FloodGuard, onFloodReport, reportFlood } from '../logins/floods.ts';
+import { onFloodReport, reportFlood } from '../logins/flood-reports.ts';
+import { FloodGuard } from '../logins/floods.ts';
 import { LOGIN_STREAMS, ownerOf, requestSubjectOf } from '../logins/login-subjects.ts';
 import { callDirectly, type DirectCalls, type DirectOptions, type DirectReply } from './direct-call.ts';
 import { HeldRequests, LOGIN_LIMITS } from './held-requests.ts';
