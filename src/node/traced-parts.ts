@@ -37,9 +37,19 @@ export function tracedShards(tracer: Tracer, shards: ShardClient): ShardClient {
       span.end({}, outcome.kind);
       return outcome;
     },
+    read: (node, key, range, onLate) => {
+      const span = start('get shard', node);
+      const read = shards.read(node, key, range, onLate);
+      if (span === undefined) return read;
+      return failing(span, Promise.resolve(read)).then((bytes) => {
+        span.end({}, bytes === undefined ? 'absent' : undefined);
+        return bytes;
+      });
+    },
     stat: (node, keys) => shards.stat(node, keys),
     describe: (node, key) => shards.describe(node, key),
     remove: (node, keys) => shards.remove(node, keys),
+    query: (node, question) => shards.query(node, question),
     condition: (node) => shards.condition(node),
     pace: (node) => shards.pace(node),
     isRedialled: (node) => shards.isRedialled(node),

@@ -1,6 +1,9 @@
 // The server side of shard protocol v1. It handles each stream that a peer opens, over QUIC or TLS, and
 // serves the request from the local shards (stored-shards.ts).
 //
+// A short request that arrives in one piece is answered with one write, and synchronously if no disk is
+// needed. Any other is read step by step.
+//
 // Invariants:
 //   V1. A request is answered exactly once, with its result or with an error reply. If part of the result has
 //       already been sent, an error aborts the stream instead.
@@ -12,20 +15,21 @@
 import { bodyBuffers } from '../base/core/buffer-pool.ts';
 import { errorCodeOf, errorOf, messageOf, PredastoreError } from '../base/core/errors.ts';
 import {
-  SHARD_COALESCE_BYTES,
   SHARD_DRAIN_BYTES_MAX,
   SHARD_IDLE_TIMEOUT_MS,
+  SHORT_READ_BYTES_MAX,
   STORAGE_DRAIN_MS,
   STORAGE_IDLE_TIMEOUT_MS,
   STORAGE_READS_MAX,
   STORAGE_UPLOADS_MAX,
 } from '../base/core/limits.ts';
 import type { ByteRange } from '../base/core/body.ts';
+import { whenResolved, type MaybePromise } from '../base/core/maybe-promise.ts';
 import type { ShardKey } from '../base/core/shard-key.ts';
 import { Limiter } from '../base/platform/limiter.ts';
 import { memoryLimitBytes } from '../base/platform/process-usage.ts';
 import { supervise } from '../base/platform/task.ts';
-import type { Clock } from '../base/platform/clock.ts';
+import { within, type Clock } from '../base/platform/clock.ts';
 import type { Runtime } from '../base/platform/runtime.ts';
 import type { Logger } from '../base/platform/log.ts';
 import { type Metrics, LATENCY_BUCKETS_S, type GaugeMetric } from '../base/platform/metrics.ts';
@@ -36,10 +40,12 @@ import {
   decodeHeader,
   decodePreamble,
   decodeRecordLength,
+  decodeWholeRequest,
   encodeDescription,
   encodeErrorReply,
   encodeGetReply,
   encodePutReply,
+  encodeQueryReply,
   encodeRemoveReply,
   encodeStatReply,
   OK_REPLY,
@@ -48,9 +54,14 @@ import {
   type ShardRequest,
 } from './shards/wire-format.ts';
 import { StoredShards } from './stored-shards.ts';
-import type { ShardStore } from './segments/shard-store.ts';
+import type { ShardStore, ShortRead } from './segments/shard-store.ts';
 import type { ShardDownload, ShardPut, ShardUpload, ShardPeer } from './shards/shard-client.ts';
-import type { PeerId, StreamHandler, TransportStream } from '../net/transport/transport.ts';
+import {
+  ACCEPTED,
+  type PeerId,
+  type StreamHandler,
+  type TransportStream,
+} from '../net/transport/transport.ts';
 
 export interface ShardServerOptions extends Pick<Runtime, 'clock' | 'logger' | 'metrics'> {
   readonly store: ShardStore;
@@ -62,11 +73,14 @@ export interface ShardServerOptions extends Pick<Runtime, 'clock' | 'logger' | '
   readonly readsMax?: number;
   /** Large uploads that run at once, and likewise large reads. The default follows the memory limit. */
   readonly largeTransfersMax?: number;
+  /** Answers `ShardClient.query`. A PredastoreError reaches the asking node. */
+  readonly answerQuery?: (question: Uint8Array) => MaybePromise<Uint8Array>;
 }
 
 const CLOSING = new PredastoreError('store-closed', 'the node is shutting down');
 /** A stream that ended in both directions is not aborted; the reason is never seen. */
 const FINISHED = new PredastoreError('cancelled', 'finished');
+const stalled = (): Error => new PredastoreError('peer-stalled', 'no progress for too long');
 
 /**
  * A large transfer holds a window of 256 KiB while it waits, so each direction may take a third of the
@@ -86,7 +100,8 @@ export class ShardServer {
   readonly #clock: Clock;
   readonly #logger: Logger;
   readonly #metrics: StorageMetrics;
-  readonly #running = new Map<Exchange, Promise<void>>();
+  readonly #services: Services;
+  readonly #running = new Map<TransportStream, Promise<void>>();
   #closing = false;
 
   constructor(options: ShardServerOptions) {
@@ -105,6 +120,7 @@ export class ShardServer {
       largeReads: new Limiter(largeTransfersMax, 0),
       inFlight: this.#metrics.inFlight,
     });
+    this.#services = { shards: this.local, answerQuery: options.answerQuery ?? refuseQuery };
   }
 
   /** For `Transport.listen`. */
@@ -113,10 +129,12 @@ export class ShardServer {
       stream.abort(CLOSING);
       return;
     }
-    const watch = this.#watch(stream);
-    const exchange = new Exchange(stream, watch);
-    const serving = this.#serve(exchange, watch, peer).finally(() => this.#running.delete(exchange));
-    this.#running.set(exchange, serving);
+    const request = shortRequestOf(stream);
+    const pending =
+      request === undefined ? this.#serve(stream, peer) : this.#serveShort(stream, request, peer);
+    if (pending === undefined) return;
+    const serving = pending.finally(() => this.#running.delete(stream));
+    this.#running.set(stream, serving);
     supervise(serving, this.#logger, 'serving a shard request');
   };
 
@@ -124,7 +142,7 @@ export class ShardServer {
   async close(): Promise<void> {
     this.#closing = true;
     const timer = this.#clock.after(STORAGE_DRAIN_MS, () => {
-      for (const exchange of this.#running.keys()) exchange.close(CLOSING);
+      for (const stream of this.#running.keys()) stream.abort(CLOSING);
     });
     await Promise.allSettled(this.#running.values());
     timer.cancel();
@@ -134,18 +152,52 @@ export class ShardServer {
     return new IdleTimeout({
       clock: this.#clock,
       limitMs: SHARD_IDLE_TIMEOUT_MS,
-      onStall: () => stream.abort(new PredastoreError('peer-stalled', 'no progress for too long')),
+      onStall: () => stream.abort(stalled()),
     });
   }
 
-  async #serve(exchange: Exchange, watch: IdleTimeout, peer: PeerId): Promise<void> {
+  /** Returns a promise unless the reply has been sent. */
+  #serveShort(stream: TransportStream, request: ShortRequest, peer: PeerId): Promise<void> | undefined {
+    const startedMs = this.#clock.monotonicMs();
+    const send = (reply: Uint8Array, outcome = 'ok'): Promise<void> | undefined => {
+      const sending = this.#send(stream, reply);
+      this.#metrics.served(request.kind, outcome, this.#clock.monotonicMs() - startedMs);
+      return sending;
+    };
+    const fail = (error: unknown): Promise<void> | undefined => {
+      this.#report(error, request.kind, peer);
+      const { code, message } = reasonOf(error);
+      return send(encodeErrorReply(code, message), code);
+    };
+    let reply: MaybePromise<Uint8Array>;
+    try {
+      reply = replyTo(request, this.#services);
+    } catch (error) {
+      return fail(error);
+    }
+    return reply instanceof Promise ? reply.then(send, fail) : send(reply);
+  }
+
+  #send(stream: TransportStream, reply: Uint8Array): Promise<void> | undefined {
+    const sending = stream.end(reply);
+    if (sending !== ACCEPTED)
+      return within(this.#clock, STORAGE_IDLE_TIMEOUT_MS, sending, stalled).catch((error: unknown) =>
+        stream.abort(errorOf(error)),
+      );
+    bodyBuffers.give(reply);
+    return undefined;
+  }
+
+  async #serve(stream: TransportStream, peer: PeerId): Promise<void> {
+    const watch = this.#watch(stream);
+    const exchange = new Exchange(stream, watch);
     const startedMs = this.#clock.monotonicMs();
     let operation: ShardRequest['kind'] | 'unknown' = 'unknown';
     try {
       const request = await readRequest(exchange);
       operation = request.kind;
       watch.step(STORAGE_IDLE_TIMEOUT_MS);
-      await answer(request, exchange, this.local);
+      await answer(request, exchange, this.#services);
       exchange.close(FINISHED);
       this.#metrics.served(operation, 'ok', this.#clock.monotonicMs() - startedMs);
     } catch (error) {
@@ -168,26 +220,75 @@ async function readRequest(exchange: Exchange): Promise<ShardRequest> {
   return decodeHeader(operation, await exchange.take(headerBytes));
 }
 
-async function answer(request: ShardRequest, exchange: Exchange, shards: ShardPeer): Promise<void> {
+interface Services extends Required<Pick<ShardServerOptions, 'answerQuery'>> {
+  readonly shards: ShardPeer;
+}
+
+function refuseQuery(): never {
+  throw new PredastoreError('peer-protocol', 'this node answers no queries');
+}
+
+async function answer(request: ShardRequest, exchange: Exchange, services: Services): Promise<void> {
+  const { shards } = services;
   if (request.kind === 'put') {
     await receive(request.put, exchange, shards);
     return;
   }
   await exchange.expectEnd();
+  if (request.kind === 'get' && !isShort(request)) {
+    await deliver(request.key, request.range, exchange, shards);
+    return;
+  }
+  const reply = await replyTo(request, services);
+  await exchange.finish(reply);
+  bodyBuffers.give(reply);
+}
+
+/** A request whose reply is sent with one write. */
+type ShortRequest = Exclude<ShardRequest, { readonly kind: 'put' }>;
+
+function isShort(request: ShortRequest): boolean {
+  return request.kind !== 'get' || request.range.end - request.range.start <= SHORT_READ_BYTES_MAX;
+}
+
+function shortRequestOf(stream: TransportStream): ShortRequest | undefined {
+  const message = stream.peekMessage();
+  try {
+    const request = message && decodeWholeRequest(message);
+    return request !== undefined && request.kind !== 'put' && isShort(request) ? request : undefined;
+  } catch {
+    // Reading it step by step finds the same fault, and refuses the request.
+    return undefined;
+  }
+}
+
+function replyTo(request: ShortRequest, { shards, answerQuery }: Services): MaybePromise<Uint8Array> {
   switch (request.kind) {
     case 'get':
-      return deliver(request.key, request.range, exchange, shards);
+      return whenResolved(shards.read(request.key, request.range), shortReply);
     case 'stat':
-      return exchange.finish(encodeStatReply(await shards.stat(request.keys)));
+      return shards.stat(request.keys).then(encodeStatReply);
     case 'remove':
-      return exchange.finish(encodeRemoveReply(await shards.remove(request.keys)));
-    case 'describe': {
-      const description = await shards.describe(request.key);
-      return exchange.finish(description === undefined ? ABSENT_REPLY : encodeDescription(description));
-    }
+      return shards.remove(request.keys).then(encodeRemoveReply);
+    case 'describe':
+      return shards
+        .describe(request.key)
+        .then((description) => (description === undefined ? ABSENT_REPLY : encodeDescription(description)));
     case 'ping':
-      return exchange.finish(OK_REPLY);
+      return OK_REPLY;
+    case 'query':
+      return whenResolved(answerQuery(request.question), encodeQueryReply);
   }
+}
+
+function shortReply(read: ShortRead | undefined): Uint8Array {
+  if (read === undefined) return ABSENT_REPLY;
+  const head = encodeGetReply(read.lengthBytes);
+  const reply = bodyBuffers.take(head.length + read.bytes.length);
+  reply.set(head);
+  reply.set(read.bytes, head.length);
+  bodyBuffers.give(read.bytes);
+  return reply;
 }
 
 async function receive(put: ShardPut, exchange: Exchange, shards: ShardPeer): Promise<void> {
@@ -229,28 +330,11 @@ async function deliver(
   const outcome = await shards.get(key, range);
   if (outcome.kind === 'absent') return exchange.finish(ABSENT_REPLY);
   const { download } = outcome;
-  const rangeBytes = range.end - range.start;
   try {
-    if (rangeBytes <= SHARD_COALESCE_BYTES) await deliverSmall(download, rangeBytes, exchange);
-    else await deliverLarge(download, rangeBytes, exchange);
+    await deliverLarge(download, range.end - range.start, exchange);
   } finally {
     download.cancel();
   }
-}
-
-/** Sends head, bytes and end in one write, so that a disk error can still become an error reply. */
-async function deliverSmall(download: ShardDownload, rangeBytes: number, exchange: Exchange): Promise<void> {
-  const head = encodeGetReply(download.lengthBytes);
-  const reply = bodyBuffers.take(head.length + rangeBytes);
-  reply.set(head);
-  let filled = head.length;
-  for await (const chunk of download.bytes) {
-    reply.set(chunk, filled);
-    filled += chunk.length;
-  }
-  if (filled !== reply.length) throw WRONG_LENGTH();
-  await exchange.finish(reply);
-  bodyBuffers.give(reply);
 }
 
 async function deliverLarge(download: ShardDownload, rangeBytes: number, exchange: Exchange): Promise<void> {
@@ -261,18 +345,20 @@ async function deliverLarge(download: ShardDownload, rangeBytes: number, exchang
     if (remaining > 0) await exchange.send(chunk);
     else await exchange.finish(chunk);
   }
-  if (remaining !== 0) throw WRONG_LENGTH();
+  if (remaining !== 0)
+    throw new PredastoreError('internal', 'the store returned a different number of bytes than requested');
 }
 
-const WRONG_LENGTH = (): Error =>
-  new PredastoreError('internal', 'the store returned a different number of bytes than requested');
+function reasonOf(error: unknown): PredastoreError {
+  return error instanceof PredastoreError ? error : new PredastoreError('internal', messageOf(error));
+}
 
 /**
  * Sends an error reply if nothing was sent yet, and discards a bounded amount of further input. Otherwise
  * aborts the stream.
  */
 async function refuse(exchange: Exchange, error: unknown): Promise<void> {
-  const reason = error instanceof PredastoreError ? error : new PredastoreError('internal', messageOf(error));
+  const reason = reasonOf(error);
   try {
     if (!exchange.broken && !exchange.hasSent) {
       await exchange.finish(encodeErrorReply(reason.code, reason.message));
@@ -309,6 +395,7 @@ function createStorageMetrics(metrics: Metrics): StorageMetrics {
       'Shards that this node is reading or writing',
     ),
     served: (operation, outcome, durationMs) => {
+      if (operation === 'query') return;
       requests.add(1, { operation, outcome });
       seconds.observe(durationMs / 1000, { operation });
     },

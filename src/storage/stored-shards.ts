@@ -8,14 +8,16 @@
 //   P2. The writer of a failed upload is always aborted, so its extent is never leaked.
 
 import { PredastoreError, wrapError } from '../base/core/errors.ts';
-import { SHARD_COALESCE_BYTES } from '../base/core/limits.ts';
+import { SHARD_COALESCE_BYTES, SHORT_READ_BYTES_MAX } from '../base/core/limits.ts';
+import type { MaybePromise } from '../base/core/maybe-promise.ts';
 import { supervise } from '../base/platform/task.ts';
 import type { ByteRange } from '../base/core/body.ts';
 import type { ShardKey } from '../base/core/shard-key.ts';
 import type { Limiter } from '../base/platform/limiter.ts';
 import type { Logger } from '../base/platform/log.ts';
 import type { GaugeMetric } from '../base/platform/metrics.ts';
-import type { ShardReader, ShardStore, ShardWriter } from './segments/shard-store.ts';
+import { shardTooShort } from './segments/disk-errors.ts';
+import type { ShardReader, ShardStore, ShardWriter, ShortRead } from './segments/shard-store.ts';
 import { NO_MORE_BYTES, pulledBytes } from './shards/pulled-bytes.ts';
 import type {
   ShardDescription,
@@ -61,7 +63,7 @@ export class StoredShards implements ShardPeer {
 
   async get(key: ShardKey, range: ByteRange): Promise<ShardGetOutcome> {
     const { reads, largeReads } = this.#settings;
-    const release = await this.#enter(range.end - range.start > SHARD_COALESCE_BYTES ? largeReads : reads);
+    const release = await this.#enter(range.end - range.start > SHORT_READ_BYTES_MAX ? largeReads : reads);
     try {
       const reader = await this.#store.read(key, range);
       if (reader === undefined) {
@@ -70,12 +72,33 @@ export class StoredShards implements ShardPeer {
       }
       if (range.end > reader.stat.lengthBytes) {
         reader.close();
-        throw new PredastoreError('shard-corrupt', 'the shard is shorter than the requested range');
+        throw shardTooShort();
       }
       return { kind: 'found', download: new StoredDownload(reader, release, this.#logger) };
     } catch (error) {
       release();
       throw error;
+    }
+  }
+
+  read(key: ShardKey, range: ByteRange): MaybePromise<ShortRead | undefined> {
+    const { reads } = this.#settings;
+    if (!reads.hasRoom) return this.#readQueued(key, range);
+    const read = this.#store.readShort(key, range);
+    // A read that is over has no use for a slot.
+    if (read instanceof Promise) {
+      const release = this.#counted(reads.take());
+      read.then(release, release);
+    }
+    return read;
+  }
+
+  async #readQueued(key: ShardKey, range: ByteRange): Promise<ShortRead | undefined> {
+    const release = await this.#enter(this.#settings.reads);
+    try {
+      return await this.#store.readShort(key, range);
+    } finally {
+      release();
     }
   }
 
@@ -100,7 +123,10 @@ export class StoredShards implements ShardPeer {
 
   /** Acquires a slot for a transfer. The returned function releases it and is idempotent. */
   async #enter(limiter: Limiter): Promise<() => void> {
-    const release = await limiter.acquire();
+    return this.#counted(await limiter.acquire());
+  }
+
+  #counted(release: () => void): () => void {
     let isHeld = true;
     this.#settings.inFlight.set((this.#transfers += 1));
     return () => {

@@ -123,6 +123,25 @@ export class MemoryShards implements ShardClient {
     return { kind: 'found', download: { lengthBytes: shard.length, bytes, cancel: end } };
   }
 
+  async read(
+    node: NodeId,
+    key: ShardKey,
+    range: ByteRange,
+    onLate?: () => void,
+  ): Promise<Uint8Array | undefined> {
+    const { stallsGet, stallsReadAfterBytes } = this.faults.get(node) ?? {};
+    if (onLate !== undefined && (stallsGet === true || stallsReadAfterBytes === 0)) setImmediate(onLate);
+    const outcome = await this.get(node, key, range);
+    if (outcome.kind === 'absent') return undefined;
+    const parts: Uint8Array[] = [];
+    try {
+      for await (const part of outcome.download.bytes) parts.push(part);
+    } finally {
+      outcome.download.cancel();
+    }
+    return Buffer.concat(parts);
+  }
+
   async stat(node: NodeId, keys: readonly ShardKey[]): Promise<readonly boolean[]> {
     this.#reach(node);
     return keys.map((key) => this.#shards(node).has(shardKeyText(key)));
@@ -137,6 +156,10 @@ export class MemoryShards implements ShardClient {
   async remove(node: NodeId, keys: readonly ShardKey[]): Promise<number> {
     this.#reach(node);
     return keys.filter((key) => this.#shards(node).delete(shardKeyText(key))).length;
+  }
+
+  async query(): Promise<Uint8Array> {
+    throw new PredastoreError('peer-protocol', 'this node answers no queries');
   }
 
   condition(node: NodeId): NodeCondition {

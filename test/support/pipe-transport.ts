@@ -187,7 +187,7 @@ class PipeEnd implements StreamCarrier {
   readonly stream: FramedStream;
   readonly #onOver: () => void;
   #other: PipeEnd | undefined;
-  /** Introduces the far stream to its handler, once, before it gets its first byte. */
+  /** Introduces the far stream to its handler, once, after its first bytes. */
   #introduce: (() => void) | undefined;
   #credit = TRANSPORT_CREDIT_BYTES;
   #sending = true;
@@ -209,7 +209,6 @@ class PipeEnd implements StreamCarrier {
     const taken = Math.min(bytes.length, this.#credit);
     const last = fin && taken === bytes.length;
     if (taken === 0 && !last) return 0;
-    this.#introduceOnce();
     this.#credit -= taken;
     // A copy, as on the other pipes: the sender may use its buffer again.
     if (taken > 0) other.stream.deliver(Buffer.from(bytes.subarray(0, taken)));
@@ -218,6 +217,7 @@ class PipeEnd implements StreamCarrier {
       other.stream.deliverEnd();
       this.#overWhenBothEnded();
     }
+    this.#introduceOnce();
     return taken;
   }
 

@@ -295,6 +295,8 @@ export const SHARD_ERROR_BYTES_MAX = KIB;
  * frame.
  */
 export const SHARD_COALESCE_BYTES = 64 * KIB;
+/** The longest range of a shard that is read into one buffer: 64 KiB, widened to whole fragments. */
+export const SHORT_READ_BYTES_MAX = 72 * KIB;
 /** Concurrent operations sent to one node. The limit leaves room for probes below TRANSPORT_STREAMS_MAX. */
 export const SHARD_OPERATIONS_PER_NODE_MAX = TRANSPORT_STREAMS_MAX - 100;
 /**

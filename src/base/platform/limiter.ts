@@ -35,21 +35,23 @@ export class Limiter {
     return this.#line.size;
   }
 
+  get hasRoom(): boolean {
+    return this.#busy < this.#places;
+  }
+
   /** Waits for a slot. The returned function releases it and is idempotent. */
   async acquire(): Promise<() => void> {
-    if (this.#busy < this.#places) {
-      this.#busy += 1;
-    } else {
-      if (this.#line.size >= this.#lineMax)
-        throw new PredastoreError('overloaded', 'too many operations are waiting');
-      await this.#turn();
-    }
-    let held = true;
-    return () => {
-      if (!held) return;
-      held = false;
-      this.#release();
-    };
+    if (this.hasRoom) return this.take();
+    if (this.#line.size >= this.#lineMax)
+      throw new PredastoreError('overloaded', 'too many operations are waiting');
+    await this.#turn();
+    return this.#releaser();
+  }
+
+  /** Like `acquire`, for a caller that has just seen `hasRoom`. */
+  take(): () => void {
+    this.#busy += 1;
+    return this.#releaser();
   }
 
   async run<T>(work: () => Promise<T>): Promise<T> {
@@ -59,6 +61,15 @@ export class Limiter {
     } finally {
       release();
     }
+  }
+
+  #releaser(): () => void {
+    let held = true;
+    return () => {
+      if (!held) return;
+      held = false;
+      this.#release();
+    };
   }
 
   #turn(): Promise<void> {

@@ -24,6 +24,18 @@ export interface PeerAddress {
   readonly port: number;
 }
 
+/** `write` and `end` may return this very promise if they have taken all bytes. It need not be awaited. */
+export const ACCEPTED: Promise<void> = Promise.resolve();
+
+/** Receives all bytes of a stream as one message. None of these may throw. */
+export interface MessageReceiver {
+  /** A part of the message has arrived. */
+  progressed(lengthBytes: number): void;
+  /** The receiver owns the bytes and may give them to `bodyBuffers`. */
+  received(message: Uint8Array): void;
+  failed(error: Error): void;
+}
+
 export interface TransportStream {
   /** Sends bytes; resolves when accepted by the wire or credit, and copied (T6). */
   write(chunk: Uint8Array): Promise<void>;
@@ -34,6 +46,13 @@ export interface TransportStream {
    * and may give them to `bodyBuffers`.
    */
   read(): Promise<Uint8Array | null>;
+  /**
+   * Replaces all calls of `read`, and creates no promise. Exactly one of `received` and `failed` is called. A
+   * message of more than `limitBytes` aborts the stream with `peer-protocol`.
+   */
+  readMessage(limitBytes: number, receiver: MessageReceiver): void;
+  /** All unread bytes, if they have arrived in one piece and the peer has ended. They remain unread. */
+  peekMessage(): Uint8Array | undefined;
   /** Aborts both directions. Pending and later calls reject with `reason`. */
   abort(reason: Error): void;
 }

@@ -15,6 +15,7 @@ import { sumOf } from '../../base/core/amounts.ts';
 import type { ByteRange } from '../../base/core/body.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
 import { LIST_SHARDS_MAX } from '../../base/core/limits.ts';
+import type { MaybePromise } from '../../base/core/maybe-promise.ts';
 import { shardKeyText, type ShardKey } from '../../base/core/shard-key.ts';
 import type { Logger } from '../../base/platform/log.ts';
 import type { Watermarks } from '../segments/free-space.ts';
@@ -29,6 +30,7 @@ import type {
   ShardStore,
   ShardVerdict,
   ShardWriter,
+  ShortRead,
   StoreStatus,
 } from '../segments/shard-store.ts';
 import type { Disk } from './disk.ts';
@@ -108,23 +110,30 @@ export class DiskSet implements ShardStore {
 
   async read(key: ShardKey, range?: ByteRange): Promise<ShardReader | undefined> {
     const disk = this.#diskOf(key);
-    if (disk === undefined) {
-      const stalled = this.#disks().find(({ isStalled }) => isStalled);
-      if (stalled !== undefined) return this.#readLater(stalled, key, range);
-      const unavailable = this.#disks().find(({ store }) => store === undefined);
-      if (unavailable !== undefined) throw unavailable.unavailable();
-      return undefined;
-    }
+    if (disk === undefined) return this.#readUnfound(() => this.read(key, range));
     const reader = await disk.use((store) => store.read(key, range));
     return reader && guardedReader(disk, reader, this.#parts.logger);
   }
 
-  async #readLater(stalled: Disk, key: ShardKey, range?: ByteRange): Promise<ShardReader | undefined> {
+  readShort(key: ShardKey, range: ByteRange): MaybePromise<ShortRead | undefined> {
+    const disk = this.#diskOf(key);
+    if (disk === undefined) return this.#readUnfound(() => this.readShort(key, range));
+    return disk.useAtOnce((store) => store.readShort(key, range));
+  }
+
+  /** A shard that no disk reported is absent only if every disk could be asked. */
+  async #readUnfound<T>(retry: () => MaybePromise<T>): Promise<T | undefined> {
+    const stalled = this.#disks().find(({ isStalled }) => isStalled);
+    if (stalled === undefined) {
+      const unavailable = this.#disks().find(({ store }) => store === undefined);
+      if (unavailable !== undefined) throw unavailable.unavailable();
+      return undefined;
+    }
     if (stalled.isCongested || this.#waitingReads >= WAITING_READS_MAX) throw stalled.overloaded();
     this.#waitingReads += 1;
     await stalled.whileStalled();
     this.#waitingReads -= 1;
-    return this.read(key, range);
+    return retry();
   }
 
   async stat(key: ShardKey): Promise<ShardStat | undefined> {

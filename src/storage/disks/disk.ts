@@ -15,6 +15,7 @@
 //   5. `use` and `lookUp` do not touch the index of a stalled disk, long before that disk counts as hung.
 
 import { PredastoreError, errorCodeOf, errorOf, messageOf, systemCodeOf } from '../../base/core/errors.ts';
+import type { MaybePromise } from '../../base/core/maybe-promise.ts';
 import { settledWithin } from '../../base/platform/clock.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import type { Files, SpaceStat } from '../../base/platform/files.ts';
@@ -228,6 +229,18 @@ export class Disk {
   /** Runs `work` on the store, guarded. Rejects with `store-failed` if the disk cannot be read. */
   use<T>(work: (store: DiskStore) => Promise<T>): Promise<T> {
     return this.isStalled ? this.whileStalled().then(() => this.use(work)) : this.transfer(work);
+  }
+
+  /** Like `use`, for work that may answer synchronously. */
+  useAtOnce<T>(work: (store: DiskStore) => MaybePromise<T>): MaybePromise<T> {
+    const { store } = this;
+    if (store === undefined || this.isStalled) return this.use(async (later) => work(later));
+    try {
+      const result = work(store);
+      return result instanceof Promise ? this.guard(result) : result;
+    } catch (error) {
+      return this.guard(Promise.reject(errorOf(error)));
+    }
   }
 
   /** Like `use`, for work that does not touch the index. It does not wait for a stalled disk. */

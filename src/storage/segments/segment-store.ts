@@ -7,6 +7,7 @@
 import { dirname, join } from 'node:path';
 import { assert } from '../../base/core/assert.ts';
 import type { ByteRange } from '../../base/core/body.ts';
+import type { MaybePromise } from '../../base/core/maybe-promise.ts';
 import { PredastoreError, messageOf } from '../../base/core/errors.ts';
 import type { WriteId } from '../../base/core/ids.ts';
 import { LIST_SHARDS_MAX, SHARDS_MAX } from '../../base/core/limits.ts';
@@ -52,6 +53,7 @@ import type {
   ShardStat,
   ShardVerdict,
   ShardWriter,
+  ShortRead,
   StoreStatus,
   StoreTotals,
 } from './shard-store.ts';
@@ -393,6 +395,12 @@ class SegmentStore implements DiskStore {
       this.#foreground += 1;
       return this.#access.open(key, range);
     });
+  }
+
+  readShort(key: ShardKey, range: ByteRange): MaybePromise<ShortRead | undefined> {
+    this.#assertOpen();
+    this.#foreground += 1;
+    return this.#access.readShort(key, range);
   }
 
   stat(key: ShardKey): Promise<ShardStat | undefined> {

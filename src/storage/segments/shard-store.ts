@@ -12,6 +12,7 @@
 
 import type { ByteRange } from '../../base/core/body.ts';
 import type { WriteId } from '../../base/core/ids.ts';
+import type { MaybePromise } from '../../base/core/maybe-promise.ts';
 import type { ShardKey } from '../../base/core/shard-key.ts';
 
 export interface AppendRequest {
@@ -58,6 +59,13 @@ export interface ShardReader {
   close(): void;
 }
 
+export interface ShortRead {
+  /** Length of the whole shard. */
+  readonly lengthBytes: number;
+  /** Exactly the requested range. The caller owns the bytes and may give them to `bodyBuffers`. */
+  readonly bytes: Uint8Array;
+}
+
 /** The result of verifying every byte of a shard. */
 export type ShardVerdict =
   | { readonly kind: 'absent' }
@@ -93,6 +101,11 @@ export interface ShardStore {
   append(request: AppendRequest): Promise<ShardWriter>;
   /** `undefined` when no such shard is committed. A range is clamped to the shard. */
   read(key: ShardKey, range?: ByteRange): Promise<ShardReader | undefined>;
+  /**
+   * Reads a range of at most SHORT_READ_BYTES_MAX into one buffer. It answers or throws synchronously if the
+   * disk is not needed. A range that reaches beyond the shard is `shard-corrupt`.
+   */
+  readShort(key: ShardKey, range: ByteRange): MaybePromise<ShortRead | undefined>;
   /**
    * Rejects with `shard-corrupt` when the index row is damaged, or a file of the shard was missing or too
    * short at the start.

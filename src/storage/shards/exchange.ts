@@ -14,6 +14,9 @@ import type { IdleTimeout } from './idle-timeout.ts';
 
 const NOTHING = new Uint8Array(0);
 
+const tooLong = (): Error =>
+  new PredastoreError('peer-protocol', 'unexpected bytes after the end of the message');
+
 export class Exchange {
   readonly #stream: TransportStream;
   readonly #watch: IdleTimeout;
@@ -72,6 +75,17 @@ export class Exchange {
     return whole;
   }
 
+  /** All bytes up to the end of the stream, which must come within `limitBytes`. */
+  async takeRest(limitBytes: number): Promise<Uint8Array> {
+    let whole: Uint8Array = NOTHING;
+    for (let part: Uint8Array | null = this.#cut(Infinity); part !== null; part = await this.#read()) {
+      if (whole.length + part.length > limitBytes) throw tooLong();
+      whole = Buffer.concat([whole, part]);
+    }
+    this.#receivingEnded = true;
+    return whole;
+  }
+
   /**
    * The next bytes: at least one and at most `limitBytes`. They are valid until the next read or `giveBack`.
    */
@@ -104,8 +118,7 @@ export class Exchange {
       if (chunk === null) this.#receivingEnded = true;
       else this.#rest = chunk;
     }
-    if (this.#rest.length > 0)
-      throw new PredastoreError('peer-protocol', 'unexpected bytes after the end of the message');
+    if (this.#rest.length > 0) throw tooLong();
   }
 
   /** Discards input until the peer stops, for at most `limitBytes` and one idle timeout. */

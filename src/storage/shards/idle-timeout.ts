@@ -9,7 +9,7 @@
 //   I3. `onStall` is called at most once, and never after `close`.
 
 import { SHARD_PROGRESS_BYTES } from '../../base/core/limits.ts';
-import { lagFree, type Clock, type TimeoutClock, type Timer } from '../../base/platform/clock.ts';
+import { lagFree, type TimeoutClock, type Timer } from '../../base/platform/clock.ts';
 
 /** When bytes last moved by the lag-free clock, shared by all operations on one connection. */
 export interface Activity {
@@ -17,7 +17,7 @@ export interface Activity {
 }
 
 export interface IdleTimeoutSettings {
-  readonly clock: Clock;
+  readonly clock: TimeoutClock;
   readonly limitMs: number;
   readonly onStall: () => void;
   readonly activity?: Activity;

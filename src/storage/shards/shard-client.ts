@@ -6,7 +6,9 @@
 
 import type { ByteRange } from '../../base/core/body.ts';
 import type { NodeId } from '../../base/core/ids.ts';
+import type { MaybePromise } from '../../base/core/maybe-promise.ts';
 import type { ShardKey } from '../../base/core/shard-key.ts';
+import type { ShortRead } from '../segments/shard-store.ts';
 import type { PeerLatency } from './client/peer-latency.ts';
 
 export interface ShardPut {
@@ -67,12 +69,30 @@ export interface ShardClient {
   put(node: NodeId, request: ShardPut): Promise<ShardUpload>;
   /** `range` is in bytes of the shard and lies within it; a shorter shard is `shard-corrupt`. */
   get(node: NodeId, key: ShardKey, range: ByteRange): Promise<ShardGetOutcome>;
+  /**
+   * Like `get`, for at most SHORT_READ_BYTES_MAX. The result is the range, which the caller may give to
+   * `bodyBuffers`, or `undefined` if the shard is absent. It is synchronous for cached bytes of the local node,
+   * but a failure is always a rejection. The call records its latency in `pace`.
+   *
+   * `onLate` is called when it is time to ask another node as well. The read continues.
+   */
+  read(
+    node: NodeId,
+    key: ShardKey,
+    range: ByteRange,
+    onLate?: () => void,
+  ): MaybePromise<Uint8Array | undefined>;
   /** Which of `keys` the node holds. */
   stat(node: NodeId, keys: readonly ShardKey[]): Promise<readonly boolean[]>;
   /** Length, object hash and sealed record of a shard; `undefined` when the node does not have it. */
   describe(node: NodeId, key: ShardKey): Promise<ShardDescription | undefined>;
   /** Deletes; absent shards do not matter. Resolves with how many existed. */
   remove(node: NodeId, keys: readonly ShardKey[]): Promise<number>;
+  /**
+   * Asks the `answerQuery` of a remote node's server, whose answer has at most 1 KiB. Earlier releases refuse
+   * with `peer-protocol`. The metrics of shard operations leave queries out.
+   */
+  query(node: NodeId, question: Uint8Array): Promise<Uint8Array>;
   condition(node: NodeId): NodeCondition;
   /**
    * Whether the node's lost connection is being redialled. Calls are admitted, and wait for the connection.
@@ -98,6 +118,8 @@ export interface ShardPeer {
   put(request: ShardPut): Promise<ShardUpload>;
   /** A range that reaches beyond the shard is `shard-corrupt`: the record and the disk disagree. */
   get(key: ShardKey, range: ByteRange): Promise<ShardGetOutcome>;
+  /** Like `get`, for at most SHORT_READ_BYTES_MAX. It may answer or throw synchronously. */
+  read(key: ShardKey, range: ByteRange): MaybePromise<ShortRead | undefined>;
   stat(keys: readonly ShardKey[]): Promise<readonly boolean[]>;
   describe(key: ShardKey): Promise<ShardDescription | undefined>;
   remove(keys: readonly ShardKey[]): Promise<number>;

@@ -25,7 +25,8 @@ export type ShardRequest =
   | { readonly kind: 'get'; readonly key: ShardKey; readonly range: ByteRange }
   | { readonly kind: 'stat' | 'remove'; readonly keys: readonly ShardKey[] }
   | { readonly kind: 'describe'; readonly key: ShardKey }
-  | { readonly kind: 'ping' };
+  | { readonly kind: 'ping' }
+  | { readonly kind: 'query'; readonly question: Uint8Array };
 
 export type ShardOperation = ShardRequest['kind'];
 
@@ -40,6 +41,7 @@ const OPERATIONS = [
   'remove',
   'ping',
   'describe',
+  'query',
 ] as const satisfies readonly ShardOperation[];
 /** Operation codes on the wire start at 1, so that a stream of zeros is no request. */
 const CODE_OF: Readonly<Record<ShardOperation, number>> = {
@@ -49,6 +51,7 @@ const CODE_OF: Readonly<Record<ShardOperation, number>> = {
   remove: 4,
   ping: 5,
   describe: 6,
+  query: 7,
 };
 
 const WRITE_ID_BYTES = 16;
@@ -74,6 +77,10 @@ export const RECORD_LENGTH_BYTES = 4;
  * (u32).
  */
 export const DESCRIPTION_HEAD_BYTES = U64_BYTES + HASH_BYTES + RECORD_LENGTH_BYTES;
+
+/** Without the status. */
+export const QUERY_REPLY_BYTES_MAX = 1024;
+export const ERROR_REPLY_BYTES_MAX = 2 + 255 + 2 + SHARD_ERROR_BYTES_MAX;
 
 const FLAG_NEAR_FULL = 1;
 
@@ -119,6 +126,11 @@ export function encodeRequest(request: ShardRequest): Buffer {
     }
     case 'ping':
       return startRequest('ping', 0);
+    case 'query': {
+      const bytes = startRequest('query', request.question.length);
+      bytes.set(request.question, PREAMBLE_BYTES);
+      return bytes;
+    }
   }
 }
 
@@ -138,6 +150,14 @@ export function decodePreamble(bytes: Uint8Array): {
   return { operation, headerBytes };
 }
 
+/** A request without a body. Undefined if `bytes` hold more or less than that. */
+export function decodeWholeRequest(bytes: Uint8Array): ShardRequest | undefined {
+  if (bytes.length < PREAMBLE_BYTES) return undefined;
+  const { operation, headerBytes } = decodePreamble(bytes);
+  if (bytes.length !== PREAMBLE_BYTES + headerBytes) return undefined;
+  return decodeHeader(operation, bytes.subarray(PREAMBLE_BYTES));
+}
+
 export function decodeHeader(operation: ShardOperation, bytes: Uint8Array): ShardRequest {
   const header = bufferOf(bytes);
   switch (operation) {
@@ -154,6 +174,8 @@ export function decodeHeader(operation: ShardOperation, bytes: Uint8Array): Shar
     case 'ping':
       expectLength(header, 0);
       return { kind: 'ping' };
+    case 'query':
+      return { kind: 'query', question: header };
   }
 }
 
@@ -203,6 +225,10 @@ export function decodeRecordLength(bytes: Uint8Array): number {
 
 export const OK_REPLY: Uint8Array = Uint8Array.of(STATUS_OK);
 export const ABSENT_REPLY: Uint8Array = Uint8Array.of(STATUS_ABSENT);
+
+export function encodeQueryReply(answer: Uint8Array): Buffer {
+  return Buffer.concat([OK_REPLY, answer]);
+}
 
 export function encodePutReply(nearFull: boolean): Uint8Array {
   return Uint8Array.of(STATUS_OK, nearFull ? FLAG_NEAR_FULL : 0);
@@ -291,6 +317,23 @@ export function encodeErrorReply(code: ErrorCode, message: string): Buffer {
   return bytes;
 }
 
+/** `bytes` is all that follows the status. */
+export function decodeError(bytes: Uint8Array): { readonly code: ErrorCode; readonly message: string } {
+  const codeEnd = 1 + (bytes[0] ?? 0);
+  const messageAt = codeEnd + 2;
+  const messageBytes = bytes.length < messageAt ? 0 : decodeMessageLength(bytes.subarray(codeEnd));
+  expectBytes(bytes, messageAt + messageBytes);
+  const message = bufferOf(bytes).toString('utf8', messageAt);
+  return { code: decodeErrorCode(bytes.subarray(1, codeEnd)), message };
+}
+
+/** Returns `bytes`, which must be the whole rest of a message. */
+export function expectBytes(bytes: Uint8Array, lengthBytes: number): Uint8Array {
+  if (bytes.length < lengthBytes) throw violation('the stream ended too early');
+  if (bytes.length > lengthBytes) throw violation('unexpected bytes after the end of the message');
+  return bytes;
+}
+
 /** The code of an error reply; one that this version does not know is `internal`. */
 export function decodeErrorCode(bytes: Uint8Array): ErrorCode {
   const name = bufferOf(bytes).toString('latin1');
@@ -343,5 +386,5 @@ function expectLength(header: Buffer, length: number): void {
 }
 
 function bufferOf(bytes: Uint8Array): Buffer {
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+  return Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }

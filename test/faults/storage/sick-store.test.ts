@@ -30,6 +30,7 @@ function sick(overrides: (store: ShardStore) => Partial<ShardStore>): (store: Sh
     return {
       append: (request) => store.append(request),
       read: (key, range) => store.read(key, range),
+      readShort: (key, range) => store.readShort(key, range),
       stat: (key) => store.stat(key),
       record: (key) => store.record(key),
       verify: (key) => store.verify(key),
@@ -47,6 +48,9 @@ function sick(overrides: (store: ShardStore) => Partial<ShardStore>): (store: Sh
 
 /** Reads break off after their first chunk. */
 const rotten = sick((store) => ({
+  readShort: () => {
+    throw new PredastoreError('shard-corrupt', 'fragment 0 does not authenticate');
+  },
   read: async (key, range) => {
     const reader = await store.read(key, range);
     if (reader === undefined) return undefined;

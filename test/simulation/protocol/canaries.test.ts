@@ -9,7 +9,7 @@ import type { ShardStore } from '../../../src/storage/segments/shard-store.ts';
 import type { ShardClient, ShardUpload } from '../../../src/storage/shards/shard-client.ts';
 import { EARLY_COLLECTION, FROZEN } from './frozen.ts';
 import { firstRing } from './sim-ring.ts';
-import type { SimDisk } from './sim-store.ts';
+import { readShortFrom, type SimDisk } from './sim-store.ts';
 import type { Plant, WorldOptions } from './world-options.ts';
 import { World } from './world.ts';
 
@@ -32,7 +32,13 @@ const overShards = (change: (client: ShardClient) => Partial<ShardClient>): Plan
   shards: (client) => ({ ...bound(client), ...change(client) }),
 });
 const overStore = (change: (store: ShardStore, node: number) => Partial<ShardStore>): Plant => ({
-  store: (store, _world, node) => ({ ...bound(store), ...change(store, node) }),
+  store: (store, _world, node) => changed(store, change(store, node)),
+});
+/** A planted `read` also serves short reads. */
+const changed = (store: ShardStore, { read, ...change }: Partial<ShardStore>): ShardStore => ({
+  ...bound(store),
+  ...change,
+  ...(read && { read, readShort: (key, range) => readShortFrom({ read }, key, range) }),
 });
 const overObjects = (
   change: (metadata: MetadataStore, node: number) => Partial<MetadataStore['objects']>,
@@ -322,16 +328,16 @@ test('a ring change that some nodes miss leaves shards behind', async () => {
 
 test('corrupt bytes are returned as data', async () => {
   const plant: Plant = {
-    store: (store, world, node) => ({
-      ...bound(store),
-      read: async (key, range) => {
-        const held = world.disks.get(node)!.shards.get(shardKeyText(key));
-        if (held?.rotten !== true) return store.read(key, range);
-        const bytes = Buffer.from(held.bytes.subarray(range?.start, range?.end));
-        bytes[0]! ^= 1;
-        return { stat: held.stat, close: () => undefined, bytes: () => once(bytes) };
-      },
-    }),
+    store: (store, world, node) =>
+      changed(store, {
+        read: async (key, range) => {
+          const held = world.disks.get(node)!.shards.get(shardKeyText(key));
+          if (held?.rotten !== true) return store.read(key, range);
+          const bytes = Buffer.from(held.bytes.subarray(range?.start, range?.end));
+          bytes[0]! ^= 1;
+          return { stat: held.stat, close: () => undefined, bytes: () => once(bytes) };
+        },
+      }),
   };
   const shape = { faults: ['rot'], operations: 150, ...BEFORE_THE_END } as const;
   expect(await caught(plant, shape)).toMatch(/bytes of nobody|different bytes/);

@@ -7,6 +7,7 @@ import { silentLogger } from '../../../src/base/platform/log.ts';
 import { generateNodeKey, type NodeKey } from '../../../src/net/transport/node-key.ts';
 import { createPipeTransport, PipeNetwork } from '../../support/pipe-transport.ts';
 import type {
+  MessageReceiver,
   PeerAddress,
   PeerId,
   Transport,
@@ -168,6 +169,20 @@ class SimStream implements TransportStream {
   read(): Promise<Uint8Array | null> {
     if (this.#aborted !== undefined) return Promise.reject(this.#aborted);
     return this.#life.whileAlive(Promise.race([this.#inner.read(), this.#abortion]));
+  }
+
+  readMessage(limitBytes: number, receiver: MessageReceiver): void {
+    const message = new Promise<Uint8Array>((received, failed) => {
+      const progressed = (bytes: number): void => {
+        if (this.#life.alive && this.#aborted === undefined) receiver.progressed(bytes);
+      };
+      this.#inner.readMessage(limitBytes, { progressed, received, failed });
+    });
+    this.#life.whileAlive(Promise.race([message, this.#abortion])).then(receiver.received, receiver.failed);
+  }
+
+  peekMessage(): Uint8Array | undefined {
+    return this.#inner.peekMessage();
   }
 
   abort(reason: Error): void {

@@ -16,6 +16,7 @@ import type {
   ShardStore,
   ShardVerdict,
   ShardWriter,
+  ShortRead,
   StoreStatus,
 } from '../../../src/storage/segments/shard-store.ts';
 import type { SeededChance } from '../../support/seeded-chance.ts';
@@ -129,6 +130,7 @@ type SimulatedStore = Pick<
   ShardStore,
   | 'append'
   | 'read'
+  | 'readShort'
   | 'stat'
   | 'record'
   | 'delete'
@@ -200,6 +202,10 @@ export class SimStore implements SimulatedStore {
           }
         })(),
     };
+  }
+
+  readShort(key: ShardKey, range: ByteRange): Promise<ShortRead | undefined> {
+    return readShortFrom(this, key, range);
   }
 
   async stat(key: ShardKey): Promise<ShardStat | undefined> {
@@ -288,4 +294,19 @@ export function maintenanceStateOn(disk: NodeDisk): MaintenanceState {
     },
   };
   return state as unknown as MaintenanceState;
+}
+
+/** Implements `readShort` with the `read` of a store. */
+export async function readShortFrom(
+  store: Pick<ShardStore, 'read'>,
+  key: ShardKey,
+  range: ByteRange,
+): Promise<ShortRead | undefined> {
+  const reader = await store.read(key, range);
+  if (reader === undefined) return undefined;
+  const parts: Buffer[] = [];
+  for await (const part of reader.bytes()) parts.push(Buffer.from(part));
+  const { lengthBytes } = reader.stat;
+  if (range.end > lengthBytes) throw new PredastoreError('shard-corrupt', 'the shard is too short');
+  return { lengthBytes, bytes: Buffer.concat(parts) };
 }

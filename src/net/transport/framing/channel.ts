@@ -37,7 +37,10 @@ const GRANT_BYTES = TRANSPORT_CREDIT_BYTES / 4;
 export type ChannelCloseReason = 'pipe' | 'retired' | 'violation';
 
 export interface ChannelEvents {
-  /** A stream of the other end begins (acceptor only). */
+  /**
+   * A stream of the other end has begun (acceptor only). It is reported after the frames that arrived with
+   * its first one, so that a small request is usually complete.
+   */
   stream(stream: FramedStream): void;
   /** The peer's preface has arrived. */
   welcomed(): void;
@@ -70,6 +73,7 @@ export class Channel implements RawSink, FrameHandler, StreamCarrier {
   #consumed = 0;
 
   #stream: FramedStream | undefined;
+  #unreported: FramedStream | undefined;
   /** Number of the current (or last) stream; counted from the first frame of each, so both ends agree. */
   #ordinal = 0;
   /** Whether a frame of the current stream has been sent or received. */
@@ -230,6 +234,7 @@ export class Channel implements RawSink, FrameHandler, StreamCarrier {
     } catch (error) {
       this.#violated(wrapError('internal', 'a frame could not be handled', error));
     }
+    this.#reportStream();
   }
 
   ended(): void {
@@ -270,14 +275,20 @@ export class Channel implements RawSink, FrameHandler, StreamCarrier {
   /** The stream a frame belongs to; on an idle acceptor the frame begins one. */
   #expectReceiving(type: string): FramedStream {
     if (this.#stream === undefined && this.#role === 'acceptor' && this.#state === 'open') {
-      const stream = this.#begin();
+      this.#reportStream();
+      this.#unreported = this.#begin();
       this.#announce();
-      this.#events.stream(stream);
     }
     if (this.#stream === undefined || !this.#receiving || !this.#announced) {
       throw new PredastoreError('peer-protocol', `${type} where none is allowed`);
     }
     return this.#stream;
+  }
+
+  #reportStream(): void {
+    const stream = this.#unreported;
+    this.#unreported = undefined;
+    if (stream !== undefined) this.#events.stream(stream);
   }
 
   #overWhenBothEnded(): void {

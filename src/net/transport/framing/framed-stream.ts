@@ -9,7 +9,8 @@
 
 import { AssertionFailure } from '../../../base/core/assert.ts';
 import { bodyBuffers } from '../../../base/core/buffer-pool.ts';
-import type { TransportStream } from '../transport.ts';
+import { PredastoreError } from '../../../base/core/errors.ts';
+import { ACCEPTED, type MessageReceiver, type TransportStream } from '../transport.ts';
 
 /** The interface that a stream requires of its carrier. */
 export interface StreamCarrier {
@@ -37,13 +38,14 @@ interface Reader {
 }
 
 const NOTHING = new Uint8Array(0);
-const ACCEPTED: Promise<void> = Promise.resolve();
 
 export class FramedStream implements TransportStream {
   /** Undefined once both directions have ended normally. The carrier may then serve the next stream. */
   #carrier: StreamCarrier | undefined;
   readonly #received = new ReceiveBuffer();
   #reader: Reader | undefined;
+  #receiver: MessageReceiver | undefined;
+  #messageBytesMax = Infinity;
   #receivedAll = false;
   readonly #outbox: Outgoing[] = [];
   #endCalled = false;
@@ -79,6 +81,33 @@ export class FramedStream implements TransportStream {
     return new Promise((resolve, reject) => (this.#reader = { resolve, reject }));
   }
 
+  readMessage(limitBytes: number, receiver: MessageReceiver): void {
+    if (this.#failure !== undefined) {
+      receiver.failed(this.#failure);
+      return;
+    }
+    this.#receiver = receiver;
+    this.#messageBytesMax = limitBytes;
+    this.#checkMessage();
+  }
+
+  peekMessage(): Uint8Array | undefined {
+    return this.#receivedAll ? this.#received.only : undefined;
+  }
+
+  #checkMessage(): void {
+    const receiver = this.#receiver;
+    if (receiver === undefined) return;
+    if (this.#received.bytes > this.#messageBytesMax) {
+      this.abort(new PredastoreError('peer-protocol', 'unexpected bytes after the end of the message'));
+    } else if (this.#receivedAll) {
+      this.#receiver = undefined;
+      const message = this.#received.shiftAll();
+      this.#carrier?.consumed(message.length);
+      receiver.received(message);
+    }
+  }
+
   abort(reason: Error): void {
     const carrier = this.#carrier;
     if (this.#failure !== undefined) return;
@@ -99,6 +128,8 @@ export class FramedStream implements TransportStream {
     const reader = this.#reader;
     if (reader === undefined) {
       this.#received.push(portion);
+      this.#receiver?.progressed(portion.length);
+      this.#checkMessage();
       return;
     }
     this.#reader = undefined;
@@ -112,6 +143,7 @@ export class FramedStream implements TransportStream {
     const reader = this.#reader;
     this.#reader = undefined;
     reader?.resolve(null);
+    this.#checkMessage();
   }
 
   /** Called when credit or buffer space is available again. */
@@ -142,6 +174,9 @@ export class FramedStream implements TransportStream {
     this.#received.clear();
     if (unread > 0) this.#carrier?.consumed(unread);
     for (const outgoing of this.#outbox.splice(0)) outgoing.reject(error);
+    const receiver = this.#receiver;
+    this.#receiver = undefined;
+    receiver?.failed(error);
   }
 
   /** Detaches the carrier. Unread bytes stay readable; returns their number. */
@@ -204,6 +239,12 @@ export class ReceiveBuffer {
     return this.#bytes;
   }
 
+  /** The waiting bytes, if they are in one portion. */
+  get only(): Uint8Array | undefined {
+    const first = this.#portions[0];
+    return first?.length === this.#bytes ? first : undefined;
+  }
+
   push(portion: Uint8Array): void {
     this.#bytes += portion.length;
     if (portion.length >= SMALL_BYTES || (this.#tail === undefined && this.#portions.length < FEW)) {
@@ -225,6 +266,17 @@ export class ReceiveBuffer {
     const portion = this.#portions.shift();
     this.#bytes -= portion?.length ?? 0;
     return portion;
+  }
+
+  /** Everything that waits. A single portion is not copied. */
+  shiftAll(): Uint8Array {
+    if (this.only !== undefined) return this.shift() ?? NOTHING;
+    const whole = bodyBuffers.take(this.#bytes);
+    for (let portion = this.shift(); portion !== undefined; portion = this.shift()) {
+      whole.set(portion, whole.length - this.#bytes - portion.length);
+      bodyBuffers.give(portion);
+    }
+    return whole;
   }
 
   clear(): void {

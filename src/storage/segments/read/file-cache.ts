@@ -6,6 +6,8 @@ import type { Logger } from '../../../base/platform/log.ts';
 
 interface Entry {
   readonly file: Promise<OpenFile>;
+  /** Set once `file` has resolved. */
+  opened?: OpenFile;
   users: number;
 }
 
@@ -28,12 +30,13 @@ export class FileCache {
   /** Opens `path`, or shares the open file. Each successful `acquire` needs one `release`. */
   async acquire(path: string): Promise<OpenFile> {
     const known = this.#entries.get(path);
-    const entry = known ?? { file: this.#files.open(path, 'read'), users: 0 };
+    const entry: Entry = known ?? { file: this.#files.open(path, 'read'), users: 0 };
     this.#entries.delete(path);
     this.#entries.set(path, entry);
     entry.users += 1;
     try {
       const file = await entry.file;
+      entry.opened = file;
       if (known === undefined) this.#trim();
       return file;
     } catch (error) {
@@ -41,6 +44,16 @@ export class FileCache {
       if (this.#entries.get(path) === entry) this.#entries.delete(path);
       throw error;
     }
+  }
+
+  /** Like `acquire`, but returns undefined if the file is not open yet. */
+  acquireOpen(path: string): OpenFile | undefined {
+    const entry = this.#entries.get(path);
+    if (entry?.opened === undefined) return undefined;
+    this.#entries.delete(path);
+    this.#entries.set(path, entry);
+    entry.users += 1;
+    return entry.opened;
   }
 
   release(path: string): void {

@@ -7,11 +7,12 @@
 
 import type { ByteRange } from '../../../base/core/body.ts';
 import { PredastoreError, isPredastoreError, messageOf, systemCodeOf } from '../../../base/core/errors.ts';
+import type { MaybePromise } from '../../../base/core/maybe-promise.ts';
 import { shardKeyText, type ShardKey } from '../../../base/core/shard-key.ts';
 import type { Runtime } from '../../../base/platform/runtime.ts';
 import type { RecentLatency } from '../compaction/recent-latency.ts';
 import type { KeyRing } from '../format/data-key.ts';
-import { diskError } from '../disk-errors.ts';
+import { diskError, shardTooShort } from '../disk-errors.ts';
 import type { FileCache } from './file-cache.ts';
 import { SyncReadPolicy } from './sync-read-policy.ts';
 import { FragmentRuns } from '../format/fragment-runs.ts';
@@ -19,7 +20,7 @@ import type { Segment } from '../write/segment.ts';
 import type { SegmentSet } from '../write/segment-set.ts';
 import type { IndexEntry, ShardIndex } from '../index/shard-index.ts';
 import { SegmentShardReader } from './shard-reader.ts';
-import type { ShardStat, ShardVerdict } from '../shard-store.ts';
+import type { ShardStat, ShardVerdict, ShortRead } from '../shard-store.ts';
 import { decodeRow } from '../format/sidecar-row.ts';
 import type { StoreMetrics } from '../store-metrics.ts';
 
@@ -49,6 +50,15 @@ export class ShardAccess {
   open(key: ShardKey, range?: ByteRange): SegmentShardReader | undefined {
     const entry = this.#parts.index.get(key);
     return entry === undefined ? undefined : this.#reader(entry, range, this.#pace);
+  }
+
+  readShort(key: ShardKey, range: ByteRange): MaybePromise<ShortRead | undefined> {
+    const entry = this.#parts.index.get(key);
+    if (entry === undefined) return undefined;
+    const { lengthBytes } = entry.extent;
+    if (range.end > lengthBytes) throw shardTooShort();
+    if (range.end === range.start) return { lengthBytes, bytes: new Uint8Array(0) };
+    return this.#reader(entry, range, this.#pace).whole();
   }
 
   /** Throws `shard-corrupt` when a file of the shard was missing or too short at the start. */

@@ -11,6 +11,7 @@ import type { ByteRange } from '../../../base/core/body.ts';
 import { bodyBuffers } from '../../../base/core/buffer-pool.ts';
 import { PredastoreError, isPredastoreError, systemCodeOf } from '../../../base/core/errors.ts';
 import { FRAGMENT_BODY_BYTES } from '../../../base/core/limits.ts';
+import type { MaybePromise } from '../../../base/core/maybe-promise.ts';
 import { shardKeyText } from '../../../base/core/shard-key.ts';
 import type { OpenFile } from '../../../base/platform/files.ts';
 import { settled } from '../../../base/platform/task.ts';
@@ -19,7 +20,7 @@ import { FRAGMENT_BYTES, WINDOW_FRAGMENTS, runBytes, type Extent } from '../form
 import type { FileCache } from './file-cache.ts';
 import type { SyncReadPolicy } from './sync-read-policy.ts';
 import { OPEN, type FragmentRuns } from '../format/fragment-runs.ts';
-import type { ShardReader, ShardStat } from '../shard-store.ts';
+import type { ShardReader, ShardStat, ShortRead } from '../shard-store.ts';
 
 /** Twice the write window, because each window costs thread wake-ups regardless of its size. */
 const READ_FRAGMENTS = 2 * WINDOW_FRAGMENTS;
@@ -64,9 +65,9 @@ export class SegmentShardReader implements ShardReader {
   async *bytes(): AsyncGenerator<Uint8Array> {
     assert(this.#state === 'fresh', 'a shard reader is read once');
     this.#state = 'reading';
-    const { range, cache, path } = this.#parts;
-    const end = range.end > range.start ? Math.ceil(range.end / FRAGMENT_BODY_BYTES) : 0;
+    const { range } = this.#parts;
     let fragment = Math.floor(range.start / FRAGMENT_BODY_BYTES);
+    const end = range.end > range.start ? Math.ceil(range.end / FRAGMENT_BODY_BYTES) : 0;
     let file: OpenFile | undefined;
     let ahead: Promise<ReadWindow> | undefined;
     try {
@@ -77,20 +78,56 @@ export class SegmentShardReader implements ShardReader {
         ahead = undefined;
         // Read-ahead helps only while the thread pool does the I/O.
         if (fragment < end && this.#windowsAtOnce === 0) {
-          ahead = this.#readWindow(file, fragment, end);
+          ahead = this.#readAhead(file, fragment, end);
           settled(ahead, 'the next turn of the loop awaits it');
         }
         yield this.#cut(window, range);
         bodyBuffers.give(window.bytes);
       }
     } catch (error) {
-      if (isPredastoreError(error) && error.code === 'shard-corrupt') this.#parts.onCorrupt(error);
-      throw error;
+      throw this.#reported(error);
     } finally {
       // The file is in use until the read ahead has ended.
       await ahead?.catch(() => undefined);
-      if (file !== undefined) cache.release(path);
-      this.#release();
+      this.#release(file);
+    }
+  }
+
+  /** Reads a short, non-empty range as one window, synchronously if it can. Call in place of `bytes`. */
+  whole(): MaybePromise<ShortRead> {
+    const file = this.#parts.cache.acquireOpen(this.#parts.path);
+    if (file !== undefined) return this.#wholeOf(file);
+    return this.#openFile().then(
+      (opened) => this.#wholeOf(opened),
+      (error: unknown) => {
+        this.#release();
+        throw this.#reported(error);
+      },
+    );
+  }
+
+  #wholeOf(file: OpenFile): MaybePromise<ShortRead> {
+    let isPending = false;
+    try {
+      const { start, end } = this.#parts.range;
+      const first = Math.floor(start / FRAGMENT_BODY_BYTES);
+      const window = this.#readWindow(file, first, Math.ceil(end / FRAGMENT_BODY_BYTES));
+      if (!(window instanceof Promise)) return this.#shortRead(window);
+      isPending = true;
+      return window.then(
+        (read) => {
+          this.#release(file);
+          return this.#shortRead(read);
+        },
+        (error: unknown) => {
+          this.#release(file);
+          throw this.#reported(error);
+        },
+      );
+    } catch (error) {
+      throw this.#reported(error);
+    } finally {
+      if (!isPending) this.#release(file);
     }
   }
 
@@ -107,9 +144,19 @@ export class SegmentShardReader implements ShardReader {
     if (this.#state === 'fresh') this.#release();
   }
 
-  #release(): void {
+  #release(file?: OpenFile): void {
+    if (file !== undefined) this.#parts.cache.release(this.#parts.path);
     this.#state = 'released';
     this.#parts.release();
+  }
+
+  #reported(error: unknown): unknown {
+    if (isPredastoreError(error) && error.code === 'shard-corrupt') this.#parts.onCorrupt(error);
+    return error;
+  }
+
+  #shortRead(window: ReadWindow): ShortRead {
+    return { lengthBytes: this.#parts.extent.lengthBytes, bytes: this.#cut(window, this.#parts.range) };
   }
 
   async #openFile(): Promise<OpenFile> {
@@ -122,27 +169,35 @@ export class SegmentShardReader implements ShardReader {
     }
   }
 
-  /** If the read fails, its buffer is left to the garbage collector. */
-  async #readWindow(file: OpenFile, first: number, end: number): Promise<ReadWindow> {
-    const { runs, extent } = this.#parts;
-    const count = Math.min(READ_FRAGMENTS, end - first);
-    const bytes = bodyBuffers.take(runBytes(extent, first, count));
-    await this.#fill(bytes, file, extent.offset + first * FRAGMENT_BYTES);
-    runs.run(OPEN, first, count, bytes);
-    return { first, count, bytes };
+  /** An error is kept in the promise, so that the window before it is still delivered. */
+  #readAhead(file: OpenFile, first: number, end: number): Promise<ReadWindow> {
+    return new Promise((resolve) => resolve(this.#readWindow(file, first, end)));
   }
 
-  async #fill(target: Buffer, file: OpenFile, position: number): Promise<void> {
-    const { pace } = this.#parts;
-    let got;
+  /** If the read fails, its buffer is left to the garbage collector. */
+  #readWindow(file: OpenFile, first: number, end: number): MaybePromise<ReadWindow> {
+    const { runs, extent, pace } = this.#parts;
+    const count = Math.min(READ_FRAGMENTS, end - first);
+    const bytes = bodyBuffers.take(runBytes(extent, first, count));
+    const position = extent.offset + first * FRAGMENT_BYTES;
+    const open = (gotBytes: number): ReadWindow => {
+      if (gotBytes < bytes.length) throw this.#corrupt('is cut short');
+      runs.run(OPEN, first, count, bytes);
+      return { first, count, bytes };
+    };
+    if (this.#readAtOnce(file, bytes, position)) return open(bytes.length);
+    return pace.readInPool(file, bytes, position).then(open, failRead);
+  }
+
+  #readAtOnce(file: OpenFile, target: Buffer, position: number): boolean {
     try {
-      const isRead = this.#windowsAtOnce < WINDOWS_AT_ONCE_MAX && pace.readAtOnce(file, target, position);
+      const isRead =
+        this.#windowsAtOnce < WINDOWS_AT_ONCE_MAX && this.#parts.pace.readAtOnce(file, target, position);
       this.#windowsAtOnce = isRead ? this.#windowsAtOnce + 1 : 0;
-      got = isRead ? target.length : await pace.readInPool(file, target, position);
+      return isRead;
     } catch (error) {
-      throw diskError('reading a segment', error);
+      return failRead(error);
     }
-    if (got < target.length) throw this.#corrupt('is cut short');
   }
 
   /** Returns the part of a window that lies within the range. */
@@ -155,4 +210,8 @@ export class SegmentShardReader implements ShardReader {
   #corrupt(how: string, cause?: unknown): PredastoreError {
     return new PredastoreError('shard-corrupt', `shard ${shardKeyText(this.#parts.stat.key)} ${how}`, cause);
   }
+}
+
+function failRead(error: unknown): never {
+  throw diskError('reading a segment', error);
 }

@@ -23,21 +23,24 @@ import { CircuitBreaker, type Admission } from './circuit-breaker.ts';
 import { Exchange } from '../exchange.ts';
 import { IdleTimeout, type Activity } from '../idle-timeout.ts';
 import { NodeConnection, type NodeConnectionSettings } from './node-connection.ts';
-import { encodeRequest, STATUS_OK } from '../wire-format.ts';
+import { encodeRequest, STATUS_OK, type ShardOperation } from '../wire-format.ts';
 import type { NodeId } from '../../../base/core/ids.ts';
-import { lagFree, type Clock } from '../../../base/platform/clock.ts';
+import { lagFree, type Clock, type TimeoutClock } from '../../../base/platform/clock.ts';
 import type { Logger } from '../../../base/platform/log.ts';
 import type { TransportStream } from '../../../net/transport/transport.ts';
 import type { NodeCondition } from '../shard-client.ts';
 
 export interface NodeLinkSettings extends Omit<NodeConnectionSettings, 'onLost'> {
   readonly random: Random;
+  readonly timeouts: TimeoutClock;
   readonly onCondition: (condition: NodeCondition) => void;
 }
 
 export class NodeLink {
   readonly node: NodeId;
   readonly clock: Clock;
+  /** The timer that all requests with a short reply share. */
+  readonly timeouts: TimeoutClock;
   /** When bytes last moved on the connection. */
   readonly activity: Activity = { lastMs: -Infinity };
   readonly #random: Random;
@@ -54,6 +57,7 @@ export class NodeLink {
   constructor(settings: NodeLinkSettings) {
     this.node = settings.node;
     this.clock = settings.clock;
+    this.timeouts = settings.timeouts;
     this.#random = settings.random;
     this.#logger = settings.logger.child({ member: settings.node });
     this.#breaker = new CircuitBreaker((condition) => {
@@ -121,10 +125,10 @@ export class NodeLink {
     }
   }
 
-  /** The node answered an operation. */
-  answered(): void {
+  /** A query touches no disk, so its answer does not show that the node has stopped stalling. */
+  answered(operation: ShardOperation): void {
     this.#connection.recordReply();
-    this.#breaker.answered();
+    if (operation !== 'query') this.#breaker.answered();
   }
 
   /** An operation stalled. The first stall triggers a probe; a second in a row also drops the connection. */

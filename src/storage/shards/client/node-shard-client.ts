@@ -7,11 +7,17 @@ import { NodeLink } from './node-link.ts';
 import { PeerLatency } from './peer-latency.ts';
 import { RemotePeer } from './remote-peer.ts';
 import type { ByteRange } from '../../../base/core/body.ts';
+import { errorOf, PredastoreError } from '../../../base/core/errors.ts';
 import type { NodeId } from '../../../base/core/ids.ts';
+import { SHARD_IDLE_TIMEOUT_MS } from '../../../base/core/limits.ts';
+import type { MaybePromise } from '../../../base/core/maybe-promise.ts';
 import type { ShardKey } from '../../../base/core/shard-key.ts';
+import { within } from '../../../base/platform/clock.ts';
 import type { Runtime } from '../../../base/platform/runtime.ts';
+import { SharedTimer } from '../../../base/platform/shared-timer.ts';
 import { supervise } from '../../../base/platform/task.ts';
 import type { Transport } from '../../../net/transport/transport.ts';
+import type { ShortRead } from '../../segments/shard-store.ts';
 import type { NodeLocation } from './node-connection.ts';
 import type {
   NodeCondition,
@@ -47,9 +53,12 @@ interface RemoteNode {
   readonly peer: RemotePeer;
 }
 
+const diskStalls = (): Error => new PredastoreError('peer-stalled', 'a disk of this node stalls');
+
 class NodeShardClient implements ShardClient {
   readonly #options: ShardClientOptions;
   readonly #metrics: ShardClientMetrics;
+  readonly #timeouts: SharedTimer;
   readonly #nodes = new Map<NodeId, RemoteNode>();
   readonly #paces = new Map<NodeId, PeerLatency>();
   readonly #unsubscribe: readonly ((() => void) | undefined)[];
@@ -58,6 +67,7 @@ class NodeShardClient implements ShardClient {
   constructor(options: ShardClientOptions) {
     this.#options = options;
     this.#metrics = createShardClientMetrics(options.metrics);
+    this.#timeouts = new SharedTimer(options.clock);
     this.#unsubscribe = [
       options.onReturn?.((node) => this.#nodes.get(node)?.link.returned()),
       options.onShutdownNotice?.((node) => {
@@ -74,6 +84,39 @@ class NodeShardClient implements ShardClient {
     return this.#peer(node).get(key, range);
   }
 
+  read(
+    node: NodeId,
+    key: ShardKey,
+    range: ByteRange,
+    onLate?: () => void,
+  ): MaybePromise<Uint8Array | undefined> {
+    const pace = this.pace(node);
+    let read: MaybePromise<ShortRead | undefined>;
+    try {
+      read = this.#peer(node).read(key, range);
+    } catch (error) {
+      return Promise.reject(errorOf(error));
+    }
+    const { clock } = this.#options;
+    const isLocal = this.isLocal(node);
+    // As in `get`, the wait for a local disk does not count as latency.
+    if (isLocal) pace.answered(0, clock.monotonicMs());
+    if (!(read instanceof Promise)) return read?.bytes;
+    const startedMs = this.#timeouts.monotonicMs();
+    const late = onLate && this.#timeouts.after(isLocal ? pace.stallMs : pace.hedgeDelayMs, onLate);
+    return (isLocal ? within(this.#timeouts, SHARD_IDLE_TIMEOUT_MS, read, diskStalls) : read).then(
+      (result) => {
+        late?.cancel();
+        if (!isLocal) pace.answered(this.#timeouts.monotonicMs() - startedMs, clock.monotonicMs());
+        return result?.bytes;
+      },
+      (error: unknown) => {
+        late?.cancel();
+        throw error;
+      },
+    );
+  }
+
   stat(node: NodeId, keys: readonly ShardKey[]): Promise<readonly boolean[]> {
     return this.#peer(node).stat(keys);
   }
@@ -84,6 +127,10 @@ class NodeShardClient implements ShardClient {
 
   remove(node: NodeId, keys: readonly ShardKey[]): Promise<number> {
     return this.#peer(node).remove(keys);
+  }
+
+  query(node: NodeId, question: Uint8Array): Promise<Uint8Array> {
+    return this.#remote(node).peer.query(question);
   }
 
   condition(node: NodeId): NodeCondition {
@@ -130,6 +177,7 @@ class NodeShardClient implements ShardClient {
     const link = new NodeLink({
       ...this.#options,
       node,
+      timeouts: this.#timeouts,
       onCondition: (condition) => this.#metrics.condition(node, condition),
     });
     // A link created after `close` rejects operations like all others, and never connects.

@@ -20,6 +20,9 @@ const HEDGE_MAX_MS = SHARD_READ_STALL_MS;
 /** The hedge delay for a node without samples. */
 const HEDGE_UNKNOWN_MS = 250;
 const HEDGE_FACTOR = 3;
+/** A chunk in the middle of a shard waits for a disk, so it gets this multiple of the hedge delay. */
+const STALL_FACTOR = 4;
+const STALL_MIN_MS = 200;
 /** After this many consecutive unanswered hedges, a node counts as slow. */
 const SLOW_AFTER = 3;
 const TRIAL_MS = 1_000;
@@ -67,6 +70,11 @@ export class PeerLatency {
   get hedgeDelayMs(): number {
     if (this.#count === 0) return HEDGE_UNKNOWN_MS;
     return Math.min(HEDGE_MAX_MS, Math.max(HEDGE_MIN_MS, this.#p95Ms * HEDGE_FACTOR));
+  }
+
+  /** How long the next bytes of an open shard may take before another shard is read instead. */
+  get stallMs(): number {
+    return Math.min(SHARD_READ_STALL_MS, Math.max(STALL_MIN_MS, this.hedgeDelayMs * STALL_FACTOR));
   }
 
   /** The median latency; undefined if there are no samples or they have expired. */

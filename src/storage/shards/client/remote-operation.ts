@@ -9,17 +9,19 @@
 
 import { PredastoreError, errorCodeOf, isPredastoreError, wrapError } from '../../../base/core/errors.ts';
 import { SHARD_IDLE_TIMEOUT_MS } from '../../../base/core/limits.ts';
+import type { TimeoutClock } from '../../../base/platform/clock.ts';
 import { Exchange } from '../exchange.ts';
 import { IdleTimeout } from '../idle-timeout.ts';
 import {
-  decodeErrorCode,
-  decodeMessageLength,
+  decodeError,
+  ERROR_REPLY_BYTES_MAX,
+  expectBytes,
   STATUS_ABSENT,
   STATUS_ERROR,
   STATUS_OK,
   type ShardOperation,
 } from '../wire-format.ts';
-import type { TransportStream } from '../../../net/transport/transport.ts';
+import { ACCEPTED, type TransportStream } from '../../../net/transport/transport.ts';
 import type { Admission } from './circuit-breaker.ts';
 import type { NodeLink } from './node-link.ts';
 import type { OperationRecorder } from './operation-metrics.ts';
@@ -29,6 +31,15 @@ import type { OperationRecorder } from './operation-metrics.ts';
  * aborted.
  */
 const FINISHED = new PredastoreError('cancelled', 'finished');
+
+/** A request that is sent with one write, and whose reply is received as one message. */
+export interface ShortCall<T> {
+  readonly request: Uint8Array;
+  /** Without the status. */
+  readonly replyBytesMax: number;
+  /** Gets the reply without its status, or `undefined` for the status `absent`. It may throw. */
+  readonly decode: (reply: Uint8Array | undefined) => T;
+}
 
 export class RemoteOperation {
   readonly kind: ShardOperation;
@@ -75,13 +86,71 @@ export class RemoteOperation {
     return stream && this.#startExchange(stream, true);
   }
 
-  #startExchange(stream: TransportStream, watchReads: boolean): Exchange {
-    const watch = new IdleTimeout({
-      clock: this.#link.clock,
-      limitMs: SHARD_IDLE_TIMEOUT_MS,
-      activity: this.#link.activity,
-      onStall: () => this.#stalled(stream),
+  /** Runs the whole operation. With an idle stream at hand, it creates no promise. */
+  call<T>(call: ShortCall<T>, resolve: (result: T) => void, reject: (error: Error) => void): void {
+    const stream = this.#link.tryOpenStream();
+    if (stream !== undefined) this.#callOn(stream, call, resolve, reject);
+    else
+      this.#link.openStream().then(
+        (opened) => this.#callOn(opened, call, resolve, reject),
+        (error: unknown) => reject(this.fail(error)),
+      );
+  }
+
+  #callOn<T>(
+    stream: TransportStream,
+    call: ShortCall<T>,
+    resolve: (result: T) => void,
+    reject: (error: Error) => void,
+  ): void {
+    const watch = this.#watch(stream, this.#link.timeouts);
+    const failed = (error: unknown): void => {
+      watch.close();
+      reject(this.fail(error));
+    };
+    watch.begin();
+    const sending = stream.end(call.request);
+    // The receiver learns of a failure of the stream too.
+    if (sending !== ACCEPTED) sending.catch(() => undefined);
+    stream.readMessage(Math.max(1 + call.replyBytesMax, ERROR_REPLY_BYTES_MAX), {
+      progressed: (lengthBytes) => {
+        watch.end(lengthBytes);
+        watch.begin();
+      },
+      received: (message) => {
+        watch.close();
+        try {
+          const reply = this.#replyIn(message);
+          const result = call.decode(reply);
+          this.succeed(reply === undefined ? 'absent' : 'ok');
+          resolve(result);
+        } catch (error) {
+          // A node may refuse a request before it has taken all of it.
+          if (sending !== ACCEPTED) stream.abort(FINISHED);
+          failed(error);
+        }
+      },
+      failed,
     });
+  }
+
+  #replyIn(message: Uint8Array): Uint8Array | undefined {
+    const rest = message.subarray(1);
+    if (message[0] === STATUS_ERROR) throw this.#refusal(rest);
+    if (message.length === 0) expectBytes(message, 1);
+    if (this.#statusOf(message[0]) === 'ok') return rest;
+    expectBytes(rest, 0);
+    return undefined;
+  }
+
+  #watch(stream: TransportStream, clock: TimeoutClock): IdleTimeout {
+    const { activity } = this.#link;
+    const onStall = (): void => this.#stalled(stream);
+    return new IdleTimeout({ clock, limitMs: SHARD_IDLE_TIMEOUT_MS, activity, onStall });
+  }
+
+  #startExchange(stream: TransportStream, watchReads: boolean): Exchange {
+    const watch = this.#watch(stream, this.#link.clock);
     const exchange = new Exchange(stream, watch, watchReads);
     this.#exchange = exchange;
     if (this.#ended)
@@ -92,22 +161,20 @@ export class RemoteOperation {
   /** Reads the status of a reply; throws what an error reply says. */
   async status(exchange: Exchange): Promise<'ok' | 'absent'> {
     const [status] = await exchange.take(1);
-    switch (status) {
-      case STATUS_OK:
-        return 'ok';
-      case STATUS_ABSENT:
-        return 'absent';
-      case STATUS_ERROR:
-        throw await this.#refusal(exchange);
-      default:
-        throw new PredastoreError('peer-protocol', `node ${this.#link.node} answers with an unknown status`);
-    }
+    if (status === STATUS_ERROR) throw this.#refusal(await exchange.takeRest(ERROR_REPLY_BYTES_MAX));
+    return this.#statusOf(status);
+  }
+
+  #statusOf(status: number | undefined): 'ok' | 'absent' {
+    if (status === STATUS_OK) return 'ok';
+    if (status === STATUS_ABSENT) return 'absent';
+    throw new PredastoreError('peer-protocol', `node ${this.#link.node} answers with an unknown status`);
   }
 
   /** The operation is complete. */
   succeed(outcome: 'ok' | 'absent'): void {
     if (this.#ended) return;
-    this.#link.answered();
+    this.#link.answered(this.kind);
     this.#end(outcome, FINISHED);
   }
 
@@ -118,13 +185,9 @@ export class RemoteOperation {
     return reason;
   }
 
-  async #refusal(exchange: Exchange): Promise<PredastoreError> {
-    const [nameLength = 0] = await exchange.take(1);
-    const code = decodeErrorCode(await exchange.take(nameLength));
-    const messageLength = decodeMessageLength(await exchange.take(2));
-    const message = Buffer.from(await exchange.take(messageLength)).toString('utf8');
-    await exchange.expectEnd();
-    this.#link.answered();
+  #refusal(reply: Uint8Array): PredastoreError {
+    const { code, message } = decodeError(reply);
+    this.#link.answered(this.kind);
     return new PredastoreError(code, `node ${this.#link.node}: ${message}`);
   }
 

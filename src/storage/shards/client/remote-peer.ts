@@ -2,12 +2,18 @@
 // request.
 
 import { PredastoreError } from '../../../base/core/errors.ts';
-import { SHARD_KEYS_PER_REQUEST_MAX, SHARD_COALESCE_BYTES } from '../../../base/core/limits.ts';
+import {
+  SHARD_KEYS_PER_REQUEST_MAX,
+  SHARD_COALESCE_BYTES,
+  SHARD_RECORD_BYTES_MAX,
+} from '../../../base/core/limits.ts';
 import type { ByteRange } from '../../../base/core/body.ts';
 import type { ShardKey } from '../../../base/core/shard-key.ts';
 import { assert } from '../../../base/core/assert.ts';
 import { settled } from '../../../base/platform/task.ts';
-import { RemoteOperation } from './remote-operation.ts';
+import { shardTooShort } from '../../segments/disk-errors.ts';
+import type { ShortRead } from '../../segments/shard-store.ts';
+import { RemoteOperation, type ShortCall } from './remote-operation.ts';
 import {
   decodeCount,
   decodeDescriptionHead,
@@ -15,12 +21,15 @@ import {
   decodeShardLength,
   DESCRIPTION_HEAD_BYTES,
   encodeRequest,
+  expectBytes,
   GET_REPLY_BYTES,
   REMOVE_REPLY_BYTES,
+  type ShardOperation,
   type ShardRequest,
   decodePutFlags,
   encodeRecord,
   PUT_REPLY_BYTES,
+  QUERY_REPLY_BYTES_MAX,
 } from '../wire-format.ts';
 import type { Exchange } from '../exchange.ts';
 import type { NodeLink } from './node-link.ts';
@@ -34,6 +43,8 @@ import type {
   ShardDownload,
 } from '../shard-client.ts';
 import { NO_MORE_BYTES, pulledBytes } from '../pulled-bytes.ts';
+
+const UNRECORDED: OperationRecorder = { began: () => {}, ended: () => {} };
 
 export class RemotePeer implements ShardPeer {
   readonly #link: NodeLink;
@@ -65,8 +76,7 @@ export class RemotePeer implements ShardPeer {
         return { kind: 'absent' };
       }
       const shardBytes = decodeShardLength(await exchange.take(GET_REPLY_BYTES - 1));
-      if (shardBytes < range.end)
-        throw new PredastoreError('shard-corrupt', 'the shard is shorter than the requested range');
+      if (shardBytes < range.end) throw shardTooShort();
       const rangeBytes = range.end - range.start;
       const download = new RemoteDownload(operation, exchange, { shardBytes, rangeBytes });
       if (rangeBytes === 0) await download.complete();
@@ -74,6 +84,20 @@ export class RemotePeer implements ShardPeer {
     } catch (error) {
       throw operation.fail(error);
     }
+  }
+
+  read(key: ShardKey, range: ByteRange): Promise<ShortRead | undefined> {
+    const rangeBytes = range.end - range.start;
+    return this.#call('get', {
+      request: encodeRequest({ kind: 'get', key, range }),
+      replyBytesMax: GET_REPLY_BYTES - 1 + rangeBytes,
+      decode: (reply) => {
+        if (reply === undefined) return undefined;
+        const lengthBytes = decodeShardLength(headOf(reply, GET_REPLY_BYTES - 1));
+        if (lengthBytes < range.end) throw shardTooShort();
+        return { lengthBytes, bytes: expectBytes(reply.subarray(GET_REPLY_BYTES - 1), rangeBytes) };
+      },
+    });
   }
 
   async stat(keys: readonly ShardKey[]): Promise<readonly boolean[]> {
@@ -84,24 +108,17 @@ export class RemotePeer implements ShardPeer {
     return held;
   }
 
-  async describe(key: ShardKey): Promise<ShardDescription | undefined> {
-    const operation = new RemoteOperation('describe', this.#link, this.#record);
-    try {
-      const exchange = await operation.open();
-      await exchange.finish(encodeRequest({ kind: 'describe', key }));
-      if ((await operation.status(exchange)) === 'absent') {
-        await exchange.expectEnd();
-        operation.succeed('absent');
-        return undefined;
-      }
-      const head = decodeDescriptionHead(await exchange.take(DESCRIPTION_HEAD_BYTES));
-      const record = await exchange.take(head.recordBytes);
-      await exchange.expectEnd();
-      operation.succeed('ok');
-      return { lengthBytes: head.lengthBytes, objectHash: head.objectHash, record };
-    } catch (error) {
-      throw operation.fail(error);
-    }
+  describe(key: ShardKey): Promise<ShardDescription | undefined> {
+    return this.#call('describe', {
+      request: encodeRequest({ kind: 'describe', key }),
+      replyBytesMax: DESCRIPTION_HEAD_BYTES + SHARD_RECORD_BYTES_MAX,
+      decode: (reply) => {
+        if (reply === undefined) return undefined;
+        const { recordBytes, ...head } = decodeDescriptionHead(headOf(reply, DESCRIPTION_HEAD_BYTES));
+        const record = expectBytes(reply.subarray(DESCRIPTION_HEAD_BYTES), recordBytes);
+        return { ...head, record: Buffer.from(record) };
+      },
+    });
   }
 
   async remove(keys: readonly ShardKey[]): Promise<number> {
@@ -112,25 +129,38 @@ export class RemotePeer implements ShardPeer {
     return removed;
   }
 
-  /** One request without a body and a reply of known length. */
-  async #ask<T>(request: ShardRequest, replyBytes: number, decode: (reply: Uint8Array) => T): Promise<T> {
-    const operation = new RemoteOperation(request.kind, this.#link, this.#record);
-    try {
-      const exchange = await operation.open();
-      await exchange.finish(encodeRequest(request));
-      if ((await operation.status(exchange)) === 'absent')
-        throw new PredastoreError(
-          'peer-protocol',
-          `unexpected status "absent" in the reply to a ${request.kind}`,
-        );
-      const reply = await exchange.take(replyBytes);
-      await exchange.expectEnd();
-      operation.succeed('ok');
-      return decode(reply);
-    } catch (error) {
-      throw operation.fail(error);
-    }
+  query(question: Uint8Array): Promise<Uint8Array> {
+    return this.#call('query', {
+      request: encodeRequest({ kind: 'query', question }),
+      replyBytesMax: QUERY_REPLY_BYTES_MAX,
+      decode: (reply) => requirePresent('query', reply),
+    });
   }
+
+  /** One request without a body and a reply of known length. */
+  #ask<T>(request: ShardRequest, replyBytes: number, decode: (reply: Uint8Array) => T): Promise<T> {
+    return this.#call(request.kind, {
+      request: encodeRequest(request),
+      replyBytesMax: replyBytes,
+      decode: (reply) => decode(expectBytes(requirePresent(request.kind, reply), replyBytes)),
+    });
+  }
+
+  #call<T>(kind: ShardOperation, call: ShortCall<T>): Promise<T> {
+    const record = kind === 'query' ? UNRECORDED : this.#record;
+    return new Promise((resolve, reject) =>
+      new RemoteOperation(kind, this.#link, record).call(call, resolve, reject),
+    );
+  }
+}
+
+function requirePresent(kind: ShardOperation, reply: Uint8Array | undefined): Uint8Array {
+  if (reply !== undefined) return reply;
+  throw new PredastoreError('peer-protocol', `unexpected status "absent" in the reply to a ${kind}`);
+}
+
+function headOf(reply: Uint8Array, lengthBytes: number): Uint8Array {
+  return expectBytes(reply.subarray(0, lengthBytes), lengthBytes);
 }
 
 function* batches(keys: readonly ShardKey[]): Generator<readonly ShardKey[]> {
