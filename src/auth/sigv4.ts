@@ -15,6 +15,7 @@
 import { createHmac, hash, timingSafeEqual } from 'node:crypto';
 import { invalidArgument, S3Error } from '../contracts/s3-errors.ts';
 import type { Clock } from '../base/platform/clock.ts';
+import { andThen, type Eventual } from '../base/core/eventual.ts';
 import {
   canonicalHeaders,
   type CanonicalParts,
@@ -96,11 +97,11 @@ export class SignatureVerifier {
    * Identifies the sender of a request. Throws the S3 error for the reply if the signature is invalid.
    * `query` has decoded names and values; `otherRegion` is accepted as well as the configured region.
    */
-  async authenticate(
+  authenticate(
     request: ReceivedRequest,
     query: ReadonlyMap<string, string>,
     otherRegion?: string,
-  ): Promise<Authentication> {
+  ): Eventual<Authentication> {
     requireOneMechanism(request.headers, query);
     const old = versionTwoClaimOf(request, query, this.#versionTwoUse);
     if (old !== undefined) return this.#authenticateVersionTwo(request, old);
@@ -112,17 +113,19 @@ export class SignatureVerifier {
     requireSameDate(claim);
     const payload = payloadOf(request, query, claim);
     checkCoverage(request, claim);
-    const { credential, signingKey } = await this.#keyOf(claim);
-    checkSignature(request, claim, payload, signingKey);
-    const { scope, timestamp, signature } = claim;
-    return {
-      kind: 'signed',
-      credential,
-      presigned: claim.expiresInS !== undefined,
-      signedAtMs: claim.signedAtMs,
-      payload,
-      chunkSigning: { signingKey, scope, timestamp, seedSignature: signature },
-    };
+    return andThen(this.#ownerOf(claim), (credential): Authentication => {
+      const signingKey = this.#keyOf(credential, claim);
+      checkSignature(request, claim, payload, signingKey);
+      const { scope, timestamp, signature } = claim;
+      return {
+        kind: 'signed',
+        credential,
+        presigned: claim.expiresInS !== undefined,
+        signedAtMs: claim.signedAtMs,
+        payload,
+        chunkSigning: { signingKey, scope, timestamp, seedSignature: signature },
+      };
+    });
   }
 
   /**
@@ -159,8 +162,8 @@ export class SignatureVerifier {
     if (legacy !== undefined) return this.#authenticateLegacyForm(legacy, policy);
     const claim = formClaim(fields, { region: this.#options.region });
     this.#checkTime(claim);
-    const { credential, signingKey } = await this.#keyOf(claim);
-    if (macs(signingKey, policy, claim.signature)) return credential;
+    const credential = await this.#ownerOf(claim);
+    if (macs(this.#keyOf(credential, claim), policy, claim.signature)) return credential;
     const shown = shownPolicy(policy, claim);
     throw new S3Error('SignatureDoesNotMatch', undefined, {
       fields: {
@@ -209,27 +212,21 @@ export class SignatureVerifier {
     });
   }
 
-  async #keyOf(claim: SignatureClaim): Promise<{ credential: Credential; signingKey: Buffer }> {
-    const credential = await this.#ownerOf(claim);
-    const { accessKeyId, secretAccessKey } = credential;
-    const signingKey = this.#signingKeys.keyFor(accessKeyId, secretAccessKey, claim.date, claim.region);
-    return { credential, signingKey };
+  #keyOf({ accessKeyId, secretAccessKey }: Credential, { date, region }: SignatureClaim): Buffer {
+    return this.#signingKeys.keyFor(accessKeyId, secretAccessKey, date, region);
   }
 
-  async #ownerOf(claim: Pick<SignatureClaim, 'accessKeyId' | 'sessionToken'>): Promise<Credential> {
+  #ownerOf(claim: Pick<SignatureClaim, 'accessKeyId' | 'sessionToken'>): Eventual<Credential> {
     const found = this.#options.credentials.find(claim.accessKeyId, claim.sessionToken);
-    const credential = found instanceof Promise ? await found : found;
-    if (credential === undefined) {
-      if (claim.sessionToken !== undefined && (await this.#isPermanent(claim.accessKeyId)))
-        throw new S3Error('InvalidToken');
-      throw new S3Error('InvalidAccessKeyId', undefined, { fields: { AWSAccessKeyId: claim.accessKeyId } });
-    }
-    return credential;
+    return andThen(found, (credential) => credential ?? this.#refuseUnknown(claim));
   }
 
-  /** Whether the key is valid without the session token that came with it. */
-  async #isPermanent(accessKeyId: string): Promise<boolean> {
-    return (await this.#options.credentials.find(accessKeyId)) !== undefined;
+  async #refuseUnknown(claim: Pick<SignatureClaim, 'accessKeyId' | 'sessionToken'>): Promise<never> {
+    const { accessKeyId, sessionToken } = claim;
+    // The key may be valid without the session token that came with it.
+    if (sessionToken !== undefined && (await this.#options.credentials.find(accessKeyId)) !== undefined)
+      throw new S3Error('InvalidToken');
+    throw new S3Error('InvalidAccessKeyId', undefined, { fields: { AWSAccessKeyId: accessKeyId } });
   }
 
   #checkTime(claim: SignatureClaim): void {

@@ -16,6 +16,7 @@
 import { createCipheriv, createDecipheriv, createHmac, timingSafeEqual, type Cipher } from 'node:crypto';
 import { LRUCache } from 'lru-cache';
 import { assert } from '../base/core/assert.ts';
+import type { Eventual } from '../base/core/eventual.ts';
 import type { WriteId } from '../base/core/ids.ts';
 import type { CustomerKeyRecord, KmsUse, ObjectProperties } from '../contracts/records.ts';
 import type { Random } from '../base/platform/random.ts';
@@ -164,16 +165,15 @@ export interface DecryptionKeys {
 }
 
 /** Like `unlock`, but also for objects and uploads that are encrypted under KMS keys. */
-export async function unlockObject(
+export function unlockObject(
   secrets: KmsSecrets,
   { kms, customerKey: kept }: Pick<ObjectProperties, 'kms' | 'customerKey'>,
   shown: DecryptionKeys,
-): Promise<ObjectCipher | undefined | KeyRefusal> {
+): Eventual<ObjectCipher | undefined | KeyRefusal> {
   if (kms === undefined) return unlock(kept, shown.customerKey);
   if (shown.customerKey !== undefined) return { kind: 'key-unneeded' };
   if (shown.permitKms === undefined) return { kind: 'key-wrong' };
-  await shown.permitKms(kms);
-  return unlockOnce(kept, await secrets.secretOf(kms));
+  return shown.permitKms(kms).then(async () => unlockOnce(kept, await secrets.secretOf(kms)));
 }
 
 /**

@@ -125,9 +125,9 @@ export interface GetRequest extends VersionLocator, DecryptionKeys {
   /** For `head`: only the record is needed, so no encryption key is required. */
   readonly recordOnly?: true;
   /** The raw Range header. Multiple and malformed ranges are ignored, as AWS does. */
-  readonly range?: string;
+  readonly range?: string | undefined;
   /** One part of an object that was uploaded in parts; wins over `range`. */
-  readonly partNumber?: number;
+  readonly partNumber?: number | undefined;
 }
 
 export interface FoundObject {

@@ -2,7 +2,7 @@
 
 import { isSnapshotBucket } from '../contracts/snapshot-buckets.ts';
 import { listPage } from './read/find-record.ts';
-import { EarlyReads, getObject, headObject, type ReadContext } from './read/get-object.ts';
+import { getObject, headObject, type ReadContext } from './read/get-object.ts';
 import { listSnapshot, listSnapshotVersions } from './read/snapshot-records.ts';
 import { putObject } from './write/put-object.ts';
 import { removeObject } from './commit/remove-object.ts';
@@ -14,10 +14,10 @@ import { restoreKey } from './restore/restore-key.ts';
 import type { Restorer } from './restore/restorer.ts';
 
 export function createObjectStore(context: ReadContext): ObjectStore {
-  const early = new EarlyReads();
+  const running = { gets: 0 };
   return {
     put: (request, body, signal) => putObject(context, request, body, signal),
-    get: (request) => early.during((begin) => getObject(context, request, begin)),
+    get: (request) => getObject(context, request, running),
     head: (request) => headObject(context, request),
     remove: (request) => removeObject(context, request),
     revise: (request) => reviseObject(context, request),

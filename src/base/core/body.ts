@@ -5,6 +5,7 @@
 // iteration that ends normally has delivered every byte.
 
 import type { BodyAdmission } from './body-admission.ts';
+import { bodyBuffers } from './buffer-pool.ts';
 
 /** Digests that a sender may claim for a body, by their S3 names in lower case. */
 export const DIGEST_ALGORITHMS = [
@@ -153,6 +154,41 @@ export class BorrowedBufferBody implements OutgoingBody {
       this.#leftBytes < 0 || this.#rest.length > 0 || (await this.#portions.next()).done !== true;
     if (isLonger) throw new RangeError('a body is longer than it said');
   }
+}
+
+/**
+ * A body that is in memory as a whole. A reader either sends `buffer` and then returns it to `bodyBuffers`,
+ * or reads the body as a stream. Its members are accessors, so it must not be copied with a spread.
+ */
+export class BufferBody implements OutgoingBody {
+  readonly buffer: Uint8Array;
+  #stream: BorrowedBufferBody | undefined;
+
+  constructor(buffer: Uint8Array) {
+    this.buffer = buffer;
+  }
+
+  get lengthBytes(): number {
+    return this.buffer.length;
+  }
+
+  get bytes(): AsyncIterable<Uint8Array> {
+    return this.#asStream().bytes;
+  }
+
+  get fill(): BorrowedBufferBody['fill'] {
+    return this.#asStream().fill;
+  }
+
+  #asStream(): BorrowedBufferBody {
+    return (this.#stream ??= new BorrowedBufferBody(this.buffer.length, lend(this.buffer)));
+  }
+}
+
+/** Yields a pooled buffer, and returns it to the pool when the reader asks for more. */
+export async function* lend(bytes: Uint8Array): AsyncGenerator<Uint8Array> {
+  yield await Promise.resolve(bytes);
+  bodyBuffers.give(bytes);
 }
 
 const NOTHING = new Uint8Array(0);

@@ -2,6 +2,7 @@
 
 import type { BucketRecord } from '../../contracts/records.ts';
 import { assert } from '../../base/core/assert.ts';
+import type { Eventual } from '../../base/core/eventual.ts';
 import { leaseMsOf, type ChangeHolds } from '../leases/change-holds.ts';
 import { endLeases } from '../leases/lease-shortening.ts';
 import type { CommitOutcome, Expectation, RequestBarrier, Versioned } from '../log/commits.ts';
@@ -31,8 +32,8 @@ export function bucketTable(parts: BucketTableParts) {
     /**
      * Answers from the local view if it has the bucket, and may then be slightly stale. Otherwise like `get`.
      */
-    lookup: async (name: string): Promise<Versioned<BucketRecord> | undefined> =>
-      view.decoded.buckets.get(name) ?? (await get(name)),
+    lookup: (name: string): Eventual<Versioned<BucketRecord> | undefined> =>
+      view.decoded.buckets.get(name) ?? get(name),
 
     /** After it has passed, `lookup` shows every change that was acknowledged before this call. */
     barrier: (): RequestBarrier => log.barrier(),

@@ -9,6 +9,7 @@ import {
   type BodyAdmission,
   type Reservation,
 } from '../../base/core/body-admission.ts';
+import { andThen, type Eventual } from '../../base/core/eventual.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
 import type { Clock } from '../../base/platform/clock.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
@@ -115,14 +116,14 @@ export class Admission {
     return kind;
   };
 
-  /** Resolves when the request may run, or rejects with `overloaded`. Anonymous callers share one account. */
-  async admit(accountId: string | undefined, signal?: AbortSignal): Promise<AdmittedRequest> {
+  /** Waits until the request may run, or fails with `overloaded`. Anonymous callers share one account. */
+  admit(accountId: string | undefined, signal?: AbortSignal): Eventual<AdmittedRequest> {
     if (this.#options.pressure() !== undefined) throw this.#refuse('pressure');
     const claimant = { account: accountId ?? '', signal };
     const slot = this.#slots.take(claimant);
     this.#scheduleSample();
     const reads = accountId === SYSTEM_ACCOUNT ? this.#systemReads : this.#tenantReads;
-    return new RunningRequest(claimant, slot instanceof Promise ? await slot : slot, this.#budget, reads);
+    return andThen(slot, (taken) => new RunningRequest(claimant, taken, this.#budget, reads));
   }
 
   #refuse(reason: Refusal): PredastoreError {

@@ -134,20 +134,23 @@ export class Client {
   }
 
   /** Calls an operation and resolves with its result; rejects with an S3Error. */
-  async call<Result = Readonly<Record<string, unknown>>>(
+  call<Result = Readonly<Record<string, unknown>>>(
     operation: OperationName,
     parameters: object,
     options: CallOptions,
   ): Promise<CallReply<Result>> {
-    try {
-      return (await this.#call(operation, parameters, options)) as CallReply<Result>;
-    } catch (error) {
-      const failure = s3ErrorOf(error);
-      if (options.context.origin?.endpoint === undefined || failure.message !== MALFORMED_ACCOUNT)
-        throw failure;
-      // A retry may reach an upgraded node.
-      throw new S3Error('ServiceUnavailable', 'The node is too old to serve VPC endpoints. Upgrade it.');
-    }
+    const direct =
+      options.node === undefined ? this.#direct?.direct(operation, parameters, options) : undefined;
+    const reply =
+      direct ??
+      this.#call(operation, parameters, options).catch((error: unknown) => {
+        const failure = s3ErrorOf(error);
+        if (options.context.origin?.endpoint === undefined || failure.message !== MALFORMED_ACCOUNT)
+          throw failure;
+        // A retry may reach an upgraded node.
+        throw new S3Error('ServiceUnavailable', 'The node is too old to serve VPC endpoints. Upgrade it.');
+      });
+    return reply as Promise<CallReply<Result>>;
   }
 
   /** Fails all pending calls. The bus stays open, because its owner closes it. */
@@ -157,12 +160,9 @@ export class Client {
   }
 
   async #call(operation: OperationName, parameters: object, options: CallOptions): Promise<CallReply> {
-    const { body, node } = options;
-    const direct = node === undefined ? this.#direct?.direct(operation, parameters, options) : undefined;
-    if (direct !== undefined) return direct;
     if (this.#login === undefined || operations[operation].longPoll === true)
       return this.#send(operation, parameters, options);
-    const bytes = body?.lengthBytes ?? 0;
+    const bytes = options.body?.lengthBytes ?? 0;
     // The queue is in order, so calls that each need several slots cannot block one another.
     const length = bytes > INLINE_BODY_BYTES_MAX ? 1 : Math.max(1, Math.ceil(bytes / SLOT_BYTES));
     const releases = await Promise.all(Array.from({ length }, () => this.#slots.acquire()));

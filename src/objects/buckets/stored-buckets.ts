@@ -4,6 +4,7 @@
 // succeed. See "Deleting a bucket" in docs/architecture.md.
 
 import { assert, present } from '../../base/core/assert.ts';
+import { andThen } from '../../base/core/eventual.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
 import {
   BUCKET_SETTINGS_BYTES_MAX,
@@ -38,12 +39,10 @@ const UPLOADS_PAGE = 1000;
 
 export function createBucketStore(context: BucketContext): BucketStore {
   const { buckets } = context.metadata;
-  const recordOf = async (
-    lookup: Promise<Versioned<BucketRecord> | undefined>,
-  ): Promise<BucketRecord | undefined> => (await lookup)?.record;
+  const recordOf = (found: Versioned<BucketRecord> | undefined): BucketRecord | undefined => found?.record;
   return {
-    resolve: (name) => recordOf(buckets.lookup(name)),
-    head: (name) => recordOf(buckets.get(name)),
+    resolve: (name) => andThen(buckets.lookup(name), recordOf),
+    head: (name) => buckets.get(name).then(recordOf),
     create: (request) => createBucket(context, request, { public: false, declared: false }),
     remove: (name) => removeBucket(context, name),
     revise: (bucket, revision) => reviseBucket(context, bucket, revision),

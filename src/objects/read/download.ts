@@ -15,6 +15,7 @@ import {
   type BodyAdmission,
   type Reservation,
 } from '../../base/core/body-admission.ts';
+import type { Eventual } from '../../base/core/eventual.ts';
 import type { ByteRange, OutgoingBody } from '../../base/core/body.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
 import { CELL_BYTES, RECLAIM_GRACE_MIN_MS, STREAM_PROGRESS_TIMEOUT_MS } from '../../base/core/limits.ts';
@@ -28,7 +29,8 @@ import {
 } from '../transfer-memory.ts';
 import type { FollowedBlobs } from './followed-blobs.ts';
 import type { CachedReads } from './cache/cached-reads.ts';
-import { openRange, openRangeWith, type FillingBody, type OpenRange } from './open-range.ts';
+import { openRange, readRangeWith, type BlobReader, type FillingBody, type OpenRange } from './open-range.ts';
+import { readBlob } from './short-read.ts';
 import type { BlobRecord } from '../../contracts/records.ts';
 import type { BlobContext } from '../object-context.ts';
 import type { ObjectCipher } from '../customer-key.ts';
@@ -60,11 +62,28 @@ const REPLACED_INTERVAL_MS = RECLAIM_GRACE_MIN_MS / 2;
 const ABANDONED_MS = 3 * STREAM_PROGRESS_TIMEOUT_MS;
 
 /** Like `openRange`, within the memory budget. Throws `overloaded` when the budget has no room. */
-export async function openDownload(context: BlobContext, plan: DownloadPlan): Promise<OpenRange> {
+export function openDownload(context: BlobContext, plan: DownloadPlan): Eventual<OpenRange> {
   const { range, admission } = plan;
-  const lengthBytes = range.end - range.start;
+  if (admission === undefined) return openFirst(context, plan, range.end);
+  if (range.end - range.start > CELL_BYTES) return openReserved(context, plan, admission);
   // A body this short takes no more memory than its connection.
-  if (admission === undefined || lengthBytes <= CELL_BYTES) return openFirst(context, plan, range.end);
+  return readRangeWith(readerOf(context, plan), plan.blobs, range, plan.followed);
+}
+
+function readerOf(context: BlobContext, { cache }: DownloadPlan): BlobReader {
+  if (cache === undefined)
+    return (blob, range, findSuccessor) => readBlob(context, blob, range, findSuccessor);
+  return (blob, range, findSuccessor) =>
+    cache.reads.read({ blob, range, account: cache.account, findSuccessor });
+}
+
+async function openReserved(
+  context: BlobContext,
+  plan: DownloadPlan,
+  admission: BodyAdmission,
+): Promise<OpenRange> {
+  const { range } = plan;
+  const lengthBytes = range.end - range.start;
   const reservation = await admission.reserveDownload(ON_DEMAND_BYTES, lengthBytes);
   const use = lengthBytes <= SHORT_BODY_BYTES_MAX ? 'download' : 'speculative';
   const readsAhead = reservation.tryGrow(readAheadBytes(lengthBytes), use);
@@ -92,17 +111,11 @@ export async function openDownload(context: BlobContext, plan: DownloadPlan): Pr
 }
 
 /** Opens the range up to `end`. Long ranges bypass the cache, so that they do not empty it. */
-function openFirst(context: BlobContext, plan: DownloadPlan, end: number): Promise<OpenRange> {
+async function openFirst(context: BlobContext, plan: DownloadPlan, end: number): Promise<OpenRange> {
   const { blobs, range, followed, cache } = plan;
   if (cache === undefined || end < range.end || range.end - range.start > SHORT_BODY_BYTES_MAX)
     return openRange(context, blobs, { start: range.start, end }, followed);
-  const { reads, account } = cache;
-  return openRangeWith(
-    (blob, part, findSuccessor) => reads.open({ blob, range: part, account, findSuccessor }),
-    blobs,
-    range,
-    followed,
-  );
+  return readRangeWith(readerOf(context, plan), blobs, range, followed);
 }
 
 interface DownloadParts {

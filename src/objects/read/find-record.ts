@@ -3,6 +3,7 @@
 import { isLive } from '../commit/next-version.ts';
 import { isSnapshotBucket } from '../../contracts/snapshot-buckets.ts';
 import { assert } from '../../base/core/assert.ts';
+import type { Eventual } from '../../base/core/eventual.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
 import { versionName } from '../../metadata/subjects.ts';
 import type { BucketRecord, ObjectRecord } from '../../contracts/records.ts';
@@ -32,19 +33,21 @@ export interface FoundRecord extends Versioned<ObjectRecord> {
 }
 
 /** Finds an object. It reports an absent key only if the bucket exists. */
-export async function findRecord(
-  context: ObjectContext,
-  object: VersionLocator,
-): Promise<FoundRecord | NotFound> {
+export function findRecord(context: ObjectContext, object: VersionLocator): Eventual<FoundRecord | NotFound> {
   const { leased, bucket } = object;
-  if (leased !== undefined) return { isCurrent: true, record: leased.record, revision: leased.revision };
-  if (isSnapshotBucket(bucket)) {
-    const preserved = await findInSnapshot(context, bucket, object);
-    return 'kind' in preserved ? preserved : { isCurrent: true, ...preserved };
-  }
-  const found = await findVersion(context, object);
-  if ('kind' in found || isLive(found.record)) return found;
-  return { kind: 'delete-marker', marker: found.record, isNamed: object.versionId !== undefined };
+  if (leased !== undefined) return asCurrent(leased);
+  if (isSnapshotBucket(bucket))
+    return findInSnapshot(context, bucket, object).then((found) =>
+      'kind' in found ? found : asCurrent(found),
+    );
+  return findVersion(context, object).then((found) => {
+    if ('kind' in found || isLive(found.record)) return found;
+    return { kind: 'delete-marker', marker: found.record, isNamed: object.versionId !== undefined };
+  });
+}
+
+function asCurrent({ record, revision }: Versioned<ObjectRecord>): FoundRecord {
+  return { isCurrent: true, record, revision };
 }
 
 /** Like `findRecord`, but also returns delete markers. */
@@ -71,11 +74,9 @@ export async function lookUpVersion(
 ): Promise<FoundRecord | undefined> {
   const { objects, versions } = context.metadata;
   let current = await objects.get(address);
-  if (version === undefined) return current && { isCurrent: true, ...current };
+  if (version === undefined) return current && asCurrent(current);
   for (let looks = 0; looks < LOOKS_MAX; looks += 1) {
-    if (current !== undefined && versionName(current.record) === version) {
-      return { isCurrent: true, ...current };
-    }
+    if (current !== undefined && versionName(current.record) === version) return asCurrent(current);
     const archived = await versions.get({ ...address, version });
     if (archived !== undefined) return { isCurrent: false, ...archived };
     // The version may have moved between the two lookups. Any such move changes the current record.

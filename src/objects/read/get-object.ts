@@ -16,6 +16,7 @@
 //   E3. Shards that are not used are closed, and an error in opening them is ignored.
 
 import { PredastoreError } from '../../base/core/errors.ts';
+import { andThen, type Eventual } from '../../base/core/eventual.ts';
 import { evaluateReadConditions } from '../conditions.ts';
 import { isKeyRefusal, unlock, unlockObject } from '../customer-key.ts';
 import { addressOf, findRecord, readAddressOf } from './find-record.ts';
@@ -47,23 +48,37 @@ export async function headObject(context: ReadContext, request: GetRequest): Pro
   return 'kind' in found ? found : judge(request, found);
 }
 
-/** With `mayBeginEarly`, the shards of the locally known record may be opened during the read barrier. */
+/** `running` counts the GETs of the process that are in progress, to limit speculative reads. */
 export async function getObject(
   context: ReadContext,
   request: GetRequest,
-  mayBeginEarly: boolean,
+  running: { gets: number },
 ): Promise<GetOutcome> {
-  const early = mayBeginEarly ? beginEarly(context, request) : undefined;
+  let early: EarlyRead | undefined;
+  running.gets += 1;
   try {
-    return await readFound(context, request, early);
+    early = beginEarly(context, request, running.gets);
+    for (let attempt = 1, revision = 0; ; attempt += 1) {
+      const finding = findRecord(context, request);
+      const found = finding instanceof Promise ? await finding : finding;
+      if ('kind' in found) return found;
+      const reading = readFound(context, request, found, early);
+      const outcome = reading instanceof Promise ? await reading : reading;
+      if (outcome.kind !== 'gone') return outcome;
+      if (found.revision === revision || attempt === READ_TRIES_MAX)
+        throw new PredastoreError('shards-unavailable', 'the shards of the object cannot be found');
+      revision = found.revision;
+    }
   } finally {
+    running.gets -= 1;
     early?.end();
   }
 }
 
 /** Opens the shards of the record in the local view while the read barrier is pending. */
-function beginEarly(context: ReadContext, request: GetRequest): EarlyRead | undefined {
-  if (isSnapshotBucket(request.bucket)) return undefined;
+function beginEarly(context: ReadContext, request: GetRequest, running: number): EarlyRead | undefined {
+  if (running > EARLY_READS_MAX || request.leased !== undefined || isSnapshotBucket(request.bucket))
+    return undefined;
   const guess = context.metadata.objects.peek(addressOf(request));
   if (guess === undefined || !isAskedFor(request, guess.record)) return undefined;
   const verdict = judge(request, guess);
@@ -74,29 +89,29 @@ function isAskedFor({ versionId }: GetRequest, record: ObjectRecord): boolean {
   return isLive(record) && (versionId === undefined || versionId === versionName(record));
 }
 
-async function readFound(
+function readFound(
   context: ReadContext,
   request: GetRequest,
+  found: Versioned<ObjectRecord>,
   early: EarlyRead | undefined,
-): Promise<GetOutcome> {
-  let revision = 0;
-  for (let attempt = 0; attempt < READ_TRIES_MAX; attempt += 1) {
-    const found = await findRecord(context, request);
-    if ('kind' in found) return found;
-    const verdict = judge(request, found);
-    if (verdict.kind !== 'found') return verdict;
-    const cipher = await unlockObject(context.kmsSecrets, verdict.record, request);
+): Eventual<GetOutcome | { readonly kind: 'gone' }> {
+  const verdict = judge(request, found);
+  if (verdict.kind !== 'found') return verdict;
+  return andThen(unlockObject(context.kmsSecrets, verdict.record, request), (cipher) => {
     if (isKeyRefusal(cipher)) return cipher;
-    const opened = (await early?.take(found)) ?? (await open(context, request, verdict));
-    if (opened.kind === 'open')
-      return { body: opened.read(cipher), degradedShards: opened.degradedShards, ...verdict };
-    if (found.revision === revision) break;
-    revision = found.revision;
-  }
-  throw new PredastoreError('shards-unavailable', 'the shards of the object cannot be found');
+    const openNow = (): Eventual<OpenRange> => open(context, request, verdict);
+    return andThen(early?.take(found, openNow) ?? openNow(), (opened): GetOutcome | { kind: 'gone' } => {
+      if (opened.kind === 'gone') return opened;
+      const { record, revision, range } = verdict;
+      const [body, { degradedShards }] = [opened.read(cipher), opened];
+      return range === undefined
+        ? { kind: 'found', record, revision, body, degradedShards }
+        : { kind: 'found', record, revision, range, body, degradedShards };
+    });
+  });
 }
 
-function open(context: ReadContext, request: GetRequest, found: FoundObject): Promise<OpenRange> {
+function open(context: ReadContext, request: GetRequest, found: FoundObject): Eventual<OpenRange> {
   const { record, range = { start: 0, end: record.size } } = found;
   const followed = new FollowedBlobs(context, readAddressOf(request), found);
   const isReplaced = (): boolean => followed.isReplaced();
@@ -138,55 +153,42 @@ function judge(request: GetRequest, found: Versioned<ObjectRecord>): FoundObject
   return { kind: 'found', record, revision, range: range.range };
 }
 
-/** Counts the GETs of a process that are in progress, to limit speculative reads. */
-export class EarlyReads {
-  #waiting = 0;
-
-  /** Runs a GET. `get` is called synchronously, and `begin` tells it whether it may read speculatively. */
-  async during<T>(get: (begin: boolean) => Promise<T>): Promise<T> {
-    this.#waiting += 1;
-    try {
-      return await get(this.#waiting <= EARLY_READS_MAX);
-    } finally {
-      this.#waiting -= 1;
-    }
-  }
-}
-
 class EarlyRead {
   readonly #guess: Versioned<ObjectRecord>;
-  readonly #opening: Promise<OpenRange>;
+  /** Undefined if it failed. The reader then opens the shards again and reports what is wrong with them. */
+  #opening: Eventual<OpenRange | undefined>;
   #taken = false;
 
   /** `opening` is that of `guess`, the record that the local view has. */
-  constructor(guess: Versioned<ObjectRecord>, opening: Promise<OpenRange>) {
+  constructor(guess: Versioned<ObjectRecord>, opening: Eventual<OpenRange>) {
     this.#guess = guess;
-    this.#opening = opening;
-    settled(opening, 'it may fail long before it is taken, while the leader is still silent');
+    this.#opening =
+      opening instanceof Promise
+        ? opening.then(
+            (opened) => (this.#opening = opened),
+            () => undefined,
+          )
+        : opening;
   }
 
-  /**
-   * Returns the opened range if it belongs to `found` and did not fail; otherwise undefined. Call it only
-   * once.
-   */
-  async take(found: Versioned<ObjectRecord>): Promise<OpenRange | undefined> {
+  /** Returns the opened range, once, if it belongs to `found`. If the opening failed, it calls `openAgain`. */
+  take(
+    found: Versioned<ObjectRecord>,
+    openAgain: () => Eventual<OpenRange>,
+  ): Eventual<OpenRange> | undefined {
     const { record, revision } = this.#guess;
     if (this.#taken || found.revision !== revision || found.record.request !== record.request)
       return undefined;
     this.#taken = true;
-    try {
-      return await this.#opening;
-    } catch {
-      return undefined; // the reader opens the shards again and reports what is wrong with them
-    }
+    return andThen(this.#opening, (opened) => opened ?? openAgain());
   }
 
   /** Closes the opening unless it was taken. */
   end(): void {
     if (this.#taken) return;
     this.#taken = true;
-    const closed = this.#opening.then((opened) => {
-      if (opened.kind === 'open') opened.close();
+    const closed = Promise.resolve(this.#opening).then((opened) => {
+      if (opened?.kind === 'open') opened.close();
     });
     settled(closed, 'an unused opening may fail');
   }

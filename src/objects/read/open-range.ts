@@ -2,14 +2,19 @@
 
 import type { Cipher } from 'node:crypto';
 import { PredastoreError } from '../../base/core/errors.ts';
+import { bodyBuffers } from '../../base/core/buffer-pool.ts';
+import { andThen, type Eventual } from '../../base/core/eventual.ts';
 import {
   BorrowedBufferBody,
+  BufferBody,
+  lend,
   once,
   releasing,
   type ByteRange,
   type OutgoingBody,
 } from '../../base/core/body.ts';
 import { openBlob, type FindSuccessor, type OpenOutcome } from './read-blob.ts';
+import type { BlobBytes } from './short-read.ts';
 import type { FollowedBlobs } from './followed-blobs.ts';
 import { originOf } from '../../contracts/blob-origin.ts';
 import type { BlobRecord } from '../../contracts/records.ts';
@@ -44,10 +49,49 @@ export function openRange(
   return openRangeWith((...read) => openBlob(context, ...read), blobs, range, followed);
 }
 
-type BlobOpener = (blob: BlobRecord, range: ByteRange, findSuccessor?: FindSuccessor) => Promise<OpenOutcome>;
+type BlobSource<Outcome> = (blob: BlobRecord, range: ByteRange, findSuccessor?: FindSuccessor) => Outcome;
+type BlobOpener = BlobSource<Promise<OpenOutcome>>;
+export type BlobReader = BlobSource<Eventual<BlobBytes>>;
 
-/** Like `openRange`, with another source of the blobs' bytes. */
-export async function openRangeWith(
+/** Like `openRange`, for a short range. It reads the part of each blob into one buffer. */
+export function readRangeWith(
+  reader: BlobReader,
+  blobs: readonly BlobRecord[],
+  range: ByteRange,
+  followed: FollowedBlobs | undefined,
+): Eventual<OpenRange> {
+  const parts = partsOf(blobs, range);
+  const [part] = parts;
+  if (part === undefined || parts.length > 1) return openRangeWith(openerOf(reader), blobs, range, followed);
+  return andThen(openPart(reader, part, followed), (outcome): OpenRange => {
+    if (outcome.kind === 'gone') return outcome;
+    const { bytes, degradedShards } = outcome;
+    const read = (cipher: ObjectCipher | undefined): FillingBody => {
+      if (cipher === undefined) return new BufferBody(bytes);
+      const plain = cipher.stream(originOf(part.blob), part.range.start).update(bytes);
+      bodyBuffers.give(bytes);
+      return new BufferBody(plain);
+    };
+    return { kind: 'open', degradedShards, read, close: nothing };
+  });
+}
+
+function openerOf(reader: BlobReader): BlobOpener {
+  return async (...read) => {
+    const outcome = await reader(...read);
+    if (outcome.kind === 'gone') return outcome;
+    return {
+      kind: 'open',
+      bytes: lend(outcome.bytes),
+      degradedShards: outcome.degradedShards,
+      close: nothing,
+    };
+  };
+}
+
+function nothing(): void {}
+
+async function openRangeWith(
   open: BlobOpener,
   blobs: readonly BlobRecord[],
   range: ByteRange,
@@ -69,7 +113,7 @@ export async function openRangeWith(
 
 function openEmpty(): OpenShards {
   const read = (): FillingBody => new BorrowedBufferBody(0, once(new Uint8Array(0)));
-  return { kind: 'open', degradedShards: 0, read, close: () => undefined };
+  return { kind: 'open', degradedShards: 0, read, close: nothing };
 }
 
 interface BlobPart {
@@ -89,15 +133,16 @@ function partsOf(blobs: readonly BlobRecord[], range: ByteRange): BlobPart[] {
     const end = Math.min(blob.size, range.end - offset);
     if (start < end) parts.push({ blob, index, range: { start, end } });
     offset += blob.size;
+    if (offset >= range.end) break;
   }
   return parts;
 }
 
-function openPart(
-  open: BlobOpener,
+function openPart<Outcome>(
+  open: BlobSource<Outcome>,
   { blob, index, range }: BlobPart,
   followed: FollowedBlobs | undefined,
-): Promise<OpenOutcome> {
+): Outcome {
   if (followed === undefined) return open(blob, range);
   return open(followed.blobs[index] ?? blob, range, () => {
     followed.refresh();

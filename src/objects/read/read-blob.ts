@@ -7,8 +7,7 @@
 //   R3. Every download is cancelled when the reader stops, for whatever reason.
 //   R4. When too few shards are left, the reader continues with the blob's re-encoded successor, if any.
 
-import { bodyBuffers } from '../../base/core/buffer-pool.ts';
-import { PredastoreError, errorCodeOf, messageOf } from '../../base/core/errors.ts';
+import { PredastoreError } from '../../base/core/errors.ts';
 import { SHARD_IDLE_TIMEOUT_MS, SHARD_READ_STALL_MS } from '../../base/core/limits.ts';
 import { present } from '../../base/core/assert.ts';
 import { lagFree, settledWithin, type Clock } from '../../base/platform/clock.ts';
@@ -16,18 +15,18 @@ import { ShardSource } from './shard-source.ts';
 import {
   cellColumns,
   rebuildShardRange,
-  storedCellBytes,
   stripeAt,
   stripesOf,
   type BlobShape,
   type Stripe,
 } from '../layout.ts';
-import { planRead, shapeOf, type ReadPlan, type ShardAvailability, type SourcePlan } from './read-plan.ts';
+import type { ReadPlan, SourcePlan } from './read-plan.ts';
+import { columnsOf, emptyCells, rebuiltCells, storedBytes } from './rebuilt-cells.ts';
+import { ShardChoice } from './shard-choice.ts';
 import type { BlobContext } from '../object-context.ts';
 import type { Progress } from '../body-scheduler.ts';
 import type { BlobRecord } from '../../contracts/records.ts';
 import type { ByteRange } from '../../base/core/body.ts';
-import type { NodeId } from '../../base/core/ids.ts';
 import type { PeerLatency } from '../../storage/shards/client/peer-latency.ts';
 
 export type OpenOutcome =
@@ -46,13 +45,23 @@ export type OpenOutcome =
 export type FindSuccessor = () => BlobRecord | undefined;
 
 /** Opens a non-empty range of a blob. Throws `shards-unavailable` when fewer than K shards can be reached. */
-export async function openBlob(
+export function openBlob(
   context: BlobContext,
   blob: BlobRecord,
   range: ByteRange,
   findSuccessor?: FindSuccessor,
 ): Promise<OpenOutcome> {
-  const reading = new BlobReading(context, blob, findSuccessor);
+  return openChosen(context, new ShardChoice(context, blob), range, findSuccessor);
+}
+
+/** Like `openBlob`, without the shards that `choice` has excluded. */
+export async function openChosen(
+  context: BlobContext,
+  choice: ShardChoice,
+  range: ByteRange,
+  findSuccessor: FindSuccessor | undefined,
+): Promise<OpenOutcome> {
+  const reading = new BlobReading(context, choice, findSuccessor);
   const moved = context.bodyTurns.begin(range.end - range.start);
   const session = await reading.open(range);
   if (session === 'gone') return { kind: 'gone' };
@@ -70,51 +79,42 @@ type Run = Generator<Uint8Array | ShardSource, void>;
 class BlobReading {
   readonly #context: BlobContext;
   readonly #findSuccessor: FindSuccessor | undefined;
-  #blob: BlobRecord;
-  #shape: BlobShape;
-  readonly #excluded = new Set<number>();
-  /** Shards that their node says it does not have. */
-  readonly #absent = new Set<number>();
-  readonly #slow = new Map<NodeId, boolean>();
-  #lastFailure: unknown;
+  #choice: ShardChoice;
   /** The session that was opened last. */
   #session: Session | undefined;
   #isClosed = false;
 
-  constructor(context: BlobContext, blob: BlobRecord, findSuccessor: FindSuccessor | undefined) {
+  constructor(context: BlobContext, choice: ShardChoice, findSuccessor: FindSuccessor | undefined) {
     this.#context = context;
     this.#findSuccessor = findSuccessor;
-    this.#blob = blob;
-    this.#shape = shapeOf(blob);
+    this.#choice = choice;
+  }
+
+  get #shape(): BlobShape {
+    return this.#choice.shape;
   }
 
   /** Opens the shards of the best plan; shards that fail are excluded and the next plan is tried. */
   async open(range: ByteRange): Promise<Session | 'gone'> {
     for (;;) {
-      const plan = this.#plan(range, this.#excluded);
+      const plan = this.#choice.plan(range);
       if (plan === undefined) {
         if (this.#takeSuccessor()) continue;
-        if (this.#absent.size > 0) return 'gone';
-        const code = errorCodeOf(this.#lastFailure) === 'overloaded' ? 'overloaded' : 'shards-unavailable';
-        throw new PredastoreError(code, 'fewer than K shards can be read', this.#lastFailure);
+        return this.#choice.giveUp();
       }
       const session = await this.#openHedged(range, plan);
       this.#session = session;
       this.#requireOpen();
       if (session === undefined) continue;
-      // Enough other shards exist, so the blob was not replaced and these shards are lost.
-      for (const index of this.#absent) this.#context.damage?.report(this.#blob, index);
+      this.#choice.reportLost();
       return session;
     }
   }
 
   #takeSuccessor(): boolean {
     const successor = this.#findSuccessor?.();
-    if (successor === undefined || successor.write === this.#blob.write) return false;
-    this.#blob = successor;
-    this.#shape = shapeOf(successor);
-    this.#excluded.clear();
-    this.#absent.clear();
+    if (successor === undefined || successor.write === this.#choice.blob.write) return false;
+    this.#choice = new ShardChoice(this.#context, successor);
     return true;
   }
 
@@ -133,19 +133,13 @@ class BlobReading {
     throw new PredastoreError('cancelled', 'the read was closed');
   }
 
-  #plan(range: ByteRange, without: ReadonlySet<number>): ReadPlan | undefined {
-    return planRead(this.#blob, range, without, (index) => this.#outlook(index));
-  }
-
   /** Hedged read: opens a second plan if nodes of the first are slow. The first to be fully open wins. */
   async #openHedged(range: ByteRange, plan: ReadPlan): Promise<Session | undefined> {
-    const { clock, shards } = this.#context;
     const first = this.#openPlan(plan);
     const late = await first.lateOnes();
     if (late.length === 0) return first.session;
-    const other = this.#plan(range, new Set([...this.#excluded, ...late]));
-    const paces = late.map((index) => shards.pace(this.#nodeOf(index)));
-    if (other === undefined || !paces.every((pace) => pace.hedge(clock.monotonicMs()))) return first.session;
+    const other = this.#choice.hedge(range, late);
+    if (other === undefined) return first.session;
     const second = this.#openPlan(other);
     const winner = await firstSession(first.session, second.session);
     for (const loser of [first, second]) {
@@ -156,11 +150,11 @@ class BlobReading {
 
   #openPlan(plan: ReadPlan): PlanOpening {
     const { clock, shards } = this.#context;
-    const spare = this.#hasSpare(plan);
+    const spare = this.#choice.hasSpare(plan);
     return new PlanOpening(
       plan,
       plan.sources.map((source) => {
-        const pace = shards.pace(this.#nodeOf(source.index));
+        const pace = shards.pace(this.#choice.nodeOf(source.index));
         const stallMs = spare ? stallOf(pace) : SHARD_IDLE_TIMEOUT_MS;
         return { index: source.index, pace, opening: this.#openSource(source, pace, stallMs) };
       }),
@@ -207,7 +201,7 @@ class BlobReading {
       () => true,
       (error: unknown) => {
         this.#requireOpen();
-        this.#exclude(source.index, error);
+        this.#choice.exclude(source.index, error);
         return false;
       },
     );
@@ -236,15 +230,12 @@ class BlobReading {
 
   *#rebuild(session: Session, range: ByteRange): Run {
     const { first, last } = stripesOf(this.#shape, range);
-    const { start, end } = rebuildShardRange(this.#shape, range);
+    const rebuilt = rebuildShardRange(this.#shape, range);
     for (let number = first; number <= last; number += 1) {
       const stripe = stripeAt(this.#shape, number);
-      const columns: ByteRange = {
-        start: Math.max(0, start - stripe.shardStart),
-        end: Math.min(stripe.cellBytes, end - stripe.shardStart),
-      };
+      const columns = columnsOf(stripe, rebuilt);
       const cells = yield* this.#gather(session, stripe, columns);
-      yield* this.#cellsOf(stripe, columns, cells, range);
+      yield* rebuiltCells(this.#context, this.#shape, { stripe, columns, cells }, range);
     }
   }
 
@@ -254,113 +245,29 @@ class BlobReading {
     stripe: Stripe,
     columns: ByteRange,
   ): Generator<ShardSource, (Uint8Array | undefined)[]> {
-    const cells: (Uint8Array | undefined)[] = [];
-    const lengthOf = (index: number): number =>
-      Math.max(0, Math.min(columns.end, storedCellBytes(this.#shape, stripe, index)) - columns.start);
-    for (let index = 0; index < this.#shape.k + this.#shape.m; index += 1) {
-      cells.push(index < this.#shape.k && lengthOf(index) === 0 ? new Uint8Array(0) : undefined);
-    }
-    for (const source of session.sources) cells[source.index] = yield* source.exactly(lengthOf(source.index));
+    const cells = emptyCells(this.#shape, stripe, columns);
+    for (const source of session.sources)
+      cells[source.index] = yield* source.exactly(storedBytes(this.#shape, stripe, columns, source.index));
     return cells;
-  }
-
-  /** The parts of the stripe's data cells that lie in the range, rebuilt where they were not read. */
-  *#cellsOf(
-    stripe: Stripe,
-    columns: ByteRange,
-    cells: readonly (Uint8Array | undefined)[],
-    range: ByteRange,
-  ): Generator<Uint8Array> {
-    const wanted: number[] = [];
-    for (let index = 0; index < this.#shape.k; index += 1) {
-      const part = cellColumns(stripe, index, range);
-      if (part.start < part.end && cells[index] === undefined) wanted.push(index);
-    }
-    const code = this.#context.erasureCode(this.#shape.k, this.#shape.m);
-    const rebuilt = wanted.map(() => bodyBuffers.take(columns.end - columns.start));
-    code.reconstruct(cells, columns.end - columns.start, wanted, rebuilt);
-    for (let index = 0; index < this.#shape.k; index += 1) {
-      const part = cellColumns(stripe, index, range);
-      if (part.start >= part.end) continue;
-      const cell = cells[index] ?? present(rebuilt[wanted.indexOf(index)], 'rebuilt cell');
-      yield cell.subarray(part.start - columns.start, part.end - columns.start);
-    }
-    for (const cell of rebuilt) bodyBuffers.give(cell);
   }
 
   async #openSource(plan: SourcePlan, pace: PeerLatency, stallMs: number): Promise<ShardSource | undefined> {
     const { clock, shards } = this.#context;
-    const node = this.#nodeOf(plan.index);
-    const startedMs = lagFree(clock).monotonicMs();
-    const key = { writeId: this.#blob.write, index: plan.index };
     // The answer to an abandoned plan may arrive after the reader has turned to a successor.
-    const isCurrent = (): boolean => key.writeId === this.#blob.write;
+    const choice = this.#choice;
+    const node = choice.nodeOf(plan.index);
+    const startedMs = lagFree(clock).monotonicMs();
+    const key = { writeId: choice.blob.write, index: plan.index };
     try {
       const outcome = await shards.get(node, key, plan.range);
       // Measured even if the read was abandoned, so that a slow node is known to be slow.
       pace.answered(lagFree(clock).monotonicMs() - startedMs, clock.monotonicMs());
       if (outcome.kind === 'found') return new ShardSource(plan.index, outcome.download, { clock, stallMs });
-      if (!isCurrent()) return undefined;
-      this.#absent.add(plan.index);
-      this.#exclude(
-        plan.index,
-        new PredastoreError('shards-unavailable', `node ${node} does not have the shard`),
-      );
+      if (choice === this.#choice) choice.excludeAbsent(plan.index);
     } catch (error) {
-      if (isCurrent()) this.#exclude(plan.index, error);
+      if (choice === this.#choice) choice.exclude(plan.index, error);
     }
     return undefined;
-  }
-
-  #exclude(index: number, error: unknown): void {
-    this.#excluded.add(index);
-    this.#lastFailure = error;
-    if (errorCodeOf(error) === 'shard-corrupt') this.#context.damage?.report(this.#blob, index);
-    const node = this.#nodeOf(index);
-    this.#context.logger.warn('failed to read a shard; trying other shards', {
-      write: this.#blob.write,
-      index,
-      node,
-      reason: messageOf(error),
-    });
-  }
-
-  #nodeOf(index: number): NodeId {
-    return present(this.#blob.nodes[index], 'node of a shard');
-  }
-
-  #outlook(index: number): ShardAvailability {
-    const { clock, shards } = this.#context;
-    const node = this.#nodeOf(index);
-    const pace = shards.pace(node);
-    const condition = shards.condition(node);
-    const nowMs = clock.monotonicMs();
-    return {
-      local: shards.isLocal(node),
-      condition: condition === 'up' && this.#slowNodes(node, pace, nowMs) ? 'suspect' : condition,
-      medianMs: pace.medianMs(nowMs),
-    };
-  }
-
-  /** Evaluated once per read and node, because the whole read is the trial of a slow node. */
-  #slowNodes(node: NodeId, pace: PeerLatency, nowMs: number): boolean {
-    const known = this.#slow.get(node);
-    if (known !== undefined) return known;
-    const slow = pace.isSlow(nowMs);
-    this.#slow.set(node, slow);
-    return slow;
-  }
-
-  #hasSpare(plan: ReadPlan): boolean {
-    const out = new Set([
-      ...this.#excluded,
-      ...(this.#blob.missing ?? []),
-      ...plan.sources.map((source) => source.index),
-    ]);
-    for (let index = 0; index < this.#blob.nodes.length; index += 1) {
-      if (!out.has(index) && this.#outlook(index).condition !== 'down') return true;
-    }
-    return false;
   }
 }
 

@@ -19,6 +19,7 @@ import { s3ErrorOf } from '../../contracts/s3-error-of.ts';
 import { isS3Error, S3Error, type S3ErrorDetail } from '../../contracts/s3-errors.ts';
 import { isReadableBucketName } from '../../contracts/snapshot-buckets.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
+import { andThen, type Eventual } from '../../base/core/eventual.ts';
 import { BODY_IDLE_TIMEOUT_MS } from '../../base/core/limits.ts';
 import type { PressureGauge } from '../../base/platform/pressure.ts';
 import type { Random } from '../../base/platform/random.ts';
@@ -217,12 +218,7 @@ class RequestHandler {
     return this.#options.bodyIdleTimeoutMs ?? BODY_IDLE_TIMEOUT_MS;
   }
 
-  async #answer(
-    exchange: HttpExchange,
-    entry: InFlight,
-    body: SocketBody,
-    hostBucket?: string,
-  ): Promise<void> {
+  #answer(exchange: HttpExchange, entry: InFlight, body: SocketBody, hostBucket?: string): Eventual<void> {
     const { request, response } = exchange;
     exchange.protocol = protocolOf(request, hostBucket);
     if (exchange.protocol !== undefined) return this.#answerQuery(exchange, entry, body);
@@ -237,17 +233,22 @@ class RequestHandler {
     if (operation.unsigned !== true && operation.ofOperators !== true && headers.origin !== undefined) {
       exchange.crossOrigin = this.#crossOrigin(exchange, target);
     }
-    const authentication = operation.unsigned === true ? UNSIGNED : await this.#authenticate(request, target);
-    if (authentication.kind === 'signed') {
-      entry.account = authentication.credential.accountId;
-      entry.principal = authentication.credential.principalArn;
-    }
-    const context = contextOf(exchange, authentication, this.#options.clock.nowMs());
-    const { host } = request.headers;
-    if (this.#hosts.isUnknown(host, target))
-      await this.#hosts.requirePathStyle({ method: entry.method, host, target, authentication, context });
-    checkAccess(operation, target, authentication);
-    await this.#perform(exchange, entry, operation, { target, headers, authentication, context, body });
+    const verified = operation.unsigned === true ? UNSIGNED : this.#authenticate(request, target);
+    return andThen(verified, (authentication) => {
+      if (authentication.kind === 'signed') {
+        entry.account = authentication.credential.accountId;
+        entry.principal = authentication.credential.principalArn;
+      }
+      const context = contextOf(exchange, authentication, this.#options.clock.nowMs());
+      const { host } = request.headers;
+      const styleChecked = this.#hosts.isUnknown(host, target)
+        ? this.#hosts.requirePathStyle({ method: entry.method, host, target, authentication, context })
+        : undefined;
+      return andThen(styleChecked, () => {
+        checkAccess(operation, target, authentication);
+        return this.#perform(exchange, entry, operation, { target, headers, authentication, context, body });
+      });
+    });
   }
 
   async #answerQuery(exchange: HttpExchange, entry: InFlight, body: SocketBody): Promise<void> {
@@ -311,7 +312,8 @@ class RequestHandler {
       const reply = await this.#run(operation, gatewayRequest, body);
       // The key or the presigned URL may have been revoked or have expired meanwhile.
       if (operation.longPoll === true) await this.#authenticate(request, target);
-      await sendReply(exchange, reply, gatewayRequest.forwardedHeaders);
+      const sending = sendReply(exchange, reply, gatewayRequest.forwardedHeaders);
+      if (sending instanceof Promise) await sending;
     } finally {
       entry.receivedBytes = body.receivedBytes;
     }
@@ -363,7 +365,7 @@ class RequestHandler {
     return crossOriginHeadersOf(this.#options.client, context, request.headers, { method, target });
   }
 
-  #authenticate(request: IncomingMessage, target: RequestTarget): Promise<Authentication> {
+  #authenticate(request: IncomingMessage, target: RequestTarget): Eventual<Authentication> {
     const received: ReceivedRequest = {
       method: request.method ?? 'GET',
       target: target.raw,
@@ -520,7 +522,7 @@ function traceOf(request: IncomingMessage): Pick<RequestContext, 'traceparent' |
   };
 }
 
-function sendRefusal(exchange: HttpExchange, error: S3Error): Promise<void> {
+function sendRefusal(exchange: HttpExchange, error: S3Error): Eventual<void> {
   const { site, protocol, request, requestId } = exchange;
   if (protocol !== undefined) return sendReply(exchange, queryErrorReply(protocol, error, requestId), {});
   if (site !== undefined) return sendReply(exchange, site.errorReply(error, requestId), {});

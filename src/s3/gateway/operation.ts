@@ -127,7 +127,7 @@ export class GatewayRequest {
   }
 
   /** Calls an operation of the store. */
-  async call<Name extends OperationName>(
+  call<Name extends OperationName>(
     operation: Name,
     parameters: RequestOf<Name>,
     body?: IncomingBody,
@@ -142,13 +142,14 @@ export class GatewayRequest {
       reply: undefined,
     };
     entry.call = call;
-    const reply = await client.call(operation, parameters, options);
-    call.reply = reply;
-    for (const name in reply.headers) {
-      if (FORWARDED_HEADER.test(name)) this.#forwarded[name.toLowerCase()] = reply.headers[name] ?? '';
-    }
-    // The service's handlers are typed by the same declaration.
-    return reply as CallReply<ReplyOf<Name>>;
+    return client.call(operation, parameters, options).then((reply) => {
+      call.reply = reply;
+      for (const name in reply.headers) {
+        if (FORWARDED_HEADER.test(name)) this.#forwarded[name.toLowerCase()] = reply.headers[name] ?? '';
+      }
+      // The service's handlers are typed by the same declaration.
+      return reply as CallReply<ReplyOf<Name>>;
+    });
   }
 
   /** Like `call`, but resolves with undefined if a drain of the gateway has cancelled the call. */

@@ -112,12 +112,17 @@ export class RequestGate {
   #run({ url }: IncomingMessage, serve: () => Promise<void>): Promise<void> {
     if (url?.startsWith('/-/') === true) return serve();
     this.#running += 1;
-    return serve().finally(this.#onEnd);
+    return serve().then(this.#onEnd, this.#onFailure);
   }
 
   readonly #onEnd = (): void => {
     this.#running -= 1;
     if (this.#running === 0) for (const waiter of this.#whenIdle) waiter();
+  };
+
+  readonly #onFailure = (error: unknown): never => {
+    this.#onEnd();
+    throw error;
   };
 
   #endLongPolls(): void {

@@ -8,7 +8,8 @@
 
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
-import type { OutgoingBody } from '../../base/core/body.ts';
+import { BufferBody, type OutgoingBody } from '../../base/core/body.ts';
+import type { Eventual } from '../../base/core/eventual.ts';
 import { bodyBuffers } from '../../base/core/buffer-pool.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
 import { lagFree } from '../../base/platform/clock.ts';
@@ -26,11 +27,14 @@ const PROGRESS_BYTES = 256 * 1024;
  */
 const UNREPORTED_BYTES = 1536 * 1024;
 
-export async function sendBody(exchange: HttpExchange, body: OutgoingBody): Promise<void> {
+export function sendBody(exchange: HttpExchange, body: OutgoingBody): Eventual<void> {
+  if (body instanceof BufferBody) {
+    endWith(exchange, body.buffer, () => bodyBuffers.give(body.buffer));
+    return undefined;
+  }
   if (body.retain !== undefined && !exchange.response.destroyed)
     exchange.response.once('close', body.retain());
-  if (body.fill === undefined) await sendPortions(exchange, body);
-  else await sendFilled(exchange, body, body.fill);
+  return body.fill === undefined ? sendPortions(exchange, body) : sendFilled(exchange, body, body.fill);
 }
 
 async function sendPortions(exchange: HttpExchange, body: OutgoingBody): Promise<void> {

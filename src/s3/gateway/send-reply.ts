@@ -1,6 +1,8 @@
 // Writing replies: headers and documents. Bodies of objects are sent by send-body.ts.
 
 import type { OutgoingHttpHeaders } from 'node:http';
+import { andThen, type Eventual } from '../../base/core/eventual.ts';
+import type { OutgoingBody } from '../../base/core/body.ts';
 import type { S3Error } from '../../contracts/s3-errors.ts';
 import { sendableText } from './header-text.ts';
 import { sandboxHeaders } from './object-sandbox.ts';
@@ -25,33 +27,35 @@ function setReasonPhrase({ response }: HttpExchange, code: string): void {
   if (phrase !== undefined) response.statusMessage = phrase;
 }
 
-/** Sends a reply; resolves when its last byte is handed to the socket. */
-export async function sendReply(
+/** Sends a reply, and waits until its last byte is handed to the socket. */
+export function sendReply(
   exchange: HttpExchange,
   reply: GatewayReply,
   extraHeaders: Readonly<Record<string, string>>,
-): Promise<void> {
-  const headers: OutgoingHttpHeaders = { ...reply.headers, ...extraHeaders };
-  if (exchange.crossOrigin !== undefined) Object.assign(headers, await exchange.crossOrigin);
-  // The error pages of websites name their code in a header.
-  if (reply.status >= 400) setReasonPhrase(exchange, reply.headers?.['x-amz-error-code'] ?? '');
-  if (reply.stream === undefined) {
-    await sendWhole(exchange, reply.status, headers, reply.xml);
-    return;
-  }
-  if (exchange.isSandboxed) Object.assign(headers, sandboxHeaders(reply.headers?.['Content-Type']));
-  try {
-    writeHead(
-      exchange,
-      reply.status,
-      headers,
-      unreadBodyOf(exchange.request, exchange.continued()) !== 'none',
-    );
-  } catch (error) {
-    await reply.stream.bytes[Symbol.asyncIterator]().return?.();
-    throw error;
-  }
-  await sendBody(exchange, reply.stream);
+): Eventual<void> {
+  return andThen(exchange.crossOrigin, (crossOrigin) => {
+    const headers: OutgoingHttpHeaders = Object.assign({}, reply.headers, extraHeaders, crossOrigin);
+    // The error pages of websites name their code in a header.
+    if (reply.status >= 400) setReasonPhrase(exchange, reply.headers?.['x-amz-error-code'] ?? '');
+    if (reply.stream === undefined) return sendWhole(exchange, reply.status, headers, reply.xml);
+    if (exchange.isSandboxed) Object.assign(headers, sandboxHeaders(reply.headers?.['Content-Type']));
+    try {
+      writeHead(
+        exchange,
+        reply.status,
+        headers,
+        unreadBodyOf(exchange.request, exchange.continued()) !== 'none',
+      );
+    } catch (error) {
+      return abandon(reply.stream, error);
+    }
+    return sendBody(exchange, reply.stream);
+  });
+}
+
+async function abandon(body: OutgoingBody, error: unknown): Promise<never> {
+  await body.bytes[Symbol.asyncIterator]().return?.();
+  throw error;
 }
 
 /** Sends an error as AWS does; `resource` is the path of the request. */
@@ -81,12 +85,12 @@ function errorDocument(exchange: HttpExchange, error: S3Error, resource: string)
   );
 }
 
-async function sendWhole(
+function sendWhole(
   exchange: HttpExchange,
   status: number,
   headers: OutgoingHttpHeaders,
   xml: string | Buffer | undefined,
-): Promise<void> {
+): Eventual<void> {
   const { request, response } = exchange;
   const body = typeof xml === 'string' ? Buffer.from(xml) : xml;
   describeBody(headers, status, body);
@@ -96,14 +100,14 @@ async function sendWhole(
   const sentBody = request.method === 'HEAD' ? undefined : body;
   if (gaveUp || unread === 'none' || unread === 'awaiting-continue') {
     endWith(exchange, sentBody);
-    return;
+    return undefined;
   }
   if (sentBody === undefined) response.flushHeaders();
   else {
     response.write(sentBody);
     exchange.onSent(sentBody.length);
   }
-  await endAfterDraining(request, response, exchange.clock, status === 503 && unread === 'long');
+  return endAfterDraining(request, response, exchange.clock, status === 503 && unread === 'long');
 }
 
 function describeBody(headers: OutgoingHttpHeaders, status: number, body: Buffer | undefined): void {

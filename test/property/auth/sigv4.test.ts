@@ -70,7 +70,7 @@ async function sign(shape: Shape): Promise<Signed> {
   return { method: shape.method, target: rawQuery === '' ? path : `${path}?${rawQuery}`, headers, query };
 }
 
-function verify(signed: Signed): Promise<Authentication> {
+async function verify(signed: Signed): Promise<Authentication> {
   return verifier.authenticate(signed, signed.query);
 }
 

@@ -28,7 +28,7 @@ interface Asked {
 const EXPIRES_S = 1_175_139_620;
 const BEFORE_MS = (EXPIRES_S - 60) * 1000;
 
-function authenticate(asked: Asked): Promise<Authentication> {
+async function authenticate(asked: Asked): Promise<Authentication> {
   const { method = 'GET', target, headers = {}, hostBucket, nowMs = BEFORE_MS, use = 'presigned' } = asked;
   const clock = { ...systemClock, nowMs: () => nowMs };
   const verifier = new SignatureVerifier({ credentials, region: 'us-east-1', clock, signatureV2: use });
@@ -201,9 +201,8 @@ describe('a presigned URL of version 2', () => {
     });
     const outcome = async (target: string): Promise<string> => {
       const query = new Map(new URL(target, 'http://host').searchParams);
-      const asked = verifier.authenticate({ method: 'GET', target, headers: new Map() }, query);
       try {
-        return (await asked).kind;
+        return (await verifier.authenticate({ method: 'GET', target, headers: new Map() }, query)).kind;
       } catch (error) {
         return isS3Error(error) ? error.code : String(error);
       }

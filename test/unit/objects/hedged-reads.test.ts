@@ -3,7 +3,9 @@
 import { beforeEach, describe, expect, test } from '@jest/globals';
 import { nodeId, type NodeId } from '../../../src/base/core/ids.ts';
 import { PeerLatency } from '../../../src/storage/shards/client/peer-latency.ts';
+import { testAdmission } from '../../support/admission.ts';
 import { ObjectBench } from '../../support/object-bench.ts';
+import { TestClock } from '../../support/test-clock.ts';
 import { verifiableBytes } from '../../support/verifiable-bytes.ts';
 
 const BYTES = 400_000;
@@ -95,5 +97,29 @@ describe('a node that hangs', () => {
     const slow = bench.shards.pace(nodeId(2));
     for (let n = 0; n < 3; n += 1) slow.hedge(0);
     await timedRead();
+  });
+});
+
+describe('a short read whose shard does not answer', () => {
+  async function stalledBench(clock: TestClock) {
+    const bench = new ObjectBench(clock);
+    const bytes = verifiableBytes(BYTES);
+    await bench.put('key', bytes);
+    const [node] = bench.record('key')!.blobs[0]!.nodes;
+    bench.shards.fault(node, { stallsGet: true });
+    const admission = await testAdmission().admit(undefined);
+    const read = () => bench.read('key', { range: 'bytes=100-4195', admission });
+    return { pace: bench.shards.pace(node), read, expected: bytes.subarray(100, 4196) };
+  }
+
+  test('is rebuilt from the other shards', async () => {
+    const { read, expected } = await stalledBench(new TestClock());
+    expect(await read()).toEqual(expected);
+  });
+
+  test('is rebuilt after the stall timeout if the node has no hedges left', async () => {
+    const { pace, read, expected } = await stalledBench(new TestClock({ speed: 20 }));
+    pace.hedge = () => false;
+    expect(await read()).toEqual(expected);
   });
 });

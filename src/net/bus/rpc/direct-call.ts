@@ -13,7 +13,7 @@ import { withoutAbsent } from '../../../contracts/validators.ts';
 import { operations, type OperationName } from '../../../contracts/operations.ts';
 import type { IncomingBody, OutgoingBody } from '../../../base/core/body.ts';
 import type { CallContext, OperationReply } from './operation.ts';
-import { permitFor, type ServedOperation, type ServerParts } from './operation-parts.ts';
+import { permitFor, type Permit, type ServedOperation, type ServerParts } from './operation-parts.ts';
 
 export interface DirectOptions {
   readonly context: CallContext;
@@ -54,31 +54,27 @@ export async function callDirectly(
   options: DirectOptions,
 ): Promise<DirectReply> {
   const { context, body, signal = NEVER } = options;
-  const permit = await permitFor(parts, operation, context, options.signal);
+  let permit: Permit | undefined;
   try {
+    const permitted = permitFor(parts, operation, context, options.signal);
+    permit = permitted instanceof Promise ? await permitted : permitted;
     const name = operation.description.name;
     const checked = withoutAbsent(parameters as Record<string, unknown>, operations[name].request);
     const problem = operation.validate(checked);
     if (problem !== undefined) throw new S3Error('ValidationError', problem);
     if (signal.aborted) throw new PredastoreError('cancelled', 'the caller gave up');
-    const reply = await operation.handler({
-      operation: name,
-      context,
-      parameters: checked,
-      ...(body === undefined ? {} : { body }),
-      admission: permit.admission,
-      signal,
-    });
+    const call = { operation: name, context, parameters: checked, admission: permit.admission, signal };
+    const reply = await operation.handler(body === undefined ? call : { body, ...call });
     return directReply(reply, context);
   } catch (error) {
     throw s3ErrorOf(error);
   } finally {
-    permit.end();
+    permit?.end();
   }
 }
 
 function directReply({ result, body, headers = {} }: OperationReply, context: CallContext): DirectReply {
   const lower: Record<string, string> = { 'x-amz-request-id': context.requestId };
   for (const name in headers) lower[name.toLowerCase()] = headers[name] ?? '';
-  return { result, headers: lower, ...(body === undefined ? {} : { body }) };
+  return body === undefined ? { result, headers: lower } : { result, headers: lower, body };
 }

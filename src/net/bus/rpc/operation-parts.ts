@@ -3,6 +3,7 @@
 import type { MsgHdrs } from '@nats-io/transport-node';
 import type { Admission } from '../../admission/admission.ts';
 import type { BodyAdmission } from '../../../base/core/body-admission.ts';
+import { andThen, type Eventual } from '../../../base/core/eventual.ts';
 import type { LazyBulkLink } from '../body/bulk-link.ts';
 import type { Sender } from '../logins/floods.ts';
 import type { HeaderMap } from './envelope.ts';
@@ -32,15 +33,17 @@ export interface Permit {
 }
 
 /** Waits until the operation may run for this caller, or throws `overloaded`. */
-export async function permitFor(
+export function permitFor(
   { admission, operators }: Pick<ServerParts, 'admission' | 'operators'>,
   operation: ServedOperation,
   { accountId }: CallContext,
   signal?: AbortSignal,
-): Promise<Permit> {
-  if (isAdminOperation(operation)) return { end: await operators.acquire() };
-  const request = await admission.admit(accountId, signal);
-  return { admission: request, end: () => request.end() };
+): Eventual<Permit> {
+  if (isAdminOperation(operation)) return operators.acquire().then((end) => ({ end }));
+  return andThen(admission.admit(accountId, signal), (request) => ({
+    admission: request,
+    end: () => request.end(),
+  }));
 }
 
 /** The dependencies that all exchanges share. */

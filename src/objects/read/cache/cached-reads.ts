@@ -3,12 +3,12 @@
 // Only `openDownload` uses this module. Repair, scrubbing, re-encoding, copies and replication read shards.
 //
 // Invariants:
-//   C1. Only bytes from `openBlob` are stored. It delivers authenticated fragments, or cells computed from
+//   C1. Only bytes from `readBlob` are stored. It delivers authenticated fragments, or cells computed from
 //       them.
 //   C2. A client never waits for read-ahead and never sees its failure.
 
 import type { BlobRecord } from '../../../contracts/records.ts';
-import { assert } from '../../../base/core/assert.ts';
+import { andThen, type Eventual } from '../../../base/core/eventual.ts';
 import type { ByteRange } from '../../../base/core/body.ts';
 import { bodyBuffers } from '../../../base/core/buffer-pool.ts';
 import { FRAGMENT_BODY_BYTES } from '../../../base/core/limits.ts';
@@ -16,7 +16,8 @@ import { nextTurn } from '../../../base/platform/clock.ts';
 import type { CounterMetric, Metrics } from '../../../base/platform/metrics.ts';
 import { messageOf } from '../../../base/core/errors.ts';
 import type { BlobContext } from '../../object-context.ts';
-import { openBlob, type FindSuccessor, type OpenOutcome } from '../read-blob.ts';
+import type { FindSuccessor } from '../read-blob.ts';
+import { readBlob, type BlobBytes } from '../short-read.ts';
 import { fragmentsOf, type FragmentCache, type Span } from './fragment-cache.ts';
 import { SequentialRanges } from './sequential-ranges.ts';
 
@@ -41,9 +42,6 @@ export interface CachedRead {
   readonly findSuccessor: FindSuccessor | undefined;
 }
 
-/** The number of degraded shards that a read met, or that its blob no longer exists. */
-type Fetched = number | 'gone';
-
 export class CachedReads {
   readonly #context: BlobContext;
   readonly #cache: FragmentCache;
@@ -51,7 +49,7 @@ export class CachedReads {
   readonly #sequences: SequentialRanges;
   readonly #counters: Readonly<Record<'hits' | 'misses' | 'hitBytes' | 'aheadBytes', CounterMetric>>;
   /** The shard reads that clients wait for, by blob and range. */
-  readonly #misses = new Map<string, Promise<Fetched>>();
+  readonly #misses = new Map<string, Promise<BlobBytes>>();
   readonly #readsAhead = new Set<Promise<void>>();
   #isStopped = false;
 
@@ -70,8 +68,8 @@ export class CachedReads {
     };
   }
 
-  /** Like `openBlob`, but the whole range is in memory when it resolves. */
-  async open(read: CachedRead): Promise<OpenOutcome> {
+  /** Like `readBlob`. */
+  read(read: CachedRead): Eventual<BlobBytes> {
     const { blob, range } = read;
     const { start, end } = fragmentsOf(range, blob.size);
     const span = { write: blob.write, start, bytes: bodyBuffers.take(end - start) };
@@ -82,11 +80,17 @@ export class CachedReads {
     if (missing === undefined) {
       this.#counters.hits.add(1);
       this.#counters.hitBytes.add(range.end - range.start);
-    } else this.#counters.misses.add(1);
-    const fetched = missing === undefined ? 0 : await this.#fetchOnce(read, span, missing);
-    if (fetched === 'gone') return { kind: 'gone' };
-    const bytes = lend(span.bytes.subarray(range.start - start, range.end - start));
-    return { kind: 'open', bytes, degradedShards: fetched, close: () => undefined };
+      return { kind: 'read', bytes: partOf(span, range).bytes, degradedShards: 0 };
+    }
+    this.#counters.misses.add(1);
+    return andThen(this.#fetchOnce(read, missing), (fetched): BlobBytes => {
+      if (fetched.kind === 'gone') return fetched;
+      const isPartial = fetched.bytes.length < span.bytes.length;
+      if (isPartial) span.bytes.set(fetched.bytes, missing.start - start);
+      bodyBuffers.give(isPartial ? fetched.bytes : span.bytes);
+      const bytes = (isPartial ? span : fetched).bytes.subarray(range.start - start, range.end - start);
+      return { kind: 'read', bytes, degradedShards: fetched.degradedShards };
+    });
   }
 
   /** Starts no more read-ahead, and waits for that which is running. Its shard reads have timeouts. */
@@ -96,38 +100,41 @@ export class CachedReads {
   }
 
   /** Concurrent misses of the same fragments share one shard read. If it fails, each tries for itself. */
-  async #fetchOnce(read: CachedRead, span: Span, missing: ByteRange): Promise<Fetched> {
-    const name = `${span.write}@${missing.start}-${missing.end}`;
-    const part = partOf(span, missing);
+  #fetchOnce(read: CachedRead, missing: ByteRange): Eventual<BlobBytes> {
+    const name = `${read.blob.write}@${missing.start}-${missing.end}`;
     const running = this.#misses.get(name);
-    if (running !== undefined) {
-      const [shared] = await Promise.allSettled([running]);
-      const isShared = shared.status === 'fulfilled' && shared.value !== 'gone';
-      if (isShared && this.#cache.copyTo(part, read.range) === undefined) return shared.value;
-      return this.#fetch(read, part, read.range.end);
+    if (running !== undefined) return this.#share(running, read, missing);
+    const fetching = this.#fetch(read, missing, read.range.end);
+    if (fetching instanceof Promise) {
+      const forget = (): boolean => this.#misses.delete(name);
+      this.#misses.set(name, fetching);
+      fetching.then(forget, forget);
     }
-    const fetching = this.#fetch(read, part, read.range.end);
-    this.#misses.set(name, fetching);
-    try {
-      return await fetching;
-    } finally {
-      this.#misses.delete(name);
-    }
+    return fetching;
   }
 
-  /** Fills the span from shards and stores it. */
-  async #fetch({ blob, account, findSuccessor }: CachedRead, span: Span, readEnd: number): Promise<Fetched> {
-    const range = { start: span.start, end: span.start + span.bytes.length };
-    const opened = await openBlob(this.#context, blob, range, findSuccessor);
-    if (opened.kind === 'gone') return 'gone';
-    let filled = 0;
-    for await (const portion of opened.bytes) {
-      span.bytes.set(portion, filled);
-      filled += portion.length;
+  /** The buffer of the shared read belongs to its first reader, so this one copies from the cache. */
+  async #share(running: Promise<BlobBytes>, read: CachedRead, missing: ByteRange): Promise<BlobBytes> {
+    const [shared] = await Promise.allSettled([running]);
+    if (shared.status === 'fulfilled' && shared.value.kind === 'read') {
+      const { start, end } = missing;
+      const span = { write: read.blob.write, start, bytes: bodyBuffers.take(end - start) };
+      if (this.#cache.copyTo(span, read.range) === undefined) return { ...shared.value, bytes: span.bytes };
     }
-    assert(filled === span.bytes.length, 'a blob delivers the whole range');
-    this.#cache.store(span, account, readEnd);
-    return opened.degradedShards;
+    return this.#fetch(read, missing, read.range.end);
+  }
+
+  /** Reads whole fragments from shards and stores them. */
+  #fetch(
+    { blob, account, findSuccessor }: CachedRead,
+    range: ByteRange,
+    readEnd: number,
+  ): Eventual<BlobBytes> {
+    return andThen(readBlob(this.#context, blob, range, findSuccessor), (fetched) => {
+      if (fetched.kind === 'read')
+        this.#cache.store({ write: blob.write, start: range.start, bytes: fetched.bytes }, account, readEnd);
+      return fetched;
+    });
   }
 
   readonly #mayReadAhead = (): boolean =>
@@ -152,18 +159,13 @@ export class CachedReads {
     // The client's own request goes out first.
     await nextTurn();
     if (this.#isStopped) return;
-    const span = { write: read.blob.write, start, bytes: bodyBuffers.take(end - start) };
-    if ((await this.#fetch(read, span, 0)) !== 'gone') this.#counters.aheadBytes.add(end - start);
-    bodyBuffers.give(span.bytes);
+    const fetched = await this.#fetch(read, { start, end }, 0);
+    if (fetched.kind === 'gone') return;
+    this.#counters.aheadBytes.add(end - start);
+    bodyBuffers.give(fetched.bytes);
   }
 }
 
 function partOf({ write, start, bytes }: Span, range: ByteRange): Span {
   return { write, start: range.start, bytes: bytes.subarray(range.start - start, range.end - start) };
-}
-
-/** Yields a pooled buffer, and returns it to the pool when the reader asks for more. */
-async function* lend(bytes: Uint8Array): AsyncGenerator<Uint8Array> {
-  yield await Promise.resolve(bytes);
-  bodyBuffers.give(bytes);
 }

@@ -26,22 +26,26 @@ const OVERRIDES: ReadonlyMap<string, string> = new Map([
 ]);
 
 export async function getObject(request: GatewayRequest): Promise<GatewayReply> {
-  const { result, body } = await readGuarded(request, async (parameters) => {
-    const reply = await request.call('GetObject', parameters);
-    // A node that cannot verify the origin may answer a whole read as a range (service/objects/skip-md5.ts).
-    if (reply.result.ContentRange !== undefined && !asksForRange(parameters))
-      Reflect.deleteProperty(reply.result, 'ContentRange');
-    return reply;
+  const { result, body } = await readGuarded(request, (parameters) => {
+    const reply = request.call('GetObject', parameters);
+    return asksForRange(parameters) ? reply : reply.then(withoutRange);
   });
   const stream = body ?? { lengthBytes: 0, bytes: once(new Uint8Array(0)) };
   try {
     assert(stream.lengthBytes === result.ContentLength, 'a body is as long as its reply says');
-    return { stream, ...headOf(request, result) };
+    const { status, headers } = headOf(request, result);
+    return { status, headers, stream };
   } catch (error) {
     // The body holds open shards and a part of the memory budget.
     await stream.bytes[Symbol.asyncIterator]().return?.();
     throw error;
   }
+}
+
+/** A node that cannot verify the origin may answer a whole read as a range (service/objects/skip-md5.ts). */
+function withoutRange<Reply extends { readonly result: ReplyOf<'GetObject'> }>(reply: Reply): Reply {
+  if (reply.result.ContentRange !== undefined) Reflect.deleteProperty(reply.result, 'ContentRange');
+  return reply;
 }
 
 export async function headObject(request: GatewayRequest): Promise<GatewayReply> {
@@ -50,7 +54,7 @@ export async function headObject(request: GatewayRequest): Promise<GatewayReply>
 }
 
 /** Reads the requested range if If-Range allows it, and otherwise the whole object. */
-async function readGuarded<Reply>(
+function readGuarded<Reply>(
   request: GatewayRequest,
   read: (parameters: Parameters) => Promise<Reply>,
 ): Promise<Reply> {
@@ -60,12 +64,10 @@ async function readGuarded<Reply>(
   const { Range: _range, ...whole } = parameters;
   const guard = guardOf(validator, parameters);
   if (guard === undefined) return read(whole);
-  try {
-    return await read({ ...parameters, ...guard });
-  } catch (error) {
+  return read({ ...parameters, ...guard }).catch((error: unknown) => {
     if (isS3Error(error) && error.code === 'PreconditionFailed') return read(whole);
     throw error;
-  }
+  });
 }
 
 function parametersOf(request: GatewayRequest): Parameters {

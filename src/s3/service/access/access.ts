@@ -15,6 +15,7 @@ import { invalidArgument, S3Error } from '../../../contracts/s3-errors.ts';
 import type { BucketRecord, KmsUse, ObjectRecord } from '../../../contracts/records.ts';
 import { isSnapshotBucketName } from '../../../contracts/snapshot-buckets.ts';
 import { isBucketName } from '../../../base/core/bucket-name.ts';
+import { andThen, type Eventual } from '../../../base/core/eventual.ts';
 import {
   authorize,
   denialOf,
@@ -47,14 +48,16 @@ export interface BucketRequest {
 }
 
 /** The bucket of a request, from the local view. current-view.ts ensures that the view is new enough. */
-export async function authorizeBucket(
+export function authorizeBucket(
   parts: ServiceParts,
   call: OperationCall,
   request: BucketRequest,
   action: string,
-): Promise<BucketRecord> {
+): Eventual<BucketRecord> {
   requireNameFor(call, request.Bucket);
-  return admit(parts, call, { request, action, bucket: await resolveReadable(parts, request.Bucket) });
+  return andThen(resolveReadable(parts, request.Bucket), (bucket) =>
+    admit(parts, call, { request, action, bucket }),
+  );
 }
 
 /** Authorizes reading the source of a copy, which may be in a snapshot although the operation writes. */
@@ -298,25 +301,25 @@ interface BucketAccessRequest {
   readonly bucket: BucketRecord | undefined;
 }
 
-async function admit(
+function admit(
   parts: ServiceParts,
   call: OperationCall,
   attempt: BucketAccessRequest,
-): Promise<BucketRecord> {
+): Eventual<BucketRecord> {
   const { bucket, request, action } = attempt;
   if (bucket === undefined) throw noSuchBucket(request.Bucket);
-  const found = identityOf(parts, call.context);
-  const known = found instanceof Promise ? await found : found;
-  const identity = effectiveIdentity(parts, call.context, known, bucket);
-  if (!isPlainlyOwn(parts, call.context, identity, bucket)) {
-    const fields: Readonly<Record<string, unknown>> = { ...request };
-    const refusal = await refusalOf(parts, call, { identity, bucket, action, request: fields });
+  const checked = andThen(identityOf(parts, call.context), (known) => {
+    const identity = effectiveIdentity(parts, call.context, known, bucket);
+    if (isPlainlyOwn(parts, call.context, identity, bucket)) return undefined;
+    return refusalOf(parts, call, { identity, bucket, action, request: { ...request } });
+  });
+  return andThen(checked, (refusal) => {
     if (refusal !== undefined) throw accessDenied(refusal);
-  }
-  requireExpectedOwner(bucket, request);
-  if (action !== 's3:DeleteBucket') requireFinished(bucket);
-  parts.rateLimits.admitTo(call, bucket, actsAsOwner(parts, call.context, bucket));
-  return bucket;
+    requireExpectedOwner(bucket, request);
+    if (action !== 's3:DeleteBucket') requireFinished(bucket);
+    parts.rateLimits.admitTo(call, bucket, actsAsOwner(parts, call.context, bucket));
+    return bucket;
+  });
 }
 
 function actsAsOwner(parts: ServiceParts, context: CallContext, bucket: BucketRecord): boolean {

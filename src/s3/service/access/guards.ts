@@ -2,7 +2,8 @@
 // consent, a missing key is hidden from callers who may not list the bucket, and new records require free
 // metadata capacity. ../pipeline.ts has their order.
 
-import type { OperationCall } from '../../../net/bus/rpc/operation.ts';
+import type { OperationCall, OperationReply } from '../../../net/bus/rpc/operation.ts';
+import { andThen, type Eventual } from '../../../base/core/eventual.ts';
 import { parseCopySource } from '../../../contracts/copy-source.ts';
 import { operations } from '../../../contracts/operations.ts';
 import { isS3Error, S3Error } from '../../../contracts/s3-errors.ts';
@@ -29,33 +30,45 @@ export function requirePayers(parts: ServiceParts, table: OperationTable): Opera
     const { request, reply } = operations[name];
     if (request.parts.members?.['RequestPayer'] === undefined) return handler;
     const reportsCharge = reply.parts.members?.['RequestCharged'] !== undefined;
-    return async (call) => {
-      if (!(await requirePayer(parts, call)) || !reportsCharge) return handler(call);
+    const charged = async (call: OperationCall, isCharged: Eventual<boolean>): Promise<OperationReply> => {
+      if (!(await isCharged) || !reportsCharge) return handler(call);
       const answer = await handler(call);
       return { ...answer, result: { ...answer.result, RequestCharged: 'requester' } };
+    };
+    return (call) => {
+      const isCharged = requirePayer(parts, call);
+      return isCharged === false ? handler(call) : charged(call, isCharged);
     };
   });
 }
 
-/** Returns whether the caller is charged. Refuses a caller who would be, and has not agreed to it. */
-export async function requirePayer(parts: ServiceParts, call: OperationCall): Promise<boolean> {
-  if (!(await isCharged(parts, call))) return false;
-  const { accountId = '' } = call.context;
-  if (accountId === '' || call.parameters['RequestPayer'] !== 'requester') throw new S3Error('AccessDenied');
-  return true;
+/**
+ * Returns whether the caller is charged, because the target or the copy source is a Requester Pays bucket of
+ * another account. Rejects for a caller who has not agreed to it.
+ */
+export function requirePayer(parts: ServiceParts, call: OperationCall): Eventual<boolean> {
+  const { Bucket: bucket, CopySource: source } = call.parameters;
+  const inTarget = isChargedIn(parts, call, bucket);
+  if (inTarget === false && typeof source !== 'string') return false;
+  return Promise.resolve(inTarget).then(async (isCharged) => {
+    const sourceName = typeof source === 'string' ? parseCopySource(source).bucketName : undefined;
+    if (!isCharged && !(await isChargedIn(parts, call, sourceName))) return false;
+    const { accountId = '' } = call.context;
+    if (accountId === '' || call.parameters['RequestPayer'] !== 'requester')
+      throw new S3Error('AccessDenied');
+    return true;
+  });
 }
 
-/** Whether the target or the copy source is a Requester Pays bucket of another account. */
-async function isCharged(parts: ServiceParts, { context, parameters }: OperationCall): Promise<boolean> {
-  const { Bucket: bucket, CopySource: source } = parameters;
-  const names = [bucket, typeof source === 'string' ? parseCopySource(source).bucketName : undefined];
-  for (const name of names) {
-    if (typeof name !== 'string' || !isReadableBucketName(name)) continue;
-    const record = await resolveReadable(parts, name);
-    if (record?.settings?.requestPayment === undefined || record.account === context.accountId) continue;
-    if (!parts.everyAccountPrincipals.has(context.principalArn ?? '')) return true;
-  }
-  return false;
+function isChargedIn(parts: ServiceParts, { context }: OperationCall, name: unknown): Eventual<boolean> {
+  if (typeof name !== 'string' || !isReadableBucketName(name)) return false;
+  return andThen(
+    resolveReadable(parts, name),
+    (record) =>
+      record?.settings?.requestPayment !== undefined &&
+      record.account !== context.accountId &&
+      !parts.everyAccountPrincipals.has(context.principalArn ?? ''),
+  );
 }
 
 const REVEALING_CODES: ReadonlySet<string> = new Set(['NoSuchKey', 'NoSuchVersion']);

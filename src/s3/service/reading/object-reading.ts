@@ -2,6 +2,7 @@
 // object share its preconditions and errors.
 
 import { partOf } from '../../../objects/read/range-header.ts';
+import { andThen, type Eventual } from '../../../base/core/eventual.ts';
 import type { OperationCall } from '../../../net/bus/rpc/operation.ts';
 import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
 import type { BucketRecord, ObjectRecord } from '../../../contracts/records.ts';
@@ -31,31 +32,28 @@ import { deletedError, noSuchVersion, versionFieldOf, versionOf } from '../versi
 type ReadRequest = Readonly<RequestOf<'GetObject'>>;
 
 /** Validates and authorizes the request, and builds the read. */
-async function authorizeRead(
-  parts: ServiceParts,
-  call: OperationCall,
-  request: ReadRequest,
-): Promise<GetRequest> {
-  requireKey(request.Key);
-  const bucket = await authorizeBucket(parts, call, request, 's3:GetObject');
-  const key = customerKeyOf(request);
-  const version = versionOf(request.VersionId);
-  const shown = { ...key, ...kmsPermit(parts, call, { bucketName: bucket.name, key: request.Key }) };
-  const leased = leasedRecordOf(call);
-  const question = {
-    bucket,
-    key: request.Key,
-    leased,
-    ...version,
-    conditions: conditionsOf(request),
-    ...shown,
-  };
-  const { Range: range, PartNumber: partNumber } = request;
-  if (partNumber === undefined) return range === undefined ? question : { range, ...question };
-  requirePartNumber(partNumber);
-  if (range !== undefined)
-    throw invalidRequest('Cannot specify both Range header and partNumber query parameter');
-  return { partNumber, ...question };
+function authorizeRead(parts: ServiceParts, call: OperationCall, request: ReadRequest): Eventual<GetRequest> {
+  const { Key: key, Range: range, PartNumber: partNumber } = request;
+  requireKey(key);
+  return andThen(authorizeBucket(parts, call, request, 's3:GetObject'), (bucket) => {
+    const question: GetRequest = {
+      bucket,
+      key,
+      range,
+      partNumber,
+      leased: leasedRecordOf(call),
+      admission: call.admission,
+      conditions: conditionsOf(request),
+      permitKms: kmsPermit(parts, call, { bucketName: bucket.name, key }).permitKms,
+      ...customerKeyOf(request),
+      ...versionOf(request.VersionId),
+    };
+    if (partNumber === undefined) return question;
+    requirePartNumber(partNumber);
+    if (range !== undefined)
+      throw invalidRequest('Cannot specify both Range header and partNumber query parameter');
+    return question;
+  });
 }
 
 /** Without a configuration nothing is waiting to be sent. The record keeps its state for a later one. */
@@ -206,11 +204,13 @@ export function conditionsOf(request: ConditionalRequest): Conditions {
 
 export function getObject(parts: ServiceParts): TypedHandler<'GetObject'> {
   return async (request, call) => {
-    const question = await authorizeRead(parts, call, request);
+    const authorized = authorizeRead(parts, call, request);
+    const question = authorized instanceof Promise ? await authorized : authorized;
     const { bucket } = question;
     // Do this before opening the body, because nothing may fail between that and the reply.
-    const visibility = await lockVisibilityOf(parts, call, bucket, request);
-    const outcome = await parts.objects.get({ admission: call.admission, ...question });
+    const visible = lockVisibilityOf(parts, call, bucket, request);
+    const visibility = visible instanceof Promise ? await visible : visible;
+    const outcome = await parts.objects.get(question);
     if (outcome.kind !== 'found') throw readErrorOf(outcome, request);
     const described = describeFound(outcome, request, { bucket, visibility });
     const reply = { result: withWholeRange(described, outcome.record, call), body: outcome.body };

@@ -40,12 +40,15 @@ async function upload(admission, account, bytes = 8 * MIB, lengthBytes = bytes) 
 describe('request slots', () => {
   test('a flood leaves slots for others, and its excess is refused in bounded time', async () => {
     const { clock, admission } = setUp();
-    const flood = many(3_000, () => admission.admit('a'));
+    const flood = many(3_000, async () => admission.admit('a'));
     await clock.advance(0);
     expect(flood.admitted.length).toBeGreaterThan(200);
     expect(flood.admitted.length).toBeLessThan(OPERATIONS_RUNNING_MAX);
     expect(flood.refused.length).toBeGreaterThan(700);
-    const others = [many(1, () => admission.admit(SYSTEM_ACCOUNT)), many(1, () => admission.admit('b'))];
+    const others = [
+      many(1, async () => admission.admit(SYSTEM_ACCOUNT)),
+      many(1, async () => admission.admit('b')),
+    ];
     await clock.advance(250);
     expect(others.map(({ admitted }) => admitted.length)).toEqual([1, 1]);
     await clock.advance(OPERATION_WAIT_MAX_MS);
@@ -58,7 +61,7 @@ describe('request slots', () => {
     const { clock, admission } = setUp({ utilizationMeter: () => () => utilization });
     const running = [];
     const client = (account) =>
-      admission.admit(account).then((request) => running.push({ account, request }));
+      Promise.resolve(admission.admit(account)).then((request) => running.push({ account, request }));
     /** Ends every running request each 10 ms, and lets its client send the next one. */
     const run = async (rounds) => {
       const batches = [];
@@ -87,7 +90,7 @@ describe('request slots', () => {
     (await admission.admit('a')).end();
     await clock.advance(500);
     const uploads = many(40, () => upload(admission, 'a'));
-    const small = many(1, () => admission.admit('a'));
+    const small = many(1, async () => admission.admit('a'));
     await clock.advance(10);
     expect([uploads.admitted.length, small.admitted.length]).toEqual([1, 1]);
     const next = uploads.admitted[0].beforeMoving(2 * MIB);
@@ -98,13 +101,13 @@ describe('request slots', () => {
   test('a request leaves the queue when its caller is gone, and none is taken under pressure', async () => {
     const node = { pressure: undefined };
     const { clock, admission } = setUp({ pressure: () => node.pressure });
-    const { admitted } = many(OPERATIONS_RUNNING_MAX, () => admission.admit(SYSTEM_ACCOUNT));
+    const { admitted } = many(OPERATIONS_RUNNING_MAX, async () => admission.admit(SYSTEM_ACCOUNT));
     const caller = new AbortController();
-    const gone = many(1, () => admission.admit(SYSTEM_ACCOUNT, caller.signal));
-    const queued = many(1, () => admission.admit(SYSTEM_ACCOUNT));
+    const gone = many(1, async () => admission.admit(SYSTEM_ACCOUNT, caller.signal));
+    const queued = many(1, async () => admission.admit(SYSTEM_ACCOUNT));
     caller.abort();
     node.pressure = 'memory';
-    await expect(admission.admit(SYSTEM_ACCOUNT)).rejects.toMatchObject(OVERLOADED);
+    await expect(async () => admission.admit(SYSTEM_ACCOUNT)).rejects.toMatchObject(OVERLOADED);
     await clock.advance(0);
     admitted[0].end();
     await clock.advance(0);
@@ -174,7 +177,7 @@ describe('the memory budget', () => {
 
   test('an upload that has become fast gets memory before new ones, or goes on without it', async () => {
     const { clock, admission } = setUp();
-    const slow = () => admission.admit('a').then((request) => request.reserveUpload(368 * KIB, 100 * MIB));
+    const slow = async () => (await admission.admit('a')).reserveUpload(368 * KIB, 100 * MIB);
     const resumed = await Promise.all(Array.from({ length: 8 }, slow));
     const { admitted } = many(100, () => upload(admission, 'a'));
     await clock.advance(2_000);
