@@ -311,7 +311,7 @@ export class NodeParts {
         ),
       (started) => started.stop(),
     );
-    const server = await this.#startShardServer(disks.store);
+    const server = await this.#startShardServer(disks.store, metadata);
     const shards = await this.#startShardClient(transport, server, { bus, membership });
     const { host, port } = own.storage;
     await this.#parts.start(
@@ -339,6 +339,8 @@ export class NodeParts {
       (started) => started.stop(),
     );
     if (member.isRecovered) await endRecovery(this.#directory);
+    metadata.peers.query = (peer, question) => shards.query(peer, question);
+    await withStartupRetry(this.#runtime, 'joining', () => metadata.members.offerPositions(record));
     return { bus, metadata, membership, shards, disks };
   }
 
@@ -370,11 +372,13 @@ export class NodeParts {
     );
   }
 
-  #startShardServer(store: ShardStore): Promise<ShardServer> {
+  #startShardServer(store: ShardStore, { peers }: MetadataPlane): Promise<ShardServer> {
     const { clock, logger, metrics } = this.#runtime;
+    const answerQuery = (question: Uint8Array): Uint8Array => peers.answer(question);
     return this.#parts.start(
       'shard server',
-      () => new ShardServer({ store, clock, logger: logger.child({ part: 'storage' }), metrics }),
+      () =>
+        new ShardServer({ store, answerQuery, clock, logger: logger.child({ part: 'storage' }), metrics }),
       (server) => server.close(),
     );
   }

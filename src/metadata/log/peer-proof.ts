@@ -13,9 +13,9 @@
 
 import { messageOf, PredastoreError } from '../../base/core/errors.ts';
 import type { NodeId } from '../../base/core/ids.ts';
-import { lagFree } from '../../base/platform/clock.ts';
 import type { CounterMetric } from '../../base/platform/metrics.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
+import { SharedTimer } from '../../base/platform/shared-timer.ts';
 import { settled, supervise } from '../../base/platform/task.ts';
 import type { View } from '../view/view.ts';
 import { Barrier } from './barrier.ts';
@@ -27,12 +27,11 @@ const OTHERS_MAX = 4;
 const LATE_MS = 100;
 const REST_MS = 1_000;
 /**
- * If this many rounds in a row take this long, a member is far away. The leader proof needs only the nearest
- * quorum, and its queries overlap.
+ * If this many rounds in a row take this long, the cause is distance and not load. The leader proof is then
+ * faster: it needs only the nearest quorum, and its queries overlap.
  */
-const FAR_ROUNDS = 32;
+const FAR_ROUNDS = 256;
 const FAR_MS = 4;
-const FAR_REST_MS = 10_000;
 const ANSWER_BYTES = 8;
 
 /** Sends a question to the `answer` method of another node. It must settle within a bounded time. */
@@ -51,6 +50,7 @@ export class PeerProof {
   readonly #parts: PeerProofParts;
   readonly #askLeader: () => Promise<number>;
   readonly #barrier = new Barrier(() => this.#round());
+  readonly #timeouts: SharedTimer;
   readonly #rounds: CounterMetric;
   /** When the last leader proof that has passed began. The monotonic clock stops during a suspend. */
   #ledMs = -Infinity;
@@ -58,12 +58,13 @@ export class PeerProof {
   #isRenewing = false;
   #restsUntilMs = -Infinity;
   #openQueries = 0;
-  #hasFailed = false;
+  #isResting = false;
   #farRounds = 0;
 
   constructor(parts: PeerProofParts, askLeader: () => Promise<number>) {
     this.#parts = parts;
     this.#askLeader = askLeader;
+    this.#timeouts = new SharedTimer(parts.clock);
     this.#rounds = parts.metrics.counter(
       'predastore_metadata_peer_proofs_total',
       'Read barriers that asked the other members. After the outcome failed, the stream leader was asked',
@@ -100,8 +101,8 @@ export class PeerProof {
 
   #isPossible(nowMs: number): boolean {
     const { disclosures, view, connection } = this.#parts;
-    if (this.#hasFailed && (this.#openQueries > 0 || nowMs < this.#restsUntilMs)) return false;
-    this.#hasFailed = false;
+    if (this.#isResting && (this.#openQueries > 0 || nowMs < this.#restsUntilMs)) return false;
+    this.#isResting = false;
     const { others, answering, isAsked } = disclosures.roster;
     if (!isAsked || others.length > OTHERS_MAX || answering.length < others.length) return false;
     return view.decoded.isFinalized && this.#isViewSound && connection.connected;
@@ -145,10 +146,10 @@ export class PeerProof {
         timer.cancel();
         const isProven = sequence !== undefined && roster === disclosures.roster;
         this.#rounds.add(1, { outcome: isProven ? 'passed' : 'failed' });
-        if (sequence === undefined) this.#rest(REST_MS);
+        if (sequence === undefined) this.#rest();
         resolve(isProven ? sequence : this.#lead());
       };
-      const timer = lagFree(clock).after(LATE_MS, () => end(undefined));
+      const timer = this.#timeouts.after(LATE_MS, () => end(undefined));
       this.#collect(query, roster, end);
     });
   }
@@ -189,13 +190,11 @@ export class PeerProof {
 
   #noteDuration(durationMs: number): void {
     this.#farRounds = durationMs < FAR_MS ? 0 : this.#farRounds + 1;
-    if (this.#farRounds < FAR_ROUNDS) return;
-    this.#farRounds = 0;
-    this.#rest(FAR_REST_MS);
+    if (this.#farRounds >= FAR_ROUNDS) this.#rest();
   }
 
-  #rest(durationMs: number): void {
-    this.#hasFailed = true;
-    this.#restsUntilMs = this.#parts.clock.monotonicMs() + durationMs;
+  #rest(): void {
+    this.#isResting = true;
+    this.#restsUntilMs = this.#parts.clock.monotonicMs() + REST_MS;
   }
 }

@@ -47,15 +47,16 @@ export class SharedBarriers {
    * Like `offer`, for an extent query. Its answer also serves earlier tickets, so that a read never waits for
    * a commit.
    */
-  async offerExtent(query: Promise<number>): Promise<number> {
+  offerExtent(query: Promise<number>): Promise<number> {
     const ticket = this.#issued;
     this.offer(query, (sequence) => sequence);
-    const sequence = await query;
-    if (ticket > this.#answeredTicket) {
-      this.#answeredTicket = ticket;
-      this.#answeredSequence = sequence;
-    }
-    return sequence;
+    return query.then((sequence) => {
+      if (ticket > this.#answeredTicket) {
+        this.#answeredTicket = ticket;
+        this.#answeredSequence = sequence;
+      }
+      return sequence;
+    });
   }
 
   /** Called when the stream has stored a commit or a guard of this node. */

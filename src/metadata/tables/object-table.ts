@@ -60,8 +60,8 @@ export function objectTable({ log, view, readCurrent, peek, catchUp }: TablePart
   };
   return {
     /** The current version; it may be a delete marker. */
-    get: async (address: ObjectAddress): Promise<Versioned<ObjectRecord> | undefined> =>
-      objectOf(await readCurrent(subjectOf(address))),
+    get: (address: ObjectAddress): Promise<Versioned<ObjectRecord> | undefined> =>
+      readCurrent(subjectOf(address)).then(objectOf),
 
     /**
      * The record in the local view, which may be stale. It is only a hint of what `get` will return.
