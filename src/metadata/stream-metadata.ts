@@ -23,8 +23,7 @@ import { supervise } from '../base/platform/task.ts';
 import { BlobLedger } from './blobs/blob-ledger.ts';
 import { ReclaimClock, releasedAt, type ReclaimEntry } from './blobs/reclaim-queue.ts';
 import type { QueuedRepair, RepairEntry, RepairJournal } from './blobs/repair-journal.ts';
-import { ChangeHolds } from './leases/change-holds.ts';
-import { LeasedRecords } from './leases/leased-records.ts';
+import { openLeases, type Leases } from './leases/open-leases.ts';
 import type { Versioned } from './log/commits.ts';
 import { CompleteHistory } from './log/complete-history.ts';
 import type { Disclosures } from './log/disclosures.ts';
@@ -172,7 +171,7 @@ export class StreamMetadata {
   readonly messages: StreamMessages;
   readonly lineage: StreamLineage;
   readonly viewExport: ViewExport;
-  readonly leases: { readonly records: LeasedRecords; readonly holds: ChangeHolds };
+  readonly leases: Leases;
   /** The capacity for more metadata. It is checked before a body is accepted. */
   readonly room: MetadataCapacity;
   /** Code that reads the stream itself calls this before it acts on a message. */
@@ -211,7 +210,7 @@ export class StreamMetadata {
     this.members = memberTable(tables, parts.disclosures);
     this.history = new CompleteHistory({ ...parts, members: this.members.list, catchUp: tables.catchUp });
     this.version = new VersionKeeper({ ...parts, ...tables });
-    this.leases = this.#openLeases();
+    this.leases = this.#openLeases(tables);
     const { holds } = this.leases;
     this.buckets = bucketTable({ log, view, holds, catchUp: () => this.#catchUp() });
     this.uploads = uploadTable(tables);
@@ -281,15 +280,15 @@ export class StreamMetadata {
     });
   }
 
-  #openLeases(): StreamMetadata['leases'] {
-    const records = new LeasedRecords({
+  #openLeases(tables: TableParts): Leases {
+    return openLeases({
       ...this.#parts,
+      tables,
       objects: this.objects,
+      members: this.members,
       barrier: () => this.#catchUp(),
       isViewSound: () => this.viewProblem === undefined && !this.#follower.isReplacing,
     });
-    this.members.onChange(() => records.noteMemberChange());
-    return { records, holds: new ChangeHolds(this.#parts) };
   }
 
   /** Feeds and repairs the view, and truncates the stream. */
@@ -495,7 +494,7 @@ export class StreamMetadata {
   async close(): Promise<void> {
     const { log, disks, comparison, deletions, feed, view } = this.#parts;
     log.close();
-    this.leases.records.close();
+    this.leases.close();
     this.#closing.abort();
     feed.release();
     await this.#tail.stop();

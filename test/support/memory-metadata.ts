@@ -153,6 +153,7 @@ export class MemoryMetadata implements MetadataStore {
     lookup: async (name) => this.heldBuckets.get(name),
     barrier: () => ({ pass: async () => undefined, isSoleWriter: () => false, probableEnd: () => undefined }),
     accessState: (name) => String(this.heldBuckets.get(name)?.revision),
+    isLeased: () => false,
     enforce: async () => undefined,
     put: async (record, expected) => this.#put(this.heldBuckets, record.name, record, expected),
     remove: async (name, expected) => this.#remove(this.heldBuckets, name, expected),

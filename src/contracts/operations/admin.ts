@@ -141,6 +141,9 @@ export const adminStatus = operation('AdminStatus', {
     data_shards: integer(SHARDS_MAX, 'K: shards that are needed to read an object written now.').optional(),
     parity_shards: integer(SHARDS_MAX, 'M: its parity shards.').optional(),
     supports_reencoding: flag('It can read re-encoded objects; absent in earlier releases.').optional(),
+    cluster_lease_ms: counter(
+      'The duration of the read lease for all keys; absent if there is none.',
+    ).optional(),
     full_copy_buckets: counter('Buckets that store some new objects as full copies.').optional(),
     reencoding: reencodingStatus.optional(),
     metadata_replicas: integer(65_535, 'Configured replicas of the metadata stream.').optional(),

@@ -1,4 +1,4 @@
-// Declares the admin operations that manage the fast-read options of a bucket.
+// Declares the admin operations that manage the fast-read options of a bucket and of the cluster.
 
 import { operation } from '../declaration.ts';
 import { FAST_READ_LIMITS } from '../fast-read-limits.ts';
@@ -38,6 +38,29 @@ export const adminFastReads = operation('AdminFastReads', {
       leaseMsMax,
       'The duration of a read lease; absent without a `write_once` rule.',
     ).optional(),
+    cluster_lease_ms: integer(
+      leaseMsMax,
+      'The duration of the read lease for all keys of the cluster; absent if there is none.',
+    ).optional(),
+  },
+});
+
+export const adminClusterLeases = operation('AdminClusterLeases', {
+  kind: 'change',
+  about:
+    'Shows, turns on or turns off read leases for all keys of all buckets, including future ones. Turning them on needs a finalized upgrade.',
+  subject: 's3.admin.clusterleases',
+  errors: ['InsufficientStorage', 'InvalidRequest', 'ServiceUnavailable'],
+  request: {
+    enabled: flag('Whether reads use leases. Absent: only show.').optional(),
+    lease_ms: integer(
+      [leaseMsMin, leaseMsMax],
+      `With \`enabled\`: the duration of a read lease. Default ${leaseMsDefault}.`,
+    ).optional(),
+  },
+  reply: {
+    enabled: flag('Whether all keys are read under a lease. Buckets may have rules of their own.'),
+    lease_ms: integer(leaseMsMax, 'The duration of a read lease; absent unless `enabled`.').optional(),
   },
 });
 

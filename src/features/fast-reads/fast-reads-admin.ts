@@ -1,12 +1,14 @@
-// Answers `s3.admin.fastreads`: shows, replaces or removes the `fastReads` setting of a bucket.
+// Answers `s3.admin.fastreads`: shows, replaces or removes the `fastReads` setting of a bucket. Also answers
+// `s3.admin.clusterleases`, for the read leases of all buckets.
 //
-// Only operators may change the setting, because its costs fall on the whole cluster: full copies need more
+// Only operators may change the settings, because their costs fall on the whole cluster: full copies need more
 // space, and write-once keys delay the revocation of access keys.
 
 import type { BucketStore } from '../../objects/buckets/bucket-store.ts';
 import type { FastReads } from '../../contracts/bucket-settings.ts';
 import type { ReplyOf, RequestOf } from '../../contracts/operations.ts';
 import { FAST_READ_LIMITS } from '../../contracts/fast-read-limits.ts';
+import type { ClusterLease } from '../../metadata/leases/cluster-lease.ts';
 import type { Logger } from '../../base/platform/log.ts';
 import { currentBucket, storeSetting } from '../../s3/service/bucket-settings.ts';
 import { invalidRequest } from '../../contracts/s3-errors.ts';
@@ -18,13 +20,15 @@ export interface FastReadsParts {
   readonly buckets: BucketStore;
   /** Why the cluster cannot use the options yet; undefined if it can. */
   readonly missingSupport: () => string | undefined;
+  readonly clusterLease: ClusterLease;
+  readonly isFinalized: () => boolean;
   readonly logger: Logger;
 }
 
 export async function answerFastReads(parts: FastReadsParts, request: Request): Promise<Reply> {
   const setting = settingIn(request);
   const bucket = await currentBucket(parts, request.bucket);
-  if (request.rules === undefined) return replyOf(bucket.name, bucket.settings?.fastReads);
+  if (request.rules === undefined) return replyOf(parts, bucket.name, bucket.settings?.fastReads);
   const refusal = setting === undefined ? undefined : parts.missingSupport();
   if (refusal !== undefined) throw invalidRequest(refusal);
   await storeSetting(parts, bucket, 'fastReads', setting);
@@ -32,7 +36,26 @@ export async function answerFastReads(parts: FastReadsParts, request: Request): 
     bucket: bucket.name,
     setting: JSON.stringify(setting ?? null),
   });
-  return replyOf(bucket.name, setting);
+  return replyOf(parts, bucket.name, setting);
+}
+
+export async function answerClusterLeases(
+  { clusterLease, isFinalized, logger }: FastReadsParts,
+  { enabled, lease_ms: asked }: RequestOf<'AdminClusterLeases'>,
+): Promise<ReplyOf<'AdminClusterLeases'>> {
+  if (asked !== undefined && enabled !== true)
+    throw invalidRequest('A lease duration applies only when leases are turned on. Set enabled, or omit it.');
+  let leaseMs = await clusterLease.readMs();
+  if (enabled === true && !isFinalized())
+    throw invalidRequest(
+      'Read leases for the whole cluster need a finalized upgrade. Run "predastore upgrade finalize" first.',
+    );
+  if (enabled !== undefined) {
+    leaseMs = enabled ? (asked ?? FAST_READ_LIMITS.leaseMsDefault) : 0;
+    await clusterLease.set(leaseMs);
+    logger.info('an operator changed the read leases of the cluster', { enabled, leaseMs });
+  }
+  return leaseMs === 0 ? { enabled: false } : { enabled: true, lease_ms: leaseMs };
 }
 
 /** Returns undefined for a request without rules. Throws if a part of the request would have no effect. */
@@ -55,12 +78,18 @@ function settingIn({ rules = [], lease_ms: leaseMs }: Request): FastReads | unde
   };
 }
 
-function replyOf(bucket: string, setting: FastReads | undefined): Reply {
+function replyOf({ clusterLease }: FastReadsParts, bucket: string, setting: FastReads | undefined): Reply {
   const rules = (setting?.rules ?? []).map(({ keys, writeOnce = false, fullCopy = false }) => ({
     keys,
     write_once: writeOnce,
     full_copy: fullCopy,
   }));
   const hasLease = setting !== undefined && rules.some((rule) => rule.write_once);
-  return { bucket, rules, ...(hasLease && { lease_ms: setting.leaseMs }) };
+  const clusterMs = clusterLease.viewedMs();
+  return {
+    bucket,
+    rules,
+    ...(hasLease && { lease_ms: setting.leaseMs }),
+    ...(clusterMs > 0 && { cluster_lease_ms: clusterMs }),
+  };
 }

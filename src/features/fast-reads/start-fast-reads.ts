@@ -1,9 +1,9 @@
-// Wires the admin operation for fast reads, `--viperblock`, and the survey of free space.
+// Wires the admin operations for fast reads, `--viperblock`, and the survey of free space.
 
 import { storageNodes } from '../../contracts/config/config.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import { missingSupport } from '../../contracts/cluster-version.ts';
-import { answerFastReads, type FastReadsParts } from './fast-reads-admin.ts';
+import { answerClusterLeases, answerFastReads, type FastReadsParts } from './fast-reads-admin.ts';
 import { FreeSpaceSurvey } from './free-space-survey.ts';
 import { applyViperblockPreset } from './viperblock-preset.ts';
 import { askOverBus } from '../../cluster/health/observe.ts';
@@ -17,10 +17,20 @@ export function startFastReads(node: FeatureContext, { clock, logger }: Runtime)
   const parts: FastReadsParts = {
     buckets: node.buckets,
     missingSupport: () => missingSupport(metadata.members, [...ring.record.nodes, ...storageNodes(config)]),
+    clusterLease: metadata.leases.cluster,
+    isFinalized: () => metadata.members.isFinalized,
     logger: logger.child({ part: 'fast-reads' }),
   };
   return {
-    handlers: () => resultHandlers({ AdminFastReads: (request) => answerFastReads(parts, request) }),
+    handlers: () =>
+      resultHandlers({
+        AdminFastReads: (request) => answerFastReads(parts, request),
+        AdminClusterLeases: (request) => answerClusterLeases(parts, request),
+      }),
+    status: () => {
+      const leaseMs = parts.clusterLease.viewedMs();
+      return leaseMs === 0 ? {} : { cluster_lease_ms: leaseMs };
+    },
     afterServing: () => (node.viperblock === true ? startViperblockPreset(parts, clock) : undefined),
   } satisfies Feature;
 }

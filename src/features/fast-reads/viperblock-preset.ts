@@ -1,7 +1,7 @@
 // Implements `s3d --viperblock`: gives Spinifex's volume bucket the fast-read options that suit Viperblock.
 //
 // Only chunks get them. Viperblock overwrites the configuration, the live checkpoint and the snapshot marker
-// of a volume, and each overwrite of a write-once key would wait for a lease.
+// of a volume, and each overwrite of a write-once key would wait for the other nodes.
 //
 // Invariant: a setting that the bucket already has is never changed.
 

@@ -2,18 +2,18 @@
 // and lets replies wait for the holds.
 //
 // A node receives a change after it was committed, and a lease that lacks the change began before that. So
-// every such lease has expired one lease length after the change arrived here.
+// every such lease has expired one lease length after the change arrived here. The hold ends sooner if all
+// members acknowledge the change (acknowledgements.ts).
 //
 // Invariants:
 //   1. The hold on a change exists before a caller can find the change in the view.
 //   2. The `leaseMs` of a bucket record bounds every unexpired lease on the bucket (lease-shortening.ts). A
 //      node that has missed changes, or has just started, therefore holds everything for that long.
-//   3. While no bucket has the setting, nothing is held.
+//   3. While neither a bucket nor the cluster has the setting, nothing is held.
 
 import type { TailMessage } from '../../net/bus/jetstream/stream-session.ts';
 import type { TailBatch } from '../../net/bus/jetstream/stream-tail.ts';
 import { FAST_READ_LIMITS } from '../../contracts/fast-read-limits.ts';
-import { hasFastReadOption } from '../../contracts/fast-reads.ts';
 import type { BucketRecord } from '../../contracts/records.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import type { CounterMetric } from '../../base/platform/metrics.ts';
@@ -21,52 +21,57 @@ import type { MetadataLog } from '../log/metadata-log.ts';
 import type { ViewFeed } from '../log/view-feed.ts';
 import { decodeObject, isDeleteMarker } from '../records/record-codec.ts';
 import { isSessionNote } from '../records/kinds.ts';
+import { SINGLE } from '../records/record-kind.ts';
 import { isObjectSubject, kmsKeyOf, parseSubject } from '../subjects.ts';
 import type { View } from '../view/view.ts';
-import { Holds, type Revealed } from './holds.ts';
+import type { Acknowledgements } from './acknowledgements.ts';
+import { CLUSTER_LEASE, clusterLeaseIn, leaseMsFor, leaseMsOf } from './cluster-lease.ts';
+import { bothHolds, holdMsFor, Holds, type Hold, type Revealed } from './holds.ts';
 
-/** The clock of this node may run this much faster than that of a node with a lease. */
-const CLOCK_RATE_RATIO_MAX = 1.1;
+const CLUSTER_LEASE_SUBJECT = CLUSTER_LEASE.subject(SINGLE);
 
 export interface ChangeHoldsParts extends Pick<Runtime, 'clock' | 'metrics'> {
   readonly view: Pick<View, 'decoded'>;
   readonly feed: Pick<ViewFeed, 'start' | 'recordAt' | 'delivered'>;
   readonly log: Pick<MetadataLog, 'committedTo'>;
+  readonly acknowledgements: Acknowledgements;
 }
-
-export const leaseMsOf = (bucket: BucketRecord | undefined): number =>
-  bucket?.settings?.fastReads?.leaseMs ?? 0;
 
 export class ChangeHolds {
   readonly #parts: ChangeHoldsParts;
   readonly #holds = new Holds();
   readonly #waits: CounterMetric;
+  readonly #timeouts: CounterMetric;
   /** The buckets that have the setting, by id. */
   readonly #buckets = new Map<string, BucketRecord>();
+  /** The lease of the cluster, also while it is ending; 0 if there is none. */
+  #clusterMs = 0;
 
   constructor(parts: ChangeHoldsParts) {
     this.#parts = parts;
     this.#waits = parts.metrics.counter(
       'predastore_lease_waits_total',
-      'Replies and events that waited for the read leases of other nodes to expire',
+      'Replies and events that waited for the read leases of other nodes',
+    );
+    this.#timeouts = parts.metrics.counter(
+      'predastore_lease_timeouts_total',
+      'Replies and events that waited until the read leases expired, because not every member acknowledged',
     );
     this.noteNewView();
   }
 
   /** False if `wait` would return undefined, whatever it is given. */
   get isHolding(): boolean {
-    return this.#holds.lastEndMs > this.#parts.clock.monotonicMs();
+    return !this.#hasEnded(this.#holds.all);
   }
 
   /** Resolves when the present holds on `revealed` have ended. Returns undefined if there are none. */
   wait(revealed: Revealed): Promise<void> | undefined {
     // A key that a tenant created also reveals the state of its user's first key.
     const user = this.#parts.view.decoded.accessKeys.get(revealed.accessKeyId ?? '')?.record.derived?.user;
-    const userEndMs = user === undefined ? -Infinity : this.#holds.endFor({ accessKeyId: user });
-    const endMs = Math.max(this.#holds.endFor(revealed), userEndMs);
-    if (endMs <= this.#parts.clock.monotonicMs()) return undefined;
-    this.#waits.add(1);
-    return this.#sleepUntil(endMs);
+    const ofUser = user === undefined ? undefined : this.#holds.on({ accessKeyId: user });
+    const hold = bothHolds(this.#holds.on(revealed), ofUser);
+    return this.#hasEnded(hold) ? undefined : this.#awaitEnd(hold);
   }
 
   /**
@@ -80,62 +85,78 @@ export class ChangeHolds {
 
   /** Called for a view whose last changes arrived at an unknown time. */
   noteNewView(): void {
+    const { view, acknowledgements } = this.#parts;
+    acknowledgements.noteNewView();
+    this.#clusterMs = clusterLeaseIn(view.decoded)?.leaseMs ?? 0;
     this.#buckets.clear();
-    for (const { record } of this.#parts.view.decoded.buckets.values())
+    for (const { record } of view.decoded.buckets.values())
       if (leaseMsOf(record) > 0) this.#buckets.set(record.id, record);
-    if (this.#buckets.size > 0) this.#holds.holdEverything(this.#endOf(this.#longestLeaseMs));
+    // No sequence is confirmed until this hold has ended.
+    if (this.#hasLeases) this.#holds.holdEverything(this.#holdOn(0, this.#longestLeaseMs));
   }
 
   /** Called after the decoded tables have taken the batch, and before the feed takes it. */
-  noteBatch({ messages, applied }: TailBatch): void {
-    const { feed, clock } = this.#parts;
+  noteBatch(batch: TailBatch): void {
+    const { feed, acknowledgements } = this.#parts;
+    const { messages, applied } = batch;
     const before = feed.start;
     // The stream skips a message that newer ones of its subject have replaced.
     const hasGaps = before.safe < before.applied || messages.length !== applied - before.applied;
-    const keyIds: string[] = [];
-    for (const { subject } of messages) {
-      const name = isObjectSubject(subject) ? undefined : parseSubject(subject);
-      if (name?.kind === 'bucket') this.#noteBucket(name.name, hasGaps);
-      if (name?.kind === 'accessKey') keyIds.push(name.id);
+    const others = messages.filter(({ subject }) => !isObjectSubject(subject));
+    const ofCluster = others.findLast(({ subject }) => subject === CLUSTER_LEASE_SUBJECT);
+    if (ofCluster !== undefined) this.#noteClusterLease(ofCluster.sequence);
+    for (const { subject, sequence } of others) {
+      const name = parseSubject(subject);
+      if (name.kind === 'bucket') this.#noteBucket(name.name, sequence, hasGaps);
+      if (name.kind === 'node') acknowledgements.noteMember(Number(name.id));
     }
-    this.#holds.prune(clock.monotonicMs());
-    if (this.#buckets.size === 0) return;
-    for (const id of keyIds) this.#noteKey(id);
-    if (messages.some(({ subject }) => isSessionNote(subject)))
-      this.#holds.holdSessions(this.#endOf(this.#longestLeaseMs));
-    this.#noteObjects(messages, hasGaps);
+    this.#holds.prune(this.#hasEnded);
+    if (this.#hasLeases) {
+      for (const message of others) this.#noteCredentials(message);
+      this.#noteObjects(messages, hasGaps);
+    }
+    acknowledgements.notePosition(batch, this.#holds.all.sequence > before.applied);
   }
 
-  #noteBucket(name: string, hasGaps: boolean): void {
+  #noteClusterLease(sequence: number): void {
+    this.#clusterMs = clusterLeaseIn(this.#parts.view.decoded)?.leaseMs ?? 0;
+    if (this.#clusterMs > 0) this.#holds.holdEverything(this.#holdOn(sequence, this.#clusterMs));
+  }
+
+  #noteBucket(name: string, sequence: number, hasGaps: boolean): void {
     const before = [...this.#buckets.values()].find((bucket) => bucket.name === name);
     const after = this.#parts.view.decoded.buckets.get(name)?.record;
     if (before !== undefined) this.#buckets.delete(before.id);
-    const leaseMs = leaseMsOf(after);
-    if (after === undefined || leaseMs === 0) return;
-    this.#buckets.set(after.id, after);
+    if (after !== undefined && leaseMsOf(after) > 0) this.#buckets.set(after.id, after);
+    const leaseMs = Math.max(leaseMsOf(after), this.#clusterMs);
+    if (leaseMs === 0) return;
     // A skipped record may have turned the setting on before changes that then got no hold.
-    if (hasGaps) this.#holds.holdEverything(this.#endOf(leaseMs));
-    else this.#holds.holdBucket(name, this.#endOf(leaseMs));
+    if (hasGaps) this.#holds.holdEverything(this.#holdOn(sequence, leaseMs));
+    else this.#holds.holdBucket(name, this.#holdOn(sequence, leaseMs));
   }
 
-  #noteKey(id: string): void {
-    const endMs = this.#endOf(this.#longestLeaseMs);
-    if (kmsKeyOf(id) === undefined) this.#holds.holdAccessKey(id, endMs);
-    else this.#holds.holdKmsKeys(endMs);
+  #noteCredentials({ subject, sequence }: TailMessage): void {
+    const name = parseSubject(subject);
+    if (name.kind !== 'accessKey' && !isSessionNote(subject)) return;
+    const hold = this.#holdOn(sequence, this.#longestLeaseMs);
+    if (name.kind !== 'accessKey') this.#holds.holdSessions(hold);
+    else if (kmsKeyOf(name.id) === undefined) this.#holds.holdAccessKey(name.id, hold);
+    else this.#holds.holdKmsKeys(hold);
   }
 
   /** Leased reads use only the current record of a key, so archived versions need no holds. */
   #noteObjects(messages: readonly TailMessage[], hasGaps: boolean): void {
+    const { decoded } = this.#parts.view;
     const seen = new Set<string>();
     for (const message of messages) {
       const name = parseSubject(message.subject);
       if (name.kind !== 'object') continue;
-      const bucket = this.#buckets.get(name.bucketId);
-      if (bucket === undefined) continue;
+      const bucket = decoded.buckets.named(name.bucketId)?.record;
       const key = name.key.toString('utf8');
-      if (!hasFastReadOption(bucket.settings, 'writeOnce', key)) continue;
+      const leaseMs = leaseMsFor(decoded, bucket, key);
+      if (bucket === undefined || leaseMs === 0) continue;
       if (hasGaps || seen.has(message.subject) || this.#changesLeasedRecord(message))
-        this.#holds.holdObject(bucket.name, key, this.#endOf(leaseMsOf(bucket)));
+        this.#holds.holdObject(bucket.name, key, this.#holdOn(message.sequence, leaseMs));
       seen.add(message.subject);
     }
   }
@@ -152,22 +173,40 @@ export class ChangeHolds {
     }
   }
 
+  get #hasLeases(): boolean {
+    return this.#buckets.size > 0 || this.#clusterMs > 0;
+  }
+
   get #longestLeaseMs(): number {
-    return [...this.#buckets.values()].reduce((longest, bucket) => Math.max(longest, leaseMsOf(bucket)), 0);
+    return [...this.#buckets.values()].reduce(
+      (ms, bucket) => Math.max(ms, leaseMsOf(bucket)),
+      this.#clusterMs,
+    );
   }
 
-  #endOf(leaseMs: number): number {
-    return this.#parts.clock.monotonicMs() + leaseMs * CLOCK_RATE_RATIO_MAX;
+  #holdOn(sequence: number, leaseMs: number): Hold {
+    return { sequence, endMs: this.#parts.clock.monotonicMs() + holdMsFor(leaseMs) };
   }
 
-  /** While no bucket has the setting, the messages before a commit suffice to show that it needs no hold. */
+  readonly #hasEnded = ({ sequence, endMs }: Hold): boolean =>
+    sequence <= this.#parts.acknowledgements.confirmed || endMs <= this.#parts.clock.monotonicMs();
+
+  async #awaitEnd({ sequence, endMs }: Hold): Promise<void> {
+    const { acknowledgements, clock } = this.#parts;
+    this.#waits.add(1);
+    if (await acknowledgements.reached(sequence, Math.ceil(endMs - clock.monotonicMs()))) return;
+    this.#timeouts.add(1);
+    await this.#sleepUntil(endMs);
+  }
+
+  /** Without leases, the messages before a commit suffice to show that it needs no hold. */
   #neededFor(revision: number): number {
-    return this.#buckets.size === 0 ? revision - 1 : revision;
+    return this.#hasLeases ? revision : revision - 1;
   }
 
   async #reach(revision: number): Promise<void> {
     const { feed, clock } = this.#parts;
-    const endMs = this.#endOf(FAST_READ_LIMITS.leaseMsMax);
+    const endMs = clock.monotonicMs() + holdMsFor(FAST_READ_LIMITS.leaseMsMax);
     for (let reached = 0; reached < this.#neededFor(revision);) {
       reached = this.#neededFor(revision);
       // The wait is refused when too many callers are waiting, and ends early when the node closes.

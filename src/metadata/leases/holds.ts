@@ -1,10 +1,29 @@
-// Stores the holds of one node. A hold is the time, on the monotonic clock, before which no reply may reveal
-// a change, because another node may still serve the old state under its read lease.
+// Stores the holds of one node. During a hold no reply may reveal a change, because another node may still
+// serve the old state under its read lease.
 //
 // Invariant: at most HOLDS_MAX objects and access keys have a hold of their own. Beyond that, a hold covers
 // the whole bucket or all access keys.
 
 const HOLDS_MAX = 8_192;
+/** The clock of this node may run this much faster than that of a node with a lease. */
+const CLOCK_RATE_RATIO_MAX = 1.1;
+
+/** The time after which every lease of this duration has expired. */
+export const holdMsFor = (leaseMs: number): number => leaseMs * CLOCK_RATE_RATIO_MAX;
+
+/** It ends at `endMs` on the monotonic clock, or when all members have acknowledged `sequence`. */
+export interface Hold {
+  readonly endMs: number;
+  readonly sequence: number;
+}
+
+const NO_HOLD: Hold = { endMs: -Infinity, sequence: -Infinity };
+
+/** A hold that ends no sooner than either. */
+export function bothHolds(one: Hold, other: Hold | undefined): Hold {
+  if (other === undefined || (other.endMs <= one.endMs && other.sequence <= one.sequence)) return one;
+  return { endMs: Math.max(one.endMs, other.endMs), sequence: Math.max(one.sequence, other.sequence) };
+}
 
 /** What a reply may reveal. */
 export interface Revealed {
@@ -28,91 +47,87 @@ const accessKeyName = (id: string): string => `k/${id}`;
 
 export class Holds {
   /** In the order in which they were made, which is nearly the order in which they end. */
-  readonly #endsMs = new Map<string, number>();
-  #everythingMs = -Infinity;
-  #accessKeysMs = -Infinity;
-  #kmsKeysMs = -Infinity;
-  #sessionsMs = -Infinity;
-  #settingsMs = -Infinity;
-  #lastEndMs = -Infinity;
+  readonly #named = new Map<string, Hold>();
+  #everything = NO_HOLD;
+  #accessKeys = NO_HOLD;
+  #kmsKeys = NO_HOLD;
+  #sessions = NO_HOLD;
+  #settings = NO_HOLD;
+  #all = NO_HOLD;
 
-  /** When the last of all holds ends. */
-  get lastEndMs(): number {
-    return this.#lastEndMs;
+  /** Ends no sooner than any hold. */
+  get all(): Hold {
+    return this.#all;
   }
 
-  holdObject(bucket: string, key: string, endMs: number): void {
-    this.#set(this.#endsMs.size < HOLDS_MAX ? objectName(bucket, key) : bucketName(bucket), endMs);
+  holdObject(bucket: string, key: string, hold: Hold): void {
+    this.#set(this.#named.size < HOLDS_MAX ? objectName(bucket, key) : bucketName(bucket), hold);
   }
 
   /** Also holds the objects of the bucket. */
-  holdBucket(bucket: string, endMs: number): void {
-    this.#set(bucketName(bucket), endMs);
-    this.#holdSettings(endMs);
+  holdBucket(bucket: string, hold: Hold): void {
+    this.#set(bucketName(bucket), hold);
+    this.#holdSettings(hold);
   }
 
-  holdAccessKey(id: string, endMs: number): void {
-    if (this.#endsMs.size < HOLDS_MAX) this.#set(accessKeyName(id), endMs);
-    else this.#accessKeysMs = Math.max(this.#accessKeysMs, endMs);
-    this.#holdSettings(endMs);
+  holdAccessKey(id: string, hold: Hold): void {
+    if (this.#named.size < HOLDS_MAX) this.#set(accessKeyName(id), hold);
+    else this.#accessKeys = bothHolds(hold, this.#accessKeys);
+    this.#holdSettings(hold);
   }
 
-  holdKmsKeys(endMs: number): void {
-    this.#kmsKeysMs = Math.max(this.#kmsKeysMs, endMs);
-    this.#holdSettings(endMs);
+  holdKmsKeys(hold: Hold): void {
+    this.#kmsKeys = bothHolds(hold, this.#kmsKeys);
+    this.#holdSettings(hold);
   }
 
-  holdSessions(endMs: number): void {
-    this.#sessionsMs = Math.max(this.#sessionsMs, endMs);
-    this.#holdSettings(endMs);
+  holdSessions(hold: Hold): void {
+    this.#sessions = bothHolds(hold, this.#sessions);
+    this.#holdSettings(hold);
   }
 
-  holdEverything(endMs: number): void {
-    this.#everythingMs = Math.max(this.#everythingMs, endMs);
-    this.#holdSettings(endMs);
+  holdEverything(hold: Hold): void {
+    this.#everything = bothHolds(hold, this.#everything);
+    this.#holdSettings(hold);
   }
 
-  /** When the last hold on anything in `revealed` ends. That may be in the past. */
-  endFor(revealed: Revealed): number {
+  /** Combines the holds on anything in `revealed`. The result may have ended. */
+  on(revealed: Revealed): Hold {
     const { bucket, accessKeyId, kmsKeys = false, sessions = false, settings = false } = revealed;
-    let endMs = settings ? this.#settingsMs : this.#everythingMs;
-    if (kmsKeys) endMs = Math.max(endMs, this.#kmsKeysMs);
-    if (sessions) endMs = Math.max(endMs, this.#sessionsMs);
+    let hold = settings ? this.#settings : this.#everything;
+    if (kmsKeys) hold = bothHolds(hold, this.#kmsKeys);
+    if (sessions) hold = bothHolds(hold, this.#sessions);
     if (accessKeyId !== undefined)
-      endMs = Math.max(endMs, this.#accessKeysMs, this.#endOf(accessKeyName(accessKeyId)));
-    return bucket === undefined ? endMs : Math.max(endMs, this.#endInBucket(bucket, revealed));
+      hold = bothHolds(bothHolds(hold, this.#accessKeys), this.#named.get(accessKeyName(accessKeyId)));
+    return bucket === undefined ? hold : bothHolds(hold, this.#inBucket(bucket, revealed));
   }
 
   /** Forgets the oldest holds, as far as they have ended. */
-  prune(nowMs: number): void {
-    for (const [name, endMs] of this.#endsMs) {
-      if (endMs > nowMs) return;
-      this.#endsMs.delete(name);
+  prune(hasEnded: (hold: Hold) => boolean): void {
+    for (const [name, hold] of this.#named) {
+      if (!hasEnded(hold)) return;
+      this.#named.delete(name);
     }
   }
 
-  #endInBucket(bucket: string, { keys = [], prefix }: Revealed): number {
-    let endMs = this.#endOf(bucketName(bucket));
-    for (const key of keys) endMs = Math.max(endMs, this.#endOf(objectName(bucket, key)));
-    if (prefix === undefined) return endMs;
+  #inBucket(bucket: string, { keys = [], prefix }: Revealed): Hold {
+    let hold = this.#named.get(bucketName(bucket)) ?? NO_HOLD;
+    for (const key of keys) hold = bothHolds(hold, this.#named.get(objectName(bucket, key)));
+    if (prefix === undefined) return hold;
     const start = objectName(bucket, prefix);
-    for (const [name, heldMs] of this.#endsMs) if (heldMs > endMs && name.startsWith(start)) endMs = heldMs;
-    return endMs;
+    for (const [name, other] of this.#named) if (name.startsWith(start)) hold = bothHolds(other, hold);
+    return hold;
   }
 
-  #endOf(name: string): number {
-    return this.#endsMs.get(name) ?? -Infinity;
+  #set(name: string, hold: Hold): void {
+    const both = bothHolds(hold, this.#named.get(name));
+    this.#named.delete(name);
+    this.#named.set(name, both);
+    this.#all = bothHolds(hold, this.#all);
   }
 
-  #set(name: string, endMs: number): void {
-    const laterMs = Math.max(endMs, this.#endOf(name));
-    this.#endsMs.delete(name);
-    this.#endsMs.set(name, laterMs);
-    this.#lastEndMs = Math.max(this.#lastEndMs, endMs);
-  }
-
-  #holdSettings(endMs: number): void {
-    this.#settingsMs = Math.max(this.#settingsMs, endMs);
-    this.#lastEndMs = Math.max(this.#lastEndMs, endMs);
+  #holdSettings(hold: Hold): void {
+    this.#settings = bothHolds(hold, this.#settings);
+    this.#all = bothHolds(hold, this.#all);
   }
 }

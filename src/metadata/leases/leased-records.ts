@@ -1,8 +1,7 @@
-// Finds the records that this node may serve without a read barrier: the current versions of write-once keys,
+// Finds the records that this node may serve without a read barrier: the current versions of keys with leases,
 // while its read lease is unexpired (docs/decisions/0033-read-leases.md).
 
 import { missingSupport } from '../../contracts/cluster-version.ts';
-import { hasFastReadOption } from '../../contracts/fast-reads.ts';
 import type { ObjectRecord } from '../../contracts/records.ts';
 import type { CounterMetric, Metrics } from '../../base/platform/metrics.ts';
 import type { Versioned } from '../log/commits.ts';
@@ -10,7 +9,8 @@ import type { ViewFeed } from '../log/view-feed.ts';
 import { versionName } from '../subjects.ts';
 import type { ObjectTable } from '../tables/object-table.ts';
 import type { View } from '../view/view.ts';
-import { leaseMsOf } from './change-holds.ts';
+import type { Acknowledgements } from './acknowledgements.ts';
+import { leaseMsFor } from './cluster-lease.ts';
 import { ReadLease, type ReadLeaseParts } from './read-lease.ts';
 
 export interface LeasedRecordsParts extends ReadLeaseParts {
@@ -19,6 +19,7 @@ export interface LeasedRecordsParts extends ReadLeaseParts {
   readonly objects: Pick<ObjectTable, 'peek'>;
   /** False while the view is fenced, damaged or being replaced. */
   readonly isViewSound: () => boolean;
+  readonly acknowledgements: Pick<Acknowledgements, 'permitsLease'>;
   readonly metrics: Metrics;
 }
 
@@ -42,7 +43,7 @@ export class LeasedRecords {
     this.#lease = new ReadLease(parts);
     this.#reads = parts.metrics.counter(
       'predastore_leased_reads_total',
-      'Reads of write-once keys that were answered without a read barrier',
+      'Reads that were answered under a read lease, without a read barrier',
     );
   }
 
@@ -50,12 +51,13 @@ export class LeasedRecords {
   find(bucketName: string, key: string, version?: string): LeasedRecord | undefined {
     const { view, objects } = this.#parts;
     const bucket = view.decoded.buckets.get(bucketName);
-    if (bucket?.record.state !== 'active' || !hasFastReadOption(bucket.record.settings, 'writeOnce', key))
-      return undefined;
+    if (bucket?.record.state !== 'active') return undefined;
+    const leaseMs = leaseMsFor(view.decoded, bucket.record, key);
+    if (leaseMs === 0) return undefined;
     const address = { bucketId: bucket.record.id, key };
     const found = objects.peek(address);
     if (found === undefined || !isAskedFor(found.record, version)) return undefined;
-    if (!this.#isCovered(leaseMsOf(bucket.record))) return undefined;
+    if (!this.#isCovered(leaseMs)) return undefined;
     const confirm = (): boolean => {
       const isUnchanged =
         view.decoded.buckets.get(bucketName) === bucket && objects.peek(address)?.revision === found.revision;
@@ -74,10 +76,10 @@ export class LeasedRecords {
   }
 
   #isCovered(leaseMs: number): boolean {
-    const { feed, isViewSound } = this.#parts;
+    const { feed, isViewSound, acknowledgements } = this.#parts;
     const { applied, safe } = feed.start;
     // A view that has skipped messages may have the bucket's setting, and lack a change from before it.
-    if (safe < applied || !isViewSound()) return false;
+    if (safe < applied || !isViewSound() || !acknowledgements.permitsLease(safe)) return false;
     this.#doAllMembersWait ??= this.#checkMembers();
     return this.#doAllMembersWait && this.#lease.covers(leaseMs, safe);
   }

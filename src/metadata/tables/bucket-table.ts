@@ -3,7 +3,8 @@
 import type { BucketRecord } from '../../contracts/records.ts';
 import { assert } from '../../base/core/assert.ts';
 import type { Eventual } from '../../base/core/eventual.ts';
-import { leaseMsOf, type ChangeHolds } from '../leases/change-holds.ts';
+import type { ChangeHolds } from '../leases/change-holds.ts';
+import { leaseMsFor, leaseMsOf } from '../leases/cluster-lease.ts';
 import { endLeases } from '../leases/lease-shortening.ts';
 import type { CommitOutcome, Expectation, RequestBarrier, Versioned } from '../log/commits.ts';
 import { encodeRecord } from '../records/record-codec.ts';
@@ -48,6 +49,10 @@ export function bucketTable(parts: BucketTableParts) {
       const user = key?.record.derived && accessKeys.get(key.record.derived.user);
       return `${buckets.get(name)?.revision ?? 0} ${key?.revision ?? 0} ${user?.revision ?? 0} ${sessions.revision}`;
     },
+
+    /** Whether the key may be read under a lease, as of the local view. */
+    isLeased: (name: string, key: string): boolean =>
+      leaseMsFor(view.decoded, view.decoded.buckets.get(name)?.record, key) > 0,
 
     /**
      * Once this resolves, no write that was decided on a bucket record older than `revision` can be

@@ -24,13 +24,18 @@ export type MemberTable = ReturnType<typeof memberTable>;
 export function memberTable(parts: TableParts, disclosures: Pick<Disclosures, 'join' | 'noteMemberChange'>) {
   const { log, view, read } = parts;
   const listeners = new Set<() => void>();
+  let startedAt: string | undefined;
   return {
+    /** Identifies the record that this process registers; undefined before `register`. */
+    ownStartedAt: (): string | undefined => startedAt,
+
     /**
      * Creates or updates this node's record, which is in the view when this resolves. Rejects with
      * `peer-rejected` if a member with this id has another key, unless `isRecovered`.
      */
     register: (record: NodeRecord, isRecovered = false): Promise<void> =>
       changeMember(parts, record.id, async (last) => {
+        startedAt = record.startedAt;
         if (last === undefined) return record;
         if (last.record.peerId !== record.peerId && !isRecovered) await requireRestored(parts, record, last);
         return succeeding(last.record, record);

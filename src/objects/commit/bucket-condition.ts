@@ -6,7 +6,6 @@
 // that changes the bucket, and, in case that node crashed first, by every node before it writes or locks a
 // version.
 
-import { hasFastReadOption } from '../../contracts/fast-reads.ts';
 import type { BucketRecord } from '../../contracts/records.ts';
 import type { MetadataStore, Versioned, ViewCondition } from '../../metadata/metadata-store.ts';
 import type { ObjectLocator } from '../object-store.ts';
@@ -68,12 +67,11 @@ export async function bucketSurvivedCommit(
 
 /**
  * Whether the writer must wait until the view has the commit itself. A quota counts the commit from then on
- * (metadata/quota/quota-gate.ts), and the change of a write-once key gets its hold then
+ * (metadata/quota/quota-gate.ts), and the change of a key with leases gets its hold then
  * (service/fast-reads/held-replies.ts).
  */
 function needsOwnCommit(metadata: MetadataStore, { bucket, key }: ObjectLocator): boolean {
-  const settings = metadata.viewedBucket(bucket.name)?.record.settings;
-  return metadata.quotas.isLimited(bucket) || hasFastReadOption(settings, 'writeOnce', key);
+  return metadata.quotas.isLimited(bucket) || metadata.buckets.isLeased(bucket.name, key);
 }
 
 async function reopen(metadata: MetadataStore, closing: Versioned<BucketRecord>): Promise<boolean> {

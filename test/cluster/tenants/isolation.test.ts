@@ -73,6 +73,7 @@ const ADMIN_REQUESTS = {
   AdminKmsUse: ({ kmsKey }) => ({ key: kmsKey.arn }),
   AdminLimitKey: ({ accessKeyId }) => ({ access_key_id: accessKeyId, expires: '2099-01-01T00:00:00Z' }),
   AdminConvertBucket: ({ Bucket }) => ({ bucket: Bucket }),
+  AdminClusterLeases: () => ({}),
   AdminDisks: () => ({}),
   AdminDiscardLost: ({ Bucket }) => ({ bucket: Bucket }),
   AdminListLost: ({ Bucket }) => ({ bucket: Bucket }),

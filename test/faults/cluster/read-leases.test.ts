@@ -49,10 +49,12 @@ async function chooseRoles(): Promise<void> {
   [reader, third] = cluster.nodes.filter((node) => node !== writer);
 }
 
-async function leasedReads(node: number): Promise<number> {
+async function counter(node: number, name: string): Promise<number> {
   const { body } = await cluster.cluster.probe(node, '/-/metrics');
-  return Number(/^predastore_leased_reads_total (\d+)/m.exec(body)?.[1] ?? 0);
+  return Number(new RegExp(`^predastore_${name}_total (\\d+)`, 'm').exec(body)?.[1] ?? 0);
 }
+
+const leasedReads = (node: number) => counter(node, 'leased_reads');
 
 async function createLeasedBucket(bucket: string, leaseMs: number): Promise<void> {
   await at[writer].send({ method: 'PUT', path: `/${bucket}` });
@@ -105,6 +107,24 @@ test('a range is read under the lease, and an absent key is not', async () => {
   const before = await leasedReads(reader);
   expect((await at[reader].send({ method: 'GET', path: '/leased/absent' })).status).toBe(404);
   expect(await leasedReads(reader)).toBe(before);
+}, 120_000);
+
+test('an overwrite ends when all nodes have acknowledged it, and another node then serves it', async () => {
+  const path = '/leased/overwritten';
+  await leased(path);
+  const [written, read] = [[], []];
+  // The first overwrites may still wait for the timeout, because the nodes have just started.
+  await until(async () => {
+    const body = Buffer.from(`${systemClock.monotonicMs()}`);
+    const before = await counter(writer, 'lease_timeouts');
+    expect((await at[writer].send({ method: 'PUT', path, body })).status).toBe(200);
+    const answer = await at[reader].send({ method: 'GET', path });
+    expect(answer.status).toBe(200);
+    written.push(body);
+    read.push(answer.body);
+    return (await counter(writer, 'lease_timeouts')) === before;
+  });
+  expect(read).toEqual(written);
 }, 120_000);
 
 test('after a deletion is acknowledged, a node that is cut off does not serve the object', async () => {
@@ -171,9 +191,10 @@ test('a paused node does not serve an object that was deleted right after the se
   expect([404, 503]).toContain(answer.status);
 }, 120_000);
 
-test('keys that are overwritten, deleted, copied and listed stay linearizable under cuts and pauses', async () => {
+test('with leases for the cluster, changed and listed keys stay linearizable under cuts and pauses', async () => {
   const chance = new SeededChance(process.env['FAULTS_SEED'] ?? `${Date.now()}`);
-  await createLeasedBucket('history', 300);
+  await admin('AdminClusterLeases', { enabled: true, lease_ms: 300 });
+  await at[writer].send({ method: 'PUT', path: '/history' });
   const workload = new Workload({
     ...{ bucket: 'history', wires: Object.values(at), chance: chance.fork('workload') },
     ...{ workers: 16, hotKeys: 4, bodyBytesMax: 20_000, multipart: 0, pauseMs: 40 },

@@ -8,6 +8,7 @@ const { BusConnection } = await import('../../../src/net/bus/connection.ts');
 const { LeaderProof } = await import('../../../src/net/bus/jetstream/leader-proof.ts');
 const { StreamAdmin } = await import('../../../src/net/bus/jetstream/stream-admin.ts');
 const { StreamClient } = await import('../../../src/net/bus/jetstream/stream-client.ts');
+const { Acknowledgements } = await import('../../../src/metadata/leases/acknowledgements.ts');
 const { ChangeHolds } = await import('../../../src/metadata/leases/change-holds.ts');
 const { ReadLease } = await import('../../../src/metadata/leases/read-lease.ts');
 const { MetadataLog } = await import('../../../src/metadata/log/metadata-log.ts');
@@ -244,7 +245,7 @@ test('leases: a write waits, but a read or listing that shows it does not', asyn
     [LeasedBucket, 'write', write],
     [ChangeHolds, 'wait', wait],
   ];
-  expect(await caught(plants, { ...LEASED, seed: 3, faults: ['held-up'] })).toMatch(NO_ORDER);
+  expect(await caught(plants, { ...LEASED, seed: 6, faults: ['held-up'] })).toMatch(NO_ORDER);
 });
 
 test('leases: a lease counts from the end of its barrier', async () => {
@@ -255,6 +256,25 @@ test('leases: a lease counts from the end of its barrier', async () => {
     };
   const plants = [[ReadLease, 'grant', fromEnd]];
   expect(await caught(plants, { ...LEASED, seed: 4, leaseMs: 100, faults: ['distant'] })).toMatch(NO_ORDER);
+});
+
+test('leases: a node acknowledges changes that it has not received', async () => {
+  const early = (honest) =>
+    function (subject, payload, options) {
+      const lie = () => JSON.stringify({ ...JSON.parse(payload), position: 1e9 });
+      return honest.call(this, subject, subject.startsWith('s3.applied.') ? lie() : payload, options);
+    };
+  const shape = { ...LEASED, leasesCluster: true, operations: 800, faults: ['distant'] };
+  expect(await caught([[BusConnection, 'publish', early]], shape)).toMatch(NO_ORDER);
+});
+
+test('leases: a hold does not wait for a member that has just been removed', async () => {
+  const asIfUnchanged = (honest) =>
+    function (id) {
+      return honest.call(this, (id % 3) + 1);
+    };
+  const shape = { ...LEASED, leasesCluster: true, operations: 800, faults: ['expel'] };
+  expect(await caught([[Acknowledgements, 'noteMember', asIfUnchanged]], shape)).toMatch(NO_ORDER);
 });
 
 test('leases: one clock runs at a tenth of the rate of the others', async () => {

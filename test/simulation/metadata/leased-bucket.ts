@@ -10,19 +10,27 @@ export class LeasedBucket {
   /** Reads that passed no barrier. */
   leasedReads = 0;
   readonly #name: string;
+  readonly #isOfCluster: boolean;
 
-  constructor(name: string) {
+  /** `isOfCluster`: the lease is that of the whole cluster, and the bucket has no setting. */
+  constructor(name: string, isOfCluster = false) {
     this.#name = name;
+    this.#isOfCluster = isOfCluster;
   }
 
   /** Creates the bucket or changes its lease. A lease of 0 removes the setting. */
-  async setLease({ buckets }: MetadataPlane, leaseMs: number): Promise<void> {
+  async setLease({ buckets, leases }: MetadataPlane, leaseMs: number): Promise<void> {
     const name = this.#name;
     const current = await buckets.get(name);
+    if (this.#isOfCluster) await leases.cluster.set(leaseMs);
+    if (this.#isOfCluster && current !== undefined) return;
     const record: BucketRecord = {
       ...{ v: 1, id: name, name, account: '111111111111', region: 'sim', state: 'active' },
       ...{ created: '2026-01-02T03:04:05.678Z', public: false, declared: false },
-      settings: leaseMs === 0 ? {} : { fastReads: { rules: [{ keys: '*', writeOnce: true }], leaseMs } },
+      settings:
+        leaseMs === 0 || this.#isOfCluster
+          ? {}
+          : { fastReads: { rules: [{ keys: '*', writeOnce: true }], leaseMs } },
     };
     await buckets.put(record, current === undefined ? 'absent' : { revision: current.revision });
   }

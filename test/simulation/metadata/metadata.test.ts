@@ -29,12 +29,13 @@ test('the same seed produces the same history, step by step', async () => {
 
 const leasedCount = Math.ceil(count / 4);
 
-test(`${leasedCount} histories of write-once keys: reads under a lease are linearizable`, async () => {
+test(`${leasedCount} histories of keys with leases: reads under a lease are linearizable`, async () => {
   let leasedReads = 0;
   for (let seed = first; seed < first + leasedCount; seed += 1) {
     const report = await new World({
       seed,
       leaseMs: seed % 2 === 0 ? 200 : 1_000,
+      leasesCluster: seed % 3 !== 2,
       operations: 300,
       paceMs: 600,
     }).run();

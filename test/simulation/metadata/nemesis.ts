@@ -27,14 +27,25 @@ export const FAULTS = [
   'election',
   'slow',
 ] as const;
-/** Histories with read leases also have a node whose view is steadily behind. */
-export const LEASE_FAULTS = [...FAULTS, 'distant', 'distant', 'distant', 'held-up', 'freeze'] as const;
+/** Histories with read leases also have a node whose view is steadily behind, and may be removed meanwhile. */
+export const LEASE_FAULTS = [
+  ...FAULTS,
+  'distant',
+  'distant',
+  'distant',
+  'held-up',
+  'freeze',
+  'expel',
+] as const;
 /** Histories with peer proofs. These faults are short, or let the nodes go on asking each other. */
 export const PEER_FAULTS = [
   ...(['lagging', 'lagging', 'removal', 'removal', 'isolation', 'pause', 'restart'] as const),
   ...(['distant', 'losses', 'cut-off-leader', 'election', 'empty-disk'] as const),
 ] as const;
 export type FaultName = (typeof LEASE_FAULTS | typeof PEER_FAULTS)[number];
+
+/** Holds end early again this long after the members have changed. */
+const SETTLED_MS = 2_500;
 
 /** What a fault may reach of the world. */
 interface TroubledWorld {
@@ -125,6 +136,19 @@ export class Nemesis {
         removed!.start();
         await this.#world.time.sleep(500);
         await endLag();
+      };
+    },
+    // The node keeps serving until it learns of its removal, and becomes a member again at its next start.
+    expel: async () => {
+      const { bus, nodes, time } = this.#world;
+      const [node, other] = this.#chance.shuffled(nodes);
+      await time.sleep(SETTLED_MS);
+      bus.distant = { process: node!.process, delayMs: this.#chance.integer(300, 900) };
+      other!.plane?.members.forget(nodeId(node!.id)).catch(() => undefined);
+      return () => {
+        bus.distant = undefined;
+        node!.kill();
+        node!.start();
       };
     },
     slow: () => {

@@ -72,6 +72,8 @@ export interface WorldOptions {
   readonly endsEarly?: boolean;
   /** All keys are write-once, and are also listed. The lease begins with this length, and clients change it. */
   readonly leaseMs?: number;
+  /** The lease is set for the whole cluster. */
+  readonly leasesCluster?: boolean;
   /** With a lease: how fast the clocks of each node run. Default: as far apart as the manual allows. */
   readonly clockRates?: readonly number[];
   /** Reads ask the other nodes where they may. */
@@ -132,7 +134,8 @@ export class World {
     this.#options = options;
     this.#operationsLeft = options.operations ?? 150;
     this.#chance = new SeededChance(options.seed);
-    this.#leased = options.leaseMs === undefined ? undefined : new LeasedBucket(BUCKET);
+    this.#leased =
+      options.leaseMs === undefined ? undefined : new LeasedBucket(BUCKET, options.leasesCluster);
     this.time.settled = settled;
     this.servers = new SimServers(this.time, this.#chance.fork('servers'));
     this.bus = new SimBus(this.time, this.servers, this.#chance.fork('bus'));

@@ -103,6 +103,7 @@ export class SimMetadata {
         peek: (address) => this.truth.get(this.snapshots.nameOf(address)),
       },
       buckets: {
+        isLeased: () => false,
         get: () => this.#ask(life, () => bucket),
         lookup: () => Promise.resolve(bucket),
         put: () => Promise.reject(new PredastoreError('internal', 'not simulated')),

@@ -1,11 +1,12 @@
 // When a node may read under its lease, and which replies wait for the leases of other nodes.
 
-import { VERSION_3_CAPABILITIES } from '../../../src/contracts/cluster-version.ts';
+import { readFileSync } from 'node:fs';
+import { CLUSTER_VERSION, VERSION_3_CAPABILITIES } from '../../../src/contracts/cluster-version.ts';
 import { beforeEach, describe, expect, jest, test } from '@jest/globals';
 import { S3Error } from '../../../src/contracts/s3-errors.ts';
 import { PredastoreError } from '../../../src/base/core/errors.ts';
-import { ChangeHolds } from '../../../src/metadata/leases/change-holds.ts';
-import { LeasedRecords } from '../../../src/metadata/leases/leased-records.ts';
+import { CLUSTER_LEASE } from '../../../src/metadata/leases/cluster-lease.ts';
+import { openLeases } from '../../../src/metadata/leases/open-leases.ts';
 import { encodeObject, encodeRecord } from '../../../src/metadata/records/record-codec.ts';
 import * as subjects from '../../../src/metadata/subjects.ts';
 import { bucketTable } from '../../../src/metadata/tables/bucket-table.ts';
@@ -27,7 +28,7 @@ const HOLD_MS = 111;
 const OBJECT = someObject();
 const ignore = () => undefined;
 
-let clock, feed, view, log, holds, records, barrier, isViewSound;
+let clock, feed, view, log, holds, records, cluster, barrier, isViewSound, connection, parts;
 
 function bucketOf(name, leaseMs = 0) {
   const settings =
@@ -48,6 +49,30 @@ const object = (key, record, name = 'disks') => [
   subjects.objectSubject(name, key),
   record && encodeObject(record),
 ];
+
+const STARTED = '2026-01-02T03:04:05.678Z';
+const RESTARTED = '2026-01-02T04:00:00.000Z';
+/** The longest possible hold. */
+const SETTLE_MS = 2_201;
+const member = (id, startedAt = STARTED) => [
+  subjects.nodeSubject(id),
+  encodeRecord({
+    v: 1,
+    id,
+    host: 'h',
+    port: id,
+    peerId: 'p',
+    startedAt,
+    capabilities: VERSION_3_CAPABILITIES,
+  }),
+];
+const FINALIZED = [subjects.VERSION_SUBJECT, encodeRecord({ v: 1, version: CLUSTER_VERSION })];
+
+function acknowledge(id, changed = {}) {
+  const notice = { stream: view.stream, startedAt: STARTED, position: feed.position, ...changed };
+  const [, { onMessage }] = connection.subscribe.mock.calls[0];
+  onMessage({ subject: `s3.applied.${id}`, data: Buffer.from(JSON.stringify(notice)) });
+}
 
 /** Delivers one batch as the follower of the view does. `skipped` messages before it were dropped by the stream. */
 function deliver(changes, { skipped = 0, isSafe = true } = {}) {
@@ -70,14 +95,20 @@ const isKeyHeld = (key, name = 'disks') => isHeld({ bucket: name, keys: [key] })
 beforeEach(async () => {
   clock = new TestClock();
   ({ feed } = new ModelFeed(clock));
-  view = { decoded: new DecodedTables(ignore, ignore) };
+  view = { stream: 'created', decoded: new DecodedTables(ignore, ignore) };
   log = { committedTo: 0 };
   isViewSound = true;
   barrier = jest.fn(async () => feed.position);
-  const parts = { view, feed, log, clock, logger: silentLogger, metrics: noMetrics };
-  const objects = objectTable({ peek: (subject) => feed.recordAt(subject) });
-  holds = new ChangeHolds(parts);
-  records = new LeasedRecords({ ...parts, objects, barrier, isViewSound: () => isViewSound });
+  connection = { publish: jest.fn(), subscribe: jest.fn() };
+  parts = {
+    ...{ self: 1, view, feed, log, clock, connection, barrier, logger: silentLogger, metrics: noMetrics },
+    tables: { log, view, delivered: feed.delivered, read: async (subject) => feed.recordAt(subject) },
+    objects: objectTable({ peek: (subject) => feed.recordAt(subject) }),
+    members: { ownStartedAt: () => STARTED, onChange: ignore },
+    isViewSound: () => isViewSound,
+  };
+  ({ holds, records, cluster } = openLeases(parts));
+  deliver([member(1), member(2), member(3)]);
   deliver([bucket('disks', LEASE_MS), bucket('plain')]);
   deliver([object('chunks/1', OBJECT), object('state', OBJECT), object('chunks/1', OBJECT, 'plain')]);
   await clock.advance(HOLD_MS);
@@ -193,7 +224,7 @@ describe('a hold', () => {
   });
 
   test('covers everything after a start, unless no bucket has the setting', () => {
-    const start = () => new ChangeHolds({ view, feed, log, clock, metrics: noMetrics });
+    const start = () => openLeases(parts).holds;
     expect(start().wait({ accessKeyId: 'ANY' })).toBeDefined();
     deliver([bucket('disks')]);
     expect(start().isHolding).toBe(false);
@@ -223,6 +254,158 @@ describe('a hold', () => {
       bucketOf('disks', leaseMs).settings.fastReads,
     ]);
     expect(commits[1].atMs - commits[0].atMs).toBeGreaterThan(LEASE_MS);
+  });
+});
+
+describe('acknowledgements', () => {
+  const change = () => deliver([object('chunks/1', someObject())]);
+  const acknowledgeAll = () => [2, 3].map((id) => acknowledge(id));
+  const isLeased = () => records.find('disks', 'chunks/1') !== undefined;
+
+  test('are neither sent nor used before the upgrade is finalized', async () => {
+    await clock.advance(SETTLE_MS);
+    change();
+    acknowledgeAll();
+    expect([holds.isHolding, connection.publish.mock.calls]).toEqual([true, []]);
+  });
+
+  describe('in a finalized cluster', () => {
+    beforeEach(async () => {
+      deliver([FINALIZED]);
+      await clock.advance(SETTLE_MS);
+    });
+
+    test('end a hold when the last member has the change', async () => {
+      change();
+      const waiting = holds.wait({ bucket: 'disks', keys: ['chunks/1'] });
+      acknowledge(2);
+      expect(holds.isHolding).toBe(true);
+      acknowledge(3);
+      await waiting;
+      expect(holds.isHolding).toBe(false);
+    });
+
+    test('are sent only for a batch that makes a hold', () => {
+      deliver([object('chunks/2', OBJECT), object('state')]);
+      const position = change();
+      expect(connection.publish.mock.calls.map(([subject, text]) => [subject, JSON.parse(text)])).toEqual([
+        ['s3.applied.1', { stream: 'created', startedAt: STARTED, position }],
+      ]);
+    });
+
+    test.each([
+      ['an earlier position', () => ({ position: feed.position - 1 })],
+      ['another stream', () => ({ stream: 'another' })],
+      ['another process', () => ({ startedAt: RESTARTED })],
+    ])('of %s leave the timeout', async (_, changed) => {
+      change();
+      acknowledge(2);
+      acknowledge(3, changed());
+      expect(holds.isHolding).toBe(true);
+      await clock.advance(HOLD_MS);
+      expect(holds.isHolding).toBe(false);
+    });
+
+    test.each([
+      ['a member was removed', () => deliver([[subjects.nodeSubject(3)]]), STARTED],
+      ['a member has started again', () => deliver([member(3, RESTARTED)]), RESTARTED],
+      ['a skipped member was removed', () => deliver([[subjects.nodeSubject(4)]], { skipped: 1 }), STARTED],
+      ['the view was replaced', () => holds.noteNewView(), STARTED],
+    ])('end no hold while a lease may remain from before %s', async (_, event, startedAt) => {
+      const isHeldAfterAll = () => {
+        change();
+        acknowledge(2);
+        acknowledge(3, { startedAt });
+        return holds.isHolding;
+      };
+      event();
+      expect(isHeldAfterAll()).toBe(true);
+      await clock.advance(SETTLE_MS);
+      expect(isHeldAfterAll()).toBe(false);
+    });
+
+    test('are needed from a member that has joined', async () => {
+      deliver([member(4)]);
+      await clock.advance(SETTLE_MS);
+      change();
+      acknowledgeAll();
+      expect(holds.isHolding).toBe(true);
+    });
+
+    test('end no hold while the view may lack the record of a member', () => {
+      deliver([object('chunks/1')], { skipped: 1, isSafe: false });
+      acknowledgeAll();
+      expect(holds.isHolding).toBe(true);
+    });
+
+    test('bind a node whose view is replaced by an older one', async () => {
+      isLeased();
+      await clock.advance(0);
+      const older = feed.start;
+      change();
+      expect(isLeased()).toBe(true);
+      jest.spyOn(feed, 'start', 'get').mockReturnValue(older);
+      holds.noteNewView();
+      expect(isLeased()).toBe(false);
+    });
+
+    test.each([
+      ['was removed', [subjects.nodeSubject(1)]],
+      ['was replaced by another process', member(1, RESTARTED)],
+    ])('are not sent by a node that %s, and it uses no lease', async (_, record) => {
+      isLeased();
+      await clock.advance(0);
+      expect(isLeased()).toBe(true);
+      deliver([record]);
+      change();
+      expect([isLeased(), connection.publish.mock.calls]).toEqual([false, []]);
+    });
+  });
+});
+
+describe('the lease of the cluster', () => {
+  let commits;
+  beforeEach(async () => {
+    commits = [];
+    log.commit = async ({ subject, record }) => {
+      commits.push({ atMs: clock.monotonicMs(), record: record && CLUSTER_LEASE.decode(record) });
+      return { kind: 'committed', revision: deliver([[subject, record]]) };
+    };
+    deliver([bucket('disks')]);
+    await cluster.set(LEASE_MS);
+    await clock.advance(HOLD_MS);
+  });
+
+  test('is stored like the golden sample', () => {
+    const golden = readFileSync('test/golden/fast-read-records/cluster-lease-v1.json');
+    expect({ ...commits[0].record, isEnding: true }).toEqual(CLUSTER_LEASE.decode(golden));
+  });
+
+  test('covers the keys of a later bucket, and holds their changes', async () => {
+    deliver([bucket('later'), object('any', OBJECT, 'later')]);
+    records.find('later', 'any');
+    await clock.advance(HOLD_MS);
+    expect(records.find('later', 'any')).toBeDefined();
+    deliver([object('any', undefined, 'later')]);
+    expect([isKeyHeld('any', 'later'), isKeyHeld('other', 'later')]).toEqual([true, false]);
+  });
+
+  test.each([
+    [[subjects.bucketSubject('plain')], { bucket: 'plain' }],
+    [[subjects.accessKeySubject('KEY')], { accessKeyId: 'KEY' }],
+  ])('holds the removal of %s', (removal, revealed) => {
+    deliver([removal]);
+    expect(isHeld(revealed)).toBe(true);
+  });
+
+  test.each([0, 20])('has ended before a lease of %d ms replaces it', async (leaseMs) => {
+    records.find('plain', 'chunks/1');
+    const setting = cluster.set(leaseMs);
+    await clock.advance(LEASE_MS);
+    expect([commits.length, records.find('plain', 'chunks/1')]).toEqual([2, undefined]);
+    await clock.advance(HOLD_MS - LEASE_MS);
+    await setting;
+    expect(await cluster.readMs()).toBe(leaseMs);
   });
 });
 

@@ -1,4 +1,4 @@
-// `predastore fast-reads` shows, sets and removes the fast-read options of a bucket.
+// `predastore fast-reads` shows, sets and removes the fast-read options of a bucket or of the cluster.
 
 import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
 import { FAST_READ_LIMITS } from '../../../contracts/fast-read-limits.ts';
@@ -18,6 +18,7 @@ const POLL_MS = 500;
 const PRINT_INTERVAL_MS = 10_000;
 
 export function fastReads(input: Input<'fast-reads'>): Promise<number> {
+  if (input.flags.cluster === true) return clusterLeases(input);
   const request = requestOf(input.flags);
   return withCalls(input, async (calls) => {
     const reply = await calls.askAny('AdminFastReads', request);
@@ -31,6 +32,32 @@ export function fastReads(input: Input<'fast-reads'>): Promise<number> {
     throw new CommandError(EXIT.failed, 'Some objects were not converted. Repeat the command.');
   });
 }
+
+function clusterLeases(input: Input<'fast-reads'>): Promise<number> {
+  const request = clusterRequestOf(input.flags);
+  return withCalls(input, async (calls) => {
+    const reply = await calls.askAny('AdminClusterLeases', request);
+    const off = 'the cluster has no read leases for all buckets; a bucket may have its own';
+    report(input.flags, reply, [reply.lease_ms === undefined ? off : clusterLine(reply.lease_ms)]);
+    return EXIT.ok;
+  });
+}
+
+function clusterRequestOf(flags: Flags): RequestOf<'AdminClusterLeases'> {
+  const { leases = false, remove = false, 'lease-ms': lease } = flags;
+  const ofBucket = (['bucket', 'write-once', 'full-copy', 'convert'] as const).find(
+    (name) => flags[name] !== undefined,
+  );
+  if (ofBucket !== undefined)
+    throw misuse(`--${ofBucket} applies to one bucket: leave it out, or leave out --cluster`);
+  if (remove && leases) throw misuse('--remove turns leases off: leave out --leases');
+  if (lease !== undefined && !leases) throw misuse('--lease-ms applies only together with --leases');
+  if (!remove && !leases) return {};
+  return { enabled: leases, ...(lease !== undefined && { lease_ms: leaseMsOf(lease) }) };
+}
+
+const clusterLine = (leaseMs: number): string =>
+  `all keys of all buckets are read under a lease of ${leaseMs} ms`;
 
 /** Lets one node convert the bucket, and prints the progress to standard error meanwhile. */
 async function convert(calls: NodeCalls, bucket: string): Promise<Conversion> {
@@ -59,18 +86,20 @@ function progressOf({ converted_blobs: blobs, converted_bytes: bytes, problem }:
 
 function requestOf(flags: Flags): Request {
   const { bucket, remove = false, 'lease-ms': lease } = flags;
-  if (bucket === undefined || bucket === '') throw misuse('name the bucket with --bucket NAME');
+  if (bucket === undefined || bucket === '')
+    throw misuse('name the bucket with --bucket NAME, or give --cluster');
   const rules = rulesOf(flags);
   if (remove && rules.length > 0)
-    throw misuse('--remove removes all options: leave out --write-once and --full-copy');
-  if (lease !== undefined && flags['write-once'] === undefined)
-    throw misuse('--lease-ms applies only together with --write-once PATTERN');
+    throw misuse('--remove removes all options: leave out --leases, --write-once and --full-copy');
+  if (lease !== undefined && !rules.some((rule) => rule.write_once))
+    throw misuse('--lease-ms applies only together with --write-once PATTERN or --leases');
   if (!remove && rules.length === 0) return { bucket };
   return { bucket, rules, ...(lease !== undefined && { lease_ms: leaseMsOf(lease) }) };
 }
 
 function rulesOf(flags: Flags): NonNullable<Request['rules']> {
-  const { 'write-once': writeOnce = [], 'full-copy': fullCopy = [] } = flags;
+  const { 'write-once': some = [], 'full-copy': fullCopy = [] } = flags;
+  const writeOnce = flags.leases === true ? ['*', ...some] : some;
   const { rulesMax, patternLengthMax } = FAST_READ_LIMITS;
   const patterns = [...new Set([...writeOnce, ...fullCopy])];
   if (patterns.length > rulesMax)
@@ -91,7 +120,12 @@ function leaseMsOf(text: string): number {
   throw misuse(`--lease-ms takes a number from ${leaseMsMin} to ${leaseMsMax}, not "${text}"`);
 }
 
-function linesOf({ bucket, rules, lease_ms: leaseMs }: ReplyOf<'AdminFastReads'>): string[] {
+function linesOf(reply: ReplyOf<'AdminFastReads'>): string[] {
+  const { cluster_lease_ms: clusterMs } = reply;
+  return [...ruleLines(reply), ...(clusterMs === undefined ? [] : [clusterLine(clusterMs)])];
+}
+
+function ruleLines({ bucket, rules, lease_ms: leaseMs }: ReplyOf<'AdminFastReads'>): string[] {
   if (rules.length === 0) return [`bucket ${bucket} has no fast-read options`];
   return rules.map(({ keys, write_once: writeOnce, full_copy: fullCopy }) => {
     const options = [

@@ -30,6 +30,7 @@ export function statusLines(findings: StatusFindings): readonly string[] {
     ...conflictsOf(nodes),
     ...capacityOf(findings),
     ...upgradeOf(nodes),
+    ...leasesOf(nodes),
     ...rebalancingOf(findings),
     ...reencodingOf(nodes),
     ...(findings.featureLines ?? []),
@@ -82,6 +83,16 @@ function upgradeOf(nodes: readonly NodeState[]): readonly string[] {
   const reports = nodes.flatMap(({ status }) => (status?.state === 'Fenced' ? [] : (status ?? [])));
   const isOpen = reports.length > 0 && reports.every((status) => status.cluster_version === undefined);
   return isOpen ? ['Upgrade: not finalized. "predastore upgrade status" shows the next step.'] : [];
+}
+
+function leasesOf(nodes: readonly NodeState[]): readonly string[] {
+  const [leaseMs] = nodes.flatMap(({ status }) => status?.cluster_lease_ms ?? []);
+  if (leaseMs === undefined) return [];
+  const isSilent = nodes.some(({ status, role }) => status === undefined && role !== 'gateway-only');
+  const delay = isSilent
+    ? ' While a node is silent, overwrites and deletions wait for the lease to expire.'
+    : '';
+  return [`Read leases: ${leaseMs} ms for all buckets.${delay}`];
 }
 
 function rebalancingOf({ health, membership }: ClusterState): readonly string[] {
