@@ -75,14 +75,16 @@ export function requireOneMechanism(
   );
 }
 
+/** Most requests were signed in the same second as the one before. */
+let lastTimestamp = { text: '', parsed: Number.NaN };
+
 /** Milliseconds since 1970 of `YYYYMMDDTHHMMSSZ`; `undefined` when it is no such time. */
 export function parseTimestamp(text: string): number | undefined {
-  const parts = TIMESTAMP_PATTERN.exec(text);
-  if (parts === null) return undefined;
-  const [, year, month, day, hour, minute, second] = parts;
-  const parsed = Date.parse(
-    `${year ?? ''}-${month ?? ''}-${day ?? ''}T${hour ?? ''}:${minute ?? ''}:${second ?? ''}Z`,
-  );
+  if (text !== lastTimestamp.text) {
+    if (!TIMESTAMP_PATTERN.test(text)) return undefined;
+    lastTimestamp = { text, parsed: Date.parse(text.replace(TIMESTAMP_PATTERN, '$1-$2-$3T$4:$5:$6Z')) };
+  }
+  const { parsed } = lastTimestamp;
   return Number.isNaN(parsed) ? undefined : parsed;
 }
 

@@ -90,8 +90,8 @@ export function dataShardRange(shape: BlobShape, index: number, range: ByteRange
   let end = 0;
   // Only the first two and the last two stripes of a range can leave a cell out; the ones between are covered
   // whole.
-  for (const number of new Set([first, first + 1, last - 1, last])) {
-    if (number < first || number > last) continue;
+  for (let number = first; number <= last; number += 1) {
+    if (number > first + 1) number = Math.max(number, last - 1);
     const stripe = stripeAt(shape, number);
     const columns = cellColumns(stripe, index, range);
     if (columns.start === columns.end) continue;

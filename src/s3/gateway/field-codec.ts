@@ -189,7 +189,8 @@ function requireSecure(request: GatewayRequest): void {
 const HTTP_DATES: ReadonlySet<string> = new Set(['last-modified', 'x-amz-abort-date']);
 
 interface ReplyPlan {
-  readonly fields: readonly { readonly member: string; readonly header: string; readonly isDate: boolean }[];
+  /** By member. */
+  readonly fields: ReadonlyMap<string, { readonly header: string; readonly isDate: boolean }>;
   /** The map member that is sent as separate headers, and the prefix of those headers. */
   readonly metadata?: { readonly member: string; readonly prefix: string };
   readonly reportsEncryption: boolean;
@@ -202,12 +203,18 @@ const REPLIES: ReadonlyMap<OperationName, ReplyPlan> = new Map(
 function replyPlanOf(members: Readonly<Record<string, AnyShape>>): ReplyPlan {
   const fields = Object.entries(members).flatMap(([member, { place }]) => {
     const { header } = place;
-    return header === undefined ? [] : [{ member, header: spelled(header), isDate: HTTP_DATES.has(header) }];
+    return header === undefined
+      ? []
+      : [[member, { header: spelled(header), isDate: HTTP_DATES.has(header) }] as const];
   });
   const [metadata] = Object.entries(members).flatMap(([member, { place }]) =>
     place.headers === undefined ? [] : [{ member, prefix: place.headers }],
   );
-  return { fields, reportsEncryption: 'SSECustomerAlgorithm' in members, ...(metadata && { metadata }) };
+  return {
+    fields: new Map(fields),
+    reportsEncryption: 'SSECustomerAlgorithm' in members,
+    ...(metadata && { metadata }),
+  };
 }
 
 /** Capitalizes a name as in `Content-Type`, because old clients match header names case-sensitively. */
@@ -225,10 +232,14 @@ export function replyHeaders(name: OperationName, reply: object): Record<string,
   const result = reply as Readonly<Record<string, string | number | boolean | undefined>>;
   const { fields, metadata, reportsEncryption } = present(REPLIES.get(name), 'a declared operation');
   const headers: Record<string, string> = {};
-  for (const { member, header, isDate } of fields) {
+  // A reply has few of its declared members, and looking up an absent one is slow.
+  for (const member in result) {
+    const field = fields.get(member);
     const value = result[member];
-    if (isOmitted(header, value)) continue;
-    headers[header] = isDate ? new Date(String(value)).toUTCString() : sendableText(String(value));
+    if (field === undefined || isOmitted(field.header, value)) continue;
+    headers[field.header] = field.isDate
+      ? new Date(String(value)).toUTCString()
+      : sendableText(String(value));
   }
   // An object without an SSE-C or KMS key is encrypted with the store's own AES-256 key.
   if (reportsEncryption && (result['SSECustomerAlgorithm'] ?? result['ServerSideEncryption']) === undefined)

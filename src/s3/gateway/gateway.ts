@@ -309,7 +309,18 @@ class RequestHandler {
         admitAnonymous: this.#options.admitAnonymous,
         entry,
       });
-      const reply = await this.#run(operation, gatewayRequest, body);
+      let reply: GatewayReply;
+      try {
+        reply = await operation.handle(gatewayRequest);
+      } catch (error) {
+        const isAnonymous = gatewayRequest.isAnonymous && operation.signedInBody !== true;
+        throw isAnonymous ? deniedIfMalformed(error) : error;
+      } finally {
+        if (body.started) {
+          this.#metrics.received(body.receivedBytes);
+          await body.return();
+        }
+      }
       // The key or the presigned URL may have been revoked or have expired meanwhile.
       if (operation.longPoll === true) await this.#authenticate(request, target);
       const sending = sendReply(exchange, reply, gatewayRequest.forwardedHeaders);
@@ -341,20 +352,6 @@ class RequestHandler {
     // A kept connection holds a descriptor and memory; a client that retries opens a new one.
     response.shouldKeepAlive = false;
     throw new PredastoreError('overloaded', `the node is not accepting requests: ${reason}`);
-  }
-
-  async #run(operation: Operation, request: GatewayRequest, body: SocketBody): Promise<GatewayReply> {
-    try {
-      return await operation.handle(request);
-    } catch (error) {
-      const isAnonymous = request.isAnonymous && operation.signedInBody !== true;
-      throw isAnonymous ? deniedIfMalformed(error) : error;
-    } finally {
-      if (body.started) {
-        this.#metrics.received(body.receivedBytes);
-        await body.return();
-      }
-    }
   }
 
   /** Runs concurrently with the request itself; never rejects. */

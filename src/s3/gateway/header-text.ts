@@ -5,6 +5,7 @@ import { bytesOfText, textOfBytes } from '../../base/core/text.ts';
 
 // eslint-disable-next-line no-control-regex -- what a header cannot carry has to be found
 const UNSENDABLE = /[\u0000-\u0008\u000a-\u001f\u007f]/;
+const PRINTABLE = /^[ -~]*$/;
 
 /** Decodes header bytes as UTF-8, or as latin1 if they are not valid UTF-8. */
 export function receivedText(value: string): string {
@@ -17,6 +18,7 @@ export function receivedText(value: string): string {
 
 /** Encodes text for a header: as UTF-8 bytes, or with RFC 2047 if it has control characters. */
 export function sendableText(text: string): string {
+  if (PRINTABLE.test(text)) return text;
   if (UNSENDABLE.test(text)) return `=?UTF-8?B?${Buffer.from(text).toString('base64')}?=`;
   return bytesOfText(text);
 }
