@@ -181,9 +181,11 @@ export class ViewFeed {
    * Resolves when everything up to a revision was delivered. Like `reachWritten`, it rejects if the view is
    * unusable.
    */
-  async reach(revision: number): Promise<void> {
-    if (!(await this.delivered.reached(revision, METADATA_RETRY_TIMEOUT_MS))) throw behind(revision);
-    this.#view.throwIfUnusable();
+  reach(revision: number): Promise<void> {
+    return this.delivered.reached(revision, METADATA_RETRY_TIMEOUT_MS).then((isReached) => {
+      if (!isReached) throw behind(revision);
+      this.#view.throwIfUnusable();
+    });
   }
 
   /** Resolves when everything up to a revision can be listed. */
@@ -200,7 +202,7 @@ export class ViewFeed {
   }
 
   /** Accepts a batch. Resolves at once, or when the buffer has room again. */
-  async apply(batch: TailBatch): Promise<void> {
+  apply(batch: TailBatch): Promise<void> {
     const isWhole = batch.messages.length === batch.applied - this.position;
     for (const message of batch.messages) {
       this.#recent.delete(message.subject);
@@ -212,7 +214,7 @@ export class ViewFeed {
     this.listener?.onMessages(batch.messages);
     for (const follower of this.followers) follower.onBatch(batch);
     this.delivered.advance(batch.safe);
-    await added;
+    return added;
   }
 
   /** Switches to another view: `replace` empties or exchanges the file. */

@@ -209,7 +209,7 @@ export class ViewFollower implements TailFollower {
     return notes;
   }
 
-  async apply(batch: TailBatch): Promise<void> {
+  apply(batch: TailBatch): Promise<void> {
     const { view, feed, holds, room, trust, onMembers } = this.#parts;
     // A session may outlast the fence, and would then mix two histories in the view.
     trust.throwIfFenced();
@@ -219,6 +219,6 @@ export class ViewFollower implements TailFollower {
     const applied = feed.apply(batch);
     if (membersChanged) onMembers();
     for (const { subject, payload } of batch.messages) room.grown(subject.length + payload.length);
-    await applied;
+    return applied;
   }
 }

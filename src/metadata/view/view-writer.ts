@@ -30,6 +30,7 @@ const RETRY_MS = 500;
 const STALLED_MS = 30_000;
 const STALLED_FAILURES = 3;
 const GATHERED_MESSAGES_MAX = 4 * TAIL_BATCH_MESSAGES;
+const HAS_ROOM = Promise.resolve();
 
 export interface ViewWriterOptions extends Pick<Runtime, 'clock' | 'logger'> {
   readonly view: View;
@@ -67,13 +68,19 @@ export class ViewWriter {
   }
 
   /** Accepts a batch. Resolves at once, or when the buffer has room again. */
-  async add(batch: TailBatch): Promise<void> {
+  add(batch: TailBatch): Promise<void> {
     this.#noteIncomplete(batch);
     this.#lastMessage = batch.messages.at(-1);
     this.#messages.push(...batch.messages);
     for (const message of batch.messages) this.#gathered.set(message.subject, message);
     this.#position = { applied: batch.applied, safe: batch.safe };
     this.#writeInTime();
+    if (this.#messages.length > GATHERED_MESSAGES_MAX) return this.#room();
+    this.#isReleased = false;
+    return HAS_ROOM;
+  }
+
+  async #room(): Promise<void> {
     while (this.#messages.length > GATHERED_MESSAGES_MAX && this.#writing !== undefined && !this.#isReleased)
       await this.#writing;
     this.#isReleased = false;

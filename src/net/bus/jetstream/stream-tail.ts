@@ -209,19 +209,16 @@ export class StreamTail {
   }
 
   async #takeFrom(session: StreamSession): Promise<void> {
-    let messages;
+    let delivered;
     try {
-      messages = await session.next(TAIL_BATCH_MESSAGES);
+      delivered = await session.next(TAIL_BATCH_MESSAGES);
     } catch (error) {
       if (session === this.#session) throw error;
       return;
     }
     // Both consumers deliver the messages that arrived while the second one was being created.
-    const unseen = messages.filter(({ sequence }) => sequence > this.#applied);
-    if (unseen.length > 0) await this.#take(unseen);
-  }
-
-  async #take(messages: readonly TailMessage[]): Promise<void> {
+    const messages = delivered.filter(({ sequence }) => sequence > this.#applied);
+    if (messages.length === 0) return;
     let applied = this.#applied;
     let skipped = false;
     for (const message of messages) {
