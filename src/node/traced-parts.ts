@@ -29,6 +29,11 @@ export function tracedShards(tracer: Tracer, shards: ShardClient): ShardClient {
       if (span === undefined) return shards.put(node, request);
       return tracedUpload(span, await failing(span, shards.put(node, request)));
     },
+    putSmall: (node, shard) => {
+      const span = start('put shard', node);
+      const storing = shards.putSmall(node, shard);
+      return span === undefined ? storing : ending(span, storing);
+    },
     get: async (node, key, range) => {
       const span = start('get shard', node);
       if (span === undefined) return shards.get(node, key, range);

@@ -57,7 +57,7 @@ export async function* readStripes(
   for await (const chunk of body.bytes) {
     digests.update(chunk);
     left -= chunk.length;
-    if (left < 0) throw new PredastoreError('body-too-long', 'the body goes on past its declared length');
+    if (left < 0) throw tooLong();
     const isSlow = sender?.isSlow === true;
     if (isSlow && run?.isNarrow === false) {
       const wide = run;
@@ -74,7 +74,35 @@ export async function* readStripes(
       run = undefined;
     }
   }
-  if (left > 0) throw new PredastoreError('body-incomplete', 'the body ended before its declared length');
+  if (left > 0) throw incomplete();
+}
+
+/** Like `readStripes`, for a body that is no longer than one stripe. */
+export async function readOnlyStripe(
+  shape: BlobShape,
+  bytes: IncomingBody['bytes'],
+  { digests, clock }: StripeOptions,
+): Promise<StripeRun> {
+  let left = shape.sizeBytes;
+  let run: RunFiller | undefined;
+  for await (const chunk of bytes) {
+    digests.update(chunk);
+    left -= chunk.length;
+    if (left < 0) throw tooLong();
+    // The sender of the rest may be slow, so no room for parity is held meanwhile.
+    run ??= new RunFiller(shape, stripeAt(shape, 0), clock, left > 0);
+    for (let offset = 0; offset < chunk.length;) offset += run.take(chunk, offset);
+  }
+  if (left > 0 || run === undefined) throw incomplete();
+  return run.finish();
+}
+
+function tooLong(): PredastoreError {
+  return new PredastoreError('body-too-long', 'the body goes on past its declared length');
+}
+
+function incomplete(): PredastoreError {
+  return new PredastoreError('body-incomplete', 'the body ended before its declared length');
 }
 
 class RunFiller {

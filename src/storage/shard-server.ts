@@ -37,9 +37,13 @@ import { Exchange } from './shards/exchange.ts';
 import { IdleTimeout } from './shards/idle-timeout.ts';
 import {
   ABSENT_REPLY,
+  OK_REPLY,
+  PREAMBLE_BYTES,
+  RECORD_LENGTH_BYTES,
   decodeHeader,
   decodePreamble,
   decodeRecordLength,
+  decodeSmallPut,
   decodeWholeRequest,
   encodeDescription,
   encodeErrorReply,
@@ -48,13 +52,10 @@ import {
   encodeQueryReply,
   encodeRemoveReply,
   encodeStatReply,
-  OK_REPLY,
-  PREAMBLE_BYTES,
-  RECORD_LENGTH_BYTES,
   type ShardRequest,
 } from './shards/wire-format.ts';
 import { StoredShards } from './stored-shards.ts';
-import type { ShardStore, ShortRead } from './segments/shard-store.ts';
+import type { ShardStore, ShortRead, SmallShard } from './segments/shard-store.ts';
 import type { ShardDownload, ShardPut, ShardUpload, ShardPeer } from './shards/shard-client.ts';
 import {
   ACCEPTED,
@@ -245,7 +246,8 @@ async function answer(request: ShardRequest, exchange: Exchange, services: Servi
 }
 
 /** A request whose reply is sent with one write. */
-type ShortRequest = Exclude<ShardRequest, { readonly kind: 'put' }>;
+type ShortRequest =
+  Exclude<ShardRequest, { readonly kind: 'put' }> | { readonly kind: 'put'; readonly shard: SmallShard };
 
 function isShort(request: ShortRequest): boolean {
   return request.kind !== 'get' || request.range.end - request.range.start <= SHORT_READ_BYTES_MAX;
@@ -254,6 +256,8 @@ function isShort(request: ShortRequest): boolean {
 function shortRequestOf(stream: TransportStream): ShortRequest | undefined {
   const message = stream.peekMessage();
   try {
+    const shard = message && decodeSmallPut(message);
+    if (shard !== undefined) return { kind: 'put', shard };
     const request = message && decodeWholeRequest(message);
     return request !== undefined && request.kind !== 'put' && isShort(request) ? request : undefined;
   } catch {
@@ -264,6 +268,8 @@ function shortRequestOf(stream: TransportStream): ShortRequest | undefined {
 
 function replyTo(request: ShortRequest, { shards, answerQuery }: Services): MaybePromise<Uint8Array> {
   switch (request.kind) {
+    case 'put':
+      return shards.putSmall(request.shard).then(({ nearFull }) => encodePutReply(nearFull));
     case 'get':
       return whenResolved(shards.read(request.key, request.range), shortReply);
     case 'stat':

@@ -17,7 +17,14 @@ import type { Limiter } from '../base/platform/limiter.ts';
 import type { Logger } from '../base/platform/log.ts';
 import type { GaugeMetric } from '../base/platform/metrics.ts';
 import { shardTooShort } from './segments/disk-errors.ts';
-import type { ShardReader, ShardStore, ShardWriter, ShortRead } from './segments/shard-store.ts';
+import type {
+  CommitReceipt,
+  ShardReader,
+  ShardStore,
+  ShardWriter,
+  ShortRead,
+  SmallShard,
+} from './segments/shard-store.ts';
 import { NO_MORE_BYTES, pulledBytes } from './shards/pulled-bytes.ts';
 import type {
   ShardDescription,
@@ -58,6 +65,16 @@ export class StoredShards implements ShardPeer {
     } catch (error) {
       release();
       throw error;
+    }
+  }
+
+  async putSmall(shard: SmallShard): Promise<CommitReceipt> {
+    const { uploads } = this.#settings;
+    const release = uploads.hasRoom ? this.#counted(uploads.take()) : await this.#enter(uploads);
+    try {
+      return await this.#store.putSmall(shard);
+    } finally {
+      release();
     }
   }
 

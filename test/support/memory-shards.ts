@@ -6,6 +6,7 @@ import type { ByteRange } from '../../src/base/core/body.ts';
 import { nodeId, type NodeId } from '../../src/base/core/ids.ts';
 import { shardKeyText, type ShardKey } from '../../src/base/core/shard-key.ts';
 import { PeerLatency } from '../../src/storage/shards/client/peer-latency.ts';
+import type { CommitReceipt, SmallShard } from '../../src/storage/segments/shard-store.ts';
 import type {
   NodeCondition,
   ShardClient,
@@ -95,6 +96,12 @@ export class MemoryShards implements ShardClient {
         parts.length = 0;
       },
     };
+  }
+
+  async putSmall(node: NodeId, { bytes, record, ...request }: SmallShard): Promise<CommitReceipt> {
+    const upload = await this.put(node, request);
+    await upload.write(bytes);
+    return upload.commit(record);
   }
 
   async get(node: NodeId, key: ShardKey, range: ByteRange): Promise<ShardGetOutcome> {

@@ -186,8 +186,8 @@ class NodeFile implements OpenFile {
     throw Object.assign(new Error(`${code}: cannot allocate disk space for the file`), { code });
   }
 
-  async datasync(): Promise<void> {
-    await this.#run<undefined>((callback) =>
+  datasync(): Promise<void> {
+    return this.#run<undefined>((callback) =>
       fs.fdatasync(this.#descriptor, (error) => callback(error, undefined)),
     );
   }

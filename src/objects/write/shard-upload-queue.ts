@@ -9,13 +9,14 @@
 import { SHARD_QUEUE_RUNS_MAX } from '../../base/core/limits.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import type { ShardUpload } from '../../storage/shards/shard-client.ts';
+import type { ShardWrite } from './blob-shards.ts';
 
 interface Queued {
   readonly cells: Uint8Array;
   readonly taken: (() => void) | undefined;
 }
 
-export class ShardUploadQueue {
+export class ShardUploadQueue implements ShardWrite {
   readonly index: number;
   readonly node: NodeId;
   readonly #upload: ShardUpload;

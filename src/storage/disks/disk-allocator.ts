@@ -11,7 +11,7 @@ import { PredastoreError, errorCodeOf } from '../../base/core/errors.ts';
 import type { WriteId } from '../../base/core/ids.ts';
 import { shardKeyText, type ShardKey } from '../../base/core/shard-key.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
-import type { AppendRequest } from '../segments/shard-store.ts';
+import type { AppendRequest, CommitReceipt, SmallShard } from '../segments/shard-store.ts';
 import type { Disk } from './disk.ts';
 import { roomBytes } from './disk-space.ts';
 import { GuardedWriter } from './guarded-transfers.ts';
@@ -43,6 +43,15 @@ export class DiskAllocator {
     const [only] = disks;
     if (only === undefined || disks.length > 1) return this.#openOnAny(request);
     return only.takesShards ? this.#openOn(only, request) : Promise.reject(only.unavailable());
+  }
+
+  /** Stores a shard on the only disk of the node. */
+  putOn(disk: Disk, shard: SmallShard): Promise<CommitReceipt> {
+    if (!disk.takesShards) return Promise.reject(disk.unavailable());
+    const release = this.#claim(disk, shard.key);
+    const storing = disk.use((store) => store.putSmall(shard));
+    storing.then(release, release);
+    return storing;
   }
 
   /** Opens a writer on one of these disks, and never beside another shard of the write. */

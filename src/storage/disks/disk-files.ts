@@ -90,14 +90,12 @@ export class DiskFiles implements Files {
   }
 
   /** Runs an operation on `path` when the disk may use another thread. */
-  async run<T>(path: string, operation: () => Promise<T>, isRead = false): Promise<T> {
-    if (this.#threads < this.#parts.threadsMax()) this.#threads += 1;
-    else await new Promise<void>((resolve) => this.#waiting.add(resolve));
-    try {
-      return await this.#watch(path, operation, isRead);
-    } finally {
-      this.#releaseThread();
-    }
+  run<T>(path: string, operation: () => Promise<T>, isRead = false): Promise<T> {
+    const start = (): Promise<T> => this.#watch(path, operation, { isRead, hasThread: true });
+    if (this.#threads >= this.#parts.threadsMax())
+      return new Promise<void>((resolve) => this.#waiting.add(resolve)).then(start);
+    this.#threads += 1;
+    return start();
   }
 
   #releaseThread(): void {
@@ -110,7 +108,11 @@ export class DiskFiles implements Files {
     this.#threads -= 1;
   }
 
-  async #watch<T>(path: string, operation: () => Promise<T>, isRead = false): Promise<T> {
+  async #watch<T>(
+    path: string,
+    operation: () => Promise<T>,
+    { isRead = false, hasThread = false } = {},
+  ): Promise<T> {
     const entry = { sinceTick: this.#tick };
     this.#running.add(entry);
     try {
@@ -120,6 +122,7 @@ export class DiskFiles implements Files {
       throw error;
     } finally {
       this.#running.delete(entry);
+      if (hasThread) this.#releaseThread();
     }
   }
 

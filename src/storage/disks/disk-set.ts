@@ -20,18 +20,20 @@ import { shardKeyText, type ShardKey } from '../../base/core/shard-key.ts';
 import type { Logger } from '../../base/platform/log.ts';
 import type { Watermarks } from '../segments/free-space.ts';
 import { compareKeys } from '../segments/index/shard-index.ts';
-import type {
-  AppendRequest,
-  CommitReceipt,
-  CompactionReport,
-  DiskStore,
-  ShardReader,
-  ShardStat,
-  ShardStore,
-  ShardVerdict,
-  ShardWriter,
-  ShortRead,
-  StoreStatus,
+import {
+  appendWhole,
+  type AppendRequest,
+  type CommitReceipt,
+  type CompactionReport,
+  type DiskStore,
+  type ShardReader,
+  type ShardStat,
+  type ShardStore,
+  type ShardVerdict,
+  type ShardWriter,
+  type ShortRead,
+  type SmallShard,
+  type StoreStatus,
 } from '../segments/shard-store.ts';
 import type { Disk } from './disk.ts';
 import type { DiskAllocator } from './disk-allocator.ts';
@@ -85,6 +87,12 @@ export class DiskSet implements ShardStore {
         this.#parts.locks.run([shardKeyText(request.key)], () => this.#commit(request, writer, record)),
       abort: () => writer.abort(),
     };
+  }
+
+  putSmall(shard: SmallShard): Promise<CommitReceipt> {
+    const [only, other] = this.#closing === undefined ? this.#parts.disks() : [];
+    if (only === undefined || other !== undefined) return appendWhole(this, shard);
+    return this.#parts.allocator.putOn(only, shard);
   }
 
   async #commit(

@@ -44,18 +44,19 @@ import { ShardAccess, statOf } from './read/shard-access.ts';
 import { findLateRows } from './index/late-rows.ts';
 import { NO_CHANGE, ShardIndex } from './index/shard-index.ts';
 import { ShardMover } from './compaction/shard-mover.ts';
-import type {
-  AppendRequest,
-  CommitReceipt,
-  CompactionReport,
-  DiskStore,
-  ShardReader,
-  ShardStat,
-  ShardVerdict,
-  ShardWriter,
-  ShortRead,
-  StoreStatus,
-  StoreTotals,
+import {
+  appendWhole,
+  type AppendRequest,
+  type CommitReceipt,
+  type CompactionReport,
+  type DiskStore,
+  type ShardReader,
+  type ShardStat,
+  type ShardVerdict,
+  type ShortRead,
+  type SmallShard,
+  type StoreStatus,
+  type StoreTotals,
 } from './shard-store.ts';
 import { SegmentShardWriter } from './write/shard-writer.ts';
 import { tornTailBytes } from './format/sidecar.ts';
@@ -335,7 +336,12 @@ class SegmentStore implements DiskStore {
     });
   }
 
-  async append(request: AppendRequest): Promise<ShardWriter> {
+  putSmall(shard: SmallShard): Promise<CommitReceipt> {
+    if (shard.lengthBytes > this.#parts.options.inlineBytesMax) return appendWhole(this, shard);
+    return this.append(shard).then((writer) => writer.commitInline(shard.bytes, shard.record));
+  }
+
+  async append(request: AppendRequest): Promise<SegmentShardWriter<CommitReceipt>> {
     this.#assertWritable();
     this.#foreground += 1;
     const { key, lengthBytes } = request;

@@ -25,6 +25,13 @@ export interface AppendRequest {
   readonly replaces?: true;
 }
 
+/** A shard of at most SHARD_COALESCE_BYTES. Its bytes must not change until it is stored or refused. */
+export interface SmallShard extends AppendRequest {
+  readonly bytes: Uint8Array;
+  /** The object record that is stored with it. */
+  readonly record: Uint8Array;
+}
+
 export interface CommitReceipt {
   /** The store is below its near-full watermark: accept, but tell the client to slow down. */
   readonly nearFull: boolean;
@@ -99,6 +106,8 @@ export interface CompactionReport {
 
 export interface ShardStore {
   append(request: AppendRequest): Promise<ShardWriter>;
+  /** Stores a shard that is in memory: `append`, `write` and `commit` in one call. */
+  putSmall(shard: SmallShard): Promise<CommitReceipt>;
   /** `undefined` when no such shard is committed. A range is clamped to the shard. */
   read(key: ShardKey, range?: ByteRange): Promise<ShardReader | undefined>;
   /**
@@ -156,4 +165,19 @@ export interface DiskStore extends ShardStore {
   /** The indices of the committed shards of one write. */
   indicesOf(writeId: WriteId): readonly number[];
   totals(): StoreTotals;
+}
+
+/** Implements `putSmall` with a writer. */
+export async function appendWhole(
+  store: Pick<ShardStore, 'append'>,
+  shard: SmallShard,
+): Promise<CommitReceipt> {
+  const writer = await store.append(shard);
+  try {
+    await writer.write(shard.bytes);
+    return await writer.commit(shard.record);
+  } catch (error) {
+    await writer.abort();
+    throw error;
+  }
 }

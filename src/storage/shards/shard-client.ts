@@ -8,7 +8,7 @@ import type { ByteRange } from '../../base/core/body.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import type { MaybePromise } from '../../base/core/maybe-promise.ts';
 import type { ShardKey } from '../../base/core/shard-key.ts';
-import type { ShortRead } from '../segments/shard-store.ts';
+import type { CommitReceipt, ShortRead, SmallShard } from '../segments/shard-store.ts';
 import type { PeerLatency } from './client/peer-latency.ts';
 
 export interface ShardPut {
@@ -67,6 +67,8 @@ export type NodeCondition = 'up' | 'suspect' | 'down';
 
 export interface ShardClient {
   put(node: NodeId, request: ShardPut): Promise<ShardUpload>;
+  /** Resolves when the shard is durable on the node. After a rejection the node may have it or not. */
+  putSmall(node: NodeId, shard: SmallShard): Promise<CommitReceipt>;
   /** `range` is in bytes of the shard and lies within it; a shorter shard is `shard-corrupt`. */
   get(node: NodeId, key: ShardKey, range: ByteRange): Promise<ShardGetOutcome>;
   /**
@@ -116,6 +118,7 @@ export interface ShardClient {
  */
 export interface ShardPeer {
   put(request: ShardPut): Promise<ShardUpload>;
+  putSmall(shard: SmallShard): Promise<CommitReceipt>;
   /** A range that reaches beyond the shard is `shard-corrupt`: the record and the disk disagree. */
   get(key: ShardKey, range: ByteRange): Promise<ShardGetOutcome>;
   /** Like `get`, for at most SHORT_READ_BYTES_MAX. It may answer or throw synchronously. */

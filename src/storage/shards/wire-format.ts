@@ -8,8 +8,9 @@
 import { assert } from '../../base/core/assert.ts';
 import { ERROR_CATALOGUE, PredastoreError, type ErrorCode } from '../../base/core/errors.ts';
 import {
-  SHARDS_MAX,
   PUT_BYTES_MAX,
+  SHARDS_MAX,
+  SHARD_COALESCE_BYTES,
   SHARD_ERROR_BYTES_MAX,
   SHARD_HEADER_BYTES_MAX,
   SHARD_KEYS_PER_REQUEST_MAX,
@@ -18,6 +19,7 @@ import {
 import { parseWriteId } from '../../base/core/ids.ts';
 import type { ByteRange } from '../../base/core/body.ts';
 import type { ShardKey } from '../../base/core/shard-key.ts';
+import type { SmallShard } from '../segments/shard-store.ts';
 import type { ShardDescription, ShardPut } from './shard-client.ts';
 
 export type ShardRequest =
@@ -212,6 +214,26 @@ export function encodeRecord(record: Uint8Array): Buffer {
   const bytes = Buffer.allocUnsafe(RECORD_LENGTH_BYTES + record.length);
   bytes.set(record, bytes.writeUInt32BE(record.length, 0));
   return bytes;
+}
+
+/** A whole upload: the request, the data and the record. */
+export function encodeSmallPut(shard: SmallShard): Buffer {
+  assert(shard.bytes.length === shard.lengthBytes, 'a shard has the length that it announces');
+  return Buffer.concat([encodeRequest({ kind: 'put', put: shard }), shard.bytes, encodeRecord(shard.record)]);
+}
+
+/** Undefined unless `message` is exactly one upload of a small shard. The result refers to its memory. */
+export function decodeSmallPut(message: Uint8Array): SmallShard | undefined {
+  const dataAt = PREAMBLE_BYTES + PUT_HEADER_BYTES;
+  const request = message.length > dataAt ? decodeWholeRequest(message.subarray(0, dataAt)) : undefined;
+  if (request?.kind !== 'put' || request.put.lengthBytes > SHARD_COALESCE_BYTES) return undefined;
+  const { key, objectHash, lengthBytes } = request.put;
+  const dataEnd = dataAt + lengthBytes;
+  const recordAt = dataEnd + RECORD_LENGTH_BYTES;
+  if (message.length < recordAt) return undefined;
+  if (message.length !== recordAt + decodeRecordLength(message.subarray(dataEnd))) return undefined;
+  const bytes = message.subarray(dataAt, dataEnd);
+  return { key, objectHash, lengthBytes, bytes, record: message.subarray(recordAt) };
 }
 
 export function decodeRecordLength(bytes: Uint8Array): number {

@@ -1,7 +1,7 @@
 import { afterEach, describe, expect, test } from '@jest/globals';
 import { PredastoreError } from '../../../src/base/core/errors.ts';
 import { STORAGE_DRAIN_MS } from '../../../src/base/core/limits.ts';
-import type { ShardStore } from '../../../src/storage/segments/shard-store.ts';
+import { appendWhole, type ShardStore } from '../../../src/storage/segments/shard-store.ts';
 import { TestClock } from '../../support/test-clock.ts';
 import { hashOf, keyOf } from '../../support/segment-stores.ts';
 import { getShard, putShard, REMOTE, SELF, ShardNodes } from '../../support/shard-nodes.ts';
@@ -29,6 +29,7 @@ function sick(overrides: (store: ShardStore) => Partial<ShardStore>): (store: Sh
     const changed = overrides(store);
     return {
       append: (request) => store.append(request),
+      putSmall: (shard) => appendWhole({ append: changed.append ?? store.append.bind(store) }, shard),
       read: (key, range) => store.read(key, range),
       readShort: (key, range) => store.readShort(key, range),
       stat: (key) => store.stat(key),

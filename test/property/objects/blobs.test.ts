@@ -1,5 +1,6 @@
 import { createHash, randomBytes } from 'node:crypto';
-import { describe, expect, test } from '@jest/globals';
+import { Readable } from 'node:stream';
+import { describe, expect, jest, test } from '@jest/globals';
 import fc from 'fast-check';
 import {
   bodyOf,
@@ -258,6 +259,71 @@ describe('a blob', () => {
     await read(context, written, { start: 0, end: 1_048_576 });
     expect(shards.reads).toHaveLength(2);
     expect(shards.reads.some((entry) => entry.node === nodeId(1))).toBe(true);
+  });
+});
+
+describe('a small blob', () => {
+  test('has the shards that the erasure code gives, however its body is divided', async () => {
+    const cases = fc.record({ coding: codings, size: fc.integer({ min: 1, max: 65_536 }), cut: fc.nat() });
+    await fc.assert(
+      fc.asyncProperty(cases, async ({ coding: [k = 1, m = 0], size, cut }) => {
+        const shards = new MemoryShards(k + m);
+        const calls = jest.spyOn(shards, 'putSmall');
+        const context = contextOf(shards, k, m);
+        const bytes = randomBytes(size);
+        const parts = [bytes.subarray(0, cut % size), bytes.subarray(cut % size)];
+        const written = await write(context, { ...bodyOf(bytes), bytes: Readable.from(parts) });
+        expect(calls).toHaveBeenCalledTimes(shards.shardCount());
+        for (const node of written.blob.nodes.slice(0, m)) shards.fault(node, { refuses: true });
+        expect((await read(context, written, { start: 0, end: size })).equals(bytes)).toBe(true);
+      }),
+      { numRuns: 40 },
+    );
+  });
+
+  test.each([{ refuses: true }, { full: true }, { losesAnswer: true }])(
+    'goes to spare nodes if chosen ones fail (%j)',
+    async (fault) => {
+      const shards = new MemoryShards(5);
+      const context = contextOf(shards, 2, 1);
+      const [first, second] = (await write(context, bodyOf(randomBytes(60_000)))).blob.nodes;
+      for (const node of [first!, second!]) shards.fault(node, fault);
+      const { blob } = await write(context, bodyOf(randomBytes(60_000)));
+      expect(blob.missing).toBeUndefined();
+      expect(blob.nodes.filter((node) => node === first || node === second)).toEqual([]);
+      blob.nodes.forEach((node, index) =>
+        expect(shards.stored.get(node)!.has(`${blob.write}/${index}`)).toBe(true),
+      );
+    },
+  );
+
+  test('lists the shard of a node that stalls as missing, and reports that node', async () => {
+    const shards = new MemoryShards(3);
+    shards.fault(2, { stallsCommit: true });
+    const { blob } = await write(contextOf(shards, 2, 1), bodyOf(randomBytes(60_000)));
+    expect([blob.missing, shards.stalls]).toEqual([[blob.nodes.indexOf(nodeId(2))], [2]]);
+  });
+
+  test.each([
+    [{ losesAnswer: true }, 'shards-unavailable'],
+    [{ full: true }, 'store-full'],
+  ])('is refused below the write floor (%j), and leaves nothing on any node', async (fault, code) => {
+    const shards = new MemoryShards(5);
+    for (const node of [1, 2, 3, 4]) shards.fault(node, fault);
+    expect(await write(contextOf(shards, 2, 1), bodyOf(randomBytes(60_000))).catch(errorCodeOf)).toBe(code);
+    expect(shards.shardCount()).toBe(0);
+  });
+
+  test.each([
+    ['body-incomplete', { lengthBytes: 4097 }],
+    ['body-too-long', { lengthBytes: 4095 }],
+    ['body-digest-mismatch', { claims: () => [{ algorithm: 'md5' as const, digest: Buffer.alloc(16) }] }],
+  ])('with a wrong body (%s) reaches no node', async (code, change) => {
+    const shards = new MemoryShards(3);
+    const calls = jest.spyOn(shards, 'putSmall');
+    const body = { ...bodyOf(randomBytes(4096)), ...change };
+    expect(await write(contextOf(shards, 2, 1), body).catch(errorCodeOf)).toBe(code);
+    expect(calls).not.toHaveBeenCalled();
   });
 });
 

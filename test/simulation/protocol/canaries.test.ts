@@ -72,6 +72,10 @@ test('metadata is committed before the shards are durable', async () => {
   });
   const plant = overShards((client) => ({
     put: async (node, request) => early(await client.put(node, request)),
+    putSmall: async (node, shard) => {
+      client.putSmall(node, { ...shard, bytes: Buffer.from(shard.bytes) }).catch(() => undefined);
+      return { nearFull: false };
+    },
   }));
   expect(await caught(plant)).toMatch(/^I2: shard/);
 });
@@ -79,6 +83,10 @@ test('metadata is committed before the shards are durable', async () => {
 test('a write id is used twice, and the engine accepts it', async () => {
   const plant: Plant = {
     ...overStore((store) => ({
+      putSmall: async (shard) => {
+        await store.delete([shard.key]);
+        return store.putSmall(shard);
+      },
       append: async (request) => {
         const writer = await store.append(request);
         return {

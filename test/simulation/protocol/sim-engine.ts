@@ -89,6 +89,12 @@ export class EngineDisk implements NodeDisk {
   #watched(store: ShardStore): ShardStore {
     const special: Partial<ShardStore> = {
       append: async (request) => this.#watchedWriter(request, await store.append(request)),
+      putSmall: async (shard) => {
+        const [bytes, record] = [Buffer.from(shard.bytes), Buffer.from(shard.record)];
+        const receipt = await store.putSmall(shard);
+        this.#noteCommit(shard, bytes, record);
+        return receipt;
+      },
       delete: async (keys: readonly ShardKey[]) => {
         const count = await store.delete(keys);
         for (const key of keys) this.shards.delete(shardKeyText(key));
@@ -105,6 +111,12 @@ export class EngineDisk implements NodeDisk {
     });
   }
 
+  #noteCommit({ key, objectHash, lengthBytes }: AppendRequest, bytes: Buffer, record: Uint8Array): void {
+    const shard = { stat: { key, objectHash, lengthBytes }, bytes, record, rotten: false };
+    this.shards.set(shardKeyText(key), shard);
+    this.#parts.onCommit(shard);
+  }
+
   #watchedWriter(request: AppendRequest, writer: ShardWriter): ShardWriter {
     const parts: Buffer[] = [];
     return {
@@ -115,9 +127,7 @@ export class EngineDisk implements NodeDisk {
       abort: () => writer.abort(),
       commit: async (record) => {
         const receipt = await writer.commit(record);
-        const shard = { stat: request, bytes: Buffer.concat(parts), record, rotten: false };
-        this.shards.set(shardKeyText(request.key), shard);
-        this.#parts.onCommit(shard);
+        this.#noteCommit(request, Buffer.concat(parts), record);
         return receipt;
       },
     };

@@ -8,16 +8,19 @@ import type { ByteRange } from '../../../src/base/core/body.ts';
 import { PredastoreError } from '../../../src/base/core/errors.ts';
 import type { MaintenanceState, Notes } from '../../../src/objects/maintenance/maintenance-state.ts';
 import { shardKeyText, type ShardKey } from '../../../src/base/core/shard-key.ts';
-import type {
-  AppendRequest,
-  CompactionReport,
-  ShardReader,
-  ShardStat,
-  ShardStore,
-  ShardVerdict,
-  ShardWriter,
-  ShortRead,
-  StoreStatus,
+import {
+  appendWhole,
+  type AppendRequest,
+  type CommitReceipt,
+  type CompactionReport,
+  type ShardReader,
+  type ShardStat,
+  type ShardStore,
+  type ShardVerdict,
+  type ShardWriter,
+  type ShortRead,
+  type SmallShard,
+  type StoreStatus,
 } from '../../../src/storage/segments/shard-store.ts';
 import type { SeededChance } from '../../support/seeded-chance.ts';
 import { never, type Incarnation, type SimTime } from './sim-time.ts';
@@ -129,6 +132,7 @@ export class SimDisk implements NodeDisk {
 type SimulatedStore = Pick<
   ShardStore,
   | 'append'
+  | 'putSmall'
   | 'read'
   | 'readShort'
   | 'stat'
@@ -178,6 +182,10 @@ export class SimStore implements SimulatedStore {
         isOver = true;
       },
     };
+  }
+
+  putSmall(shard: SmallShard): Promise<CommitReceipt> {
+    return appendWhole(this, shard);
   }
 
   async read(key: ShardKey, range?: ByteRange): Promise<ShardReader | undefined> {

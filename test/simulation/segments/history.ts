@@ -1,5 +1,6 @@
 // What callers do to a store: steps that overlap in time, against an expectation of what must be there.
 
+import { SHARD_COALESCE_BYTES } from '../../../src/base/core/limits.ts';
 import type { ShardReader, ShardStore, ShardWriter } from '../../../src/storage/segments/shard-store.ts';
 import { gather } from '../../support/portions.ts';
 import { bytesOf, hashOf, keyOf, recordOf } from '../../support/segment-stores.ts';
@@ -166,6 +167,11 @@ export class History {
 
   async #store(number: number, lengthBytes: number, portion: number): Promise<void> {
     const key = keyOf(number);
+    if (lengthBytes <= Math.min(portion, SHARD_COALESCE_BYTES)) {
+      const shard = { key, objectHash: hashOf(key), lengthBytes, bytes: expectedBytes(number, lengthBytes) };
+      const commit = (record: Uint8Array) => this.#shards.putSmall({ record, ...shard });
+      return this.#commit({ commit }, number, lengthBytes);
+    }
     const writer = await this.#shards.append({ key, objectHash: hashOf(key), lengthBytes });
     try {
       const bytes = expectedBytes(number, lengthBytes);
@@ -182,7 +188,7 @@ export class History {
     }
   }
 
-  async #commit(writer: ShardWriter, number: number, lengthBytes: number): Promise<void> {
+  async #commit(writer: Pick<ShardWriter, 'commit'>, number: number, lengthBytes: number): Promise<void> {
     const { expected } = this.#parts;
     const before = expected.of(number);
     if (!before.includes('absent')) {

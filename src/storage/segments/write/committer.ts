@@ -124,6 +124,7 @@ export class Committer {
     this.#running = this.#run();
   }
 
+  /** Runs the first step of each batch and passes it on. Three batches may be in different steps at once. */
   async #run(): Promise<void> {
     // The callers of one batch all return in the same event loop turn. Waiting for its end lets them share
     // the next batch.
@@ -133,24 +134,18 @@ export class Committer {
       await this.#rowsFree;
       const waitMs = this.#commits.length < FULL_BATCH_COMMITS ? this.#parts.batchDelay.waitMs() : 0;
       if (waitMs > 0) await this.#parts.clock.sleep(waitMs);
-      await this.#batch(this.#commits.splice(0, BATCH_MAX), this.#deletes.splice(0, BATCH_MAX));
+      const commits = this.#commits.splice(0, BATCH_MAX);
+      const deletes = this.#deletes.splice(0, BATCH_MAX);
+      this.#parts.onBatch(commits.length + deletes.length);
+      this.#parts.batchDelay.begin(commits.length + deletes.length);
+      let written = this.#refuseKnown(commits);
+      if (written.some(({ request }) => !request.extent.isInline))
+        written = await this.#inSegments(written, (segment, tasks) => this.#syncData(segment, tasks));
+      this.#rowsFree = this.#finish(written, deletes);
       await endOfTurn();
     }
     // Cleared synchronously with the last check of the queues, so a later caller restarts the loop.
     this.#busy = false;
-  }
-
-  /**
-   * Runs the first step of a batch and passes it on. Three batches may be in progress, each in a different
-   * step.
-   */
-  async #batch(commits: readonly CommitTask[], deletes: readonly DeleteTask[]): Promise<void> {
-    this.#parts.onBatch(commits.length + deletes.length);
-    this.#parts.batchDelay.begin(commits.length + deletes.length);
-    const written = await this.#inSegments(this.#refuseKnown(commits), (segment, tasks) =>
-      this.#syncData(segment, tasks),
-    );
-    this.#rowsFree = this.#finish(written, deletes);
   }
 
   async #finish(written: readonly CommitTask[], deletes: readonly DeleteTask[]): Promise<void> {
@@ -178,7 +173,7 @@ export class Committer {
   }
 
   /** Runs a step for the tasks of each segment; a step that fails fails the tasks of its segment. */
-  async #inSegments<T>(
+  #inSegments<T>(
     tasks: readonly CommitTask[],
     step: (segment: Segment, tasks: readonly CommitTask[]) => Promise<readonly T[]>,
   ): Promise<readonly T[]> {
@@ -188,15 +183,14 @@ export class Committer {
       if (others === undefined) bySegment.set(task.request.segment, [task]);
       else others.push(task);
     }
-    const steps = [...bySegment].map(async ([segment, own]) => {
-      try {
-        return await step(segment, own);
-      } catch (error) {
+    const steps = [...bySegment].map(([segment, own]) =>
+      step(segment, own).catch((error: unknown): readonly T[] => {
         for (const task of own) task.reject(error);
         return [];
-      }
-    });
-    return (await Promise.all(steps)).flat();
+      }),
+    );
+    const [only] = steps;
+    return only !== undefined && steps.length === 1 ? only : Promise.all(steps).then((all) => all.flat());
   }
 
   async #syncData(segment: Segment, tasks: readonly CommitTask[]): Promise<readonly CommitTask[]> {
@@ -246,15 +240,13 @@ export class Committer {
     return persisted;
   }
 
-  async #sync(segment: Segment, work: Promise<void>): Promise<void> {
-    try {
-      await work;
-    } catch (error) {
+  #sync(segment: Segment, work: Promise<void>): Promise<void> {
+    return work.catch((error: unknown) => {
       // ENOSPC of a delayed allocation is still a lost write: the segment is given up whatever the reason.
       const failure = diskError('syncing a segment', error);
       this.#parts.segments.poison(segment, failure);
       throw failure;
-    }
+    });
   }
 
   async #publish(persisted: readonly Persisted[], deletes: readonly DeleteTask[]): Promise<void> {

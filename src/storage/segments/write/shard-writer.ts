@@ -30,6 +30,8 @@ import { createWindowSink, type WindowSink } from './window-sink.ts';
 /** A window that has taken no byte for this long is written early, so that a slow upload holds none. */
 const IDLE_FLUSH_MS = 200;
 
+const NO_WRITE = Promise.resolve();
+
 /** A shard whose fragments are all sealed, ready for the committer. */
 type SealedShard = Omit<CommitRequest, 'expects' | 'isSynced'>;
 
@@ -68,7 +70,7 @@ export class SegmentShardWriter<Receipt> implements WatchedWriter {
   #first = 0;
   #windowBytes = 0;
   /** The write that is in flight. */
-  #writing: Promise<void> = Promise.resolve();
+  #writing = NO_WRITE;
   #idleTimer: Timer | undefined;
   #failure: unknown;
   #ended = false;
@@ -107,7 +109,7 @@ export class SegmentShardWriter<Receipt> implements WatchedWriter {
     if (this.#window === undefined || isInline || received === lengthBytes || this.#ended) return;
     this.#idleTimer ??= this.#parts.clock?.after(IDLE_FLUSH_MS, () => {
       this.#idleTimer = undefined;
-      if (this.#busy) return;
+      if (this.#busy || this.#ended) return;
       if (this.#received !== received) this.#watchWindow();
       else if (received % FRAGMENT_BODY_BYTES === 0) this.#flushEarly();
     });
@@ -138,6 +140,14 @@ export class SegmentShardWriter<Receipt> implements WatchedWriter {
     }
   }
 
+  /** `write` and `commit` in one call, for all bytes of an inline shard. */
+  commitInline(bytes: Uint8Array, record: Uint8Array): Promise<Receipt> {
+    assert(this.#extent.isInline && bytes.length === this.#extent.lengthBytes, 'a whole inline shard');
+    for (let at = 0; at < bytes.length;) at += this.#take(bytes, at);
+    this.#received = bytes.length;
+    return this.commit(record);
+  }
+
   async commit(record: Uint8Array): Promise<Receipt> {
     this.#assertOpen();
     assert(record.length <= SHARD_RECORD_BYTES_MAX, 'an object record fits its row');
@@ -161,7 +171,8 @@ export class SegmentShardWriter<Receipt> implements WatchedWriter {
         inlineFragments: isInline ? this.#sealInline() : undefined,
       });
     } finally {
-      await this.#end(false);
+      if (this.#writing !== NO_WRITE) await this.#writing.catch(() => undefined);
+      this.#end(false);
     }
   }
 
@@ -178,7 +189,8 @@ export class SegmentShardWriter<Receipt> implements WatchedWriter {
   async abort(): Promise<void> {
     if (this.#ended) return;
     this.#ended = true;
-    await this.#end(true);
+    await this.#writing.catch(() => undefined);
+    this.#end(true);
   }
 
   get name(): string {
@@ -260,10 +272,9 @@ export class SegmentShardWriter<Receipt> implements WatchedWriter {
     }
   }
 
-  /** The extent is released only when no write to it is in flight. */
-  async #end(unused: boolean): Promise<void> {
+  /** Releases the extent. No write to it may be in flight. */
+  #end(unused: boolean): void {
     this.#idleTimer?.cancel();
-    await this.#writing.catch(() => undefined);
     if (this.#window !== undefined) bodyBuffers.give(this.#window);
     this.#window = undefined;
     this.#parts.release(unused);

@@ -17,7 +17,7 @@ import type { Runtime } from '../../../base/platform/runtime.ts';
 import { SharedTimer } from '../../../base/platform/shared-timer.ts';
 import { supervise } from '../../../base/platform/task.ts';
 import type { Transport } from '../../../net/transport/transport.ts';
-import type { ShortRead } from '../../segments/shard-store.ts';
+import type { CommitReceipt, ShortRead, SmallShard } from '../../segments/shard-store.ts';
 import type { NodeLocation } from './node-connection.ts';
 import type {
   NodeCondition,
@@ -78,6 +78,10 @@ class NodeShardClient implements ShardClient {
 
   put(node: NodeId, request: ShardPut): Promise<ShardUpload> {
     return this.#peer(node).put(request);
+  }
+
+  putSmall(node: NodeId, shard: SmallShard): Promise<CommitReceipt> {
+    return this.#peer(node).putSmall(shard);
   }
 
   get(node: NodeId, key: ShardKey, range: ByteRange): Promise<ShardGetOutcome> {

@@ -12,24 +12,25 @@ import type { ShardKey } from '../../../base/core/shard-key.ts';
 import { assert } from '../../../base/core/assert.ts';
 import { settled } from '../../../base/platform/task.ts';
 import { shardTooShort } from '../../segments/disk-errors.ts';
-import type { ShortRead } from '../../segments/shard-store.ts';
+import type { CommitReceipt, ShortRead, SmallShard } from '../../segments/shard-store.ts';
 import { RemoteOperation, type ShortCall } from './remote-operation.ts';
 import {
+  DESCRIPTION_HEAD_BYTES,
+  GET_REPLY_BYTES,
+  PUT_REPLY_BYTES,
+  QUERY_REPLY_BYTES_MAX,
+  REMOVE_REPLY_BYTES,
   decodeCount,
   decodeDescriptionHead,
   decodeHeld,
+  decodePutFlags,
   decodeShardLength,
-  DESCRIPTION_HEAD_BYTES,
+  encodeRecord,
   encodeRequest,
+  encodeSmallPut,
   expectBytes,
-  GET_REPLY_BYTES,
-  REMOVE_REPLY_BYTES,
   type ShardOperation,
   type ShardRequest,
-  decodePutFlags,
-  encodeRecord,
-  PUT_REPLY_BYTES,
-  QUERY_REPLY_BYTES_MAX,
 } from '../wire-format.ts';
 import type { Exchange } from '../exchange.ts';
 import type { NodeLink } from './node-link.ts';
@@ -63,6 +64,18 @@ export class RemotePeer implements ShardPeer {
     } catch (error) {
       throw operation.fail(error);
     }
+  }
+
+  putSmall(shard: SmallShard): Promise<CommitReceipt> {
+    return this.#call('put', {
+      request: encodeSmallPut(shard),
+      replyBytesMax: PUT_REPLY_BYTES - 1,
+      decode: (reply) => {
+        if (reply === undefined) throw absentUpload();
+        const [flags = 0] = expectBytes(reply, PUT_REPLY_BYTES - 1);
+        return decodePutFlags(flags);
+      },
+    });
   }
 
   async get(key: ShardKey, range: ByteRange): Promise<ShardGetOutcome> {
@@ -225,8 +238,8 @@ class RemoteDownload implements ShardDownload {
   }
 }
 
-interface PutReceipt {
-  readonly nearFull: boolean;
+function absentUpload(): PredastoreError {
+  return new PredastoreError('peer-protocol', 'unexpected status "absent" in the reply to an upload');
 }
 
 /**
@@ -248,7 +261,7 @@ class RemoteUpload implements ShardUpload {
   #held: Uint8Array[];
   #takenBytes = 0;
   #exchange: Exchange | undefined;
-  #reply: Promise<PutReceipt> | undefined;
+  #reply: Promise<CommitReceipt> | undefined;
   #committing = false;
   #failure: PredastoreError | undefined;
 
@@ -275,7 +288,7 @@ class RemoteUpload implements ShardUpload {
     }
   }
 
-  async commit(record: Uint8Array): Promise<PutReceipt> {
+  async commit(record: Uint8Array): Promise<CommitReceipt> {
     if (this.#failure !== undefined) throw this.#failure;
     assert(this.#takenBytes === this.#lengthBytes, 'fewer bytes than the shard was announced with');
     this.#committing = true;
@@ -313,7 +326,7 @@ class RemoteUpload implements ShardUpload {
     return this.#exchange;
   }
 
-  #listen(exchange: Exchange): Promise<PutReceipt> {
+  #listen(exchange: Exchange): Promise<CommitReceipt> {
     this.#reply ??= this.#readReply(exchange);
     return this.#reply;
   }
@@ -330,10 +343,9 @@ class RemoteUpload implements ShardUpload {
     settled(early, 'failures are kept for the next call');
   }
 
-  async #readReply(exchange: Exchange): Promise<PutReceipt> {
+  async #readReply(exchange: Exchange): Promise<CommitReceipt> {
     const status = await this.#operation.status(exchange);
-    if (status === 'absent')
-      throw new PredastoreError('peer-protocol', 'unexpected status "absent" in the reply to an upload');
+    if (status === 'absent') throw absentUpload();
     const [flags = 0] = await exchange.take(PUT_REPLY_BYTES - 1);
     await exchange.expectEnd();
     return decodePutFlags(flags);

@@ -147,7 +147,8 @@ function crashingPass(chance: SeededChance, code) {
     get:
       (target, name) =>
       (...args) => {
-        if (!['put', 'get', 'stat', 'describe', 'remove'].includes(name)) return target[name](...args);
+        if (!['put', 'putSmall', 'get', 'stat', 'describe', 'remove'].includes(name))
+          return target[name](...args);
         calls -= 1;
         if (calls <= 0) crash.abort();
         return crash.signal.aborted ? Promise.reject(new Error('crashed')) : target[name](...args);

@@ -35,6 +35,19 @@ describe.each(places)('over %s', (kind, node) => {
     expect(Buffer.from((await stores.get(node)!.record(key))!)).toEqual(recordOf(key));
   });
 
+  test.each([1, 4096, 65_536])('a shard of %i bytes is stored with one call, once', async (lengthBytes) => {
+    const { client, stores } = await start();
+    const key = keyOf(1, 2);
+    const bytes = bytesOf(key, lengthBytes);
+    const shard = { key, objectHash: hashOf(key), lengthBytes, bytes, record: recordOf(key) };
+    expect(await client.putSmall(node, shard)).toEqual({ nearFull: false });
+    expectSame(await getShard(client, node, key, { start: 0, end: lengthBytes }), bytes);
+    expect(Buffer.from((await stores.get(node)!.stat(key))!.objectHash)).toEqual(hashOf(key));
+    expect(Buffer.from((await stores.get(node)!.record(key))!)).toEqual(recordOf(key));
+    await expect(client.putSmall(node, shard)).rejects.toMatchObject({ code: 'shard-exists' });
+    expect((await stores.get(node)!.status()).pinnedSegments).toBe(0);
+  });
+
   test('a chunk is not modified while its reader is slow and other reads run', async () => {
     const { client } = await start();
     const move = async (_, number) => {

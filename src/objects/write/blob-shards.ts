@@ -1,0 +1,238 @@
+// The shards of one blob that is being written: chooses their nodes, waits until enough of them are durable,
+// and deletes them after a failure. write-blob.ts sends the bytes.
+//
+// Invariant: a node that fails, stalls or is full loses only its shard. The write succeeds as long as it
+// reaches the write floor (the minimum number of durable shards).
+
+import { hash } from 'node:crypto';
+import { present } from '../../base/core/assert.ts';
+import { isPredastoreError, PredastoreError } from '../../base/core/errors.ts';
+import { composeWriteId, type NodeId, type WriteId } from '../../base/core/ids.ts';
+import { SHARD_WRITE_STALL_MS } from '../../base/core/limits.ts';
+import { lagFree, type Timer } from '../../base/platform/clock.ts';
+import { settled } from '../../base/platform/task.ts';
+import type { BlobRecord } from '../../contracts/records.ts';
+import type { CommitReceipt } from '../../storage/segments/shard-store.ts';
+import { withRepeats } from '../../storage/shards/placement.ts';
+import type { ShardPut } from '../../storage/shards/shard-client.ts';
+import { shardBytes, type BlobShape } from '../layout.ts';
+import type { BlobContext } from '../object-context.ts';
+
+/** One shard on its way to a node. */
+export interface ShardWrite {
+  readonly index: number;
+  readonly node: NodeId;
+  readonly failure: Error | undefined;
+  /** The shard is durable on its node. */
+  readonly committed: boolean;
+  /** Resolves when the shard is durable. It sets `failure` before it rejects. */
+  commit(record: Uint8Array): Promise<CommitReceipt>;
+  fail(reason: Error): void;
+}
+
+export interface BlobName {
+  readonly bucket: string;
+  readonly key: string;
+  /** An id that was never used. Absent: a random one. */
+  readonly writeId?: WriteId;
+}
+
+export class BlobShards<Write extends ShardWrite = ShardWrite> {
+  readonly shape: BlobShape;
+  readonly writeId: WriteId;
+  /** The indices of the shards that hold bytes. The others are not stored. */
+  readonly indices: readonly number[];
+  readonly writes: Write[] = [];
+  /** Why nodes did not take a shard. */
+  readonly failures: Error[] = [];
+  readonly #context: BlobContext;
+  /** The erasure code at the start of the write. It may change during the write. */
+  readonly #coding: BlobContext['coding'];
+  /** The epoch of the ring that chose the nodes. A later epoch would hide the blob from rebalancing. */
+  readonly #epoch: number;
+  /** SHA-256 of `bucket/key`: binds fragments to their object and places it on the ring. */
+  readonly #objectHash: Buffer;
+  readonly #nodes: NodeId[];
+  readonly #spares: NodeId[];
+  readonly #spared: readonly NodeId[];
+  /** Nodes that failed, but may have stored their shard. */
+  readonly #replaced: Pick<ShardWrite, 'index' | 'node'>[] = [];
+
+  constructor(context: BlobContext, name: BlobName, shape: BlobShape, coding: BlobContext['coding']) {
+    const ring = context.ring();
+    this.shape = shape;
+    this.writeId =
+      name.writeId ?? composeWriteId(context.clock.nowMs(), context.self, context.random.bytes(8));
+    this.#context = context;
+    this.#coding = coding;
+    this.#epoch = ring.epoch;
+    this.#objectHash = Buffer.from(hash('sha256', `${name.bucket}/${name.key}`), 'hex');
+    const order = withRepeats(ring.order(this.#objectHash), shape.k + shape.m, ring.members);
+    this.#spared = sparedNodes(context, order);
+    const { nodes, spares } = place(
+      shape,
+      order,
+      (node) => context.shards.condition(node) !== 'down' && !this.#spared.includes(node),
+    );
+    this.#nodes = [...nodes];
+    this.#spares = [...spares];
+    this.indices = nodes.map((_, index) => index).filter((index) => shardBytes(shape, index) > 0);
+  }
+
+  putOf(index: number): ShardPut {
+    const key = { writeId: this.writeId, index };
+    return { key, objectHash: this.#objectHash, lengthBytes: shardBytes(this.shape, index) };
+  }
+
+  /** The first node to try for a shard. Undefined if the write skips that node. */
+  firstNode(index: number): NodeId | undefined {
+    const node = present(this.#nodes[index], 'the node of a shard');
+    return this.#spared.includes(node) ? this.spareNode() : node;
+  }
+
+  /** A node to try instead of one that has failed. Each is returned once. */
+  spareNode(): NodeId | undefined {
+    return this.#spares.shift();
+  }
+
+  /** Like `spareNode`, after a failure that leaves open whether the node has stored the shard. */
+  replaceNode({ index, node }: Write, failure: Error): NodeId | undefined {
+    const spare = this.spareNode();
+    if (spare === undefined) return undefined;
+    this.#replaced.push({ index, node });
+    this.failures.push(failure);
+    return spare;
+  }
+
+  /** Records which node has taken a shard. */
+  assign(index: number, node: NodeId): void {
+    this.#nodes[index] = node;
+  }
+
+  /**
+   * Commits every shard, and resolves with whether a node is nearly full. Once the floor is reached, the
+   * other shards get a limited time. The caller must check the floor before and afterwards.
+   */
+  commit(record: Uint8Array): Promise<boolean> {
+    return new Promise((resolve) => {
+      let running = this.writes.length;
+      let durable = this.#nodes.length - this.indices.length;
+      let nearFull = false;
+      let timer: Timer | undefined;
+      const dropStragglers = (): void => {
+        for (const write of this.writes)
+          if (!write.committed && write.failure === undefined) this.dropStalled(write, 'committing');
+        resolve(nearFull);
+      };
+      const end = (): void => {
+        running -= 1;
+        if (running === 0) {
+          timer?.cancel();
+          resolve(nearFull);
+        } else if (durable >= this.#coding.floor)
+          timer ??= lagFree(this.#context.clock).after(SHARD_WRITE_STALL_MS, dropStragglers);
+      };
+      const stored = (receipt: CommitReceipt): void => {
+        durable += 1;
+        nearFull ||= receipt.nearFull;
+        end();
+      };
+      for (const write of this.writes) write.commit(record).then(stored, end);
+    });
+  }
+
+  dropStalled(write: Write, step: 'receiving' | 'committing'): void {
+    this.#context.shards.stalled(write.node);
+    write.fail(new PredastoreError('peer-stalled', `node ${write.node} timed out ${step} its shard`));
+  }
+
+  /** Requests the deletion of every shard that might be durable. */
+  giveUp(reason: Error): void {
+    for (const write of this.writes) write.fail(reason);
+    // A commit may have reached the node although its answer did not reach us.
+    for (const { index, node } of [...this.writes, ...this.#replaced]) {
+      const keys = [{ writeId: this.writeId, index }];
+      settled(this.#context.shards.remove(node, keys), 'orphan collection finds what this cannot reach');
+    }
+  }
+
+  requireFloor(): void {
+    const { floor } = this.#coding;
+    const safe = this.#nodes.length - this.#missing().length;
+    if (safe >= floor) return;
+    const failures = [...this.failures, ...this.writes.map((write) => write.failure)].filter(
+      (error) => error !== undefined,
+    );
+    const full = failures.filter((error) => isPredastoreError(error) && error.code === 'store-full');
+    // One full disk and one node that is briefly down must still give the client a retryable error.
+    const [first] = full;
+    if (first !== undefined && full.length > this.#nodes.length - floor) throw first;
+    const detail = `${safe} of ${this.#nodes.length} shards can be written, ${floor} are needed`;
+    const busy = failures.find((error) => isPredastoreError(error) && error.code === 'overloaded');
+    throw new PredastoreError(
+      busy === undefined ? 'shards-unavailable' : 'overloaded',
+      detail,
+      busy ?? failures[0],
+    );
+  }
+
+  describe(): BlobRecord {
+    const missing = this.#missing();
+    return {
+      write: this.writeId,
+      size: this.shape.sizeBytes,
+      k: this.shape.k,
+      m: this.shape.m,
+      cell: this.shape.cellBytes,
+      epoch: this.#epoch,
+      nodes: [...this.#nodes],
+      ...(missing.length === 0 ? {} : { missing }),
+      ...(this.#coding.fullCopy && { fullCopy: true }),
+    };
+  }
+
+  /** Shards that hold bytes and have no write, or a failed one. */
+  #missing(): number[] {
+    return this.indices.filter(
+      (index) => !this.writes.some((write) => write.index === index && write.failure === undefined),
+    );
+  }
+}
+
+/** A node that just lost its connection is probably down. The write skips it if the others suffice. */
+function sparedNodes({ shards, coding }: BlobContext, nodes: readonly NodeId[]): readonly NodeId[] {
+  const doubtful = nodes.filter((node) => shards.isRedialled(node));
+  const sound = nodes.filter((node) => shards.condition(node) === 'up' && !doubtful.includes(node));
+  return sound.length >= coding.floor ? doubtful : [];
+}
+
+interface Placement {
+  /** Node of shard 0 … K+M-1. */
+  readonly nodes: readonly NodeId[];
+  /** Nodes that are up and were not needed, to replace one that fails at once. */
+  readonly spares: readonly NodeId[];
+}
+
+/**
+ * Assigns the shards of a new blob to nodes.
+ *
+ * The ring gives an order of preference. Nodes that are up come first, in that order, and the others fill the
+ * remaining places. Non-empty shards are assigned before empty ones and data before parity, so an unavailable
+ * node costs a parity shard rather than a data shard. `order` has at least K+M entries
+ * (shards/placement.ts).
+ */
+function place(shape: BlobShape, order: readonly NodeId[], isUp: (node: NodeId) => boolean): Placement {
+  const width = shape.k + shape.m;
+  const candidates = [...order.filter(isUp), ...order.filter((node) => !isUp(node))];
+  const indices = Array.from({ length: width }, (_, index) => index);
+  const byNeed = [
+    ...indices.filter((index) => shardBytes(shape, index) > 0),
+    ...indices.filter((index) => shardBytes(shape, index) === 0),
+  ];
+  const nodes = new Array<NodeId>(width);
+  byNeed.forEach((index, position) => {
+    const node = candidates[position];
+    if (node !== undefined) nodes[index] = node;
+  });
+  return { nodes, spares: candidates.slice(width).filter(isUp) };
+}
