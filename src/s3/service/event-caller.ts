@@ -2,20 +2,22 @@
 //
 // Source: https://docs.aws.amazon.com/AmazonS3/latest/userguide/notification-content-structure.html.
 
+import { andThen, type Eventual } from '../../base/core/eventual.ts';
 import { addressOf, type OperationCall } from '../../net/bus/rpc/operation.ts';
 import { serviceCaller, type EventCaller } from '../../contracts/event-caller.ts';
 import { identityOf } from './access/access.ts';
 import type { ServiceParts } from './handler.ts';
 
 /** The caller has been authorized, so its identity is cached. */
-export async function eventCallerOf(parts: ServiceParts, { context }: OperationCall): Promise<EventCaller> {
+export function eventCallerOf(parts: ServiceParts, { context }: OperationCall): Eventual<EventCaller> {
   const { requestId, origin } = context;
   if (origin?.logSource !== undefined) return serviceCaller(requestId);
-  const identity = await identityOf(parts, context);
-  const userId = identity?.userId ?? identity?.caller.accountId;
-  return {
-    principalId: userId === undefined ? 'Anonymous' : `AWS:${userId}`,
-    address: addressOf(context),
-    requestId,
-  };
+  return andThen(identityOf(parts, context), (identity) => {
+    const userId = identity?.userId ?? identity?.caller.accountId;
+    return {
+      principalId: userId === undefined ? 'Anonymous' : `AWS:${userId}`,
+      address: addressOf(context),
+      requestId,
+    };
+  });
 }

@@ -1,6 +1,7 @@
 // Implements the S3 side of SSE-KMS: it selects the KMS key of a new object and checks the caller's
 // permission to encrypt or decrypt with a key.
 
+import type { Eventual } from '../../../base/core/eventual.ts';
 import type { OperationCall } from '../../../net/bus/rpc/operation.ts';
 import type { BucketRecord, KmsUse } from '../../../contracts/records.ts';
 import { invalidArgument, isS3Error, S3Error } from '../../../contracts/s3-errors.ts';
@@ -21,12 +22,12 @@ export interface WriteEncryption {
   readonly kms?: KmsUse;
 }
 
-export async function writeEncryptionOf(
+export function writeEncryptionOf(
   parts: ServiceParts,
   call: OperationCall,
   bucket: BucketRecord,
   fields: EncryptionFields & { readonly Key: string },
-): Promise<WriteEncryption> {
+): Eventual<WriteEncryption> {
   const own = writeKeyOf(bucket, fields);
   const asked = own.customerKey === undefined ? requestedKmsKey(bucket, fields) : undefined;
   if (asked === undefined) return own;
@@ -40,8 +41,9 @@ export async function writeEncryptionOf(
   const object = { bucketName: bucket.name, key: fields.Key };
   const permit = (key: string): Promise<void> =>
     requireKmsKey(parts, call, { action: 'kms:GenerateDataKey', use: { ...how, key }, object });
-  const { arn: key, generation, secret } = await parts.keyService.choose(account, name, permit);
-  return { customerKey: secret, kms: { ...how, key, generation } };
+  return parts.keyService
+    .choose(account, name, permit)
+    .then(({ arn: key, generation, secret }) => ({ customerKey: secret, kms: { ...how, key, generation } }));
 }
 
 /**

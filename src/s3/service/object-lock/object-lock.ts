@@ -1,6 +1,7 @@
 // Validates and authorizes the Object Lock fields of requests, and builds the matching reply fields and
 // errors.
 
+import type { Eventual } from '../../../base/core/eventual.ts';
 import type { BucketRecord, ObjectProperties, RetentionRecord } from '../../../contracts/records.ts';
 import { invalidRequest, invalidArgument, S3Error } from '../../../contracts/s3-errors.ts';
 import type { IncomingBody } from '../../../base/core/body.ts';
@@ -117,19 +118,20 @@ export function lockFieldsOf({ retention, legalHold }: Lock, visibility: LockVis
 }
 
 /** Rejects a write with a lock if the bucket has no Object Lock or the caller is anonymous. */
-export async function requireLockable(
+export function requireLockable(
   parts: ServiceParts,
   { context }: OperationCall,
   bucket: BucketRecord,
   lock: Lock,
-): Promise<void> {
-  if (!isLock(lock)) return;
-  await requireLocks(parts, bucket, 'Bucket is missing ObjectLockConfiguration');
-  if (context.accountId !== undefined) return;
-  throw invalidArgument(
-    'Put Object requests with Object Lock parameters require AWS Signature Version 4',
-    'Authorization',
-  );
+): Eventual<void> {
+  if (!isLock(lock)) return undefined;
+  return requireLocks(parts, bucket, 'Bucket is missing ObjectLockConfiguration').then(() => {
+    if (context.accountId !== undefined) return;
+    throw invalidArgument(
+      'Put Object requests with Object Lock parameters require AWS Signature Version 4',
+      'Authorization',
+    );
+  });
 }
 
 export async function requireLocks(

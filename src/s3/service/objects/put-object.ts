@@ -11,6 +11,7 @@ import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
 import type { AclRecord, BucketRecord, ObjectProperties } from '../../../contracts/records.ts';
 import { S3Error } from '../../../contracts/s3-errors.ts';
 import type { IncomingBody } from '../../../base/core/body.ts';
+import { andThen, type Eventual } from '../../../base/core/eventual.ts';
 import { PUT_BYTES_MAX } from '../../../base/core/limits.ts';
 import type { PutOutcome } from '../../../objects/object-store.ts';
 import { settled } from '../../../base/platform/task.ts';
@@ -85,17 +86,15 @@ async function put(
   const requested = requestedProperties(request);
   const lock = requestedLock(request, earliestRetentionMs(parts, request.ReplicaVersionId));
   const asked = { request, body, lock };
-  const admission = await admit(parts, call, asked).catch(async (error: unknown) => {
-    if (barrier === undefined || !isRefusal(error)) throw error;
-    await barrier.pass();
-    return admit(parts, call, asked);
-  });
-  const admitAgain = async (): Promise<void> => {
-    await requirePayer(parts, call);
-    requireSame(admission, await admit(parts, call, asked));
-  };
+  const admitted = admitOnAnyView(() => admit(parts, call, asked), barrier);
+  const admission = admitted instanceof Promise ? await admitted : admitted;
+  const admitAgain = (): Eventual<void> =>
+    andThen(requirePayer(parts, call), () =>
+      andThen(admit(parts, call, asked), (now) => requireSame(admission, now)),
+    );
   const { bucket, key, acl } = admission;
-  const replica = await replicaIn(parts, call, request, 's3:ReplicateObject');
+  const isReplica = request.ReplicaVersionId !== undefined;
+  const replica = isReplica ? await replicaIn(parts, call, request, 's3:ReplicateObject') : {};
   const { requestId } = call.context;
   const properties = definedFields<ObjectProperties>({
     ...tagging,
@@ -136,13 +135,14 @@ async function put(
  */
 async function confirm(
   barrier: Barrier,
-  check: () => Promise<void>,
+  check: () => Eventual<void>,
   mayDefer: boolean,
 ): Promise<number | undefined> {
   const asOf = mayDefer ? barrier.probableEnd() : undefined;
   if (asOf !== undefined) {
     try {
-      await check();
+      const checking = check();
+      if (checking instanceof Promise) await checking;
       return asOf;
     } catch (error) {
       // A refusal is final only on a view that is known to be current.
@@ -154,17 +154,35 @@ async function confirm(
   return undefined;
 }
 
-async function admit(
+/** Tries the view as it is first. A refusal is final only after the barrier. */
+function admitOnAnyView(check: () => Eventual<Admission>, barrier: Barrier | undefined): Eventual<Admission> {
+  const checkAgain = async (error: unknown): Promise<Admission> => {
+    if (barrier === undefined || !isRefusal(error)) throw error;
+    await barrier.pass();
+    return check();
+  };
+  try {
+    const admission = check();
+    return admission instanceof Promise ? admission.catch(checkAgain) : admission;
+  } catch (error) {
+    return checkAgain(error);
+  }
+}
+
+function admit(
   parts: ServiceParts,
   call: OperationCall,
   { request, body, lock }: Asked,
-): Promise<Admission> {
-  const bucket = await authorizeBucket(parts, call, request, 's3:PutObject');
-  const key = await writeEncryptionOf(parts, call, bucket, request);
-  await requireLockable(parts, call, bucket, lock);
-  // The sender of a multipart replica has no digest of the whole object.
-  if (request.ReplicaVersionId === undefined) requireDigest(bucket, lock, { request, body });
-  return { bucket, key, acl: newObjectAcl(parts, call, bucket, request) };
+): Eventual<Admission> {
+  return andThen(authorizeBucket(parts, call, request, 's3:PutObject'), (bucket) =>
+    andThen(writeEncryptionOf(parts, call, bucket, request), (key) =>
+      andThen(requireLockable(parts, call, bucket, lock), () => {
+        // The sender of a multipart replica has no digest of the whole object.
+        if (request.ReplicaVersionId === undefined) requireDigest(bucket, lock, { request, body });
+        return { bucket, key, acl: newObjectAcl(parts, call, bucket, request) };
+      }),
+    ),
+  );
 }
 
 /** The body was stored under the first admission, and cannot be read a second time. */
