@@ -169,11 +169,11 @@ export class CoreEndpoint implements QuicServer {
   }
 
   /**
-   * Called when a message is complete. The first one of an iteration is flushed at once, so that the peer can
-   * start working.
+   * Called when a message is complete. The first one of an iteration is flushed as soon as the running code
+   * returns, so that the peer can start working. Messages that the same code sends share its packet.
    */
   flushFirstMessage(): void {
-    if (!this.#hasFlushedEarly) this.#flush();
+    if (!this.#hasFlushedEarly) queueMicrotask(this.#flush);
     this.#hasFlushedEarly = true;
   }
 
@@ -195,12 +195,12 @@ export class CoreEndpoint implements QuicServer {
     this.#flush();
   };
 
-  #flush(): void {
+  readonly #flush = (): void => {
     if (this.#hasOrders) this.#core.quicFlush(this.#handle, this.#isHeavy ? 1 : 0);
     this.#hasOrders = false;
     this.#isHeavy = false;
     this.#orderedBytes = 0;
-  }
+  };
 
   #receive(id: number, stream: number, lengthBytes: number): void {
     for (let left = lengthBytes; left > 0; left -= PORTION_BYTES_MAX) {
