@@ -15,7 +15,7 @@ import type { ShardStore } from '../../src/storage/segments/shard-store.ts';
 import type { SegmentStoreOptions } from '../../src/storage/segments/store-options.ts';
 import { createShardClient, type NodeLocation } from '../../src/storage/shards/client/node-shard-client.ts';
 import type { ShardClient } from '../../src/storage/shards/shard-client.ts';
-import { ShardServer } from '../../src/storage/shard-server.ts';
+import { ShardServer, type ShardServerOptions } from '../../src/storage/shard-server.ts';
 import { PipeNetwork } from './pipe-transport.ts';
 import type { StreamHandler, Transport } from '../../src/net/transport/transport.ts';
 import { bytesOf, hashOf, openStore, recordOf } from './segment-stores.ts';
@@ -33,6 +33,7 @@ export interface ShardNodesOptions {
   readonly uploadsMax?: number;
   readonly readsMax?: number;
   readonly largeTransfersMax?: number;
+  readonly answerQuery?: ShardServerOptions['answerQuery'];
   /** How the engines are opened. */
   readonly engine?: Partial<SegmentStoreOptions>;
   /** Wraps the engine of every node, to make it slow or sick. */
@@ -101,13 +102,14 @@ export class ShardNodes {
     const engine = await openStore(directory, this.#options.engine);
     this.directories.set(node, directory);
     const store = this.#options.wrapStore?.(engine) ?? engine;
-    const { uploadsMax, readsMax, largeTransfersMax } = this.#options;
+    const { uploadsMax, readsMax, largeTransfersMax, answerQuery } = this.#options;
     const server = new ShardServer({
       store,
       clock: this.#options.serverClock ?? systemClock,
       logger: silentLogger,
       metrics: noMetrics,
       ...(uploadsMax === undefined ? {} : { uploadsMax }),
+      ...(answerQuery && { answerQuery }),
       ...(readsMax === undefined ? {} : { readsMax }),
       ...(largeTransfersMax === undefined ? {} : { largeTransfersMax }),
     });

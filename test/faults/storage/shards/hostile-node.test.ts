@@ -103,6 +103,57 @@ const rogueGets: readonly [string, number, string, Play][] = [
   ],
 ];
 
+describe('a short read from a node that', () => {
+  const read = async (target: HostileNode, end: number, onLate?: () => void) =>
+    target.client.read(HOSTILE, keyOf(1), { start: 0, end }, onLate);
+
+  test.each(rogueGets)('%s (%i bytes) fails as %s', async (_how, lengthBytes, code, play) => {
+    const target = await start(play);
+    expect(await ending(target, read(target, lengthBytes))).toBe(code);
+    target.play = (stream) => stream.end(getReply(lengthBytes));
+    expect(await ending(target, read(target, lengthBytes))).toBe('ok');
+    expect([target.dials, target.client.condition(HOSTILE), target.clock.pending]).toEqual([1, 'up', 0]);
+  });
+
+  test('is slow is reported as late after the hedge delay, and still measured', async () => {
+    const target = await start(async (stream) => {
+      await target.clock.sleep(900);
+      await stream.end(getReply(10));
+    });
+    const lateAtMs: number[] = [];
+    const { hedgeDelayMs } = target.client.pace(HOSTILE);
+    const reading = read(target, 10, () => lateAtMs.push(target.clock.monotonicMs()));
+    await target.clock.advance(1000);
+    expect(await reading).toEqual(Buffer.alloc(10, 1));
+    expect([lateAtMs, target.client.pace(HOSTILE).medianMs(1000)]).toEqual([[hedgeDelayMs], 900]);
+  });
+
+  test('is slow but makes progress does not time out', async () => {
+    const target = await start(async (stream) => {
+      await stream.write(getReply(65_536, Buffer.alloc(0)));
+      for (let part = 0; part < 4; part += 1) {
+        await target.clock.sleep(0.9 * SHARD_IDLE_TIMEOUT_MS);
+        await stream.write(Buffer.alloc(16_384));
+      }
+      await stream.end();
+    });
+    expect(await ending(target, read(target, 65_536))).toBe('ok');
+  });
+
+  test('stalls twice marks it as down, although it answers queries in between', async () => {
+    const target = await start((stream, operation) =>
+      operation === 'get' ? hang() : stream.end(Uint8Array.of(0)),
+    );
+    for (const condition of ['up', 'down']) {
+      await target.client.query(HOSTILE, Buffer.from('?'));
+      const stalls = expect(read(target, 10)).rejects.toMatchObject({ code: 'peer-stalled' });
+      await target.clock.advance(SHARD_IDLE_TIMEOUT_MS);
+      await stalls;
+      expect(target.client.condition(HOSTILE)).toBe(condition);
+    }
+  });
+});
+
 describe('a download from a node that', () => {
   test.each(rogueGets)('%s (%i bytes) fails as %s', async (_how, lengthBytes, code, play) => {
     const target = await start(play);

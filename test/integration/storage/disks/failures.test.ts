@@ -213,30 +213,36 @@ test('bad sectors in one file do not fail a disk', async () => {
   expect(node.events).not.toContain('disk 2 failed');
 });
 
-test('a hung disk takes few threads, releases its callers, and is used again when it answers', async () => {
-  const [kept, stuck] = await fillTwo();
-  await expectReadable(KEYS);
-  const { release, held } = node.hold(2);
-  const reads = Promise.allSettled(stuck.map((key) => load(node.store, key)));
-  await expectReadable(kept);
-  expect(new Set((await reads).map(({ status }) => status))).toEqual(new Set(['rejected']));
-  expect(node.states).toEqual(['active', 'failed']);
-  expect(node.events.at(-1)).toBe('disk 2 hung');
-  expect(held()).toBeLessThanOrEqual(4);
-  await store(node.store, keyOf(100), 10);
-  release();
-  await node.untilStates('active', 'active');
-  await expectReadable(KEYS);
-  await until(async () => (await node.store.status()).pinnedSegments === 0);
-});
+test.each([
+  ['streams', (key: (typeof KEYS)[number]) => load(node.store, key)],
+  ['short reads', async (key: (typeof KEYS)[number]) => node.store.readShort(key, { start: 0, end: 300 })],
+])(
+  'a hung disk takes few threads, releases its %s, and is used again when it answers',
+  async (_what, read) => {
+    const [kept, stuck] = await fillTwo();
+    await expectReadable(KEYS);
+    const { release, held } = node.hold(2);
+    const reads = Promise.allSettled(stuck.map(read));
+    await expectReadable(kept);
+    expect(new Set((await reads).map(({ status }) => status))).toEqual(new Set(['rejected']));
+    expect(node.states).toEqual(['active', 'failed']);
+    expect(node.events.at(-1)).toBe('disk 2 hung');
+    expect(held()).toBeLessThanOrEqual(4);
+    await store(node.store, keyOf(100), 10);
+    release();
+    await node.untilStates('active', 'active');
+    await expectReadable(KEYS);
+    await until(async () => (await node.store.status()).pinnedSegments === 0);
+  },
+);
 
 test('the index of a stalled disk is not touched, and the other disk is not delayed', async () => {
   node.plan.tickMs = 200;
   const [kept, stuck] = await fillTwo();
   const disk = node.disks.all[1]!;
-  const spies = (['holds', 'indicesOf', 'read', 'stat', 'keys', 'append', 'delete'] as const).map((name) =>
-    jest.spyOn(disk.store!, name),
-  );
+  const spies = (
+    ['holds', 'indicesOf', 'read', 'readShort', 'stat', 'keys', 'append', 'delete'] as const
+  ).map((name) => jest.spyOn(disk.store!, name));
   const { release } = node.hold(2, ['statfs']);
   await until(() => Promise.resolve(disk.isSlow));
   for (const spy of spies) spy.mockClear();
@@ -245,6 +251,7 @@ test('the index of a stalled disk is not touched, and the other disk is not dela
     node.store.stat(stuck[0]!),
     node.store.keys(undefined, 1),
     node.store.delete([stuck[1]!]),
+    node.store.readShort(stuck[0]!, { start: 0, end: 1 }),
     ...[0, 1].map((index) => store(node.store, keyOf(101, index), 10)),
   ]);
   await expectReadable(kept.slice(0, 3));
