@@ -42,7 +42,16 @@ const LAG_TICK_MS = 25;
  */
 const LAG_FREE_STEP_MS_MAX = 2 * LAG_TICK_MS;
 
-/** Finds the lag of the event loop with a repeating timer, which runs only while the clock is in use. */
+interface Timeout {
+  readonly dueMs: number;
+  readonly action: () => void;
+  timer: Timer | undefined;
+}
+
+/**
+ * Finds the lag of the event loop with a repeating timer, which runs only while the clock is in use. A
+ * timeout gets a timer of its own only when it is nearly due, because most are cancelled long before.
+ */
 /** @internal */
 export class LagFreeClock implements TimeoutClock {
   readonly #base: TimeoutClock;
@@ -50,7 +59,7 @@ export class LagFreeClock implements TimeoutClock {
   /** The time of the last tick on the base clock. Undefined while the repeating timer is off. */
   #tickedMs: number | undefined;
   #wasRead = false;
-  #pendingTimers = 0;
+  readonly #pending = new Set<Timeout>();
 
   constructor(base: TimeoutClock) {
     this.#base = base;
@@ -64,24 +73,32 @@ export class LagFreeClock implements TimeoutClock {
   }
 
   after(delayMs: number, action: () => void): Timer {
-    const dueMs = this.monotonicMs() + delayMs;
-    let isPending = true;
-    const end = (): boolean => {
-      if (!isPending) return false;
-      isPending = false;
-      this.#pendingTimers -= 1;
-      timer.cancel();
-      return true;
+    const timeout: Timeout = { dueMs: this.monotonicMs() + delayMs, action, timer: undefined };
+    this.#pending.add(timeout);
+    if (delayMs <= LAG_FREE_STEP_MS_MAX) this.#arm(timeout, delayMs);
+    return {
+      cancel: () => {
+        if (this.#pending.delete(timeout)) timeout.timer?.cancel();
+      },
     };
-    const check = (): void => {
-      const leftMs = dueMs - this.monotonicMs();
-      if (leftMs > 0) timer = this.#base.after(Math.ceil(leftMs), check);
+  }
+
+  #arm(timeout: Timeout, delayMs: number): void {
+    timeout.timer = this.#base.after(delayMs, () => {
+      const leftMs = timeout.dueMs - this.monotonicMs();
+      if (leftMs > 0) this.#arm(timeout, Math.ceil(leftMs));
       // Timers run before the sockets are polled, so an answer that has arrived gets its turn first.
-      else afterTurn(() => end() && action());
-    };
-    let timer = this.#base.after(delayMs, check);
-    this.#pendingTimers += 1;
-    return { cancel: end };
+      else afterTurn(() => this.#pending.delete(timeout) && timeout.action());
+    });
+  }
+
+  /** Gives a timer to each timeout that may become due before the next tick. */
+  #armNear(nowMs: number): void {
+    for (const timeout of this.#pending) {
+      const leftMs = timeout.dueMs - nowMs;
+      if (leftMs <= LAG_FREE_STEP_MS_MAX && timeout.timer === undefined)
+        this.#arm(timeout, Math.max(0, Math.ceil(leftMs)));
+    }
   }
 
   #scheduleTick(nowMs: number): number {
@@ -89,7 +106,8 @@ export class LagFreeClock implements TimeoutClock {
     this.#base.after(LAG_TICK_MS, () => {
       const tickMs = this.#base.monotonicMs();
       this.#lagMs += Math.max(0, tickMs - nowMs - LAG_FREE_STEP_MS_MAX);
-      if (this.#wasRead || this.#pendingTimers > 0) this.#scheduleTick(tickMs);
+      this.#armNear(tickMs - this.#lagMs);
+      if (this.#wasRead || this.#pending.size > 0) this.#scheduleTick(tickMs);
       else this.#tickedMs = undefined;
       this.#wasRead = false;
     });

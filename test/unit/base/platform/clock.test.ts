@@ -20,6 +20,19 @@ test('without lag, a timer of the lag-free clock fires on time, and a cancelled 
   expect(base.pending).toBe(0);
 });
 
+test('distant timeouts share the timer of the tick, and can still be cancelled just before their time', async () => {
+  const base = new TestClock();
+  const clock = new LagFreeClock(base);
+  const fired: number[] = [];
+  const late = clock.after(1010, () => fired.push(-1));
+  for (const delayMs of [1013, 51, 1012]) clock.after(delayMs, () => fired.push(base.monotonicMs()));
+  expect(base.pending).toBe(1);
+  for (let ms = 0; ms < 1009; ms += 1) await base.advance(1);
+  late.cancel();
+  for (let ms = 0; ms < 10; ms += 1) await base.advance(1);
+  expect(fired).toEqual([51, 1012, 1013]);
+});
+
 test('a stall counts for 50 ms, whether the clock is read before or after its next tick', async () => {
   const base = new TestClock();
   const clock = new LagFreeClock(base);
