@@ -18,10 +18,17 @@ import type { CounterMetric, GaugeMetric, Metrics } from '../../../base/platform
 import { EvictionOrder, type Place } from './eviction-order.ts';
 
 const SLAB_BYTES = 1024 * 1024;
+/** With fewer places, collisions would hide most of a working set that has the size of the cache. */
+const EVICTED_PLACES_PER_FRAGMENT = 4;
 
 export interface FragmentCacheOptions {
   /** Rounded down to whole MiB. */
   readonly capacityBytes: number;
+  /**
+   * Beyond this size the cache grows only for fragments that it has evicted and must store again, so data
+   * that is read once takes no more memory. Absent: the capacity.
+   */
+  readonly initialBytes?: number | undefined;
   readonly metrics: Metrics;
   readonly logger: Logger;
 }
@@ -52,9 +59,16 @@ export class FragmentCache {
   readonly #readAheadUsed: CounterMetric;
   #free: Slot[] = [];
   #allocatedBytes = 0;
+  /** Slabs are added while they take less than this. */
+  #allowedBytes: number;
+  /** A hash table of the hashes of evicted keys, in which a collision overwrites. Empty if nothing can grow. */
+  readonly #evicted: Uint32Array;
 
-  constructor({ capacityBytes, metrics, logger }: FragmentCacheOptions) {
+  constructor({ capacityBytes, initialBytes = capacityBytes, metrics, logger }: FragmentCacheOptions) {
     this.capacityBytes = Math.floor(capacityBytes / SLAB_BYTES) * SLAB_BYTES;
+    this.#allowedBytes = Math.min(initialBytes, this.capacityBytes);
+    const fragments = this.#allowedBytes < this.capacityBytes ? this.capacityBytes / FRAGMENT_BODY_BYTES : 0;
+    this.#evicted = new Uint32Array(EVICTED_PLACES_PER_FRAGMENT * fragments);
     this.#logger = logger;
     metrics.gauge('predastore_read_cache_capacity_bytes', 'Size limit of the cache').set(this.capacityBytes);
     this.#usedBytes = metrics.gauge('predastore_read_cache_bytes', 'Memory that the cache has allocated');
@@ -94,7 +108,7 @@ export class FragmentCache {
       const key = keyOf(write, start + at);
       if (this.#entries.has(key)) continue;
       const fragment = bytes.subarray(at, at + FRAGMENT_BODY_BYTES);
-      const slot = this.#takeSlot();
+      const slot = this.#takeSlot(key);
       slot.key = key;
       slot.checksum = crc32(fragment);
       slot.readEnd = Math.min(readEnd, start + at + fragment.length);
@@ -131,12 +145,26 @@ export class FragmentCache {
     slot.readEnd = Math.max(slot.readEnd, Math.min(wanted.end, fragment.end));
   }
 
-  #takeSlot(): Slot {
+  #takeSlot(key: string): Slot {
+    const mayGrow = this.#allowedBytes < this.capacityBytes;
+    if (mayGrow && this.#wasEvicted(key)) this.#allowedBytes += FRAGMENT_BODY_BYTES;
+    if (this.#free.length === 0 && this.#allocatedBytes < this.#allowedBytes) this.#addSlab();
     if (this.#free.length === 0) {
-      if (this.#allocatedBytes < this.capacityBytes) this.#addSlab();
-      else this.#evict(this.#order.victim());
+      const victim = this.#order.victim();
+      if (mayGrow) this.#noteEviction(victim.key);
+      this.#evict(victim);
     }
     return present(this.#free.pop(), 'a free slot');
+  }
+
+  #noteEviction(key: string): void {
+    const hash = crc32(key);
+    this.#evicted[hash % this.#evicted.length] = hash;
+  }
+
+  #wasEvicted(key: string): boolean {
+    const hash = crc32(key);
+    return this.#evicted[hash % this.#evicted.length] === hash;
   }
 
   #addSlab(): void {
