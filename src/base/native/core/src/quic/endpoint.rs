@@ -33,8 +33,11 @@ const PACKET_BYTES_MAX: u16 = (BURST_BYTES / 4) as u16;
 const PROBE_AFTER_LOSS: Duration = Duration::from_millis(100);
 /// Probes are lost in full queues, too. None is sent where packets are as large as the link.
 const PROBE_AGAIN: Duration = Duration::from_secs(10);
-const RECEIVED_BYTES: usize = BURST_BYTES + 29;
-const RECEIVES_AT_ONCE: usize = 32;
+const DATAGRAM_BYTES: usize = BURST_BYTES + 29;
+/// One system call receives so many datagrams. The kernel joins packets into one (GRO) only on some links.
+const DATAGRAMS_AT_ONCE: usize = 16;
+const RECEIVED_BYTES: usize = DATAGRAMS_AT_ONCE * DATAGRAM_BYTES;
+const RECEIVES_AT_ONCE: usize = 2;
 const BURSTS_AT_ONCE: usize = 32;
 const JOINED_AMONG: usize = 64;
 /// Received bytes that wait for JavaScript; above that, nothing more is read from any stream.
@@ -150,17 +153,14 @@ impl Shared {
     }
 
     /// After `Driver::falls_asleep`: waits for the socket, the alarm, or to be woken.
-    pub fn sleep(&self, socket: RawFd, events: libc::c_short, alarm: Option<Instant>) {
-        let patience = alarm.map(|at| at.saturating_duration_since(Instant::now()));
-        let spec = patience
-            .map(|time| libc::timespec { tv_sec: time.as_secs() as _, tv_nsec: time.subsec_nanos() as _ });
+    pub fn sleep(&self, socket: RawFd, events: libc::c_short, alarm: RawFd) {
         let mut sources = [
             libc::pollfd { fd: socket, events, revents: 0 },
             libc::pollfd { fd: self.bell.descriptor(), events: libc::POLLIN, revents: 0 },
+            libc::pollfd { fd: alarm, events: libc::POLLIN, revents: 0 },
         ];
-        let spec = spec.as_ref().map_or(std::ptr::null(), |spec| spec as *const _);
-        // SAFETY: two entries and a time that live through the call.
-        unsafe { libc::ppoll(sources.as_mut_ptr(), 2, spec, std::ptr::null()) };
+        // SAFETY: the entries live through the call.
+        unsafe { libc::poll(sources.as_mut_ptr(), sources.len() as _, -1) };
         if sources[1].revents != 0 {
             self.bell.hush();
         }
@@ -486,21 +486,27 @@ impl Driver {
     /// True when there may be more.
     fn receive(&mut self, now: &mut Instant, memory: &mut [u8]) -> bool {
         for _ in 0..RECEIVES_AT_ONCE {
-            let mut meta = [RecvMeta::default()];
-            let received = self.state.recv((&self.socket).into(), &mut [IoSliceMut::new(memory)], &mut meta);
-            match received {
-                Ok(_) => {}
+            let mut metas = [RecvMeta::default(); DATAGRAMS_AT_ONCE];
+            let mut rooms = memory.chunks_exact_mut(DATAGRAM_BYTES).map(IoSliceMut::new);
+            let mut rooms: [_; DATAGRAMS_AT_ONCE] = std::array::from_fn(|_| rooms.next().expect("a buffer"));
+            let count = match self.state.recv((&self.socket).into(), &mut rooms, &mut metas) {
+                Ok(count) => count,
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => return false,
                 // What an earlier packet of ours met on its way.
                 Err(_) => continue,
-            }
+            };
             // The thread may have waited for a processor: by an earlier time the round trip would look shorter than the line is.
             *now = Instant::now();
-            let [meta] = meta;
-            let mut packets = BytesMut::from(&memory[..meta.len]);
-            while !packets.is_empty() {
-                let packet = packets.split_to(meta.stride.clamp(1, packets.len()));
-                self.handle(*now, &meta, packet);
+            for (meta, room) in metas.iter().zip(&rooms).take(count) {
+                let mut packets = BytesMut::from(&room[..meta.len]);
+                while !packets.is_empty() {
+                    let packet = packets.split_to(meta.stride.clamp(1, packets.len()));
+                    self.handle(*now, meta, packet);
+                }
+            }
+            // The socket is empty. If more has arrived meanwhile, it is reported as readable again.
+            if count < DATAGRAMS_AT_ONCE {
+                return false;
             }
         }
         true

@@ -17,7 +17,7 @@ use super::endpoint::{Driver, Shared};
 use crate::bridge::Notifier;
 use crate::home::Resident;
 use crate::panics::{contain, lock, Site, RESTART_DELAY};
-use crate::poll::{Bell, Poll};
+use crate::poll::{Alarm, Bell, Poll};
 
 /// After the last heavy work the endpoint stays with its own thread for so long.
 const AWAY: Duration = Duration::from_millis(50);
@@ -39,8 +39,8 @@ pub struct Turns {
 struct Seat {
     driver: Driver,
     away_until: Instant,
-    /// When the endpoint's thread wakes up by itself.
-    alarm: Option<Instant>,
+    /// Wakes the endpoint's thread for the next timer. Turns at home postpone it, so a run of small requests wakes nobody.
+    alarm: Alarm,
 }
 
 impl Turns {
@@ -52,7 +52,7 @@ impl Turns {
     ) -> io::Result<Turns> {
         let (home, closed) = (Poll::new()?, Bell::new()?);
         home.watch(closed.descriptor(), 0, libc::EPOLLIN)?;
-        let seat = Mutex::new(Some(Seat { driver, away_until: Instant::now(), alarm: None }));
+        let seat = Mutex::new(Some(Seat { driver, away_until: Instant::now(), alarm: Alarm::new()? }));
         let (is_home, is_closed) = Default::default();
         Ok(Turns { shared, notifier, may_come_home, seat, is_home, is_closed, home, closed })
     }
@@ -80,8 +80,8 @@ impl Turns {
             let room = if seat.driver.awaits_room() { libc::POLLOUT } else { 0 };
             // A negative descriptor is passed over.
             let socket = if is_home { -1 } else { seat.driver.socket() };
-            seat.alarm = seat.driver.next_timeout();
-            let alarm = seat.alarm;
+            seat.alarm.ring_by(seat.driver.next_timeout());
+            let alarm = seat.alarm.descriptor();
             drop(guard);
             self.shared.sleep(socket, libc::POLLIN | room, alarm);
         }
@@ -107,9 +107,8 @@ impl Turns {
             return false;
         };
         let has_more = self.drive(seat, receives).unwrap_or(true);
-        let next = seat.driver.next_timeout();
-        let is_sooner = next.is_some_and(|next| seat.alarm.is_none_or(|alarm| next < alarm));
-        let is_needed = has_more || is_sooner || seat.driver.is_closing();
+        seat.alarm.ring_by(seat.driver.next_timeout());
+        let is_needed = has_more || seat.driver.is_closing();
         drop(guard);
         if is_needed || !self.is_home.load(Ordering::SeqCst) {
             self.shared.wake();
