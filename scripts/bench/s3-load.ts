@@ -2,7 +2,7 @@
 //
 //   node dist/scripts/bench/s3-load.js --endpoint http://127.11.12.1:8080 --operation get --size 1m --connections 16
 //     --duration 10 [--warm-up 2] [--range 64k] [--objects 500] [--read-share 0.7] [--bucket bench] [--signed-payload]
-//     [--order random|once|sequential] [--ca FILE] [--csv FILE] [--chart FILE.svg] [--json]
+//     [--order random|once|sequential|cycle] [--ca FILE] [--csv FILE] [--chart FILE.svg] [--json]
 // Several endpoints, separated by commas, share the connections. Credentials come from AWS_ACCESS_KEY_ID,
 // AWS_SECRET_ACCESS_KEY and AWS_DEFAULT_REGION.
 
@@ -13,7 +13,7 @@ import type { RangeOrder } from './load/unread-ranges.ts';
 import { runLoad, type LoadOperation, type LoadOptions } from './load/workload.ts';
 
 const OPERATIONS: readonly LoadOperation[] = ['put', 'get', 'list', 'mixed'];
-const ORDERS: readonly RangeOrder[] = ['random', 'once', 'sequential'];
+const ORDERS: readonly RangeOrder[] = ['random', 'once', 'sequential', 'cycle'];
 
 const { values } = parseArgs({
   options: {

@@ -1,54 +1,66 @@
-// Several S3 stores of this machine under the same loads, in turns: rate, CPU and latency of each, as a table in Markdown.
+// Measures several S3 stores of this machine under the same loads, in alternating rounds, and prints their
+// rate, latency, CPU time and memory as Markdown tables. Linux only.
 //
-//   node dist/scripts/bench/s3-table.js [--turns 7] [--duration 2] [--rows 'ROW;…'] [--ca FILE] NAME=ENDPOINT[,PID…] …
+//   node dist/scripts/bench/s3-table.js [--turns 3] [--duration 2] [--warm-up 3] [--rows 'ROW;…'] [--ca FILE]
+//     [--one-at-a-time] [--raw FILE] NAME=ENDPOINT[,PID…] …
 //
-// The first store is what the others are compared with. With the numbers of its server processes the table has their CPU time for a request. All
-// stores take the credentials of AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and the region of AWS_DEFAULT_REGION.
+// The first store is compared with the others. The pids are those of a store's server processes: the script
+// reads their CPU time and memory, and with --one-at-a-time it pauses them while it measures another store.
+// --raw appends each measurement to a file, as a line of JSON. All stores take the credentials of
+// AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and the region of AWS_DEFAULT_REGION.
 
-import { readFileSync } from 'node:fs';
+import { appendFileSync, readFileSync } from 'node:fs';
 import { parseArgs } from 'node:util';
-import { compare, type Store, type Work } from './load/turns.ts';
+import { MeasuredStore, type Measurement } from './load/measured-store.ts';
+import { tablesOf } from './load/store-tables.ts';
+import type { Store, Work } from './load/turns.ts';
 
 const KIB = 1024;
 const MIB = 1024 * KIB;
 
 const SMALL_PUTS: Work = { operation: 'put', sizeBytes: 4 * KIB, objects: 1000 };
 const LARGE_PUTS: Work = { operation: 'put', sizeBytes: 4 * MIB, objects: 60 };
-const LARGE_GETS: Work = { operation: 'get', sizeBytes: 4 * MIB, objects: 60 };
+const LARGE_GETS: Work = { operation: 'get', sizeBytes: 4 * MIB, objects: 24 };
 const RANGES: Work = { ...LARGE_GETS, rangeBytes: 64 * KIB };
 const GUEST: Work = { ...RANGES, connections: 1 };
 const BLOCKS: Work = { ...GUEST, rangeBytes: 4 * KIB };
 
+/** The reads come first, so that they do not share the machine with the aftermath of the writes. */
 const ROWS: Readonly<Record<string, Work>> = {
-  'PUT 4 KiB': SMALL_PUTS,
-  'PUT 4 KiB, alone': { ...SMALL_PUTS, connections: 1 },
-  'GET 4 KiB': { operation: 'get', sizeBytes: 4 * KIB, objects: 500 },
-  'GET 4 KiB, alone': { operation: 'get', sizeBytes: 4 * KIB, objects: 500, connections: 1 },
-  'list 1000 keys': { operation: 'list', sizeBytes: KIB, objects: 1000 },
-  '64 KiB of 4 MiB': RANGES,
-  '64 KiB of 4 MiB, alone': GUEST,
-  '64 KiB of 4 MiB, uncached': { ...RANGES, order: 'once' },
-  '64 KiB in sequence': { ...RANGES, order: 'sequential' },
-  '64 KiB in sequence, alone': { ...GUEST, order: 'sequential' },
-  '4 KiB of 4 MiB, alone': BLOCKS,
-  '4 KiB of 4 MiB, uncached, alone': { ...BLOCKS, order: 'once' },
+  '4 KiB range, uncached, alone': { ...BLOCKS, order: 'cycle' },
+  '4 KiB range, uncached': { ...BLOCKS, order: 'cycle', connections: 16 },
+  '64 KiB range, uncached, alone': { ...GUEST, order: 'cycle' },
+  '64 KiB range, uncached': { ...RANGES, order: 'cycle' },
+  '4 KiB range, alone': BLOCKS,
+  '64 KiB range, alone': GUEST,
+  '64 KiB range': RANGES,
   '4 KiB in sequence, alone': { ...BLOCKS, order: 'sequential' },
-  '64 KiB beside small PUTs': { ...GUEST, beside: { ...SMALL_PUTS, connections: 1 } },
-  '64 KiB beside large PUTs': { ...GUEST, beside: { ...LARGE_PUTS, connections: 16 } },
-  '64 KiB beside large GETs': { ...GUEST, beside: { ...LARGE_GETS, connections: 16 } },
-  'PUT 1 MiB': { operation: 'put', sizeBytes: MIB, objects: 200 },
-  'GET 1 MiB': { operation: 'get', sizeBytes: MIB, objects: 200 },
-  'GET 1 MiB, alone': { operation: 'get', sizeBytes: MIB, objects: 200, connections: 1 },
-  'PUT 4 MiB': LARGE_PUTS,
-  'PUT 4 MiB, alone': { ...LARGE_PUTS, connections: 1 },
+  '64 KiB in sequence, alone': { ...GUEST, order: 'sequential' },
+  '64 KiB in sequence': { ...RANGES, order: 'sequential' },
+  'GET 4 KiB, alone': { operation: 'get', sizeBytes: 4 * KIB, objects: 200, connections: 1 },
+  'GET 4 KiB': { operation: 'get', sizeBytes: 4 * KIB, objects: 200 },
+  'list 1000 keys': { operation: 'list', sizeBytes: KIB, objects: 1000 },
+  'GET 1 MiB, alone': { operation: 'get', sizeBytes: MIB, objects: 48, connections: 1 },
+  'GET 1 MiB': { operation: 'get', sizeBytes: MIB, objects: 48 },
   'GET 4 MiB': LARGE_GETS,
+  '64 KiB beside large GETs': { ...GUEST, beside: { ...LARGE_GETS, connections: 16 } },
+  'PUT 4 KiB, alone': { ...SMALL_PUTS, connections: 1 },
+  'PUT 4 KiB': SMALL_PUTS,
+  '64 KiB beside small PUTs': { ...GUEST, beside: { ...SMALL_PUTS, connections: 1 } },
+  'PUT 1 MiB': { operation: 'put', sizeBytes: MIB, objects: 200 },
+  'PUT 4 MiB, alone': { ...LARGE_PUTS, connections: 1 },
+  'PUT 4 MiB': LARGE_PUTS,
+  '64 KiB beside large PUTs': { ...GUEST, beside: { ...LARGE_PUTS, connections: 16 } },
 };
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,
   options: {
-    turns: { type: 'string', default: '7' },
+    turns: { type: 'string', default: '3' },
     duration: { type: 'string', default: '2' },
+    'warm-up': { type: 'string', default: '3' },
+    'one-at-a-time': { type: 'boolean', default: false },
+    raw: { type: 'string' },
     ca: { type: 'string' },
     rows: { type: 'string' },
   },
@@ -72,9 +84,35 @@ function storeOf(text: string): Store {
   };
 }
 
-const wanted = values.rows?.split(';');
-await compare(
-  positionals.map(storeOf),
-  Object.entries(ROWS).filter(([name]) => wanted?.includes(name) ?? true),
-  { turns: Number(values.turns), durationMs: Number(values.duration) * 1000 },
-);
+const wanted = values.rows?.split(';') ?? Object.keys(ROWS);
+const unknown = wanted.find((name) => !Object.hasOwn(ROWS, name));
+if (unknown !== undefined)
+  throw new Error(`There is no row "${unknown}". The rows are: ${Object.keys(ROWS).join('; ')}`);
+const rows = Object.entries(ROWS).filter(([name]) => wanted.includes(name));
+const times = { durationMs: Number(values.duration) * 1000, warmUpMs: Number(values['warm-up']) * 1000 };
+const stores = positionals.map((text) => new MeasuredStore(storeOf(text), times));
+const measurements: Measurement[] = [];
+
+/** An interrupted run also resumes the stores and prints what it has measured. */
+function finish(exitCode: number): void {
+  for (const store of stores) store.signal('SIGCONT');
+  process.stdout.write(tablesOf(measurements, rows), () => process.exit(exitCode));
+}
+
+for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => finish(1));
+let exitCode = 0;
+for (let round = 0; round < Number(values.turns); round += 1)
+  for (const store of stores) {
+    if (values['one-at-a-time'])
+      for (const other of stores) other.signal(other === store ? 'SIGCONT' : 'SIGSTOP');
+    try {
+      for await (const measurement of store.measureRound(round, rows)) {
+        measurements.push(measurement);
+        if (values.raw !== undefined) appendFileSync(values.raw, `${JSON.stringify(measurement)}\n`);
+      }
+    } catch (error) {
+      console.error(`Round ${round + 1} of ${store.name} is incomplete: ${String(error)}`);
+      exitCode = 1;
+    }
+  }
+finish(exitCode);

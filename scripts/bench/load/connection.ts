@@ -36,6 +36,11 @@ export class LoadConnection {
     this.#ca = ca;
   }
 
+  /** Optional: the first request also opens the connection. */
+  async open(): Promise<void> {
+    this.#socket ??= await this.#open();
+  }
+
   async request(head: string, body: Buffer | undefined): Promise<Answer> {
     this.#socket ??= await this.#open();
     const socket = this.#socket;

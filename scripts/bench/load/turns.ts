@@ -45,7 +45,7 @@ interface Sample {
   readonly besidePerSecond: number;
 }
 
-function cpuMsOf(pids: readonly string[]): number {
+export function cpuMsOf(pids: readonly string[]): number {
   const ticks = pids.map((pid) => {
     const fields = readFileSync(`/proc/${pid}/stat`, 'latin1')
       .replace(/^.*\) /, '')
@@ -92,7 +92,7 @@ export function median(numbers: readonly number[]): number {
 }
 
 /** Formats the throughput for people to read. */
-function speedOf({ operation, sizeBytes, rangeBytes = sizeBytes }: Work, perSecond: number): string {
+export function speedOf({ operation, sizeBytes, rangeBytes = sizeBytes }: Work, perSecond: number): string {
   const isLarge = operation !== 'list' && rangeBytes >= MIB;
   return isLarge ? `${Math.round((perSecond * rangeBytes) / MIB)} MiB/s` : `${Math.round(perSecond)}/s`;
 }

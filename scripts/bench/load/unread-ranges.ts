@@ -2,8 +2,12 @@
 //
 // The first objects are set aside for the warm-up, which may read them as often as it likes.
 
-/** `once`: random ranges without repetition. `sequential`: each connection reads whole objects in order. */
-export type RangeOrder = 'random' | 'once' | 'sequential';
+/**
+ * `once`: random ranges without repetition. `sequential`: each connection reads whole objects in order.
+ * `cycle`: as `once`, including the warm-up, and then again in the same order, which defeats a cache that is
+ * smaller than the data set.
+ */
+export type RangeOrder = 'random' | 'once' | 'sequential' | 'cycle';
 
 export interface RangePosition {
   readonly object: number;
@@ -24,10 +28,13 @@ export class UnreadRanges {
   readonly warmUpObjects: number;
   readonly #set: DataSet;
   readonly #isSequential: boolean;
+  /** The ranges that a cycle has read, oldest first. */
+  readonly #cycle: RangePosition[] | undefined;
   /** Whole objects for sequential reads, otherwise single ranges. */
   readonly #unread: RangePosition[] = [];
   readonly #total: number;
   readonly #nextOfConnection = new Map<number, RangePosition>();
+  #repeated = 0;
 
   constructor(set: DataSet, order: Exclude<RangeOrder, 'random'>) {
     const { objects, sizeBytes, rangeBytes } = set;
@@ -35,7 +42,8 @@ export class UnreadRanges {
       throw new Error(`the order "${order}" needs two objects or more, and a range that fits into them`);
     this.#set = set;
     this.#isSequential = order === 'sequential';
-    this.warmUpObjects = Math.ceil(objects * WARM_UP_SHARE);
+    this.#cycle = order === 'cycle' ? [] : undefined;
+    this.warmUpObjects = order === 'cycle' ? 0 : Math.ceil(objects * WARM_UP_SHARE);
     const step = this.#isSequential ? sizeBytes : Math.ceil(rangeBytes / ALIGNMENT_BYTES) * ALIGNMENT_BYTES;
     for (let object = this.warmUpObjects; object < objects; object += 1)
       for (let start = 0; start + rangeBytes <= sizeBytes; start += step)
@@ -43,8 +51,8 @@ export class UnreadRanges {
     this.#total = this.#unread.length;
   }
 
-  get isHalfRead(): boolean {
-    return this.#unread.length < this.#total / 2;
+  get needsNewObjects(): boolean {
+    return this.#cycle === undefined && this.#unread.length < this.#total / 2;
   }
 
   /** Undefined when everything has been read. */
@@ -59,10 +67,12 @@ export class UnreadRanges {
   }
 
   #takeAny(): RangePosition | undefined {
+    if (this.#unread.length === 0) return this.#cycle?.[this.#repeated++ % this.#total];
     const at = Math.floor(Math.random() * this.#unread.length);
     const taken = this.#unread[at];
     const last = this.#unread.pop();
     if (last !== undefined && last !== taken) this.#unread[at] = last;
+    if (taken !== undefined) this.#cycle?.push(taken);
     return taken;
   }
 }

@@ -19,7 +19,7 @@ export interface LoadOptions {
   readonly sizeBytes: number;
   /** Length of ranged reads; 0 reads whole objects. */
   readonly rangeBytes: number;
-  /** Default `random`. With another order, a run ends early when it has read the whole data set. */
+  /** Default `random`. `once` and `sequential` end a run early when it has read the whole data set. */
   readonly order?: RangeOrder;
   readonly connections: number;
   readonly durationMs: number;
@@ -31,6 +31,8 @@ export interface LoadOptions {
   /** Share of reads in a mixed run. */
   readonly readShare: number;
   readonly signedPayload: boolean;
+  /** Reads each prepared object once, so that the page cache has it even after direct writes. */
+  readonly fillsPageCache?: boolean;
   /** Called when the warm-up ends, and when the run ends. */
   readonly onBegin?: () => void;
   readonly onEnd?: () => void;
@@ -38,6 +40,11 @@ export interface LoadOptions {
 
 export interface LoadResult {
   readonly requests: number;
+  /**
+   * Like `requests`, but a request that overlaps the start or the end of the run counts in part. Short runs of
+   * slow requests need this precision.
+   */
+  readonly exactRequests: number;
   readonly errors: ReadonlyMap<string, number>;
   readonly seconds: number;
   readonly bytes: number;
@@ -58,22 +65,30 @@ export async function runLoad(options: LoadOptions): Promise<LoadResult> {
   return (await prepareLoad(options))(options.warmUpMs);
 }
 
-/** Stores the objects that the load reads. Returns a function that runs the load each time it is called. */
-export async function prepareLoad(options: LoadOptions): Promise<(warmUpMs: number) => Promise<LoadResult>> {
+/** Runs a prepared load, optionally with other connections, another duration or other callbacks. */
+export type Load = (
+  warmUpMs: number,
+  changes?: Partial<Pick<LoadOptions, 'connections' | 'durationMs' | 'onBegin' | 'onEnd'>>,
+) => Promise<LoadResult>;
+
+/** Stores the objects that the load reads. */
+export async function prepareLoad(options: LoadOptions): Promise<Load> {
   const prefix = `load-${randomBytes(3).toString('hex')}/`;
   const first = new LoadRun(options, prefix);
   await first.createBucket();
   if (options.operation !== 'put' && options.keyOf === undefined) await first.prepare();
   const { order = 'random' } = options;
-  if (order === 'random') return (warmUpMs) => new LoadRun({ ...options, warmUpMs }, prefix).measure();
-  if (options.operation !== 'get') throw new Error(`the order "${order}" applies only to GET`);
-  let unread = new UnreadRanges(options, order);
-  return async (warmUpMs) => {
-    if (unread.isHalfRead) {
+  if (order !== 'random' && options.operation !== 'get')
+    throw new Error(`the order "${order}" applies only to GET`);
+  const newRanges = (): UnreadRanges | undefined =>
+    order === 'random' ? undefined : new UnreadRanges(options, order);
+  let unread = newRanges();
+  return async (warmUpMs, changes) => {
+    if (unread?.needsNewObjects === true) {
       await new LoadRun(options, prefix).prepare();
-      unread = new UnreadRanges(options, order);
+      unread = newRanges();
     }
-    return new LoadRun({ ...options, warmUpMs }, prefix).measure(unread);
+    return new LoadRun({ ...options, ...changes, warmUpMs }, prefix).measure(unread);
   };
 }
 
@@ -87,6 +102,7 @@ class LoadRun {
   readonly #latency = new Histogram();
   readonly #perSecond: number[] = [];
   #requests = 0;
+  #exactRequests = 0;
   #bytes = 0;
   #next = 0;
 
@@ -111,16 +127,23 @@ class LoadRun {
   }
 
   async prepare(): Promise<void> {
-    await this.#everyConnection(async (connection) => {
+    await useAll(await this.#openConnections(), async (connection) => {
       while (this.#next < this.#options.objects) {
-        const step = await this.#put(this.#next++);
+        const number = this.#next++;
+        const step = await this.#put(number);
         const answer = await connection.request(step.head, step.body);
         if (answer.status !== 200) throw new Error(`prepare: ${answer.status} ${answer.errorText}`);
+        if (this.#options.fillsPageCache === true)
+          await connection.request(
+            `${await this.#head('GET', `${this.#prefix}${number}`, [])}\r\n`,
+            undefined,
+          );
       }
     });
   }
 
   async measure(unread?: UnreadRanges): Promise<LoadResult> {
+    const connections = await this.#openConnections();
     const begin = performance.now() + this.#options.warmUpMs;
     let end = begin + this.#options.durationMs;
     setTimeout(() => this.#options.onBegin?.(), this.#options.warmUpMs);
@@ -130,7 +153,7 @@ class LoadRun {
       hasEnded = true;
     };
     const timer = setTimeout(finish, end - performance.now());
-    await this.#everyConnection(async (connection, number) => {
+    await useAll(connections, async (connection, number) => {
       for (let now = performance.now(); now < end; now = performance.now()) {
         const step = await (unread ? this.#getUnread(unread, number, now < begin) : this.#choose());
         if (step === undefined) {
@@ -146,6 +169,7 @@ class LoadRun {
     finish();
     return {
       requests: this.#requests,
+      exactRequests: this.#exactRequests,
       errors: this.#errors,
       seconds: (end - begin) / 1000,
       bytes: this.#bytes,
@@ -173,6 +197,7 @@ class LoadRun {
       this.#errors.set(what, (this.#errors.get(what) ?? 0) + 1);
       return;
     }
+    this.#exactRequests += Math.max(0, Math.min(now, end) - Math.max(sentMs, begin)) / (now - sentMs);
     if (now < begin || now >= end) return;
     this.#latency.record((now - sentMs) * 1000);
     this.#requests += 1;
@@ -216,7 +241,8 @@ class LoadRun {
   }
 
   #getUnread(unread: UnreadRanges, connection: number, isWarmUp: boolean): Promise<Step> | undefined {
-    if (isWarmUp) return this.#get(Math.floor(Math.random() * unread.warmUpObjects));
+    if (isWarmUp && unread.warmUpObjects > 0)
+      return this.#get(Math.floor(Math.random() * unread.warmUpObjects));
     const position = unread.next(connection);
     return position && this.#get(position.object, position.start);
   }
@@ -270,11 +296,20 @@ class LoadRun {
     return new LoadConnection(endpoint, ca);
   }
 
-  async #everyConnection(work: (connection: LoadConnection, number: number) => Promise<void>): Promise<void> {
+  async #openConnections(): Promise<LoadConnection[]> {
     const connections = Array.from({ length: this.#options.connections }, (_, number) =>
       this.#connect(number),
     );
-    await Promise.all(connections.map(work));
-    connections.forEach((connection) => connection.close());
+    await Promise.all(connections.map((connection) => connection.open()));
+    return connections;
   }
+}
+
+/** Runs `work` on all connections at once, and then closes them. */
+async function useAll(
+  connections: readonly LoadConnection[],
+  work: (connection: LoadConnection, number: number) => Promise<void>,
+): Promise<void> {
+  await Promise.all(connections.map(work));
+  for (const connection of connections) connection.close();
 }

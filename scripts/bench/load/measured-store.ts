@@ -1,0 +1,211 @@
+// Measures one store of a comparison, a round at a time: waits until it has settled, warms it up, and runs
+// each load once.
+
+import { execFile } from 'node:child_process';
+import { readFileSync } from 'node:fs';
+import { get as getPlain } from 'node:http';
+import { get as getSecure } from 'node:https';
+import { text } from 'node:stream/consumers';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { promisify } from 'node:util';
+import { signalProcess } from '../../../src/storage/data-directory/process-record.ts';
+import { prepareBeside } from './beside.ts';
+import { summarise } from './report.ts';
+import { BUCKET, cpuMsOf, type Store, type Work } from './turns.ts';
+import { prepareLoad, runLoad, type Load, type LoadOptions } from './workload.ts';
+
+const MIB = 1024 * 1024;
+/** Fills the queues before a measurement. */
+const RAMP_MS = 200;
+/** The data set of a cycle is this many times as large as the store's read cache. */
+const CYCLE_CACHE_FACTOR = 1.25;
+/** A load that has not ended this long after its time has hung. */
+const OVERTIME_MS = 15_000;
+const SETTLE_MAX_MS = 20_000;
+const QUIET_MS = 400;
+/** A store has settled when it uses less than this share of a core. */
+const QUIET_CPU_SHARE = 0.2;
+
+export type Row = readonly [name: string, work: Work];
+
+export interface Measurement {
+  readonly store: string;
+  readonly row: string;
+  readonly round: number;
+  readonly perSecond: number;
+  readonly p50Ms: number;
+  readonly p99Ms: number;
+  /** The CPU time of the server processes for one request. */
+  readonly cpuMs: number;
+  /** The part of it on the main thread of the first process. */
+  readonly mainThreadMs: number;
+  /** The share of short reads that Predastore's read cache served. NaN if it saw none. */
+  readonly hitRate: number;
+  readonly besidePerSecond: number;
+  /** The memory of the server processes afterwards, with and without mapped files. */
+  readonly residentMib: number;
+  readonly anonymousMib: number;
+}
+
+interface Times {
+  readonly durationMs: number;
+  /** How long each load runs before the first round, if the store is Predastore, whose code V8 must compile. */
+  readonly warmUpMs: number;
+}
+
+export class MeasuredStore {
+  readonly name: string;
+  readonly #store: Store;
+  readonly #times: Times;
+  /** Rows that differ only in their connections share their objects. */
+  readonly #loads = new Map<string, Load>();
+
+  constructor(store: Store, times: Times) {
+    this.name = store.name;
+    this.#store = store;
+    this.#times = times;
+  }
+
+  signal(signal: 'SIGSTOP' | 'SIGCONT'): void {
+    for (const pid of this.#store.pids) signalProcess(Number(pid), signal);
+  }
+
+  async *measureRound(round: number, rows: readonly Row[]): AsyncGenerator<Measurement> {
+    await this.#settle();
+    if (round === 0) {
+      for (const [, work] of rows) await this.#loadOf(work);
+      if ((await this.#metrics()).includes('predastore_')) await this.#warmUp(rows);
+      await this.#settle();
+    }
+    for (const [row, work] of rows) {
+      const figures = await this.#measure(work).catch(async (error: unknown) => {
+        console.error(`${this.name}, ${row}: ${String(error)}. The script repeats this load once.`);
+        await this.#settle();
+        return this.#measure(work);
+      });
+      const memory = { residentMib: this.#memoryMib('VmRSS'), anonymousMib: this.#memoryMib('RssAnon') };
+      yield { store: this.name, row, round, ...figures, ...memory };
+    }
+  }
+
+  /** V8 counts calls, so small requests need the most time, and one connection would be slow. */
+  async #warmUp(rows: readonly Row[]): Promise<void> {
+    for (const [, work] of rows.toReversed()) {
+      const isLarge = (work.rangeBytes ?? work.sizeBytes) >= MIB;
+      const durationMs = this.#times.warmUpMs / (isLarge ? 4 : 1);
+      await (
+        await this.#loadOf(work)
+      )(0, { connections: work.connections === 1 ? 4 : 16, durationMs });
+    }
+  }
+
+  /** Waits until the disk is idle, and the store answers without errors and has finished its background work. */
+  async #settle(): Promise<void> {
+    const beganMs = performance.now();
+    await promisify(execFile)('sync');
+    const probe = this.#optionsOf({ operation: 'mixed', sizeBytes: 4096, objects: 4, connections: 4 });
+    let problem = 'it is starting';
+    while (problem !== '' && performance.now() < beganMs + SETTLE_MAX_MS) {
+      problem = await inTime(runLoad({ ...probe, durationMs: QUIET_MS, readShare: 0.5 }), QUIET_MS).then(
+        ({ errors, requests }) => (errors.size > 0 || requests === 0 ? 'requests fail or are slow' : ''),
+        String,
+      );
+      const cpuMs = cpuMsOf(this.#store.pids);
+      await sleep(QUIET_MS);
+      if (cpuMsOf(this.#store.pids) - cpuMs > QUIET_CPU_SHARE * QUIET_MS) problem ||= 'it is busy';
+    }
+    const outcome = problem === '' ? 'has settled' : `has not settled (${problem})`;
+    console.error(`${this.name} ${outcome} after ${((performance.now() - beganMs) / 1000).toFixed(1)} s.`);
+  }
+
+  async #measure(work: Work): Promise<Omit<Measurement, 'store' | 'row' | 'round' | `${string}Mib`>> {
+    const { pids, endpoint, ca } = this.#store;
+    const options = this.#optionsOf(work);
+    const { connections, durationMs } = options;
+    const load = await this.#loadOf(work);
+    const place = { endpoint: endpoint.href, ca: ca?.toString() };
+    const { identity, bucket, readShare, signedPayload, warmUpMs } = options;
+    const common = { identity, bucket, readShare, signedPayload, warmUpMs, durationMs, rangeBytes: 0 };
+    const beside = work.beside && (await prepareBeside({ ...common, ...place, ...work.beside }));
+    const used = { cpuMs: 0, mainThreadMs: 0 };
+    const count = (sign: number): void => {
+      used.cpuMs += sign * cpuMsOf(pids);
+      used.mainThreadMs += sign * mainThreadMsOf(pids[0]);
+    };
+    const changes = { connections, onBegin: () => count(-1), onEnd: () => count(1) };
+    const before = await this.#metrics();
+    const running = Promise.all([load(RAMP_MS, changes), beside?.(RAMP_MS)]);
+    const [result, other] = await inTime(running, durationMs);
+    const after = await this.#metrics();
+    const errors = [...result.errors, ...(other?.errors ?? [])].map(([what, count]) => `${count} × ${what}`);
+    if (errors.length > 0) throw new Error(`requests failed: ${errors.join(', ')}`);
+    const growth = (name: string): number => cacheFigure(after, name) - cacheFigure(before, name);
+    const { p50Ms, p99Ms } = summarise(options, result);
+    return {
+      perSecond: result.exactRequests / result.seconds,
+      p50Ms,
+      p99Ms,
+      cpuMs: used.cpuMs / result.exactRequests,
+      mainThreadMs: used.mainThreadMs / result.exactRequests,
+      hitRate: growth('hits_total') / (growth('hits_total') + growth('misses_total')),
+      besidePerSecond: other === undefined ? 0 : other.requests / other.seconds,
+    };
+  }
+
+  async #loadOf(work: Work): Promise<Load> {
+    const id = [work.operation, work.sizeBytes, work.rangeBytes, work.objects, work.order].join();
+    const known = this.#loads.get(id);
+    if (known !== undefined) return known;
+    const cacheBytes = work.order === 'cycle' ? cacheFigure(await this.#metrics(), 'capacity_bytes') : 0;
+    const objects = Math.max(work.objects, Math.ceil((CYCLE_CACHE_FACTOR * cacheBytes) / work.sizeBytes));
+    const fillsPageCache = work.operation === 'get' && work.order !== 'sequential';
+    const load = await prepareLoad({ ...this.#optionsOf(work), objects, connections: 16, fillsPageCache });
+    this.#loads.set(id, load);
+    return load;
+  }
+
+  #optionsOf(work: Work): LoadOptions {
+    const { endpoint, ca, identity, bucket = BUCKET } = this.#store;
+    const usual = { connections: 16, rangeBytes: 0, readShare: 1, signedPayload: false, warmUpMs: 0 };
+    return {
+      ...usual,
+      ...work,
+      endpoints: [endpoint],
+      ca,
+      identity,
+      bucket,
+      durationMs: this.#times.durationMs,
+    };
+  }
+
+  /** Predastore's metrics. Other stores answer with an error page. */
+  #metrics(): Promise<string> {
+    const { endpoint, ca } = this.#store;
+    const get = endpoint.protocol === 'https:' ? getSecure : getPlain;
+    const page = new Promise<string>((resolve, reject) => {
+      const url = new URL('/-/metrics', endpoint);
+      get(url, { ca, agent: false }, (response) => resolve(text(response))).once('error', reject);
+    });
+    return inTime(page, 0);
+  }
+
+  #memoryMib(field: string): number {
+    const line = new RegExp(`^${field}:\\s+(\\d+)`, 'm');
+    const kibOf = (pid: string): number =>
+      Number(line.exec(readFileSync(`/proc/${pid}/status`, 'latin1'))?.[1]);
+    return this.#store.pids.reduce((sum, pid) => sum + kibOf(pid) / 1024, 0);
+  }
+}
+
+function mainThreadMsOf(pid: string | undefined): number {
+  return pid === undefined ? 0 : parseInt(readFileSync(`/proc/${pid}/schedstat`, 'latin1'), 10) / 1e6;
+}
+
+function cacheFigure(metrics: string, name: string): number {
+  return Number(new RegExp(`^predastore_read_cache_${name}\\S* (\\S+)`, 'm').exec(metrics)?.[1] ?? 0);
+}
+
+async function inTime<T>(work: Promise<T>, expectedMs: number): Promise<T> {
+  const overtime = sleep(expectedMs + OVERTIME_MS, undefined, { ref: false });
+  return Promise.race([work, overtime.then(() => Promise.reject(new Error('the store does not answer')))]);
+}

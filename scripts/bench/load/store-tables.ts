@@ -1,0 +1,60 @@
+// Formats the measurements of a comparison of stores as Markdown tables of medians.
+
+import type { Measurement, Row } from './measured-store.ts';
+import { median, speedOf, type Work } from './turns.ts';
+
+type Figure = 'perSecond' | 'p50Ms' | 'p99Ms' | 'cpuMs' | 'mainThreadMs' | 'hitRate' | 'besidePerSecond';
+
+const usual = (measurements: readonly Measurement[], figure: Figure): number =>
+  median(measurements.map((measurement) => measurement[figure]));
+
+/** The first store's figure divided by this store's, in brackets. */
+function ratio(own: readonly Measurement[], first: readonly Measurement[], figure: Figure): string {
+  return own === first ? '' : ` (${(usual(first, figure) / usual(own, figure)).toFixed(2)})`;
+}
+
+type Cell = (own: readonly Measurement[], first: readonly Measurement[], work: Work) => string;
+
+const TABLES: Readonly<Record<string, Cell>> = {
+  rate: (own, first, work) => {
+    const beside = work.beside && `; beside ${speedOf(work.beside, usual(own, 'besidePerSecond'))}`;
+    return `${speedOf(work, usual(own, 'perSecond'))}${ratio(own, first, 'perSecond')}${beside ?? ''}`;
+  },
+  'p50 and p99, ms': (own, first) =>
+    `${usual(own, 'p50Ms').toFixed(2)}${ratio(own, first, 'p50Ms')}, ${usual(own, 'p99Ms').toFixed(1)}`,
+  'CPU per request, ms': (own, first) => `${usual(own, 'cpuMs').toFixed(2)}${ratio(own, first, 'cpuMs')}`,
+  'main thread of the first process, µs': (own, first) =>
+    `${(1000 * usual(own, 'mainThreadMs')).toFixed(0)}${ratio(own, first, 'mainThreadMs')}`,
+  'rate of each round; cache hits': (own) => {
+    const hitRate = usual(own, 'hitRate');
+    const hits = Number.isNaN(hitRate) ? '' : `; ${Math.round(100 * hitRate)} %`;
+    return `${own.map(({ perSecond }) => Math.round(perSecond)).join(', ')}${hits}`;
+  },
+};
+
+const line = (cells: readonly string[]): string => `| ${cells.join(' | ')} |\n`;
+
+export function tablesOf(measurements: readonly Measurement[], rows: readonly Row[]): string {
+  const stores = [...new Set(measurements.map(({ store }) => store))];
+  const head = (title: string): string =>
+    line([title, ...stores]) + line([title, ...stores].map(() => '---'));
+  const tables = Object.entries(TABLES).map(([title, cell]) => {
+    const lines = rows.map(([name, work]) => {
+      const columns = stores.map((store) =>
+        measurements.filter((one) => one.store === store && one.row === name),
+      );
+      return line([
+        name,
+        ...columns.map((own) => (own.length === 0 ? '-' : cell(own, columns[0] ?? [], work))),
+      ]);
+    });
+    return head(title) + lines.join('');
+  });
+  const last = stores.flatMap((store) => measurements.findLast((one) => one.store === store) ?? []);
+  const memory = [
+    line(['resident', ...last.map(({ residentMib }) => residentMib.toFixed(0))]),
+    line(['without mapped files', ...last.map(({ anonymousMib }) => anonymousMib.toFixed(0))]),
+  ];
+  const legend = `16 connections, or one ("alone"). Brackets give the figure of ${stores[0] ?? ''} divided by the column's.\n`;
+  return [legend, ...tables, head('memory after the run, MiB') + memory.join('')].join('\n');
+}
