@@ -174,9 +174,6 @@ export class StreamMetadata {
   readonly leases: Leases;
   /** The capacity for more metadata. It is checked before a body is accepted. */
   readonly room: MetadataCapacity;
-  /** Code that reads the stream itself calls this before it acts on a message. */
-  readonly disclosures: Pick<Disclosures, 'ofMessages'>;
-  readonly peers: Pick<PeerProof, 'answer' | 'query'>;
   readonly #parts: PlaneParts;
   readonly #follower: ViewFollower;
   readonly #sender: ViewSender;
@@ -191,8 +188,6 @@ export class StreamMetadata {
     const { log, view, feed, clock, admin, room } = parts;
     this.#parts = parts;
     this.room = room;
-    this.disclosures = parts.disclosures;
-    this.peers = parts.peers;
     setMaxListeners(0, this.#closing.signal);
     const tables: TableParts = {
       log,
@@ -331,6 +326,15 @@ export class StreamMetadata {
     if (!trust.fenced) await comparison.compareQuietly();
     while (view.unusable !== undefined && !trust.fenced && !signal.aborted)
       await clock.sleep(REPLACEMENT_LOOK_MS, signal);
+  }
+
+  /** Code that reads the stream itself calls this before it acts on a message. */
+  get disclosures(): Pick<Disclosures, 'ofMessages'> {
+    return this.#parts.disclosures;
+  }
+
+  get peers(): Pick<PeerProof, 'answer' | 'query'> {
+    return this.#parts.peers;
   }
 
   /** The sequence of the last commit that has reached this node. Later ones may exist. */

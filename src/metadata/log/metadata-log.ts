@@ -113,7 +113,7 @@ export class MetadataLog {
 
   /**
    * Calls `read` when the view has everything that any node has acknowledged or shown before the call. Unlike
-   * `extent`, this may miss a commit that is stored but that nobody has heard of.
+   * `extent`, this may miss a commit that is stored but that no node has received.
    */
   readCurrent<T>(read: Read<T>): Promise<T> {
     const { peerProof } = this.#options;
