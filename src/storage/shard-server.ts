@@ -28,7 +28,6 @@ import { whenResolved, type MaybePromise } from '../base/core/maybe-promise.ts';
 import type { ShardKey } from '../base/core/shard-key.ts';
 import { Limiter } from '../base/platform/limiter.ts';
 import { memoryLimitBytes } from '../base/platform/process-usage.ts';
-import { supervise } from '../base/platform/task.ts';
 import { within, type Clock } from '../base/platform/clock.ts';
 import type { Runtime } from '../base/platform/runtime.ts';
 import type { Logger } from '../base/platform/log.ts';
@@ -134,9 +133,14 @@ export class ShardServer {
     const pending =
       request === undefined ? this.#serve(stream, peer) : this.#serveShort(stream, request, peer);
     if (pending === undefined) return;
-    const serving = pending.finally(() => this.#running.delete(stream));
-    this.#running.set(stream, serving);
-    supervise(serving, this.#logger, 'serving a shard request');
+    this.#running.set(stream, pending);
+    pending.then(
+      () => this.#running.delete(stream),
+      (error: unknown) => {
+        this.#running.delete(stream);
+        this.#logger.error('serving a shard request failed', { error });
+      },
+    );
   };
 
   /** Refuses new requests, lets running ones end for a bounded time, aborts the rest. */

@@ -8,7 +8,7 @@
 //   R4. When too few shards are left, the reader continues with the blob's re-encoded successor, if any.
 
 import { PredastoreError } from '../../base/core/errors.ts';
-import { SHARD_IDLE_TIMEOUT_MS, SHARD_READ_STALL_MS } from '../../base/core/limits.ts';
+import { SHARD_IDLE_TIMEOUT_MS } from '../../base/core/limits.ts';
 import { present } from '../../base/core/assert.ts';
 import { lagFree, settledWithin, type Clock } from '../../base/platform/clock.ts';
 import { ShardSource } from './shard-source.ts';
@@ -155,7 +155,7 @@ class BlobReading {
       plan,
       plan.sources.map((source) => {
         const pace = shards.pace(this.#choice.nodeOf(source.index));
-        const stallMs = spare ? stallOf(pace) : SHARD_IDLE_TIMEOUT_MS;
+        const stallMs = spare ? pace.stallMs : SHARD_IDLE_TIMEOUT_MS;
         return { index: source.index, pace, opening: this.#openSource(source, pace, stallMs) };
       }),
       clock,
@@ -274,15 +274,6 @@ class BlobReading {
 interface Session {
   readonly plan: ReadPlan;
   readonly sources: readonly ShardSource[];
-}
-
-/** A chunk in the middle of a shard waits for a disk, so it gets this multiple of the hedge delay. */
-const STALL_FACTOR = 4;
-const STALL_MIN_MS = 200;
-
-/** How long the next bytes of an open shard may take before another shard is read instead. */
-function stallOf(pace: PeerLatency): number {
-  return Math.min(SHARD_READ_STALL_MS, Math.max(STALL_MIN_MS, pace.hedgeDelayMs * STALL_FACTOR));
 }
 
 interface OpeningSource {

@@ -73,8 +73,8 @@ export interface ShardClient {
   get(node: NodeId, key: ShardKey, range: ByteRange): Promise<ShardGetOutcome>;
   /**
    * Like `get`, for at most SHORT_READ_BYTES_MAX. The result is the range, which the caller may give to
-   * `bodyBuffers`, or `undefined` if the shard is absent. It is synchronous for cached bytes of the local node,
-   * but a failure is always a rejection. The call records its latency in `pace`.
+   * `bodyBuffers`, or `undefined` if the shard is absent. It is synchronous for cached bytes of the local
+   * node, but a failure is always a rejection. The call records its latency in `pace`.
    *
    * `onLate` is called when it is time to ask another node as well. The read continues.
    */
