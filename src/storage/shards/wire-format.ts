@@ -357,12 +357,14 @@ export function expectBytes(bytes: Uint8Array, lengthBytes: number): Uint8Array 
 }
 
 /** The code of an error reply; one that this version does not know is `internal`. */
+/** @internal */
 export function decodeErrorCode(bytes: Uint8Array): ErrorCode {
   const name = bufferOf(bytes).toString('latin1');
   return Object.hasOwn(ERROR_CATALOGUE, name) ? (name as ErrorCode) : 'internal';
 }
 
 /** The length of an error's message, from its two bytes. */
+/** @internal */
 export function decodeMessageLength(bytes: Uint8Array): number {
   const length = bufferOf(bytes).readUInt16BE(0);
   if (length > SHARD_ERROR_BYTES_MAX) throw violation('an error message is too long');
