@@ -171,7 +171,7 @@ class EarlyRead {
         : opening;
   }
 
-  /** Returns the opened range, once, if it belongs to `found`. If the opening failed, it calls `openAgain`. */
+  /** Returns the opened range, once, if it belongs to `found`. Calls `openAgain` if the opening failed. */
   take(
     found: Versioned<ObjectRecord>,
     openAgain: () => Eventual<OpenRange>,

@@ -67,7 +67,7 @@ export class ShardChoice {
     this.exclude(index, new PredastoreError('shards-unavailable', message));
   }
 
-  /** Called when enough other shards exist, so that the blob was not replaced and the absent ones are lost. */
+  /** Called when enough other shards exist: the blob was not replaced, so the absent ones are lost. */
   reportLost(): void {
     for (const index of this.#absent) this.#context.damage?.report(this.blob, index);
   }
