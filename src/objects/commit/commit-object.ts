@@ -58,9 +58,12 @@ export type CommitResult =
   | { readonly kind: 'raced' }
   | { readonly kind: 'no-such-bucket' };
 
+/** The decision of a write without preconditions, which reads no record. */
+export const UNCONDITIONAL: CommitBasis = { kind: 'go', expected: 'any' };
+
 /** Evaluates the preconditions on the current record. Compare-and-set keeps the result valid. */
 export async function decideCommit(context: ObjectContext, target: CommitTarget): Promise<CommitDecision> {
-  if (unconditional(target.conditions)) return { kind: 'go', expected: 'any' };
+  if (unconditional(target.conditions)) return UNCONDITIONAL;
   return evaluateCommit(target.conditions, await context.metadata.objects.get(addressOf(target)));
 }
 

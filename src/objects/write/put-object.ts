@@ -11,10 +11,12 @@ import {
   decideCommit,
   runSerialized,
   evaluateCommit,
+  UNCONDITIONAL,
   type CommitBasis,
   type CommitDecision,
   type CommitResult,
 } from '../commit/commit-object.ts';
+import { unconditional } from '../conditions.ts';
 import { isKeyRefusal, newKeyRecord, unlock } from '../customer-key.ts';
 import { firstVersion, replicaOf, retained, versioningOf } from '../commit/next-version.ts';
 import { addressOf } from '../read/find-record.ts';
@@ -34,7 +36,7 @@ export async function putObject(
   body: IncomingBody,
   signal: AbortSignal,
 ): Promise<PutOutcome> {
-  const before = await decideCommit(context, request);
+  const before = unconditional(request.conditions) ? UNCONDITIONAL : await decideCommit(context, request);
   if (before.kind === 'refused') return { kind: before.verdict };
   return withRoomForObject(context, request, body.lengthBytes, (reservation) =>
     withPendingWrite(context.metadata, async (pending): Promise<PutOutcome> => {
@@ -168,10 +170,9 @@ async function decide(
   const { confirm, conditions } = request;
   if (confirm === undefined) return first ?? decideCommit(context, request);
   // A new version needs the current one. Reading it first also passes the barrier that `confirm` needs.
-  const decision =
-    versioningOf(context, request.bucket) === undefined
-      ? await decideCommit(context, request)
-      : evaluateCommit(conditions, await context.metadata.objects.get(addressOf(request)));
+  let decision: CommitDecision = UNCONDITIONAL;
+  if (versioningOf(context, request.bucket) !== undefined || !unconditional(conditions))
+    decision = evaluateCommit(conditions, await context.metadata.objects.get(addressOf(request)));
   const mayDefer = first !== undefined && decision.kind === 'go' && decision.expected === 'any';
   const asOf = await confirm(mayDefer);
   return decision.kind === 'go' ? { asOf, ...decision } : decision;

@@ -2,6 +2,7 @@
 // for each write, it caches the result of `statfs` and subtracts the bytes written since.
 
 import { messageOf } from '../../base/core/errors.ts';
+import type { Eventual } from '../../base/core/eventual.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import type { Files, SpaceStat } from '../../base/platform/files.ts';
 
@@ -42,11 +43,11 @@ export class FreeSpace {
   }
 
   /** The pressure after `bytes` more were written. */
-  async pressureAfter(bytes: number): Promise<Pressure> {
+  pressureAfter(bytes: number): Eventual<Pressure> {
     this.#bytesSince += bytes;
     const stale = this.#parts.clock.monotonicMs() - this.#lookedAtMs >= LOOK_INTERVAL_MS;
-    if (stale || this.#bytesSince >= LOOK_INTERVAL_BYTES) await this.refresh();
-    return this.#judge(Math.max(bytes, this.#bytesSince));
+    const judge = (): Pressure => this.#judge(Math.max(bytes, this.#bytesSince));
+    return stale || this.#bytesSince >= LOOK_INTERVAL_BYTES ? this.refresh().then(judge) : judge();
   }
 
   /** The pressure according to the last `statfs`. */

@@ -348,13 +348,15 @@ class SegmentStore implements DiskStore {
     assert(request.objectHash.length === 32, 'an object hash has 32 bytes');
     assert(key.index >= 0 && key.index < SHARDS_MAX, 'a shard index is within the code');
     assert(Number.isSafeInteger(lengthBytes) && lengthBytes >= 0, 'a shard has a length');
-    const pressure = await this.#space.pressureAfter(extentBytes({ format: 2, lengthBytes }));
+    const judged = this.#space.pressureAfter(extentBytes({ format: 2, lengthBytes }));
+    const pressure = judged instanceof Promise ? await judged : judged;
     if (pressure !== 'none') this.#compactor.startUnderPressure();
     if (pressure === 'full') {
       throw new PredastoreError('store-full', 'the disk is full: free space is below the full watermark');
     }
     const identity = { key, objectHash: Buffer.from(request.objectHash) };
-    const shardNumber = await this.#numbers.take();
+    const taken = this.#numbers.take();
+    const shardNumber = taken instanceof Promise ? await taken : taken;
     this.#assertOpen();
     const isCached =
       lengthBytes < this.#parts.options.directBytesMin ||

@@ -10,6 +10,7 @@ import { createHash } from 'node:crypto';
 import { join } from 'node:path';
 import { assert } from '../../../base/core/assert.ts';
 import { PredastoreError } from '../../../base/core/errors.ts';
+import type { Eventual } from '../../../base/core/eventual.ts';
 import type { Files } from '../../../base/platform/files.ts';
 import { ifExists } from '../../../base/platform/if-exists.ts';
 import { readUint64, writeUint64 } from './big-endian.ts';
@@ -202,12 +203,12 @@ export class ShardNumbers {
   }
 
   /** Waits only when the window is used up. */
-  async take(): Promise<number> {
-    while (this.#next >= this.#state.current.shardHighWater) {
+  take(): Eventual<number> {
+    if (this.#next >= this.#state.current.shardHighWater) {
       this.#extending ??= this.#state
         .update(() => ({ shardHighWater: this.#next + RESERVATION_WINDOW }))
         .finally(() => (this.#extending = undefined));
-      await this.#extending;
+      return this.#extending.then(() => this.take());
     }
     this.#next += 1;
     return this.#next - 1;

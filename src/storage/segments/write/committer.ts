@@ -126,10 +126,10 @@ export class Committer {
 
   /** Runs the first step of each batch and passes it on. Three batches may be in different steps at once. */
   async #run(): Promise<void> {
-    // The callers of one batch all return in the same event loop turn. Waiting for its end lets them share
-    // the next batch.
-    await endOfTurn();
     while (this.#commits.length + this.#deletes.length > 0) {
+      // The callers of one batch all return in the same event loop turn. Waiting for its end lets them share
+      // the next batch.
+      await endOfTurn();
       // Wait for the second step before forming the batch, so that the batch grows meanwhile.
       await this.#rowsFree;
       const waitMs = this.#commits.length < FULL_BATCH_COMMITS ? this.#parts.batchDelay.waitMs() : 0;
@@ -142,7 +142,6 @@ export class Committer {
       if (written.some(({ request }) => !request.extent.isInline))
         written = await this.#inSegments(written, (segment, tasks) => this.#syncData(segment, tasks));
       this.#rowsFree = this.#finish(written, deletes);
-      await endOfTurn();
     }
     // Cleared synchronously with the last check of the queues, so a later caller restarts the loop.
     this.#busy = false;
