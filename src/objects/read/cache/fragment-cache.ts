@@ -61,7 +61,7 @@ export class FragmentCache {
   #allocatedBytes = 0;
   /** Slabs are added while they take less than this. */
   #allowedBytes: number;
-  /** A hash table of the hashes of evicted keys, in which a collision overwrites. Empty if nothing can grow. */
+  /** A table of the hashes of evicted keys. A collision overwrites. Empty if the cache cannot grow. */
   readonly #evicted: Uint32Array;
 
   constructor({ capacityBytes, initialBytes = capacityBytes, metrics, logger }: FragmentCacheOptions) {
