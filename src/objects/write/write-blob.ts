@@ -103,8 +103,9 @@ async function writeSmall(
     shards.requireFloor();
     const nearFull = await shards.commit(makeRecord(shards.describe(), digests));
     shards.requireFloor();
-    // The call for a shard that was given up may still read its bytes.
-    if (shards.writes.every(({ committed }) => committed)) bodyBuffers.give(run.buffer);
+    // A call that has failed or was given up may still read its bytes.
+    if (shards.failures.length === 0 && shards.writes.every(({ committed }) => committed))
+      bodyBuffers.give(run.buffer);
     return { blob: shards.describe(), digests, nearFull };
   } catch (error) {
     shards.giveUp(errorOf(error));

@@ -297,6 +297,16 @@ describe('a small blob', () => {
     },
   );
 
+  test('keeps its bytes unchanged for a call that has failed but may still read them', async () => {
+    const shards = new MemoryShards(3);
+    const context = contextOf(shards, 1, 1);
+    const calls = jest.spyOn(shards, 'putSmall').mockRejectedValueOnce(new Error('the disk hangs'));
+    const bytes = randomBytes(60_000);
+    await write(context, bodyOf(bytes));
+    await write(context, bodyOf(randomBytes(60_000)));
+    expect(bytes.equals(calls.mock.calls[0]![1].bytes)).toBe(true);
+  });
+
   test('lists the shard of a node that stalls as missing, and reports that node', async () => {
     const shards = new MemoryShards(3);
     shards.fault(2, { stallsCommit: true });
