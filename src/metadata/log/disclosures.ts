@@ -34,7 +34,7 @@ export type Incarnation = Pick<NodeRecord, 'id' | 'peerId' | 'startedAt'>;
 
 /** The members as of the local view. The object is replaced whenever they may have changed. */
 export interface Roster {
-  readonly others: readonly NodeId[];
+  readonly others: readonly Incarnation[];
   /** Those of `others` that answer with their position. */
   readonly answering: readonly NodeId[];
   /** Whether readers with this roster ask this process. */
@@ -69,6 +69,11 @@ export class Disclosures {
   /** False while the node starts, and in processes that serve no requests. */
   get hasJoined(): boolean {
     return this.#own !== undefined;
+  }
+
+  /** When this process started; undefined until it has joined. */
+  get startedAt(): string | undefined {
+    return this.#own?.startedAt;
   }
 
   get roster(): Roster {
@@ -150,7 +155,7 @@ function rosterOf(members: readonly NodeRecord[], own: Incarnation | undefined):
     capabilities?.includes(POSITIONS_CAPABILITY) === true;
   const others = members.filter(({ id }) => id !== own?.id);
   return {
-    others: others.map(({ id }) => id),
+    others,
     answering: others.filter(answers).map(({ id }) => id),
     isAsked: members.some((member) => isOwn(member) && answers(member)),
   };

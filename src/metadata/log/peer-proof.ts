@@ -9,7 +9,8 @@
 //   P3. After a round that failed or was late there are none for a while, and none until its requests have
 //       ended. A silent member therefore delays one round, and not every read.
 //
-// A question is the creation time of the stream in UTF-8, and an answer is a sequence (u64).
+// A question is UTF-8: the creation time of the stream, a space, and the `startedAt` of the member. Only that
+// process answers, because a connection may still lead to an earlier one. An answer is a sequence (u64).
 
 import { messageOf, PredastoreError } from '../../base/core/errors.ts';
 import type { NodeId } from '../../base/core/ids.ts';
@@ -43,6 +44,8 @@ export interface PeerProofParts extends Pick<Runtime, 'clock' | 'logger' | 'metr
   readonly disclosures: Disclosures;
   readonly connection: { readonly connected: boolean };
 }
+
+const questionOf = ({ stream }: Pick<View, 'stream'>, startedAt: string): string => `${stream} ${startedAt}`;
 
 export class PeerProof {
   /** Absent until the node can reach the others. */
@@ -87,7 +90,10 @@ export class PeerProof {
   /** Answers the question of another member. */
   answer(question: Uint8Array): Uint8Array {
     const { disclosures, view } = this.#parts;
-    if (!disclosures.hasJoined || !this.#isViewSound || Buffer.from(question).toString() !== view.stream)
+    const { startedAt } = disclosures;
+    const isAsked =
+      startedAt !== undefined && Buffer.from(question).toString() === questionOf(view, startedAt);
+    if (!isAsked || !this.#isViewSound)
       throw new PredastoreError('metadata-unavailable', 'this node does not serve that metadata stream now');
     const answer = Buffer.allocUnsafe(ANSWER_BYTES);
     answer.writeBigUInt64BE(BigInt(disclosures.highest));
@@ -182,9 +188,9 @@ export class PeerProof {
       this.#noteDuration(clock.monotonicMs() - beganMs);
       reach();
     };
-    const question = Buffer.from(view.stream);
     this.#openQueries += others.length;
-    for (const node of others) query(node, question).then(onAnswer, onFailure);
+    for (const { id, startedAt } of others)
+      query(id, Buffer.from(questionOf(view, startedAt))).then(onAnswer, onFailure);
     if (others.length === 0) reach();
   }
 

@@ -14,7 +14,7 @@ const member = (id, capabilities = ['positions']) => ({
   startedAt: 'now',
   capabilities,
 });
-const STREAM = Buffer.from('created');
+const QUESTION = Buffer.from('created now');
 
 /** Node 1, whose view and stream are at sequence 10. Its peers answer with `positions`. */
 function bench(members = [member(1), member(2), member(3)]) {
@@ -120,13 +120,25 @@ test('a paused member delays one read, and is asked again after it has answered'
 
 test('a node answers only after it has joined, for its own stream, and while it is not fenced', async () => {
   const { view, disclosures, proof } = bench();
-  expect(() => proof.answer(STREAM)).toThrow(/does not serve/);
+  expect(() => proof.answer(QUESTION)).toThrow(/does not serve/);
   await disclosures.join(member(1), async () => undefined);
   await disclosures.ofMessages(11, 12);
-  expect(Buffer.from(proof.answer(STREAM)).readBigUInt64BE()).toBe(12n);
-  expect(() => proof.answer(Buffer.from('restored'))).toThrow(/does not serve/);
+  expect(Buffer.from(proof.answer(QUESTION)).readBigUInt64BE()).toBe(12n);
+  expect(() => proof.answer(Buffer.from('restored now'))).toThrow(/does not serve/);
   view.fence = 'recreated';
-  expect(() => proof.answer(STREAM)).toThrow(/does not serve/);
+  expect(() => proof.answer(QUESTION)).toThrow(/does not serve/);
+});
+
+test('a connection to the earlier process of a member proves nothing', async () => {
+  const earlier = await serving();
+  const { state, proof } = await serving([member(1), member(2)]);
+  proof.query = async (_node, question) => earlier.proof.answer(question);
+  state.extent = 15;
+  expect(await proof.ask()).toBe(10);
+  const afterClone = await serving([member(1), { ...member(2), startedAt: 'later' }]);
+  afterClone.proof.query = proof.query;
+  afterClone.state.extent = 15;
+  expect(await afterClone.proof.ask()).toBe(15);
 });
 
 test('a new node serves only after the view of a member has its registration', async () => {
