@@ -47,6 +47,10 @@ async function admin(operation, parameters) {
 async function chooseRoles(): Promise<void> {
   writer = await cluster.leader();
   [reader, third] = cluster.nodes.filter((node) => node !== writer);
+  // Through the server of a node that is cut off, no request would reach the writer.
+  const nats = new ClusterAccess(cluster.cluster).natsUrls[cluster.nodes.indexOf(writer)];
+  await calls?.close();
+  calls = await NodeCalls.connect(new ClusterAccess(cluster.cluster, { nats }));
 }
 
 async function counter(node: number, name: string): Promise<number> {
@@ -84,7 +88,6 @@ async function answerAfter(read, change) {
 beforeAll(async () => {
   const shape = { nodes: 3, dataShards: 2, parityShards: 1, transport: 'quic' } as const;
   cluster = await FaultCluster.start({ ...shape, chance: new SeededChance('leases') });
-  calls = await NodeCalls.connect(new ClusterAccess(cluster.cluster));
   at = Object.fromEntries(cluster.nodes.map((node) => [node, cluster.wire(node, SILENCE_MS)]));
   await chooseRoles();
   await createLeasedBucket('leased', LEASE_MS);
