@@ -28,7 +28,7 @@ export type ByteObserver = Pick<DigestCheck, 'update'>;
 export interface StripeRun {
   /** The bytes of each of the K data shards. The last ones may be short or empty. */
   readonly data: readonly Uint8Array[];
-  /** The buffers for the M parity shards. */
+  /** The buffers for the M parity shards. With K = 1 each equals the data shard, and is the same memory. */
   readonly parity: readonly Uint8Array[];
   /** The length of the longest entry of `data`. */
   readonly columns: number;
@@ -134,7 +134,7 @@ class RunFiller {
     this.#begunMs = clock.monotonicMs();
     this.#stripesMax = Math.max(1, Math.floor(Math.min(RUN_STRIPES_MAX, fullStripes, fitting)));
     this.#pitch = this.#stripesMax * first.cellBytes;
-    this.#buffer = bodyBuffers.take(this.#stripesMax * first.dataBytes + (isNarrow ? 0 : m * this.#pitch));
+    this.#buffer = bodyBuffers.take(this.#stripesMax * first.dataBytes + (isNarrow ? 0 : this.#parityBytes));
     this.isNarrow = isNarrow;
   }
 
@@ -176,13 +176,14 @@ class RunFiller {
   }
 
   finish(): StripeRun {
-    if (this.isNarrow) this.#addRoomForParity();
+    if (this.isNarrow && this.#parityBytes > 0) this.#addRoomForParity();
     const [shape, first, buffer] = [this.#shape, this.#first, this.#buffer];
     const parityAt = this.#stripesMax * first.dataBytes;
+    const parityStart = (row: number): number => (shape.k === 1 ? 0 : parityAt + row * this.#pitch);
     const data: Uint8Array[] = [];
     const parity: Uint8Array[] = [];
     for (let index = 0; index < shape.k + shape.m; index += 1) {
-      const at = index < shape.k ? index * this.#pitch : parityAt + (index - shape.k) * this.#pitch;
+      const at = index < shape.k ? index * this.#pitch : parityStart(index - shape.k);
       const bytes = this.stripes * storedCellBytes(shape, first, index);
       (index < shape.k ? data : parity).push(buffer.subarray(at, at + bytes));
     }
@@ -190,9 +191,13 @@ class RunFiller {
     return { data, parity, columns, cells: this.#cells, buffer };
   }
 
+  get #parityBytes(): number {
+    return this.#shape.k === 1 ? 0 : this.#shape.m * this.#pitch;
+  }
+
   #addRoomForParity(): void {
     const data = this.#buffer;
-    this.#buffer = bodyBuffers.take(data.length + this.#shape.m * this.#pitch);
+    this.#buffer = bodyBuffers.take(data.length + this.#parityBytes);
     this.#buffer.set(data);
     this.#cells.forEach(({ length }, index) => {
       this.#cells[index] = this.#buffer.subarray(index * this.#pitch, index * this.#pitch + length);

@@ -1,10 +1,11 @@
 // However a body is cut and however fast it comes, each shard gets its cells of every stripe, in order.
 
 import { randomBytes } from 'node:crypto';
-import { expect, test } from '@jest/globals';
+import { expect, jest, test } from '@jest/globals';
 import fc from 'fast-check';
 import { readStripes } from '../../../src/objects/stripe-reader.ts';
 import { shardBytes, stripeAt, stripeCount } from '../../../src/objects/layout.ts';
+import { createErasureCodeOn } from '../../../src/storage/shards/erasure/reed-solomon.ts';
 import { TestClock } from '../../support/test-clock.ts';
 
 const CELL = 65_536;
@@ -51,7 +52,7 @@ test('runs contain the shards in layout order, and the body in its own order', a
   const property = fc.asyncProperty(cases, async (given) => {
     const [shape, part] = [{ ...given, cellBytes: CELL }, body.subarray(0, given.sizeBytes)];
     const runs = await runsOf(shape, part, given);
-    for (const run of runs) for (const parity of run.parity) parity.fill(0);
+    if (shape.k > 1) for (const run of runs) for (const parity of run.parity) parity.fill(0);
     expect(Buffer.concat(runs.flatMap(({ cells }) => cells)).equals(part)).toBe(true);
     for (let index = 0; index < shape.k; index += 1)
       expect(Buffer.concat(runs.map(({ data }) => data[index])).equals(shardOf(shape, part, index))).toBe(
@@ -71,4 +72,16 @@ test('four stripes of a fast sender are sent together, and each stripe of a slow
     );
   expect(await stripesAt(1)).toEqual([4, 4]);
   expect(await stripesAt(30_000)).toEqual(Array(8).fill(1));
+});
+
+test.each([false, true])('full copies are not computed (slow sender: %s)', async (isSlow) => {
+  const body = randomBytes(9 * CELL + 5);
+  const shape = { k: 1, m: 2, cellBytes: CELL, sizeBytes: body.length };
+  const kernel = { multiply: jest.fn() };
+  const runs = await runsOf(shape, body, { chunkBytes: 5000, chunkMs: 0, slowChunks: [isSlow] });
+  for (const { data, columns, parity } of runs)
+    createErasureCodeOn(kernel, 1, 2).encode(data, columns, parity);
+  expect(kernel.multiply.mock.calls).toHaveLength(0);
+  for (const row of [0, 1])
+    expect(Buffer.concat(runs.map(({ parity }) => parity[row])).equals(body)).toBe(true);
 });

@@ -33,6 +33,10 @@ function fresh(count: number, cellBytes: number): Uint8Array[] {
   return Array.from({ length: count }, () => Buffer.allocUnsafeSlow(cellBytes));
 }
 
+function isSameMemory(one: Uint8Array, other: Uint8Array | undefined): boolean {
+  return one.buffer === other?.buffer && one.byteOffset === other.byteOffset && one.length === other.length;
+}
+
 export class ErasureCode {
   readonly k: number;
   readonly m: number;
@@ -52,6 +56,7 @@ export class ErasureCode {
   /**
    * The M parity cells of K data cells. Every cell is read as if zero-padded to `cellBytes` (shorter ones,
    * also empty ones, are allowed); the results are `into`, M buffers of exactly `cellBytes`, or fresh ones.
+   * With K = 1 they may be the memory of the data cell, which already is its parity.
    */
   encode(
     data: readonly Uint8Array[],
@@ -61,7 +66,8 @@ export class ErasureCode {
     assert(data.length === this.k, 'encoding takes exactly K cells');
     for (const cell of data) assert(cell.length <= cellBytes, 'a cell is longer than its stripe says');
     assert(into.length === this.m, 'encoding fills exactly M cells');
-    if (this.m > 0) this.#kernel.multiply(this.#parity, data, into);
+    const isInPlace = this.k === 1 && into.every((cell) => isSameMemory(cell, data[0]));
+    if (this.m > 0 && !isInPlace) this.#kernel.multiply(this.#parity, data, into);
     return into;
   }
 
