@@ -1,8 +1,8 @@
 // Answers `s3.admin.fastreads`: shows, replaces or removes the `fastReads` setting of a bucket. Also answers
 // `s3.admin.clusterleases`, for the read leases of all buckets.
 //
-// Only operators may change the settings, because their costs fall on the whole cluster: full copies need more
-// space, and write-once keys delay the revocation of access keys.
+// Only operators may change the settings, because their costs fall on the whole cluster: full copies need
+// more space, and leases delay the revocation of access keys.
 
 import type { BucketStore } from '../../objects/buckets/bucket-store.ts';
 import type { FastReads } from '../../contracts/bucket-settings.ts';
