@@ -39,6 +39,8 @@ export interface Roster {
   readonly answering: readonly NodeId[];
   /** Whether readers with this roster ask this process. */
   readonly isAsked: boolean;
+  /** Whether another process, such as a clone, has registered with this node's id. */
+  readonly isReplaced: boolean;
 }
 
 export class Disclosures {
@@ -96,13 +98,14 @@ export class Disclosures {
 
   /**
    * Called after `own` has registered, which is a commit and so covers what earlier processes disclosed.
-   * `announce` adds the capability to its record.
+   * `announce` adds the capability to its record. `hasReplaced` says that an earlier process of this node may
+   * still serve reads.
    */
-  async join(own: Incarnation, announce: () => Promise<void>): Promise<void> {
+  async join(own: Incarnation, announce: () => Promise<void>, hasReplaced = false): Promise<void> {
     this.#own = own;
     this.noteMemberChange();
     if (this.roster.isAsked) return;
-    await this.#handOver(this.#highest);
+    await this.#handOver(this.#highest, hasReplaced);
     await announce();
   }
 
@@ -127,7 +130,8 @@ export class Disclosures {
     await (isReached ? this.ofView() : clock.sleep(Math.max(0, endMs - clock.monotonicMs())));
   }
 
-  async #handOver(sequence: number): Promise<void> {
+  /** `hasClone`: another process of this node may read without asking any member, so time must pass. */
+  async #handOver(sequence: number, hasClone = this.roster.isReplaced): Promise<void> {
     const { clock, hasReached } = this.#parts;
     const endMs = clock.monotonicMs() + UNAIDED_MS;
     const { answering } = this.roster;
@@ -139,7 +143,7 @@ export class Disclosures {
       asking.delete(node);
     };
     const isNeeded = (): boolean => this.#handedOver < sequence && !confirmed.signal.aborted;
-    while (answering.length > 0 && isNeeded() && clock.monotonicMs() < endMs) {
+    while ((answering.length > 0 || hasClone) && isNeeded() && clock.monotonicMs() < endMs) {
       for (const node of answering)
         if (!asking.has(node)) settled(ask(node), 'a node whose answer is malformed is not asked again');
       await clock.sleep(POLL_MS, confirmed.signal);
@@ -158,5 +162,6 @@ function rosterOf(members: readonly NodeRecord[], own: Incarnation | undefined):
     others,
     answering: others.filter(answers).map(({ id }) => id),
     isAsked: members.some((member) => isOwn(member) && answers(member)),
+    isReplaced: members.some((member) => member.id === own?.id && !isOwn(member)),
   };
 }

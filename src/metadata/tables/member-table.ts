@@ -25,6 +25,7 @@ export function memberTable(parts: TableParts, disclosures: Pick<Disclosures, 'j
   const { log, view, read } = parts;
   const listeners = new Set<() => void>();
   let startedAt: string | undefined;
+  let hasReplaced = false;
   return {
     /** Identifies the record that this process registers; undefined before `register`. */
     ownStartedAt: (): string | undefined => startedAt,
@@ -37,16 +38,22 @@ export function memberTable(parts: TableParts, disclosures: Pick<Disclosures, 'j
       changeMember(parts, record.id, async (last) => {
         startedAt = record.startedAt;
         if (last === undefined) return record;
+        hasReplaced ||= last.record.capabilities?.includes(POSITIONS_CAPABILITY) === true;
         if (last.record.peerId !== record.peerId && !isRecovered) await requireRestored(parts, record, last);
         return succeeding(last.record, record);
       }),
 
     /** Lets the reads of all nodes rely on this process. It is called between `register` and serving. */
     offerPositions: (own: Incarnation): Promise<void> =>
-      disclosures.join(own, () =>
-        changeMember(parts, own.id, (last) =>
-          Promise.resolve(last?.record.startedAt === own.startedAt ? withPositions(last.record) : undefined),
-        ),
+      disclosures.join(
+        own,
+        () =>
+          changeMember(parts, own.id, (last) =>
+            Promise.resolve(
+              last?.record.startedAt === own.startedAt ? withPositions(last.record) : undefined,
+            ),
+          ),
+        hasReplaced,
       ),
 
     /** Changes the record of a member. Does nothing if there is none, or if `edit` returns its argument. */

@@ -162,3 +162,20 @@ test.each([
   state.positions[2] = 12;
   expect(await isPending(clock, acknowledging)).toBe(false);
 });
+
+test('the clone of a single node serves only after the reads of the original must have noticed it', async () => {
+  const { clock, disclosures } = bench([member(1, [])]);
+  const joining = disclosures.join(member(1), async () => undefined, true);
+  expect(await isPending(clock, joining)).toBe(true);
+  await clock.advance(2_000);
+  expect(await isPending(clock, joining)).toBe(false);
+});
+
+test('a single node that a clone has replaced waits before it acknowledges a commit', async () => {
+  const { clock, disclosures, deliver } = await serving([member(1)]);
+  deliver(11, [{ ...member(1), startedAt: 'later' }]);
+  const acknowledging = disclosures.ofMessages(12);
+  expect(await isPending(clock, acknowledging)).toBe(true);
+  await clock.advance(2_000);
+  expect(await isPending(clock, acknowledging)).toBe(false);
+});
