@@ -12,7 +12,7 @@
 //      state, which can lack old acknowledged writes (30,000 messages on one replica that was catching up).
 
 import { JetStreamApiError, type StreamInfo } from '@nats-io/jetstream';
-import { headers, type MsgHdrs, type RequestOptions } from '@nats-io/transport-node';
+import { headers, type MsgHdrs } from '@nats-io/transport-node';
 import { assert } from '../../../base/core/assert.ts';
 import { messageOf, PredastoreError } from '../../../base/core/errors.ts';
 import type { BusConnection } from '../connection.ts';
@@ -345,20 +345,19 @@ export class StreamClient {
       return { kind: 'unanswered', reason: 'the deadline passed before it was sent' };
     const timeout = Math.max(1, Math.ceil(timeoutMs));
     const options = withHeaders === undefined ? { timeout } : { timeout, headers: withHeaders };
-    return new Promise((resolve, reject) => {
-      this.#waiting.add(resolve);
-      void this.#ask(subject, payload, options)
-        .then(resolve, reject)
-        .then(() => this.#waiting.delete(resolve));
-    });
-  }
-
-  async #ask(subject: string, payload: Uint8Array, options: RequestOptions): Promise<Buffer | Unanswered> {
+    let end: (outcome: Unanswered) => void = () => undefined;
     try {
-      const { data } = await this.#connection.request(subject, payload, options);
-      return Buffer.from(data.buffer, data.byteOffset, data.byteLength);
+      return await new Promise<Buffer | Unanswered>((resolve, reject) => {
+        end = resolve;
+        this.#waiting.add(end);
+        this.#connection
+          .request(subject, payload, options)
+          .then(({ data }) => resolve(Buffer.from(data.buffer, data.byteOffset, data.byteLength)), reject);
+      });
     } catch (error) {
       return unansweredOf(error);
+    } finally {
+      this.#waiting.delete(end);
     }
   }
 }

@@ -87,7 +87,11 @@ export class Publisher {
 
   /** Applies the shards and then the deletes. If it rejects, their outcome is unknown. */
   publish(shards: readonly DurableShard[], deletes: readonly (readonly ShardKey[])[]): Promise<Publication> {
-    return this.#turns.run(() => this.#publish(shards, deletes));
+    if (!this.#turns.hasRoom) return this.#turns.run(() => this.#publish(shards, deletes));
+    const release = this.#turns.take();
+    const publishing = this.#publish(shards, deletes);
+    publishing.then(release, release);
+    return publishing;
   }
 
   /**
