@@ -1,8 +1,9 @@
 // A copy does not show a change of a write-once key while a node may still serve the old object under its lease.
 
-import { afterAll, beforeAll, beforeEach, expect, test } from '@jest/globals';
+import { afterAll, beforeAll, beforeEach, expect, jest, test } from '@jest/globals';
 import '../metadata/real-io.ts';
 
+const { Acknowledgements } = await import('../../../src/metadata/leases/acknowledgements.ts');
 const { Cluster } = await import('./cluster.ts');
 const { ServiceBench } = await import('../../support/service-bench.ts');
 
@@ -21,6 +22,8 @@ const copies = async () => (await ask('ListObjectsV2', { Prefix: 'copy' })).Cont
 const story = (steps) => () => cluster.run(steps);
 
 beforeAll(async () => {
+  // No node acknowledges a change, so every hold lasts until its timeout.
+  jest.spyOn(Acknowledgements.prototype, 'notePosition').mockReturnValue(undefined);
   await cluster.start();
   const [{ objects, multipart, buckets, view, metadata }] = cluster.nodes;
   service = new ServiceBench({ objects, multipart, buckets, view, usage: metadata.usage });
