@@ -15,7 +15,7 @@
 import { createHmac, hash, timingSafeEqual } from 'node:crypto';
 import { invalidArgument, S3Error } from '../contracts/s3-errors.ts';
 import type { Clock } from '../base/platform/clock.ts';
-import { andThen, type Eventual } from '../base/core/eventual.ts';
+import { whenResolved, type MaybePromise } from '../base/core/maybe-promise.ts';
 import {
   canonicalHeaders,
   type CanonicalParts,
@@ -101,7 +101,7 @@ export class SignatureVerifier {
     request: ReceivedRequest,
     query: ReadonlyMap<string, string>,
     otherRegion?: string,
-  ): Eventual<Authentication> {
+  ): MaybePromise<Authentication> {
     requireOneMechanism(request.headers, query);
     const old = versionTwoClaimOf(request, query, this.#versionTwoUse);
     if (old !== undefined) return this.#authenticateVersionTwo(request, old);
@@ -113,7 +113,7 @@ export class SignatureVerifier {
     requireSameDate(claim);
     const payload = payloadOf(request, query, claim);
     checkCoverage(request, claim);
-    return andThen(this.#ownerOf(claim), (credential): Authentication => {
+    return whenResolved(this.#ownerOf(claim), (credential): Authentication => {
       const signingKey = this.#keyOf(credential, claim);
       checkSignature(request, claim, payload, signingKey);
       const { scope, timestamp, signature } = claim;
@@ -216,9 +216,9 @@ export class SignatureVerifier {
     return this.#signingKeys.keyFor(accessKeyId, secretAccessKey, date, region);
   }
 
-  #ownerOf(claim: Pick<SignatureClaim, 'accessKeyId' | 'sessionToken'>): Eventual<Credential> {
+  #ownerOf(claim: Pick<SignatureClaim, 'accessKeyId' | 'sessionToken'>): MaybePromise<Credential> {
     const found = this.#options.credentials.find(claim.accessKeyId, claim.sessionToken);
-    return andThen(found, (credential) => credential ?? this.#refuseUnknown(claim));
+    return whenResolved(found, (credential) => credential ?? this.#refuseUnknown(claim));
   }
 
   async #refuseUnknown(claim: Pick<SignatureClaim, 'accessKeyId' | 'sessionToken'>): Promise<never> {

@@ -16,7 +16,7 @@
 import { createCipheriv, createDecipheriv, createHmac, timingSafeEqual, type Cipher } from 'node:crypto';
 import { LRUCache } from 'lru-cache';
 import { assert } from '../base/core/assert.ts';
-import type { Eventual } from '../base/core/eventual.ts';
+import type { MaybePromise } from '../base/core/maybe-promise.ts';
 import type { WriteId } from '../base/core/ids.ts';
 import type { CustomerKeyRecord, KmsUse, ObjectProperties } from '../contracts/records.ts';
 import type { Random } from '../base/platform/random.ts';
@@ -169,7 +169,7 @@ export function unlockObject(
   secrets: KmsSecrets,
   { kms, customerKey: kept }: Pick<ObjectProperties, 'kms' | 'customerKey'>,
   shown: DecryptionKeys,
-): Eventual<ObjectCipher | undefined | KeyRefusal> {
+): MaybePromise<ObjectCipher | undefined | KeyRefusal> {
   if (kms === undefined) return unlock(kept, shown.customerKey);
   if (shown.customerKey !== undefined) return { kind: 'key-unneeded' };
   if (shown.permitKms === undefined) return { kind: 'key-wrong' };

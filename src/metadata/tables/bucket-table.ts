@@ -2,7 +2,7 @@
 
 import type { BucketRecord } from '../../contracts/records.ts';
 import { assert } from '../../base/core/assert.ts';
-import type { Eventual } from '../../base/core/eventual.ts';
+import type { MaybePromise } from '../../base/core/maybe-promise.ts';
 import type { ChangeHolds } from '../leases/change-holds.ts';
 import { leaseMsFor, leaseMsOf } from '../leases/cluster-lease.ts';
 import { endLeases } from '../leases/lease-shortening.ts';
@@ -33,7 +33,7 @@ export function bucketTable(parts: BucketTableParts) {
     /**
      * Answers from the local view if it has the bucket, and may then be slightly stale. Otherwise like `get`.
      */
-    lookup: (name: string): Eventual<Versioned<BucketRecord> | undefined> =>
+    lookup: (name: string): MaybePromise<Versioned<BucketRecord> | undefined> =>
       view.decoded.buckets.get(name) ?? get(name),
 
     /** After it has passed, `lookup` shows every change that was acknowledged before this call. */

@@ -9,7 +9,7 @@ import {
   type BodyAdmission,
   type Reservation,
 } from '../../base/core/body-admission.ts';
-import { andThen, type Eventual } from '../../base/core/eventual.ts';
+import { whenResolved, type MaybePromise } from '../../base/core/maybe-promise.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
 import type { Clock } from '../../base/platform/clock.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
@@ -117,13 +117,13 @@ export class Admission {
   };
 
   /** Waits until the request may run, or fails with `overloaded`. Anonymous callers share one account. */
-  admit(accountId: string | undefined, signal?: AbortSignal): Eventual<AdmittedRequest> {
+  admit(accountId: string | undefined, signal?: AbortSignal): MaybePromise<AdmittedRequest> {
     if (this.#options.pressure() !== undefined) throw this.#refuse('pressure');
     const claimant = { account: accountId ?? '', signal };
     const slot = this.#slots.take(claimant);
     this.#scheduleSample();
     const reads = accountId === SYSTEM_ACCOUNT ? this.#systemReads : this.#tenantReads;
-    return andThen(slot, (taken) => new RunningRequest(claimant, taken, this.#budget, reads));
+    return whenResolved(slot, (taken) => new RunningRequest(claimant, taken, this.#budget, reads));
   }
 
   #refuse(reason: Refusal): PredastoreError {

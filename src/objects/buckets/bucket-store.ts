@@ -2,7 +2,7 @@
 // it.
 
 import type { BucketSettings } from '../../contracts/bucket-settings.ts';
-import type { Eventual } from '../../base/core/eventual.ts';
+import type { MaybePromise } from '../../base/core/maybe-promise.ts';
 import type { ForkRecord } from '../../contracts/forks.ts';
 import type { BucketRecord } from '../../contracts/records.ts';
 
@@ -59,7 +59,7 @@ export interface BucketPage {
 
 export interface BucketStore {
   /** For the path of every object request: may answer from the local view when it knows the bucket. */
-  resolve(name: string): Eventual<BucketRecord | undefined>;
+  resolve(name: string): MaybePromise<BucketRecord | undefined>;
   /** A consistent read, which sees every change that was acknowledged before the call. */
   head(name: string): Promise<BucketRecord | undefined>;
   create(request: CreateBucketRequest): Promise<CreateBucketOutcome>;

@@ -4,7 +4,7 @@
 // succeed. See "Deleting a bucket" in docs/architecture.md.
 
 import { assert, present } from '../../base/core/assert.ts';
-import { andThen } from '../../base/core/eventual.ts';
+import { whenResolved } from '../../base/core/maybe-promise.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
 import {
   BUCKET_SETTINGS_BYTES_MAX,
@@ -41,7 +41,7 @@ export function createBucketStore(context: BucketContext): BucketStore {
   const { buckets } = context.metadata;
   const recordOf = (found: Versioned<BucketRecord> | undefined): BucketRecord | undefined => found?.record;
   return {
-    resolve: (name) => andThen(buckets.lookup(name), recordOf),
+    resolve: (name) => whenResolved(buckets.lookup(name), recordOf),
     head: (name) => buckets.get(name).then(recordOf),
     create: (request) => createBucket(context, request, { public: false, declared: false }),
     remove: (name) => removeBucket(context, name),

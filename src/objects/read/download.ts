@@ -15,7 +15,7 @@ import {
   type BodyAdmission,
   type Reservation,
 } from '../../base/core/body-admission.ts';
-import type { Eventual } from '../../base/core/eventual.ts';
+import type { MaybePromise } from '../../base/core/maybe-promise.ts';
 import type { ByteRange, OutgoingBody } from '../../base/core/body.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
 import { CELL_BYTES, RECLAIM_GRACE_MIN_MS, STREAM_PROGRESS_TIMEOUT_MS } from '../../base/core/limits.ts';
@@ -62,7 +62,7 @@ const REPLACED_INTERVAL_MS = RECLAIM_GRACE_MIN_MS / 2;
 const ABANDONED_MS = 3 * STREAM_PROGRESS_TIMEOUT_MS;
 
 /** Like `openRange`, within the memory budget. Throws `overloaded` when the budget has no room. */
-export function openDownload(context: BlobContext, plan: DownloadPlan): Eventual<OpenRange> {
+export function openDownload(context: BlobContext, plan: DownloadPlan): MaybePromise<OpenRange> {
   const { range, admission } = plan;
   if (admission === undefined) return openFirst(context, plan, range.end);
   if (range.end - range.start > CELL_BYTES) return openReserved(context, plan, admission);

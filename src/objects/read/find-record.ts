@@ -3,7 +3,7 @@
 import { isLive } from '../commit/next-version.ts';
 import { isSnapshotBucket } from '../../contracts/snapshot-buckets.ts';
 import { assert } from '../../base/core/assert.ts';
-import type { Eventual } from '../../base/core/eventual.ts';
+import type { MaybePromise } from '../../base/core/maybe-promise.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
 import { versionName } from '../../metadata/subjects.ts';
 import type { BucketRecord, ObjectRecord } from '../../contracts/records.ts';
@@ -33,7 +33,10 @@ export interface FoundRecord extends Versioned<ObjectRecord> {
 }
 
 /** Finds an object. It reports an absent key only if the bucket exists. */
-export function findRecord(context: ObjectContext, object: VersionLocator): Eventual<FoundRecord | NotFound> {
+export function findRecord(
+  context: ObjectContext,
+  object: VersionLocator,
+): MaybePromise<FoundRecord | NotFound> {
   const { leased, bucket } = object;
   if (leased !== undefined) return asCurrent(leased);
   if (isSnapshotBucket(bucket))

@@ -16,7 +16,7 @@
 //   E3. Shards that are not used are closed, and an error in opening them is ignored.
 
 import { PredastoreError } from '../../base/core/errors.ts';
-import { andThen, type Eventual } from '../../base/core/eventual.ts';
+import { whenResolved, type MaybePromise } from '../../base/core/maybe-promise.ts';
 import { evaluateReadConditions } from '../conditions.ts';
 import { isKeyRefusal, unlock, unlockObject } from '../customer-key.ts';
 import { addressOf, findRecord, readAddressOf } from './find-record.ts';
@@ -94,13 +94,13 @@ function readFound(
   request: GetRequest,
   found: Versioned<ObjectRecord>,
   early: EarlyRead | undefined,
-): Eventual<GetOutcome | { readonly kind: 'gone' }> {
+): MaybePromise<GetOutcome | { readonly kind: 'gone' }> {
   const verdict = judge(request, found);
   if (verdict.kind !== 'found') return verdict;
-  return andThen(unlockObject(context.kmsSecrets, verdict.record, request), (cipher) => {
+  return whenResolved(unlockObject(context.kmsSecrets, verdict.record, request), (cipher) => {
     if (isKeyRefusal(cipher)) return cipher;
-    const openNow = (): Eventual<OpenRange> => open(context, request, verdict);
-    return andThen(early?.take(found, openNow) ?? openNow(), (opened): GetOutcome | { kind: 'gone' } => {
+    const openNow = (): MaybePromise<OpenRange> => open(context, request, verdict);
+    return whenResolved(early?.take(found, openNow) ?? openNow(), (opened): GetOutcome | { kind: 'gone' } => {
       if (opened.kind === 'gone') return opened;
       const { record, revision, range } = verdict;
       const [body, { degradedShards }] = [opened.read(cipher), opened];
@@ -111,7 +111,7 @@ function readFound(
   });
 }
 
-function open(context: ReadContext, request: GetRequest, found: FoundObject): Eventual<OpenRange> {
+function open(context: ReadContext, request: GetRequest, found: FoundObject): MaybePromise<OpenRange> {
   const { record, range = { start: 0, end: record.size } } = found;
   const followed = new FollowedBlobs(context, readAddressOf(request), found);
   const isReplaced = (): boolean => followed.isReplaced();
@@ -156,11 +156,11 @@ function judge(request: GetRequest, found: Versioned<ObjectRecord>): FoundObject
 class EarlyRead {
   readonly #guess: Versioned<ObjectRecord>;
   /** Undefined if it failed. The reader then opens the shards again and reports what is wrong with them. */
-  #opening: Eventual<OpenRange | undefined>;
+  #opening: MaybePromise<OpenRange | undefined>;
   #taken = false;
 
   /** `opening` is that of `guess`, the record that the local view has. */
-  constructor(guess: Versioned<ObjectRecord>, opening: Eventual<OpenRange>) {
+  constructor(guess: Versioned<ObjectRecord>, opening: MaybePromise<OpenRange>) {
     this.#guess = guess;
     this.#opening =
       opening instanceof Promise
@@ -174,13 +174,13 @@ class EarlyRead {
   /** Returns the opened range, once, if it belongs to `found`. Calls `openAgain` if the opening failed. */
   take(
     found: Versioned<ObjectRecord>,
-    openAgain: () => Eventual<OpenRange>,
-  ): Eventual<OpenRange> | undefined {
+    openAgain: () => MaybePromise<OpenRange>,
+  ): MaybePromise<OpenRange> | undefined {
     const { record, revision } = this.#guess;
     if (this.#taken || found.revision !== revision || found.record.request !== record.request)
       return undefined;
     this.#taken = true;
-    return andThen(this.#opening, (opened) => opened ?? openAgain());
+    return whenResolved(this.#opening, (opened) => opened ?? openAgain());
   }
 
   /** Closes the opening unless it was taken. */

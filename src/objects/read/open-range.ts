@@ -3,7 +3,7 @@
 import type { Cipher } from 'node:crypto';
 import { PredastoreError } from '../../base/core/errors.ts';
 import { bodyBuffers } from '../../base/core/buffer-pool.ts';
-import { andThen, type Eventual } from '../../base/core/eventual.ts';
+import { whenResolved, type MaybePromise } from '../../base/core/maybe-promise.ts';
 import {
   BorrowedBufferBody,
   BufferBody,
@@ -51,7 +51,7 @@ export function openRange(
 
 type BlobSource<Outcome> = (blob: BlobRecord, range: ByteRange, findSuccessor?: FindSuccessor) => Outcome;
 type BlobOpener = BlobSource<Promise<OpenOutcome>>;
-export type BlobReader = BlobSource<Eventual<BlobBytes>>;
+export type BlobReader = BlobSource<MaybePromise<BlobBytes>>;
 
 /** Like `openRange`, for a short range. It reads the part of each blob into one buffer. */
 export function readRangeWith(
@@ -59,11 +59,11 @@ export function readRangeWith(
   blobs: readonly BlobRecord[],
   range: ByteRange,
   followed: FollowedBlobs | undefined,
-): Eventual<OpenRange> {
+): MaybePromise<OpenRange> {
   const parts = partsOf(blobs, range);
   const [part] = parts;
   if (part === undefined || parts.length > 1) return openRangeWith(openerOf(reader), blobs, range, followed);
-  return andThen(openPart(reader, part, followed), (outcome): OpenRange => {
+  return whenResolved(openPart(reader, part, followed), (outcome): OpenRange => {
     if (outcome.kind === 'gone') return outcome;
     const { bytes, degradedShards } = outcome;
     const read = (cipher: ObjectCipher | undefined): FillingBody => {

@@ -12,7 +12,7 @@ import { lagFree, type Timer } from '../../base/platform/clock.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
 import type { ByteRange } from '../../base/core/body.ts';
 import { bodyBuffers } from '../../base/core/buffer-pool.ts';
-import type { Eventual } from '../../base/core/eventual.ts';
+import type { MaybePromise } from '../../base/core/maybe-promise.ts';
 import {
   CELL_BYTES,
   FRAGMENT_BODY_BYTES,
@@ -43,7 +43,7 @@ export function readBlob(
   blob: BlobRecord,
   range: ByteRange,
   findSuccessor?: FindSuccessor,
-): Eventual<BlobBytes> {
+): MaybePromise<BlobBytes> {
   return new ShortRead(context, new ShardChoice(context, blob), range, findSuccessor).run();
 }
 
@@ -56,7 +56,7 @@ class ShortRead {
   /** By position in `#pieces`. */
   readonly #arrived: (Uint8Array | undefined)[] = [];
   /** Defined while the read waits for its pieces. */
-  #resolve: ((outcome: Eventual<BlobBytes>) => void) | undefined;
+  #resolve: ((outcome: MaybePromise<BlobBytes>) => void) | undefined;
   /** Set once a shard is late. */
   #timers: readonly Timer[] | undefined;
 
@@ -72,7 +72,7 @@ class ShortRead {
     this.#findSuccessor = findSuccessor;
   }
 
-  run(): Eventual<BlobBytes> {
+  run(): MaybePromise<BlobBytes> {
     const [choice, range, { shards, bodyTurns }] = [this.#choice, this.#range, this.#context];
     const plan = range.end - range.start <= SHORT_BYTES_MAX ? choice.plan(range) : undefined;
     const pieces = plan && piecesOf(choice.shape, plan, range);
@@ -95,7 +95,7 @@ class ShortRead {
   #await(
     plan: ReadPlan,
     at: number,
-    read: Eventual<Uint8Array | undefined>,
+    read: MaybePromise<Uint8Array | undefined>,
     reject: (error: unknown) => void,
   ): void {
     const { index } = present(this.#pieces[at], 'a planned piece');
@@ -120,7 +120,7 @@ class ShortRead {
     return [...new Set(waiting.map(({ index }) => index))];
   }
 
-  #settle(outcome: Eventual<BlobBytes>): void {
+  #settle(outcome: MaybePromise<BlobBytes>): void {
     this.#resolve?.(outcome);
     this.#resolve = undefined;
     this.#timers?.forEach((timer) => timer.cancel());

@@ -19,7 +19,7 @@ import { s3ErrorOf } from '../../contracts/s3-error-of.ts';
 import { isS3Error, S3Error, type S3ErrorDetail } from '../../contracts/s3-errors.ts';
 import { isReadableBucketName } from '../../contracts/snapshot-buckets.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
-import { andThen, type Eventual } from '../../base/core/eventual.ts';
+import { whenResolved, type MaybePromise } from '../../base/core/maybe-promise.ts';
 import { BODY_IDLE_TIMEOUT_MS } from '../../base/core/limits.ts';
 import type { PressureGauge } from '../../base/platform/pressure.ts';
 import type { Random } from '../../base/platform/random.ts';
@@ -218,7 +218,12 @@ class RequestHandler {
     return this.#options.bodyIdleTimeoutMs ?? BODY_IDLE_TIMEOUT_MS;
   }
 
-  #answer(exchange: HttpExchange, entry: InFlight, body: SocketBody, hostBucket?: string): Eventual<void> {
+  #answer(
+    exchange: HttpExchange,
+    entry: InFlight,
+    body: SocketBody,
+    hostBucket?: string,
+  ): MaybePromise<void> {
     const { request, response } = exchange;
     exchange.protocol = protocolOf(request, hostBucket);
     if (exchange.protocol !== undefined) return this.#answerQuery(exchange, entry, body);
@@ -234,7 +239,7 @@ class RequestHandler {
       exchange.crossOrigin = this.#crossOrigin(exchange, target);
     }
     const verified = operation.unsigned === true ? UNSIGNED : this.#authenticate(request, target);
-    return andThen(verified, (authentication) => {
+    return whenResolved(verified, (authentication) => {
       if (authentication.kind === 'signed') {
         entry.account = authentication.credential.accountId;
         entry.principal = authentication.credential.principalArn;
@@ -244,7 +249,7 @@ class RequestHandler {
       const styleChecked = this.#hosts.isUnknown(host, target)
         ? this.#hosts.requirePathStyle({ method: entry.method, host, target, authentication, context })
         : undefined;
-      return andThen(styleChecked, () => {
+      return whenResolved(styleChecked, () => {
         checkAccess(operation, target, authentication);
         return this.#perform(exchange, entry, operation, { target, headers, authentication, context, body });
       });
@@ -362,7 +367,7 @@ class RequestHandler {
     return crossOriginHeadersOf(this.#options.client, context, request.headers, { method, target });
   }
 
-  #authenticate(request: IncomingMessage, target: RequestTarget): Eventual<Authentication> {
+  #authenticate(request: IncomingMessage, target: RequestTarget): MaybePromise<Authentication> {
     const received: ReceivedRequest = {
       method: request.method ?? 'GET',
       target: target.raw,
@@ -519,7 +524,7 @@ function traceOf(request: IncomingMessage): Pick<RequestContext, 'traceparent' |
   };
 }
 
-function sendRefusal(exchange: HttpExchange, error: S3Error): Eventual<void> {
+function sendRefusal(exchange: HttpExchange, error: S3Error): MaybePromise<void> {
   const { site, protocol, request, requestId } = exchange;
   if (protocol !== undefined) return sendReply(exchange, queryErrorReply(protocol, error, requestId), {});
   if (site !== undefined) return sendReply(exchange, site.errorReply(error, requestId), {});

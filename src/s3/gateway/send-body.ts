@@ -9,7 +9,7 @@
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
 import { BufferBody, type OutgoingBody } from '../../base/core/body.ts';
-import type { Eventual } from '../../base/core/eventual.ts';
+import type { MaybePromise } from '../../base/core/maybe-promise.ts';
 import { bodyBuffers } from '../../base/core/buffer-pool.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
 import { lagFree } from '../../base/platform/clock.ts';
@@ -27,7 +27,7 @@ const PROGRESS_BYTES = 256 * 1024;
  */
 const UNREPORTED_BYTES = 1536 * 1024;
 
-export function sendBody(exchange: HttpExchange, body: OutgoingBody): Eventual<void> {
+export function sendBody(exchange: HttpExchange, body: OutgoingBody): MaybePromise<void> {
   if (body instanceof BufferBody) {
     endWith(exchange, body.buffer, () => bodyBuffers.give(body.buffer));
     return undefined;

@@ -1,7 +1,7 @@
 // Writing replies: headers and documents. Bodies of objects are sent by send-body.ts.
 
 import type { OutgoingHttpHeaders } from 'node:http';
-import { andThen, type Eventual } from '../../base/core/eventual.ts';
+import { whenResolved, type MaybePromise } from '../../base/core/maybe-promise.ts';
 import type { OutgoingBody } from '../../base/core/body.ts';
 import type { S3Error } from '../../contracts/s3-errors.ts';
 import { sendableText } from './header-text.ts';
@@ -32,8 +32,8 @@ export function sendReply(
   exchange: HttpExchange,
   reply: GatewayReply,
   extraHeaders: Readonly<Record<string, string>>,
-): Eventual<void> {
-  return andThen(exchange.crossOrigin, (crossOrigin) => {
+): MaybePromise<void> {
+  return whenResolved(exchange.crossOrigin, (crossOrigin) => {
     const headers: OutgoingHttpHeaders = Object.assign({}, reply.headers, extraHeaders, crossOrigin);
     // The error pages of websites name their code in a header.
     if (reply.status >= 400) setReasonPhrase(exchange, reply.headers?.['x-amz-error-code'] ?? '');
@@ -90,7 +90,7 @@ function sendWhole(
   status: number,
   headers: OutgoingHttpHeaders,
   xml: string | Buffer | undefined,
-): Eventual<void> {
+): MaybePromise<void> {
   const { request, response } = exchange;
   const body = typeof xml === 'string' ? Buffer.from(xml) : xml;
   describeBody(headers, status, body);

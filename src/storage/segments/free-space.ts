@@ -2,7 +2,7 @@
 // for each write, it caches the result of `statfs` and subtracts the bytes written since.
 
 import { messageOf } from '../../base/core/errors.ts';
-import type { Eventual } from '../../base/core/eventual.ts';
+import type { MaybePromise } from '../../base/core/maybe-promise.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import type { Files, SpaceStat } from '../../base/platform/files.ts';
 
@@ -43,7 +43,7 @@ export class FreeSpace {
   }
 
   /** The pressure after `bytes` more were written. */
-  pressureAfter(bytes: number): Eventual<Pressure> {
+  pressureAfter(bytes: number): MaybePromise<Pressure> {
     this.#bytesSince += bytes;
     const stale = this.#parts.clock.monotonicMs() - this.#lookedAtMs >= LOOK_INTERVAL_MS;
     const judge = (): Pressure => this.#judge(Math.max(bytes, this.#bytesSince));

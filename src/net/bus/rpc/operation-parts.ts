@@ -3,7 +3,7 @@
 import type { MsgHdrs } from '@nats-io/transport-node';
 import type { Admission } from '../../admission/admission.ts';
 import type { BodyAdmission } from '../../../base/core/body-admission.ts';
-import { andThen, type Eventual } from '../../../base/core/eventual.ts';
+import { whenResolved, type MaybePromise } from '../../../base/core/maybe-promise.ts';
 import type { LazyBulkLink } from '../body/bulk-link.ts';
 import type { Sender } from '../logins/floods.ts';
 import type { HeaderMap } from './envelope.ts';
@@ -38,9 +38,9 @@ export function permitFor(
   operation: ServedOperation,
   { accountId }: CallContext,
   signal?: AbortSignal,
-): Eventual<Permit> {
+): MaybePromise<Permit> {
   if (isAdminOperation(operation)) return operators.acquire().then((end) => ({ end }));
-  return andThen(admission.admit(accountId, signal), (request) => ({
+  return whenResolved(admission.admit(accountId, signal), (request) => ({
     admission: request,
     end: () => request.end(),
   }));

@@ -8,7 +8,7 @@
 //   C2. A client never waits for read-ahead and never sees its failure.
 
 import type { BlobRecord } from '../../../contracts/records.ts';
-import { andThen, type Eventual } from '../../../base/core/eventual.ts';
+import { whenResolved, type MaybePromise } from '../../../base/core/maybe-promise.ts';
 import type { ByteRange } from '../../../base/core/body.ts';
 import { bodyBuffers } from '../../../base/core/buffer-pool.ts';
 import { FRAGMENT_BODY_BYTES } from '../../../base/core/limits.ts';
@@ -69,7 +69,7 @@ export class CachedReads {
   }
 
   /** Like `readBlob`. */
-  read(read: CachedRead): Eventual<BlobBytes> {
+  read(read: CachedRead): MaybePromise<BlobBytes> {
     const { blob, range } = read;
     const { start, end } = fragmentsOf(range, blob.size);
     const span = { write: blob.write, start, bytes: bodyBuffers.take(end - start) };
@@ -83,7 +83,7 @@ export class CachedReads {
       return { kind: 'read', bytes: partOf(span, range).bytes, degradedShards: 0 };
     }
     this.#counters.misses.add(1);
-    return andThen(this.#fetchOnce(read, missing), (fetched): BlobBytes => {
+    return whenResolved(this.#fetchOnce(read, missing), (fetched): BlobBytes => {
       if (fetched.kind === 'gone') return fetched;
       const isPartial = fetched.bytes.length < span.bytes.length;
       if (isPartial) span.bytes.set(fetched.bytes, missing.start - start);
@@ -100,7 +100,7 @@ export class CachedReads {
   }
 
   /** Concurrent misses of the same fragments share one shard read. If it fails, each tries for itself. */
-  #fetchOnce(read: CachedRead, missing: ByteRange): Eventual<BlobBytes> {
+  #fetchOnce(read: CachedRead, missing: ByteRange): MaybePromise<BlobBytes> {
     const name = `${read.blob.write}@${missing.start}-${missing.end}`;
     const running = this.#misses.get(name);
     if (running !== undefined) return this.#share(running, read, missing);
@@ -129,8 +129,8 @@ export class CachedReads {
     { blob, account, findSuccessor }: CachedRead,
     range: ByteRange,
     readEnd: number,
-  ): Eventual<BlobBytes> {
-    return andThen(readBlob(this.#context, blob, range, findSuccessor), (fetched) => {
+  ): MaybePromise<BlobBytes> {
+    return whenResolved(readBlob(this.#context, blob, range, findSuccessor), (fetched) => {
       if (fetched.kind === 'read')
         this.#cache.store({ write: blob.write, start: range.start, bytes: fetched.bytes }, account, readEnd);
       return fetched;

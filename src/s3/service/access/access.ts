@@ -15,7 +15,7 @@ import { invalidArgument, S3Error } from '../../../contracts/s3-errors.ts';
 import type { BucketRecord, KmsUse, ObjectRecord } from '../../../contracts/records.ts';
 import { isSnapshotBucketName } from '../../../contracts/snapshot-buckets.ts';
 import { isBucketName } from '../../../base/core/bucket-name.ts';
-import { andThen, type Eventual } from '../../../base/core/eventual.ts';
+import { whenResolved, type MaybePromise } from '../../../base/core/maybe-promise.ts';
 import {
   authorize,
   denialOf,
@@ -53,9 +53,9 @@ export function authorizeBucket(
   call: OperationCall,
   request: BucketRequest,
   action: string,
-): Eventual<BucketRecord> {
+): MaybePromise<BucketRecord> {
   requireNameFor(call, request.Bucket);
-  return andThen(resolveReadable(parts, request.Bucket), (bucket) =>
+  return whenResolved(resolveReadable(parts, request.Bucket), (bucket) =>
     admit(parts, call, { request, action, bucket }),
   );
 }
@@ -305,15 +305,15 @@ function admit(
   parts: ServiceParts,
   call: OperationCall,
   attempt: BucketAccessRequest,
-): Eventual<BucketRecord> {
+): MaybePromise<BucketRecord> {
   const { bucket, request, action } = attempt;
   if (bucket === undefined) throw noSuchBucket(request.Bucket);
-  const checked = andThen(identityOf(parts, call.context), (known) => {
+  const checked = whenResolved(identityOf(parts, call.context), (known) => {
     const identity = effectiveIdentity(parts, call.context, known, bucket);
     if (isPlainlyOwn(parts, call.context, identity, bucket)) return undefined;
     return refusalOf(parts, call, { identity, bucket, action, request: { ...request } });
   });
-  return andThen(checked, (refusal) => {
+  return whenResolved(checked, (refusal) => {
     if (refusal !== undefined) throw accessDenied(refusal);
     requireExpectedOwner(bucket, request);
     if (action !== 's3:DeleteBucket') requireFinished(bucket);

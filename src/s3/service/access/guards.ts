@@ -3,7 +3,7 @@
 // metadata capacity. ../pipeline.ts has their order.
 
 import type { OperationCall, OperationReply } from '../../../net/bus/rpc/operation.ts';
-import { andThen, type Eventual } from '../../../base/core/eventual.ts';
+import { whenResolved, type MaybePromise } from '../../../base/core/maybe-promise.ts';
 import { parseCopySource } from '../../../contracts/copy-source.ts';
 import { operations } from '../../../contracts/operations.ts';
 import { isS3Error, S3Error } from '../../../contracts/s3-errors.ts';
@@ -30,7 +30,10 @@ export function requirePayers(parts: ServiceParts, table: OperationTable): Opera
     const { request, reply } = operations[name];
     if (request.parts.members?.['RequestPayer'] === undefined) return handler;
     const reportsCharge = reply.parts.members?.['RequestCharged'] !== undefined;
-    const charged = async (call: OperationCall, isCharged: Eventual<boolean>): Promise<OperationReply> => {
+    const charged = async (
+      call: OperationCall,
+      isCharged: MaybePromise<boolean>,
+    ): Promise<OperationReply> => {
       if (!(await isCharged) || !reportsCharge) return handler(call);
       const answer = await handler(call);
       return { ...answer, result: { ...answer.result, RequestCharged: 'requester' } };
@@ -46,7 +49,7 @@ export function requirePayers(parts: ServiceParts, table: OperationTable): Opera
  * Returns whether the caller is charged, because the target or the copy source is a Requester Pays bucket of
  * another account. Rejects for a caller who has not agreed to it.
  */
-export function requirePayer(parts: ServiceParts, call: OperationCall): Eventual<boolean> {
+export function requirePayer(parts: ServiceParts, call: OperationCall): MaybePromise<boolean> {
   const { Bucket: bucket, CopySource: source } = call.parameters;
   const inTarget = isChargedIn(parts, call, bucket);
   if (inTarget === false && typeof source !== 'string') return false;
@@ -60,9 +63,9 @@ export function requirePayer(parts: ServiceParts, call: OperationCall): Eventual
   });
 }
 
-function isChargedIn(parts: ServiceParts, { context }: OperationCall, name: unknown): Eventual<boolean> {
+function isChargedIn(parts: ServiceParts, { context }: OperationCall, name: unknown): MaybePromise<boolean> {
   if (typeof name !== 'string' || !isReadableBucketName(name)) return false;
-  return andThen(
+  return whenResolved(
     resolveReadable(parts, name),
     (record) =>
       record?.settings?.requestPayment !== undefined &&

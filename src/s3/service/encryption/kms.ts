@@ -1,7 +1,7 @@
 // Implements the S3 side of SSE-KMS: it selects the KMS key of a new object and checks the caller's
 // permission to encrypt or decrypt with a key.
 
-import type { Eventual } from '../../../base/core/eventual.ts';
+import type { MaybePromise } from '../../../base/core/maybe-promise.ts';
 import type { OperationCall } from '../../../net/bus/rpc/operation.ts';
 import type { BucketRecord, KmsUse } from '../../../contracts/records.ts';
 import { invalidArgument, isS3Error, S3Error } from '../../../contracts/s3-errors.ts';
@@ -27,7 +27,7 @@ export function writeEncryptionOf(
   call: OperationCall,
   bucket: BucketRecord,
   fields: EncryptionFields & { readonly Key: string },
-): Eventual<WriteEncryption> {
+): MaybePromise<WriteEncryption> {
   const own = writeKeyOf(bucket, fields);
   const asked = own.customerKey === undefined ? requestedKmsKey(bucket, fields) : undefined;
   if (asked === undefined) return own;

@@ -1,7 +1,7 @@
 // Validates and authorizes the Object Lock fields of requests, and builds the matching reply fields and
 // errors.
 
-import type { Eventual } from '../../../base/core/eventual.ts';
+import type { MaybePromise } from '../../../base/core/maybe-promise.ts';
 import type { BucketRecord, ObjectProperties, RetentionRecord } from '../../../contracts/records.ts';
 import { invalidRequest, invalidArgument, S3Error } from '../../../contracts/s3-errors.ts';
 import type { IncomingBody } from '../../../base/core/body.ts';
@@ -123,7 +123,7 @@ export function requireLockable(
   { context }: OperationCall,
   bucket: BucketRecord,
   lock: Lock,
-): Eventual<void> {
+): MaybePromise<void> {
   if (!isLock(lock)) return undefined;
   return requireLocks(parts, bucket, 'Bucket is missing ObjectLockConfiguration').then(() => {
     if (context.accountId !== undefined) return;

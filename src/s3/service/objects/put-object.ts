@@ -11,7 +11,7 @@ import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
 import type { AclRecord, BucketRecord, ObjectProperties } from '../../../contracts/records.ts';
 import { S3Error } from '../../../contracts/s3-errors.ts';
 import type { IncomingBody } from '../../../base/core/body.ts';
-import { andThen, type Eventual } from '../../../base/core/eventual.ts';
+import { whenResolved, type MaybePromise } from '../../../base/core/maybe-promise.ts';
 import { PUT_BYTES_MAX } from '../../../base/core/limits.ts';
 import type { PutOutcome } from '../../../objects/object-store.ts';
 import { settled } from '../../../base/platform/task.ts';
@@ -88,9 +88,9 @@ async function put(
   const asked = { request, body, lock };
   const admitted = admitOnAnyView(() => admit(parts, call, asked), barrier);
   const admission = admitted instanceof Promise ? await admitted : admitted;
-  const admitAgain = (): Eventual<void> =>
-    andThen(requirePayer(parts, call), () =>
-      andThen(admit(parts, call, asked), (now) => requireSame(admission, now)),
+  const admitAgain = (): MaybePromise<void> =>
+    whenResolved(requirePayer(parts, call), () =>
+      whenResolved(admit(parts, call, asked), (now) => requireSame(admission, now)),
     );
   const { bucket, key, acl } = admission;
   const isReplica = request.ReplicaVersionId !== undefined;
@@ -135,7 +135,7 @@ async function put(
  */
 async function confirm(
   barrier: Barrier,
-  check: () => Eventual<void>,
+  check: () => MaybePromise<void>,
   mayDefer: boolean,
 ): Promise<number | undefined> {
   const asOf = mayDefer ? barrier.probableEnd() : undefined;
@@ -155,7 +155,10 @@ async function confirm(
 }
 
 /** Tries the view as it is first. A refusal is final only after the barrier. */
-function admitOnAnyView(check: () => Eventual<Admission>, barrier: Barrier | undefined): Eventual<Admission> {
+function admitOnAnyView(
+  check: () => MaybePromise<Admission>,
+  barrier: Barrier | undefined,
+): MaybePromise<Admission> {
   const checkAgain = async (error: unknown): Promise<Admission> => {
     if (barrier === undefined || !isRefusal(error)) throw error;
     await barrier.pass();
@@ -173,10 +176,10 @@ function admit(
   parts: ServiceParts,
   call: OperationCall,
   { request, body, lock }: Asked,
-): Eventual<Admission> {
-  return andThen(authorizeBucket(parts, call, request, 's3:PutObject'), (bucket) =>
-    andThen(writeEncryptionOf(parts, call, bucket, request), (key) =>
-      andThen(requireLockable(parts, call, bucket, lock), () => {
+): MaybePromise<Admission> {
+  return whenResolved(authorizeBucket(parts, call, request, 's3:PutObject'), (bucket) =>
+    whenResolved(writeEncryptionOf(parts, call, bucket, request), (key) =>
+      whenResolved(requireLockable(parts, call, bucket, lock), () => {
         // The sender of a multipart replica has no digest of the whole object.
         if (request.ReplicaVersionId === undefined) requireDigest(bucket, lock, { request, body });
         return { bucket, key, acl: newObjectAcl(parts, call, bucket, request) };

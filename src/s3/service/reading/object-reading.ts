@@ -2,7 +2,7 @@
 // object share its preconditions and errors.
 
 import { partOf } from '../../../objects/read/range-header.ts';
-import { andThen, type Eventual } from '../../../base/core/eventual.ts';
+import { whenResolved, type MaybePromise } from '../../../base/core/maybe-promise.ts';
 import type { OperationCall } from '../../../net/bus/rpc/operation.ts';
 import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
 import type { BucketRecord, ObjectRecord } from '../../../contracts/records.ts';
@@ -32,10 +32,14 @@ import { deletedError, noSuchVersion, versionFieldOf, versionOf } from '../versi
 type ReadRequest = Readonly<RequestOf<'GetObject'>>;
 
 /** Validates and authorizes the request, and builds the read. */
-function authorizeRead(parts: ServiceParts, call: OperationCall, request: ReadRequest): Eventual<GetRequest> {
+function authorizeRead(
+  parts: ServiceParts,
+  call: OperationCall,
+  request: ReadRequest,
+): MaybePromise<GetRequest> {
   const { Key: key, Range: range, PartNumber: partNumber } = request;
   requireKey(key);
-  return andThen(authorizeBucket(parts, call, request, 's3:GetObject'), (bucket) => {
+  return whenResolved(authorizeBucket(parts, call, request, 's3:GetObject'), (bucket) => {
     const question: GetRequest = {
       bucket,
       key,

@@ -4,7 +4,7 @@
 // reaches a snapshot only if its declared kind allows that, or as the source of a copy.
 
 import { isOperationName, operations } from '../../../contracts/operations.ts';
-import type { Eventual } from '../../../base/core/eventual.ts';
+import type { MaybePromise } from '../../../base/core/maybe-promise.ts';
 import type { BucketRecord } from '../../../contracts/records.ts';
 import { S3Error } from '../../../contracts/s3-errors.ts';
 import { isSnapshotBucketName } from '../../../contracts/snapshot-buckets.ts';
@@ -23,7 +23,7 @@ export function requireSnapshotRead(operation: string, name: string): void {
 export function resolveReadable(
   { buckets, snapshotBuckets }: Pick<ServiceParts, 'buckets' | 'snapshotBuckets'>,
   name: string,
-): Eventual<BucketRecord | undefined> {
+): MaybePromise<BucketRecord | undefined> {
   if (!isSnapshotBucketName(name)) return buckets.resolve(name);
   return snapshotBuckets.resolve(name);
 }

@@ -10,7 +10,7 @@ import { createHash } from 'node:crypto';
 import { join } from 'node:path';
 import { assert } from '../../../base/core/assert.ts';
 import { PredastoreError } from '../../../base/core/errors.ts';
-import type { Eventual } from '../../../base/core/eventual.ts';
+import type { MaybePromise } from '../../../base/core/maybe-promise.ts';
 import type { Files } from '../../../base/platform/files.ts';
 import { ifExists } from '../../../base/platform/if-exists.ts';
 import { readUint64, writeUint64 } from './big-endian.ts';
@@ -203,7 +203,7 @@ export class ShardNumbers {
   }
 
   /** Waits only when the window is used up. */
-  take(): Eventual<number> {
+  take(): MaybePromise<number> {
     if (this.#next >= this.#state.current.shardHighWater) {
       this.#extending ??= this.#state
         .update(() => ({ shardHighWater: this.#next + RESERVATION_WINDOW }))
