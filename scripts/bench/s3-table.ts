@@ -1,8 +1,8 @@
 // Measures several S3 stores of this machine under the same loads, in alternating rounds, and prints their
 // rate, latency, CPU time and memory as Markdown tables. Linux only.
 //
-//   node dist/scripts/bench/s3-table.js [--turns 3] [--duration 2] [--warm-up 3] [--rows 'ROW;…'] [--ca FILE]
-//     [--one-at-a-time] [--raw FILE] NAME=ENDPOINT[,PID…] …
+//   node dist/scripts/bench/s3-table.js [--turns 3] [--duration 2] [--warm-up 3] [--rows 'ROW;…']
+//     [--ca FILE] [--one-at-a-time] [--raw FILE] NAME=ENDPOINT[,PID…] …
 //
 // The first store is compared with the others. The pids are those of a store's server processes: the script
 // reads their CPU time and memory, and with --one-at-a-time it pauses them while it measures another store.

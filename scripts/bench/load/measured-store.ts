@@ -49,7 +49,7 @@ export interface Measurement {
 
 interface Times {
   readonly durationMs: number;
-  /** How long each load runs before the first round, if the store is Predastore, whose code V8 must compile. */
+  /** How long each load runs on Predastore before the first round, so that V8 compiles the code. */
   readonly warmUpMs: number;
 }
 
@@ -99,7 +99,7 @@ export class MeasuredStore {
     }
   }
 
-  /** Waits until the disk is idle, and the store answers without errors and has finished its background work. */
+  /** Waits until the disk is idle, and the store answers without errors and has no background work. */
   async #settle(): Promise<void> {
     const beganMs = performance.now();
     await promisify(execFile)('sync');

@@ -1,4 +1,4 @@
-// What the load generator does on every connection: prepare keys, then one request after another until the time is over.
+// Prepares the keys of a load, and then sends one request after another on every connection.
 
 import { createHash, randomBytes } from 'node:crypto';
 import { Histogram } from './histogram.ts';
@@ -41,8 +41,8 @@ export interface LoadOptions {
 export interface LoadResult {
   readonly requests: number;
   /**
-   * Like `requests`, but a request that overlaps the start or the end of the run counts in part. Short runs of
-   * slow requests need this precision.
+   * Like `requests`, but a request that overlaps the start or the end of the run counts in part. Short runs
+   * of slow requests need this precision.
    */
   readonly exactRequests: number;
   readonly errors: ReadonlyMap<string, number>;
