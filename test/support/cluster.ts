@@ -66,6 +66,8 @@ export interface TestClusterOptions {
   /** The failure domain of each node, in the order of their ids. */
   readonly domains?: readonly string[];
   readonly logLevel?: string;
+  /** More variables for the nodes. */
+  readonly environment?: Readonly<Record<string, string>>;
 }
 
 /** The first three bytes of loopback addresses that no other cluster is likely to use. */
@@ -191,6 +193,7 @@ export class TestCluster {
     const cluster = await NodeProcesses.create(laterFile, {
       configFileOf: (id) => (id > nodes ? laterFile : file),
       logLevel: options.logLevel ?? 'info',
+      environment: options.environment ?? {},
     });
     try {
       await cluster.bringUp(idsOf(cluster).slice(0, nodes));

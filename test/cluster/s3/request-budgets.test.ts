@@ -1,0 +1,134 @@
+// Budgets for the work that three nodes do for a small request, so that no feature slows it down unnoticed.
+//
+// The test counts promises and Raft monitoring reports instead of measuring time, because a busy machine does
+// not change counts. Each budget for promises is about 15 % above the count at the time it was set. If a
+// change exceeds one, move its work off the common path, or make that work synchronous.
+
+import { randomBytes } from 'node:crypto';
+import { mkdtemp, rm } from 'node:fs/promises';
+import { connect } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { json } from 'node:stream/consumers';
+import { CreateBucketCommand, GetObjectCommand, PutObjectCommand, type S3Client } from '@aws-sdk/client-s3';
+import { afterAll, beforeAll, expect, test } from '@jest/globals';
+import { nativeCore } from '../../../src/base/native/addon.ts';
+import { TestCluster } from '../../support/cluster.ts';
+import { until } from '../../support/until.ts';
+
+interface Counts {
+  readonly promises: number;
+  readonly reports: number;
+}
+
+const NODES = [1, 2, 3];
+const BLOCK_BYTES = 4096;
+const FRAGMENT_BYTES = 8192;
+/** Several times the read cache, so that no read hits it. */
+const OBJECT = randomBytes(8 * 1024 * 1024);
+const SAMPLES_MIN = 40;
+const GOOD_SAMPLES = 8;
+const TRYING_MS = 60_000;
+
+let cluster: TestCluster;
+let directory: string;
+let clients: S3Client[];
+let sockets: string[];
+
+beforeAll(async () => {
+  directory = await mkdtemp(join(tmpdir(), 'counts-'));
+  const counter = join(import.meta.dirname, '../../support/request-counts.cjs');
+  cluster = await TestCluster.start({
+    nodes: NODES.length,
+    dataShards: 2,
+    parityShards: 1,
+    s3: 'read_cache_mib = 2',
+    environment: { NODE_OPTIONS: `--require "${counter}"`, COUNTS_DIRECTORY: directory },
+  });
+  clients = NODES.map((node) => cluster.s3(node, 6));
+  sockets = await Promise.all(NODES.map(async (node) => join(directory, String(await cluster.pidOf(node)))));
+  for (const Bucket of ['usual', 'leased']) await clients[0].send(new CreateBucketCommand({ Bucket }));
+  const options = ['--write-once', '*', '--full-copy', '*', '--lease-ms', '2000'];
+  await until(
+    async () => (await cluster.predastore('fast-reads', '--bucket', 'leased', ...options)).code === 0,
+  );
+}, 180_000);
+
+afterAll(async () => {
+  await cluster?.close();
+  await rm(directory, { recursive: true, force: true });
+});
+
+async function countsSoFar(): Promise<Counts> {
+  const all = await Promise.all(sockets.map((path) => json(connect(path)) as Promise<Counts>));
+  const sum = (name: keyof Counts): number => all.reduce((total, counts) => total + counts[name], 0);
+  return { promises: sum('promises'), reports: sum('reports') };
+}
+
+type Request = (client: S3Client, sample: number) => Promise<unknown>;
+
+/**
+ * A sample sends one request to each node, so it does not matter which node leads or has a shard. Background
+ * work, new connections and hedged reads inflate samples, so the test goes on until a few are within budget.
+ */
+async function expectWithin(budget: Counts, request: Request): Promise<void> {
+  const samples: Counts[] = [];
+  const low = (name: keyof Counts): number =>
+    (samples.map((sample) => sample[name]).sort((a, b) => a - b)[GOOD_SAMPLES - 1] ?? Infinity) /
+    NODES.length;
+  const isOver = (): boolean => low('promises') > budget.promises || low('reports') > budget.reports;
+  const endMs = Date.now() + TRYING_MS;
+  let before = await countsSoFar();
+  while (samples.length < SAMPLES_MIN || (isOver() && Date.now() < endMs)) {
+    for (const client of clients) await request(client, samples.length);
+    const after = await countsSoFar();
+    samples.push({ promises: after.promises - before.promises, reports: after.reports - before.reports });
+    before = after;
+  }
+  expect(low('promises')).toBeGreaterThan(0);
+  expect(low('promises')).toBeLessThanOrEqual(budget.promises);
+  expect(low('reports')).toBeLessThanOrEqual(budget.reports);
+}
+
+async function rangesOf(Bucket: string): Promise<Request> {
+  const object = { Bucket, Key: 'chunk' };
+  await clients[0].send(new PutObjectCommand({ ...object, Body: OBJECT }));
+  return async (client, sample) => {
+    // The stride keeps the reads apart, so that they start no read-ahead.
+    const start = (sample * 37 * FRAGMENT_BYTES) % OBJECT.length;
+    const Range = `bytes=${start}-${start + BLOCK_BYTES - 1}`;
+    const { Body } = await client.send(new GetObjectCommand({ ...object, Range }));
+    expect(OBJECT.subarray(start, start + BLOCK_BYTES).equals(await Body!.transformToByteArray())).toBe(true);
+  };
+}
+
+/** The fallbacks for QUIC and TLS create promises of their own. */
+const withCore = nativeCore === null ? test.skip : test;
+
+withCore(
+  'an uncached range of 4 KiB',
+  async () => {
+    await expectWithin({ promises: 53, reports: 0 }, await rangesOf('usual'));
+  },
+  3 * TRYING_MS,
+);
+
+withCore(
+  'an uncached range of 4 KiB with a lease and a full copy',
+  async () => {
+    await expectWithin({ promises: 47, reports: 0 }, await rangesOf('leased'));
+  },
+  3 * TRYING_MS,
+);
+
+withCore(
+  'a PUT of 4 KiB',
+  async () => {
+    let written = 0;
+    const Body = OBJECT.subarray(0, BLOCK_BYTES);
+    await expectWithin({ promises: 325, reports: 0.7 }, (client) =>
+      client.send(new PutObjectCommand({ Bucket: 'usual', Key: `small/${written++}`, Body })),
+    );
+  },
+  3 * TRYING_MS,
+);
