@@ -43,8 +43,8 @@ export class KeyUses {
   /** The uses that are not stored yet, by the ARN of the caller. */
   readonly #recent = new Map<string, KeyUse>();
   readonly #stopping = new AbortController();
-  /** Set while there are uses to store. */
-  #task: Task | undefined;
+  /** Whether a task runs that will store the recent uses. */
+  #isStoring = false;
 
   constructor(parts: KeyUsesParts) {
     this.#parts = parts;
@@ -91,12 +91,13 @@ export class KeyUses {
 
   #note(arn: string, use: KeyUse): void {
     if (this.#recent.size < 2 * ACCESS_KEYS_MAX || this.#recent.has(arn)) this.#recent.set(arn, use);
-    this.#task ??= this.#storeLater();
+    if (!this.#isStoring) this.#storeLater();
   }
 
-  #storeLater(): Task {
+  #storeLater(): void {
     const { clock, logger } = this.#parts;
-    return new Task({
+    this.#isStoring = true;
+    new Task({
       name: 'storing the uses of access keys',
       clock,
       signal: this.#stopping.signal,
@@ -104,7 +105,7 @@ export class KeyUses {
       step: async () => {
         await this.#store();
         if (this.#recent.size > 0) return undefined;
-        this.#task = undefined;
+        this.#isStoring = false;
         return DONE;
       },
       onFailure: warnOfFailure(

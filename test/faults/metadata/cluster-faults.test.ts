@@ -43,8 +43,7 @@ async function writeUntil(
   plane: MetadataPlane,
   bucketId: string,
   name: string,
-  done: () => boolean,
-  onAcknowledged: () => void,
+  { done, onAcknowledged },
 ): Promise<WriteLog> {
   const acknowledged = new Map<string, number>();
   const unknown = new Set<string>();
@@ -86,13 +85,10 @@ async function underFault(bucketId: string, fault: Fault): Promise<void> {
   let done = false;
   const counts = Array.from({ length: 8 }, () => 0);
   const writers = counts.map((_, at) =>
-    writeUntil(
-      at % 2 === 0 ? one : two,
-      bucketId,
-      `w${at}`,
-      () => done,
-      () => (counts[at] += 1),
-    ),
+    writeUntil(at % 2 === 0 ? one : two, bucketId, `w${at}`, {
+      done: () => done,
+      onAcknowledged: () => (counts[at] += 1),
+    }),
   );
   await until(async () => (await listAll(probe.plane, bucketId)).size > 50 + writers.length);
   await fault(leader, () => {
