@@ -1,8 +1,12 @@
 // Many histories of a cluster in simulated time, each from its seed. A seed that fails is run again by SIMULATION_SEED=<n>.
 
-import { expect, test } from '@jest/globals';
+import { expect, jest, test } from '@jest/globals';
+import { TimeSlice } from '../../../src/base/platform/steps.ts';
 import { EARLY_COLLECTION, FROZEN } from './frozen.ts';
 import { World } from './world.ts';
+
+// A time slice ends by the real clock, so a busy machine would change the order of a history.
+jest.spyOn(TimeSlice.prototype, 'isOver', 'get').mockReturnValue(false);
 
 const given = process.env['SIMULATION_SEED'];
 const histories = Number(process.env['SIMULATION_HISTORIES'] ?? 40);
