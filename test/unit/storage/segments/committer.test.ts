@@ -30,6 +30,7 @@ test('an unreadable index fails the affected commits, and the committer continue
   const committer = new Committer(parts as unknown as CommitterParts);
   const request = {
     segment: { poison },
+    extent: { isInline: false },
     identity: { key: keyOf(1), node: nodeId(1) },
     expects: { kind: 'absent' },
     written: Promise.resolve(),
