@@ -28,7 +28,7 @@ export class RestoreBench {
     this.service = base.serviceWith({
       snapshots: { ...snapshotParts(plane), historyProblem: () => undefined },
       keyService: {
-        choose: (account, name) => ({
+        choose: async (account, name) => ({
           arn: arnOf(account, name),
           generation: 1,
           secret: { bytes: Buffer.alloc(32, 9) },
