@@ -54,8 +54,9 @@ import {
   type ShardRequest,
 } from './shards/wire-format.ts';
 import { StoredShards } from './stored-shards.ts';
-import type { ShardStore, ShortRead, SmallShard } from './segments/shard-store.ts';
-import type { ShardDownload, ShardPut, ShardUpload, ShardPeer } from './shards/shard-client.ts';
+import type { AppendRequest, ShortRead, SmallShard } from '../base/core/shard-requests.ts';
+import type { ShardStore } from './segments/shard-store.ts';
+import type { ShardDownload, ShardUpload, ShardPeer } from './shards/shard-client.ts';
 import {
   ACCEPTED,
   type PeerId,
@@ -301,7 +302,7 @@ function shortReply(read: ShortRead | undefined): Uint8Array {
   return reply;
 }
 
-async function receive(put: ShardPut, exchange: Exchange, shards: ShardPeer): Promise<void> {
+async function receive(put: AppendRequest, exchange: Exchange, shards: ShardPeer): Promise<void> {
   const upload = await shards.put(put);
   let record: Uint8Array;
   try {

@@ -16,21 +16,19 @@ import type { ShardKey } from '../base/core/shard-key.ts';
 import type { Limiter } from '../base/platform/limiter.ts';
 import type { Logger } from '../base/platform/log.ts';
 import type { GaugeMetric } from '../base/platform/metrics.ts';
-import { shardTooShort } from './segments/disk-errors.ts';
-import type {
-  CommitReceipt,
-  ShardReader,
-  ShardStore,
-  ShardWriter,
-  ShortRead,
-  SmallShard,
-} from './segments/shard-store.ts';
+import {
+  type AppendRequest,
+  type CommitReceipt,
+  type ShortRead,
+  type SmallShard,
+  shardTooShort,
+} from '../base/core/shard-requests.ts';
+import type { ShardReader, ShardStore, ShardWriter } from './segments/shard-store.ts';
 import { NO_MORE_BYTES, pulledBytes } from './shards/pulled-bytes.ts';
 import type {
   ShardDescription,
   ShardDownload,
   ShardGetOutcome,
-  ShardPut,
   ShardUpload,
   ShardPeer,
 } from './shards/shard-client.ts';
@@ -57,7 +55,7 @@ export class StoredShards implements ShardPeer {
     this.#logger = settings.logger;
   }
 
-  async put(request: ShardPut): Promise<ShardUpload> {
+  async put(request: AppendRequest): Promise<ShardUpload> {
     const { uploads, largeUploads } = this.#settings;
     const release = await this.#enter(request.lengthBytes > SHARD_COALESCE_BYTES ? largeUploads : uploads);
     try {

@@ -6,13 +6,12 @@ import type { ByteRange } from '../../src/base/core/body.ts';
 import { nodeId, type NodeId } from '../../src/base/core/ids.ts';
 import { shardKeyText, type ShardKey } from '../../src/base/core/shard-key.ts';
 import { PeerLatency } from '../../src/storage/shards/client/peer-latency.ts';
-import type { CommitReceipt, SmallShard } from '../../src/storage/segments/shard-store.ts';
+import type { AppendRequest, CommitReceipt, SmallShard } from '../../src/base/core/shard-requests.ts';
 import type {
   NodeCondition,
   ShardClient,
   ShardDescription,
   ShardGetOutcome,
-  ShardPut,
   ShardUpload,
 } from '../../src/storage/shards/shard-client.ts';
 
@@ -69,7 +68,7 @@ export class MemoryShards implements ShardClient {
     return [...this.stored.values()].reduce((sum, shards) => sum + shards.size, 0);
   }
 
-  async put(node: NodeId, request: ShardPut): Promise<ShardUpload> {
+  async put(node: NodeId, request: AppendRequest): Promise<ShardUpload> {
     const faults = this.#reach(node);
     if (faults.full === true) throw new PredastoreError('store-full', 'no room');
     const parts: Buffer[] = [];

@@ -12,9 +12,8 @@ import { SHARD_WRITE_STALL_MS } from '../../base/core/limits.ts';
 import { lagFree, type Timer } from '../../base/platform/clock.ts';
 import { settled } from '../../base/platform/task.ts';
 import type { BlobRecord } from '../../contracts/records.ts';
-import type { CommitReceipt } from '../../storage/segments/shard-store.ts';
+import type { AppendRequest, CommitReceipt } from '../../base/core/shard-requests.ts';
 import { withRepeats } from '../../storage/shards/placement.ts';
-import type { ShardPut } from '../../storage/shards/shard-client.ts';
 import { shardBytes, type BlobShape } from '../layout.ts';
 import type { BlobContext } from '../object-context.ts';
 
@@ -79,7 +78,7 @@ export class BlobShards<Write extends ShardWrite = ShardWrite> {
     this.indices = nodes.map((_, index) => index).filter((index) => shardBytes(shape, index) > 0);
   }
 
-  putOf(index: number): ShardPut {
+  putOf(index: number): AppendRequest {
     const key = { writeId: this.writeId, index };
     return { key, objectHash: this.#objectHash, lengthBytes: shardBytes(this.shape, index) };
   }

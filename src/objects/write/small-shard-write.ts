@@ -6,7 +6,7 @@
 
 import { errorCodeOf, errorOf } from '../../base/core/errors.ts';
 import type { NodeId } from '../../base/core/ids.ts';
-import type { CommitReceipt } from '../../storage/segments/shard-store.ts';
+import type { CommitReceipt } from '../../base/core/shard-requests.ts';
 import type { ShardClient } from '../../storage/shards/shard-client.ts';
 import type { BlobShards, ShardWrite } from './blob-shards.ts';
 

@@ -11,7 +11,7 @@ import { PredastoreError, errorCodeOf } from '../../base/core/errors.ts';
 import type { WriteId } from '../../base/core/ids.ts';
 import { shardKeyText, type ShardKey } from '../../base/core/shard-key.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
-import type { AppendRequest, CommitReceipt, SmallShard } from '../segments/shard-store.ts';
+import type { AppendRequest, CommitReceipt, SmallShard } from '../../base/core/shard-requests.ts';
 import type { Disk } from './disk.ts';
 import { roomBytes } from './disk-space.ts';
 import { GuardedWriter } from './guarded-transfers.ts';

@@ -20,10 +20,9 @@ import { shardKeyText, type ShardKey } from '../../base/core/shard-key.ts';
 import type { Logger } from '../../base/platform/log.ts';
 import type { Watermarks } from '../segments/free-space.ts';
 import { compareKeys } from '../segments/index/shard-index.ts';
+import type { AppendRequest, CommitReceipt, ShortRead, SmallShard } from '../../base/core/shard-requests.ts';
 import {
   appendWhole,
-  type AppendRequest,
-  type CommitReceipt,
   type CompactionReport,
   type DiskStore,
   type ShardReader,
@@ -31,8 +30,6 @@ import {
   type ShardStore,
   type ShardVerdict,
   type ShardWriter,
-  type ShortRead,
-  type SmallShard,
   type StoreStatus,
 } from '../segments/shard-store.ts';
 import type { Disk } from './disk.ts';

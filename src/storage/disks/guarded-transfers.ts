@@ -3,7 +3,8 @@
 
 import type { Logger } from '../../base/platform/log.ts';
 import { supervise } from '../../base/platform/task.ts';
-import type { CommitReceipt, ShardReader, ShardWriter } from '../segments/shard-store.ts';
+import type { CommitReceipt } from '../../base/core/shard-requests.ts';
+import type { ShardReader, ShardWriter } from '../segments/shard-store.ts';
 import type { Disk } from './disk.ts';
 
 export class GuardedWriter implements ShardWriter {

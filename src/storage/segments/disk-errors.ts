@@ -23,8 +23,3 @@ export async function onDisk<T>(what: string, work: Promise<T>): Promise<T> {
     throw diskError(what, error);
   }
 }
-
-/** The object record and the disk disagree. */
-export function shardTooShort(): PredastoreError {
-  return new PredastoreError('shard-corrupt', 'the shard is shorter than the requested range');
-}

@@ -44,17 +44,14 @@ import { ShardAccess, statOf } from './read/shard-access.ts';
 import { findLateRows } from './index/late-rows.ts';
 import { NO_CHANGE, ShardIndex } from './index/shard-index.ts';
 import { ShardMover } from './compaction/shard-mover.ts';
+import type { AppendRequest, CommitReceipt, ShortRead, SmallShard } from '../../base/core/shard-requests.ts';
 import {
   appendWhole,
-  type AppendRequest,
-  type CommitReceipt,
   type CompactionReport,
   type DiskStore,
   type ShardReader,
   type ShardStat,
   type ShardVerdict,
-  type ShortRead,
-  type SmallShard,
   type StoreStatus,
   type StoreTotals,
 } from './shard-store.ts';

@@ -13,29 +13,8 @@
 import type { ByteRange } from '../../base/core/body.ts';
 import type { WriteId } from '../../base/core/ids.ts';
 import type { MaybePromise } from '../../base/core/maybe-promise.ts';
+import type { AppendRequest, CommitReceipt, ShortRead, SmallShard } from '../../base/core/shard-requests.ts';
 import type { ShardKey } from '../../base/core/shard-key.ts';
-
-export interface AppendRequest {
-  readonly key: ShardKey;
-  /** SHA-256 of `bucket/key`: bound into the seal of every fragment. 32 bytes. */
-  readonly objectHash: Uint8Array;
-  /** Exact length of the shard; the extent is reserved for it. */
-  readonly lengthBytes: number;
-  /** The commit replaces an existing shard of this key. Repair uses it to overwrite a damaged shard. */
-  readonly replaces?: true;
-}
-
-/** A shard of at most SHARD_COALESCE_BYTES. Its bytes must not change until it is stored or refused. */
-export interface SmallShard extends AppendRequest {
-  readonly bytes: Uint8Array;
-  /** The object record that is stored with it. */
-  readonly record: Uint8Array;
-}
-
-export interface CommitReceipt {
-  /** The store is below its near-full watermark: accept, but tell the client to slow down. */
-  readonly nearFull: boolean;
-}
 
 export interface ShardWriter {
   /**
@@ -64,13 +43,6 @@ export interface ShardReader {
   bytes(): AsyncIterable<Uint8Array>;
   /** Releases the extent without reading. Harmless after `bytes` was drained. */
   close(): void;
-}
-
-export interface ShortRead {
-  /** Length of the whole shard. */
-  readonly lengthBytes: number;
-  /** Exactly the requested range. The caller owns the bytes and may give them to `bodyBuffers`. */
-  readonly bytes: Uint8Array;
 }
 
 /** The result of verifying every byte of a shard. */

@@ -8,19 +8,8 @@ import type { ByteRange } from '../../base/core/body.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import type { MaybePromise } from '../../base/core/maybe-promise.ts';
 import type { ShardKey } from '../../base/core/shard-key.ts';
-import type { CommitReceipt, ShortRead, SmallShard } from '../segments/shard-store.ts';
+import type { AppendRequest, CommitReceipt, ShortRead, SmallShard } from '../../base/core/shard-requests.ts';
 import type { PeerLatency } from './client/peer-latency.ts';
-
-export interface ShardPut {
-  readonly key: ShardKey;
-  readonly objectHash: Uint8Array;
-  readonly lengthBytes: number;
-  /**
-   * Replaces a damaged shard with a rebuilt one. It works only on the local node, because the wire protocol
-   * has no such field.
-   */
-  readonly replaces?: true;
-}
 
 export interface ShardUpload {
   /**
@@ -29,7 +18,7 @@ export interface ShardUpload {
    */
   write(chunk: Uint8Array): Promise<void>;
   /** Sends the object record and ends the stream. Resolves when the shard is durable on the node. */
-  commit(record: Uint8Array): Promise<{ readonly nearFull: boolean }>;
+  commit(record: Uint8Array): Promise<CommitReceipt>;
   /**
    * Aborts the upload, so that nothing becomes visible. It is safe at any time, but does not undo a finished
    * commit.
@@ -66,7 +55,7 @@ export interface ShardDescription {
 export type NodeCondition = 'up' | 'suspect' | 'down';
 
 export interface ShardClient {
-  put(node: NodeId, request: ShardPut): Promise<ShardUpload>;
+  put(node: NodeId, request: AppendRequest): Promise<ShardUpload>;
   /** Resolves when the shard is durable on the node. After a rejection the node may have it or not. */
   putSmall(node: NodeId, shard: SmallShard): Promise<CommitReceipt>;
   /** `range` is in bytes of the shard and lies within it; a shorter shard is `shard-corrupt`. */
@@ -117,7 +106,7 @@ export interface ShardClient {
  * storage/stored-shards.ts for the local one. The wire protocol forwards calls from the first to the second.
  */
 export interface ShardPeer {
-  put(request: ShardPut): Promise<ShardUpload>;
+  put(request: AppendRequest): Promise<ShardUpload>;
   putSmall(shard: SmallShard): Promise<CommitReceipt>;
   /** A range that reaches beyond the shard is `shard-corrupt`: the record and the disk disagree. */
   get(key: ShardKey, range: ByteRange): Promise<ShardGetOutcome>;

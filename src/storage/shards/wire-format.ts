@@ -19,11 +19,11 @@ import {
 import { parseWriteId } from '../../base/core/ids.ts';
 import type { ByteRange } from '../../base/core/body.ts';
 import type { ShardKey } from '../../base/core/shard-key.ts';
-import type { SmallShard } from '../segments/shard-store.ts';
-import type { ShardDescription, ShardPut } from './shard-client.ts';
+import type { AppendRequest, SmallShard } from '../../base/core/shard-requests.ts';
+import type { ShardDescription } from './shard-client.ts';
 
 export type ShardRequest =
-  | { readonly kind: 'put'; readonly put: ShardPut }
+  | { readonly kind: 'put'; readonly put: AppendRequest }
   | { readonly kind: 'get'; readonly key: ShardKey; readonly range: ByteRange }
   | { readonly kind: 'stat' | 'remove'; readonly keys: readonly ShardKey[] }
   | { readonly kind: 'describe'; readonly key: ShardKey }
@@ -181,7 +181,7 @@ export function decodeHeader(operation: ShardOperation, bytes: Uint8Array): Shar
   }
 }
 
-function decodePut(header: Buffer): ShardPut {
+function decodePut(header: Buffer): AppendRequest {
   expectLength(header, PUT_HEADER_BYTES);
   const key = readKey(header, 0);
   // Copied: the header is a view of a network buffer, and the engine may keep the hash as long as the upload

@@ -1,5 +1,6 @@
 // One node: the real metadata plane on a real view, in a process that may die between any two steps of its work on the disk.
 
+import type { PeerQuery } from '../../../src/metadata/log/peer-proof.ts';
 import { cpSync, mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { VERSION_3_CAPABILITIES } from '../../../src/contracts/cluster-version.ts';
@@ -12,7 +13,6 @@ import type { Random } from '../../../src/base/platform/random.ts';
 import type { SeededChance } from '../../support/seeded-chance.ts';
 import type { SimTime } from '../protocol/sim-time.ts';
 import type { SimBus } from './sim-bus.ts';
-import type { SimPeers } from './sim-peers.ts';
 import { SimProcess, type ClockFaults } from './sim-process.ts';
 import type { SimServer } from './sim-servers.ts';
 
@@ -28,7 +28,7 @@ export interface NodeParts {
   readonly logger: Logger;
   readonly options: Partial<MetadataOptions>;
   /** Absent: every read asks the leader. */
-  readonly peers?: SimPeers | undefined;
+  readonly peers?: { queryOf(self: number, process: SimProcess): PeerQuery } | undefined;
   readonly clockFaults?: ClockFaults | undefined;
 }
 

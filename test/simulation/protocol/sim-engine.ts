@@ -5,7 +5,8 @@
 import { shardKeyText, type ShardKey } from '../../../src/base/core/shard-key.ts';
 import type { Notes } from '../../../src/objects/maintenance/maintenance-state.ts';
 import { openSegmentStore } from '../../../src/storage/segments/segment-store.ts';
-import type { AppendRequest, ShardStore, ShardWriter } from '../../../src/storage/segments/shard-store.ts';
+import type { AppendRequest } from '../../../src/base/core/shard-requests.ts';
+import type { ShardStore, ShardWriter } from '../../../src/storage/segments/shard-store.ts';
 import type { SeededChance } from '../../support/seeded-chance.ts';
 import { Chance } from '../chance.ts';
 import type { SimulatedDisk } from '../disk.ts';

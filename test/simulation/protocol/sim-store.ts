@@ -8,18 +8,20 @@ import type { ByteRange } from '../../../src/base/core/body.ts';
 import { PredastoreError } from '../../../src/base/core/errors.ts';
 import type { MaintenanceState, Notes } from '../../../src/objects/maintenance/maintenance-state.ts';
 import { shardKeyText, type ShardKey } from '../../../src/base/core/shard-key.ts';
+import type {
+  AppendRequest,
+  CommitReceipt,
+  ShortRead,
+  SmallShard,
+} from '../../../src/base/core/shard-requests.ts';
 import {
   appendWhole,
-  type AppendRequest,
-  type CommitReceipt,
   type CompactionReport,
   type ShardReader,
   type ShardStat,
   type ShardStore,
   type ShardVerdict,
   type ShardWriter,
-  type ShortRead,
-  type SmallShard,
   type StoreStatus,
 } from '../../../src/storage/segments/shard-store.ts';
 import type { SeededChance } from '../../support/seeded-chance.ts';

@@ -12,7 +12,8 @@ import { shardKeyText, type ShardKey } from '../../../base/core/shard-key.ts';
 import type { Runtime } from '../../../base/platform/runtime.ts';
 import type { RecentLatency } from '../compaction/recent-latency.ts';
 import type { KeyRing } from '../format/data-key.ts';
-import { diskError, shardTooShort } from '../disk-errors.ts';
+import { type ShortRead, shardTooShort } from '../../../base/core/shard-requests.ts';
+import { diskError } from '../disk-errors.ts';
 import type { FileCache } from './file-cache.ts';
 import { SyncReadPolicy } from './sync-read-policy.ts';
 import { FragmentRuns } from '../format/fragment-runs.ts';
@@ -20,7 +21,7 @@ import type { Segment } from '../write/segment.ts';
 import type { SegmentSet } from '../write/segment-set.ts';
 import type { IndexEntry, ShardIndex } from '../index/shard-index.ts';
 import { SegmentShardReader } from './shard-reader.ts';
-import type { ShardStat, ShardVerdict, ShortRead } from '../shard-store.ts';
+import type { ShardStat, ShardVerdict } from '../shard-store.ts';
 import { decodeRow } from '../format/sidecar-row.ts';
 import type { StoreMetrics } from '../store-metrics.ts';
 

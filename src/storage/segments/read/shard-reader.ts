@@ -20,7 +20,8 @@ import { FRAGMENT_BYTES, WINDOW_FRAGMENTS, runBytes, type Extent } from '../form
 import type { FileCache } from './file-cache.ts';
 import type { SyncReadPolicy } from './sync-read-policy.ts';
 import { OPEN, type FragmentRuns } from '../format/fragment-runs.ts';
-import type { ShardReader, ShardStat, ShortRead } from '../shard-store.ts';
+import type { ShortRead } from '../../../base/core/shard-requests.ts';
+import type { ShardReader, ShardStat } from '../shard-store.ts';
 
 /** Twice the write window, because each window costs thread wake-ups regardless of its size. */
 const READ_FRAGMENTS = 2 * WINDOW_FRAGMENTS;

@@ -17,14 +17,18 @@ import type { Runtime } from '../../../base/platform/runtime.ts';
 import { SharedTimer } from '../../../base/platform/shared-timer.ts';
 import { supervise } from '../../../base/platform/task.ts';
 import type { Transport } from '../../../net/transport/transport.ts';
-import type { CommitReceipt, ShortRead, SmallShard } from '../../segments/shard-store.ts';
+import type {
+  AppendRequest,
+  CommitReceipt,
+  ShortRead,
+  SmallShard,
+} from '../../../base/core/shard-requests.ts';
 import type { NodeLocation } from './node-connection.ts';
 import type {
   NodeCondition,
   ShardClient,
   ShardDescription,
   ShardGetOutcome,
-  ShardPut,
   ShardUpload,
   ShardPeer,
 } from '../shard-client.ts';
@@ -76,7 +80,7 @@ class NodeShardClient implements ShardClient {
     ];
   }
 
-  put(node: NodeId, request: ShardPut): Promise<ShardUpload> {
+  put(node: NodeId, request: AppendRequest): Promise<ShardUpload> {
     return this.#peer(node).put(request);
   }
 

@@ -11,8 +11,13 @@ import type { ByteRange } from '../../../base/core/body.ts';
 import type { ShardKey } from '../../../base/core/shard-key.ts';
 import { assert } from '../../../base/core/assert.ts';
 import { settled } from '../../../base/platform/task.ts';
-import { shardTooShort } from '../../segments/disk-errors.ts';
-import type { CommitReceipt, ShortRead, SmallShard } from '../../segments/shard-store.ts';
+import {
+  type AppendRequest,
+  type CommitReceipt,
+  type ShortRead,
+  type SmallShard,
+  shardTooShort,
+} from '../../../base/core/shard-requests.ts';
 import { RemoteOperation, type ShortCall } from './remote-operation.ts';
 import {
   DESCRIPTION_HEAD_BYTES,
@@ -38,7 +43,6 @@ import type { OperationRecorder } from './operation-metrics.ts';
 import type {
   ShardDescription,
   ShardGetOutcome,
-  ShardPut,
   ShardUpload,
   ShardPeer,
   ShardDownload,
@@ -56,7 +60,7 @@ export class RemotePeer implements ShardPeer {
     this.#record = record;
   }
 
-  async put(put: ShardPut): Promise<ShardUpload> {
+  async put(put: AppendRequest): Promise<ShardUpload> {
     const operation = new RemoteOperation('put', this.#link, this.#record);
     try {
       await operation.ready();
@@ -265,7 +269,7 @@ class RemoteUpload implements ShardUpload {
   #committing = false;
   #failure: PredastoreError | undefined;
 
-  constructor(operation: RemoteOperation, put: ShardPut) {
+  constructor(operation: RemoteOperation, put: AppendRequest) {
     this.#operation = operation;
     this.#lengthBytes = put.lengthBytes;
     this.#held = [encodeRequest({ kind: 'put', put })];
