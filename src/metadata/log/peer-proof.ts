@@ -167,7 +167,10 @@ export class PeerProof {
     let { highest } = disclosures;
     let missing = others.length;
     const reach = (): void => {
-      if (feed.delivered.has(highest)) return end(highest);
+      if (feed.delivered.has(highest)) {
+        end(highest);
+        return;
+      }
       const reaching = feed.delivered.reached(highest, LATE_MS);
       settled(
         reaching.then((isReached) => end(isReached ? highest : undefined)),
@@ -179,7 +182,10 @@ export class PeerProof {
       end(undefined);
     };
     const onAnswer = (answer: Uint8Array): void => {
-      if (answer.length !== ANSWER_BYTES) return onFailure();
+      if (answer.length !== ANSWER_BYTES) {
+        onFailure();
+        return;
+      }
       this.#openQueries -= 1;
       const sequence = new DataView(answer.buffer, answer.byteOffset).getBigUint64(0);
       highest = Math.max(highest, Number(sequence));

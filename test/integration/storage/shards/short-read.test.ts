@@ -134,7 +134,7 @@ test('cached bytes are read synchronously here, and a whole request is answered 
 
 test('a read that waits for the disk is reported as late, times out, and keeps its segment', async () => {
   const clock = new TestClock();
-  let gate: Promise<void> | undefined;
+  let gate: Promise<void> | undefined = undefined;
   let release = (): void => undefined;
   nodes = await ShardNodes.start({ clientClock: clock, engine: { files: filesWith(false, () => gate) } });
   const store = nodes.stores.get(SELF)!;
