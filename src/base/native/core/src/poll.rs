@@ -9,7 +9,7 @@ pub struct Bell(OwnedFd);
 
 impl Bell {
     pub fn new() -> io::Result<Bell> {
-        // SAFETY: a new descriptor, owned by nobody else.
+        // SAFETY: the descriptor is new and has no other owner.
         unsafe { owned(libc::eventfd(0, libc::EFD_CLOEXEC | libc::EFD_NONBLOCK)).map(Bell) }
     }
 
@@ -41,7 +41,7 @@ pub struct Alarm {
 
 impl Alarm {
     pub fn new() -> io::Result<Alarm> {
-        // SAFETY: a new descriptor, owned by nobody else.
+        // SAFETY: the descriptor is new and has no other owner.
         let timer = unsafe { owned(libc::timerfd_create(libc::CLOCK_MONOTONIC, libc::TFD_CLOEXEC))? };
         Ok(Alarm { timer, at: None })
     }
@@ -76,7 +76,7 @@ pub struct Poll(OwnedFd);
 
 impl Poll {
     pub fn new() -> io::Result<Poll> {
-        // SAFETY: a new descriptor, owned by nobody else.
+        // SAFETY: the descriptor is new and has no other owner.
         unsafe { owned(libc::epoll_create1(libc::EPOLL_CLOEXEC)).map(Poll) }
     }
 

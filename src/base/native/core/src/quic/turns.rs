@@ -39,7 +39,7 @@ pub struct Turns {
 struct Seat {
     driver: Driver,
     away_until: Instant,
-    /// Wakes the endpoint's thread for the next timer. Turns at home postpone it, so a run of small requests wakes nobody.
+    /// Wakes the endpoint's thread for the next timer. Turns at home postpone it, so small requests do not wake it.
     alarm: Alarm,
 }
 
