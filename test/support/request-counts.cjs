@@ -1,5 +1,5 @@
 // Preloaded into s3d to count the promises that its main thread creates, and the Raft monitoring reports
-// (RAFTZ) that it requests from NATS. It tells both to whoever connects to COUNTS_DIRECTORY/PID.
+// (RAFTZ) that it requests from NATS. The test reads both from the socket COUNTS_DIRECTORY/PID.
 
 const { Buffer } = require('node:buffer');
 const { createServer, Socket } = require('node:net');

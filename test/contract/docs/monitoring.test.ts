@@ -18,6 +18,7 @@ test.each(['config/prometheus-rules.yml', 'config/grafana-dashboard.json'])(
   },
 );
 
+// Only promtool can evaluate alert rules, and Prometheus is not a requirement of the test suite.
 const hasPromtool = spawnSync('promtool', ['--version']).status === 0;
 (hasPromtool ? test : test.skip)('Prometheus accepts the alert rules', () => {
   const { status, stdout, stderr } = spawnSync(

@@ -48,7 +48,7 @@ function sick(overrides: (store: ShardStore) => Partial<ShardStore>): (store: Sh
 }
 
 /** Reads break off after their first chunk. */
-const rotten = sick((store) => ({
+const corrupt = sick((store) => ({
   readShort: () => {
     throw new PredastoreError('shard-corrupt', 'fragment 0 does not authenticate');
   },
@@ -83,7 +83,7 @@ describe.each([
   });
 
   test.each([100, 1_000_000])('corruption found while %i bytes are read', async (lengthBytes) => {
-    nodes = await ShardNodes.start({ wrapStore: rotten });
+    nodes = await ShardNodes.start({ wrapStore: corrupt });
     await putShard(nodes.client, place, keyOf(1), lengthBytes);
     const reading = getShard(nodes.client, place, keyOf(1), { start: 0, end: lengthBytes });
     await expect(reading).rejects.toMatchObject({ code: 'shard-corrupt' });

@@ -340,7 +340,7 @@ test('corrupt bytes are returned as data', async () => {
       changed(store, {
         read: async (key, range) => {
           const held = world.disks.get(node)!.shards.get(shardKeyText(key));
-          if (held?.rotten !== true) return store.read(key, range);
+          if (held?.isCorrupt !== true) return store.read(key, range);
           const bytes = Buffer.from(held.bytes.subarray(range?.start, range?.end));
           bytes[0]! ^= 1;
           return { stat: held.stat, close: () => undefined, bytes: () => once(bytes) };

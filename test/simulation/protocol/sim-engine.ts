@@ -113,7 +113,7 @@ export class EngineDisk implements NodeDisk {
   }
 
   #noteCommit({ key, objectHash, lengthBytes }: AppendRequest, bytes: Buffer, record: Uint8Array): void {
-    const shard = { stat: { key, objectHash, lengthBytes }, bytes, record, rotten: false };
+    const shard = { stat: { key, objectHash, lengthBytes }, bytes, record, isCorrupt: false };
     this.shards.set(shardKeyText(key), shard);
     this.#parts.onCommit(shard);
   }

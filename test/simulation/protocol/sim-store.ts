@@ -32,7 +32,7 @@ export interface HeldShard {
   readonly bytes: Buffer;
   readonly record: Uint8Array;
   /** A bit of it flipped: reading fails. */
-  rotten: boolean;
+  isCorrupt: boolean;
 }
 
 const CHUNK_BYTES = 32 * 1024;
@@ -120,7 +120,7 @@ export class SimDisk implements NodeDisk {
 
   rot(name: string): boolean {
     const held = this.shards.get(name);
-    if (held !== undefined) held.rotten = true;
+    if (held !== undefined) held.isCorrupt = true;
     return held !== undefined;
   }
 
@@ -177,7 +177,7 @@ export class SimStore implements SimulatedStore {
         const bytes = Buffer.concat(parts);
         if (bytes.length !== request.lengthBytes)
           throw new PredastoreError('peer-protocol', 'the shard has another length than announced');
-        await this.#commit({ stat: request, bytes, record, rotten: false }, request.replaces === true);
+        await this.#commit({ stat: request, bytes, record, isCorrupt: false }, request.replaces === true);
         return { nearFull: false };
       },
       abort: async () => {
@@ -204,7 +204,8 @@ export class SimStore implements SimulatedStore {
         (async function* () {
           for (let at = start; at < end; at += CHUNK_BYTES) {
             await work();
-            if (held.rotten) throw new PredastoreError('shard-corrupt', 'a fragment does not authenticate');
+            if (held.isCorrupt)
+              throw new PredastoreError('shard-corrupt', 'a fragment does not authenticate');
             const portion = Buffer.from(held.bytes.subarray(at, Math.min(end, at + CHUNK_BYTES)));
             yield portion;
             // The reader has asked for the next one.
@@ -237,7 +238,7 @@ export class SimStore implements SimulatedStore {
     await this.#work();
     const held = this.#disk.shards.get(shardKeyText(key));
     if (held === undefined) return { kind: 'absent' };
-    return held.rotten ? { kind: 'damaged', reason: 'rot' } : { kind: 'whole', stat: held.stat };
+    return held.isCorrupt ? { kind: 'damaged', reason: 'rot' } : { kind: 'whole', stat: held.stat };
   }
 
   async keys(after: ShardKey | undefined, limit: number): Promise<readonly ShardKey[]> {

@@ -95,14 +95,14 @@ test('a corrupt shard that cannot be repaired yet is queued as corrupt, because 
     enqueueRepair: async (entry: unknown) => owed.push(entry),
   };
   const verify = store.verify.bind(store);
-  const rotten = new Proxy(store, {
+  const corrupt = new Proxy(store, {
     get: (target, name: keyof ShardStore) =>
       name === 'verify'
         ? (asked: typeof key) =>
             asked!.writeId === blob.write ? { kind: 'damaged', reason: 'a flipped bit' } : verify(asked!)
         : target[name],
   });
-  context = await maintenanceContext({ directory, plane: plane as never, store: rotten });
+  context = await maintenanceContext({ directory, plane: plane as never, store: corrupt });
   await scrubUntil(new AbortController().signal).pass();
   expect(owed).toEqual([{ v: 1, blob, damaged: [0] }]);
 });

@@ -17,6 +17,7 @@ async function hashOf(parts) {
 
 const expected = (parts) => createHash('md5').update(Buffer.concat(parts)).digest('hex');
 
+// The hashing threads are part of the native core, so there is nothing to test without it.
 (nativeCore === null ? describe.skip : describe)('MD5 off the JavaScript thread', () => {
   test('equals that of node:crypto for concurrent bodies of any length and chunking', async () => {
     const length = fc.oneof(fc.integer({ min: 0, max: 200 }), fc.integer({ min: 0, max: 300_000 }));
