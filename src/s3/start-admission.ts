@@ -27,7 +27,7 @@ export interface RunningAdmission {
 /** Of the streams to one peer. The rest is for reads, repair and probes. */
 const UPLOAD_STREAM_SHARE = 0.6;
 /** A read cache of the default size grows beyond this only if clients repeat their reads. */
-const READ_CACHE_INITIAL_BYTES = 128 * 1024 ** 2;
+const READ_CACHE_INITIAL_BYTES = 32 * 1024 ** 2;
 
 export function startAdmission(config: Config, { clock, logger, metrics }: Runtime): RunningAdmission {
   const capacityBytes = readCacheBytesOf(config);

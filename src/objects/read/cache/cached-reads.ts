@@ -1,4 +1,4 @@
-// Serves the short reads of clients from the fragment cache, fills it on a miss, and reads ahead into it.
+// Serves the short reads of clients from the fragment cache, fills it, and reads ahead into it.
 //
 // Only `openDownload` uses this module. Repair, scrubbing, re-encoding, copies and replication read shards.
 //
@@ -18,7 +18,7 @@ import { messageOf } from '../../../base/core/errors.ts';
 import type { BlobContext } from '../../object-context.ts';
 import type { FindSuccessor } from '../read-blob.ts';
 import { readBlob, type BlobBytes } from '../short-read.ts';
-import { fragmentsOf, type FragmentCache, type Span } from './fragment-cache.ts';
+import { fragmentsOf, type Fill, type FragmentCache, type Span } from './fragment-cache.ts';
 import { SequentialRanges } from './sequential-ranges.ts';
 
 const WINDOW_BYTES_MAX = 1024 * 1024;
@@ -83,7 +83,13 @@ export class CachedReads {
       return { kind: 'read', bytes: partOf(span, range).bytes, degradedShards: 0 };
     }
     this.#counters.misses.add(1);
-    return whenResolved(this.#fetchOnce(read, missing), (fetched): BlobBytes => {
+    const kind = this.#cache.noteMiss(blob.write, missing);
+    if (kind === 'unpromising') {
+      bodyBuffers.give(span.bytes);
+      return readBlob(this.#context, blob, range, read.findSuccessor);
+    }
+    const fill = { account: read.account, readEnd: range.end, kind };
+    return whenResolved(this.#fetchOnce(read, missing, fill), (fetched): BlobBytes => {
       if (fetched.kind === 'gone') return fetched;
       const isPartial = fetched.bytes.length < span.bytes.length;
       if (isPartial) span.bytes.set(fetched.bytes, missing.start - start);
@@ -100,11 +106,11 @@ export class CachedReads {
   }
 
   /** Concurrent misses of the same fragments share one shard read. If it fails, each tries for itself. */
-  #fetchOnce(read: CachedRead, missing: ByteRange): MaybePromise<BlobBytes> {
+  #fetchOnce(read: CachedRead, missing: ByteRange, fill: Fill): MaybePromise<BlobBytes> {
     const name = `${read.blob.write}@${missing.start}-${missing.end}`;
     const running = this.#misses.get(name);
-    if (running !== undefined) return this.#share(running, read, missing);
-    const fetching = this.#fetch(read, missing, read.range.end);
+    if (running !== undefined) return this.#share(running, read, missing, fill);
+    const fetching = this.#fetch(read, missing, fill);
     if (fetching instanceof Promise) {
       const forget = (): boolean => this.#misses.delete(name);
       this.#misses.set(name, fetching);
@@ -114,25 +120,26 @@ export class CachedReads {
   }
 
   /** The buffer of the shared read belongs to its first reader, so this one copies from the cache. */
-  async #share(running: Promise<BlobBytes>, read: CachedRead, missing: ByteRange): Promise<BlobBytes> {
+  async #share(
+    running: Promise<BlobBytes>,
+    read: CachedRead,
+    missing: ByteRange,
+    fill: Fill,
+  ): Promise<BlobBytes> {
     const [shared] = await Promise.allSettled([running]);
     if (shared.status === 'fulfilled' && shared.value.kind === 'read') {
       const { start, end } = missing;
       const span = { write: read.blob.write, start, bytes: bodyBuffers.take(end - start) };
       if (this.#cache.copyTo(span, read.range) === undefined) return { ...shared.value, bytes: span.bytes };
     }
-    return this.#fetch(read, missing, read.range.end);
+    return this.#fetch(read, missing, fill);
   }
 
   /** Reads whole fragments from shards and stores them. */
-  #fetch(
-    { blob, account, findSuccessor }: CachedRead,
-    range: ByteRange,
-    readEnd: number,
-  ): MaybePromise<BlobBytes> {
+  #fetch({ blob, findSuccessor }: CachedRead, range: ByteRange, fill: Fill): MaybePromise<BlobBytes> {
     return whenResolved(readBlob(this.#context, blob, range, findSuccessor), (fetched) => {
       if (fetched.kind === 'read')
-        this.#cache.store({ write: blob.write, start: range.start, bytes: fetched.bytes }, account, readEnd);
+        this.#cache.store({ write: blob.write, start: range.start, bytes: fetched.bytes }, fill);
       return fetched;
     });
   }
@@ -159,7 +166,8 @@ export class CachedReads {
     // The client's own request goes out first.
     await nextTurn();
     if (this.#isStopped) return;
-    const fetched = await this.#fetch(read, { start, end }, 0);
+    const kind = this.#cache.noteMiss(read.blob.write, { start, end });
+    const fetched = await this.#fetch(read, { start, end }, { account: read.account, readEnd: 0, kind });
     if (fetched.kind === 'gone') return;
     this.#counters.aheadBytes.add(end - start);
     bodyBuffers.give(fetched.bytes);

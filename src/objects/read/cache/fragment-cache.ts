@@ -7,6 +7,8 @@
 //   F1. Fragments live in slabs, which together never exceed the capacity. They are copied in and out, so no
 //       reader holds memory of the cache and the cache holds none of a reader.
 //   F2. Every copy that leaves is checked against the checksum taken when the fragment came in (I8).
+//   F3. While few fragments are read again at a distance that the capacity could serve, the cache stores only
+//       those, and does not grow. It releases slabs that get no hits.
 
 import { crc32 } from 'node:zlib';
 import { present } from '../../../base/core/assert.ts';
@@ -16,18 +18,18 @@ import { FRAGMENT_BODY_BYTES } from '../../../base/core/limits.ts';
 import type { Logger } from '../../../base/platform/log.ts';
 import type { CounterMetric, GaugeMetric, Metrics } from '../../../base/platform/metrics.ts';
 import { EvictionOrder, type Place } from './eviction-order.ts';
+import { MissHistory } from './miss-history.ts';
 
 const SLAB_BYTES = 1024 * 1024;
-/** With fewer places, collisions would hide most of a working set that has the size of the cache. */
-const EVICTED_PLACES_PER_FRAGMENT = 4;
+/** A fragment that is read again pays for storing this many others that are not. */
+const CREDIT_PER_REUSE = 3;
+/** Isolated repeats do not bring the credit from here above zero, and a new working set soon does. */
+const CREDIT_MIN = -64;
 
 export interface FragmentCacheOptions {
   /** Rounded down to whole MiB. */
   readonly capacityBytes: number;
-  /**
-   * Beyond this size the cache grows only for fragments that it has evicted and must store again, so data
-   * that is read once takes no more memory. Absent: the capacity.
-   */
+  /** The cache is larger than this only while that brings hits. Absent: the capacity. */
   readonly initialBytes?: number | undefined;
   readonly metrics: Metrics;
   readonly logger: Logger;
@@ -40,13 +42,37 @@ export interface Span {
   readonly bytes: Uint8Array;
 }
 
+/** `repeated`: the cache has recently missed the fragments before. */
+export type MissKind = 'repeated' | 'promising' | 'unpromising';
+
+/** Why fragments are stored. */
+export interface Fill {
+  /** The account whose share of the cache they count against. */
+  readonly account: string;
+  /** The position up to which a client has read them. 0 for read-ahead. */
+  readonly readEnd: number;
+  readonly kind: MissKind;
+}
+
+/** A period lasts until clients have read as many different fragments as the capacity holds. */
+interface Slab {
+  readonly slots: Slot[];
+  /** The period of its last hit, or of its allocation. */
+  period: number;
+}
+
 /** Room for one fragment. Slots are reused, so a full cache allocates little. */
 interface Slot {
   readonly memory: Uint8Array;
+  readonly slab: Slab;
+  /** Empty while the slot is free. */
   key: string;
   checksum: number;
   /** The position in the blob up to which clients have read the fragment; 0 if none has. */
   readEnd: number;
+  /** The period in which it was last read. */
+  period: number;
+  hasEarnedCredit: boolean;
 }
 
 export class FragmentCache {
@@ -57,18 +83,22 @@ export class FragmentCache {
   readonly #usedBytes: GaugeMetric;
   readonly #corrupt: CounterMetric;
   readonly #readAheadUsed: CounterMetric;
+  readonly #history: MissHistory;
+  readonly #initialBytes: number;
+  #slabs: Slab[] = [];
   #free: Slot[] = [];
-  #allocatedBytes = 0;
   /** Slabs are added while they take less than this. */
   #allowedBytes: number;
-  /** A table of the hashes of evicted keys. A collision overwrites. Empty if the cache cannot grow. */
-  readonly #evicted: Uint32Array;
+  /** In fragments. It is positive while enough of them are read again to justify storing all. */
+  #credit: number;
+  #period = 0;
 
   constructor({ capacityBytes, initialBytes = capacityBytes, metrics, logger }: FragmentCacheOptions) {
     this.capacityBytes = Math.floor(capacityBytes / SLAB_BYTES) * SLAB_BYTES;
-    this.#allowedBytes = Math.min(initialBytes, this.capacityBytes);
-    const fragments = this.#allowedBytes < this.capacityBytes ? this.capacityBytes / FRAGMENT_BODY_BYTES : 0;
-    this.#evicted = new Uint32Array(EVICTED_PLACES_PER_FRAGMENT * fragments);
+    this.#initialBytes = Math.min(initialBytes, this.capacityBytes);
+    this.#allowedBytes = this.#initialBytes;
+    this.#credit = this.#initialBytes / FRAGMENT_BODY_BYTES;
+    this.#history = new MissHistory(this.capacityBytes / FRAGMENT_BODY_BYTES);
     this.#logger = logger;
     metrics.gauge('predastore_read_cache_capacity_bytes', 'Size limit of the cache').set(this.capacityBytes);
     this.#usedBytes = metrics.gauge('predastore_read_cache_bytes', 'Memory that the cache has allocated');
@@ -93,27 +123,45 @@ export class FragmentCache {
   copyTo({ write, start, bytes }: Span, wanted: ByteRange): ByteRange | undefined {
     let missing: ByteRange | undefined;
     for (let at = 0; at < bytes.length; at += FRAGMENT_BODY_BYTES) {
-      const target = bytes.subarray(at, at + FRAGMENT_BODY_BYTES);
-      const fragment = { start: start + at, end: start + at + target.length };
+      const fragment = { start: start + at, end: start + Math.min(bytes.length, at + FRAGMENT_BODY_BYTES) };
       const place = this.#entries.get(keyOf(write, fragment.start));
-      if (place !== undefined && this.#copyVerified(place, target)) this.#noteRead(place, fragment, wanted);
+      if (place !== undefined && this.#copyVerified(place, bytes.subarray(at, at + FRAGMENT_BODY_BYTES)))
+        this.#noteRead(place, fragment, wanted);
       else missing = { start: missing?.start ?? fragment.start, end: fragment.end };
     }
     return missing;
   }
 
-  /** Stores verified bytes, which a client has read up to `readEnd`. Read-ahead passes 0. */
-  store({ write, start, bytes }: Span, account: string, readEnd: number): void {
+  /** Records that whole fragments must be read from shards, and judges whether they are worth storing. */
+  noteMiss(write: WriteId, range: ByteRange): MissKind {
+    const fragments = Math.ceil((range.end - range.start) / FRAGMENT_BODY_BYTES);
+    const { count, distance } = this.#history.note(write, range);
+    const hadCredit = this.#credit > 0;
+    this.#addCredit(CREDIT_PER_REUSE * count - (fragments - count));
+    this.#endPeriodIfDue();
+    if (2 * count < fragments) return hadCredit ? 'promising' : 'unpromising';
+    // Reuse distances vary, so the cache aims at twice the one that it sees.
+    if (hadCredit && 2 * distance * FRAGMENT_BODY_BYTES > this.#allowedBytes)
+      this.#allowedBytes = Math.min(this.capacityBytes, this.#allowedBytes + count * FRAGMENT_BODY_BYTES);
+    return 'repeated';
+  }
+
+  /** Stores verified bytes. */
+  store({ write, start, bytes }: Span, { account, readEnd, kind }: Fill): void {
     for (let at = 0; at < bytes.length; at += FRAGMENT_BODY_BYTES) {
       const key = keyOf(write, start + at);
       if (this.#entries.has(key)) continue;
       const fragment = bytes.subarray(at, at + FRAGMENT_BODY_BYTES);
-      const slot = this.#takeSlot(key);
+      const slot = this.#takeSlot();
       slot.key = key;
       slot.checksum = crc32(fragment);
       slot.readEnd = Math.min(readEnd, start + at + fragment.length);
+      slot.period = this.#period;
+      slot.hasEarnedCredit = kind === 'repeated';
       slot.memory.set(fragment);
-      this.#entries.set(key, this.#order.add(account, slot));
+      const place = this.#order.add(account, slot);
+      if (kind === 'repeated') this.#order.protect(place);
+      this.#entries.set(key, place);
     }
   }
 
@@ -122,7 +170,8 @@ export class FragmentCache {
     this.#entries.clear();
     this.#order.clear();
     this.#free = [];
-    this.#allocatedBytes = 0;
+    this.#slabs = [];
+    this.#allowedBytes = this.#initialBytes;
     this.#usedBytes.set(0);
   }
 
@@ -141,48 +190,58 @@ export class FragmentCache {
   #noteRead(place: Place<Slot>, fragment: ByteRange, wanted: ByteRange): void {
     const slot = place.value;
     if (slot.readEnd === 0) this.#readAheadUsed.add(fragment.end - fragment.start);
+    else if (!slot.hasEarnedCredit) {
+      slot.hasEarnedCredit = true;
+      this.#addCredit(CREDIT_PER_REUSE);
+    }
+    // A fragment with many hits takes one slot, so it adds to the reuse distances only once in a period.
+    if (slot.period !== this.#period) this.#history.now += 1;
+    slot.period = this.#period;
+    slot.slab.period = this.#period;
     if (Math.max(wanted.start, fragment.start) < slot.readEnd) this.#order.protect(place);
     slot.readEnd = Math.max(slot.readEnd, Math.min(wanted.end, fragment.end));
   }
 
-  #takeSlot(key: string): Slot {
-    const mayGrow = this.#allowedBytes < this.capacityBytes;
-    if (mayGrow && this.#wasEvicted(key)) this.#allowedBytes += FRAGMENT_BODY_BYTES;
-    if (this.#free.length === 0 && this.#allocatedBytes < this.#allowedBytes) this.#addSlab();
-    if (this.#free.length === 0) {
-      const victim = this.#order.victim();
-      if (mayGrow) this.#noteEviction(victim.key);
-      this.#evict(victim);
-    }
+  #addCredit(fragments: number): void {
+    const most = this.#initialBytes / FRAGMENT_BODY_BYTES;
+    this.#credit = Math.max(CREDIT_MIN, Math.min(most, this.#credit + fragments));
+  }
+
+  /** Releases the slabs beyond the initial size that have had no hit for a whole period. */
+  #endPeriodIfDue(): void {
+    if (this.#history.now * FRAGMENT_BODY_BYTES < (this.#period + 1) * this.capacityBytes) return;
+    const spare = Math.max(0, this.#slabs.length - Math.ceil(this.#initialBytes / SLAB_BYTES));
+    const unused = new Set(this.#slabs.filter(({ period }) => period < this.#period).slice(0, spare));
+    this.#period += 1;
+    if (unused.size === 0) return;
+    for (const { slots } of unused) for (const slot of slots) if (slot.key !== '') this.#evict(slot);
+    this.#free = this.#free.filter(({ slab }) => !unused.has(slab));
+    this.#slabs = this.#slabs.filter((slab) => !unused.has(slab));
+    this.#allowedBytes = this.#slabs.length * SLAB_BYTES;
+    this.#usedBytes.set(this.#allowedBytes);
+  }
+
+  #takeSlot(): Slot {
+    if (this.#free.length === 0 && this.#slabs.length * SLAB_BYTES < this.#allowedBytes) this.#addSlab();
+    if (this.#free.length === 0) this.#evict(this.#order.victim());
     return present(this.#free.pop(), 'a free slot');
   }
 
-  #noteEviction(key: string): void {
-    const hash = crc32(key);
-    this.#evicted[hash % this.#evicted.length] = hash;
-  }
-
-  #wasEvicted(key: string): boolean {
-    const hash = crc32(key);
-    return this.#evicted[hash % this.#evicted.length] === hash;
-  }
-
   #addSlab(): void {
-    const slab = new Uint8Array(SLAB_BYTES);
-    for (let at = 0; at < SLAB_BYTES; at += FRAGMENT_BODY_BYTES)
-      this.#free.push({
-        memory: slab.subarray(at, at + FRAGMENT_BODY_BYTES),
-        key: '',
-        checksum: 0,
-        readEnd: 0,
-      });
-    this.#allocatedBytes += SLAB_BYTES;
-    this.#usedBytes.set(this.#allocatedBytes);
+    const bytes = new Uint8Array(SLAB_BYTES);
+    const slab: Slab = { slots: [], period: this.#period };
+    for (let at = 0; at < SLAB_BYTES; at += FRAGMENT_BODY_BYTES) {
+      const memory = bytes.subarray(at, at + FRAGMENT_BODY_BYTES);
+      slab.slots.push({ memory, slab, key: '', checksum: 0, readEnd: 0, period: 0, hasEarnedCredit: false });
+    }
+    this.#free.push(...slab.slots);
+    this.#usedBytes.set(this.#slabs.push(slab) * SLAB_BYTES);
   }
 
   #evict(slot: Slot): void {
     this.#order.remove(present(this.#entries.get(slot.key), 'the entry of a used slot'));
     this.#entries.delete(slot.key);
+    slot.key = '';
     this.#free.push(slot);
   }
 }
