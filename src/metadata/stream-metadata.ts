@@ -333,7 +333,7 @@ export class StreamMetadata {
     return this.#parts.disclosures;
   }
 
-  get peers(): Pick<PeerProof, 'answer' | 'query'> {
+  get peers(): Pick<PeerProof, 'answer' | 'publishTo' | 'query'> {
     return this.#parts.peers;
   }
 

@@ -314,7 +314,7 @@ export class NodeParts {
     const server = await this.#startShardServer(disks.store, metadata);
     const shards = await this.#startShardClient(transport, server, { bus, membership });
     const { host, port } = own.storage;
-    await this.#parts.start(
+    const shardListener = await this.#parts.start(
       'shard listener',
       () => transport.listen({ host, port }, this.#viewTransport.before(server.onStream)),
       (listener) => {
@@ -322,6 +322,7 @@ export class NodeParts {
         return listener.close();
       },
     );
+    metadata.peers.publishTo((published) => shardListener.publish?.(published));
     const startedAt = new Date(this.#runtime.clock.nowMs()).toISOString();
     const record = { v: 1, id: self, host, port, peerId: nodeKey.peerId, startedAt } as const;
     this.#viewTransport.endpoint = record;

@@ -103,6 +103,7 @@ function echoOverTls(port, length, { maxVersion, silenceMs = 0 }) {
       md5Finish: [handles[1], buffers[3]],
       frontWrite: [key, 0, buffers[0], buffers[8]],
       quicTake: [key, buffers[8]],
+      quicPublish: [key, buffers[8], buffers[8]],
       toNextPage: [buffers[8]],
     };
     const wrong = fc.dictionary(fc.constantFrom('0', '1', '2', '3', '4', '5'), anything, { maxKeys: 3 });

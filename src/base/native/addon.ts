@@ -59,6 +59,10 @@ export const QuicOrder = {
   STOP: 8,
   /** Reads nothing more until READ. */
   PAUSE: 9,
+  /** Lets the peer of an accepted connection look up what `quicPublish` has set. */
+  ALLOW_LOOKUPS: 10,
+  /** Sends a question, whose number takes the place of the stream. ANSWERED follows unless it is lost. */
+  LOOK_UP: 11,
 } as const;
 
 export const QuicEvent = {
@@ -80,6 +84,8 @@ export const QuicEvent = {
   WRITTEN: 8,
   /** The peer reads no more (STOP_SENDING), and our direction was reset. Its own direction continues. */
   STOPPED: 9,
+  /** Carries the answer to LOOK_UP, which is empty if the peer has none. */
+  ANSWERED: 10,
 } as const;
 
 export type QuicListener = (
@@ -164,7 +170,7 @@ export const FrontWrite = {
 export type FrontListener = (event: number, line: number, value: number, payload?: Buffer) => void;
 
 /** The version of the interface below. It must equal the one in `core/src/lib.rs`. */
-const EDITION = 11;
+const EDITION = 12;
 
 export interface NativeCore {
   edition(): number;
@@ -270,6 +276,8 @@ export interface NativeCore {
   ): void;
   /** Executes the queued commands, on this thread unless the endpoint has or recently had `heavy` work. */
   quicFlush(endpoint: QuicEndpoint, heavy: 0 | 1): void;
+  /** Sets the one question that the endpoint answers by itself. It applies when the call returns. */
+  quicPublish(endpoint: QuicEndpoint, question: Uint8Array, answer: Uint8Array): void;
   /** Fills `into` with the next bytes of the current DATA event. */
   quicTake(endpoint: QuicEndpoint, into: Uint8Array): void;
   /**

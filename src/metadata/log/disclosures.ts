@@ -44,6 +44,8 @@ export interface Roster {
 }
 
 export class Disclosures {
+  /** Called synchronously after `highest` or `startedAt` has changed, and so before any disclosure. */
+  onChange: (() => void) | undefined;
   readonly #parts: DisclosuresParts;
   #highest = 0;
   /** Every reader finds the sequences up to this one, whether or not it asks this process. */
@@ -89,7 +91,9 @@ export class Disclosures {
   }
 
   note(sequence: number): void {
-    if (sequence > this.#highest) this.#highest = sequence;
+    if (sequence <= this.#highest) return;
+    this.#highest = sequence;
+    this.onChange?.();
   }
 
   noteMemberChange(): void {
@@ -103,6 +107,7 @@ export class Disclosures {
    */
   async join(own: Incarnation, announce: () => Promise<void>, hasReplaced = false): Promise<void> {
     this.#own = own;
+    this.onChange?.();
     this.noteMemberChange();
     if (this.roster.isAsked) return;
     await this.#handOver(this.#highest, hasReplaced);

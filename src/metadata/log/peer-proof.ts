@@ -8,6 +8,8 @@
 //       no rounds, so a node still notices a lost quorum and a replaced stream.
 //   P3. After a round that failed or was late there are none for a while, and none until its requests have
 //       ended. A silent member therefore delays one round, and not every read.
+//   P4. The published answer is the one that `answer` would give. It is replaced synchronously with whatever
+//       it depends on, so it stays right however long the JavaScript thread is blocked.
 //
 // A question is UTF-8: the creation time of the stream, a space, and the `startedAt` of the member. Only that
 // process answers, because a connection may still lead to an earlier one. An answer is a sequence (u64).
@@ -18,6 +20,7 @@ import type { CounterMetric } from '../../base/platform/metrics.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import { SharedTimer } from '../../base/platform/shared-timer.ts';
 import { settled, supervise } from '../../base/platform/task.ts';
+import type { PublishedAnswer } from '../../net/transport/transport.ts';
 import type { View } from '../view/view.ts';
 import { Barrier } from './barrier.ts';
 import { LEADER_PROOF_AGE_MS_MAX, type Disclosures, type Roster } from './disclosures.ts';
@@ -39,7 +42,7 @@ const ANSWER_BYTES = 8;
 export type PeerQuery = (node: NodeId, question: Uint8Array) => Promise<Uint8Array>;
 
 export interface PeerProofParts extends Pick<Runtime, 'clock' | 'logger' | 'metrics'> {
-  readonly view: Pick<View, 'decoded' | 'stream' | 'fence' | 'unusable'>;
+  readonly view: Pick<View, 'decoded' | 'stream' | 'fence' | 'unusable' | 'onTrustChange'>;
   readonly feed: Pick<ViewFeed, 'delivered'>;
   readonly disclosures: Disclosures;
   readonly connection: { readonly connected: boolean };
@@ -89,18 +92,35 @@ export class PeerProof {
 
   /** Answers the question of another member. */
   answer(question: Uint8Array): Uint8Array {
-    const { disclosures, view } = this.#parts;
-    const { startedAt } = disclosures;
-    const isAsked =
-      startedAt !== undefined && Buffer.from(question).toString() === questionOf(view, startedAt);
-    if (!isAsked || !this.#isViewSound)
+    const current = this.#currentAnswer();
+    if (current === undefined || Buffer.compare(current.question, question) !== 0)
       throw new PredastoreError('metadata-unavailable', 'this node does not serve that metadata stream now');
-    const answer = Buffer.allocUnsafe(ANSWER_BYTES);
-    answer.writeBigUInt64BE(BigInt(disclosures.highest));
-    return answer;
+    return current.answer;
   }
 
-  get #isViewSound(): boolean {
+  /** Passes the answer to `publish`, now and whenever it changes. Undefined means that `answer` refuses. */
+  publishTo(publish: (published: PublishedAnswer | undefined) => void): void {
+    const { disclosures, view } = this.#parts;
+    const update = (): void => publish(this.#currentAnswer());
+    disclosures.onChange = update;
+    view.onTrustChange = update;
+    update();
+  }
+
+  #currentAnswer(): PublishedAnswer | undefined {
+    const { disclosures, view } = this.#parts;
+    const { startedAt } = disclosures;
+    if (startedAt === undefined || !this.#isViewTrusted) return undefined;
+    const answer = Buffer.allocUnsafe(ANSWER_BYTES);
+    answer.writeBigUInt64BE(BigInt(disclosures.highest));
+    return { question: Buffer.from(questionOf(view, startedAt)), answer };
+  }
+
+  /**
+   * Leases also need a view that keeps up with the stream. A proof does not: a view that is stalled or being
+   * replaced discloses nothing above `highest`, and a round waits until the view has reached its answers.
+   */
+  get #isViewTrusted(): boolean {
     const { view } = this.#parts;
     return view.fence === '' && view.unusable === undefined;
   }
@@ -111,7 +131,7 @@ export class PeerProof {
     this.#isResting = false;
     const { others, answering, isAsked } = disclosures.roster;
     if (!isAsked || others.length > OTHERS_MAX || answering.length < others.length) return false;
-    return view.decoded.isFinalized && this.#isViewSound && connection.connected;
+    return view.decoded.isFinalized && this.#isViewTrusted && connection.connected;
   }
 
   async #lead(): Promise<number> {

@@ -102,6 +102,8 @@ export class View {
   #hiddenDamage: string | undefined;
   /** Counts the replacements of the file. What was found out about one file says nothing about the next. */
   generation = 0;
+  /** Called synchronously after `stream`, `fence` or `unusable` may have changed. */
+  onTrustChange: (() => void) | undefined;
 
   private constructor(store: ViewStore, place: ViewDirectoryOptions) {
     const { logger } = place;
@@ -219,6 +221,7 @@ export class View {
   #report({ reason, isContained }: ViewDamage): void {
     this.corruption ??= reason;
     if (!isContained) this.#hiddenDamage ??= reason;
+    this.onTrustChange?.();
   }
 
   /** Reads the whole file and recomputes its digests. Afterwards `damage` says what was found. */
@@ -463,6 +466,7 @@ export class View {
         this.#isDurable = false;
         this.generation += 1;
         this.corruption = this.#hiddenDamage = undefined;
+        this.onTrustChange?.();
         this.changes.announceReplacement();
         this.#digests.clear();
         this.#learnedTo = 0;
@@ -477,7 +481,7 @@ export class View {
     }
     const closing = Promise.all(this.#snapshots).then(() => old.close());
     supervise(closing, this.#place.logger, 'closing the replaced view');
-    if (old.state.fence !== '' && store.state.stream !== '') await store.save({ fence: old.state.fence });
+    if (old.state.fence !== '' && store.state.stream !== '') await this.raiseFence(old.state.fence);
     await systemFiles.syncDirectory(this.#place.directory);
     this.#isDurable = true;
     await removeView(path);
@@ -527,7 +531,7 @@ export class View {
 
   /** Binds the view to a stream that continues at its position. The rows stay, and a fence is lifted. */
   adopt(stream: string): Promise<void> {
-    return this.#store.save({ stream, fence: '', appliedMs: undefined });
+    return this.#saveTrust({ stream, fence: '', appliedMs: undefined });
   }
 
   get knowsAccessKeys(): boolean {
@@ -567,14 +571,20 @@ export class View {
 
   /** Remembers across restarts that the stream cannot be trusted. */
   raiseFence(reason: string): Promise<void> {
-    return this.#store.save({ fence: reason });
+    return this.#saveTrust({ fence: reason });
   }
 
   /**
    * Remembers across restarts that the view differs from the majority. It is unusable until it is replaced.
    */
   markDiverged(reason: string): Promise<void> {
-    return this.#store.save({ divergence: reason });
+    return this.#saveTrust({ divergence: reason });
+  }
+
+  #saveTrust(patch: Partial<ViewState>): Promise<void> {
+    const saving = this.#store.save(patch);
+    this.onTrustChange?.();
+    return saving;
   }
 
   close(): Promise<void> {

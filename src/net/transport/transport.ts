@@ -15,6 +15,7 @@
 //       call rejects, the copy may still be pending.
 //   T7. The end that opens a stream sends first. The peer learns of the stream from its first bytes or its
 //       end.
+//   T8. A lookup never gets an answer that `publish` had replaced before the lookup began.
 
 /** The lower-case hex of a node's 32-byte ed25519 public key: its identity on every adapter. */
 export type PeerId = string;
@@ -57,6 +58,19 @@ export interface TransportStream {
   abort(reason: Error): void;
 }
 
+/** A question and its answer, each of at most 1 KiB. The answer is not empty. */
+export interface PublishedAnswer {
+  readonly question: Uint8Array;
+  readonly answer: Uint8Array;
+}
+
+/**
+ * Asks for the answer that the peer's listener has published. `onAnswer` gets undefined if there is none for
+ * this question. It is never called synchronously, and not at all if a packet or the connection is lost. The
+ * caller must then call the returned function, which cancels the lookup.
+ */
+export type LookUp = (question: Uint8Array, onAnswer: (answer: Uint8Array | undefined) => void) => () => void;
+
 export interface TransportConnection {
   readonly peer: PeerId;
   /** Resolves with the reason when the connection is gone; never rejects. */
@@ -64,6 +78,8 @@ export interface TransportConnection {
   openStream(): Promise<TransportStream>;
   /** Returns a stream if one is available without waiting. Otherwise use `openStream`. */
   tryOpenStream?(): TransportStream | undefined;
+  /** Only QUIC in the native core has lookups. */
+  readonly lookUp?: LookUp | undefined;
   close(): Promise<void>;
 }
 
@@ -71,6 +87,8 @@ export type StreamHandler = (stream: TransportStream, peer: PeerId) => void;
 
 export interface TransportListener {
   readonly port: number;
+  /** Sets or withdraws the answer to lookups, which then need neither a stream nor JavaScript at this end. */
+  publish?(published: PublishedAnswer | undefined): void;
   close(): Promise<void>;
 }
 

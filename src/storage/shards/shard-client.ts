@@ -81,7 +81,8 @@ export interface ShardClient {
   remove(node: NodeId, keys: readonly ShardKey[]): Promise<number>;
   /**
    * Asks the `answerQuery` of a remote node's server, whose answer has at most 1 KiB. Earlier releases refuse
-   * with `peer-protocol`. The metrics of shard operations leave queries out.
+   * with `peer-protocol`. The metrics of shard operations leave queries out. If the node's listener has
+   * published an answer to the question, that one may be returned instead.
    */
   query(node: NodeId, question: Uint8Array): Promise<Uint8Array>;
   condition(node: NodeId): NodeCondition;

@@ -179,3 +179,20 @@ test('a single node that a clone has replaced waits before it acknowledges a com
   await clock.advance(2_000);
   expect(await isPending(clock, acknowledging)).toBe(false);
 });
+
+test('the published answer changes in the same step as whatever it depends on', async () => {
+  const { view, disclosures, proof, deliver } = bench();
+  let published;
+  const current = () => published && `${published.question}: ${published.answer.readBigUInt64BE()}`;
+  proof.publishTo((next) => (published = next));
+  expect(current()).toBeUndefined();
+  await disclosures.join(member(1), async () => undefined);
+  expect(current()).toBe('created now: 10');
+  deliver(11);
+  expect(current()).toBe('created now: 11');
+  void disclosures.ofMessages(12);
+  expect(current()).toBe('created now: 12');
+  view.fence = 'recreated';
+  view.onTrustChange();
+  expect(current()).toBeUndefined();
+});

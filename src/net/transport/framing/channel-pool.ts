@@ -16,7 +16,7 @@ import { lagFree, within, type Clock, type Timer } from '../../../base/platform/
 import { settled } from '../../../base/platform/task.ts';
 import { Channel, type ChannelCloseReason } from './channel.ts';
 import type { RawPipe } from './raw-pipe.ts';
-import type { PeerId, TransportConnection, TransportStream } from '../transport.ts';
+import type { LookUp, PeerId, TransportConnection, TransportStream } from '../transport.ts';
 
 export interface ChannelPoolOptions {
   readonly peer: PeerId;
@@ -36,6 +36,7 @@ export interface ChannelPoolOptions {
   readonly pipeDeathIsFatal: boolean;
   /** Releases the underlying connection. Called once. */
   readonly release: () => void;
+  readonly lookUp?: LookUp | undefined;
 }
 
 /** The channels that an acceptor takes if it announces no number, as earlier releases do. */
@@ -50,6 +51,7 @@ interface Waiter {
 export class ChannelPool implements TransportConnection {
   readonly peer: PeerId;
   readonly closed: Promise<Error>;
+  readonly lookUp: LookUp | undefined;
   readonly #options: ChannelPoolOptions;
   readonly #channels = new Set<Channel>();
   /** Last in, first out: the channel used last is the warmest. */
@@ -66,6 +68,7 @@ export class ChannelPool implements TransportConnection {
 
   constructor(options: ChannelPoolOptions) {
     this.peer = options.peer;
+    this.lookUp = options.lookUp;
     this.#options = options;
     this.closed = new Promise((resolve) => (this.#settleClosed = resolve));
   }

@@ -22,7 +22,7 @@ import type { NodeKey } from '../node-key.ts';
 import { certifyForQuic, peerIdFromCertificate, type QuicCertificate } from './quic-identity.ts';
 import type { QuicConnection, QuicLibrary, QuicLimits, QuicServer } from './quic-library.ts';
 import type { RawPipe, RawSink } from '../framing/raw-pipe.ts';
-import type { PeerId } from '../transport.ts';
+import type { LookUp, PeerId, PublishedAnswer } from '../transport.ts';
 
 /** Bytes that a writer may send to the core before it waits for a confirmation. */
 const UNCONFIRMED_BYTES_MAX = 512 * 1024;
@@ -34,6 +34,7 @@ const HEAVY_BYTES = 160 * 1024;
 const FLUSH_BYTES = 256 * 1024;
 /** The most received bytes that are delivered in one buffer: four of the largest frames, with headers. */
 const PORTION_BYTES_MAX = 4 * TRANSPORT_FRAME_BYTES_MAX + 1024;
+const NOTHING = new Uint8Array(0);
 
 export class CoreQuic implements QuicLibrary {
   readonly #core: NativeCore;
@@ -142,6 +143,10 @@ export class CoreEndpoint implements QuicServer {
     this.#core.quicSecure(this.#handle, certificate, key);
   }
 
+  publish(published: PublishedAnswer | undefined): void {
+    this.#core.quicPublish(this.#handle, published?.question ?? NOTHING, published?.answer ?? NOTHING);
+  }
+
   /** Cluster members are verified by their identity, so they need no `name`. */
   async dial(ip: string, port: number, name = 'l'): Promise<CoreConnection> {
     const id = this.#core.quicConnect(this.#handle, ip, port, name);
@@ -237,6 +242,9 @@ export class CoreEndpoint implements QuicServer {
         this.#connections.get(id)?.lose(payload);
         this.#connections.delete(id);
         return;
+      case QuicEvent.ANSWERED:
+        this.#connections.get(id)?.answered(stream, payload);
+        return;
       default:
         this.#connections.get(id)?.onEvent(event, stream);
     }
@@ -251,6 +259,9 @@ export class CoreConnection implements QuicConnection {
   readonly #pipes = new Map<number, CorePipe>();
   readonly #inbound = new Queue<CorePipe>();
   readonly #opened = new Queue<CorePipe>();
+  /** By number. No number is used twice, so a late answer cannot be taken for that of a later lookup. */
+  readonly #lookups = new Map<number, Parameters<LookUp>[1]>();
+  #lookupCount = 0;
   readonly #closed: Promise<void>;
   #settleClosed: () => void = () => {};
   #settleConnected: (failure?: Error) => void = () => {};
@@ -282,6 +293,24 @@ export class CoreConnection implements QuicConnection {
   outboundPipe(): Promise<CorePipe> {
     this.#endpoint.order(QuicOrder.OPEN, this.#id, 0);
     return this.#opened.shift();
+  }
+
+  readonly lookUp: LookUp = (question, onAnswer) => {
+    const number = (this.#lookupCount += 1);
+    this.#lookups.set(number, onAnswer);
+    this.#endpoint.order(QuicOrder.LOOK_UP, this.#id, number, question);
+    this.#endpoint.flushFirstMessage();
+    return () => void this.#lookups.delete(number);
+  };
+
+  allowLookups(): void {
+    this.#endpoint.order(QuicOrder.ALLOW_LOOKUPS, this.#id, 0);
+  }
+
+  answered(number: number, answer: Buffer | undefined): void {
+    const onAnswer = this.#lookups.get(number);
+    this.#lookups.delete(number);
+    onAnswer?.(answer?.length === 0 ? undefined : answer);
   }
 
   abort(): void {

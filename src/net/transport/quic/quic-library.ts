@@ -2,7 +2,7 @@
 // core, and quic-addon.ts with a third-party addon.
 
 import type { RawPipe } from '../framing/raw-pipe.ts';
-import type { PeerId } from '../transport.ts';
+import type { LookUp, PeerId, PublishedAnswer } from '../transport.ts';
 
 export interface QuicConnection {
   /** The authenticated peer. Throws `peer-rejected` if it has no ed25519 identity. */
@@ -10,6 +10,10 @@ export interface QuicConnection {
   /** The next stream that the other end opens; rejects when the connection is gone. */
   inboundPipe(): Promise<RawPipe>;
   outboundPipe(): Promise<RawPipe>;
+  /** For a dialled connection. */
+  readonly lookUp?: LookUp;
+  /** For an accepted connection, whose lookups are ignored until then. */
+  allowLookups?(): void;
   abort(): void;
   /** Settles when the connection is gone, for whatever reason. */
   closed(): Promise<void>;
@@ -22,6 +26,7 @@ export interface QuicServer {
    * identity.
    */
   inboundConnection(): Promise<QuicConnection>;
+  publish?(published: PublishedAnswer | undefined): void;
   abort(): Promise<void>;
 }
 

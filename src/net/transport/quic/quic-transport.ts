@@ -30,6 +30,7 @@ import { openPipeWithin, type RawPipe } from '../framing/raw-pipe.ts';
 import type {
   PeerAddress,
   PeerId,
+  PublishedAnswer,
   StreamHandler,
   Transport,
   TransportConnection,
@@ -142,6 +143,7 @@ class QuicTransport implements Transport {
       channelsMax: TRANSPORT_STREAMS_MAX,
       openingMax: OPENING_MAX,
       openPipe,
+      lookUp: raw.lookUp,
       pipeDeathIsFatal: false,
       release: () => {
         this.#open.connections.delete(connection);
@@ -181,8 +183,13 @@ class QuicListener implements TransportListener {
     this.#accepting = this.#acceptConnections();
   }
 
+  publish(published: PublishedAnswer | undefined): void {
+    if (!this.#closed) this.#server.publish?.(published);
+  }
+
   async close(): Promise<void> {
     if (this.#closed) return;
+    this.publish(undefined);
     this.#closed = true;
     this.#acceptor.destroyAll(listenerClosed());
     for (const connection of this.#connections) connection.abort();
@@ -257,6 +264,7 @@ class QuicListener implements TransportListener {
   }
 
   async #acceptStreams(raw: QuicConnection, peer: PeerId): Promise<void> {
+    raw.allowLookups?.();
     for (;;) {
       const pipe = await raw.inboundPipe().catch(() => undefined);
       if (pipe === undefined) return;

@@ -13,7 +13,7 @@ import { within } from '../../../base/platform/clock.ts';
 import type { Runtime } from '../../../base/platform/runtime.ts';
 import { settled, supervise } from '../../../base/platform/task.ts';
 import type { NodeId } from '../../../base/core/ids.ts';
-import type { PeerAddress, PeerId, Transport } from '../../../net/transport/transport.ts';
+import type { LookUp, PeerAddress, PeerId, Transport } from '../../../net/transport/transport.ts';
 import type { TransportConnection, TransportStream } from '../../../net/transport/transport.ts';
 
 /** Shorter than any process restart. */
@@ -56,6 +56,10 @@ export class NodeConnection {
   /** Makes sure that there is a connection. Rejects with `peer-unreachable` or `peer-rejected`. */
   async ready(): Promise<void> {
     if (this.#connection === undefined) await this.#connect();
+  }
+
+  get lookUp(): LookUp | undefined {
+    return this.#connection?.lookUp;
   }
 
   tryOpenStream(): TransportStream | undefined {

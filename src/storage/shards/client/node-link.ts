@@ -27,7 +27,7 @@ import { encodeRequest, STATUS_OK, type ShardOperation } from '../wire-format.ts
 import type { NodeId } from '../../../base/core/ids.ts';
 import { lagFree, type Clock, type TimeoutClock } from '../../../base/platform/clock.ts';
 import type { Logger } from '../../../base/platform/log.ts';
-import type { TransportStream } from '../../../net/transport/transport.ts';
+import type { LookUp, TransportStream } from '../../../net/transport/transport.ts';
 import type { NodeCondition } from '../shard-client.ts';
 
 export interface NodeLinkSettings extends Omit<NodeConnectionSettings, 'onLost'> {
@@ -100,6 +100,11 @@ export class NodeLink {
     } catch (error) {
       throw this.#notOpened(error);
     }
+  }
+
+  /** Undefined unless the node is `up`, and connected by a transport that has lookups. */
+  get lookUp(): LookUp | undefined {
+    return this.condition === 'up' ? this.#connection.lookUp : undefined;
   }
 
   tryOpenStream(): TransportStream | undefined {

@@ -50,6 +50,8 @@ import type {
 import { NO_MORE_BYTES, pulledBytes } from '../pulled-bytes.ts';
 
 const UNRECORDED: OperationRecorder = { began: () => {}, ended: () => {} };
+/** A lookup that has taken this long was probably lost. */
+const LOOKUP_MS = 20;
 
 export class RemotePeer implements ShardPeer {
   readonly #link: NodeLink;
@@ -146,7 +148,25 @@ export class RemotePeer implements ShardPeer {
     return removed;
   }
 
+  /** Looks for a published answer first. Without one it asks on a stream, which also reports any failure. */
   query(question: Uint8Array): Promise<Uint8Array> {
+    const link = this.#link;
+    const { lookUp } = link;
+    if (lookUp === undefined) return this.#queryOnStream(question);
+    return new Promise((resolve) => {
+      const cancel = lookUp(question, (answer) => {
+        timer.cancel();
+        if (answer !== undefined) link.answered('query');
+        resolve(answer ?? this.#queryOnStream(question));
+      });
+      const timer = link.timeouts.after(LOOKUP_MS, () => {
+        cancel();
+        resolve(this.#queryOnStream(question));
+      });
+    });
+  }
+
+  #queryOnStream(question: Uint8Array): Promise<Uint8Array> {
     return this.#call('query', {
       request: encodeRequest({ kind: 'query', question }),
       replyBytesMax: QUERY_REPLY_BYTES_MAX,

@@ -158,6 +158,23 @@ test('a read that waits for the disk is reported as late, times out, and keeps i
   await until(async () => (await store.status()).pinnedSegments === 0);
 });
 
+test.each([
+  ['has an answer', (onAnswer) => setImmediate(onAnswer, Buffer.from('published')), 'published'],
+  ['has no answer', (onAnswer) => setImmediate(onAnswer, undefined), 'asked'],
+  ['is lost', () => undefined, 'asked'],
+])('a query is answered if its lookup %s', async (_, reply, expected) => {
+  nodes = await ShardNodes.start({ answerQuery: () => Buffer.from('asked') });
+  const connect = nodes.transport.connect.bind(nodes.transport);
+  const lookUp = jest.fn((_question, onAnswer) => {
+    reply(onAnswer);
+    return () => undefined;
+  });
+  nodes.transport.connect = async (...to) => Object.assign(await connect(...to), { lookUp });
+  await nodes.client.stat(REMOTE, [KEY]);
+  expect(Buffer.from(await nodes.client.query(REMOTE, Buffer.from('?'))).toString()).toBe(expected);
+  expect(lookUp).toHaveBeenCalledTimes(1);
+});
+
 test('a query returns the answer or the error of the other node', async () => {
   const answerQuery = (question: Uint8Array): Uint8Array => {
     if (question.length === 0) throw new PredastoreError('metadata-unavailable', 'no question');

@@ -1,5 +1,6 @@
 //! Threads of the core that tell JavaScript what happened: events go to one listener, on the thread of JavaScript.
 
+use std::cell::Cell;
 use std::ffi::c_void;
 use std::io;
 use std::ptr::null_mut;
@@ -23,12 +24,15 @@ pub trait Source: Send + Sync {
 pub struct Bridge {
     source: Arc<dyn Source>,
     function: sys::napi_threadsafe_function,
+    /// The listener and its asynchronous context, for calls that do not go through `function`.
+    listener: sys::napi_ref,
+    context: sys::napi_async_context,
     threads: Vec<JoinHandle<()>>,
 }
 
 /// Node.js allows any thread to call it.
 #[derive(Clone, Copy)]
-pub struct Notifier(sys::napi_threadsafe_function);
+pub struct Notifier(sys::napi_threadsafe_function, sys::napi_env);
 // SAFETY: as above; the threads end before the function does.
 unsafe impl Send for Notifier {}
 // SAFETY: as above.
@@ -37,6 +41,10 @@ unsafe impl Sync for Notifier {}
 impl Notifier {
     /// Has `Source::deliver` called soon.
     pub fn notify(&self) {
+        // Panics are reported to the main thread, also from the event loop of a worker thread.
+        if COLLECTED.get().is_some_and(|it| it.env == self.1 && it.first.is_none()) {
+            return COLLECTED.set(Some(Notifications { env: self.1, first: Some(*self) }));
+        }
         // SAFETY: see `Bridge::stop` and `Bridge::deliver`: the function is released only after the threads were joined.
         unsafe {
             sys::napi_call_threadsafe_function(
@@ -45,6 +53,55 @@ impl Notifier {
                 sys::ThreadsafeFunctionCallMode::nonblocking,
             )
         };
+    }
+}
+
+thread_local! {
+    /// Present within `Notifications::during`.
+    static COLLECTED: Cell<Option<Notifications>> = const { Cell::new(None) };
+}
+
+/// The first notification of work that the event loop itself has called. Delivering it directly saves three system calls and an iteration
+/// of the loop.
+#[derive(Clone, Copy)]
+pub struct Notifications {
+    env: sys::napi_env,
+    first: Option<Notifier>,
+}
+
+impl Notifications {
+    /// `work` must not panic.
+    pub fn during<T>(env: sys::napi_env, work: impl FnOnce() -> T) -> (T, Notifications) {
+        let none = Notifications { env, first: None };
+        COLLECTED.set(Some(none));
+        let result = work();
+        (result, COLLECTED.take().unwrap_or(none))
+    }
+
+    /// # Safety
+    /// The event loop of `env` has called us, and has not run anything else since `during`.
+    pub unsafe fn deliver(self) {
+        let Notifications { env, first: Some(notifier) } = self else {
+            return;
+        };
+        // SAFETY: only the event loop frees a bridge. Both scopes are closed in reverse order.
+        unsafe {
+            let (mut bridge, mut listener) = (null_mut(), null_mut());
+            let (mut handles, mut callback) = (null_mut(), null_mut());
+            sys::napi_get_threadsafe_function_context(notifier.0, &mut bridge);
+            let (reference, context) =
+                ((*bridge.cast::<Bridge>()).listener, (*bridge.cast::<Bridge>()).context);
+            sys::napi_open_handle_scope(env, &mut handles);
+            sys::napi_get_reference_value(env, reference, &mut listener);
+            // Closing this scope runs the microtasks.
+            if sys::napi_open_callback_scope(env, listener, context, &mut callback) == sys::Status::napi_ok {
+                Bridge::deliver(env, listener, bridge, null_mut());
+                sys::napi_close_callback_scope(env, callback);
+            } else {
+                notifier.notify();
+            }
+            sys::napi_close_handle_scope(env, handles);
+        }
     }
 }
 
@@ -69,7 +126,9 @@ impl Bridge {
         source: Arc<dyn Source>,
         start: impl FnOnce(Notifier) -> io::Result<Vec<JoinHandle<()>>>,
     ) -> Result<(), Refusal> {
-        let bridge = Box::into_raw(Box::new(Bridge { source, function: null_mut(), threads: Vec::new() }));
+        let (function, listener, context) = (null_mut(), null_mut(), null_mut());
+        let bridge =
+            Box::into_raw(Box::new(Bridge { source, function, listener, context, threads: Vec::new() }));
         let text = "predastore-core";
         let mut name = null_mut();
         // SAFETY: the bridge lives until `free`, which Node.js calls when the function has ended.
@@ -92,7 +151,10 @@ impl Bridge {
                 drop(Box::from_raw(bridge));
                 return Err("a function is expected for events".into());
             }
-            (*bridge).threads = start(Notifier((*bridge).function)).map_err(|error| error.to_string())?;
+            sys::napi_create_reference(call.env, call.value(0), 1, &mut (*bridge).listener);
+            sys::napi_async_init(call.env, null_mut(), name, &mut (*bridge).context);
+            (*bridge).threads =
+                start(Notifier((*bridge).function, call.env)).map_err(|error| error.to_string())?;
             // Called before the function's own hook, because later ones go first.
             sys::napi_add_env_cleanup_hook(call.env, Some(Bridge::stop), bridge.cast());
         }
@@ -113,9 +175,14 @@ impl Bridge {
         }
     }
 
-    unsafe extern "C" fn free(_: sys::napi_env, bridge: *mut c_void, _: *mut c_void) {
+    unsafe extern "C" fn free(env: sys::napi_env, bridge: *mut c_void, _: *mut c_void) {
         // SAFETY: made by `Box::into_raw` in `build`, and freed once.
         let bridge = unsafe { Box::from_raw(bridge.cast::<Bridge>()) };
+        // SAFETY: both were made in `build`, in this environment.
+        unsafe {
+            sys::napi_async_destroy(env, bridge.context);
+            sys::napi_delete_reference(env, bridge.listener);
+        }
         contain(Site::Callback, || drop(bridge));
     }
 
@@ -134,7 +201,7 @@ impl Bridge {
             Some(true) => bridge.join(),
             Some(false) => return,
             // Sources notify only for their first event, which may still be waiting.
-            None => return Notifier(bridge.function).notify(),
+            None => return Notifier(bridge.function, env).notify(),
         }
         // SAFETY: the threads have ended, nobody calls the function any more.
         unsafe {

@@ -6,6 +6,7 @@ use std::ptr::null_mut;
 
 use napi_sys as sys;
 
+use crate::bridge::Notifications;
 use crate::node::{Call, Refusal};
 use crate::panics::{contain, Site};
 
@@ -26,12 +27,14 @@ extern "C" {
     fn uv_close(handle: *mut c_void, callback: CloseCallback);
 }
 
-/// Who works there. It never calls JavaScript.
+/// Who works there. It never calls JavaScript, which gets the events of a turn right after it.
 pub trait Resident {
     /// Readable when there is something to do.
     fn poll(&self) -> RawFd;
     /// Does what there is to do; true when there never will be more.
     fn turn(&mut self) -> bool;
+    /// JavaScript has handled the events of the turn.
+    fn after_events(&mut self) {}
     /// After the last turn.
     fn leave(&mut self) {}
 }
@@ -73,7 +76,11 @@ impl Home {
         unsafe {
             let home = uv_handle_get_data(handle).cast::<Home>();
             // After a panic the descriptor is still readable, so the event loop calls again.
-            if contain(Site::Callback, || (*home).worker.turn()) == Some(true) {
+            let (is_done, notifications) =
+                Notifications::during((*home).env, || contain(Site::Callback, || (*home).worker.turn()));
+            notifications.deliver();
+            contain(Site::Callback, || (*home).worker.after_events());
+            if is_done == Some(true) {
                 sys::napi_remove_env_cleanup_hook((*home).env, Some(Home::stop), home.cast());
                 Home::stop(home.cast());
             }

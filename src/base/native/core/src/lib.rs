@@ -20,7 +20,7 @@ mod quic;
 use napi_sys as sys;
 
 /// `addon.ts` takes no core with another number. It grows with every change of an entry point.
-const EDITION: f64 = 11.0;
+const EDITION: f64 = 12.0;
 
 fn edition(call: &mut node::Call) -> node::Answer {
     call.answer(EDITION)
@@ -61,6 +61,7 @@ pub unsafe extern "C" fn napi_register_module_v1(
     node::export(env, exports, "quicSecure", node::entry!(quic::secure));
     node::export(env, exports, "quicOrder", node::entry!(quic::order));
     node::export(env, exports, "quicFlush", node::entry!(quic::flush));
+    node::export(env, exports, "quicPublish", node::entry!(quic::publish));
     node::export(env, exports, "quicTake", node::entry!(quic::take));
     node::export(env, exports, "readCached", node::entry!(page_cache::read));
     node::export(env, exports, "beginDirect", node::entry!(direct::begin));

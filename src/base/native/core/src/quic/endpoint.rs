@@ -20,6 +20,7 @@ use quinn_proto::{
 use quinn_udp::{RecvMeta, UdpSocketState};
 use rustc_hash::{FxHashMap as HashMap, FxHashSet as HashSet};
 
+use super::lookups::{self, Published};
 use crate::bridge::Notifier;
 use crate::panics::{contain, lock, Site};
 use crate::poll::Bell;
@@ -51,6 +52,11 @@ const WIDE_MAX: usize = 32;
 /// The streams that a new connection may open. quinn-proto allocates for each, so the limit rises only with use.
 pub const FIRST_STREAMS: u32 = 1024;
 
+/// The last packet of an answer is sent again only after the time that its acknowledgement may be held back: 25 ms otherwise.
+pub const ACK_DELAY: Duration = Duration::from_millis(3);
+/// The size of full packets until a larger one has been probed.
+const PACKET_BYTES_MIN: usize = 1200;
+
 const PANICKED: &str = "the QUIC library failed";
 
 pub type ConnectionId = u32;
@@ -72,6 +78,10 @@ pub enum Order {
     Stop(ConnectionId, StreamId),
     /// Read nothing more until told to begin again.
     Pause(ConnectionId, StreamId),
+    /// Answer the lookups of this peer from now on (lookups.rs).
+    AllowLookups(ConnectionId),
+    /// With the number that the answer will have, and the question.
+    LookUp(ConnectionId, u64, Bytes),
     /// Show another certificate to who comes from now on.
     Secure(Box<ServerConfig>),
     Close,
@@ -83,6 +93,8 @@ impl Order {
         match self {
             Order::Disconnect(id)
             | Order::Open(id)
+            | Order::AllowLookups(id)
+            | Order::LookUp(id, ..)
             | Order::Read(id, _)
             | Order::Write(id, ..)
             | Order::Finish(id, _)
@@ -110,6 +122,8 @@ pub enum Event {
     /// The peer reads no more (STOP_SENDING). Its own direction continues.
     Stopped(ConnectionId, StreamId),
     Written(ConnectionId, StreamId),
+    /// The answer to the lookup with this number; empty if the peer has none.
+    Answered(ConnectionId, u64, Bytes),
     /// The last one: the thread has ended.
     Closed,
 }
@@ -126,6 +140,7 @@ pub struct Shared {
     pub is_heavy: AtomicBool,
     /// The bytes of the event that JavaScript is being told.
     pub arrived: Mutex<VecDeque<Bytes>>,
+    pub published: Published,
 }
 
 impl Shared {
@@ -138,6 +153,7 @@ impl Shared {
             bell: Bell::new()?,
             is_heavy: AtomicBool::new(false),
             arrived: Mutex::default(),
+            published: Published::default(),
         })
     }
 
@@ -247,6 +263,48 @@ struct Peer {
     is_wide: bool,
     is_lost: bool,
     timeout: Option<Instant>,
+    may_look_up: bool,
+    /// Our lookups that have no answer.
+    lookups: u64,
+    acks: HeldAcks,
+}
+
+/// Decides whether the acknowledgement of a message may wait for the next packet in its direction, such as the reply or the next request.
+/// A packet of its own would cost a system call here, and wake the other process.
+#[derive(Default)]
+struct HeldAcks {
+    /// When the acknowledgement is sent at the latest.
+    until: Option<Instant>,
+    /// An order or a timer may have left something to send.
+    is_due: bool,
+    /// Roughly the written bytes that congestion control has not let out yet.
+    unsent: usize,
+    largest_packet: usize,
+    /// The last packet was not full, so the peer has sent all that it had, and does not wait for room in its window.
+    has_all: bool,
+}
+
+impl HeldAcks {
+    fn note_packet(&mut self, bytes: usize) {
+        self.has_all = bytes < self.largest_packet && bytes != PACKET_BYTES_MIN;
+        self.largest_packet = self.largest_packet.max(bytes);
+    }
+
+    /// False if the connection has to send now.
+    fn hold(&mut self, now: Instant) -> bool {
+        self.has_all && !self.is_due && self.unsent == 0 && now < *self.until.get_or_insert(now + ACK_DELAY)
+    }
+}
+
+/// What a turn does besides carrying out orders.
+#[derive(Clone, Copy, PartialEq)]
+pub enum Turn {
+    Send,
+    /// Also reads the socket and runs the timers, in this order: what they wait for may have come.
+    Receive,
+    /// The same on the thread of JavaScript, which gets the events at once. What it sends then shares a packet with the
+    /// acknowledgements and the answers to lookups. Another turn has to follow if `has_postponed`.
+    ReceiveAtHome,
 }
 
 pub struct Driver {
@@ -264,6 +322,8 @@ pub struct Driver {
     busy: HashSet<ConnectionHandle>,
     /// Streams that could not be read because too much waits for JavaScript.
     held: Vec<(ConnectionHandle, StreamId)>,
+    /// Connections whose answers to lookups wait for the next turn.
+    postponed: Vec<ConnectionHandle>,
     events: Vec<Event>,
     packet: Vec<u8>,
     received: Vec<u8>,
@@ -293,6 +353,7 @@ impl Driver {
             wide: 0,
             busy: HashSet::default(),
             held: Vec::new(),
+            postponed: Vec::new(),
             events: Vec::new(),
             packet: Vec::with_capacity(BURST_BYTES),
             received: vec![0; RECEIVED_BYTES],
@@ -302,11 +363,17 @@ impl Driver {
         }
     }
 
-    /// True when there is more to do at once. Timers run out only in a turn that `receives`: what they wait for may have come.
-    pub fn turn(&mut self, mut now: Instant, receives: bool, notifier: &Notifier) -> bool {
+    /// True when there is more to do at once.
+    pub fn turn(&mut self, mut now: Instant, turn: Turn, notifier: &Notifier) -> bool {
+        for handle in self.postponed.drain(..) {
+            if let Some(peer) = self.peers.get_mut(&handle) {
+                peer.acks.is_due = true;
+                self.busy.insert(handle);
+            }
+        }
         self.obey(now);
         let mut has_more = false;
-        if receives {
+        if turn != Turn::Send {
             let mut memory = std::mem::take(&mut self.received);
             has_more = self.receive(&mut now, &mut memory);
             self.received = memory;
@@ -315,7 +382,7 @@ impl Driver {
         self.release_held();
         self.send_unsent();
         for handle in std::mem::take(&mut self.busy) {
-            self.guard(Site::QuicConnection, handle, |driver| driver.attend(now, handle));
+            self.guard(Site::QuicConnection, handle, |driver| driver.attend(now, handle, turn));
         }
         self.shared.publish(&mut self.events, notifier);
         self.shared.is_heavy.fetch_or(has_more, Ordering::SeqCst);
@@ -339,6 +406,10 @@ impl Driver {
 
     pub fn socket(&self) -> RawFd {
         self.socket.as_raw_fd()
+    }
+
+    pub fn has_postponed(&self) -> bool {
+        !self.postponed.is_empty()
     }
 
     pub fn awaits_room(&self) -> bool {
@@ -390,6 +461,20 @@ impl Driver {
                     peer.wanted += 1;
                 }
             }
+            Order::AllowLookups(id) => {
+                if let Some((_, peer, _)) = self.peer(id) {
+                    peer.may_look_up = true;
+                }
+            }
+            Order::LookUp(id, number, question) => {
+                if let Some((_, peer, events)) = self.peer(id) {
+                    // Earlier releases and the fallback addon take no datagrams.
+                    match peer.quic.datagrams().send(lookups::encode(number, &question), true) {
+                        Ok(()) => peer.lookups += 1,
+                        Err(_) => events.push(Event::Answered(id, number, Bytes::new())),
+                    }
+                }
+            }
             Order::Read(id, stream) => {
                 if let Some((handle, peer, _)) = self.peer(id) {
                     peer.reading.insert(stream);
@@ -398,6 +483,7 @@ impl Driver {
             }
             Order::Write(id, stream, bytes, tell) => {
                 if let Some((_, peer, events)) = self.peer(id) {
+                    peer.acks.unsent += bytes.len();
                     let outgoing = peer.outgoing.entry(stream).or_default();
                     outgoing.chunks.push_back(bytes);
                     outgoing.tell |= tell;
@@ -413,6 +499,7 @@ impl Driver {
             Order::Reset(id, stream) => {
                 if let Some((_, peer, _)) = self.peer(id) {
                     peer.outgoing.remove(&stream);
+                    peer.acks.unsent = 0;
                     // It may have ended long ago.
                     let _ = peer.quic.send_stream(stream).reset(VarInt::from_u32(0));
                     peer.stop(stream);
@@ -435,6 +522,7 @@ impl Driver {
     fn peer(&mut self, id: ConnectionId) -> Option<(ConnectionHandle, &mut Peer, &mut Vec<Event>)> {
         let handle = *self.handles.get(&id)?;
         let peer = self.peers.get_mut(&handle).filter(|peer| !peer.is_lost)?;
+        peer.acks.is_due = true;
         self.busy.insert(handle);
         Some((handle, peer, &mut self.events))
     }
@@ -463,6 +551,9 @@ impl Driver {
             is_wide: false,
             is_lost: false,
             timeout: None,
+            may_look_up: false,
+            lookups: 0,
+            acks: HeldAcks::default(),
         };
         self.handles.insert(id, handle);
         self.peers.insert(handle, peer);
@@ -515,6 +606,7 @@ impl Driver {
     fn handle(&mut self, now: Instant, meta: &RecvMeta, packet: BytesMut) {
         let mut answer = std::mem::take(&mut self.packet);
         answer.clear();
+        let bytes = packet.len();
         let ecn = meta.ecn.and_then(|codepoint| quinn_proto::EcnCodepoint::from_bits(codepoint as u8));
         let event = contain(Site::QuicPacket, || {
             self.endpoint.handle(now, meta.addr, meta.dst_ip, ecn, packet, &mut answer)
@@ -523,6 +615,7 @@ impl Driver {
             Some(DatagramEvent::ConnectionEvent(handle, event)) => {
                 self.guard(Site::QuicConnection, handle, |driver| {
                     if let Some(peer) = driver.peers.get_mut(&handle) {
+                        peer.acks.note_packet(bytes);
                         peer.quic.handle_event(event);
                         driver.busy.insert(handle);
                     }
@@ -595,6 +688,7 @@ impl Driver {
                 if contain(Site::QuicTimer, || peer.quic.handle_timeout(now)).is_none() {
                     failed.push(*handle);
                 }
+                peer.acks.is_due = true;
                 self.busy.insert(*handle);
             }
         }
@@ -642,14 +736,16 @@ impl Driver {
     }
 
     /// Lets a connection say what it has to say, to us and to the network.
-    fn attend(&mut self, now: Instant, handle: ConnectionHandle) {
+    fn attend(&mut self, now: Instant, handle: ConnectionHandle, turn: Turn) {
         let mut readable = Vec::new();
+        let events_before = self.events.len();
         let Some(peer) = self.peers.get_mut(&handle) else {
             return;
         };
         while let Some(event) = peer.quic.poll() {
             peer.hear(event, &mut self.events, &mut readable);
         }
+        let has_answered = peer.take_datagrams(&self.shared.published, &mut self.events);
         for stream in readable {
             self.read(handle, stream);
         }
@@ -658,7 +754,14 @@ impl Driver {
         };
         peer.open_wanted(&mut self.events);
         peer.raise_stream_limit(self.settings.streams.into());
-        self.transmit(now, handle);
+        let is_message = |event: &Event| matches!(event, Event::Data(..) | Event::Answered(..));
+        let has_message = self.events[events_before..].iter().any(is_message);
+        if turn == Turn::ReceiveAtHome && has_message && peer.acks.hold(now) {
+            self.postponed.extend(has_answered.then_some(handle));
+        } else {
+            (peer.acks.until, peer.acks.is_due) = (None, false);
+            self.transmit(now, handle);
+        }
         let Some(peer) = self.peers.get_mut(&handle) else {
             return;
         };
@@ -673,7 +776,7 @@ impl Driver {
                 return;
             }
         }
-        peer.timeout = peer.quic.poll_timeout();
+        peer.timeout = peer.quic.poll_timeout().into_iter().chain(peer.acks.until).min();
     }
 
     fn send_unsent(&mut self) {
@@ -698,6 +801,7 @@ impl Driver {
             let Some(transmit) = peer.quic.poll_transmit(now, most, &mut self.packet) else {
                 return;
             };
+            peer.acks.unsent = peer.acks.unsent.saturating_sub(transmit.size);
             if !self.send(&transmit, &self.packet) {
                 self.unsent = Some((transmit, self.packet.clone()));
             }
@@ -799,12 +903,33 @@ impl Peer {
             QuicEvent::Stream(StreamEvent::Writable { id }) => self.send(id, events),
             QuicEvent::Stream(StreamEvent::Stopped { id, error_code }) => {
                 self.outgoing.remove(&id);
+                self.acks.unsent = 0;
                 // RFC 9000 section 3.5 requires RESET_STREAM; without it the stream is never freed. It may be reset already.
                 let _ = self.quic.send_stream(id).reset(error_code);
                 events.push(Event::Stopped(self.id, id));
             }
             _ => {}
         }
+    }
+
+    /// The end that has dialled gets answers, and the other one questions. True if it has answered one.
+    fn take_datagrams(&mut self, published: &Published, events: &mut Vec<Event>) -> bool {
+        let mut has_answered = false;
+        while let Some(datagram) = self.quic.datagrams().recv() {
+            let Some((number, content)) = lookups::decode(datagram) else {
+                continue;
+            };
+            if self.quic.side().is_client() {
+                // Only a lookup may add an event, so that a peer cannot fill the queue.
+                if self.lookups > 0 {
+                    self.lookups -= 1;
+                    events.push(Event::Answered(self.id, number, Bytes::copy_from_slice(&content)));
+                }
+            } else if self.may_look_up {
+                has_answered |= self.quic.datagrams().send(published.answer(number, &content), true).is_ok();
+            }
+        }
+        has_answered
     }
 
     fn stop(&mut self, id: StreamId) {

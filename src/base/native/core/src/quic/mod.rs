@@ -2,6 +2,7 @@
 
 mod congestion;
 mod endpoint;
+mod lookups;
 mod tls;
 mod turns;
 
@@ -22,11 +23,8 @@ use crate::bridge::{Bridge, Payload, Source, Teller};
 use crate::home::Home;
 use crate::node::{Answer, Call, Refusal};
 use crate::panics::lock;
-use endpoint::{ConnectionId, Driver, Event, Order, Settings, Shared, FIRST_STREAMS};
+use endpoint::{ConnectionId, Driver, Event, Order, Settings, Shared, ACK_DELAY, FIRST_STREAMS};
 use turns::Turns;
-
-/// The last packet of an answer is sent again only after the time that its acknowledgement may be held back: 25 ms otherwise.
-const ACK_DELAY: Duration = Duration::from_millis(3);
 
 pub struct QuicEndpoint {
     shared: Arc<Shared>,
@@ -53,6 +51,8 @@ pub fn open(call: &mut Call) -> Answer {
     let (streams, stream_window, window) = (number(2), number(3), number(4));
     let (first_window, is_lossy) = (number(6), number(7) == 1);
     let alpn = call.text(7)?;
+    // Anybody may dial a host, and what visitors bring are bodies.
+    let is_member = call.number(6)? < 2;
     let Role { client, server, mut config } = role(call.number(6)?, certificate, key, &alpn)?;
     let socket = UdpSocket::bind(address).map_err(|error| error.to_string())?;
     let state = UdpSocketState::new((&socket).into()).map_err(|error| error.to_string())?;
@@ -79,15 +79,14 @@ pub fn open(call: &mut Call) -> Answer {
                 .keep_alive_interval((keep_alive > 0).then(|| Duration::from_millis(keep_alive.into())))
                 .stream_receive_window(VarInt::from_u32(stream_window))
                 .receive_window(VarInt::from_u32(first_window))
-                .datagram_receive_buffer_size(None)
+                .datagram_receive_buffer_size(is_member.then_some(lookups::QUEUE_BYTES))
+                .datagram_send_buffer_size(lookups::QUEUE_BYTES)
                 .congestion_controller_factory(Arc::new(congestion::Congestion { is_lossy }));
             config
         }),
     };
     let shared = Arc::new(Shared::new().map_err(|error| error.to_string())?);
     let driver = Driver::new(shared.clone(), socket, state, endpoint, settings);
-    // Anybody may dial a host, and what visitors bring are bodies.
-    let is_member = call.number(6)? < 2;
     let mut made = None;
     Bridge::build(call, shared.clone(), |notifier| {
         let turns = made.insert(Arc::new(Turns::new(shared.clone(), driver, notifier, is_member)?)).clone();
@@ -168,6 +167,8 @@ pub fn order(call: &mut Call) -> Answer {
         7 => Order::Reset(connection, stream),
         8 => Order::Stop(connection, stream),
         9 => Order::Pause(connection, stream),
+        10 => Order::AllowLookups(connection),
+        11 => Order::LookUp(connection, stream.into(), gathered(call, 4)?),
         _ => return Err("there is no such order".into()),
     };
     QuicEndpoint::of(call, 0)?.shared.order(order);
@@ -188,6 +189,13 @@ fn gathered(call: &mut Call, first: usize) -> Result<Bytes, Refusal> {
 /// `quicFlush(endpoint, heavy)`
 pub fn flush(call: &mut Call) -> Answer {
     QuicEndpoint::of(call, 0)?.turns.flush(call.number(1)? == 1);
+    call.answer(0.0)
+}
+
+/// `quicPublish(endpoint, question, answer)`
+pub fn publish(call: &mut Call) -> Answer {
+    let (question, answer) = (call.memory(1)?.to_vec(), call.memory(2)?.to_vec());
+    QuicEndpoint::of(call, 0)?.shared.published.replace(question, answer);
     call.answer(0.0)
 }
 
@@ -268,6 +276,9 @@ impl Source for Shared {
                 Event::Failed(id, stream) => tell(7, id, stream, Payload::None),
                 Event::Stopped(id, stream) => tell(9, id, stream, Payload::None),
                 Event::Written(id, stream) => tell(8, id, stream, Payload::None),
+                Event::Answered(id, number, answer) => {
+                    teller.tell(10, id, number as f64, Payload::Bytes(&answer))
+                }
             }
         }
         false

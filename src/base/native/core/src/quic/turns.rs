@@ -13,7 +13,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
-use super::endpoint::{Driver, Shared};
+use super::endpoint::{Driver, Shared, Turn};
 use crate::bridge::Notifier;
 use crate::home::Resident;
 use crate::panics::{contain, lock, Site, RESTART_DELAY};
@@ -62,7 +62,7 @@ impl Turns {
         loop {
             let mut guard = self.seat();
             let seat = guard.as_mut().expect("only this thread empties the seat");
-            let Some(has_more) = self.drive(seat, true) else {
+            let Some(has_more) = self.drive(seat, Turn::Receive) else {
                 drop(guard);
                 std::thread::sleep(RESTART_DELAY);
                 continue;
@@ -92,13 +92,13 @@ impl Turns {
         if is_heavy {
             self.shared.is_heavy.store(true, Ordering::SeqCst);
         }
-        if is_heavy || !self.drive_at_home(false) {
+        if is_heavy || !self.drive_at_home(Turn::Send) {
             self.shared.wake();
         }
     }
 
     /// False when the endpoint is not there.
-    fn drive_at_home(&self, receives: bool) -> bool {
+    fn drive_at_home(&self, turn: Turn) -> bool {
         if !self.is_home.load(Ordering::SeqCst) {
             return false;
         }
@@ -106,7 +106,7 @@ impl Turns {
         let Some(seat) = guard.as_mut() else {
             return false;
         };
-        let has_more = self.drive(seat, receives).unwrap_or(true);
+        let has_more = self.drive(seat, turn).unwrap_or(true);
         seat.alarm.ring_by(seat.driver.next_timeout());
         let is_needed = has_more || seat.driver.is_closing();
         drop(guard);
@@ -117,9 +117,9 @@ impl Turns {
     }
 
     /// One turn, and whose the next one is. True when there is more to do at once; `None` after a panic outside of any connection.
-    fn drive(&self, seat: &mut Seat, receives: bool) -> Option<bool> {
+    fn drive(&self, seat: &mut Seat, turn: Turn) -> Option<bool> {
         let now = Instant::now();
-        let has_more = contain(Site::QuicThread, || seat.driver.turn(now, receives, &self.notifier));
+        let has_more = contain(Site::QuicThread, || seat.driver.turn(now, turn, &self.notifier));
         if has_more.is_none() {
             contain(Site::QuicThread, || seat.driver.restart(&self.notifier));
         }
@@ -152,7 +152,13 @@ impl Resident for Arc<Turns> {
     }
 
     fn turn(&mut self) -> bool {
-        self.drive_at_home(true);
+        self.drive_at_home(Turn::ReceiveAtHome);
         self.is_closed.load(Ordering::SeqCst)
+    }
+
+    fn after_events(&mut self) {
+        if self.seat().as_ref().is_some_and(|seat| seat.driver.has_postponed()) {
+            self.flush(false);
+        }
     }
 }
