@@ -16,6 +16,8 @@ export class ShardChoice {
   readonly shape: BlobShape;
   readonly #context: BlobContext;
   #excluded = NONE;
+  /** Shards that another read is still waiting for. They are left out, but have not failed. */
+  #late: readonly number[] = [];
   /** Shards that their node says it does not have. */
   #absent = NONE;
   /** By index. Evaluated once, because the whole read is the trial of a slow node. */
@@ -29,14 +31,18 @@ export class ShardChoice {
   }
 
   /** Undefined if too few shards are left. */
-  plan(range: ByteRange, without = this.#excluded): ReadPlan | undefined {
-    return planRead(this.blob, range, without, (index) => this.#outlook(index));
+  plan(range: ByteRange, late = this.#late): ReadPlan | undefined {
+    const outlook = (index: number): ShardAvailability => this.#outlook(index);
+    const usual = planRead(this.blob, range, this.#excluded, outlook);
+    if (usual === undefined || late.length === 0) return usual;
+    const other = planRead(this.blob, range, new Set([...this.#excluded, ...late]), outlook);
+    return other && { ...other, degradedShards: usual.degradedShards };
   }
 
   /** Another plan for a read that waits for the `late` shards, if there is one and their nodes allow it. */
   hedge(range: ByteRange, late: readonly number[]): ReadPlan | undefined {
     const { clock, shards } = this.#context;
-    const other = this.plan(range, new Set([...this.#excluded, ...late]));
+    const other = this.plan(range, [...this.#late, ...late]);
     const mayHedge = (index: number): boolean => shards.pace(this.nodeOf(index)).hedge(clock.monotonicMs());
     return other !== undefined && late.every(mayHedge) ? other : undefined;
   }
@@ -44,7 +50,8 @@ export class ShardChoice {
   /** The choice for a second read beside this one, which leaves these shards out. */
   without(indexes: readonly number[]): ShardChoice {
     const other = new ShardChoice(this.#context, this.blob);
-    other.#excluded = new Set([...this.#excluded, ...indexes]);
+    other.#excluded = this.#excluded;
+    other.#late = indexes;
     other.#slow = this.#slow;
     return other;
   }
@@ -82,7 +89,7 @@ export class ShardChoice {
   /** Whether a usable shard is left outside the plan. */
   hasSpare(plan: ReadPlan): boolean {
     const planned = plan.sources.map((source) => source.index);
-    const out = new Set([...this.#excluded, ...(this.blob.missing ?? []), ...planned]);
+    const out = new Set([...this.#excluded, ...this.#late, ...(this.blob.missing ?? []), ...planned]);
     return this.blob.nodes.some((_, index) => !out.has(index) && this.#outlook(index).condition !== 'down');
   }
 

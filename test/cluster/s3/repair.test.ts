@@ -163,8 +163,11 @@ test('scrubbing finds flipped bits, and they are repaired before anybody reads t
   const { scrub } = await maintenance(3);
   expect(scrub.damaged).toBeGreaterThan(0);
   await until(async () => (await maintenance(3)).repair.rebuilt_shards >= scrub.damaged);
-  await scrubbed(3);
-  expect((await maintenance(3)).scrub.damaged).toBe(0);
+  // The count includes the rebuilds of the repair sweep, so a repair from the journal may still be running.
+  await until(async () => {
+    await scrubbed(3);
+    return (await maintenance(3)).scrub.damaged === 0;
+  });
   expect(await readAll(3)).toBe(0);
 }, 180_000);
 

@@ -109,12 +109,18 @@ describe('a short read whose shard does not answer', () => {
     bench.shards.fault(node, { stallsGet: true });
     const admission = await testAdmission().admit(undefined);
     const read = () => bench.read('key', { range: 'bytes=100-4195', admission });
-    return { pace: bench.shards.pace(node), read, expected: bytes.subarray(100, 4196) };
+    return { bench, admission, pace: bench.shards.pace(node), read, expected: bytes.subarray(100, 4196) };
   }
 
   test('is rebuilt from the other shards', async () => {
     const { read, expected } = await stalledBench(new TestClock());
     expect(await read()).toEqual(expected);
+  });
+
+  test.each(['bytes=100-4195', undefined])('is not reported as degraded (range %s)', async (range) => {
+    const { bench, admission } = await stalledBench(new TestClock({ speed: 1 }));
+    const outcome = await bench.objects.get({ ...bench.at('key'), conditions: {}, range, admission });
+    expect(outcome).toMatchObject({ kind: 'found', degradedShards: 0 });
   });
 
   test('is rebuilt after the stall timeout if the node has no hedges left', async () => {
