@@ -11,3 +11,21 @@ export function whenResolved<T, U>(
 ): MaybePromise<U> {
   return value instanceof Promise ? value.then(next) : next(value);
 }
+
+/**
+ * Like `start().then(onValue, onError)`, but `onError` also receives what `start` throws. The wrappers that
+ * every request passes use it, because it creates one promise, and `await` in an async function creates two.
+ */
+export function whenSettled<T, U>(
+  start: () => Promise<T>,
+  onValue: (value: T) => MaybePromise<U>,
+  onError: (error: unknown) => MaybePromise<U>,
+): Promise<U> {
+  let started: Promise<T>;
+  try {
+    started = start();
+  } catch (error) {
+    return Promise.resolve(error).then(onError);
+  }
+  return started.then(onValue, onError);
+}

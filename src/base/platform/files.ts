@@ -124,17 +124,15 @@ class NodeFile implements OpenFile {
     }
   }
 
-  async pread(into: Uint8Array, position: number): Promise<number> {
-    let done = 0;
-    while (done < into.length) {
-      const from = done;
-      const count = await this.#run<number>((callback) =>
-        fs.read(this.#descriptor, into, from, into.length - from, position + from, callback),
-      );
-      if (count === 0) break;
-      done += count;
-    }
-    return done;
+  pread(into: Uint8Array, position: number): Promise<number> {
+    return this.#run<number>((callback) => {
+      const readFrom = (done: number): void =>
+        fs.read(this.#descriptor, into, done, into.length - done, position + done, (error, count) => {
+          if (isFailure(error) || count === 0 || done + count === into.length) callback(error, done + count);
+          else readFrom(done + count);
+        });
+      readFrom(0);
+    });
   }
 
   preadSync(into: Uint8Array, position: number): number {

@@ -54,12 +54,18 @@ function asCurrent({ record, revision }: Versioned<ObjectRecord>): FoundRecord {
 }
 
 /** Like `findRecord`, but also returns delete markers. */
-export async function findVersion(
+export function findVersion(
   context: ObjectContext,
   object: VersionLocator,
 ): Promise<FoundRecord | Exclude<NotFound, DeleteMarkerFound>> {
-  const found = await lookUpVersion(context, addressOf(object), object.versionId);
-  if (found !== undefined) return found;
+  const lookup = lookUpVersion(context, addressOf(object), object.versionId);
+  return lookup.then((found) => found ?? explainAbsence(context, object));
+}
+
+async function explainAbsence(
+  context: ObjectContext,
+  object: VersionLocator,
+): Promise<FoundRecord | Exclude<NotFound, DeleteMarkerFound>> {
   const absent = { kind: object.versionId === undefined ? 'no-such-key' : 'no-such-version' } as const;
   const current = await context.metadata.buckets.get(object.bucket.name);
   if (current === undefined) return { kind: 'no-such-bucket' };

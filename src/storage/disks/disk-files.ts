@@ -6,6 +6,7 @@
 //      opened. Otherwise the store would write into the mount point of an unmounted disk.
 //   2. A running operation is never abandoned, because the kernel may still use its buffer.
 
+import { whenSettled } from '../../base/core/maybe-promise.ts';
 import { PredastoreError } from '../../base/core/errors.ts';
 import type { DirectWrites, Files, OpenFile, OpenMode, SpaceStat } from '../../base/platform/files.ts';
 
@@ -108,22 +109,29 @@ export class DiskFiles implements Files {
     this.#threads -= 1;
   }
 
-  async #watch<T>(
+  #watch<T>(
     path: string,
     operation: () => Promise<T>,
     { isRead = false, hasThread = false } = {},
   ): Promise<T> {
     const entry = { sinceTick: this.#tick };
-    this.#running.add(entry);
-    try {
-      return await operation();
-    } catch (error) {
-      this.#parts.onError(error, path, isRead);
-      throw error;
-    } finally {
+    const end = (): void => {
       this.#running.delete(entry);
       if (hasThread) this.#releaseThread();
-    }
+    };
+    this.#running.add(entry);
+    return whenSettled(
+      operation,
+      (value) => {
+        end();
+        return value;
+      },
+      (error) => {
+        end();
+        this.#parts.onError(error, path, isRead);
+        throw error;
+      },
+    );
   }
 
   #change<T>(path: string, operation: () => Promise<T>): Promise<T> {

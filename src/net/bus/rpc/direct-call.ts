@@ -7,6 +7,7 @@
 //   D2. Every failure is an S3Error. If a call is rejected, the caller must still release its body.
 
 import { PredastoreError } from '../../../base/core/errors.ts';
+import { whenSettled } from '../../../base/core/maybe-promise.ts';
 import { s3ErrorOf } from '../../../contracts/s3-error-of.ts';
 import { S3Error } from '../../../contracts/s3-errors.ts';
 import { withoutAbsent } from '../../../contracts/validators.ts';
@@ -47,30 +48,43 @@ export function directObjects(calls: DirectCalls): DirectCalls {
 
 const NEVER = new AbortController().signal;
 
-export async function callDirectly(
+/** `onEnd` receives the code of the error, if there is one. */
+export function callDirectly(
   parts: ServerParts,
   operation: ServedOperation,
   parameters: object,
   options: DirectOptions,
+  onEnd: (code?: string) => void,
 ): Promise<DirectReply> {
   const { context, body, signal = NEVER } = options;
   let permit: Permit | undefined;
-  try {
-    const permitted = permitFor(parts, operation, context, options.signal);
-    permit = permitted instanceof Promise ? await permitted : permitted;
+  const handle = (granted: Permit): Promise<OperationReply> => {
+    permit = granted;
     const name = operation.description.name;
     const checked = withoutAbsent(parameters as Record<string, unknown>, operations[name].request);
     const problem = operation.validate(checked);
     if (problem !== undefined) throw new S3Error('ValidationError', problem);
     if (signal.aborted) throw new PredastoreError('cancelled', 'the caller gave up');
     const call = { operation: name, context, parameters: checked, admission: permit.admission, signal };
-    const reply = await operation.handler(body === undefined ? call : { body, ...call });
-    return directReply(reply, context);
-  } catch (error) {
-    throw s3ErrorOf(error);
-  } finally {
-    permit?.end();
-  }
+    return operation.handler(body === undefined ? call : { body, ...call });
+  };
+  return whenSettled(
+    () => {
+      const permitted = permitFor(parts, operation, context, options.signal);
+      return permitted instanceof Promise ? permitted.then(handle) : handle(permitted);
+    },
+    (reply) => {
+      permit?.end();
+      onEnd();
+      return directReply(reply, context);
+    },
+    (error) => {
+      const failure = s3ErrorOf(error);
+      permit?.end();
+      onEnd(failure.code);
+      throw failure;
+    },
+  );
 }
 
 function directReply({ result, body, headers = {} }: OperationReply, context: CallContext): DirectReply {

@@ -29,7 +29,6 @@ import {
   OPERATION_WAIT_MAX_MS,
   OPERATIONS_RUNNING_MAX,
 } from '../../../base/core/limits.ts';
-import { s3ErrorOf } from '../../../contracts/s3-error-of.ts';
 import { S3Error } from '../../../contracts/s3-errors.ts';
 import { subjectAtNode, type OperationName } from '../../../contracts/operations.ts';
 import { untilTickMs, settledWithin } from '../../../base/platform/clock.ts';
@@ -177,21 +176,14 @@ export class OperationServer implements DirectCalls {
     return served === undefined ? undefined : this.#direct(served, parameters, options);
   }
 
-  async #direct(listening: Listening, parameters: object, options: DirectOptions): Promise<DirectReply> {
-    const { clock } = this.#parts;
-    const startedMs = clock.monotonicMs();
-    let code: string | undefined;
+  #direct(listening: Listening, parameters: object, options: DirectOptions): Promise<DirectReply> {
+    const startedMs = this.#parts.clock.monotonicMs();
     this.#directCalls += 1;
-    try {
-      return await callDirectly(this.#parts, listening.operation, parameters, options);
-    } catch (error) {
-      code = s3ErrorOf(error).code;
-      throw error;
-    } finally {
+    return callDirectly(this.#parts, listening.operation, parameters, options, (code) => {
       this.#directCalls -= 1;
       this.#count(listening, startedMs, code);
       this.#noteIdle();
-    }
+    });
   }
 
   #count({ operation, stats }: Listening, startedMs: number, code: string | undefined): void {

@@ -3,7 +3,7 @@
 // metadata capacity. ../pipeline.ts has their order.
 
 import type { OperationCall, OperationReply } from '../../../net/bus/rpc/operation.ts';
-import { whenResolved, type MaybePromise } from '../../../base/core/maybe-promise.ts';
+import { whenResolved, whenSettled, type MaybePromise } from '../../../base/core/maybe-promise.ts';
 import { parseCopySource } from '../../../contracts/copy-source.ts';
 import { operations } from '../../../contracts/operations.ts';
 import { isS3Error, S3Error } from '../../../contracts/s3-errors.ts';
@@ -86,15 +86,19 @@ function keyToConceal({ parameters }: OperationCall): Hidden | undefined {
 
 /** Turns a 404 for a key into a 403 for callers who may not list the bucket, as AWS does. */
 export function concealKeys(parts: ServiceParts, table: OperationTable): OperationTable {
-  return mapHandlers(table, (handler) => async (call) => {
-    try {
-      return await handler(call);
-    } catch (error) {
-      if (!isS3Error(error) || !REVEALING_CODES.has(error.code)) throw error;
-      const hidden = keyToConceal(call);
-      throw hidden === undefined ? error : await concealed(parts, call, hidden, error);
-    }
-  });
+  return mapHandlers(
+    table,
+    (handler) => (call) =>
+      whenSettled(
+        () => handler(call),
+        (reply) => reply,
+        async (error) => {
+          if (!isS3Error(error) || !REVEALING_CODES.has(error.code)) throw error;
+          const hidden = keyToConceal(call);
+          throw hidden === undefined ? error : await concealed(parts, call, hidden, error);
+        },
+      ),
+  );
 }
 
 // While the metadata store is full, requests that would add records fail with 507 before their body is sent.

@@ -4,7 +4,8 @@
 // no later read may contradict it. A reply waits once, after its handler has returned, so it holds no commit
 // queue. It also gives up its admission slot.
 
-import type { OperationCall, OperationHandler, OperationReply } from '../../../net/bus/rpc/operation.ts';
+import type { OperationCall, OperationHandler } from '../../../net/bus/rpc/operation.ts';
+import { whenResolved, whenSettled } from '../../../base/core/maybe-promise.ts';
 import { parseCopySource } from '../../../contracts/copy-source.ts';
 import { isOperationName, operations, type RequestOf } from '../../../contracts/operations.ts';
 import { isS3Error } from '../../../contracts/s3-errors.ts';
@@ -40,19 +41,18 @@ function holding(
   handler: OperationHandler,
   mayCommit: boolean,
 ): OperationHandler {
-  return async (call) => {
-    let reply: OperationReply;
-    try {
-      reply = await handler(call);
-    } catch (error) {
-      if (isRefusal(error) && holds.isHolding) await waitFor(wait, call, isAboutKmsKey(error));
-      throw error;
-    }
-    const noting = mayCommit ? holds.noted() : undefined;
-    if (noting !== undefined) await noting;
-    if (holds.isHolding) await waitFor(wait, call, false);
-    return reply;
-  };
+  return (call) =>
+    whenSettled(
+      () => handler(call),
+      (reply) =>
+        whenResolved(mayCommit ? holds.noted() : undefined, () =>
+          holds.isHolding ? waitFor(wait, call, false).then(() => reply) : reply,
+        ),
+      async (error) => {
+        if (isRefusal(error) && holds.isHolding) await waitFor(wait, call, isAboutKmsKey(error));
+        throw error;
+      },
+    );
 }
 
 async function waitFor(wait: ReplyHolds['wait'], call: OperationCall, kmsKeys: boolean): Promise<void> {

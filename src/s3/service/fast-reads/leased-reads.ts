@@ -4,6 +4,7 @@
 // a success counts. After a refusal, or if the shards are gone, the read is repeated with a barrier.
 
 import type { OperationCall, OperationHandler } from '../../../net/bus/rpc/operation.ts';
+import { whenSettled } from '../../../base/core/maybe-promise.ts';
 import { s3ErrorOf } from '../../../contracts/s3-error-of.ts';
 import type { LeasedRecord, LeasedRecords } from '../../../objects/object-store.ts';
 import { discardReply } from '../handler.ts';
@@ -21,19 +22,22 @@ export function leasing(
   handler: OperationHandler,
   proven: OperationHandler,
 ): OperationHandler {
-  const read = async (call: OperationCall, leased: LeasedRecord): ReturnType<OperationHandler> => {
-    leasedRecords.set(call, leased);
-    try {
-      const reply = await handler(call);
-      if (leased.confirm()) return reply;
-      await discardReply(reply);
-    } catch (error) {
+  const read = (call: OperationCall, leased: LeasedRecord): ReturnType<OperationHandler> => {
+    const onError = (error: unknown): ReturnType<OperationHandler> => {
+      leasedRecords.delete(call);
       // A second try would add to the load.
       if (s3ErrorOf(error).code === 'SlowDown') throw error;
-    } finally {
-      leasedRecords.delete(call);
-    }
-    return proven(call);
+      return proven(call);
+    };
+    leasedRecords.set(call, leased);
+    return whenSettled(
+      () => handler(call),
+      (reply) => {
+        leasedRecords.delete(call);
+        return leased.confirm() ? reply : discardReply(reply).then(() => proven(call), onError);
+      },
+      onError,
+    );
   };
   return (call) => {
     const { Bucket: bucket, Key: key, VersionId: version } = call.parameters;

@@ -36,11 +36,12 @@ export class SyncReadPolicy {
   }
 
   /** Reads through the pool, and resolves with the number of bytes. */
-  async readInPool(file: OpenFile, target: Uint8Array, position: number): Promise<number> {
+  readInPool(file: OpenFile, target: Uint8Array, position: number): Promise<number> {
     const begunMs = this.#clock.monotonicMs();
-    const got = await file.pread(target, position);
-    this.#latency?.record(begunMs);
-    return got;
+    return file.pread(target, position).then((got) => {
+      this.#latency?.record(begunMs);
+      return got;
+    });
   }
 
   mayBlock(bytes: number): boolean {
