@@ -1,5 +1,6 @@
 // Declares the types that all metadata tables share: revisions, commits, their conditions and their outcomes.
 
+import type { MaybePromise } from '../../base/core/maybe-promise.ts';
 import type { WriteId } from '../../base/core/ids.ts';
 import type { EventNote } from './event-note.ts';
 
@@ -45,8 +46,8 @@ export interface WriteWatch {
 
 /** Created when a request begins. */
 export interface RequestBarrier {
-  /** Resolves when the view contains every commit that was acknowledged before the barrier was created. */
-  pass(): Promise<void>;
+  /** Ends when the view contains every commit that was acknowledged before the barrier was created. */
+  pass(): MaybePromise<void>;
   /** Whether this node has been the only writer lately. The view may still lack its last commits. */
   isSoleWriter(): boolean;
   /**

@@ -15,6 +15,7 @@
 //   5. A commit checks the capacity first (space/metadata-capacity.ts). A barrier needs no space: if the
 //      stream is full, a purge proves the leader's quorum as well as an append does.
 
+import { whenResolved } from '../../base/core/maybe-promise.ts';
 import { setMaxListeners } from 'node:events';
 import type {
   AppendOutcome,
@@ -138,12 +139,12 @@ export class MetadataLog {
   barrier(): RequestBarrier {
     const ticket = this.#answers.ticket();
     return {
-      pass: async () => {
-        const answer = this.#answers.answerTo(ticket);
-        const sequence = answer instanceof Promise ? await answer : answer;
-        const passing = sequence === undefined ? this.readCurrent(NOTHING) : this.#readAt(sequence, NOTHING);
-        if (passing !== undefined) await passing;
-      },
+      pass: () =>
+        whenResolved(this.#answers.answerTo(ticket), (sequence) => {
+          const passing =
+            sequence === undefined ? this.readCurrent(NOTHING) : this.#readAt(sequence, NOTHING);
+          return passing?.then(() => undefined);
+        }),
       isSoleWriter: () => this.#answers.isSoleWriter(this.#options.feed?.position ?? 0),
       probableEnd: () => this.#answers.probableEnd(ticket, this.#options.feed?.position ?? 0),
     };

@@ -2,13 +2,12 @@
 
 import type { OutgoingHttpHeaders } from 'node:http';
 import { whenResolved, type MaybePromise } from '../../base/core/maybe-promise.ts';
-import type { OutgoingBody } from '../../base/core/body.ts';
 import type { S3Error } from '../../contracts/s3-errors.ts';
 import { sendableText } from './header-text.ts';
 import { sandboxHeaders } from './object-sandbox.ts';
 import type { GatewayReply } from './operation.ts';
 import type { HttpExchange } from './http-exchange.ts';
-import { endWith, sendBody } from './send-body.ts';
+import { abandon, endWith, sendBody } from './send-body.ts';
 import { endAfterDraining, unreadBodyOf } from './socket-body.ts';
 import { escapeXml, leaf } from './xml.ts';
 
@@ -51,11 +50,6 @@ export function sendReply(
     }
     return sendBody(exchange, reply.stream);
   });
-}
-
-async function abandon(body: OutgoingBody, error: unknown): Promise<never> {
-  await body.bytes[Symbol.asyncIterator]().return?.();
-  throw error;
 }
 
 /** Sends an error as AWS does; `resource` is the path of the request. */

@@ -11,6 +11,7 @@ import { once } from '../../../base/core/body.ts';
 import { readFields, replyHeaders } from '../field-codec.ts';
 import { headerValue, sendableText } from '../header-text.ts';
 import type { GatewayReply, GatewayRequest } from '../operation.ts';
+import { abandon } from '../send-body.ts';
 
 type Parameters = RequestOf<'HeadObject'>;
 
@@ -25,21 +26,20 @@ const OVERRIDES: ReadonlyMap<string, string> = new Map([
   ['response-content-encoding', 'Content-Encoding'],
 ]);
 
-export async function getObject(request: GatewayRequest): Promise<GatewayReply> {
-  const { result, body } = await readGuarded(request, (parameters) => {
+export function getObject(request: GatewayRequest): Promise<GatewayReply> {
+  return readGuarded(request, (parameters) => {
     const reply = request.call('GetObject', parameters);
     return asksForRange(parameters) ? reply : reply.then(withoutRange);
+  }).then(({ result, body }) => {
+    const stream = body ?? { lengthBytes: 0, bytes: once(new Uint8Array(0)) };
+    try {
+      assert(stream.lengthBytes === result.ContentLength, 'a body is as long as its reply says');
+      const { status, headers } = headOf(request, result);
+      return { status, headers, stream };
+    } catch (error) {
+      return abandon(stream, error);
+    }
   });
-  const stream = body ?? { lengthBytes: 0, bytes: once(new Uint8Array(0)) };
-  try {
-    assert(stream.lengthBytes === result.ContentLength, 'a body is as long as its reply says');
-    const { status, headers } = headOf(request, result);
-    return { status, headers, stream };
-  } catch (error) {
-    // The body holds open shards and a part of the memory budget.
-    await stream.bytes[Symbol.asyncIterator]().return?.();
-    throw error;
-  }
 }
 
 /** A node that cannot verify the origin may answer a whole read as a range (service/objects/skip-md5.ts). */

@@ -50,13 +50,11 @@ export function isRefusal(error: unknown): boolean {
 }
 
 function writing(view: LocalView, handler: OperationHandler): OperationHandler {
-  return (call) =>
-    defersBarrier(call)
-      ? handler(call)
-      : view
-          .barrier()
-          .pass()
-          .then(() => handler(call));
+  const afterBarrier: OperationHandler = async (call) => {
+    await view.barrier().pass();
+    return handler(call);
+  };
+  return (call) => (defersBarrier(call) ? handler(call) : afterBarrier(call));
 }
 
 /** The gateway has authorized an operator's request with its own view, which may have been outdated. */
@@ -83,7 +81,8 @@ function reading(parts: ServiceParts, view: LocalView, handler: OperationHandler
       return handler(call);
     }
     try {
-      await barrier.pass();
+      const passing = barrier.pass();
+      if (passing instanceof Promise) await passing;
       if (accessStateOf(parts, view, call) === before) return reply;
     } catch (error) {
       await discardReply(reply);

@@ -68,7 +68,7 @@ type Barrier = ReturnType<LocalView['barrier']>;
 
 /** A lone PUT cannot use another commit as its barrier, so it starts one during the shard writes. */
 function started(barrier: Barrier): Barrier {
-  const passing = barrier.pass();
+  const passing = (async (): Promise<void> => barrier.pass())();
   settled(passing, 'a PUT that fails earlier does not wait for its barrier');
   return { pass: () => passing, isSoleWriter: () => false, probableEnd: () => undefined };
 }

@@ -207,20 +207,28 @@ export function conditionsOf(request: ConditionalRequest): Conditions {
 }
 
 export function getObject(parts: ServiceParts): TypedHandler<'GetObject'> {
-  return async (request, call) => {
-    const authorized = authorizeRead(parts, call, request);
-    const question = authorized instanceof Promise ? await authorized : authorized;
-    const { bucket } = question;
-    // Do this before opening the body, because nothing may fail between that and the reply.
-    const visible = lockVisibilityOf(parts, call, bucket, request);
-    const visibility = visible instanceof Promise ? await visible : visible;
-    const outcome = await parts.objects.get(question);
-    if (outcome.kind !== 'found') throw readErrorOf(outcome, request);
-    const described = describeFound(outcome, request, { bucket, visibility });
-    const reply = { result: withWholeRange(described, outcome.record, call), body: outcome.body };
-    if (outcome.degradedShards === 0) return reply;
-    return { ...reply, headers: { 'X-Spx-Degraded': String(outcome.degradedShards) } };
-  };
+  const read = (
+    request: ReadRequest,
+    call: OperationCall,
+    question: GetRequest,
+    visibility: LockVisibility,
+  ): ReturnType<TypedHandler<'GetObject'>> =>
+    parts.objects.get(question).then((outcome) => {
+      if (outcome.kind !== 'found') throw readErrorOf(outcome, request);
+      const described = describeFound(outcome, request, { bucket: question.bucket, visibility });
+      const reply = { result: withWholeRange(described, outcome.record, call), body: outcome.body };
+      if (outcome.degradedShards === 0) return reply;
+      return { ...reply, headers: { 'X-Spx-Degraded': String(outcome.degradedShards) } };
+    });
+  return (request, call) =>
+    Promise.resolve(
+      whenResolved(authorizeRead(parts, call, request), (question) =>
+        // Do this before opening the body, because nothing may fail between that and the reply.
+        whenResolved(lockVisibilityOf(parts, call, question.bucket, request), (visibility) =>
+          read(request, call, question, visibility),
+        ),
+      ),
+    );
 }
 
 export function headObject(parts: ServiceParts): TypedHandler<'HeadObject'> {

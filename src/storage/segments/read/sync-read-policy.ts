@@ -35,13 +35,19 @@ export class SyncReadPolicy {
     );
   }
 
-  /** Reads through the pool, and resolves with the number of bytes. */
-  readInPool(file: OpenFile, target: Uint8Array, position: number): Promise<number> {
+  /** Reads through the pool, and passes the number of bytes to `onRead`. */
+  readInPool<T>(
+    file: OpenFile,
+    target: Uint8Array,
+    position: number,
+    onRead: (bytes: number) => T,
+    onError: (error: unknown) => never,
+  ): Promise<T> {
     const begunMs = this.#clock.monotonicMs();
     return file.pread(target, position).then((got) => {
       this.#latency?.record(begunMs);
-      return got;
-    });
+      return onRead(got);
+    }, onError);
   }
 
   mayBlock(bytes: number): boolean {
