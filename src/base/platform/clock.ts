@@ -42,15 +42,14 @@ const LAG_TICK_MS = 25;
  */
 const LAG_FREE_STEP_MS_MAX = 2 * LAG_TICK_MS;
 
-interface Timeout {
+interface Timeout extends Timer {
   readonly dueMs: number;
   readonly action: () => void;
-  timer: Timer | undefined;
 }
 
 /**
- * Finds the lag of the event loop with a repeating timer, which runs only while the clock is in use. A
- * timeout gets a timer of its own only when it is nearly due, because most are cancelled long before.
+ * Finds the lag of the event loop with a repeating timer, which runs only while the clock is in use. Timeouts
+ * that are nearly due share a second timer. Most are cancelled in time, which only changes a set.
  */
 /** @internal */
 export class LagFreeClock implements TimeoutClock {
@@ -60,6 +59,8 @@ export class LagFreeClock implements TimeoutClock {
   #tickedMs: number | undefined;
   #wasRead = false;
   readonly #pending = new Set<Timeout>();
+  #timer: Timer | undefined;
+  #firesMs = Infinity;
 
   constructor(base: TimeoutClock) {
     this.#base = base;
@@ -73,31 +74,29 @@ export class LagFreeClock implements TimeoutClock {
   }
 
   after(delayMs: number, action: () => void): Timer {
-    const timeout: Timeout = { dueMs: this.monotonicMs() + delayMs, action, timer: undefined };
+    const nowMs = this.monotonicMs();
+    const timeout: Timeout = { dueMs: nowMs + delayMs, action, cancel: () => this.#pending.delete(timeout) };
     this.#pending.add(timeout);
-    if (delayMs <= LAG_FREE_STEP_MS_MAX) this.#arm(timeout, delayMs);
-    return {
-      cancel: () => {
-        if (this.#pending.delete(timeout)) timeout.timer?.cancel();
-      },
-    };
+    this.#fireBy(timeout.dueMs, nowMs);
+    return timeout;
   }
 
-  #arm(timeout: Timeout, delayMs: number): void {
-    timeout.timer = this.#base.after(delayMs, () => {
-      const leftMs = timeout.dueMs - this.monotonicMs();
-      if (leftMs > 0) this.#arm(timeout, Math.ceil(leftMs));
-      // Timers run before the sockets are polled, so an answer that has arrived gets its turn first.
-      else afterTurn(() => this.#pending.delete(timeout) && timeout.action());
+  /** Sets the timer if `dueMs` may come before the next tick. */
+  #fireBy(dueMs: number, nowMs: number): void {
+    if (dueMs >= this.#firesMs || dueMs - nowMs > LAG_FREE_STEP_MS_MAX) return;
+    this.#timer?.cancel();
+    this.#firesMs = dueMs;
+    this.#timer = this.#base.after(Math.max(0, Math.ceil(dueMs - nowMs)), () => {
+      this.#firesMs = Infinity;
+      this.#expire(this.monotonicMs());
     });
   }
 
-  /** Gives a timer to each timeout that may become due before the next tick. */
-  #armNear(nowMs: number): void {
+  #expire(nowMs: number): void {
     for (const timeout of this.#pending) {
-      const leftMs = timeout.dueMs - nowMs;
-      if (leftMs <= LAG_FREE_STEP_MS_MAX && timeout.timer === undefined)
-        this.#arm(timeout, Math.max(0, Math.ceil(leftMs)));
+      if (timeout.dueMs > nowMs) this.#fireBy(timeout.dueMs, nowMs);
+      // Timers run before the sockets are polled, so an answer that has arrived gets its turn first.
+      else afterTurn(() => this.#pending.delete(timeout) && timeout.action());
     }
   }
 
@@ -106,7 +105,7 @@ export class LagFreeClock implements TimeoutClock {
     this.#base.after(LAG_TICK_MS, () => {
       const tickMs = this.#base.monotonicMs();
       this.#lagMs += Math.max(0, tickMs - nowMs - LAG_FREE_STEP_MS_MAX);
-      this.#armNear(tickMs - this.#lagMs);
+      this.#expire(tickMs - this.#lagMs);
       if (this.#wasRead || this.#pending.size > 0) this.#scheduleTick(tickMs);
       else this.#tickedMs = undefined;
       this.#wasRead = false;

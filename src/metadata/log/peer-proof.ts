@@ -14,11 +14,11 @@
 // A question is UTF-8: the creation time of the stream, a space, and the `startedAt` of the member. Only that
 // process answers, because a connection may still lead to an earlier one. An answer is a sequence (u64).
 
+import { lagFree, type TimeoutClock } from '../../base/platform/clock.ts';
 import { messageOf, PredastoreError } from '../../base/core/errors.ts';
 import type { NodeId } from '../../base/core/ids.ts';
 import type { CounterMetric } from '../../base/platform/metrics.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
-import { SharedTimer } from '../../base/platform/shared-timer.ts';
 import { settled, supervise } from '../../base/platform/task.ts';
 import type { PublishedAnswer } from '../../net/transport/transport.ts';
 import type { View } from '../view/view.ts';
@@ -56,7 +56,7 @@ export class PeerProof {
   readonly #parts: PeerProofParts;
   readonly #askLeader: () => Promise<number>;
   readonly #barrier = new Barrier(() => this.#round());
-  readonly #timeouts: SharedTimer;
+  readonly #timeouts: TimeoutClock;
   readonly #rounds: CounterMetric;
   /** When the last leader proof that has passed began. The monotonic clock stops during a suspend. */
   #ledMs = -Infinity;
@@ -70,7 +70,7 @@ export class PeerProof {
   constructor(parts: PeerProofParts, askLeader: () => Promise<number>) {
     this.#parts = parts;
     this.#askLeader = askLeader;
-    this.#timeouts = new SharedTimer(parts.clock);
+    this.#timeouts = lagFree(parts.clock);
     this.#rounds = parts.metrics.counter(
       'predastore_metadata_peer_proofs_total',
       'Read barriers that asked the other members. After the outcome failed, the stream leader was asked',

@@ -12,9 +12,8 @@ import type { NodeId } from '../../../base/core/ids.ts';
 import { SHARD_IDLE_TIMEOUT_MS } from '../../../base/core/limits.ts';
 import type { MaybePromise } from '../../../base/core/maybe-promise.ts';
 import type { ShardKey } from '../../../base/core/shard-key.ts';
-import { within } from '../../../base/platform/clock.ts';
+import { lagFree, type TimeoutClock, within } from '../../../base/platform/clock.ts';
 import type { Runtime } from '../../../base/platform/runtime.ts';
-import { SharedTimer } from '../../../base/platform/shared-timer.ts';
 import { supervise } from '../../../base/platform/task.ts';
 import type { Transport } from '../../../net/transport/transport.ts';
 import type {
@@ -62,7 +61,7 @@ const diskStalls = (): Error => new PredastoreError('peer-stalled', 'a disk of t
 class NodeShardClient implements ShardClient {
   readonly #options: ShardClientOptions;
   readonly #metrics: ShardClientMetrics;
-  readonly #timeouts: SharedTimer;
+  readonly #timeouts: TimeoutClock;
   readonly #nodes = new Map<NodeId, RemoteNode>();
   readonly #paces = new Map<NodeId, PeerLatency>();
   readonly #unsubscribe: readonly ((() => void) | undefined)[];
@@ -71,7 +70,7 @@ class NodeShardClient implements ShardClient {
   constructor(options: ShardClientOptions) {
     this.#options = options;
     this.#metrics = createShardClientMetrics(options.metrics);
-    this.#timeouts = new SharedTimer(options.clock);
+    this.#timeouts = lagFree(options.clock);
     this.#unsubscribe = [
       options.onReturn?.((node) => this.#nodes.get(node)?.link.returned()),
       options.onShutdownNotice?.((node) => {

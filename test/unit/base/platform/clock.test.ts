@@ -42,3 +42,21 @@ test('a stall counts for 50 ms, whether the clock is read before or after its ne
   await base.advance(1000);
   expect(clock.monotonicMs() - startMs).toBe(1050);
 });
+
+test('near timeouts share one timer, and an action can cancel a timeout that is due with it', async () => {
+  const base = new TestClock();
+  const clock = new LagFreeClock(base);
+  const fired: number[] = [];
+  const note = (): void => void fired.push(base.monotonicMs());
+  clock.after(5, note).cancel();
+  clock.after(20, () => {
+    note();
+    dueTogether.cancel();
+    clock.after(10, note);
+  });
+  const dueTogether = clock.after(20, note);
+  // The other timer is that of the tick.
+  expect(base.pending).toBe(2);
+  for (let ms = 0; ms < 40; ms += 1) await base.advance(1);
+  expect(fired).toEqual([20, 30]);
+});
