@@ -20,7 +20,6 @@ import type { NodeId } from '../../base/core/ids.ts';
 import type { CounterMetric } from '../../base/platform/metrics.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import { settled, supervise } from '../../base/platform/task.ts';
-import type { PublishedAnswer } from '../../net/transport/transport.ts';
 import type { View } from '../view/view.ts';
 import { Barrier } from './barrier.ts';
 import { LEADER_PROOF_AGE_MS_MAX, type Disclosures, type Roster } from './disclosures.ts';
@@ -40,6 +39,12 @@ const ANSWER_BYTES = 8;
 
 /** Sends a question to the `answer` method of another node. It must settle within a bounded time. */
 export type PeerQuery = (node: NodeId, question: Uint8Array) => Promise<Uint8Array>;
+
+/** The one question that this node answers now, and its answer. */
+interface CurrentAnswer {
+  readonly question: Uint8Array;
+  readonly answer: Uint8Array;
+}
 
 export interface PeerProofParts extends Pick<Runtime, 'clock' | 'logger' | 'metrics'> {
   readonly view: Pick<View, 'decoded' | 'stream' | 'fence' | 'unusable' | 'onTrustChange'>;
@@ -99,7 +104,7 @@ export class PeerProof {
   }
 
   /** Passes the answer to `publish`, now and whenever it changes. Undefined means that `answer` refuses. */
-  publishTo(publish: (published: PublishedAnswer | undefined) => void): void {
+  publishTo(publish: (published: CurrentAnswer | undefined) => void): void {
     const { disclosures, view } = this.#parts;
     const update = (): void => publish(this.#currentAnswer());
     disclosures.onChange = update;
@@ -107,7 +112,7 @@ export class PeerProof {
     update();
   }
 
-  #currentAnswer(): PublishedAnswer | undefined {
+  #currentAnswer(): CurrentAnswer | undefined {
     const { disclosures, view } = this.#parts;
     const { startedAt } = disclosures;
     if (startedAt === undefined || !this.#isViewTrusted) return undefined;
