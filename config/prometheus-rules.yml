@@ -1,4 +1,4 @@
-# Alerts for a Predastore cluster. Whatever repairs itself within the hour wakes nobody; docs/operate.md has more on each.
+# Alerts for a Predastore cluster. What repairs itself within an hour raises none. See docs/monitoring.md.
 groups:
   - name: predastore
     rules:
@@ -41,13 +41,13 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: 'Node {{ $labels.instance }} is fenced and rejects requests: its metadata stream lost acknowledged records.'
-          action: 'Follow docs/recovery.md, "Restore lost metadata". Do not remove anything first.'
+          action: 'Follow docs/recovery.md, "Recover a node or a cluster". Do not remove anything first.'
       - alert: PredastoreMetadataViewRotten
         expr: max by (instance) (predastore_metadata_view_rotten) == 1
         labels: { severity: warning }
         annotations:
           summary: 'The metadata view of node {{ $labels.instance }} is corrupt or differs from the majority.'
-          action: 'Check that disk. If the alert stays, follow docs/recovery.md, "Replace a view".'
+          action: 'Check that disk. If the alert stays, follow docs/recovery.md, "Damaged views".'
       - alert: PredastoreMetadataViewsDiffer
         # The series appears with its first increment, which increase() does not see.
         expr: >-

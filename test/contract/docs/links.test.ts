@@ -65,6 +65,13 @@ test('pages that comments name exist', () => {
   expect(lost).toEqual([]);
 });
 
+test('the sections that alerts name exist', () => {
+  const named = [...text('config/prometheus-rules.yml').matchAll(/(docs\/[\w-]+\.md), "(.*?)"/g)];
+  expect(named).not.toEqual([]);
+  const lost = named.filter(([, page, heading]) => !anchorsOf(page!).has(anchorOf(heading!)));
+  expect(lost.map(([reference]) => reference)).toEqual([]);
+});
+
 test('the index of the decisions names each of them', () => {
   const index = text('docs/decisions/README.md');
   const missing = readdirSync('docs/decisions').filter(
