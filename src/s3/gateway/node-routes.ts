@@ -6,6 +6,8 @@
 //   1. Information about tenants is returned only to a request with the metrics token.
 //   2. Under the host name of a bucket these paths are keys like any other. The console must not appear
 //      there, because the bucket's objects can run scripts in that origin.
+//   3. MinIO's health checks, below `/minio/health/`, are answered only where S3 would refuse the request,
+//      so they hide no object of a bucket named `minio`.
 
 import { Router, type Request, type Response } from 'express';
 import { createHash, timingSafeEqual } from 'node:crypto';
@@ -54,6 +56,7 @@ export interface NodeRouteOptions extends Pick<Runtime, 'logger' | 'metrics'> {
 
 const BEARER = /^Bearer(?: +|$)(.*)$/i;
 const PROBE_URL = /^\/-\/(healthz|readyz|metrics)$/;
+export const MINIO_PROBES = { live: '/minio/health/live', ready: '/minio/health/ready' } as const;
 /** Not a pattern with a parameter, which Express would percent-decode. */
 const CONSOLE_PATHS = /^\/-\/console(?:\/|$)/;
 const JOIN_PATHS = /^\/-\/join\//;
@@ -72,12 +75,14 @@ export class NodeRoutes {
   mayAnswer(request: IncomingMessage): boolean {
     const { url = '/' } = request;
     if (url === '/') return this.#options.console !== undefined && isBrowserVisit(request);
+    if (url === MINIO_PROBES.live || url === MINIO_PROBES.ready) return isAnonymousRead(request);
     return url.startsWith('/-/') && !isAdminCall(url, undefined) && !isSignInCall(url, undefined);
   }
 
   /** Resolves with false if the request belongs to the bucket that its host names. */
   async answer(request: IncomingMessage, response: ServerResponse, hostBucket?: string): Promise<boolean> {
     if (hostBucket !== undefined && !(await this.#isProbe(request, hostBucket))) return false;
+    if (await this.#isPublicObject(request)) return false;
     this.#router(request as Request, response as Response, (error?: unknown) => {
       if (error === undefined || error === null) {
         sendText(response, 404, 'not found\n');
@@ -87,6 +92,19 @@ export class NodeRoutes {
       response.destroy();
     });
     return true;
+  }
+
+  /** The bucket alone does not decide: any tenant could create it, and the probes would then fail. */
+  async #isPublicObject({ url = '/' }: IncomingMessage): Promise<boolean> {
+    if (!url.startsWith('/minio/')) return false;
+    const object = { Bucket: 'minio', Key: url.slice('/minio/'.length) };
+    try {
+      await this.#options.client.call('HeadObject', object, { context: { requestId: 'probe' } });
+      return true;
+    } catch (error) {
+      if (!isS3Error(error)) throw error;
+      return false;
+    }
   }
 
   /** Monitors may call a node by a name below a domain, such as node1.s3.example.org, that is no bucket's. */
@@ -109,8 +127,8 @@ function routerFor(options: NodeRouteOptions): Router {
   const router = Router({ caseSensitive: true, strict: true });
   // Express would cut a fragment off and match the rest.
   router.use(({ url }, _, next) => next(FRAGMENT_IN_PATH.test(url) ? 'router' : undefined));
-  router.all('/-/healthz', (_, response) => sendText(response, 200, 'ok\n'));
-  router.all('/-/readyz', async (_, response) => {
+  router.all(['/-/healthz', MINIO_PROBES.live], (_, response) => sendText(response, 200, 'ok\n'));
+  router.all(['/-/readyz', MINIO_PROBES.ready], async (_, response) => {
     const { ready, reason } = await readiness();
     sendText(response, ready ? 200 : 503, `${reason ?? (ready ? 'ready' : 'not ready')}\n`);
   });
@@ -127,6 +145,10 @@ function routerFor(options: NodeRouteOptions): Router {
       .end();
   });
   return router;
+}
+
+export function isAnonymousRead({ method, headers }: IncomingMessage): boolean {
+  return (method === 'GET' || method === 'HEAD') && headers.authorization === undefined;
 }
 
 /** A user typed the address of the endpoint into a browser. AWS also redirects such requests to a page. */

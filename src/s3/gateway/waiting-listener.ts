@@ -4,6 +4,7 @@
 import { once } from 'node:events';
 import { createServer, type RequestListener, type Server } from 'node:http';
 import { createServer as createSecureServer, type ServerOptions } from 'node:https';
+import { isAnonymousRead, MINIO_PROBES } from './node-routes.ts';
 import { refuseAsWaiting } from './request-gate.ts';
 
 /** Every connection carries one request. */
@@ -21,9 +22,11 @@ export interface WaitingListenerOptions {
 /** Resolves with the function that closes the listener. */
 export async function listenWhileWaiting(options: WaitingListenerOptions): Promise<() => Promise<void>> {
   const { host, port, tls, reason } = options;
-  const answer: RequestListener = ({ url }, response) => {
+  const answer: RequestListener = (request, response) => {
+    const { url } = request;
+    const isLiveProbe = url === '/-/healthz' || (url === MINIO_PROBES.live && isAnonymousRead(request));
     const headers = { 'Content-Type': 'text/plain', Connection: 'close' };
-    if (url === '/-/healthz') response.writeHead(200, headers).end('ok\n');
+    if (isLiveProbe) response.writeHead(200, headers).end('ok\n');
     else if (url === '/-/readyz') response.writeHead(503, headers).end(`${reason()}\n`);
     else refuseAsWaiting(response);
   };
