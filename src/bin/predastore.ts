@@ -3,6 +3,7 @@
 // codes.
 
 import { CommandError, EXIT } from '../tools/cli/command.ts';
+import { selectVolume } from '../tools/cli/container/volume-location.ts';
 import { runCommand } from '../tools/cli/run-command.ts';
 import { processOutput } from '../tools/cli/store/output.ts';
 import { isPredastoreError, messageOf } from '../base/core/errors.ts';
@@ -23,6 +24,9 @@ const isNotRead = (error: unknown): boolean =>
 for (const stream of [process.stdout, process.stderr]) {
   stream.on('error', (error) => process.exit(isNotRead(error) ? NOT_READ : EXIT.failed));
 }
+
+// In a container, commands find the node on the volume.
+selectVolume({}, process.env);
 
 runCommand(process.argv.slice(2), { environment: process.env, output: processOutput }).then(
   (code) => process.exit(code),

@@ -6,6 +6,9 @@
 // key files.
 
 import { EXIT, say } from '../tools/cli/command.ts';
+import { flagsOfFirstProcess } from '../tools/cli/container/first-process.ts';
+import { translateMinioCommand } from '../tools/cli/container/minio-command.ts';
+import { selectVolume } from '../tools/cli/container/volume-location.ts';
 import { commandHelp } from '../tools/cli/help.ts';
 import { S3D_COMMANDS, parseS3dFlags, s3dHelp } from '../tools/cli/s3d-flags.ts';
 import { messageOf, isPredastoreError } from '../base/core/errors.ts';
@@ -13,16 +16,28 @@ import { releaseText, RUNNING_RELEASE } from '../base/platform/version.ts';
 
 const MISUSES: readonly string[] = ['invalid-config', 'invalid-key-file'];
 
-async function main(args: readonly string[]): Promise<number> {
+async function main(line: readonly string[]): Promise<number> {
+  const isHealthCheck = line.length === 1 && line[0] === 'ready';
+  const whole = isHealthCheck ? [...line, ...(await flagsOfFirstProcess())] : line;
+  const { args, notices } = translateMinioCommand(whole, process.env);
   const [name, command] = Object.entries(S3D_COMMANDS).find(([word]) => word === args[0]) ?? [];
   const flags = parseS3dFlags(args.slice(command === undefined ? 0 : 1), command?.options);
   const details = 'It also takes the options of s3d, which select the node; see s3d --help.';
   if (flags['help'] === true) say(command ? commandHelp(`s3d ${name}`, { ...command, details }) : s3dHelp());
   else if (flags['version'] === true) say(`s3d ${releaseText(RUNNING_RELEASE)}`);
   else {
-    const resolved = (await import('../tools/cli/s3d-settings.ts')).resolveSettings(flags, process.env);
-    if (command !== undefined) return (await command.load())(resolved.settings, flags);
-    await (await import('../tools/cli/run-node.ts')).runNode(resolved);
+    const volume = selectVolume(flags, process.env);
+    const { resolveSettings } = await import('../tools/cli/s3d-settings.ts');
+    if (command !== undefined)
+      return (await command.load())(resolveSettings(flags, process.env).settings, flags);
+    const resolved =
+      volume === undefined
+        ? resolveSettings(flags, process.env)
+        : await (
+            await import('../tools/cli/container/prepare-volume.ts')
+          ).prepareVolume(volume, flags, process.env);
+    const { runNode } = await import('../tools/cli/run-node.ts');
+    await runNode({ ...resolved, notices: [...notices, ...resolved.notices] });
   }
   return EXIT.ok;
 }

@@ -18,6 +18,7 @@ import { startReclaimer } from '../objects/maintenance/reclaimer.ts';
 import type { MetadataPlane } from '../metadata/metadata-store.ts';
 import { Refusals } from '../s3/rate-limits/refusals.ts';
 import type { RunningAdmission } from '../s3/start-admission.ts';
+import { createInitialBuckets } from '../s3/service/buckets/initial-buckets.ts';
 import { withStartupRetry } from '../base/platform/startup-retry.ts';
 import type { ShardClient } from '../storage/shards/shard-client.ts';
 import type { DataDirectory } from '../storage/data-directory/data-directory.ts';
@@ -234,6 +235,7 @@ export class NodeServices {
       () => startService(plan, this.#runtime),
       (started) => started.stop(SERVICE_DRAIN_MS),
     );
+    await createInitialBuckets(service.parts, this.#settings, this.#runtime);
     if (node.gateway !== undefined) {
       const direct = config.s3.directCalls ? { direct: directObjects(service) } : {};
       const client = createClient({ bus, node: self, originSigner: identities.originSigner, ...direct });

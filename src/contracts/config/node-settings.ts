@@ -23,6 +23,8 @@ export interface NodeSettings {
   readonly besideGoData?: boolean;
   /** Give Spinifex's volume bucket the fast-read options for Viperblock, if it has none. */
   readonly viperblock?: boolean;
+  /** Buckets to create at the start if they are missing. */
+  readonly initialBuckets?: { readonly names: readonly string[]; readonly account: string };
   /** Another NATS system on which the node serves S3 operations. */
   readonly sharedNats?: SharedNatsSettings;
   /** The certificate of the S3 endpoint. Absent: a local CA issues one in the data directory. */

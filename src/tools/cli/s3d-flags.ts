@@ -6,12 +6,15 @@
 
 import { nearestWord } from '../../base/core/nearest-word.ts';
 import { namesOf, parseOptions, suggest, misuse, type Flags, type FlagsOf, type Options } from './command.ts';
+import { SETUP_VARIABLES } from './container/variable-names.ts';
 import { columns, commandList } from './help.ts';
 
 const S3D_OPTIONS = {
   '--config FILE': 'cluster configuration (TOML)',
   '--config-dir DIR':
     'without --config: run the node that `predastore init` or `join`\nhas set up in DIR; default /etc/predastore',
+  '--auto-setup': `without a configuration file: set up a node in --base-path
+from variables, as the image does (docs/containers.md)`,
   '--node N': 'ID of the node to run; default: the node\nwhose address belongs to this machine',
   '--base-path DIR': 'store data in DIR/node-N (alias: --data-dir)',
   '--data-dir DIR': '',
@@ -69,6 +72,11 @@ export const REBUILD_OPTIONS = {
 
 /** Each command works on the data directory of one node, without starting the node. */
 export const S3D_COMMANDS = {
+  ready: {
+    summary: 'exit with 0 if the running node can serve requests, for health checks',
+    options: { '--json': 'print JSON' },
+    load: async () => (await import('./container/ready.ts')).ready,
+  },
   'rotate-key': {
     summary: 'switch to the new key in the encryption key file',
     options: { '--json': 'print JSON' },
@@ -159,9 +167,16 @@ export function unknownVariables(environment: Environment): readonly string[] {
   return Object.keys(environment)
     .filter((name) => SETTING_VARIABLE.test(name) && !known.includes(name) && !OTHER_VARIABLE.test(name))
     .map((name) => {
-      const meant = nearestWord(name, known);
+      if (SETUP_VARIABLES.includes(name))
+        return `${name} has no effect: it applies only with --auto-setup and without a configuration file`;
+      const meant = nearestWord(name, [...known, ...SETUP_VARIABLES]);
       return `${name} has no effect: ${meant === undefined ? 'see s3d --help' : `did you mean ${meant}?`}`;
     });
+}
+
+/** Parses a switch, which a variable may also set to off. */
+export function isOn(text: string | undefined): boolean {
+  return text !== undefined && !['false', '0'].includes(text);
 }
 
 /** Returns the first result of `ask` that is not undefined. */

@@ -12,11 +12,21 @@ import { MASTER_KEY_BYTES } from '../../../base/platform/master-key.ts';
 import { NODE_FILES } from '../installed-node.ts';
 import type { NodeSetup } from './node-setup.ts';
 
-const SECRET_FILE = 'admin.secret';
 /** 40 characters, like a secret key of AWS. */
 const SECRET_BYTES = 20;
-/** Its keys may use the console and the admin API. */
-const OPERATOR_ACCOUNT = '000000000000';
+/** The `[[auth]]` entry of a new cluster. The keys of this account may use the console and the admin API. */
+export const FIRST_KEY = {
+  access_key_id: 'admin',
+  secret_access_key_file: 'admin.secret',
+  account_id: '000000000000',
+} as const;
+export const DEFAULT_NODE = {
+  region: 'us-east-1',
+  s3Port: 8443,
+  shardPort: 9991,
+  natsPort: 4222,
+  clusterPort: 6222,
+} as const;
 const SINGLE_COPY = { dataShards: 1, parityShards: 0, writeFloor: 1, degradedWrites: true } as const;
 
 export interface FirstNode {
@@ -27,11 +37,13 @@ export interface FirstNode {
   readonly shardPort: number;
   readonly natsPort: number;
   readonly clusterPort: number;
+  /** An encryption key that the operator keeps elsewhere. Absent: one is generated and written. */
+  readonly key?: Buffer | undefined;
 }
 
 export async function setUpFirstNode(
   setup: NodeSetup,
-  { host, region, s3Port, shardPort, natsPort, clusterPort }: FirstNode,
+  { host, region, s3Port, shardPort, natsPort, clusterPort, key: given }: FirstNode,
   runtime: Pick<Runtime, 'clock' | 'random'>,
 ): Promise<void> {
   await requireFreeListeners([
@@ -48,15 +60,15 @@ export async function setUpFirstNode(
     version: 1,
     region,
     nats: { tls: true },
-    auth: [{ access_key_id: 'admin', secret_access_key_file: SECRET_FILE, account_id: OPERATOR_ACCOUNT }],
+    auth: [FIRST_KEY],
   };
-  const key = runtime.random.bytes(MASTER_KEY_BYTES);
+  const key = given ?? runtime.random.bytes(MASTER_KEY_BYTES);
   const files = new Map<string, string | Buffer>([
-    [NODE_FILES.encryptionKey, key],
-    [SECRET_FILE, `${runtime.random.bytes(SECRET_BYTES).toString('hex')}\n`],
+    [FIRST_KEY.secret_access_key_file, `${runtime.random.bytes(SECRET_BYTES).toString('hex')}\n`],
     [NODE_FILES.ca, await s3AuthorityPem(key)],
     [NODE_FILES.config, nodeConfigText(settings, { clusterId: cluster.id, id, host, shardPort, s3Port })],
   ]);
+  if (given === undefined) files.set(NODE_FILES.encryptionKey, key);
   await setup.begin();
   await setup.write({ id, files, cluster });
 }

@@ -25,7 +25,7 @@ import { type Login, NATS_URL } from './nats.ts';
 
 export const ACCOUNT_ID = /^[0-9]{12}$/;
 const ACCOUNT = { required: true, check: matching(ACCOUNT_ID, 'twelve digits') } as const;
-const ACCESS_KEY_ID = {
+export const ACCESS_KEY_ID = {
   required: true,
   check: matching(/^[A-Za-z0-9._@+-]{3,128}$/, '3 to 128 letters, digits or "._@+-"'),
 } as const;

@@ -24,6 +24,8 @@ import { refuseUnusedSettings } from './roles.ts';
 import { SHARED_NATS } from './shared-nats.ts';
 import { DB, GATEWAY, HOST, resolveNodes, RS, STORAGE } from './topology.ts';
 
+export const REGION_NAME = matching(/^[a-z0-9-]{1,64}$/, 'lower-case letters, digits and hyphens');
+
 /** Files for the Go version say 1, older ones "1.0". */
 export const KNOWN_VERSIONS: readonly unknown[] = [1, '1', '1.0'];
 
@@ -47,7 +49,7 @@ export const SETTINGS = {
   version: VERSION,
   region: text('S3 region that clients sign requests for.', {
     required: true,
-    check: matching(/^[a-z0-9-]{1,64}$/, 'lower-case letters, digits and hyphens'),
+    check: REGION_NAME,
   }),
   transport: choice(
     'Shard transport between nodes: "quic", or "tls" if UDP is blocked or QUIC is unavailable.',

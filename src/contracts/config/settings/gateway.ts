@@ -22,7 +22,7 @@ import {
 import { ACCOUNT_ID } from './access.ts';
 import type { Node } from './topology.ts';
 
-const DOMAIN = each(
+export const DOMAIN = each(
   /^[a-z0-9]([a-z0-9.-]*[a-z0-9])?$/,
   'a domain in lower case',
   'Write it like "s3.example.org".',

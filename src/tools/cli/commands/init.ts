@@ -5,7 +5,11 @@ import { isLoopback, PORT } from '../../../contracts/config/address.ts';
 import type { Config } from '../../../contracts/config/config.ts';
 import { present } from '../../../base/core/assert.ts';
 import { NODE_FILES } from '../../../cluster/enrollment/installed-node.ts';
-import { setUpFirstNode, type FirstNode } from '../../../cluster/enrollment/setup/first-node.ts';
+import {
+  DEFAULT_NODE,
+  setUpFirstNode,
+  type FirstNode,
+} from '../../../cluster/enrollment/setup/first-node.ts';
 import { machineAddress } from '../../../cluster/enrollment/setup/machine-address.ts';
 import { systemClock } from '../../../base/platform/clock.ts';
 import { systemRandom } from '../../../base/platform/random.ts';
@@ -13,12 +17,11 @@ import type { Input } from '../command-table.ts';
 import { EXIT, misuse } from '../command.ts';
 import { addressOf, portOf, refuseBeside, runSetup, warn, type Description } from '../setup/run-setup.ts';
 
-const DEFAULT_PORTS = { s3: 8443, shards: 9991, nats: 4222 } as const;
 const CLUSTER_PORT_OFFSET = 2000;
 
 export async function init(input: Input<'init'>): Promise<number> {
   const { flags } = input;
-  const { region = 'us-east-1' } = flags;
+  const { region = DEFAULT_NODE.region } = flags;
   if (!/^[a-z0-9-]{1,64}$/.test(region))
     throw misuse(`--region must be lower-case letters, digits and hyphens, got "${region}".`);
   refuseBeside('no-s3', ['port'], flags);
@@ -37,13 +40,13 @@ export async function init(input: Input<'init'>): Promise<number> {
 }
 
 function portsOf(flags: Input<'init'>['flags']): Omit<FirstNode, 'host' | 'region'> {
-  const natsPort = portOf('--nats-port', flags['nats-port']) ?? DEFAULT_PORTS.nats;
+  const natsPort = portOf('--nats-port', flags['nats-port']) ?? DEFAULT_NODE.natsPort;
   const clusterPort = portOf('--cluster-port', flags['cluster-port']) ?? natsPort + CLUSTER_PORT_OFFSET;
   if (clusterPort > PORT.max)
     throw misuse(`--nats-port ${natsPort} leaves no default for --cluster-port. Pass one.`);
   return {
-    s3Port: flags['no-s3'] === true ? undefined : (portOf('--port', flags.port) ?? DEFAULT_PORTS.s3),
-    shardPort: portOf('--shard-port', flags['shard-port']) ?? DEFAULT_PORTS.shards,
+    s3Port: flags['no-s3'] === true ? undefined : (portOf('--port', flags.port) ?? DEFAULT_NODE.s3Port),
+    shardPort: portOf('--shard-port', flags['shard-port']) ?? DEFAULT_NODE.shardPort,
     natsPort,
     clusterPort,
   };

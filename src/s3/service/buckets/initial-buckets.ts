@@ -1,0 +1,32 @@
+// Creates the buckets of PREDASTORE_BUCKETS before a node serves HTTP. Unlike `[[bucket]]` entries they are
+// ordinary buckets, which their owner can list and delete.
+//
+// Invariant: an existing bucket is never changed.
+
+import type { Runtime } from '../../../base/platform/runtime.ts';
+import { withStartupRetry } from '../../../base/platform/startup-retry.ts';
+import type { NodeSettings } from '../../../contracts/config/node-settings.ts';
+import type { ServiceParts } from '../handler.ts';
+import { defaultSettings } from './operations.ts';
+
+export async function createInitialBuckets(
+  parts: ServiceParts,
+  { initialBuckets }: Pick<NodeSettings, 'initialBuckets'>,
+  runtime: Runtime,
+): Promise<void> {
+  if (initialBuckets === undefined) return;
+  const { names, account } = initialBuckets;
+  const { logger } = runtime;
+  const settings = defaultSettings(parts);
+  for (const name of names) {
+    const outcome = await withStartupRetry(runtime, 'creating buckets', () =>
+      parts.buckets.create({ name, account, region: parts.region, settings }),
+    );
+    if (outcome.kind === 'created') logger.info('created a bucket of PREDASTORE_BUCKETS', { bucket: name });
+    else if (outcome.kind === 'too-many' || outcome.record.account !== account) {
+      const reason =
+        outcome.kind === 'too-many' ? 'the account has too many' : 'another account has that name';
+      logger.warn('a bucket of PREDASTORE_BUCKETS was not created', { bucket: name, reason });
+    }
+  }
+}

@@ -1,0 +1,64 @@
+// Writes the variables of a container into the configuration of its node, at every start. The file is then
+// the only source of these settings: for the node, for commands beside it, and for machines that join.
+//
+// Invariant: only what differs is written, so a start with the same variables needs no free space.
+
+import { readFile } from 'node:fs/promises';
+import { isIPv6 } from 'node:net';
+import { join } from 'node:path';
+import { PRIVATE_MODE, replaceFile } from '../../../base/platform/atomic-file.ts';
+import { ifExists } from '../../../base/platform/if-exists.ts';
+import { NODE_FILES } from '../../../cluster/enrollment/installed-node.ts';
+import { FIRST_KEY } from '../../../cluster/enrollment/setup/first-node.ts';
+import { findAddressProblem } from '../../../cluster/free-addresses.ts';
+import { ConfigDocument } from '../../../contracts/config/config-document.ts';
+import { misuse } from '../command.ts';
+import type { SetupVariables } from './variables.ts';
+
+/** Resolves with a sentence for each change. Throws `invalid-config` before it changes anything. */
+export async function applyVariables(
+  configDirectory: string,
+  { key, region, address, port, tls, domains }: SetupVariables,
+): Promise<readonly string[]> {
+  const document = new ConfigDocument(join(configDirectory, NODE_FILES.config));
+  const stored = String(document.root['region']);
+  if (region !== undefined && region.text !== stored) {
+    const problem = `${region.from} is ${region.text}, but the buckets of this volume are in region ${stored}`;
+    throw misuse(`${problem}. Set it to ${stored}, or use a new volume.`);
+  }
+  const [own = {}] = [...document.entries('storage'), ...document.entries('gateway')];
+  const host = address ?? String(own['host']);
+  await requireOwnAddress(host);
+  const s3 = document.table('s3');
+  // The engine forwards published ports to an address of the container that changes between starts.
+  if (own['s3'] !== false) s3['host'] ??= isIPv6(host) ? '::' : '0.0.0.0';
+  const changed = [
+    document.set(own, 'host', address) && `the address of the node is now ${host}`,
+    document.set(s3, 'port', port) && `the S3 port is now ${String(port)}`,
+    document.set(s3, 'tls', tls, true) && `the S3 port now serves ${tls === true ? 'HTTPS' : 'plain HTTP'}`,
+    document.set(s3, 'domains', domains) && `the domains are now ${String(domains)}`,
+    key && document.set(firstKeyOf(document), 'access_key_id', key.id) && `the first key is now ${key.id}`,
+  ];
+  const secretFile = join(configDirectory, FIRST_KEY.secret_access_key_file);
+  document.validate(new Map(key && [[secretFile, key.secret]]));
+  if (key !== undefined && (await ifExists(readFile(secretFile, 'utf8')))?.trim() !== key.secret) {
+    await replaceFile(secretFile, `${key.secret}\n`, PRIVATE_MODE);
+    changed.push('the first key has a new secret, and the old one no longer works');
+  }
+  await document.save();
+  return changed.filter((change) => typeof change === 'string');
+}
+
+/** Throws `invalid-config` unless this container can listen on the address. */
+export async function requireOwnAddress(host: string): Promise<void> {
+  if ((await findAddressProblem([{ host, port: 0, protocol: 'tcp', what: 'the node' }])) === undefined)
+    return;
+  const remedy = 'Set PREDASTORE_ADDRESS to an address or DNS name that it has, or to 127.0.0.1 for one node';
+  throw misuse(`the node's address, ${host}, is not an address of this container. ${remedy}.`);
+}
+
+function firstKeyOf(document: ConfigDocument): Record<string, unknown> {
+  const isFirst = (entry: Record<string, unknown>): boolean =>
+    entry['secret_access_key_file'] === FIRST_KEY.secret_access_key_file;
+  return document.entries('auth').find(isFirst) ?? document.append('auth', { ...FIRST_KEY });
+}

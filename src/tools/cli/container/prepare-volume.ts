@@ -1,0 +1,97 @@
+// Implements `s3d --auto-setup`: sets up a node on an empty volume as `predastore init` does, and applies the
+// variables at every start. The result is an ordinary node.
+//
+// Invariants:
+//   1. Nothing is written before the variables and the volume have been checked.
+//   2. An interrupted first start continues at the next one (node-setup.ts).
+
+import { existsSync } from 'node:fs';
+import { join } from 'node:path';
+import { systemClock } from '../../../base/platform/clock.ts';
+import { loadMasterKey } from '../../../base/platform/master-key.ts';
+import { systemRandom } from '../../../base/platform/random.ts';
+import { NODE_FILES, SYSTEM_DIRECTORIES } from '../../../cluster/enrollment/installed-node.ts';
+import { DEFAULT_NODE, FIRST_KEY, setUpFirstNode } from '../../../cluster/enrollment/setup/first-node.ts';
+import { NodeSetup } from '../../../cluster/enrollment/setup/node-setup.ts';
+import { EXIT, misuse, type Flags } from '../command.ts';
+import { resolveSettings, type ResolvedSettings } from '../s3d-settings.ts';
+import { applyVariables, requireOwnAddress } from './apply-variables.ts';
+import { SETUP_VARIABLES } from './variable-names.ts';
+import { NEW_SECRET, readVariables, type SetupVariables } from './variables.ts';
+import { checkVolume, explainFullVolume } from './volume-checks.ts';
+import type { Volume } from './volume-location.ts';
+import { lockVolume } from './volume-lock.ts';
+
+/** Every container has this address, so a single node does not depend on the one that the engine assigns. */
+const LOOPBACK = '127.0.0.1';
+const STOP_SIGNALS = ['SIGTERM', 'SIGINT'] as const;
+
+/** Resolves with the settings of the node. Removes the variables of the setup from `environment`. */
+export async function prepareVolume(
+  volume: Volume,
+  flags: Flags,
+  environment: NodeJS.ProcessEnv,
+): Promise<ResolvedSettings> {
+  // The kernel drops a signal for which the first process of a container has no handler.
+  const exit = (): never => process.exit(EXIT.ok);
+  for (const signal of STOP_SIGNALS) process.on(signal, exit);
+  try {
+    const ofVolume = await checkVolume(volume);
+    const variables = readVariables(flags, environment);
+    const ofSetup = await setUp(volume, variables);
+    // Child processes do not need the secret.
+    for (const name of [...SETUP_VARIABLES, 'MINIO_ROOT_PASSWORD', 'MINIO_SECRET_KEY'])
+      Reflect.deleteProperty(environment, name);
+    const { settings, notices, logLevel } = resolveSettings(flags, environment);
+    return {
+      settings: { ...settings, initialBuckets: { names: variables.buckets, account: FIRST_KEY.account_id } },
+      notices: [...ofVolume, ...variables.notices, ...ofSetup, ...notices],
+      logLevel,
+    };
+  } catch (error) {
+    throw explainFullVolume(volume, error);
+  } finally {
+    for (const signal of STOP_SIGNALS) process.off(signal, exit);
+  }
+}
+
+/** Resolves with notices for the log. */
+async function setUp(
+  { path, configDirectory }: Volume,
+  variables: SetupVariables,
+): Promise<readonly string[]> {
+  const has = (name: string): boolean => existsSync(join(configDirectory, name));
+  const isNew = !has(NODE_FILES.config) || has(NODE_FILES.setup);
+  if (isNew && variables.key === undefined) throw missingKey(path);
+  const notices = await lockVolume(path);
+  if (!isNew) return [...notices, ...(await applyVariables(configDirectory, variables))];
+  const plan = {
+    command: 'init',
+    options: {},
+    configDirectory,
+    dataDirectory: path,
+    owner: undefined,
+  } as const;
+  const setup = await NodeSetup.open(plan);
+  if (!setup.isWritten) await writeNode(setup, variables);
+  await applyVariables(configDirectory, variables);
+  await setup.finish();
+  const keyFile = variables.encryptionKeyFile ?? setup.path(NODE_FILES.encryptionKey);
+  return [...notices, `set up a new node. Keep a copy of ${keyFile}: the data cannot be read without it`];
+}
+
+async function writeNode(setup: NodeSetup, variables: SetupVariables): Promise<void> {
+  const { address: host = LOOPBACK, port: s3Port = DEFAULT_NODE.s3Port, encryptionKeyFile } = variables;
+  await requireOwnAddress(host);
+  const region = variables.region?.text ?? DEFAULT_NODE.region;
+  const key = encryptionKeyFile === undefined ? undefined : await loadMasterKey(encryptionKeyFile);
+  const runtime = { clock: systemClock, random: systemRandom };
+  await setUpFirstNode(setup, { ...DEFAULT_NODE, host, region, s3Port, key }, runtime);
+}
+
+function missingKey(volume: string): Error {
+  const file = join(SYSTEM_DIRECTORIES.config, NODE_FILES.config);
+  return misuse(
+    `${volume} holds no node yet, and a new one needs an access key. Set PREDASTORE_ACCESS_KEY_ID to a name and PREDASTORE_SECRET_ACCESS_KEY to ${NEW_SECRET}; or mount a configuration at ${file}.`,
+  );
+}

@@ -1,0 +1,13 @@
+// Names the variables from which `s3d --auto-setup` sets up a node. variables.ts reads them.
+
+export const SETUP_VARIABLES = [
+  'PREDASTORE_ACCESS_KEY_ID',
+  'PREDASTORE_ACCESS_KEY_ID_FILE',
+  'PREDASTORE_SECRET_ACCESS_KEY',
+  'PREDASTORE_SECRET_ACCESS_KEY_FILE',
+  'PREDASTORE_BUCKETS',
+  'PREDASTORE_TLS',
+  'PREDASTORE_REGION',
+  'PREDASTORE_ADDRESS',
+  'PREDASTORE_DOMAINS',
+];

@@ -1,0 +1,132 @@
+// Reads and validates the variables from which `s3d --auto-setup` sets up a node. MinIO's names for the key
+// and the region are fallbacks. No message quotes a secret.
+
+import { bucketNameProblem } from '../../../base/core/bucket-name.ts';
+import { isPredastoreError } from '../../../base/core/errors.ts';
+import { BUCKETS_PER_ACCOUNT_MAX } from '../../../base/core/limits.ts';
+import { readSecretFile } from '../../../base/platform/text-file.ts';
+import { dialHost } from '../../../contracts/config/address.ts';
+import type { Check } from '../../../contracts/config/schema.ts';
+import { ACCESS_KEY_ID } from '../../../contracts/config/settings/access.ts';
+import { REGION_NAME } from '../../../contracts/config/settings/config-file.ts';
+import { DOMAIN } from '../../../contracts/config/settings/gateway.ts';
+import { misuse, type Flags } from '../command.ts';
+import { firstOf, sourcesOf, type Environment, type Given } from '../s3d-flags.ts';
+import { portOf } from '../setup/run-setup.ts';
+
+const ID_NAMES = ['PREDASTORE_ACCESS_KEY_ID', 'MINIO_ROOT_USER', 'MINIO_ACCESS_KEY'];
+const SECRET_NAMES = ['PREDASTORE_SECRET_ACCESS_KEY', 'MINIO_ROOT_PASSWORD', 'MINIO_SECRET_KEY'];
+const REGION_NAMES = ['PREDASTORE_REGION', 'MINIO_SITE_REGION', 'MINIO_REGION_NAME', 'MINIO_REGION'];
+/** The same as for a key that `predastore key create` imports. */
+const SECRET_LENGTH = { min: 8, max: 128 };
+const MINIO_DEFAULT_SECRET = 'minioadmin';
+export const NEW_SECRET = 'a random secret, such as the output of `openssl rand -hex 20`';
+
+/** Undefined: the variable is not set, so the node keeps what it has. */
+export interface SetupVariables {
+  readonly key: { readonly id: string; readonly secret: string } | undefined;
+  readonly buckets: readonly string[];
+  readonly tls: boolean | undefined;
+  readonly region: Given | undefined;
+  readonly address: string | undefined;
+  readonly port: number | undefined;
+  readonly domains: readonly string[] | undefined;
+  readonly encryptionKeyFile: string | undefined;
+  /** For the log: variables that have no effect. */
+  readonly notices: readonly string[];
+}
+
+/** Throws `invalid-config` with one line that names the variable and says what to change. */
+export function readVariables(flags: Flags, environment: Environment): SetupVariables {
+  const sources = sourcesOf(flags, environment);
+  const variable = (name: string): Given | undefined => variableOf(environment, name);
+  const id = firstOf(ID_NAMES, (name) => variableOrFile(environment, name));
+  const secret = firstOf(SECRET_NAMES, (name) => variableOrFile(environment, name));
+  const region = checked(firstOf(REGION_NAMES, variable), REGION_NAME);
+  const port = firstOf(sources, (source) => source('port'));
+  const used = [id, secret, region].map((given) => given?.from);
+  return {
+    key: keyOf(id, secret),
+    buckets: bucketsOf(variable('PREDASTORE_BUCKETS')),
+    tls: switchOf(variable('PREDASTORE_TLS')),
+    region,
+    address: checked(variable('PREDASTORE_ADDRESS'), dialHost)?.text,
+    port: port && portOf(port.from, port.text),
+    domains: listOf(variable('PREDASTORE_DOMAINS'), DOMAIN),
+    encryptionKeyFile: firstOf(sources, (source) => source('encryption-key-file'))?.text,
+    notices: Object.keys(environment)
+      .filter((name) => name.startsWith('MINIO_') && !used.includes(name))
+      .map((name) => `${name} has no effect: docs/containers.md lists the variables of this image`),
+  };
+}
+
+/** An empty variable counts as unset. Secrets of Kubernetes often end with a line break. */
+function variableOf(environment: Environment, name: string): Given | undefined {
+  const text = environment[name]?.trim() ?? '';
+  return text === '' ? undefined : { text, from: name };
+}
+
+function variableOrFile(environment: Environment, name: string): Given | undefined {
+  const [direct, file] = [variableOf(environment, name), variableOf(environment, `${name}_FILE`)];
+  if (file === undefined) return direct;
+  if (direct !== undefined) throw misuse(`${name} and ${file.from} are both set. Keep one of them.`);
+  try {
+    // Container engines mount secrets with mode 0444, and the container has no other user to warn about.
+    return { text: readSecretFile(file.text, () => undefined), from: file.from };
+  } catch (error) {
+    if (!isPredastoreError(error)) throw error;
+    throw misuse(`${file.from}: ${error.message}`, error);
+  }
+}
+
+function keyOf(id: Given | undefined, secret: Given | undefined): SetupVariables['key'] {
+  if (id === undefined && secret === undefined) return undefined;
+  if (id === undefined || secret === undefined) {
+    const missing = id === undefined ? ID_NAMES[0] : SECRET_NAMES[0];
+    throw misuse(`${(id ?? secret)?.from ?? ''} is set, but ${missing ?? ''} is not. Set both.`);
+  }
+  // The two values may have been swapped, so the id is not quoted either.
+  if (ACCESS_KEY_ID.check(id.text) !== undefined)
+    throw misuse(`${id.from} is not an access key ID. Use 3 to 128 letters, digits or "._@+-".`);
+  const weakness = weaknessOf(secret.text, id.text);
+  if (weakness !== undefined) throw misuse(`${secret.from} ${weakness}. Use ${NEW_SECRET}.`);
+  return { id: id.text, secret: secret.text };
+}
+
+function weaknessOf(secret: string, id: string): string | undefined {
+  const { min, max } = SECRET_LENGTH;
+  if (secret.length < min || secret.length > max) return `must have ${min} to ${max} characters`;
+  if (secret === MINIO_DEFAULT_SECRET) return "is MinIO's default password, which attackers try first";
+  return secret === id ? 'equals the access key ID, which every request and presigned URL shows' : undefined;
+}
+
+function bucketsOf(given: Given | undefined): readonly string[] {
+  const names = listOf(given, (name) => {
+    const problem = bucketNameProblem(name);
+    return problem === undefined ? undefined : [`"${name}" ${problem}`, 'Separate bucket names with commas.'];
+  });
+  if (names === undefined || names.length <= BUCKETS_PER_ACCOUNT_MAX) return names ?? [];
+  throw misuse(`PREDASTORE_BUCKETS names more than ${BUCKETS_PER_ACCOUNT_MAX} buckets. Name fewer.`);
+}
+
+function listOf(given: Given | undefined, check: Check): readonly string[] | undefined {
+  if (given === undefined) return undefined;
+  const items = given.text.split(',').flatMap((item) => item.trim() || []);
+  for (const text of items) checked({ ...given, text }, check);
+  return [...new Set(items)];
+}
+
+function switchOf(given: Given | undefined): boolean | undefined {
+  if (given === undefined) return undefined;
+  const word = given.text.toLowerCase();
+  // YAML may turn an unquoted `off` into false.
+  if (['on', 'true', '1'].includes(word)) return true;
+  if (['off', 'false', '0'].includes(word)) return false;
+  throw misuse(`${given.from} must be "on" or "off", got "${given.text}".`);
+}
+
+function checked(given: Given | undefined, check: Check): Given | undefined {
+  const failure = given && check(given.text);
+  if (given === undefined || failure === undefined) return given;
+  throw misuse(`${given.from}: ${failure.join('. ')}`);
+}

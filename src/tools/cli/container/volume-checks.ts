@@ -1,0 +1,84 @@
+// Checks that a volume can hold the node of a container. Nothing here writes, and every remedy is one for a
+// container.
+
+import { constants, existsSync } from 'node:fs';
+import { access, readdir, readFile, stat } from 'node:fs/promises';
+import { join } from 'node:path';
+import { isPredastoreError, messageOf, systemCodeOf } from '../../../base/core/errors.ts';
+import { ifExists } from '../../../base/platform/if-exists.ts';
+import { NODE_FILES, SYSTEM_DIRECTORIES } from '../../../cluster/enrollment/installed-node.ts';
+import { misuse } from '../command.ts';
+import { MINIO_VOLUME, type Volume } from './volume-location.ts';
+
+const MINIO_METADATA = '.minio.sys';
+const HARMLESS_ENTRY = /^(lost\+found|cache|\..*)$/;
+const MOUNT_POINT_COLUMN = 4;
+
+/** Resolves with notices for the log. Throws `invalid-config` if the volume must not or cannot be used. */
+export async function checkVolume(volume: Volume): Promise<readonly string[]> {
+  const { path, configDirectory } = volume;
+  const isInContainer = [SYSTEM_DIRECTORIES.data, MINIO_VOLUME].includes(path) && !(await isMounted(path));
+  // Without a volume of its own, the container was probably meant to use that of MinIO.
+  for (const place of isInContainer ? [path, MINIO_VOLUME] : [path]) refuseMinioData(place);
+  await requireWritable(volume);
+  const hasBegun = [NODE_FILES.config, NODE_FILES.setup].some((name) =>
+    existsSync(join(configDirectory, name)),
+  );
+  if (!hasBegun) await requireEmpty(volume);
+  if (!isInContainer) return [];
+  return [`no volume is mounted at ${path}, so removing this container deletes all objects. Mount one there`];
+}
+
+/** Replaces the error of a write to a full volume. */
+export function explainFullVolume({ path }: Volume, error: unknown): unknown {
+  const isFull = isPredastoreError(error) && error.code === 'store-full';
+  const cause = isPredastoreError(error) ? error.cause : error;
+  if (!isFull && !['ENOSPC', 'EDQUOT'].includes(systemCodeOf(cause) ?? '')) return error;
+  return misuse(`the volume at ${path} is full. Free space on it or enlarge it, and start again.`, error);
+}
+
+function refuseMinioData(path: string): void {
+  if (!existsSync(join(path, MINIO_METADATA))) return;
+  const problem = `${path} holds the data of MinIO (${MINIO_METADATA}), which Predastore cannot read`;
+  const remedy = `Give this container a new, empty volume, run MinIO beside it on the old one, and copy the buckets with \`predastore import\`: see docs/migrate-from-minio.md`;
+  throw misuse(`${problem}. Nothing was changed. ${remedy}.`);
+}
+
+async function requireWritable({ path, configDirectory }: Volume): Promise<void> {
+  const user = process.getuid?.() ?? 0;
+  try {
+    await access(path, constants.R_OK | constants.W_OK | constants.X_OK);
+  } catch (error) {
+    const remedies: Readonly<Record<string, string>> = {
+      ENOENT: 'Mount a volume there',
+      EROFS: 'Mount a volume there, without "ro"',
+      EACCES: `Run \`chown -R ${user} DIRECTORY\` on the host, or run the container as the directory's owner with --user`,
+    };
+    const remedy = remedies[systemCodeOf(error) ?? ''] ?? 'Check the volume';
+    throw misuse(`user ${user} cannot write to ${path} (${messageOf(error)}). ${remedy}.`, error);
+  }
+  const owner = (await ifExists(stat(join(configDirectory, NODE_FILES.config))))?.uid ?? user;
+  if (owner === user) return;
+  const remedy = `Run it with --user ${owner}, or run \`chown -R ${user} DIRECTORY\` on the host`;
+  throw misuse(
+    `the node in ${path} belongs to user ${owner}, but this container runs as ${user}. ${remedy}.`,
+  );
+}
+
+async function requireEmpty({ path, configDirectory }: Volume): Promise<void> {
+  const isForeign = (name: string): boolean =>
+    !HARMLESS_ENTRY.test(name) && join(path, name) !== configDirectory;
+  const entry = (await readdir(path)).find(isForeign);
+  if (entry === undefined) return;
+  const remedy = entry.startsWith('node-')
+    ? `Mount the configuration and the key of that node in ${SYSTEM_DIRECTORIES.config}, or restore ${configDirectory}`
+    : 'Mount an empty volume; PREDASTORE_BUCKETS creates buckets';
+  throw misuse(`${path} holds ${entry}, but no configuration. Nothing was changed. ${remedy}.`);
+}
+
+/** Whether the path is on another mount than the root. True where that cannot be known. */
+async function isMounted(path: string): Promise<boolean> {
+  const mounts = await ifExists(readFile('/proc/self/mountinfo', 'utf8'));
+  const points = mounts?.split('\n').flatMap((line) => line.split(' ')[MOUNT_POINT_COLUMN] ?? []);
+  return points?.some((point) => `${path}/`.startsWith(`${point}/`)) ?? true;
+}

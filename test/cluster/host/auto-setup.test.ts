@@ -1,0 +1,196 @@
+// `s3d --auto-setup` with the variables of the image, but without a container. image.test.ts runs the image.
+
+import { spawn, type ChildProcess } from 'node:child_process';
+import { once } from 'node:events';
+import { existsSync } from 'node:fs';
+import { mkdir, mkdtemp, readdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import {
+  DeleteBucketCommand,
+  GetObjectCommand,
+  ListBucketsCommand,
+  PutBucketPolicyCommand,
+  PutObjectCommand,
+} from '@aws-sdk/client-s3';
+import { ENTRY, PREDASTORE, natsServerPath, randomNetwork, sdkClientOf } from '../../support/cluster.ts';
+import { refusal } from '../../support/sdk.ts';
+import { until } from '../../support/until.ts';
+
+type Variables = Record<string, string>;
+
+const SECRET = 'first-secret-0123456789';
+const KEY = { PREDASTORE_ACCESS_KEY_ID: 'first', PREDASTORE_SECRET_ACCESS_KEY: SECRET };
+const LIMIT_MS = 180_000;
+const network = randomNetwork();
+const children: ChildProcess[] = [];
+let directory: string;
+let natsServer: string;
+
+beforeAll(async () => {
+  natsServer = await natsServerPath();
+  directory = await mkdtemp(join(tmpdir(), 'predastore-volumes-'));
+});
+
+afterAll(async () => {
+  const running = children.filter((child) => (child.exitCode ?? child.signalCode) === null);
+  await Promise.all(running.map((child) => child.kill() && once(child, 'close')));
+  await rm(directory, { recursive: true, force: true });
+}, LIMIT_MS);
+
+const newVolume = () => mkdtemp(join(directory, 'volume-'));
+/** Tests must not listen on every address. */
+const at = (host: number) => ({
+  PREDASTORE_ADDRESS: `${network}.${host}`,
+  PREDASTORE_HOST: `${network}.${host}`,
+});
+
+function start(volume: string, variables: Variables, args: string[] = [], program = ENTRY) {
+  const image = { PREDASTORE_AUTO_SETUP: '1', PREDASTORE_BASE_PATH: volume, NATS_SERVER_BIN: natsServer };
+  const child = spawn(process.execPath, [program, ...args], { env: { ...image, ...variables } });
+  children.push(child);
+  let output = '';
+  for (const stream of [child.stdout, child.stderr]) stream.on('data', (chunk) => (output += chunk));
+  const ended = once(child, 'close').then(([code]) => ({ code, output }));
+  return { child, ended, output: () => output };
+}
+
+async function serve(volume: string, variables: Variables, args: string[] = []) {
+  const { child, ended, output } = start(volume, variables, args);
+  await until(() => output().includes('"ready"') || child.exitCode !== null, LIMIT_MS);
+  expect(output()).toContain('"ready"');
+  return { log: output(), stop: () => (child.kill(), ended) };
+}
+
+function clientOf(endpoint: string, accessKeyId: string, secretAccessKey: string, ca = Buffer.alloc(0)) {
+  const credentials = { accessKeyId, secretAccessKey };
+  return sdkClientOf(ca, { endpoint, region: 'us-east-1', credentials, maxAttempts: 1 });
+}
+
+const bucketsOf = async (s3: ReturnType<typeof clientOf>) =>
+  (await s3.send(new ListBucketsCommand({}))).Buckets?.map(({ Name }) => Name);
+
+test(
+  "MinIO's command starts a store, and a restart applies changed variables and keeps the objects",
+  async () => {
+    const volume = await newVolume();
+    // What a first start leaves if it is killed before it has written the configuration.
+    await mkdir(join(volume, 'config'));
+    await mkdir(join(volume, 'node-1'));
+    await writeFile(join(volume, 'config/setup.json'), '{"v":1,"comm');
+    await writeFile(join(volume, 'config/encryption.key'), '');
+
+    const minio = { MINIO_ROOT_USER: 'first', MINIO_ROOT_PASSWORD: SECRET, MINIO_BROWSER: 'on' };
+    const command = ['server', volume, '--console-address', ':9001'];
+    const first = await serve(volume, { ...minio, ...at(1), PREDASTORE_BUCKETS: 'minio, spare' }, command);
+    expect(first.log).toContain('MINIO_BROWSER has no effect');
+    expect(first.log).toContain('the console is at /-/console on port 9000');
+    const endpoint = `http://${network}.1:9000`;
+    const get = async (path: string) => (await fetch(`${endpoint}${path}`)).text();
+    const plain = clientOf(endpoint, 'first', SECRET);
+    expect(await bucketsOf(plain)).toEqual(['minio', 'spare']);
+    await plain.send(new DeleteBucketCommand({ Bucket: 'spare' }));
+    expect(await get('/-/console')).toContain('<html');
+
+    const object = { Bucket: 'minio', Key: 'health/live' };
+    await plain.send(new PutObjectCommand({ ...object, Body: 'an object' }));
+    expect([await get('/minio/health/live'), await get('/minio/health/ready')]).toEqual(['ok\n', 'ready\n']);
+    const Statement = [
+      { Effect: 'Allow', Principal: '*', Action: 's3:GetObject', Resource: 'arn:aws:s3:::minio/*' },
+    ];
+    const Policy = JSON.stringify({ Version: '2012-10-17', Statement });
+    await plain.send(new PutBucketPolicyCommand({ Bucket: 'minio', Policy }));
+    expect([await get('/minio/health/live'), await get('/minio/health/ready')]).toEqual([
+      'an object',
+      'ready\n',
+    ]);
+
+    expect(await start(volume, { ...KEY, ...at(3) }).ended).toEqual({
+      code: 2,
+      output: expect.stringContaining('another container is using the volume'),
+    });
+    expect(await start(volume, at(1), ['ready']).ended).toEqual({ code: 0, output: 'ready\n' });
+    const stopped = await first.stop();
+    expect(stopped.code).toBe(0);
+    expect(stopped.output).not.toContain(SECRET);
+    expect(await start(volume, at(1), ['ready']).ended).toMatchObject({ code: 1 });
+    expect(await start(volume, { PREDASTORE_REGION: 'eu-west-1' }).ended).toEqual({
+      code: 2,
+      output: expect.stringContaining('the buckets of this volume are in region us-east-1'),
+    });
+
+    const secretFile = join(directory, 'secret');
+    await writeFile(secretFile, 'second-secret-0123456789\n');
+    const second = await serve(volume, {
+      ...at(2),
+      PREDASTORE_ACCESS_KEY_ID: 'second',
+      PREDASTORE_SECRET_ACCESS_KEY_FILE: secretFile,
+      PREDASTORE_TLS: 'on',
+      PREDASTORE_BUCKETS: 'later',
+    });
+    expect(second.log).toContain('the first key is now second');
+    expect(second.log).not.toContain('has no effect');
+    const [ca, secure] = [await readFile(join(volume, 'config/ca.pem')), `https://${network}.2:9000`];
+    const s3 = clientOf(secure, 'second', 'second-secret-0123456789', ca);
+    expect(await bucketsOf(s3)).toEqual(['later', 'minio']);
+    expect(await (await s3.send(new GetObjectCommand(object))).Body?.transformToString()).toBe('an object');
+    expect(await refusal(bucketsOf(clientOf(secure, 'first', SECRET, ca)))).toBe('403 InvalidAccessKeyId');
+
+    // It is an ordinary node: commands find it, and another machine can join.
+    const { output } = await start(volume, {}, ['token', 'create', '--json'], PREDASTORE).ended;
+    const other = await newVolume();
+    const flags = ['--address', `${network}.3`, '--port', '9001', '--data-dir', other, '--no-start'];
+    const joined = await start(other, {}, ['join', JSON.parse(output).token, ...flags], PREDASTORE).ended;
+    expect(joined).toEqual({ code: 0, output: expect.stringContaining('Node 2 is set up') });
+    expect(existsSync(join(other, 'config/cluster.toml'))).toBe(true);
+    expect((await second.stop()).code).toBe(0);
+  },
+  2 * LIMIT_MS,
+);
+
+test.each<[string, Variables, RegExp, string[]]>([
+  ['no key', {}, /needs an access key\. Set PREDASTORE_ACCESS_KEY_ID/, []],
+  ['half a key', { MINIO_ROOT_USER: 'first' }, /PREDASTORE_SECRET_ACCESS_KEY is not\. Set both/, []],
+  [
+    'a short secret',
+    { ...KEY, PREDASTORE_SECRET_ACCESS_KEY: 'hunter2' },
+    /8 to 128 characters\. Use a random/,
+    [],
+  ],
+  [
+    "MinIO's default",
+    { MINIO_ROOT_USER: 'first', MINIO_ROOT_PASSWORD: 'minioadmin' },
+    /MINIO_ROOT_PASSWORD is MinIO's/,
+    [],
+  ],
+  [
+    'a bad bucket name',
+    { ...KEY, PREDASTORE_BUCKETS: 'good,Bad' },
+    /PREDASTORE_BUCKETS: "Bad" must consist/,
+    [],
+  ],
+  ['a bad switch', { ...KEY, PREDASTORE_TLS: 'plain' }, /PREDASTORE_TLS must be "on" or "off"/, []],
+  ["MinIO's drives", KEY, /exactly one directory.*Remove the command/, ['server', '/data{1...4}']],
+])('%s is refused in one line, and the volume stays empty', async (_what, variables, message, args) => {
+  const volume = await newVolume();
+  const { code, output } = await start(volume, { ...at(4), ...variables }, args).ended;
+  expect({ code, lines: output.trimEnd().split('\n') }).toEqual({
+    code: 2,
+    lines: [expect.stringMatching(message)],
+  });
+  expect(output).not.toMatch(/hunter2|first-secret/);
+  expect(await readdir(volume)).toEqual([]);
+});
+
+test.each([
+  ['.minio.sys', /data of MinIO.*docs\/migrate-from-minio\.md/],
+  ['node-1', /holds node-1, but no configuration/],
+])('a volume that holds %s is not touched', async (entry, message) => {
+  const volume = await newVolume();
+  await mkdir(join(volume, entry));
+  expect(await start(volume, { ...KEY, ...at(4) }).ended).toEqual({
+    code: 2,
+    output: expect.stringMatching(message),
+  });
+  expect(await readdir(volume)).toEqual([entry]);
+});
