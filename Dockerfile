@@ -1,4 +1,7 @@
-# One node of a cluster, for linux/amd64 and linux/arm64. compose.yaml runs three of them.
+# The image of one node, for linux/amd64 and linux/arm64 (docs/containers.md). compose.yaml runs three of them.
+#
+# `make docker` builds every stage. `make image` needs no registry: it puts the last stage on a root file system
+# that it makes from the offline package (scripts/image.ts). That stage must therefore run no command.
 
 # The native core. Where crates.io cannot be reached: `docker build --build-arg NATIVE=off`. Everything runs then, slower.
 FROM node:24-trixie-slim AS core
@@ -26,7 +29,7 @@ RUN install "$(node dist/scripts/fetch-nats-server.js)" /usr/local/bin/nats-serv
 RUN npm prune --omit=dev --ignore-scripts \
  && find node_modules dist/src -type f '(' -name '*.map' -o -name '*.ts' -o -name '*.md' ')' -delete
 
-FROM node:24-trixie-slim
+FROM node:24-trixie-slim AS root
 COPY --from=build /usr/local/bin/nats-server /usr/local/bin/
 WORKDIR /opt/predastore
 COPY --from=build /build/package.json ./
@@ -35,15 +38,22 @@ COPY --from=build /build/bin bin
 COPY --from=build /build/config config
 COPY --from=build /build/dist/src dist/src
 COPY --from=core /native dist/native
-# New volumes take their owner from these directories.
+# New volumes take their owner and mode from these directories. Any user may create its private directories there.
 RUN ln -s /opt/predastore/bin/s3d /opt/predastore/bin/predastore /usr/local/bin/ \
- && install -d -o node -g node -m 0700 /etc/predastore /var/lib/predastore
-# For s3d, and for `docker exec … predastore status`.
-ENV PREDASTORE_CONFIG=/etc/predastore/cluster.toml \
+ && install -d -o node -g node -m 0755 /etc/predastore \
+ && install -d -o node -g node -m 1777 /var/lib/predastore /data
+
+FROM root
+# For s3d, and for `docker exec … predastore status`. Unless that configuration is mounted, both use the volume.
+ENV PREDASTORE_AUTO_SETUP=1 \
+    PREDASTORE_CONFIG=/etc/predastore/cluster.toml \
     PREDASTORE_ENCRYPTION_KEY_FILE=/etc/predastore/encryption.key \
     PREDASTORE_BASE_PATH=/var/lib/predastore
 WORKDIR /var/lib/predastore
-USER node
+# A number, so that Kubernetes can verify runAsNonRoot.
+USER 1000:1000
 # S3, NATS clients, NATS routes, shards.
 EXPOSE 8443 4222 6222 9991/udp
+# A node with much metadata takes long to start. The first success ends the start period.
+HEALTHCHECK --interval=10s --timeout=10s --start-period=1h CMD ["s3d", "ready"]
 ENTRYPOINT ["s3d"]

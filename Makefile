@@ -11,7 +11,7 @@ LONG_TESTS := 'test/cluster/(console|growth|recovery|snapshots)/' 'test/cluster/
 
 .DEFAULT_GOAL := help
 .PHONY: help build dev test-tools test test-long test-without-core test-faults test-growth test-recovery test-kills test-bit-flips test-simulation test-sanitized check preflight audit certs bench bench-overload clean \
-	package test-package docker docker-up docker-down docker_s3d docker_compose_up docker_compose_down
+	package test-package image test-image docker docker-up docker-down docker_s3d docker_compose_up docker_compose_down
 
 help: ## show this
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  make %-18s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -93,7 +93,13 @@ package: $(NODE_MODULES) ## a tarball and a .deb that install without a network,
 test-package: package ## install both in a bare Debian root without a network, and use them; needs root and debootstrap
 	./scripts/test-package.sh dist/packages
 
-docker: ## build the image `predastore`
+image: package ## build the image `predastore` from that package, without a registry; needs podman, buildah or docker
+	node dist/scripts/image.js
+
+test-image: image ## run that image; needs podman or docker; CONTAINER_RUN_FLAGS adds flags to `run`
+	TEST_IMAGE=predastore npm test -- test/cluster/host/image -w 1
+
+docker: ## build the same image from the sources, with base images from a registry
 	docker build --build-arg PREDASTORE_COMMIT="$$(git rev-parse --short=7 HEAD)" --tag predastore .
 
 docker-up: ## run three nodes in containers, and print how to use them
