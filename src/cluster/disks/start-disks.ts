@@ -14,7 +14,7 @@ import { DiskAdmin } from '../../storage/disks/disk-admin.ts';
 import { startDiskGauges } from '../../storage/disks/disk-gauges.ts';
 import { startDiskMetadata, type DiskMetadata, type DiskMetadataPlan } from './disk-metadata.ts';
 import { clusterFingerprint } from '../../storage/disks/disk-records.ts';
-import { disksStatus, type DisksStatus } from '../../storage/disks/disk-report.ts';
+import { disksStatus, roomForShards, type DisksStatus } from '../../storage/disks/disk-report.ts';
 import { earlierDataOf } from './history/earlier-data.ts';
 import { NodeDisks } from '../../storage/disks/node-disks.ts';
 import type { Maintenance } from '../../objects/maintenance/maintenance.ts';
@@ -37,7 +37,8 @@ export interface DisksPlan extends Pick<NodeSettings, 'config' | 'node'> {
 
 export interface RunningDisks {
   readonly store: ShardStore;
-  readonly status: () => DisksStatus & Pick<ReplyOf<'AdminStatus'>, 'metadata_mirrors' | 'foreign_shards'>;
+  readonly status: () => DisksStatus &
+    Pick<ReplyOf<'AdminStatus'>, 'room_bytes' | 'metadata_mirrors' | 'foreign_shards'>;
   readonly held: DiskMetadata['histories'];
   readonly outdatedMirrors: () => readonly string[];
   readonly pausesReclaim: () => boolean;
@@ -93,6 +94,7 @@ export async function startDisks(plan: DisksPlan, runtime: Runtime): Promise<Run
     store: disks.store,
     status: () => ({
       ...disksStatus(disks),
+      room_bytes: roomForShards(disks),
       ...(mirrors.status && { metadata_mirrors: mirrors.status }),
       ...(maintenance?.report.orphans.held === OLDER_THAN_STREAM && { foreign_shards: true }),
     }),

@@ -13,19 +13,21 @@ export function capacityOf(statuses: readonly Status[], nodes: number): Capacity
   if (first === undefined) return undefined;
   const { data_shards: data = 1, parity_shards: parity = 0 } = first;
   const sizes = reporting.map(({ capacity_bytes: bytes = 0 }) => bytes);
-  const usableBytes = (k: number): number => {
+  const rooms = reporting.flatMap(({ room_bytes: bytes }) => bytes ?? []);
+  const objectBytes = (spaces: readonly number[], k: number): number => {
     // The same shard count as in a cluster whose nodes all answer.
     const shardsPerNode = Math.ceil((k + parity) / nodes);
     const shares = Math.min((k + parity) / shardsPerNode, reporting.length);
-    return Math.floor((fillableBytes(sizes, shares) * k) / (k + parity));
+    return Math.floor((fillableBytes(spaces, shares) * k) / (k + parity));
   };
   const hasFullCopies = statuses.some(({ full_copy_buckets: buckets = 0 }) => buckets > 0);
   return {
     raw_bytes: sumOf(sizes, (size) => size),
-    usable_bytes: usableBytes(data),
-    ...(hasFullCopies && { usable_full_copy_bytes: usableBytes(1) }),
+    usable_bytes: objectBytes(sizes, data),
+    ...(hasFullCopies && { usable_full_copy_bytes: objectBytes(sizes, 1) }),
     used_bytes: sumOf(reporting, ({ used_bytes: bytes = 0 }) => bytes),
     free_bytes: sumOf(reporting, ({ free_bytes: bytes = 0 }) => bytes),
+    ...(rooms.length === reporting.length && { available_bytes: objectBytes(rooms, data) }),
     nodes_reporting: reporting.length,
   };
 }

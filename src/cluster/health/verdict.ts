@@ -79,14 +79,21 @@ function toleranceOf(observed: Observations): Health {
     ...(hasUnprotectedObjects(statuses) && { unprotected_objects: true }),
     summary: outage ?? summaryOf(state, tolerated),
     reasons,
-    ...storageOf(holders),
+    ...storageOf(holders, observed.membership),
     ...reach.fields,
     ...(replicas && { metadata_servers: [...replicas.servers], metadata_nodes: [...replicas.nodes] }),
   };
 }
 
-function storageOf(holders: readonly NodeObservation[]): Pick<Health, 'capacity' | 'shards_to_move'> {
-  const statuses = holders.flatMap(({ status }) => status ?? []);
+function storageOf(
+  holders: readonly NodeObservation[],
+  membership: Membership | undefined,
+): Pick<Health, 'capacity' | 'shards_to_move'> {
+  const statuses = holders.flatMap(({ id, status }) => {
+    if (status === undefined) return [];
+    const isDraining = membership?.nodes.some(({ node, state }) => node === id && state === 'draining');
+    return isDraining === true ? { ...status, room_bytes: 0 } : status;
+  });
   const capacity = capacityOf(statuses, holders.length);
   const toMove = Math.max(0, ...statuses.map(({ shards_to_move: count = 0 }) => count));
   return { ...(capacity && { capacity }), ...(toMove > 0 && { shards_to_move: toMove }) };

@@ -131,6 +131,7 @@ export const adminStatus = operation('AdminStatus', {
     capacity_bytes: counter('Size of the file systems that hold its shards.').optional(),
     used_bytes: counter('Bytes of its shards, including deleted ones that await compaction.').optional(),
     free_bytes: counter('Free bytes of those file systems.').optional(),
+    room_bytes: counter('Bytes of shards that its active disks take before they are full.').optional(),
     disks: list(65_535, diskStatus, 'Its disks.').optional(),
     metadata_mirrors: mirrorsStatus.optional(),
     foreign_shards: flag('It keeps unreferenced shards that are older than the metadata stream.').optional(),
@@ -260,6 +261,9 @@ export const adminHealth = operation('AdminHealth', {
         ).optional(),
         used_bytes: counter('Bytes of shards, parity included.'),
         free_bytes: counter('Free bytes of the file systems.'),
+        available_bytes: counter(
+          'Bytes of further objects that fit at most, after parity and the reserve of each disk. Absent while a node of an earlier release runs.',
+        ).optional(),
         nodes_reporting: counter('Nodes that these sums include.'),
       },
       'Disk space; absent if no node reports it.',

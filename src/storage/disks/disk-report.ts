@@ -4,7 +4,7 @@
 import { sumOf } from '../../base/core/amounts.ts';
 import type { ReplyOf } from '../../contracts/operations.ts';
 import type { Disk } from './disk.ts';
-import { capacityBytes, freeBytes } from './disk-space.ts';
+import { capacityBytes, freeBytes, roomBytes } from './disk-space.ts';
 import type { NodeDisks } from './node-disks.ts';
 
 export type DiskStatus = NonNullable<ReplyOf<'AdminStatus'>['disks']>[number];
@@ -24,6 +24,12 @@ export function disksStatus(node: NodeDisks): DisksStatus {
     used_bytes: sumOf(disks, ({ used_bytes: bytes }) => bytes),
     free_bytes: freeBytes(node.all),
   };
+}
+
+/** The bytes that the disks which take new shards can store before they refuse writes. */
+export function roomForShards(node: NodeDisks): number {
+  const active = node.all.filter((disk) => stateOf(disk, node) === 'active');
+  return Math.floor(roomBytes(active, node.plan.storeOptions.watermarks.full));
 }
 
 /** Whether the disk holds nothing that the other disks lack. */

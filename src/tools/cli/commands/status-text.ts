@@ -76,7 +76,9 @@ function capacityOf({ health: { capacity }, nodes }: ClusterState): readonly str
     `${bytesText(capacity.free_bytes)} free`,
   ];
   const scope = isPartial ? ` of the ${counted(capacity.nodes_reporting, 'node')} that answered` : '';
-  return [`Capacity${scope}: ${parts.join(', ')}.`];
+  const { available_bytes: available } = capacity;
+  const room = available === undefined ? [] : [`  Up to ${bytesText(available)} of further objects fit.`];
+  return [`Capacity${scope}: ${parts.join(', ')}.`, ...room];
 }
 
 function upgradeOf(nodes: readonly NodeState[]): readonly string[] {

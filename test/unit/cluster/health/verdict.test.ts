@@ -286,6 +286,17 @@ describe('with several disks', () => {
   });
 
   test.each([
+    ['equal nodes', [100, 100, 100], 200],
+    ['one node that is nearly full', [100, 100, 10], 20],
+    ['one node that is full', [100, 100, 0], 0],
+    ['a node of an earlier release', [100, 100, undefined], undefined],
+  ])('how much more fits with %s at RS(2,1)', (_name, rooms, available) => {
+    const space = { ...alone, data_shards: 2, capacity_bytes: 300 };
+    const { capacity } = verdict(rooms.map((bytes, at) => up(at + 1, { ...space, room_bytes: bytes })));
+    expect(capacity.available_bytes).toBe(available);
+  });
+
+  test.each([
     [0, undefined],
     [1, 450],
   ])('with %i buckets of full copies, their usable capacity is %s', (buckets, usable) => {

@@ -58,6 +58,7 @@ test('capacity says when it leaves out a node, and a node that is down keeps its
     usable_bytes: 2 * GIB,
     used_bytes: 0,
     free_bytes: GIB,
+    available_bytes: GIB / 2,
     nodes_reporting: 1,
   };
   const nodes = [
@@ -67,6 +68,7 @@ test('capacity says when it leaves out a node, and a node that is down keeps its
   expect(linesOf(nodes, { state: 'degraded', capacity })).toEqual(
     expect.arrayContaining([
       'Capacity of the 1 node that answered: 3.0 GiB raw, 2.0 GiB usable with RS(2,1), 0 B used, 1.0 GiB free.',
+      expect.stringMatching(/^ {2}Up to 512(\.0)? MiB of further objects fit/),
       '  address 10.0.0.1  metadata role replica',
     ]),
   );
