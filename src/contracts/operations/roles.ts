@@ -66,7 +66,9 @@ const summary = {
   max_session_seconds: maxSessionSeconds,
   max_key_seconds: maxKeySeconds,
   generation: integer(Number.MAX_SAFE_INTEGER, 'How often all its sessions were revoked.'),
-  warnings: list(ROLE_WARNINGS_MAX, text(1024), 'What is dangerous or ineffective in its trust policy.'),
+  warnings: list(ROLE_WARNINGS_MAX, text(1024), 'What is dangerous or ineffective in its policies.'),
+  permissions_summary: text(1024, 'What its sessions may do, in a few words.').optional(),
+  trust_summary: text(1024, 'Who may assume it, in a few words.').optional(),
 };
 const scope = object(
   { buckets, read_only: readOnly },

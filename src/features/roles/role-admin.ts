@@ -24,6 +24,7 @@ import {
 import type { Clock } from '../../base/platform/clock.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import { invalidRequest } from '../../contracts/s3-errors.ts';
+import { missingBucketWarnings, permissionsSummary, trustSummary } from './role-summary.ts';
 import { trustPolicyOf, type ShorthandSources } from './trust-shorthand.ts';
 import { trustWarnings } from './trust-warnings.ts';
 
@@ -38,6 +39,7 @@ export interface RoleAdminParts extends ShorthandSources, Pick<Runtime, 'logger'
   readonly isSpinifexRole: (role: NameInAccount) => Promise<boolean>;
   /** Why the cluster cannot use roles yet. */
   readonly missingSupport: () => string | undefined;
+  readonly hasBucket: (name: string) => boolean;
   readonly isFinalized: () => boolean;
   readonly clock: Pick<Clock, 'nowMs'>;
 }
@@ -223,8 +225,11 @@ export class RoleAdmin {
 
   #summarize(role: RoleRecord): Summary {
     const { id, account, name, description, created, generation } = role;
-    const { roles, providers } = this.#parts;
-    const warnings = trustWarnings(role, { roles, providers, idOf: this.#idOf });
+    const { roles, providers, hasBucket } = this.#parts;
+    const warnings = [
+      ...trustWarnings(role, { roles, providers, idOf: this.#idOf }),
+      ...missingBucketWarnings(role, hasBucket),
+    ];
     return {
       arn: roleArn(role),
       id,
@@ -236,6 +241,8 @@ export class RoleAdmin {
       ...(role.maxKeySeconds !== undefined && { max_key_seconds: role.maxKeySeconds }),
       generation,
       warnings: warnings.slice(0, ROLE_WARNINGS_MAX),
+      permissions_summary: permissionsSummary(role),
+      trust_summary: trustSummary(role),
     };
   }
 }

@@ -14,7 +14,7 @@ interface RolesPlan {
   readonly config: Config;
   readonly metadata: Pick<
     MetadataPlane,
-    'roles' | 'providers' | 'revokedSessions' | 'accessKeys' | 'schedules' | 'members'
+    'roles' | 'providers' | 'revokedSessions' | 'accessKeys' | 'schedules' | 'members' | 'viewedBucket'
   >;
   readonly identities: Pick<Identities, 'accounts' | 'identities'>;
 }
@@ -34,6 +34,7 @@ export function createRoleAdmin(
       return (await identities.identities.identityOf(account, arn)) !== undefined;
     },
     missingSupport: () => missingSupport(members, storageNodes(config)),
+    hasBucket: (name) => metadata.viewedBucket(name) !== undefined,
     isFinalized: () => members.isFinalized,
     clock,
     random,

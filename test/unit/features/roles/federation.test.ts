@@ -36,6 +36,7 @@ function create(host, settings) {
     providers: { get: (_account, name) => (name === providerName(provider.issuer) ? provider : undefined) },
     isSpinifexRole: async () => false,
     missingSupport: () => undefined,
+    hasBucket: () => true,
     isFinalized: () => isFinalized,
     clock: systemClock,
     random: systemRandom,

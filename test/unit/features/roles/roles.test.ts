@@ -55,6 +55,7 @@ beforeEach(() => {
       id === 'CONFIGURED' ? userArn(id) : [...keys.keys()].find((arn) => arn.endsWith(`/${id}`)),
     isSpinifexRole: async ({ name }) => name === 'spinifex',
     missingSupport: () => undefined,
+    hasBucket: (name) => !name.startsWith('missing'),
     isFinalized: () => true,
     clock: systemClock,
     random: systemRandom,
@@ -357,4 +358,25 @@ test('a bucket policy cannot use the condition keys of STS, which earlier releas
   const statement = { ...signed(OWN), Action: 's3:*', Resource: 'arn:aws:s3:::b' };
   const text = document({ ...statement, Condition: { StringEquals: { 'sts:ExternalId': 'a' } } });
   expect(() => parseBucketPolicy(text, { bucket: 'b' })).toThrow('invalid condition key');
+});
+
+test('a list summarizes the policies of a role, and warns of buckets that do not exist', async () => {
+  const Resource = ['photos/*', 'missing-one/*', 'missing-*', 'missing-one'].map(
+    (name) => `arn:aws:s3:::${name}`,
+  );
+  const external = { Condition: { StringEquals: { 'sts:ExternalId': 'hidden' } } };
+  await admin.create({
+    ...ROLE,
+    policy: document({ Effect: 'Allow', Action: 's3:GetObject', Resource }),
+    trust_policy: document(
+      signed([OTHER, userArn('BOB', OTHER)], external),
+      signed(userArn('ALICE'), { Effect: 'Deny' }),
+      federated({ StringEquals: { [`${ISSUER}:sub`]: 'job' } }),
+    ),
+  });
+  expect((await admin.list({})).roles[0]).toMatchObject({
+    permissions_summary: 's3:GetObject on photos/*, missing-one/*, missing-* and 1 more',
+    trust_summary: `account ${OTHER}, key or user BOB of account ${OTHER} (condition on sts:ExternalId); denies key or user ALICE; ${ISSUER} (sub: job)`,
+    warnings: [expect.stringContaining('a bucket that does not exist: missing-one.')],
+  });
 });
