@@ -49,6 +49,9 @@ export async function signInAt(page: Page, address: string, { accessKeyId, secre
   // An address that differs only in its fragment would not load the page again.
   await page.goto('about:blank');
   await page.goto(address);
+  // The tab may still have an earlier login.
+  const control = page.getByRole('button', { name: /^Sign (in|out)$/ });
+  if ((await control.textContent()) === 'Sign out') await control.click();
   await page.getByLabel('Access key').fill(accessKeyId);
   await page.getByLabel('Secret').fill(secretAccessKey);
   await page.getByRole('button', { name: 'Sign in' }).click();

@@ -17,7 +17,7 @@ import type { CertificateFiles } from './certificate-files.ts';
 import { endpointNames, ensureCertificates } from './certificates.ts';
 import type { NodeSettings } from '../../contracts/config/node-settings.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
-import { openS3Authority } from './s3-authority.ts';
+import { openS3Authority, s3AuthorityPem } from './s3-authority.ts';
 
 /**
  * The polling intervals: for the operator's files, and for the node's own certificate, which only expires.
@@ -44,6 +44,8 @@ export interface CertificateSource {
 }
 
 export class ServedCertificate {
+  /** The cluster CA as PEM, if clients can verify the certificate with it. */
+  clusterCa: string | undefined;
   readonly #source: CertificateSource;
   readonly #runtime: Runtime;
   readonly #expires: GaugeMetric;
@@ -146,12 +148,20 @@ export async function startServedCertificate(
 ): Promise<ServedCertificate | undefined> {
   const { config, node, tls } = settings;
   if (!config.s3.tls || node.gateway === undefined) return undefined;
-  if (tls !== undefined) return watchCertificateFiles(tls, runtime);
+  const clusterCa = await s3AuthorityPem(clusterKey);
+  if (tls !== undefined) {
+    const given = await watchCertificateFiles(tls, runtime);
+    if (new X509Certificate(given.current.cert).checkIssued(new X509Certificate(clusterCa)))
+      given.clusterCa = clusterCa;
+    return given;
+  }
   const authority = await openS3Authority(clusterKey);
   const hosts = endpointNames(config, [node]);
   const locate = (): Promise<CertificateFiles> =>
     ensureCertificates({ directory, hosts, authority, ...runtime });
-  return ServedCertificate.start({ locate, intervalMs: OWN_INTERVAL_MS }, runtime);
+  const own = await ServedCertificate.start({ locate, intervalMs: OWN_INTERVAL_MS }, runtime);
+  own.clusterCa = clusterCa;
+  return own;
 }
 
 /** Serves the operator's files, and reloads them when they change. */

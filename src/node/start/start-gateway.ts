@@ -302,14 +302,19 @@ async function openQuicHost(
 
 /** The page, and the decision who may ask over HTTP what operators ask. */
 function forOperators(
-  { config, identities }: GatewayPlan,
+  { config, identities, certificate }: GatewayPlan,
   { clock, random }: Runtime,
   logger: Logger,
 ): Required<Pick<GatewayOptions, 'console' | 'mayOperate'>> {
   const everyAccountPrincipals = principalsWith(config, 'everyAccount');
   const parts = { identities, everyAccountPrincipals, region: config.region, nowMs: () => clock.nowMs() };
   return {
-    console: new ConsolePages({ directory: PAGES, region: config.region, random }),
+    console: new ConsolePages({
+      directory: PAGES,
+      region: config.region,
+      ca: certificate?.clusterCa,
+      random,
+    }),
     mayOperate: async (context, operation) => {
       const may = await passesGateway(parts, context, operation);
       if (may && CHANGES.has(operation)) {

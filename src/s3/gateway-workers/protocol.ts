@@ -45,6 +45,7 @@ export interface ProcessSettings {
   /** The key of `SessionTokens`. */
   readonly sessionKey: Uint8Array;
   readonly consoleDirectory: string;
+  readonly clusterCa: string | undefined;
 }
 
 /** The `workerData` of a worker. */

@@ -35,6 +35,7 @@ export function createGatewayWorkers(
     configuredKeys: config.credentials,
     sessionKey,
     consoleDirectory,
+    clusterCa: certificate.clusterCa,
   };
   return new WorkerPool({ count, settings, gate, clock, logger, metrics });
 }

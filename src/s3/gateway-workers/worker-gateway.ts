@@ -141,7 +141,13 @@ export class WorkerGateway implements WorkerMethods {
   }
 
   #options(): GatewayOptions {
-    const { options, configuredKeys, hasConsole, consoleDirectory: directory } = this.#settings;
+    const {
+      options,
+      configuredKeys,
+      hasConsole,
+      consoleDirectory: directory,
+      clusterCa: ca,
+    } = this.#settings;
     const { random } = this.#runtime;
     const main = this.#main;
     const client = new WorkerClient(main, this.#uploads);
@@ -150,7 +156,7 @@ export class WorkerGateway implements WorkerMethods {
     return {
       ...options,
       ...this.#runtime,
-      ...(hasConsole && { console: new ConsolePages({ directory, region: options.region, random }) }),
+      ...(hasConsole && { console: new ConsolePages({ directory, region: options.region, ca, random }) }),
       client,
       credentials: {
         find: (id, sessionToken) =>

@@ -35,6 +35,8 @@ export interface ConsoleOptions {
   readonly directory: string;
   /** Requests of the page are signed for it. */
   readonly region: string;
+  /** The CA certificate that the page offers with a new key. Absent if another CA signed the endpoint's. */
+  readonly ca?: string | undefined;
   readonly random: Random;
 }
 
@@ -51,7 +53,7 @@ export class ConsolePages {
     if (request.method !== 'GET' && request.method !== 'HEAD') {
       this.#send(response, 405, { Allow: 'GET, HEAD' }, 'only GET\n');
     } else if (name === 'endpoint.json') {
-      const text = JSON.stringify({ region: this.#options.region });
+      const text = JSON.stringify({ region: this.#options.region, ca: this.#options.ca });
       this.#send(response, 200, { 'Content-Type': 'application/json' }, text);
     } else {
       this.#pages ??= readPages(this.#options.directory);

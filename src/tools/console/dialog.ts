@@ -100,6 +100,11 @@ export function attempt(work: () => Promise<void>): void {
   work().catch((error: unknown) => note(describeFailure(error), 'bad'));
 }
 
+/** An action in a row of a table. */
+export function actionLink(label: string, work: () => Promise<void> | void): HTMLButtonElement {
+  return button(label, () => attempt(async () => work()), { class: 'link' });
+}
+
 /** Shows a placeholder while `work` runs, and then its result or its error. */
 export function later(work: Promise<Child>, waiting = 'Loading …'): HTMLElement {
   const place = h('div', {}, h('p', { class: 'muted' }, waiting));

@@ -53,6 +53,18 @@ export function spanText(seconds: number): string {
   return seconds < 5400 ? `${Math.round(seconds / 60)} min` : `${Math.round(seconds / 3600)} h`;
 }
 
+/** The buckets that a key or user may use, and how. */
+export function scopeText({
+  buckets,
+  read_only: readOnly,
+}: {
+  readonly buckets: readonly string[];
+  readonly read_only: boolean;
+}): string {
+  const isAll = buckets.length === 0 || buckets.includes('*');
+  return `${readOnly ? 'read-only' : 'read-write'} in ${isAll ? 'all buckets' : nameText(buckets.join(', '))}`;
+}
+
 export function indentedJson(text: string): string {
   return text === '' ? '' : JSON.stringify(JSON.parse(text), undefined, 2);
 }

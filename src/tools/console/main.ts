@@ -4,36 +4,48 @@ import { partsOf, type App } from './app.ts';
 import { bucketsView } from './buckets-view.ts';
 import { clusterView } from './cluster/cluster-view.ts';
 import { ClusterWatch } from './cluster/cluster-watch.ts';
+import { tasksView } from './cluster/tasks-view.ts';
+import { note } from './dialog.ts';
 import { fill, button, h } from './dom.ts';
 import { clockText, nameText } from './format.ts';
 import { keysView } from './identities/keys-view.ts';
 import { ownKeysView } from './identities/own-keys-view.ts';
 import { providersView } from './identities/providers-view.ts';
 import { rolesView } from './identities/roles-view.ts';
+import { kmsView } from './kms-view.ts';
 import { ObjectsView } from './objects/objects-view.ts';
 import { listBuckets } from './s3.ts';
-import { isRefusal, Session, type Login } from './session.ts';
+import { describeFailure, isRefusal, Session, type Endpoint, type Login } from './session.ts';
 import { settingsView } from './settings/settings-view.ts';
-import { showSignIn } from './sign-in/sign-in-view.ts';
+import { saveLogin, watchLogin } from './sign-in/saved-login.ts';
+import { showSignIn, startSignIn } from './sign-in/sign-in-view.ts';
 import { snapshotsView, snapshotView } from './snapshots/snapshots-view.ts';
 import { UploadTray } from './objects/upload-tray.ts';
+import { webhooksView } from './webhooks/webhooks-view.ts';
 
-const REGION_FILE = '/-/console/endpoint.json';
+const ENDPOINT_FILE = '/-/console/endpoint.json';
 /** A single timer would be late after the computer has slept. */
 const EXPIRY_CHECK_MS = 1000;
+const EXPIRED = 'Your session has expired. Sign in again.';
 const TENANT_TABS = ['buckets', 'snapshots', 'keys'];
-const OPERATOR_TABS = ['cluster', ...TENANT_TABS, 'roles', 'providers'];
+const OPERATOR_TABS = ['cluster', ...TENANT_TABS, 'roles', 'providers', 'webhooks', 'kms', 'tasks'];
 
 async function signIn(login: Login): Promise<void> {
-  const answer = await fetch(REGION_FILE);
-  const { region } = (await answer.json()) as { readonly region: string };
+  const answer = await fetch(ENDPOINT_FILE);
+  const endpoint = (await answer.json()) as Endpoint;
   const behindMs = Date.parse(answer.headers.get('date') ?? '') - Date.now();
-  const session = new Session(login, region, behindMs || 0);
+  const session = new Session(login, endpoint, behindMs || 0);
+  if (session.nowMs >= session.endsMs) throw new Error(EXPIRED);
   // A key that may not list buckets is still valid.
   await listBuckets(session).catch((error: unknown) => {
     if (!isRefusal(error, 'AccessDenied')) throw error;
   });
-  show({ session, uploads: new UploadTray(session), cluster: await watchOf(session) });
+  const cluster = await watchOf(session);
+  const isSaved = login.endsMs !== undefined;
+  const problem = isSaved ? undefined : await saveLogin(session).then(() => undefined, describeFailure);
+  show({ session, uploads: new UploadTray(session), cluster });
+  if (problem !== undefined)
+    note(`A reload will sign you out, because the browser stores no data for this page. ${problem}`, 'bad');
 }
 
 /** Returns a watch if the key is an operator's. Silent or fenced nodes do not hide the Cluster tab. */
@@ -62,6 +74,7 @@ function show(app: App): void {
       else link.removeAttribute('aria-current');
     }
     if (cluster !== undefined) cluster.onChange = () => undefined;
+    uploads.dismissIfComplete();
     fill(place, viewOf(app, partsOf(location.hash)));
     arriveAt(place, isInBucket ? bucket : titled(tab));
   };
@@ -71,6 +84,7 @@ function show(app: App): void {
   });
   const signOut = (notice?: string): void => {
     clearInterval(expiryCheck);
+    stopWatching();
     session.onEnded = () => undefined;
     removeEventListener('hashchange', turn);
     cluster?.stop();
@@ -78,8 +92,9 @@ function show(app: App): void {
     showSignIn(signIn, notice);
   };
   const expiryCheck = setInterval(() => {
-    if (session.nowMs >= session.expiresMs) signOut('Your session has expired. Sign in again.');
+    if (session.nowMs >= session.endsMs) signOut(EXPIRED);
   }, EXPIRY_CHECK_MS);
+  const stopWatching = watchLogin(() => signOut('You have signed out in another tab.'));
   session.onEnded = () => signOut('Your session has expired or was revoked. Sign in again.');
   const leave = button('Sign out', () => signOut(), { class: 'quiet' });
   const brand = h('strong', { class: 'brand' }, 'Predastore');
@@ -101,7 +116,7 @@ function identityOf({ keys, role }: Session): HTMLElement {
 }
 
 function titled(name: string): string {
-  return name.charAt(0).toUpperCase() + name.slice(1);
+  return name === 'kms' ? 'KMS' : name.charAt(0).toUpperCase() + name.slice(1);
 }
 
 /** Behaves like a page load: sets the window title, scrolls to the top and moves the focus there. */
@@ -126,6 +141,8 @@ const TENANT_VIEWS = new Map<string, (app: App, first: string, second: string) =
 const OPERATOR_VIEWS = new Map([
   ['roles', rolesView],
   ['providers', providersView],
+  ['webhooks', webhooksView],
+  ['kms', kmsView],
 ]);
 
 function viewOf(app: App, [name = '', ...rest]: readonly string[]): HTMLElement {
@@ -134,11 +151,12 @@ function viewOf(app: App, [name = '', ...rest]: readonly string[]): HTMLElement 
   if (view !== undefined) return view(app, first, second);
   if (app.cluster === undefined)
     return h('p', { class: 'empty' }, 'This page requires an operator key and HTTPS.');
-  return OPERATOR_VIEWS.get(name)?.(app) ?? clusterView(app, app.cluster);
+  if (name === 'tasks') return tasksView(app.cluster);
+  return OPERATOR_VIEWS.get(name)?.(app) ?? clusterView(app.cluster);
 }
 
 /**
- * A browser opens a file that is dropped outside the drop area, which would lose the key and running uploads.
+ * A browser opens a file that is dropped outside the drop area, which would end running uploads.
  */
 function keepPage(event: DragEvent): void {
   if (event.dataTransfer?.types.includes('Files') === true) event.preventDefault();
@@ -146,4 +164,4 @@ function keepPage(event: DragEvent): void {
 
 addEventListener('dragover', keepPage);
 addEventListener('drop', keepPage);
-showSignIn(signIn);
+startSignIn(signIn);

@@ -118,13 +118,20 @@ export async function listAllUsage(session: Session): Promise<readonly Usage[]> 
 
 /** The access keys that were created at run time. Only operators may list them. */
 export async function listKeys(session: Session): Promise<ReplyOf<'AdminListKeys'>['keys']> {
-  let page = await session.admin('AdminListKeys', {});
-  const keys = [...page.keys];
+  return (await allPages((cursor) => session.admin('AdminListKeys', cursor))).flatMap(({ keys }) => keys);
+}
+
+/** Reads all pages of an admin operation. */
+export async function allPages<Reply extends { readonly next: string }>(
+  read: (cursor: { readonly after?: string }) => Promise<Reply>,
+): Promise<readonly Reply[]> {
+  let page = await read({});
+  const pages = [page];
   while (page.next !== '') {
-    page = await session.admin('AdminListKeys', { after: page.next });
-    keys.push(...page.keys);
+    page = await read({ after: page.next });
+    pages.push(page);
   }
-  return keys;
+  return pages;
 }
 
 /** `locks` enables Object Lock, and with it versioning. */

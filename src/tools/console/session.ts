@@ -1,7 +1,7 @@
 // Holds the credentials of the signed-in user, and signs and sends every request.
 //
-// Invariant: the secret key is kept only in the memory of the session, never in browser storage. Objects are
-// served from the same origin as the console, so only their sandbox would protect that storage.
+// Invariant: the secret key is kept only in the memory of the session, never in browser storage.
+// sign-in/saved-login.ts explains what survives a reload.
 
 import { bytesToHex } from '@noble/hashes/utils.js';
 import type { OperationName, ReplyOf, RequestOf } from '../../contracts/operations.ts';
@@ -70,6 +70,14 @@ export interface Login {
   readonly keys: Keys;
   /** Present after a single sign-on. */
   readonly role?: { readonly user: string; readonly name: string; readonly expiresMs: number };
+  /** Present after a reload: when the saved login ends. */
+  readonly endsMs?: number;
+}
+
+/** What the node says about its endpoint. `ca` is the PEM of the cluster CA, if that verifies the endpoint. */
+export interface Endpoint {
+  readonly region: string;
+  readonly ca?: string;
 }
 
 /** A revoked session gets `AccessDenied`, as at AWS. Only the message differs from a missing permission. */
@@ -85,15 +93,20 @@ export class Session {
   readonly keys: Keys;
   readonly role: Login['role'];
   readonly region: string;
+  readonly ca: string | undefined;
+  /** When the user has to sign in again. */
+  readonly endsMs: number;
   /** Called when the server no longer accepts the session of a role. */
   onEnded: () => void = () => undefined;
   /** How far the clock of this computer is behind that of the store. */
   readonly #behindMs: number;
 
-  constructor({ keys, role }: Login, region: string, behindMs: number) {
+  constructor({ keys, role, endsMs }: Login, { region, ca }: Endpoint, behindMs: number) {
     this.keys = keys;
     this.role = role;
     this.region = region;
+    this.ca = ca;
+    this.endsMs = endsMs ?? this.expiresMs;
     this.#behindMs = behindMs;
   }
 

@@ -5,14 +5,17 @@
 
 import { hmac } from '@noble/hashes/hmac.js';
 import { sha256 } from '@noble/hashes/sha2.js';
-import { bytesToHex as hex, utf8ToBytes as bytesOf } from '@noble/hashes/utils.js';
+import { bytesToHex as hex, hexToBytes, utf8ToBytes as bytesOf } from '@noble/hashes/utils.js';
 
-export interface Keys {
+export type Keys = {
   readonly accessKeyId: string;
-  readonly secretAccessKey: string;
   /** Only temporary credentials have one. */
   readonly sessionToken?: string;
-}
+} & (
+  | { readonly secretAccessKey: string }
+  /** The first step of the key derivation for some days, in hex. Each signs only requests of its day. */
+  | { readonly dayKeys: Readonly<Record<string, string>> }
+);
 
 export interface Unsigned {
   readonly method: string;
@@ -115,13 +118,32 @@ function signatureOf({ method, path, query, headers, payload }: Unsigned, signer
   const { time, day, scope } = scopeOf(signer);
   const text = `${ALGORITHM}\n${time}\n${scope}\n${hex(sha256(bytesOf(canonical)))}`;
   const { keys, region, service = 's3' } = signer;
-  const start = bytesOf(`AWS4${keys.secretAccessKey}`);
-  const steps = [day, region, service, 'aws4_request', text];
+  const start = dayKeyOf(keys, day);
+  const steps = [region, service, 'aws4_request', text];
   return hex(steps.reduce<Uint8Array>((key, step) => hmac(sha256, key, bytesOf(step)), start));
 }
 
+/** Replaces the secret with the keys that sign between two times, which are at most a day apart. */
+export function withDayKeys(keys: Keys, fromMs: number, untilMs: number): Keys {
+  const { accessKeyId, sessionToken } = keys;
+  const days = [fromMs, untilMs].map((timeMs) => timeOf(timeMs).slice(0, 8));
+  const dayKeys = Object.fromEntries(days.map((day) => [day, hex(dayKeyOf(keys, day))]));
+  return { accessKeyId, dayKeys, ...(sessionToken !== undefined && { sessionToken }) };
+}
+
+function dayKeyOf(keys: Keys, day: string): Uint8Array {
+  if ('secretAccessKey' in keys) return hmac(sha256, bytesOf(`AWS4${keys.secretAccessKey}`), bytesOf(day));
+  const key = keys.dayKeys[day];
+  if (key === undefined) throw new Error('Your session has expired. Sign in again.');
+  return hexToBytes(key);
+}
+
+function timeOf(timeMs: number): string {
+  return new Date(timeMs).toISOString().replace(/[-:]|\.\d+/g, '');
+}
+
 function scopeOf({ nowMs, region, service = 's3' }: Signer): { time: string; day: string; scope: string } {
-  const time = new Date(nowMs).toISOString().replace(/[-:]|\.\d+/g, '');
+  const time = timeOf(nowMs);
   const day = time.slice(0, 8);
   return { time, day, scope: `${day}/${region}/${service}/aws4_request` };
 }

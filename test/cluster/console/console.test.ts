@@ -261,6 +261,7 @@ account_id = "000000000000"`;
         await cluster.s3().send(new PutObjectCommand({ Bucket, Key, Body: `this is ${Key}` }));
       await page.setViewportSize({ width: 360, height: 700 });
       await page.goto(`${cluster.endpoint(1)}/-/console`);
+      await page.getByLabel('Access key').waitFor();
       const { keyboard } = page;
       await keyboard.type(TEST_CREDENTIALS.accessKeyId);
       await keyboard.press('Tab');
@@ -303,7 +304,9 @@ account_id = "000000000000"`;
       await signIn(TEST_CREDENTIALS, '#roles');
       await page.getByText('This page requires an operator key and HTTPS.').waitFor();
       await signIn(OPERATOR, '#cluster');
-      expect((await tabs.allTextContents()).join(' ')).toBe('Cluster Buckets Snapshots Keys Roles Providers');
+      expect((await tabs.allTextContents()).join(' ')).toBe(
+        'Cluster Buckets Snapshots Keys Roles Providers Webhooks KMS Tasks',
+      );
       const { hostname } = new URL(cluster.endpoint(3));
       await page
         .getByRole('row', { name: new RegExp(`Node 3 ${hostname}:\\d+ .*(leader|member)`) })
@@ -321,7 +324,8 @@ account_id = "000000000000"`;
       await signIn(OPERATOR, '#keys');
       await page.getByRole('button', { name: 'New key' }).click();
       await page.getByLabel('Description').fill('nightly backup');
-      expect(await page.getByRole('combobox').inputValue()).toBe(TEST_CREDENTIALS.accountId);
+      const account = page.getByRole('combobox', { name: 'Account', exact: true });
+      expect(await account.inputValue()).toBe(TEST_CREDENTIALS.accountId);
       await page.getByLabel('Only these buckets').fill('films');
       await page.getByRole('button', { name: 'Create key' }).click();
       const accessKeyId = await page.getByRole('textbox', { name: 'Access key' }).inputValue();

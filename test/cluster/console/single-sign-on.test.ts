@@ -123,7 +123,10 @@ account_id = "000000000000"`;
       const { entries } = await devTools.send('Page.getNavigationHistory');
       expect(entries.filter(({ url }) => url.includes('code='))).toEqual([]);
       expect(page.url()).toBe(address('#bucket/papers/'));
-      expect(await page.evaluate(() => sessionStorage.length + localStorage.length)).toBe(0);
+      const stored = await page.evaluate(() => Object.keys({ ...sessionStorage, ...localStorage }));
+      expect(stored).toEqual(['predastore-login']);
+      await page.reload();
+      await page.getByText('as writer, until').waitFor();
 
       const file = { name: 'new.txt', mimeType: 'text/plain', buffer: Buffer.from('from alice') };
       await page.locator('input[type=file]').setInputFiles(file);

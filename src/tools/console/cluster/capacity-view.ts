@@ -12,11 +12,13 @@ export function capacitySummary(health: Health | undefined, nodes: readonly Obse
     return h('p', { class: 'muted' }, 'No node reports its capacity.');
   const { data_shards: data, parity_shards: parity } = nodes.find(({ status }) => status)?.status ?? {};
   const code = data === undefined ? '' : ` at RS(${data},${parity ?? 0})`;
+  const { available_bytes: available } = capacity;
   const figures = [
+    ...(available === undefined ? [] : [['Still fits', available, 'of further objects, at most'] as const]),
     ['Raw', capacity.raw_bytes, 'size of all disks'],
     ['Usable', capacity.usable_bytes, `for objects${code}${asFullCopies(capacity.usable_full_copy_bytes)}`],
     ['Used', capacity.used_bytes, 'objects and parity'],
-    ['Free', capacity.free_bytes, 'left on the disks'],
+    ['Free', capacity.free_bytes, 'on the disks, before parity'],
   ] as const;
   const missing = nodes.length - capacity.nodes_reporting;
   const other = Math.max(0, capacity.raw_bytes - capacity.used_bytes - capacity.free_bytes);

@@ -1,12 +1,11 @@
 // The Cluster tab, which shows the health verdict, warnings, capacity, nodes, traffic, and the progress of
 // repair and rebalancing.
 
-import type { App } from '../app.ts';
 import { attempt, note } from '../dialog.ts';
 import { button, h, update, type Child } from '../dom.ts';
 import { clockText, countText, dayText, nameText, spanText } from '../format.ts';
 import { capacitySummary } from './capacity-view.ts';
-import { clusterOverviewOf, FULL_FRACTION, isUp, reencodingText, spaceOf } from './cluster-overview.ts';
+import { clusterOverviewOf, FULL_FRACTION, reencodingText, spaceOf } from './cluster-overview.ts';
 import type { ClusterOverview, ObservedNode } from './cluster-overview.ts';
 import type { ClusterWatch } from './cluster-watch.ts';
 import { hourText, repairCharts, trafficCharts } from './last-hour.ts';
@@ -19,15 +18,9 @@ const CERTIFICATE_SOON_MS = 21 * DAY_MS;
 const METADATA_LOW_PERCENT = 85;
 
 /** Redraws only what changed, so that keyboard focus and screen readers are not disturbed. */
-export function clusterView({ session }: App, watch: ClusterWatch): HTMLElement {
+export function clusterView(watch: ClusterWatch): HTMLElement {
   const lookNow = (): void =>
-    attempt(async () => {
-      const up = watch.nodes.filter(isUp);
-      await Promise.all(
-        up.map(({ id }) => session.admin('AdminMaintenance', { start: 'repair' }, { node: id })),
-      );
-      note('A repair sweep has started on every node.');
-    });
+    attempt(async () => note(`A repair sweep has ${await watch.startMaintenance('repair')}`));
   const sentence = h('h1', { 'aria-live': 'polite' }, 'Loading the cluster status …');
   const reason = h('div');
   const outlook = h('section', { class: 'outlook' }, sentence, reason);

@@ -2,8 +2,10 @@
 // that history instead of recording it.
 
 import type { Hour } from './last-hour.ts';
+import type { RequestOf } from '../../../contracts/operations.ts';
 import type { Health, ObservedNode } from './cluster-overview.ts';
-import type { Session } from '../session.ts';
+import { countText } from '../format.ts';
+import { describeFailure, type Session } from '../session.ts';
 
 const LOOK_EVERY_MS = 5_000;
 /** A frozen node must not delay the reports of the others. */
@@ -48,6 +50,25 @@ export class ClusterWatch {
     [this.nodes, this.health] = await Promise.all([nodes, health]);
     this.lookedMs = Date.now();
     this.onChange();
+  }
+
+  /** Asks every node to start the task. Says how many did, or rejects with the nodes that did not. */
+  async startMaintenance(start: NonNullable<RequestOf<'AdminMaintenance'>['start']>): Promise<string> {
+    const ids = (await this.#members()).map(({ id }) => id);
+    const signal = AbortSignal.timeout(HEALTH_LIMIT_MS);
+    const outcomes = await Promise.all(
+      ids.map((node) =>
+        this.#session.admin('AdminMaintenance', { start }, { node, signal }).then(
+          () => [],
+          (error: unknown) =>
+            `Node ${node}: ${signal.aborted ? 'It does not answer.' : describeFailure(error)}`,
+        ),
+      ),
+    );
+    const problems = outcomes.flat();
+    const started = `started on ${countText(ids.length - problems.length, 'node')}.`;
+    if (problems.length > 0) throw new Error(`The task was ${started} ${problems.join(' ')}`);
+    return started;
   }
 
   readonly #seen = (): void => void this.#turn();

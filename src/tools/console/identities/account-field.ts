@@ -2,7 +2,8 @@
 //
 // The cluster has no list of accounts. An account is offered if it owns a bucket or a key, or is the user's.
 
-import { h, type Child } from '../dom.ts';
+import { h } from '../dom.ts';
+import { field, partsOf, PLAIN, type Fields } from '../form-parts.ts';
 import { countText } from '../format.ts';
 import { listAllUsage, listBuckets, listKeys } from '../s3.ts';
 import { isRefusal, type Session } from '../session.ts';
@@ -10,6 +11,7 @@ import { isRefusal, type Session } from '../session.ts';
 export const OPERATOR_ACCOUNT = '000000000000';
 const ACCOUNT = /^[0-9]{12}$/;
 const ANOTHER = 'another';
+const SUGGESTIONS_MAX = 1000;
 
 export interface AccountChoice {
   readonly options: readonly { readonly account: string; readonly label: string }[];
@@ -38,7 +40,14 @@ export function accountChoiceOf(
   return { options, preselected: accounts.includes(preselected) ? preselected : ANOTHER };
 }
 
-export async function accountField(session: Session): Promise<{ content: Child; value: () => string }> {
+export interface AccountField extends Fields<string> {
+  /** The account of each bucket, by the bucket's name. */
+  readonly owners: ReadonlyMap<string, string>;
+  /** Selects the account, unless the user has chosen one. */
+  readonly suggest: (account: string) => void;
+}
+
+export async function accountField(session: Session): Promise<AccountField> {
   const [own, usage, keys] = await Promise.all([
     ownAccount(session),
     listAllUsage(session),
@@ -68,10 +77,47 @@ export async function accountField(session: Session): Promise<{ content: Child; 
     input.disabled = select.value !== ANOTHER;
     typed.hidden = input.disabled;
   };
-  select.addEventListener('input', showInput);
+  let isChosen = false;
+  select.addEventListener('input', () => {
+    isChosen = true;
+    showInput();
+  });
   showInput();
   const value = (): string => (select.value === ANOTHER ? input.value : select.value);
-  return { content: [h('label', {}, 'Account', select), typed], value };
+  const suggest = (account: string): void => {
+    if (isChosen || !options.some((option) => option.account === account)) return;
+    select.value = account;
+    showInput();
+  };
+  const owners = new Map(existing.map(({ bucket, account }) => [bucket, account]));
+  return { content: [h('label', {}, 'Account', select), typed], value, owners, suggest };
+}
+
+/** Naming a bucket selects the account that owns it. */
+export function bucketsField(
+  { owners, suggest }: AccountField,
+  before: readonly string[] = [],
+): Fields<string[]> {
+  const names = [...owners.keys()].slice(0, SUGGESTIONS_MAX);
+  const suggestions = h(
+    'datalist',
+    { id: 'bucket-names' },
+    names.map((value) => h('option', { value })),
+  );
+  // Separators alone would be an empty list, which means all buckets.
+  const input = h('input', {
+    ...PLAIN,
+    required: true,
+    pattern: '.*[^\\s,].*',
+    list: suggestions.id,
+    value: before.join(' '),
+  });
+  const value = (): string[] => partsOf(input.value, /[\s,]/);
+  input.addEventListener('input', () => suggest(owners.get(value()[0] ?? '') ?? ''));
+  return {
+    content: [field('Only these buckets', input, 'one name, or several separated by spaces'), suggestions],
+    value,
+  };
 }
 
 /** Empty if the key may not list buckets. */

@@ -2,14 +2,15 @@
 
 import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
 import type { App } from '../app.ts';
-import { ask, attempt, note, openDialog } from '../dialog.ts';
-import { button, fill, h, type Child } from '../dom.ts';
-import { dayText, indentedJson } from '../format.ts';
+import { ask, attempt, note, openForm } from '../dialog.ts';
+import { button, h, type Child } from '../dom.ts';
+import { dayText, indentedJson, scopeText } from '../format.ts';
 import { listKeys } from '../s3.ts';
 import type { Session } from '../session.ts';
 import { stackedTable } from '../table.ts';
-import { accountField, OPERATOR_ACCOUNT } from './account-field.ts';
-import { listPage, newSecret } from './list-page.ts';
+import { OPERATOR_ACCOUNT } from './account-field.ts';
+import { listPage } from '../list-page.ts';
+import { ADMINISTRATOR_WARNING, openNewKey } from './new-key-form.ts';
 
 type Key = ReplyOf<'AdminListKeys'>['keys'][number];
 type Rights = Pick<RequestOf<'AdminLimitKey'>, 'policy' | 'buckets' | 'read_only'>;
@@ -25,7 +26,7 @@ export function keysView({ session }: App): HTMLElement {
     title: 'Access keys',
     about: 'Keys in the configuration of the nodes are not shown here.',
     action: 'New key',
-    create: (reload) => openForm(session, undefined, reload),
+    create: (reload) => openNewKey(session, reload),
     list: (reload) => keyTable(session, reload),
   });
 }
@@ -48,7 +49,7 @@ async function keyTable(session: Session, reload: () => void): Promise<Child> {
     key.expires === '' ? 'never' : dayText(key.expires),
     [
       key.user === undefined
-        ? button('Change', () => attempt(() => openForm(session, key, reload)), { class: 'link' })
+        ? button('Change', () => attempt(() => openKey(session, key, reload)), { class: 'link' })
         : undefined,
       button('Revoke', () => revoke(session, key, reload), { class: 'link' }),
     ],
@@ -57,8 +58,9 @@ async function keyTable(session: Session, reload: () => void): Promise<Child> {
 }
 
 /** A key that a tenant created has no limits of its own. */
-function permissionsOf({ user, limited }: Key): string {
+function permissionsOf({ user, limited, scope }: Key): string {
   if (user !== undefined) return `those of ${user}`;
+  if (scope !== undefined) return scopeText(scope);
   return limited ? 'as defined by its policy' : 'all permissions of its account';
 }
 
@@ -72,43 +74,22 @@ function revoke(session: Session, { access_key_id: id, name }: Key, reload: () =
   });
 }
 
-/** Opens the form that creates a key, or edits the limits of the given one. */
-async function openForm(session: Session, key: Key | undefined, reload: () => void): Promise<void> {
-  const limits = new LimitFields(key === undefined ? undefined : await currentOf(session, key));
-  const name = h('input', { maxlength: '128', autocomplete: 'off', autofocus: true });
-  const account = key === undefined ? await accountField(session) : undefined;
-  const warning = h(
-    'p',
-    { class: 'problem', hidden: true },
-    'An unrestricted key of this account can administer the whole cluster.',
-  );
+async function openKey(session: Session, key: Key, reload: () => void): Promise<void> {
+  const { access_key_id: id, name, account } = key;
+  const limits = new LimitFields(await currentOf(session, key));
+  const warning = h('p', { class: 'problem' }, ADMINISTRATOR_WARNING);
   const warn = (): void => {
-    warning.hidden = (key?.account ?? account?.value()) !== OPERATOR_ACCOUNT || limits.rights.policy !== '';
+    warning.hidden = account !== OPERATOR_ACCOUNT || limits.rights.policy !== '';
   };
-  const submit = (event: Event): void => {
-    event.preventDefault();
-    const { rights, expires } = limits;
-    attempt(async () => {
-      if (key !== undefined) {
-        await session.admin('AdminLimitKey', { access_key_id: key.access_key_id, ...rights, expires });
-        dialog.close();
-        note('The key was updated on every node.');
-      } else {
-        const request = { account: account?.value() ?? '', name: name.value, ...rights, expires };
-        const made = await session.admin('AdminCreateKey', request);
-        fill(form, newSecret(made.access_key_id, made.secret_access_key, dialog.close));
-      }
-      reload();
-    });
-  };
-  const whose = [h('label', {}, 'Description', name), account?.content];
-  const action = h('button', { class: 'primary' }, key === undefined ? 'Create key' : 'Save changes');
-  const fields = [key === undefined ? whose : undefined, limits.content, warning, h('footer', {}, action)];
-  const form = h('form', { submit, input: warn }, ...fields);
   warn();
-  const title =
-    key === undefined ? 'New access key' : `Change ${key.name === '' ? key.access_key_id : key.name}`;
-  const dialog = openDialog(title, [form], 'small');
+  const fields = h('div', { class: 'controls', input: warn }, limits.content, warning);
+  openForm(`Change ${name === '' ? id : name}`, 'Save changes', fields, async () => {
+    await session.admin('AdminLimitKey', { access_key_id: id, ...limits.rights, expires: limits.expires });
+    return () => {
+      note('The key was updated on every node.');
+      reload();
+    };
+  });
 }
 
 async function currentOf(session: Session, { access_key_id }: Key): Promise<Key | undefined> {

@@ -1,13 +1,14 @@
 // The Keys tab of a tenant, which manages the user's own access keys through the IAM API.
 
 import type { App } from '../app.ts';
-import { ask, attempt, note, openDialog } from '../dialog.ts';
+import { ask, attempt, note } from '../dialog.ts';
 import { button, h, type Child } from '../dom.ts';
 import { dayText } from '../format.ts';
 import type { Session } from '../session.ts';
 import { stackedTable } from '../table.ts';
 import { elements, textIn, type Xml } from '../xml.ts';
-import { listPage, newSecret } from './list-page.ts';
+import { listPage } from '../list-page.ts';
+import { showCredentials } from './new-credentials.ts';
 
 export function ownKeysView({ session }: App): HTMLElement {
   return listPage({
@@ -72,7 +73,7 @@ function rowOf(session: Session, key: Xml, reload: () => void): readonly Child[]
 async function create(session: Session, reload: () => void): Promise<void> {
   const reply = await session.iam('CreateAccessKey');
   const member = (name: string): string => textIn(reply, `CreateAccessKeyResult/AccessKey/${name}`);
-  const content = newSecret(member('AccessKeyId'), member('SecretAccessKey'), () => dialog.close());
-  const dialog = openDialog('New access key', [content], 'small');
+  const key = { access_key_id: member('AccessKeyId'), secret_access_key: member('SecretAccessKey') };
+  showCredentials(session, 'New access key', key);
   reload();
 }

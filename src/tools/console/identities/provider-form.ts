@@ -5,7 +5,7 @@ import { copyable, note, openForm } from '../dialog.ts';
 import { button, h } from '../dom.ts';
 import type { Session } from '../session.ts';
 import { accountField } from './account-field.ts';
-import { field, partsOf, PLAIN, requiredInput, type Fields } from './form-parts.ts';
+import { field, partsOf, PLAIN, requiredInput, type Fields } from '../form-parts.ts';
 
 export type Provider = ReplyOf<'AdminListOidcProviders'>['providers'][number];
 type SignIn = NonNullable<Provider['console']>;

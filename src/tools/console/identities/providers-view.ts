@@ -6,7 +6,7 @@ import { button, h, type Child } from '../dom.ts';
 import { countText, nameText } from '../format.ts';
 import type { Session } from '../session.ts';
 import { stackedTable } from '../table.ts';
-import { listPage } from './list-page.ts';
+import { listPage } from '../list-page.ts';
 import { openNewProvider, openProvider, type Provider } from './provider-form.ts';
 
 export function providersView({ session }: App): HTMLElement {

@@ -6,7 +6,7 @@ import { h } from '../dom.ts';
 import { indentedJson, nameText } from '../format.ts';
 import type { Session } from '../session.ts';
 import { accountField } from './account-field.ts';
-import { alternatives, field, partsOf, PLAIN, requiredInput, type Fields } from './form-parts.ts';
+import { alternatives, field, partsOf, PLAIN, requiredInput, type Fields } from '../form-parts.ts';
 
 export type Role = ReplyOf<'AdminListRoles'>['roles'][number];
 type Change = Omit<RequestOf<'AdminSetRole'>, 'account' | 'name'>;
@@ -30,12 +30,12 @@ export async function openNewRole(session: Session, reload: () => void): Promise
   const parts = [generalFields(undefined), permissionFields(undefined), trust];
   const fields = [field('Name', name), account.content, parts.map(({ content }) => content)];
   openForm('New role', 'Create role', fields, async () => {
-    await session.admin('AdminCreateRole', {
+    const { warnings } = await session.admin('AdminCreateRole', {
       account: account.value(),
       name: name.value.trim(),
       ...changeOf(parts),
     });
-    return reload;
+    return () => showWarnings(warnings, reload);
   });
 }
 
@@ -46,12 +46,17 @@ export async function openRole(session: Session, { account, name }: Role, reload
   const parts = [generalFields(role), permissionFields(role), trust];
   const fields = [copyable('ARN', role.arn), parts.map(({ content }) => content)];
   openForm(`Change ${name}`, 'Save changes', fields, async () => {
-    await session.admin('AdminSetRole', { account, name, ...changeOf(parts) });
+    const { warnings } = await session.admin('AdminSetRole', { account, name, ...changeOf(parts) });
     return () => {
       note('The role was updated on every node.');
-      reload();
+      showWarnings(warnings, reload);
     };
   });
+}
+
+function showWarnings(warnings: readonly string[], reload: () => void): void {
+  for (const warning of warnings) note(nameText(warning), 'bad');
+  reload();
 }
 
 function changeOf(parts: readonly Fields<Change>[]): Change {

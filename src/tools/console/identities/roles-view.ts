@@ -1,13 +1,14 @@
 // The Roles tab, where operators list and delete roles and revoke sessions.
 
 import type { App } from '../app.ts';
-import { ask, attempt, note, openForm } from '../dialog.ts';
+import { actionLink, ask, note, openForm } from '../dialog.ts';
 import { button, h, type Child } from '../dom.ts';
 import { countText, nameText } from '../format.ts';
+import { allPages } from '../s3.ts';
 import type { Session } from '../session.ts';
 import { stackedTable } from '../table.ts';
-import { field, requiredInput } from './form-parts.ts';
-import { listPage } from './list-page.ts';
+import { field, requiredInput } from '../form-parts.ts';
+import { listPage } from '../list-page.ts';
 import { HOUR_S, openNewRole, openRole, type Role } from './role-form.ts';
 
 export function rolesView({ session }: App): HTMLElement {
@@ -22,21 +23,11 @@ export function rolesView({ session }: App): HTMLElement {
   return page;
 }
 
-async function listRoles(session: Session): Promise<readonly Role[]> {
-  let page = await session.admin('AdminListRoles', {});
-  const roles = [...page.roles];
-  while (page.next !== '') {
-    page = await session.admin('AdminListRoles', { after: page.next });
-    roles.push(...page.roles);
-  }
-  return roles;
-}
-
 async function roleTable(session: Session, reload: () => void): Promise<Child> {
-  const roles = await listRoles(session);
+  const roles = (await allPages((cursor) => session.admin('AdminListRoles', cursor))).flatMap(
+    (page) => page.roles,
+  );
   if (roles.length === 0) return h('p', { class: 'empty' }, 'No roles have been created yet.');
-  const link = (label: string, work: () => Promise<void>): Child =>
-    button(label, () => attempt(work), { class: 'link' });
   const rows = roles.map((role): readonly Child[] => [
     h(
       'div',
@@ -46,14 +37,24 @@ async function roleTable(session: Session, reload: () => void): Promise<Child> {
       role.warnings.map((warning) => h('small', { class: 'warning' }, nameText(warning))),
     ),
     role.account,
-    countText(role.max_session_seconds / HOUR_S, 'hour'),
+    h(
+      'div',
+      {},
+      nameText(role.permissions_summary ?? '–'),
+      h('small', {}, `for up to ${countText(role.max_session_seconds / HOUR_S, 'hour')}`),
+    ),
+    nameText(role.trust_summary ?? '–'),
     [
-      link('Change', () => openRole(session, role, reload)),
-      link('Revoke sessions', () => revokeAll(session, role)),
-      link('Delete', () => remove(session, role, reload)),
+      actionLink('Change', () => openRole(session, role, reload)),
+      actionLink('Revoke sessions', () => revokeAll(session, role)),
+      actionLink('Delete', () => remove(session, role, reload)),
     ],
   ]);
-  return h('div', { class: 'card' }, stackedTable(['Name', 'Account', 'Longest session', ''], rows));
+  return h(
+    'div',
+    { class: 'card' },
+    stackedTable(['Name', 'Account', 'Permissions', 'Trusts', ''], rows, 'wrapping'),
+  );
 }
 
 async function revokeAll(session: Session, { account, name }: Role): Promise<void> {

@@ -1,8 +1,8 @@
 // The bar at the bottom of the page, which shows the progress of uploads and stops or resumes them.
 //
 // The bar is part of the page's layout, so every element of the page can be scrolled clear of it. Its list
-// closes when the last upload is complete. Rows are updated in place, because a click on a button is lost if
-// the button is replaced between press and release.
+// closes when the last upload is complete, and the bar disappears soon afterwards. Rows are updated in place,
+// because a click on a button is lost if the button is replaced between press and release.
 
 import { attempt } from '../dialog.ts';
 import { arrange, button, h, update } from '../dom.ts';
@@ -14,6 +14,7 @@ import { Upload } from './uploads.ts';
 const AT_ONCE = 2;
 const DRAW_EVERY_MS = 200;
 const ROWS_MAX = 50;
+const COMPLETE_SHOWN_MS = 15_000;
 
 interface Row {
   readonly element: HTMLElement;
@@ -34,6 +35,7 @@ export class UploadTray {
   #rows: ReadonlyMap<Upload, Row> = new Map();
   #uploads: readonly Upload[] = [];
   #isDue = false;
+  #dismissal: ReturnType<typeof setTimeout> | undefined;
 
   constructor(session: Session) {
     this.#session = session;
@@ -54,7 +56,13 @@ export class UploadTray {
     this.#draw();
   }
 
+  /** The bar stays while an upload is running, stopped or failed. */
+  dismissIfComplete(): void {
+    if (this.#uploads.every(isDone)) this.#remove(isDone);
+  }
+
   close(): void {
+    clearTimeout(this.#dismissal);
     removeEventListener('beforeunload', this.#warn);
     const uploads = this.#uploads;
     // Waiting uploads would start when the running ones have stopped.
@@ -82,9 +90,18 @@ export class UploadTray {
   #run(upload: Upload): void {
     void upload.run().then(() => {
       if (isDone(upload)) this.onArrival(upload.place.bucket);
-      if (this.#uploads.every(isDone)) this.#showList(false);
+      if (this.#uploads.every(isDone)) this.#finish();
       this.#next();
     });
+  }
+
+  #finish(): void {
+    this.#showList(false);
+    clearTimeout(this.#dismissal);
+    this.#dismissal = setTimeout(() => {
+      // A user who has opened the list again is reading it.
+      if (this.#list.hidden !== false) this.dismissIfComplete();
+    }, COMPLETE_SHOWN_MS);
   }
 
   #remove(isRemoved: (upload: Upload) => boolean): void {

@@ -1,26 +1,31 @@
 // The pages before a user is signed in: the form for an access key, the providers, and the choice of a role.
 
 import type { ReplyOf } from '../../../contracts/operations.ts';
+import { attempt } from '../dialog.ts';
 import { button, fill, h, type Child } from '../dom.ts';
 import { nameText } from '../format.ts';
 import { callSignIn, describeFailure, isRefusal, type Login } from '../session.ts';
+import { canSaveLogin, forgetLogin, savedLogin } from './saved-login.ts';
 import { finishSingleSignOn, isReturnFromProvider, leaveForProvider } from './single-sign-on.ts';
 
 /** Shows the console, or rejects with the reason why the credentials do not work. */
 type Enter = (login: Login) => Promise<void>;
 type RoleSession = ReplyOf<'FinishSignIn'>['sessions'][number];
 
-/** `notice` says why the user has to sign in again. */
+/** Runs when the page loads: finishes a single sign-on, resumes the saved login, or shows the form. */
+export function startSignIn(enter: Enter): void {
+  showCentered(h('p', { class: 'muted', role: 'status' }, 'Signing in …'));
+  const entering = isReturnFromProvider()
+    ? finishSingleSignOn().then((reply) => chooseRole(reply, enter))
+    : savedLogin().then((login) => (login === undefined ? showSignIn(enter) : enter(login)));
+  entering.catch((error: unknown) => showSignIn(enter, describeFailure(error)));
+}
+
+/** Ends the saved login. `notice` says why the user has to sign in again. */
 export function showSignIn(enter: Enter, notice = ''): void {
   document.title = 'Predastore';
-  if (!isReturnFromProvider()) {
-    showForm(enter, notice);
-    return;
-  }
-  showCentered(h('p', { class: 'muted', role: 'status' }, 'Signing in …'));
-  finishSingleSignOn()
-    .then((reply) => chooseRole(reply, enter))
-    .catch((error: unknown) => showForm(enter, describeFailure(error)));
+  attempt(forgetLogin);
+  showForm(enter, notice);
 }
 
 function showCentered(content: Child): void {
@@ -64,7 +69,13 @@ function showForm(enter: Enter, notice: string): void {
       problem,
       confirm,
       providerList(providerButton),
-      h('small', {}, 'Your credentials are kept only in this tab, until you close or reload it.'),
+      h(
+        'small',
+        {},
+        canSaveLogin()
+          ? 'You stay signed in only in this tab. Your secret is not stored.'
+          : 'Without HTTPS, a reload signs you out.',
+      ),
     ),
   );
   id.focus();
@@ -88,7 +99,7 @@ function providerList(buttonOf: (name: string) => Child): HTMLElement {
 async function chooseRole({ user, sessions }: ReplyOf<'FinishSignIn'>, enter: Enter): Promise<void> {
   const chosen = sessions.length === 1 ? sessions[0] : await askForRole(user, sessions);
   if (chosen === undefined) {
-    showForm(enter, '');
+    showSignIn(enter);
     return;
   }
   await enter({

@@ -2,7 +2,13 @@
 
 import { createHash, randomBytes } from 'node:crypto';
 import { describe, expect, jest, test } from '@jest/globals';
-import { digestOf, pathOf, presigned, signedHeaders } from '../../../../src/tools/console/sign.ts';
+import {
+  digestOf,
+  pathOf,
+  presigned,
+  signedHeaders,
+  withDayKeys,
+} from '../../../../src/tools/console/sign.ts';
 import { awsSigner } from '../../../support/aws-signer.ts';
 
 const keys = { accessKeyId: 'AKIDEXAMPLE', secretAccessKey: 'wJalrXUtnFEMI/K7MDENG+bPxRfiCYEXAMPLEKEY' };
@@ -73,6 +79,17 @@ describe('signatures of the console', () => {
       { signingDate, signingService: 'iam' },
     );
     expect(ours['authorization']).toBe(theirs.headers['authorization']);
+  });
+
+  test('the keys of a saved login sign on both sides of midnight, and on no other day', () => {
+    const hourMs = 3_600_000;
+    const saved = withDayKeys(keys, nowMs, nowMs + 12 * hourMs);
+    const request = { method: 'GET', path: '/', query: {}, headers: {}, payload };
+    const sign = (by, hours) =>
+      signedHeaders(request, { keys: by, region, host, nowMs: nowMs + hours * hourMs });
+    for (const hours of [0, 12]) expect(sign(saved, hours)).toEqual(sign(keys, hours));
+    expect(() => sign(saved, 36)).toThrow('expired');
+    expect(JSON.stringify(saved)).not.toContain(keys.secretAccessKey);
   });
 
   test('browsers leave a key with dots as it is', () => {

@@ -1,7 +1,7 @@
-// The parts that the pages for keys, roles and providers share.
+// The frame of a page that lists things and creates new ones.
 
-import { attempt, copyable, later } from '../dialog.ts';
-import { button, fill, h, type Child } from '../dom.ts';
+import { attempt, later } from './dialog.ts';
+import { button, fill, h, type Child } from './dom.ts';
 
 interface ListPage {
   readonly title: string;
@@ -24,13 +24,4 @@ export function listPage({ title, about, action, create, list }: ListPage): HTML
     h('p', { class: 'muted' }, about),
     place,
   );
-}
-
-export function newSecret(accessKeyId: string, secret: string, close: () => void): Child {
-  return [
-    h('p', {}, 'The secret key is shown only once. Save it now.'),
-    copyable('Access key', accessKeyId),
-    copyable('Secret', secret),
-    h('footer', {}, button('Done', close, { class: 'primary' })),
-  ];
 }

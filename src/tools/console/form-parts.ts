@@ -1,6 +1,6 @@
-// The controls that the forms for roles and providers share.
+// The controls that the forms in dialogs share.
 
-import { h, type Child, type Props } from '../dom.ts';
+import { h, type Child, type Props } from './dom.ts';
 
 /** A part of a form, and what the user has entered there. */
 export interface Fields<Value> {
@@ -16,6 +16,11 @@ export function field(label: string, control: HTMLElement, hint?: string): HTMLE
 
 export function requiredInput(value = ''): HTMLInputElement {
   return h('input', { ...PLAIN, required: true, value });
+}
+
+export function checkbox(label: string, checked = false): Fields<boolean> {
+  const input = h('input', { type: 'checkbox', checked });
+  return { content: h('label', { class: 'check' }, input, label), value: () => input.checked };
 }
 
 export function partsOf(text: string, separator: RegExp): string[] {

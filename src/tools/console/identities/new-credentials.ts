@@ -1,0 +1,65 @@
+// Shows a new access key together with everything else that a client needs: the endpoint, the region and the
+// CA certificate.
+
+import { copyable, openDialog } from '../dialog.ts';
+import { button, h, type Child } from '../dom.ts';
+import type { Session } from '../session.ts';
+
+const CA_FILE = 'predastore-ca.pem';
+/** The browser has begun to save the file by then. */
+const LINK_LIFE_MS = 60_000;
+
+interface NewKey {
+  readonly access_key_id: string;
+  readonly secret_access_key: string;
+}
+
+export function showCredentials(session: Session, title: string, key: NewKey): void {
+  const dialog = openDialog(title, [contentOf(session, key, () => dialog.close())], 'small');
+}
+
+function contentOf({ region, ca: clusterCa }: Session, key: NewKey, close: () => void): Child {
+  const isSecure = location.protocol === 'https:';
+  const ca = isSecure ? clusterCa : undefined;
+  const variables = {
+    AWS_ACCESS_KEY_ID: key.access_key_id,
+    AWS_SECRET_ACCESS_KEY: key.secret_access_key,
+    AWS_ENDPOINT_URL: location.origin,
+    AWS_REGION: region,
+    AWS_DEFAULT_REGION: region,
+  };
+  const lines = [
+    ...Object.entries(variables).map(
+      ([name, value]) => `export ${name}='${value.replaceAll("'", "'\\''")}'\n`,
+    ),
+    ...(ca === undefined ? [] : [`export AWS_CA_BUNDLE="$PWD/${CA_FILE}"\n`]),
+  ];
+  const file = `predastore-${key.access_key_id}.env`;
+  const usage =
+    ca === undefined
+      ? `In a shell, run: . ./${file}`
+      : `Clients need the CA certificate to trust the endpoint. In the folder with both files, run: . ./${file}`;
+  return h(
+    'div',
+    {},
+    h('p', {}, 'Save the secret now. The lists of keys do not show it.'),
+    copyable('Access key', key.access_key_id),
+    copyable('Secret', key.secret_access_key),
+    copyable('Endpoint', location.origin),
+    copyable('Region', region),
+    h(
+      'div',
+      { class: 'row' },
+      button('Download credentials', () => saveFile(file, lines.join(''))),
+      ca === undefined ? undefined : button('Download CA certificate', () => saveFile(CA_FILE, ca)),
+    ),
+    h('p', {}, h('small', {}, usage)),
+    h('footer', {}, button('Done', close, { class: 'primary' })),
+  );
+}
+
+function saveFile(name: string, text: string): void {
+  const href = URL.createObjectURL(new Blob([text], { type: 'application/octet-stream' }));
+  h('a', { href, download: name }).click();
+  setTimeout(() => URL.revokeObjectURL(href), LINK_LIFE_MS);
+}
