@@ -8,7 +8,7 @@
 
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import type { Config } from '../../contracts/config/config.ts';
 import { clusterFields, type ClusterRecord } from '../../contracts/cluster-record.ts';
 import { anyFields, checked, fields, text } from '../../contracts/stored-fields.ts';
@@ -53,14 +53,19 @@ function recordIn(path: string): ClusterRecord | undefined {
   } catch (error) {
     const code = systemCodeOf(error);
     if (code === 'ENOENT' || code === 'ENOTDIR') return undefined;
-    const remedy =
-      code === 'EACCES' ? 'Run the command as the owner of the data directory' : 'Run `predastore recover`';
+    const remedy = code === 'EACCES' ? accessRemedy(path) : 'Run `predastore recover`';
     throw new PredastoreError(
       'invalid-config',
       `${path} cannot be read: ${messageOf(error)}. ${remedy}.`,
       error,
     );
   }
+}
+
+/** A file or directory that root has copied into the data directory is the usual cause. */
+function accessRemedy(path: string): string {
+  const directory = dirname(path);
+  return `Run the command as root or as the user of the node. If root has created these files, run \`chown -R --reference=${dirname(directory)} ${directory}\``;
 }
 
 function parseCopy(content: string): ClusterRecord {

@@ -1,7 +1,7 @@
 // Checks a directory that an operator offers as a disk. It changes nothing, and refuses with one line that
 // gives the cause and the remedy.
 
-import { constants } from 'node:fs';
+import { constants, statSync } from 'node:fs';
 import { access, realpath, stat } from 'node:fs/promises';
 import { dirname, isAbsolute, join, sep } from 'node:path';
 import { userInfo } from 'node:os';
@@ -16,6 +16,7 @@ import { deviceOf, PROBE_FILE, storeIdAt } from './disk-probe.ts';
 import { foreignOwner, LABEL_FILE, readLabel, type DiskOwner } from './disk-records.ts';
 import { READ_ONLY_REMEDY } from './write-access.ts';
 
+const HOME_DIRECTORIES = /^\/(home|root|run\/user)(?=\/|$)/;
 const ELSEWHERE = 'Choose a directory on another disk';
 
 export interface Candidate {
@@ -42,7 +43,11 @@ export async function checkCandidate(path: string, context: CandidateContext): P
     throw systemCodeOf(error) === 'EACCES' ? notWritable(path, error) : error;
   });
   if (found === undefined)
-    throw refusal(`${path} does not exist ${where}`, 'Mount the disk and create the directory first');
+    throw refusal(
+      `${path} does not exist ${where}`,
+      hiddenRemedy(path) ??
+        `Mount the disk, then create the directory with \`install -d -o ${userId()} ${path}\``,
+    );
   if (!found.isDirectory())
     throw refusal(`${path} is not a directory`, 'Make a file system on the disk, and name its mount point');
   const real = await realpath(path);
@@ -57,8 +62,19 @@ export async function checkCandidate(path: string, context: CandidateContext): P
 
 function notWritable(path: string, error: unknown): S3Error {
   if (systemCodeOf(error) === 'EROFS') return refusal(`${path} is read-only`, READ_ONLY_REMEDY);
-  const user = process.getuid?.() ?? userInfo().username;
-  return refusal(`s3d may not write to ${path}`, `Run \`chown ${user} ${path}\``);
+  return refusal(`s3d may not write to ${path}`, hiddenRemedy(path) ?? `Run \`chown ${userId()} ${path}\``);
+}
+
+function userId(): number | string {
+  return process.getuid?.() ?? userInfo().username;
+}
+
+/** The systemd unit replaces the home directories with an empty one that has no permissions at all. */
+function hiddenRemedy(path: string): string | undefined {
+  const [home] = HOME_DIRECTORIES.exec(path) ?? [];
+  const mode = home === undefined ? undefined : statSync(home, { throwIfNoEntry: false })?.mode;
+  if (mode === undefined || (mode & 0o777) !== 0) return undefined;
+  return `The systemd unit hides ${home ?? ''} from the node (ProtectHome), so mount the disk elsewhere, such as in /mnt`;
 }
 
 function isWithin(path: string, parent: string): boolean {

@@ -23,7 +23,7 @@ import {
 import type { LocalCluster } from '../local/local-cluster.ts';
 import type { Input } from '../command-table.ts';
 import { misuse } from '../command.ts';
-import { clusterNamed } from './clusters.ts';
+import { chosenDirectory, clusterDirectory, clusterNamed } from './clusters.ts';
 import { clusterOfNode, defaultNode } from './default-node.ts';
 
 const ACCESS_OPTIONS = ['encryption-key-file', 'cluster-key-file', 'nkey', 'nats', 'ca'] as const;
@@ -142,8 +142,14 @@ async function requireKeyFile(file: string): Promise<void> {
   } catch (error) {
     if (systemCodeOf(error) !== 'ENOENT')
       throw refusal(`${file}: ${messageOf(error)}`, 'Run this as the user of the nodes.', error);
+    if (file === join(clusterDirectory(), NODE_FILES.encryptionKey) && chosenDirectory() === undefined)
+      throw refusal(
+        'no node is set up on this machine',
+        'Run `predastore init` or `predastore join`, or `predastore up` for a development cluster.',
+        error,
+      );
     const remedy =
-      'Name the one that the nodes were started with (--encryption-key-file FILE), or set PREDA_DIR to the folder of `predastore up` or `dev`. No node of `predastore init` or `join` was found either.';
+      'Name the one that the nodes were started with (--encryption-key-file FILE), or set PREDA_DIR to the folder of `predastore up` or `dev`.';
     throw refusal(`there is no key at ${file}`, remedy, error);
   }
 }

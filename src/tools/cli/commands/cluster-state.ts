@@ -285,7 +285,7 @@ function pendingWorkOf(status: NodeState['status']): readonly string[] {
   return [
     ...(pending > 0 ? [`repairs pending: ${pending}`] : []),
     ...(missing > 0 ? [`shards missing: ${missing}`] : []),
-    ...(following < all ? [`${following} of ${all} metadata replicas follow`] : []),
+    ...(following < all ? [`${following} of ${all} metadata replicas are up to date`] : []),
   ];
 }
 

@@ -1,6 +1,10 @@
 // `predastore up`, `down`, `clean`, `certs` and `env` start, stop, delete and describe a cluster whose nodes
 // all run on this machine, in the background.
 
+import { systemCodeOf } from '../../../base/core/errors.ts';
+import { nodeId } from '../../../base/core/ids.ts';
+import { NodeAccessError } from '../../../cluster/enrollment/installed-node.ts';
+import { dataDirectoryOf, runningNode } from '../../../storage/data-directory/data-directory.ts';
 import { cacheDirectoryFor } from '../../../cluster/nats-server/cache-directory.ts';
 import { ensureNatsServer } from '../../../cluster/nats-server/nats-binary.ts';
 import type { LogFields, Logger } from '../../../base/platform/log.ts';
@@ -16,6 +20,7 @@ import {
 } from './clusters.ts';
 import { awsLines, awsVariables } from './shell-lines.ts';
 import { clusterAccess } from './cluster-access.ts';
+import { clusterOfNode, defaultNode } from './default-node.ts';
 
 export async function up({ flags, cluster: name }: Input<'up'>): Promise<number> {
   const cluster = clusterNamed(name);
@@ -45,9 +50,30 @@ export async function down({ flags, cluster: name }: Input<'down'>): Promise<num
   const hasEndpoints = name !== undefined || chosenDirectory() === undefined;
   const problems = hasEndpoints ? [...(await clusterNamed(name).unknownListeners())] : [];
   for (const cluster of clusters) problems.push(...(await cluster.unrecordedNodes()).values());
-  const summary = stopped === 0 ? 'nothing was running' : `stopped ${stopped} nodes`;
+  const installed = stopped === 0 ? await installedNodeProblem(name) : undefined;
+  if (installed !== undefined) problems.unshift(installed);
+  const idle = installed === undefined ? 'nothing was running' : 'nothing was stopped';
+  const summary = stopped === 0 ? idle : `stopped ${stopped} nodes`;
   report(flags, { stopped, problems }, [summary, ...problems]);
   return problems.length === 0 ? 0 : 1;
+}
+
+/** Says how to stop the node of `init` or `join`; undefined if none runs on this machine. */
+async function installedNodeProblem(cluster: string | undefined): Promise<string | undefined> {
+  const remedy =
+    'This command stops only development clusters. Stop an installed node with: systemctl stop predastore';
+  try {
+    const node = defaultNode({ configDir: undefined, cluster, environment: process.env });
+    if (node === undefined) return undefined;
+    const ids = node.id === undefined ? clusterOfNode(node).nodes.map(({ id }) => id) : [nodeId(node.id)];
+    const running = await Promise.all(ids.map((id) => runningNode(dataDirectoryOf(node.basePath, id))));
+    const pid = running.find((found) => found !== undefined)?.pid;
+    if (pid === undefined) return undefined;
+    return `The node in ${node.directory} is running. ${remedy} (without systemd: kill ${pid})`;
+  } catch (error) {
+    if (!(error instanceof NodeAccessError) && systemCodeOf(error) !== 'EACCES') throw error;
+    return `A node is installed on this machine, and this user may not see whether it runs. ${remedy}`;
+  }
 }
 
 export async function clean({ flags, cluster: name }: Input<'clean'>): Promise<number> {
