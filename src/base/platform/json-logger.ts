@@ -2,9 +2,12 @@
 // top-level fields with the names in REDACTED_PATHS, and a `key` that is not a string: object keys are
 // strings, and key material is binary.
 
-import { pino, type Logger as PinoLogger } from 'pino';
+import { destination, pino, type Logger as PinoLogger } from 'pino';
+import { isJournal, withPriority } from './journal.ts';
 import type { LogFields, LogLevel, Logger } from './log.ts';
+import type { RecentLines } from './recent-lines.ts';
 
+const STDOUT = 1;
 const REDACTED_PATHS = ['secret', 'secretAccessKey', 'authorization', 'password', 'token'];
 
 class PinoAdapter implements Logger {
@@ -36,13 +39,22 @@ class PinoAdapter implements Logger {
 }
 
 /** A logger to standard output. `error` fields are shown with message, stack and cause. */
-export function createLogger(level: LogLevel, fields: LogFields = {}): Logger {
-  const instance = pino({
-    level,
-    base: fields,
-    redact: { paths: REDACTED_PATHS, remove: true },
-    serializers: { key: (key: unknown) => (typeof key === 'string' ? key : undefined) },
-    errorKey: 'error',
-  });
+export function createLogger(level: LogLevel, fields: LogFields = {}, recent?: RecentLines): Logger {
+  const output = destination(STDOUT);
+  const hasPriorities = isJournal(STDOUT);
+  const write = (line: string): void => {
+    recent?.add(line);
+    output.write(hasPriorities ? withPriority(line) : line);
+  };
+  const instance = pino(
+    {
+      level,
+      base: fields,
+      redact: { paths: REDACTED_PATHS, remove: true },
+      serializers: { key: (key: unknown) => (typeof key === 'string' ? key : undefined) },
+      errorKey: 'error',
+    },
+    { write },
+  );
   return new PinoAdapter(instance);
 }
