@@ -25,6 +25,7 @@ import * as logging from './operations/logging.ts';
 import * as lostObjects from './operations/lost-objects.ts';
 import * as minorSettings from './operations/minor-settings.ts';
 import * as multipart from './operations/multipart.ts';
+import * as nodeProcess from './operations/node-process.ts';
 import * as notification from './operations/notification.ts';
 import * as objectLock from './operations/object-lock.ts';
 import * as objects from './operations/objects.ts';
@@ -74,6 +75,7 @@ const declared = [
   ...Object.values(lostObjects),
   ...Object.values(minorSettings),
   ...Object.values(multipart),
+  ...Object.values(nodeProcess),
   ...Object.values(notification),
   ...Object.values(objectLock),
   ...Object.values(objects),

@@ -3,6 +3,7 @@
 import { present } from '../base/core/assert.ts';
 import type { StatusFields } from '../cluster/node-status.ts';
 import type { Runtime } from '../base/platform/runtime.ts';
+import { startDiagnostics } from '../features/diagnostics/start-diagnostics.ts';
 import { startEvents } from '../features/events/start-events.ts';
 import { startFastReads } from '../features/fast-reads/start-fast-reads.ts';
 import type { Feature, FeatureContext, StartFeature } from '../features/feature.ts';
@@ -10,6 +11,7 @@ import { startIam } from '../features/iam/start-iam.ts';
 import { startKeyAdmin } from '../features/keys/operations.ts';
 import { startOidc } from '../features/oidc/start-oidc.ts';
 import { startReplication } from '../features/replication/start-replication.ts';
+import { startRestart } from '../features/restart/start-restart.ts';
 import { startRoles } from '../features/roles/start-roles.ts';
 import { startSnapshots } from '../features/snapshots/start-snapshots.ts';
 import { startAccountRemoval } from '../features/spinifex/account-removal/start-account-removal.ts';
@@ -29,6 +31,8 @@ const FEATURES = {
   sts: startSts,
   iam: startIam,
   'storage config': startStorageConfig,
+  restart: startRestart,
+  diagnostics: startDiagnostics,
   events: startEvents,
   snapshots: startSnapshots,
   'account removal': startAccountRemoval,

@@ -60,13 +60,15 @@ export async function startNodes(settings: NodeSettings, runtime: Runtime): Prom
 
 function together(nodes: readonly RunningNode[]): RunningNode {
   const [first, ...further] = nodes;
+  const stopAll = async (how: 'stop' | 'stopCompletely'): Promise<void> => {
+    // The first one has the NATS server, which the others need to end in order.
+    await Promise.all(further.map((node) => node[how]()));
+    await first?.[how]();
+  };
   return {
     isFenced: nodes.some((node) => node.isFenced),
-    stop: async () => {
-      // The first one has the NATS server, which the others need to end in order.
-      await Promise.all(further.map((node) => node.stop()));
-      await first?.stop();
-    },
+    stop: () => stopAll('stop'),
+    stopCompletely: () => stopAll('stopCompletely'),
     rotateMasterKey: async () => {
       for (const node of nodes) await node.rotateMasterKey();
     },

@@ -50,6 +50,8 @@ export interface RunningNode {
    * Calling it twice is harmless.
    */
   stop(): Promise<void>;
+  /** Like `stop`, but also waits for what misses the deadline, so that this process can start it again. */
+  stopCompletely(): Promise<void>;
   /**
    * Reads the encryption key file again and wraps the data keys with what is in it now; nothing else stops or
    * restarts.
@@ -82,6 +84,7 @@ async function startOnce(settings: NodeSettings, runtime: Runtime): Promise<Runn
   const builder = new NodeBuilder(parts, settings, runtime);
   const node = {
     stop: () => parts.stop(DRAIN_LIMIT_MS),
+    stopCompletely: () => parts.stopCompletely(DRAIN_LIMIT_MS).then(() => builder.untilComponentsStopped()),
     rotateMasterKey: () => builder.rotateMasterKey(),
     renewCertificate: () => builder.renewCertificate(),
   };
@@ -131,6 +134,10 @@ class NodeBuilder {
     } finally {
       masterKey.fill(0);
     }
+  }
+
+  async untilComponentsStopped(): Promise<void> {
+    await this.#components?.stopForRestart();
   }
 
   async renewCertificate(): Promise<void> {

@@ -473,3 +473,7 @@ assert(
 /** The background tasks that a node lists, and the length of each text about them. */
 export const TASKS_LISTED_MAX = 512;
 export const TASK_TEXT_MAX = 512;
+
+/** One part of the diagnostics of a node. It fits a NATS message even if most characters are escaped. */
+export const DIAGNOSTICS_CHARACTERS_MAX = 400_000;
+export const RESTART_PROBLEM_CHARACTERS_MAX = 1024;

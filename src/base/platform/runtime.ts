@@ -3,6 +3,7 @@
 import type { Clock } from './clock.ts';
 import type { Logger, LogLevel } from './log.ts';
 import type { Metrics } from './metrics.ts';
+import type { ProcessControl } from './process-control.ts';
 import type { Random } from './random.ts';
 import type { Tracer } from './tracer.ts';
 
@@ -16,4 +17,6 @@ export interface Runtime {
   readonly metrics: Metrics;
   /** Absent: tracing is disabled. */
   readonly tracer?: Tracer | undefined;
+  /** Absent: the node does not run in an `s3d` process. */
+  readonly processControl?: ProcessControl;
 }

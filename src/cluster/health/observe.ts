@@ -11,7 +11,7 @@ import type { Membership } from './verdict.ts';
 /** A node that gives no sign of life for this long counts as down. */
 const REPORT_TIMEOUT_MS = 2_000;
 
-type Report = 'AdminStatus' | 'AdminMaintenance' | 'AdminMembership';
+type Report = 'AdminStatus' | 'AdminMaintenance' | 'AdminMembership' | 'AdminRestart';
 
 /** Asks one node, or any, for a report. Resolves with undefined if the node does not answer or refuses. */
 export type AskNode = <Name extends Report>(

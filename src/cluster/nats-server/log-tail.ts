@@ -11,12 +11,12 @@ const PREFIX = /^\[\d+\] \S+ \S+ \[\w+\]\s*/;
 /**
  * Returns the last lines of a file, an empty string if it is missing, or the reason why it cannot be read.
  */
-export async function tailOf(file: string): Promise<string> {
+export async function tailOf(file: string, bytesMax = TAIL_BYTES): Promise<string> {
   try {
     const log = await open(file);
     try {
       const { size } = await log.stat();
-      const length = Math.min(size, TAIL_BYTES);
+      const length = Math.min(size, bytesMax);
       const { buffer, bytesRead } = await log.read(Buffer.alloc(length), 0, length, size - length);
       return buffer.toString('utf8', 0, bytesRead);
     } finally {

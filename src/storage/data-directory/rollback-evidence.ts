@@ -84,6 +84,6 @@ function stampFile({ view }: DataDirectory): string {
 }
 
 /** Beside the data directory, because a restore replaces that. */
-function peersDirectory({ path }: DataDirectory): string {
+export function peersDirectory({ path }: DataDirectory): string {
   return `${path}.peers`;
 }

@@ -18,6 +18,7 @@ import { METADATA } from './declarations/metadata.ts';
 import { NODE } from './declarations/node.ts';
 import { RECOVER } from './declarations/recover.ts';
 import { ROLE, SESSION } from './declarations/role.ts';
+import { RESET, RESTART, SUPPORT_BUNDLE } from './declarations/routine.ts';
 import { RS } from './declarations/rs.ts';
 import { SNAPSHOT } from './declarations/snapshot.ts';
 import { UPGRADE } from './declarations/upgrade.ts';
@@ -270,9 +271,14 @@ Without --requests, --bytes and --lift the command lists the limits.`,
     summary: 'show or start the processing of bucket lifecycle rules',
     load: async () => (await import('./commands/maintenance.ts')).task('lifecycle'),
   },
-  copies: {
+  backups: {
     ...TASK,
     summary: 'show or start metadata backups',
+    load: async () => (await import('./commands/maintenance.ts')).task('copies', 'backups'),
+  },
+  copies: {
+    ...TASK,
+    summary: 'the earlier name of backups',
     load: async () => (await import('./commands/maintenance.ts')).task('copies'),
   },
   tasks: {
@@ -285,6 +291,9 @@ Without --requests, --bytes and --lift the command lists the limits.`,
   token: TOKEN,
   join: JOIN,
   node: NODE,
+  restart: RESTART,
+  reset: RESET,
+  'support-bundle': SUPPORT_BUNDLE,
   disk: DISK,
   metadata: METADATA,
   rs: RS,

@@ -5,6 +5,7 @@
 import { parseArgs } from 'node:util';
 import { PredastoreError, messageOf, systemCodeOf } from '../../base/core/errors.ts';
 import { nearestWord } from '../../base/core/nearest-word.ts';
+import { jsonText } from './json-output.ts';
 
 /** Exit codes. Scripts rely on them. */
 export const EXIT = { ok: 0, failed: 1, misused: 2, missing: 3, denied: 4, unavailable: 5 } as const;
@@ -121,7 +122,7 @@ export function report(
   document: unknown,
   lines: readonly string[],
 ): void {
-  say(flags.json === true ? JSON.stringify(document, undefined, 2) : lines.join('\n'));
+  say(flags.json === true ? jsonText(document, 2) : lines.join('\n'));
 }
 
 /** Prints one of a series of results: the document as one line with --json, and otherwise the lines. */
@@ -130,5 +131,5 @@ export function reportEvent(
   document: unknown,
   lines: readonly string[],
 ): void {
-  say(flags.json === true ? JSON.stringify(document) : lines.join('\n'));
+  say(flags.json === true ? jsonText(document) : lines.join('\n'));
 }

@@ -5,8 +5,7 @@ import { availableParallelism } from 'node:os';
 import { setFlagsFromString } from 'node:v8';
 import { natsEnvironment } from '../../cluster/nats-server/nats-environment.ts';
 import { NatsSupervisor } from '../../cluster/nats-server/nats-supervisor.ts';
-import { startNodes } from '../../node/node-process.ts';
-import type { RunningNode } from '../../node/node.ts';
+import { RestartableNodes } from '../../node/restartable-nodes.ts';
 import { v8FlagsFor, warningsAboutNode } from '../../base/platform/node-release.ts';
 import type { Runtime } from '../../base/platform/runtime.ts';
 import { startTracing } from '../../base/platform/tracing/start-tracing.ts';
@@ -18,6 +17,8 @@ import { memoryLimitBytes } from '../../base/platform/process-usage.ts';
 import { createMetrics } from '../../base/platform/prometheus.ts';
 import { systemRandom } from '../../base/platform/random.ts';
 import { supervise } from '../../base/platform/task.ts';
+import { RecentLines } from '../../base/platform/recent-lines.ts';
+import type { NodeSettings } from '../../contracts/config/node-settings.ts';
 import type { ResolvedSettings } from './s3d-settings.ts';
 import { EXIT } from './command.ts';
 
@@ -32,7 +33,9 @@ export async function runNode(command: ResolvedSettings): Promise<void> {
     memoryBytes: memoryLimitBytes(),
   });
   const settings = { ...command.settings, natsServerEnvironment };
-  const logger = createLogger(logLevel, { node: settings.node.id });
+  const reload = (): NodeSettings => ({ ...command.reload(), natsServerEnvironment });
+  const log = new RecentLines();
+  const logger = createLogger(logLevel, { node: settings.node.id }, log);
   exitOnBugs(logger);
   const tracing = await startTracing(process.env, settings.node.id, logger);
   const runtime: Runtime = {
@@ -44,11 +47,11 @@ export async function runNode(command: ResolvedSettings): Promise<void> {
     tracer: tracing?.tracer,
   };
   const asked = signalled();
-  const readAgain = (node: RunningNode): void => {
+  const readAgain = (node: RestartableNodes): void => {
     supervise(node.rotateMasterKey(), logger, 'reading the encryption key again');
     supervise(node.renewCertificate(), logger, 'reading the certificate again');
   };
-  let ready: RunningNode | undefined = undefined as RunningNode | undefined;
+  let ready = undefined as RestartableNodes | undefined;
   let hasOldFiles = false as boolean;
   process.on('SIGHUP', () => {
     // A start may take long, and has read its files at the beginning.
@@ -58,7 +61,7 @@ export async function runNode(command: ResolvedSettings): Promise<void> {
   logger.info('starting', { ...RUNNING_RELEASE, pid: process.pid, config: settings.config.file });
   for (const warning of warningsAboutNode(process.versions.node, systemClock.nowMs())) logger.warn(warning);
   for (const notice of command.notices) logger.warn(notice);
-  const node = await Promise.race([startNodes(settings, runtime), asked]);
+  const node = await Promise.race([new RestartableNodes(settings, { reload, log }, runtime).start(), asked]);
   if (typeof node === 'string') {
     // Nothing was served yet, so there is nothing to drain. Only a nats-server may have to write before it
     // ends.

@@ -29,6 +29,8 @@ export interface ResolvedSettings {
   readonly logLevel: LogLevel;
   /** For the log: flags and variables that have no effect. */
   readonly notices: readonly string[];
+  /** Reads the files again, for a restart. */
+  readonly reload: () => NodeSettings;
 }
 
 /**
@@ -66,6 +68,7 @@ export function resolveSettings(
   return {
     settings: binary === undefined ? settings : { ...settings, natsServerBinary: binary },
     logLevel: logLevelOf(firstOf(sources, levelOf)),
+    reload: () => resolveSettings(flags, environment).settings,
     notices: [
       ...unknownVariables({ ...ofNode, ...environment }),
       ...unusedCertificate(settings),

@@ -99,6 +99,11 @@ export class SystemdUnit {
     await this.#systemctl('enable', '--now', UNIT);
   }
 
+  /** The node no longer starts at boot. */
+  async stop(): Promise<void> {
+    await this.#systemctl('disable', '--now', UNIT);
+  }
+
   /** False once the process has ended, also while systemd waits to restart it. */
   async isRunning(): Promise<boolean> {
     return ['start', 'running'].includes(
@@ -107,11 +112,11 @@ export class SystemdUnit {
   }
 
   /** The last lines that the node has logged; empty if the journal cannot be read. */
-  async logTail(): Promise<string> {
+  async logTail(lines = 5): Promise<string> {
     const { ok, output } = await this.#system.run(
       'journalctl',
       '--identifier=predastore',
-      '--lines=5',
+      `--lines=${lines}`,
       '--output=cat',
     );
     return ok ? output : '';

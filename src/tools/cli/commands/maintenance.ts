@@ -1,5 +1,5 @@
-// `predastore repair`, `scrub`, `orphans`, `lifecycle` and `copies` show the status of a background task on
-// every storage node, or start it now.
+// `predastore repair`, `scrub`, `orphans`, `lifecycle` and `backups` (earlier `copies`) show the status of a
+// background task on every storage node, or start it now.
 
 import type { ReplyOf } from '../../../contracts/operations.ts';
 import type { Input } from '../command-table.ts';
@@ -10,7 +10,8 @@ type Task = 'repair' | 'scrub' | 'orphans' | 'lifecycle' | 'copies';
 
 const MIB = 1024 * 1024;
 
-export function task(name: Task): (input: Input<'orphans'>) => Promise<number> {
+/** `field` names the report in the JSON output. */
+export function task(name: Task, field: string = name): (input: Input<'orphans'>) => Promise<number> {
   return (input) =>
     withCalls(input, async (calls) => {
       const request =
@@ -22,7 +23,7 @@ export function task(name: Task): (input: Input<'orphans'>) => Promise<number> {
         nodes.map((id) => calls.ask<ReplyOf<'AdminMaintenance'>>(id, 'AdminMaintenance', request)),
       );
       const documents = answers.map(({ node, ...answer }) =>
-        answer.kind === 'answer' ? { node, [name]: answer.result[name] } : { node, problem: answer.reason },
+        answer.kind === 'answer' ? { node, [field]: answer.result[name] } : { node, problem: answer.reason },
       );
       const lines = answers.map(
         (answer) =>
@@ -63,7 +64,7 @@ const DESCRIBE: Readonly<Record<Task, (reply: ReplyOf<'AdminMaintenance'>) => st
 
 function copiesText(now: NonNullable<ReplyOf<'AdminMaintenance'>['copies']>): string {
   return [
-    now.running ? 'copying' : `newest copy ${now.newest || 'none'}`,
+    now.running ? 'backing up' : `newest backup ${now.newest || 'none'}`,
     ...(now.kept === 0
       ? []
       : [`${now.kept} kept, the newest with ${now.records} records up to change ${now.applied}`]),

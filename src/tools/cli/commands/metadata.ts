@@ -1,17 +1,12 @@
 // `predastore metadata` lists and changes the metadata members.
 
 import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
-import { isPredastoreError } from '../../../base/core/errors.ts';
 import { NODE_ID_MAX } from '../../../base/core/ids.ts';
 import { nodeList } from '../../../cluster/health/phrases.ts';
-import { systemClock } from '../../../base/platform/clock.ts';
 import type { Input } from '../command-table.ts';
 import { EXIT, misuse, report } from '../command.ts';
 import { withCalls, type NodeCalls } from './node-calls.ts';
-
-const POLL_MS = 500;
-/** No node answers for a few seconds while the metadata moves from one server to three. */
-const UNANSWERED_MAX_MS = 120_000;
+import { showProgress, waitUntil } from './wait-until.ts';
 
 type Members = ReplyOf<'AdminMetadata'>;
 
@@ -58,27 +53,15 @@ function idOf(word: string): number {
 /** Prints on standard error what the change waits for, whenever that is something else. */
 async function untilComplete(calls: NodeCalls, first: Members): Promise<Members> {
   let members = first;
-  let answeredMs = systemClock.monotonicMs();
-  let printed: string | undefined;
-  const print = (line: string): void => {
-    if (line !== printed) process.stderr.write(`${line}\n`);
-    printed = line;
-  };
-  if (first.change !== undefined) print(describeChange(first.change));
-  while (members.change !== undefined) {
-    await systemClock.sleep(POLL_MS);
-    try {
-      const next = await calls.askAny('AdminMetadata', {});
-      // Any node may answer, also one that has not heard of the change yet.
-      if (next.epoch >= members.epoch) members = next;
-      if (members.waiting !== undefined) print(`State: ${members.waiting}`);
-      answeredMs = systemClock.monotonicMs();
-    } catch (error) {
-      const isTemporary = isPredastoreError(error) && error.retryable;
-      if (!isTemporary || systemClock.monotonicMs() - answeredMs > UNANSWERED_MAX_MS) throw error;
-      print('State: waiting for a node to answer');
-    }
-  }
+  if (first.change === undefined) return first;
+  showProgress(describeChange(first.change));
+  await waitUntil(async () => {
+    const next = await calls.askAny('AdminMetadata', {});
+    // Any node may answer, also one that has not heard of the change yet.
+    if (next.epoch >= members.epoch) members = next;
+    if (members.change === undefined) return undefined;
+    return members.waiting === undefined ? '' : `State: ${members.waiting}`;
+  });
   return members;
 }
 

@@ -2,15 +2,15 @@
 
 import { storageNodes, type Config } from '../../../contracts/config/config.ts';
 import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
-import { PredastoreError } from '../../../base/core/errors.ts';
-import { NODE_ID_MAX, nodeId, type NodeId } from '../../../base/core/ids.ts';
+import { nodeId, type NodeId } from '../../../base/core/ids.ts';
 import { RING_WEIGHT_MAX } from '../../../base/core/limits.ts';
 import type { Membership } from '../../../cluster/health/verdict.ts';
 import { releaseText } from '../../../base/platform/version.ts';
 import { timeLeftText } from '../durations.ts';
 import type { Input } from '../command-table.ts';
-import { misuse, notFound, report } from '../command.ts';
+import { misuse, report } from '../command.ts';
 import { NodeCalls, withCalls, type NodeAnswer } from './node-calls.ts';
+import { askRing, nodeIdOf, untilDrained } from './ring-calls.ts';
 
 const MIB = 1024 * 1024;
 const WEIGHT_MIN = 0.01;
@@ -21,14 +21,17 @@ const COUNTED_OBJECTS_MAX = 100_000;
 export async function node(input: Input<'node'>): Promise<number> {
   const { subcommand } = input;
   if (subcommand === 'start-alone') return (await import('./start-alone.ts')).startAlone(input);
+  if (subcommand === 'retire' || subcommand === 'replace')
+    return (await import('../routine/retire.ts')).retire(input);
   const request = requestOf({ ...input, subcommand });
   return withCalls(input, async (calls, access) => {
     const { ids: nodes, membership } = await calls.members();
     if (request.action !== undefined)
-      await first(calls, nodes, withPlacement(request, access.config, membership), membership);
+      await askRing(calls, nodes, withPlacement(request, access.config, membership), membership);
+    if (input.flags.wait === true) await untilDrained(calls, nodes, Number(request.node));
     // Programs read the counts, however long they take.
     const count = input.flags.count === true || !process.stdout.isTTY || (await isSoonCounted(calls, nodes));
-    const ring = await first(calls, nodes, { count });
+    const ring = await askRing(calls, nodes, { count });
     const ids = [...new Set([...nodes, ...ring.nodes.map((member) => nodeId(member.node))])];
     const [states, releases] = await Promise.all([
       Promise.all(ids.map((id) => calls.ask<ReplyOf<'AdminMaintenance'>>(id, 'AdminMaintenance', {}))),
@@ -79,15 +82,14 @@ function requestOf({
   flags,
   args: [id = ''],
 }: Input<'node'> & {
-  readonly subcommand: Exclude<Input<'node'>['subcommand'], 'start-alone'>;
+  readonly subcommand: Exclude<Input<'node'>['subcommand'], 'start-alone' | 'retire' | 'replace'>;
 }): RequestOf<'AdminMembership'> {
   if (subcommand === 'list') return {};
-  if (!/^[1-9]\d{0,4}$/.test(id) || Number(id) > NODE_ID_MAX)
-    throw misuse(`invalid node ID. Usage: predastore node ${subcommand} ID [CLUSTER]`);
+  const changed = nodeIdOf(id, `predastore node ${subcommand} ID [CLUSTER]`);
   if (subcommand === 'set' && flags.weight === undefined && flags.domain === undefined)
     throw misuse('there is nothing to change. Give --weight, --domain or both.');
   const placement = { ...weightOf(flags.weight), ...domainOf(flags.domain) };
-  return { action: subcommand, node: Number(id), ...placement, ...(flags.force === true && { force: true }) };
+  return { action: subcommand, node: changed, ...placement, ...(flags.force === true && { force: true }) };
 }
 
 function weightOf(text: string | undefined): RequestOf<'AdminMembership'> {
@@ -105,31 +107,6 @@ function domainOf(domain: string | undefined): RequestOf<'AdminMembership'> {
   if (domain === 'auto') return { default_domain: true };
   if (DOMAIN_PATTERN.test(domain)) return { domain };
   throw misuse('--domain must be "auto" or a name of 1 to 255 printable characters.');
-}
-
-/** Returns the reply of the first node that answers. A refusal counts as a reply, and is thrown. */
-async function first(
-  calls: NodeCalls,
-  nodes: readonly NodeId[],
-  request: RequestOf<'AdminMembership'>,
-  membership?: Membership,
-): Promise<ReplyOf<'AdminMembership'>> {
-  const reasons: string[] = [];
-  for (const id of nodes) {
-    const answer = await calls.ask<ReplyOf<'AdminMembership'>>(id, 'AdminMembership', request);
-    if (answer.kind === 'answer') return answer.result;
-    if (answer.reason.startsWith('InvalidRequest')) {
-      const isKnown = membership === undefined || idsIn(membership).includes(request.node);
-      const message = `${answer.reason.replace('InvalidRequest: ', '')}.`;
-      throw isKnown ? misuse(message) : notFound(message);
-    }
-    reasons.push(`node ${id}: ${answer.reason}`);
-  }
-  throw new PredastoreError('peer-unreachable', `no node answers. ${reasons.join('; ')}`);
-}
-
-function idsIn({ nodes, gateways = [] }: Membership): readonly (number | undefined)[] {
-  return [...nodes, ...gateways].map(({ node }) => node);
 }
 
 type Releases = ReadonlyMap<number, ReplyOf<'AdminStatus'> | undefined>;

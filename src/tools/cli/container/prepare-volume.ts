@@ -42,11 +42,12 @@ export async function prepareVolume(
     // Child processes do not need the secret.
     for (const name of [...SETUP_VARIABLES, 'MINIO_ROOT_PASSWORD', 'MINIO_SECRET_KEY'])
       Reflect.deleteProperty(environment, name);
-    const { settings, notices, logLevel } = resolveSettings(flags, environment);
+    const { settings, notices, logLevel, reload } = resolveSettings(flags, environment);
     return {
       settings: { ...settings, initialBuckets: { names: variables.buckets, account: FIRST_KEY.account_id } },
       notices: [...ofVolume, ...variables.notices, ...ofSetup, ...notices],
       logLevel,
+      reload,
     };
   } catch (error) {
     throw explainFullVolume(volume, error);

@@ -7,22 +7,30 @@ const PLACEMENT = {
   '--domain NAME': 'failure domain, such as a rack, or "auto" for its machine',
 } as const;
 
+const LOST = { '--force': 'the node is permanently lost; rebuild its shards elsewhere' } as const;
+
 export const NODE = {
   ...OPERATOR,
-  summary: 'list, add, change, drain or remove storage nodes',
+  summary: 'list, add, change, drain, retire or replace storage nodes',
   subcommands: {
     list: { summary: 'list the nodes' },
     add: { args: 'ID', summary: 'start placing shards on a node, or cancel its drain', options: PLACEMENT },
     set: { args: 'ID', summary: 'change the weight or failure domain of a node', options: PLACEMENT },
+    retire: { args: 'ID', summary: 'drain a node, move its metadata role, and remove it', options: LOST },
+    replace: {
+      args: 'ID',
+      summary: 'print the join command for a new machine, wait for it, and retire the node',
+      options: LOST,
+    },
     drain: {
       args: 'ID',
-      summary: 'move all shards off a node, to decommission it',
-      options: { '--force': 'drain without checking the room and redundancy that remain' },
+      summary: 'move all shards off a node',
+      options: { '--wait': 'return when the node has no shards left', ...LOST },
     },
     remove: {
       args: 'ID',
       summary: 'remove a drained node',
-      options: { '--force': 'remove a lost node and rebuild its shards elsewhere' },
+      options: LOST,
     },
     accept: { args: 'ID', summary: 'accept a new key from a node whose node.key was lost' },
     'start-alone': {
@@ -34,5 +42,7 @@ export const NODE = {
     },
   },
   options: { ...JSON_OPTION, '--count': 'count the shards of each node even in a large cluster' },
+  details: `With drain, --force skips the checks of the room and redundancy that remain.
+You can interrupt retire, replace and drain --wait. The cluster keeps moving shards, and a repeated command continues.`,
   load: async () => (await import('../commands/node.ts')).node,
 } as const;

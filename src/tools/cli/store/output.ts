@@ -1,6 +1,8 @@
 // Writes results to standard output, and messages and progress to standard error, so that a pipe receives
 // only results.
 
+import { jsonText } from '../json-output.ts';
+
 export interface Output {
   /** Results are JSON lines. */
   readonly json: boolean;
@@ -35,5 +37,5 @@ export function processOutput(json: boolean, quiet: boolean): Output {
 
 /** One result: its JSON, or its line. */
 export function result(output: Output, document: object, line: string): Promise<void> {
-  return output.write(output.json ? `${JSON.stringify(document)}\n` : `${line}\n`);
+  return output.write(output.json ? `${jsonText(document)}\n` : `${line}\n`);
 }

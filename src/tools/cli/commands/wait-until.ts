@@ -1,0 +1,53 @@
+// Waits for a state of the cluster, and prints on standard error what the command is waiting for.
+
+import { isPredastoreError } from '../../../base/core/errors.ts';
+import { systemClock } from '../../../base/platform/clock.ts';
+import { CommandError, EXIT } from '../command.ts';
+
+const POLL_MS = 500;
+/** No node answers for a few seconds while the metadata moves from one server to three. */
+const UNANSWERED_MAX_MS = 120_000;
+const COSTLY_PAUSE_FACTOR = 3;
+
+interface WaitOptions {
+  /** Without it, the wait ends only if no node answers for two minutes. */
+  readonly limit?: { readonly timeoutMs: number; readonly remedy: string };
+  /** A look is work for the cluster, so the pause is a multiple of its duration. */
+  readonly isCostly?: boolean;
+}
+
+export function showProgress(line: string): void {
+  process.stderr.write(`${line}\n`);
+}
+
+/** `look` resolves with a line that says what is missing, which may be empty, or with undefined at the end. */
+export async function waitUntil(
+  look: () => Promise<string | undefined>,
+  { limit, isCostly = false }: WaitOptions = {},
+): Promise<void> {
+  const sinceMs = systemClock.monotonicMs();
+  let answeredMs = sinceMs;
+  let printed: string | undefined;
+  const lookOnce = async (): Promise<string | undefined> => {
+    try {
+      const missing = await look();
+      answeredMs = systemClock.monotonicMs();
+      return missing;
+    } catch (error) {
+      const isTooLong = limit === undefined && systemClock.monotonicMs() - answeredMs > UNANSWERED_MAX_MS;
+      if (!isPredastoreError(error) || !error.retryable || isTooLong) throw error;
+      return 'State: waiting for a node to answer';
+    }
+  };
+  for (;;) {
+    const begunMs = systemClock.monotonicMs();
+    const missing = await lookOnce();
+    if (missing === undefined) return;
+    const nowMs = systemClock.monotonicMs();
+    if (limit !== undefined && nowMs - sinceMs > limit.timeoutMs)
+      throw new CommandError(EXIT.failed, `timed out. ${missing} ${limit.remedy}`);
+    if (missing !== printed && missing !== '') showProgress(missing);
+    printed = missing;
+    await systemClock.sleep(Math.max(POLL_MS, isCostly ? COSTLY_PAUSE_FACTOR * (nowMs - begunMs) : 0));
+  }
+}

@@ -1,0 +1,177 @@
+// `predastore node retire` takes a machine out of the cluster, and `node replace` first waits for its
+// successor to join. Both only combine `token create`, `node drain` and `node remove`.
+//
+// Invariants:
+//   1. Each step follows from the state of the cluster, so a repeated command continues where it was.
+//   2. A node is removed with its shards only with --force, and only while it is silent and every object can
+//      be read without it.
+
+import { isPredastoreError } from '../../../base/core/errors.ts';
+import { nodeId, type NodeId } from '../../../base/core/ids.ts';
+import { systemClock } from '../../../base/platform/clock.ts';
+import type { Membership } from '../../../cluster/health/verdict.ts';
+import { MEMBERS_MIN } from '../../../cluster/members/member-plan.ts';
+import type { Input } from '../command-table.ts';
+import { CommandError, EXIT, misuse, notFound, reportEvent } from '../command.ts';
+import type { ClusterAccess } from '../commands/cluster-access.ts';
+import { withCalls, type NodeCalls } from '../commands/node-calls.ts';
+import { askRing, idsIn, nodeIdOf, untilDrained } from '../commands/ring-calls.ts';
+import { shellWord } from '../commands/shell-lines.ts';
+import { draftFor, issueToken } from '../commands/issue-token.ts';
+import { showProgress, waitUntil } from '../commands/wait-until.ts';
+
+const TOKEN_TTL_MS = 3_600_000;
+/** An upload or a change of the metadata members can make the cluster refuse a removal for a moment. */
+const REMOVAL_TRIES_MAX = 4;
+const REMOVAL_PAUSE_MS = 2_000;
+
+type Member = Membership['nodes'][number];
+
+interface Departure {
+  readonly calls: NodeCalls;
+  readonly id: NodeId;
+  /** The operator says that the machine is permanently lost. */
+  readonly isLost: boolean;
+}
+
+export function retire(input: Input<'node'>): Promise<number> {
+  const { subcommand, flags } = input;
+  const id = nodeIdOf(input.args[0] ?? '', `predastore node ${subcommand} ID [CLUSTER]`);
+  return withCalls(input, async (calls, access) => {
+    const departure = { calls, id, isLost: flags.force === true };
+    const ring = await askRing(calls, await calls.storageNodes(), {});
+    if (!idsIn(ring).includes(id) && ring.removed?.includes(id) !== true)
+      throw notFound(`there is no node ${id}. See "predastore node list".`);
+    const isReplacing = subcommand === 'replace';
+    if (isReplacing && ring.gateways?.some(({ node }) => node === id) === true)
+      throw misuse(
+        `node ${id} is a gateway without storage. Join another one with --no-storage, then run "predastore node retire ${id}".`,
+      );
+    const member = ring.nodes.find(({ node }) => node === id);
+    const awaitsSuccessor = isReplacing && member?.state === 'active';
+    if (member !== undefined) await requirePossible(departure, ring, awaitsSuccessor);
+    if (isReplacing && member?.state === 'draining')
+      showProgress(`Node ${id} is draining already, so this command waits for no new machine.`);
+    const successor = awaitsSuccessor ? await untilJoined(departure, member, access, flags) : undefined;
+    await takeOut(departure, member);
+    reportEvent(flags, { node: id, removed: true, successor }, [
+      `Node ${id} is removed${successor === undefined ? '' : `, and node ${successor} has replaced it`}.`,
+      'Run "predastore reset" on its machine, if that still works, to stop the node and delete its data and keys.',
+    ]);
+    return EXIT.ok;
+  });
+}
+
+/** Refuses before the first change what a later step would refuse, or what would lose data. */
+async function requirePossible(departure: Departure, ring: Membership, isJoining: boolean): Promise<void> {
+  const { calls, id, isLost } = departure;
+  const isUp = (await calls.report(id, 'AdminStatus')) !== undefined;
+  if (isUp && isLost) throw misuse(`node ${id} answers, so it is not lost. Leave out --force.`);
+  if (!isUp && !isLost)
+    throw misuse(`node ${id} does not answer. Start it, or add --force if it is permanently lost.`);
+  await requireNothingLost(departure);
+  const others = ring.nodes.filter(({ node, state }) => node !== id && state === 'active').length;
+  if (others + Number(isJoining) >= MEMBERS_MIN) return;
+  const { metadata_members: members = [] } = (await calls.report(undefined, 'AdminStatus')) ?? {};
+  if (members.includes(id))
+    throw misuse(
+      `node ${id} is a metadata member, and can leave only if three other machines remain. Add machines first.`,
+    );
+  if (isJoining && isUp && others === 1 && members.length > 0)
+    throw misuse(
+      `a third machine would make node ${id} one of three metadata members, which cannot leave. Stop node ${id} and add --force, or add two machines and retire it.`,
+    );
+}
+
+async function requireNothingLost({ calls, id, isLost }: Departure): Promise<void> {
+  if (isLost) {
+    const { state, summary } = await calls.askAny('AdminHealth', {});
+    if (state === 'unavailable')
+      throw new CommandError(
+        EXIT.failed,
+        `${summary} Removing node ${id} could lose objects. Start the other nodes, or accept the loss with "predastore node remove ${id} --force".`,
+      );
+    return;
+  }
+  const status = await calls.report(id, 'AdminStatus');
+  if (status?.foreign_shards === true || status?.disks?.some(({ held }) => held !== undefined) === true)
+    throw new CommandError(
+      EXIT.failed,
+      `node ${id} keeps shards that the metadata does not name, and a drain would leave them behind. "predastore status" says how to recover or discard them.`,
+    );
+}
+
+/** Prints the command for the new machine, and resolves with its node once that serves. */
+async function untilJoined(
+  { calls, id }: Departure,
+  { domain }: Member,
+  access: ClusterAccess,
+  flags: { readonly json?: boolean },
+): Promise<NodeId | undefined> {
+  const token = await issueToken(calls, await draftFor(access, TOKEN_TTL_MS));
+  // A domain that the cluster has derived from the old address does not apply to the new machine.
+  const isChosen = domain !== '' && !domain.startsWith('host:');
+  const command = `${token.command}${isChosen ? ` --domain=${shellWord(domain)}` : ''}`;
+  showProgress('Run this line as root on the new machine, and keep it secret:');
+  reportEvent(flags, { command, token: token.text }, [command]);
+  let successor: NodeId | undefined;
+  await waitUntil(async () => {
+    const { tokens } = await calls.askAny('AdminJoinTokens', {});
+    const { node, state = 'open' } = tokens.find((one) => one.id === token.id) ?? {};
+    if (node === undefined && state !== 'open')
+      throw new CommandError(
+        EXIT.failed,
+        `the token is ${state}, and no machine has joined. Repeat the command.`,
+      );
+    if (node === undefined)
+      return `Waiting for a machine to join. If it has joined already, press Ctrl-C and run "predastore node retire ${id}".`;
+    successor = nodeId(node);
+    const ring = await calls.report(successor, 'AdminMembership');
+    const isActive = ring?.nodes.some((one) => one.node === node && one.state === 'active') === true;
+    return isActive ? undefined : `Waiting for node ${node} to start.`;
+  });
+  return successor;
+}
+
+async function takeOut(departure: Departure, member: Member | undefined): Promise<void> {
+  const { calls, id, isLost } = departure;
+  // The node that leaves refuses requests as soon as it is removed, so it is asked last.
+  const nodes = (await calls.storageNodes()).toSorted((a, b) => Number(a === id) - Number(b === id));
+  const mustDrain = !isLost && member !== undefined && member.state !== 'outside';
+  if (mustDrain) await askRing(calls, nodes, { action: 'drain', node: id });
+  for (let tries = 1; ; tries += 1) {
+    if (mustDrain) await untilDrained(calls, nodes, id);
+    if (mustDrain) await untilMembersSettled(calls);
+    // Waiting for the new machine or for the drain may have taken hours.
+    if (member !== undefined) await requireNothingLost(departure);
+    if (tries === 1) showProgress(`Removing node ${id}.`);
+    try {
+      await askRing(calls, nodes, { action: 'remove', node: id, force: isLost });
+      break;
+    } catch (error) {
+      if (!isPredastoreError(error) || tries === REMOVAL_TRIES_MAX) throw error;
+      await systemClock.sleep(REMOVAL_PAUSE_MS);
+    }
+  }
+  await untilMembersSettled(calls);
+  if (isLost) await untilRebuilt(calls);
+}
+
+function untilMembersSettled(calls: NodeCalls): Promise<void> {
+  return waitUntil(async () => {
+    // A cluster on external NATS servers refuses AdminMetadata, and never reports a change here.
+    if ((await calls.askAny('AdminStatus', {})).metadata_changing !== true) return undefined;
+    const { waiting } = await calls.askAny('AdminMetadata', {});
+    return `The metadata members are changing${waiting === undefined ? '' : `: ${waiting}`}.`;
+  });
+}
+
+function untilRebuilt(calls: NodeCalls): Promise<void> {
+  return waitUntil(async () => {
+    const health = await calls.askAny('AdminHealth', {});
+    const reason = health.reasons[0] ?? health.summary;
+    if (health.lost_objects !== undefined)
+      throw new CommandError(EXIT.failed, `the node is removed. ${reason}`);
+    return health.caught_up ? undefined : `Waiting for the other nodes to rebuild its shards. ${reason}`;
+  });
+}

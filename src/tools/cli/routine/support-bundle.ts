@@ -1,0 +1,163 @@
+// `predastore support-bundle` writes one archive with what somebody else needs to diagnose the cluster.
+//
+// Invariants:
+//   1. It works when the cluster does not. What cannot be collected is listed, and the rest is written.
+//   2. No key file or configuration file is copied, and every text is searched for secrets.
+
+import { execFile } from 'node:child_process';
+import { existsSync } from 'node:fs';
+import { lstat, readFile } from 'node:fs/promises';
+import { arch, release, type } from 'node:os';
+import { join, resolve } from 'node:path';
+import { messageOf } from '../../../base/core/errors.ts';
+import type { NodeId } from '../../../base/core/ids.ts';
+import { createFile, PRIVATE_MODE } from '../../../base/platform/atomic-file.ts';
+import { systemClock } from '../../../base/platform/clock.ts';
+import { ifExists } from '../../../base/platform/if-exists.ts';
+import { RUNNING_RELEASE } from '../../../base/platform/version.ts';
+import { SYSTEM_DIRECTORIES, type InstalledNode } from '../../../cluster/enrollment/installed-node.ts';
+import { LOG_FILE } from '../../../cluster/enrollment/setup/node-setup.ts';
+import { findSystemService, thisSystem } from '../../../cluster/enrollment/setup/system-service.ts';
+import { tailOf } from '../../../cluster/nats-server/log-tail.ts';
+import type { ReplyOf } from '../../../contracts/operations.ts';
+import { redactedSettings, secretsIn, withoutSecrets } from '../../../features/diagnostics/redact.ts';
+import type { Input } from '../command-table.ts';
+import { CommandError, EXIT, misuse, namesOf, report } from '../command.ts';
+import { clusterAccess, variable } from '../commands/cluster-access.ts';
+import { defaultNode } from '../commands/default-node.ts';
+import { withCalls } from '../commands/node-calls.ts';
+import { showProgress } from '../commands/wait-until.ts';
+import { ACCESS } from '../shared-options.ts';
+import { tarArchive } from './tar-archive.ts';
+
+/** The commands whose output the bundle has, by the name of their file. */
+const REPORTS = {
+  'status.txt': ['status'],
+  'status.json': ['status', '--json'],
+  'doctor.txt': ['doctor', '--all'],
+  'tasks.json': ['tasks', '--json'],
+  'versions.json': ['upgrade', 'status', '--json'],
+  'metadata.json': ['metadata', 'list', '--json'],
+};
+const NODE_PARTS = { log: 'log.jsonl', metrics: 'metrics.txt', settings: 'settings.json' } as const;
+const REPORT_LIMITS = { timeout: 120_000, maxBuffer: 64 * 1024 * 1024 };
+const LOG_BYTES_MAX = 1024 * 1024;
+const JOURNAL_LINES_MAX = 1000;
+
+type BundleInput = Input<'support-bundle'>;
+
+class Bundle {
+  readonly files = new Map<string, string>();
+  readonly missing: string[] = [];
+  readonly secrets = [...secretsIn(process.env)];
+
+  async attempt(what: string, collect: () => Promise<unknown>): Promise<void> {
+    try {
+      await collect();
+    } catch (error) {
+      this.missing.push(`${what}: ${messageOf(error)}`);
+    }
+  }
+}
+
+export async function supportBundle(input: BundleInput): Promise<number> {
+  const nowMs = systemClock.nowMs();
+  const created = new Date(nowMs).toISOString();
+  const name = `predastore-support-${created.replace(/[-:]|\.\d+/g, '')}`;
+  const file = resolve(input.flags.output ?? `${name}.tar.gz`);
+  if (existsSync(file)) throw misuse(`${file} exists. Name another file with --output.`);
+  const bundle = new Bundle();
+  showProgress('Collecting the state of the cluster.');
+  await bundle.attempt('the node of this machine', () => addInstalledNode(bundle, input));
+  await bundle.attempt('the configuration', () => addConfiguration(bundle, input));
+  await bundle.attempt('the logs, metrics and settings of the nodes', () => addNodes(bundle, input));
+  for (const [path, words] of Object.entries(REPORTS))
+    await bundle.attempt(path, async () => bundle.files.set(path, await outputOf(words, input)));
+  const missing = bundle.missing.map((line) => withoutSecrets(line, bundle.secrets));
+  const system = `${type()} ${release()} ${arch()}`;
+  const summary = { created, ...RUNNING_RELEASE, node_js: process.versions.node, system, missing };
+  bundle.files.set('summary.json', `${JSON.stringify(summary, undefined, 2)}\n`);
+  const texts = [...bundle.files].map(
+    ([path, text]) => [`${name}/${path}`, withoutSecrets(text, bundle.secrets)] as const,
+  );
+  await createFile(file, tarArchive(new Map(texts), nowMs), PRIVATE_MODE).catch((error: unknown) => {
+    const remedy = 'Name another place with --output';
+    throw new CommandError(EXIT.failed, `${file} cannot be written: ${messageOf(error)}. ${remedy}.`, error);
+  });
+  report(input.flags, { file, files: [...bundle.files.keys()], missing }, [
+    ...missing.map((line) => `Not collected: ${line}`),
+    `Wrote ${file}. It has no keys or secrets, but names addresses, paths, buckets and some objects.`,
+  ]);
+  return EXIT.ok;
+}
+
+/** The log on this machine also shows why a node has stopped or does not start. */
+async function addInstalledNode(bundle: Bundle, { flags, cluster }: BundleInput): Promise<void> {
+  const choice = { configDir: flags['config-dir'], cluster: cluster ?? variable('config') };
+  const node = defaultNode({ ...choice, environment: process.env });
+  if (node === undefined) return;
+  bundle.secrets.push(...secretsIn(node.variables), ...(await secretsInFile(node.configFile)));
+  await addLog(bundle, 'local/s3d.log', join(node.basePath, LOG_FILE));
+  const journal = await journalOf(node);
+  if (journal !== undefined) bundle.files.set('local/journal.log', journal);
+}
+
+/** Reads the assignments line by line, because a file that does not parse may be quoted in an error. */
+async function secretsInFile(file: string): Promise<readonly string[]> {
+  const lines = (await readFile(file, 'utf8')).matchAll(/([\w-]+)\s*[=:]?\s*["']([^"'\n]+)/g);
+  return secretsIn([...lines].map(([, name = '', value]) => ({ [name]: value })));
+}
+
+async function journalOf({ directory, basePath }: InstalledNode): Promise<string | undefined> {
+  if (directory !== SYSTEM_DIRECTORIES.config) return undefined;
+  return (await findSystemService(thisSystem, basePath)).unit?.logTail(JOURNAL_LINES_MAX);
+}
+
+async function addConfiguration(bundle: Bundle, input: BundleInput): Promise<void> {
+  const { local } = clusterAccess(input);
+  if (local === undefined) return;
+  bundle.secrets.push(...secretsIn(local.config));
+  bundle.files.set('local/settings.json', redactedSettings(local.config));
+  // The nodes of `predastore up` and `dev`.
+  for (const { id } of local.nodes) await addLog(bundle, `local/node-${id}.log`, local.logFile(id));
+}
+
+/** The service user owns the directory of the log, so root must not follow a link there. */
+async function addLog(bundle: Bundle, path: string, file: string): Promise<void> {
+  if ((await ifExists(lstat(file)))?.isFile() === true)
+    bundle.files.set(path, await tailOf(file, LOG_BYTES_MAX));
+}
+
+function addNodes(bundle: Bundle, input: BundleInput): Promise<number> {
+  return withCalls(input, async (calls) => {
+    const addNode = async (id: NodeId): Promise<void> => {
+      for (const [part, name] of Object.entries(NODE_PARTS)) {
+        const answer = await calls.ask<ReplyOf<'AdminDiagnostics'>>(id, 'AdminDiagnostics', { part });
+        if (answer.kind === 'silent') {
+          bundle.missing.push(`node ${id}: ${answer.reason}. Run this command on its machine, too.`);
+          return;
+        }
+        bundle.files.set(`node-${id}/${name}`, answer.result.text);
+        if (answer.result.truncated) bundle.missing.push(`the end of node-${id}/${name}: it is too long`);
+      }
+    };
+    await Promise.all((await calls.storageNodes()).map(addNode));
+    return EXIT.ok;
+  });
+}
+
+/** Runs another command of this program. Its exit code is no failure, because an unhealthy cluster has 1. */
+function outputOf(words: readonly string[], { flags, cluster }: BundleInput): Promise<string> {
+  const access = Object.entries(flags).filter(([name]) => namesOf(ACCESS.options).includes(name));
+  const args = [
+    ...[...process.argv.slice(1, 2), ...words],
+    ...access.map(([name, value]) => `--${name}=${String(value)}`),
+    ...(cluster === undefined ? [] : ['--', cluster]),
+  ];
+  return new Promise((resolve, reject) => {
+    execFile(process.execPath, args, REPORT_LIMITS, (error, stdout, stderr) => {
+      if (stdout !== '') resolve(stdout);
+      else reject(new CommandError(EXIT.failed, stderr.trim() || 'the command did not finish', error));
+    });
+  });
+}
