@@ -2,8 +2,9 @@
 // Entry point of the `predastore` CLI. It runs one command of cli/command-table.ts and maps errors to exit
 // codes.
 
-import { CommandError, EXIT } from '../tools/cli/command.ts';
+import { CommandError, EXIT, say } from '../tools/cli/command.ts';
 import { selectVolume } from '../tools/cli/container/volume-location.ts';
+import { isUniformJson } from '../tools/cli/json-output.ts';
 import { runCommand } from '../tools/cli/run-command.ts';
 import { processOutput } from '../tools/cli/store/output.ts';
 import { isPredastoreError, messageOf } from '../base/core/errors.ts';
@@ -33,6 +34,9 @@ runCommand(process.argv.slice(2), { environment: process.env, output: processOut
   (error: unknown) => {
     if (isNotRead(error)) process.exit(NOT_READ);
     process.stderr.write(`predastore: ${messageOf(error)}\n`);
-    process.exit(exitCodeOf(error));
+    const code = exitCodeOf(error);
+    if (isUniformJson() && process.argv.includes('--json'))
+      say(JSON.stringify({ error: { message: messageOf(error), exit_code: code } }));
+    process.exit(code);
   },
 );

@@ -12,6 +12,7 @@ import { selectVolume } from '../tools/cli/container/volume-location.ts';
 import { commandHelp } from '../tools/cli/help.ts';
 import { S3D_COMMANDS, parseS3dFlags, s3dHelp } from '../tools/cli/s3d-flags.ts';
 import { messageOf, isPredastoreError } from '../base/core/errors.ts';
+import { isJournal, withPriority } from '../base/platform/journal.ts';
 import { releaseText, RUNNING_RELEASE } from '../base/platform/version.ts';
 
 const MISUSES: readonly string[] = ['invalid-config', 'invalid-key-file'];
@@ -45,7 +46,8 @@ async function main(line: readonly string[]): Promise<number> {
 main(process.argv.slice(2)).then(
   (code) => process.exit(code),
   (error: unknown) => {
-    process.stderr.write(`s3d: ${messageOf(error)}\n`);
+    const line = `s3d: ${messageOf(error)}\n`;
+    process.stderr.write(isJournal(process.stderr.fd) ? withPriority(line) : line);
     process.exit(isPredastoreError(error) && MISUSES.includes(error.code) ? EXIT.misused : EXIT.failed);
   },
 );
