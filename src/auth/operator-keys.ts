@@ -11,8 +11,8 @@ export const OPERATOR_ACCOUNT = '000000000000';
 export const ADMIN_ACTION = 'predastore:admin';
 
 /** Whether the key may call the admin API under some condition. True if its policy cannot be read. */
-export function mayBeOperatorKey({ account, derived, policy }: AccessKeyRecord): boolean {
-  if (account !== OPERATOR_ACCOUNT || derived !== undefined) return false;
+export function mayBeOperatorKey({ account, derived, iam, policy }: AccessKeyRecord): boolean {
+  if (account !== OPERATOR_ACCOUNT || derived !== undefined || iam !== undefined) return false;
   if (policy === undefined) return true;
   try {
     // The statements of an identity policy name no principal, so the caller does not matter.

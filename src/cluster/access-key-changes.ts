@@ -9,7 +9,7 @@ import { policyWithScope, scopeOf } from '../auth/policy/key-scope.ts';
 import { refuseDerivedNames } from '../auth/policy/snapshot-names.ts';
 import { isNestedTooDeeply } from '../contracts/document-limits.ts';
 import type { SecretCipher } from '../auth/secret-cipher.ts';
-import type { KeyDerivation } from '../contracts/key-derivation.ts';
+import { isFirstKeyOf, type KeyDerivation } from '../contracts/key-derivation.ts';
 import type { ReplyOf, RequestOf } from '../contracts/operations.ts';
 import type { AccessKeyRecord } from '../contracts/records.ts';
 import { invalidRequest, S3Error } from '../contracts/s3-errors.ts';
@@ -73,9 +73,11 @@ export class AccessKeyChanges implements AdminKeys {
   readonly list = (request: RequestOf<'AdminListKeys'>): Promise<ReplyOf<'AdminListKeys'>> => {
     const { access_key_id: id, after = '' } = request;
     const all = this.#parts.keys.list();
-    const ended = (record: AccessKeyRecord): Partial<Description> => {
+    const stateOf = (record: AccessKeyRecord): Partial<Description> => {
       const expires = record.derived && this.#parts.roleKeyExpiry(record);
+      const user = record.derived && this.#parts.keys.get(record.derived.user);
       return {
+        ...(isFirstKeyOf(record, user) && user.iam !== undefined && { user_name: user.name }),
         ...(expires !== undefined && { expires }),
         ...(this.#parts.hasEnded(record) && { status: 'ended' }),
       };
@@ -83,7 +85,11 @@ export class AccessKeyChanges implements AdminKeys {
     if (id !== undefined) {
       const found = all.filter((record) => record.id === id);
       return Promise.resolve({
-        keys: found.map((record) => ({ ...describe(record), ...ended(record), policy: record.policy ?? '' })),
+        keys: found.map((record) => ({
+          ...describe(record),
+          ...stateOf(record),
+          policy: record.policy ?? '',
+        })),
         next: '',
       });
     }
@@ -91,7 +97,7 @@ export class AccessKeyChanges implements AdminKeys {
     const page = rest.slice(0, ACCESS_KEYS_PER_PAGE_MAX);
     const next = rest.length > page.length ? (page.at(-1)?.id ?? '') : '';
     return Promise.resolve({
-      keys: page.map((record) => ({ ...describeInList(record), ...ended(record) })),
+      keys: page.map((record) => ({ ...describeInList(record), ...stateOf(record) })),
       next,
     });
   };
@@ -230,7 +236,8 @@ function summarize(record: AccessKeyRecord): Description {
   const { id, account, name, created, expires = '', policy, status, derived } = record;
   const own = { access_key_id: id, account, name, created, expires, limited: policy !== undefined };
   if (record.iam !== undefined) return { ...own, is_user: true };
-  return { ...own, ...(status && { status }), ...(derived && originOf(account, derived)) };
+  const admin = status === undefined && mayBeOperatorKey(record) && { is_admin: true };
+  return { ...own, ...admin, ...(status && { status }), ...(derived && originOf(account, derived)) };
 }
 
 function originOf(account: string, { user, creators, role }: KeyDerivation): Partial<Description> {

@@ -23,7 +23,14 @@ import type { AccessKeyTable } from '../metadata/metadata-store.ts';
 import type { Clock } from '../base/platform/clock.ts';
 import type { Runtime } from '../base/platform/runtime.ts';
 import type { KeyCaller, KeysOfUser, UserKey, UserKeyStore } from '../s3/service/user-key-store.ts';
-import { ACCESS_KEY_PREFIX, descendantsOf, lineageAfter, newKeyId, newSecret } from './key-lineage.ts';
+import {
+  ACCESS_KEY_PREFIX,
+  descendantsOf,
+  lineageAfter,
+  newKeyId,
+  newSecret,
+  type Lineage,
+} from './key-lineage.ts';
 import { deleteKey, removeKeys, withStatus } from './key-removal.ts';
 
 /** These count only the keys that tenants have created. */
@@ -75,6 +82,30 @@ export class UserKeys implements UserKeyStore {
       setActive: (id, isActive) => this.#setActive(user, id, isActive),
       delete: (id) => this.#delete(user, id),
     };
+  }
+
+  /**
+   * The newest active key that an operator has created for a user from CreateUser, or else a new one. The
+   * record of the user stands as the creator of such a key. The secret of a tenant's key is never returned.
+   */
+  async keyForOperator(
+    record: AccessKeyRecord,
+    createsAnother: boolean,
+  ): Promise<{ readonly id: string; readonly secret: string; readonly isNew: boolean }> {
+    const { keys, cipher } = this.#parts;
+    const [newest] = keys
+      .ofAccount(record.account)
+      .filter((key) => isFirstKeyOf(key, record) && key.status === undefined)
+      .filter((key) => key.derived?.creators.at(-1) === record.id)
+      .sort((a, b) => (a.created < b.created ? 1 : -1));
+    const secret =
+      newest === undefined || createsAnother ? undefined : cipher.decrypt(newest.id, newest.secret);
+    if (newest !== undefined && secret !== undefined) return { id: newest.id, secret, isNew: false };
+    const key = await this.#create(grantedUser(record, lineageAfter(record.id, undefined)), async () => {
+      if ((await keys.current(record.id))?.created !== record.created)
+        throw new S3Error('NoSuchEntity', `The user ${record.name} was removed meanwhile.`);
+    });
+    return { id: key.id, secret: key.secret, isNew: true };
   }
 
   expiryFor(caller: KeyCaller): string {
@@ -301,10 +332,7 @@ function personIn({ id, generation }: AssumedRole, person: readonly string[]): s
 }
 
 /** A user from CreateUser. Its keys descend from their creator, so `key revoke` of that key ends them. */
-function grantedUser(
-  { id, account, created }: AccessKeyRecord,
-  { root, creators, omitted }: KeyDerivation,
-): User {
+function grantedUser({ id, account, created }: AccessKeyRecord, { root, creators, omitted }: Lineage): User {
   const grantedBy = creators.at(-1) ?? root;
   return { account, derived: { user: id, userCreated: created, root, creators, omitted, grantedBy } };
 }

@@ -3,6 +3,7 @@
 import { assert } from '../base/core/assert.ts';
 import type { NodeId } from '../base/core/ids.ts';
 import { adminAccountRemovals } from './operations/account-removal.ts';
+import * as accounts from './operations/accounts.ts';
 import * as acl from './operations/acl.ts';
 import * as admin from './operations/admin.ts';
 import * as adminKeys from './operations/admin-keys.ts';
@@ -52,6 +53,7 @@ import * as website from './operations/website.ts';
 import type { DescribedOperation } from './declaration.ts';
 
 const declared = [
+  ...Object.values(accounts),
   ...Object.values(acl),
   ...Object.values(admin),
   ...Object.values(adminKeys),

@@ -4,6 +4,7 @@ import { present } from '../base/core/assert.ts';
 import type { StatusFields } from '../cluster/node-status.ts';
 import type { Runtime } from '../base/platform/runtime.ts';
 import { startDiagnostics } from '../features/diagnostics/start-diagnostics.ts';
+import { startAccounts } from '../features/accounts/start-accounts.ts';
 import { startEvents } from '../features/events/start-events.ts';
 import { startFastReads } from '../features/fast-reads/start-fast-reads.ts';
 import type { Feature, FeatureContext, StartFeature } from '../features/feature.ts';
@@ -30,6 +31,7 @@ const FEATURES = {
   oidc: startOidc,
   sts: startSts,
   iam: startIam,
+  accounts: startAccounts,
   'storage config': startStorageConfig,
   restart: startRestart,
   diagnostics: startDiagnostics,

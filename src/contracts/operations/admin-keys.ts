@@ -33,6 +33,7 @@ const accessKey = {
   created: text(64, 'ISO 8601.'),
   expires: keyEnd,
   limited: flag('It has a policy.'),
+  is_admin: flag('It may use the admin API, at least under some condition. Absent: it may not.').optional(),
   scope: object(
     { buckets: keyBuckets, read_only: keyReadOnly, replication: keyReplication },
     'What its policy was built from. Absent for a custom policy or none. In a list of all keys, also absent if the policy names many buckets.',
@@ -41,12 +42,13 @@ const accessKey = {
     ['inactive', 'deleted', 'ended'],
     "Absent: active. `deleted`: it still holds the policy and expiry of its user's other keys. `ended`: its user or role is gone, the role's sessions were revoked, or it is of a role and has expired.",
   ).optional(),
-  is_user: flag('This is no key, but the user `name` that a tenant created with CreateUser.').optional(),
+  is_user: flag('This is no key, but the user `name` from CreateUser or AdminAddUser.').optional(),
   created_by: text(128, 'For a key that a tenant created: the key or session that did.').optional(),
   user: text(
     512,
     'For a key that a tenant created: whose permissions and expiry it has. The id of a key, or the ARN of a role session.',
   ).optional(),
+  user_name: text(64, 'In a list, for the key of an IAM user: the name of that user.').optional(),
   subject: text(1024, 'For the key of a role: the subject of the web identity that created it.').optional(),
 };
 

@@ -46,6 +46,7 @@ export function startIam(plan: FeatureContext, runtime: Runtime) {
     logger,
   };
   return {
+    iam,
     keyUses,
     handlers: (service: ServiceParts) => iamOperations({ ...service, iam }),
     // With `[iam]`, a node takes part in the removal of accounts.

@@ -80,7 +80,7 @@ export const iamUserOperations = (parts: Parts) => ({
   }),
 });
 
-async function createUser(
+export async function createUser(
   { UserName: name, Path, Tags }: Readonly<RequestOf<'CreateUser'>>,
   caller: Administrator,
 ): Promise<Result<'CreateUser'>> {

@@ -8,6 +8,7 @@
 /* eslint max-lines: off -- The table is data, and it grows with every command. */
 
 import { EXIT, report, type Command, type FlagsOf } from './command.ts';
+import { ACCOUNT, USER } from './declarations/account.ts';
 import { BUCKET } from './declarations/bucket.ts';
 import { DISK } from './declarations/disk.ts';
 import { DOCTOR } from './declarations/doctor.ts';
@@ -34,16 +35,16 @@ const JSON_LINES_OPTION = { '--json': 'print one line of JSON for each update' }
 const RECURSIVE = { '-r, --recursive': 'apply to a whole directory or prefix' } as const;
 const VERSION = { '--version-id ID': 'a specific version of the object' } as const;
 const OWNER = {
-  '--account DIGITS': 'owner account; default: that of the first key in the configuration',
+  '--account ACCOUNT': 'owner account; default: that of the first key in the configuration',
 } as const;
-const TARGET = { '--bucket NAME': 'select a bucket', '--account DIGITS': 'select an account' } as const;
+const TARGET = { '--bucket NAME': 'select a bucket', '--account ACCOUNT': 'select an account' } as const;
 const SELECTION = { '--bucket NAME': 'only this bucket', '--site NAME': 'only this site' } as const;
 
 const SITE_SETTINGS = {
   '--endpoint URL': 'the S3 endpoint, such as https://10.9.0.1:8443',
   '--access-key-id ID': 'an access key at that site',
   '--secret-file FILE': 'its secret: a file with mode 0600, or - for standard input',
-  '--account DIGITS...': `accounts that may use the site (replaces the list); '*' for all, or "none"`,
+  '--account ACCOUNT...': `accounts that may use the site (replaces the list); '*' for all, or "none"`,
   '--bucket PATTERN...': "source buckets that may use the site (replaces the list); default '*'",
   '--site-ca FILE': 'the CA certificate of that site; default: the CAs that the system trusts',
   '--region NAME': 'default: the region of this cluster',
@@ -298,11 +299,13 @@ Without --requests, --bytes and --lift the command lists the limits.`,
   metadata: METADATA,
   rs: RS,
   upgrade: UPGRADE,
+  user: USER,
+  account: ACCOUNT,
   key: {
     ...OPERATOR,
     summary: 'create, list, restrict or revoke S3 access keys',
     subcommands: {
-      list: { summary: 'list the keys' },
+      list: { summary: 'list the keys of all accounts, or of --account' },
       create: { summary: 'print shell exports for a new key; the secret is shown only once' },
       show: { args: 'ID', summary: 'show a key and its policy' },
       limit: {
@@ -326,7 +329,9 @@ Without --requests, --bytes and --lift the command lists the limits.`,
       '--keep-created': 'with key revoke: the keys that it created keep working',
       ...JSON_OPTION,
     },
-    details: `To replace a policy from a file, give --bucket with --read-only or --read-write.
+    details: `For an application, use predastore user add. A key of account 000000000000, the default after init, is an
+administrator's unless --bucket, --read-only or its policy restricts it.
+To replace a policy from a file, give --bucket with --read-only or --read-write.
 Changes take effect at once on every node. These commands do not affect keys in the configuration file.`,
     load: async () => (await import('./commands/key.ts')).key,
   },

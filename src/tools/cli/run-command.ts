@@ -1,14 +1,30 @@
 // Runs a `predastore` command line: finds the command in the table, checks the subcommand, options and
 // arguments against its declaration, and only then imports its handler.
 
+import { withAccountIds } from './account-options.ts';
 import { COMMANDS, type Context, type Handlers, type Input } from './command-table.ts';
-import { EXIT, misuse, namesOf, optionsOf, parseOptions, say, suggest, type Command } from './command.ts';
+import {
+  EXIT,
+  misuse,
+  namesOf,
+  optionsOf,
+  parseOptions,
+  say,
+  suggest,
+  type Command,
+  type Flags,
+} from './command.ts';
 import { commandHelp, commandList } from './help.ts';
 import { configFileOf } from './local/config-file.ts';
 
 /** The annotation makes the compiler check every handler against its declaration. */
 const HANDLERS: Handlers = COMMANDS;
 const HELP_FLAGS = ['--help', '-h'];
+
+interface ParsedCommand extends Pick<Input<'up'>, 'args' | 'cluster'> {
+  readonly flags: Flags;
+  readonly subcommand: string;
+}
 
 /** Resolves with the exit code, and rejects with `invalid-config` for a usage error. */
 export async function runCommand(line: readonly string[], context: Context): Promise<number> {
@@ -21,7 +37,8 @@ export async function runCommand(line: readonly string[], context: Context): Pro
   if (name === '--version') return runCommand(['version'], context);
   if (args.some((arg) => HELP_FLAGS.includes(arg))) return runCommand(['help', name], context);
   const command = commandNamed(name);
-  const input = { ...context, ...parseCommand(`predastore ${name}`, command, args) };
+  const parsed = parseCommand(`predastore ${name}`, command, args);
+  const input = { ...context, ...parsed, flags: await withAccountIds(command, parsed, context) };
   // `input` was parsed with the declaration that the handler's parameter type is derived from.
   return (await command.load())(input as never);
 }
@@ -42,7 +59,7 @@ the options of a command and explains how it connects to a cluster. Every comman
 Exit codes: 0 success, 1 failure, 2 usage error, 3 not found, 4 access denied, 5 unavailable.`;
 }
 
-function parseCommand(program: string, command: Command, line: readonly string[]): object {
+function parseCommand(program: string, command: Command, line: readonly string[]): ParsedCommand {
   const { values: flags, positionals: args } = parseOptions(program, line, optionsOf(command));
   const subcommand = takeSubcommand(program, command, args);
   const chosen = command.subcommands?.[subcommand];

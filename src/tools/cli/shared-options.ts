@@ -16,7 +16,7 @@ export const STORE = {
     '--creds FILE': 'credentials file, mode 0600 (NATS_CREDS; or NATS_TOKEN, NATS_USER, NATS_PASSWORD)',
     '--ca FILE': 'CA certificate of the servers (NATS_CA)',
     '--inbox-prefix PREFIX': 'prefix of reply subjects (NATS_INBOX_PREFIX)',
-    '--account ID': 'account to act as, 12 digits (PREDASTORE_ACCOUNT)',
+    '--account ACCOUNT': 'account to act as: 12 digits, or on a node its name (PREDASTORE_ACCOUNT)',
     '--sign': 'sign requests, for trust = "signed" (PREDASTORE_SIGN=1)',
     '--quic': 'transfer bodies over QUIC if enabled (PREDASTORE_QUIC=1)',
     '--json': 'print results as JSON lines',

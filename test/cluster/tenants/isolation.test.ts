@@ -67,6 +67,10 @@ const OUTCOMES = {
 
 /** A request for each admin operation that changes something. The others are sent their published example. */
 const ADMIN_REQUESTS = {
+  AdminCreateAccount: ({ site }) => ({ name: site.toLowerCase() }),
+  AdminDeleteAccount: ({ created }) => ({ account: created.account }),
+  AdminAddUser: ({ site }) => userRequest(`${site}-more`),
+  AdminRemoveUser: ({ site }) => ({ account: OWNER.accountId, name: site }),
   AdminAddSite: ({ site }) => siteRequest(`${site}-more`),
   AdminCreateKey: () => ({ account: OWNER.accountId }),
   AdminKms: ({ kmsKey }) => ({ action: 'rotate', key: kmsKey.arn }),
@@ -128,6 +132,7 @@ const roleRequest = (name) => ({
   buckets: ['*'],
   trust: { accounts: [OWNER.accountId] },
 });
+const userRequest = (name) => ({ account: OWNER.accountId, name, buckets: [sharedVictim.Bucket] });
 const providerNamed = (name) => ({ account: OWNER.accountId, issuer: `${sites.remote.endpoint(1)}/${name}` });
 const providerRequest = (name) => ({ ...providerNamed(name), audiences: ['predastore'] });
 
@@ -236,12 +241,14 @@ describe('tenants are refused the admin operation', () => {
       owner.nats('ListBucketUsage', { BucketName: sharedVictim.Bucket }),
     ]);
 
-  /** Creates the site, provider, webhook or role that the admin operation acts on. */
+  /** Creates the site, provider, webhook, role, user or account that the admin operation acts on. */
   async function createTargetOf(name, id) {
     if (name.includes('Site')) await operator.nats('AdminAddSite', siteRequest(id));
     if (name.includes('Oidc')) await operator.nats('AdminAddOidcProvider', providerRequest(id));
     if (name.includes('Webhook')) await operator.nats('AdminAddWebhook', webhookRequest(id));
     if (name.includes('Role')) await operator.nats('AdminCreateRole', roleRequest(id));
+    if (name === 'AdminRemoveUser') await operator.nats('AdminAddUser', userRequest(id));
+    if (name === 'AdminDeleteAccount') return operator.nats('AdminCreateAccount', { name: id.toLowerCase() });
   }
 
   test.each(ADMIN_OPERATIONS.map((operation) => [operation.name, operation]))(
@@ -250,8 +257,8 @@ describe('tenants are refused the admin operation', () => {
       for (const transport of TRANSPORTS) {
         const key = await operator.nats('AdminCreateKey', { account: OWNER.accountId });
         const site = `${name}-${transport}`;
-        await createTargetOf(name, site);
-        const target = { ...sharedVictim, accessKeyId: key.access_key_id, site };
+        const created = await createTargetOf(name, site);
+        const target = { ...sharedVictim, accessKeyId: key.access_key_id, site, created };
         const request = ADMIN_REQUESTS[name]?.(target) ?? exampleOf(operation);
         const before = await adminState();
 

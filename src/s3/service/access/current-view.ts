@@ -30,9 +30,10 @@ export function withCurrentView(parts: ServiceParts, table: OperationTable): Ope
   const { view, leases } = parts;
   return mapHandlers(table, (handler, name) => {
     const { readOnly, queueGroup, longPoll, returnsSecret, readsObject } = operations[name];
-    if (longPoll === true || returnsSecret === true) return writing(view, handler);
+    const isAdmin = name.startsWith('Admin');
+    if (longPoll === true || (returnsSecret === true && !isAdmin)) return writing(view, handler);
     if (readsObject === true) return leasing(leases.records, handler, reading(parts, view, handler));
-    if (!name.startsWith('Admin')) return readOnly ? reading(parts, view, handler) : writing(view, handler);
+    if (!isAdmin) return readOnly ? reading(parts, view, handler) : writing(view, handler);
     // Reports and calls to all nodes must also work while the metadata is unavailable.
     return readOnly || queueGroup === undefined ? handler : operating(parts, view, handler);
   });

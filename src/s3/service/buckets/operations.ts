@@ -174,7 +174,7 @@ export function defaultSettings({ blockPublicAccess, blockCustomerKeys }: Servic
 }
 
 /** The settings of a new bucket. */
-function initialSettings(
+export function initialSettings(
   parts: ServiceParts,
   account: string,
   request: Readonly<RequestOf<'CreateBucket'>>,

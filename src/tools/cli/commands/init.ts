@@ -61,6 +61,7 @@ function describe({ credentials, nodes }: Config, directory: string): Descriptio
       ['Secret key', secretAccessKey],
     ],
     advice: [
+      "This is the administrator's key, for the console. To give an application a key: predastore user add NAME --bucket BUCKET",
       `Keep a copy of ${directory} off this machine: the data cannot be read without ${join(directory, NODE_FILES.encryptionKey)}.`,
       'Objects have no redundancy until you add disks or machines and run `predastore rs set`.',
       nodes.some(({ gateway }) => gateway !== undefined)

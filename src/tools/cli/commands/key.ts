@@ -8,6 +8,7 @@ import { systemClock } from '../../../base/platform/clock.ts';
 import { readPrivateText } from '../../../base/platform/text-file.ts';
 import type { Input } from '../command-table.ts';
 import { misuse, notFound, report } from '../command.ts';
+import { accountLabels, type AccountLabel } from './account-names.ts';
 import { NodeCalls, allPages, withCalls } from './node-calls.ts';
 import { readPolicyFile } from './policy-file.ts';
 import { exportLine } from './shell-lines.ts';
@@ -16,13 +17,18 @@ type Flags = Input<'key'>['flags'];
 type Key = ReplyOf<'AdminListKeys'>['keys'][number];
 type Limits = Partial<KeyScope> & { readonly policy?: string; readonly expires?: string };
 
+const ADMIN_WARNING = `predastore: warning: this is an administrator's key. It can manage the cluster and create keys for every account.
+For an application, revoke it and run: predastore user add NAME --bucket BUCKET
+`;
+
 export function key(input: Input<'key'>): Promise<number> {
   const { flags, subcommand, args } = input;
   if (flags['keep-created'] === true && subcommand !== 'revoke')
     throw misuse('--keep-created applies only to key revoke');
   return withCalls(input, async (calls, access) => {
     const account = flags.account ?? access.config?.credentials[0]?.accountId;
-    await { list, create, show, limit, revoke }[subcommand](calls, { flags, id: args[0] ?? '', account });
+    const asked = { flags, id: args[0] ?? '', account, label: await accountLabels(calls) };
+    await { list, create, show, limit, revoke }[subcommand](calls, asked);
     return 0;
   });
 }
@@ -31,10 +37,11 @@ interface Asked {
   readonly flags: Flags;
   readonly id: string;
   readonly account: string | undefined;
+  readonly label: AccountLabel;
 }
 
-async function create(calls: NodeCalls, { flags, account }: Asked): Promise<void> {
-  if (account === undefined) throw misuse('the account is missing: pass --account DIGITS');
+async function create(calls: NodeCalls, { flags, account, label }: Asked): Promise<void> {
+  if (account === undefined) throw misuse('the account is missing: pass --account ACCOUNT');
   const { name, id, 'secret-file': secretFile } = flags;
   const request = {
     account,
@@ -52,13 +59,16 @@ async function create(calls: NodeCalls, { flags, account }: Asked): Promise<void
     exportLine('AWS_SECRET_ACCESS_KEY', made.secret_access_key),
   ]);
   // Print this to standard error, because a shell evaluates standard output.
-  if (flags.json !== true) process.stderr.write(`${describe(made)}. The secret is shown only once.\n`);
+  if (flags.json !== true) process.stderr.write(`${describe(made, label)}. The secret is shown only once.\n`);
+  if (made.is_admin === true) process.stderr.write(ADMIN_WARNING);
 }
 
-async function list(calls: NodeCalls, { flags }: Asked): Promise<void> {
+async function list(calls: NodeCalls, { flags, label }: Asked): Promise<void> {
   const pages = await allPages((cursor) => calls.askAny('AdminListKeys', cursor));
-  const keys = pages.flatMap((page) => page.keys);
-  const lines = keys.map((one) => `${one.access_key_id}  ${describe(one)}`);
+  const keys = pages
+    .flatMap((page) => page.keys)
+    .filter(({ account }) => account === (flags.account ?? account));
+  const lines = keys.map((one) => `${one.access_key_id}  ${describe(one, label)}`);
   report(flags, keys, keys.length === 0 ? ['no keys other than those in the configuration file'] : lines);
 }
 
@@ -69,13 +79,16 @@ async function find(calls: NodeCalls, id: string): Promise<Key> {
   return found;
 }
 
-async function show(calls: NodeCalls, { flags, id }: Asked): Promise<void> {
+async function show(calls: NodeCalls, { flags, id, label }: Asked): Promise<void> {
   const found = await find(calls, id);
   const policy = found.limited ? [JSON.stringify(JSON.parse(found.policy ?? ''), undefined, 2)] : [];
-  report(flags, found, [`${found.access_key_id}  ${describe(found)}, made ${found.created}`, ...policy]);
+  report(flags, found, [
+    `${found.access_key_id}  ${describe(found, label)}, created ${found.created}`,
+    ...policy,
+  ]);
 }
 
-async function limit(calls: NodeCalls, { flags, id }: Asked): Promise<void> {
+async function limit(calls: NodeCalls, { flags, id, label }: Asked): Promise<void> {
   const limits = limitsIn(flags);
   if (Object.keys(limits).length === 0)
     throw misuse(
@@ -86,7 +99,7 @@ async function limit(calls: NodeCalls, { flags, id }: Asked): Promise<void> {
     (sent) => calls.askAny('AdminLimitKey', { access_key_id: id, ...sent }),
     async () => (await find(calls, id)).policy ?? '',
   );
-  report(flags, changed, [`${id}  ${describe(changed)}`]);
+  report(flags, changed, [`${id}  ${describe(changed, label)}`]);
 }
 
 /**
@@ -122,11 +135,11 @@ function policyFor(before: string, change: Partial<KeyScope>): string {
   }
 }
 
-async function revoke(calls: NodeCalls, { flags, id }: Asked): Promise<void> {
+async function revoke(calls: NodeCalls, { flags, id, label }: Asked): Promise<void> {
   const keeping = flags['keep-created'] === true && { keep_created: true };
   const ended = await calls.askAny('AdminRevokeKey', { access_key_id: id, ...keeping });
   const created = (ended.also_revoked ?? []).map((other) => `${other}  is revoked with its creator`);
-  const what = ended.created === '' ? 'was deleted earlier' : `is revoked (${describe(ended)})`;
+  const what = ended.created === '' ? 'was deleted earlier' : `is revoked (${describe(ended, label)})`;
   const roles = (ended.roles_to_review ?? []).map(
     (name) => `role ${name} keeps working; if the key was leaked, check whom it trusts`,
   );
@@ -185,27 +198,39 @@ function endOf(text: string): string {
 const STATUS_TEXTS = {
   inactive: 'inactive',
   deleted: "deleted, but its limits apply to its user's other keys",
-  ended: 'ended with its user or role',
+  ended: 'no longer valid, because its user or role is gone or it has expired',
 };
 
-function describe(key: Omit<Key, 'policy'>): string {
-  const { account, status, user, subject, created_by: creator = '' } = key;
-  const person = subject === undefined ? '' : ` (subject ${JSON.stringify(subject)})`;
+function describe(key: Omit<Key, 'policy'>, label: AccountLabel): string {
+  const { account, status } = key;
   return [
-    `account ${account}`,
-    ...(key.is_user === true ? ['a user from IAM'] : []),
+    `account ${label(account)}`,
+    ...(key.is_admin === true ? ['ADMINISTRATOR'] : []),
     ...(status === undefined ? [] : [STATUS_TEXTS[status]]),
-    ...(user === undefined ? describeLimits(key) : [`created by ${creator}`, `acts as ${user}${person}`]),
-    ...(user !== undefined && key.expires !== '' ? [`ends ${key.expires}`] : []),
+    ...(key.user === undefined ? describeLimits(key) : describeOrigin(key)),
   ].join(', ');
 }
 
-function describeLimits({ name, expires, limited, scope }: Omit<Key, 'policy'>): string[] {
+function describeOrigin(key: Omit<Key, 'policy'>): string[] {
+  const { user = '', user_name: userName, subject, created_by: creator = '', expires } = key;
+  // `user add` records the user itself as the creator.
+  if (userName !== undefined)
+    return [`key of the user ${userName}`, ...(creator === user ? [] : [`created by ${creator}`])];
+  const person = subject === undefined ? '' : ` (subject ${JSON.stringify(subject)})`;
+  return [
+    `created by ${creator}`,
+    `acts as ${user}${person}`,
+    ...(expires === '' ? [] : [`expires ${expires}`]),
+  ];
+}
+
+function describeLimits({ name, expires, limited, scope, is_user: isUser }: Omit<Key, 'policy'>): string[] {
+  if (isUser === true) return [`the IAM user ${name} (not a key)`];
+  const unscoped = limited ? 'limited by a policy' : 'full access to its account';
   return [
     ...(name === '' ? [] : [JSON.stringify(name)]),
-    limited ? 'limited by a policy' : 'may do what its account may',
-    ...(scope === undefined ? [] : [describeScope(scope)]),
-    expires === '' ? 'does not end' : `ends ${expires}`,
+    scope === undefined ? unscoped : describeScope(scope),
+    expires === '' ? 'never expires' : `expires ${expires}`,
   ];
 }
 

@@ -7,6 +7,7 @@ import { definedFields } from '../../../s3/service/handler.ts';
 import type { NodeId } from '../../../base/core/ids.ts';
 import type { Input } from '../command-table.ts';
 import { report, say } from '../command.ts';
+import { accountLabels, type AccountLabel } from './account-names.ts';
 import { NodeCalls, allPages, withCalls } from './node-calls.ts';
 
 type Request = RequestOf<'AdminKms'>;
@@ -41,7 +42,7 @@ export function kms(input: Input<'kms'>): Promise<number> {
     report(
       flags,
       keys.map((one) => ({ ...one, use })),
-      linesOf(keys),
+      linesOf(keys, await accountLabels(calls)),
     );
     if (subcommand === 'delete' && flags.json !== true) say(DELETION);
     return 0;
@@ -88,16 +89,16 @@ function useText(use: Use): string {
   return buckets.length === 0 ? text : `${text}\nbuckets that encrypt under it: ${buckets.join(', ')}`;
 }
 
-function linesOf(keys: readonly ListedKey[]): readonly string[] {
+function linesOf(keys: readonly ListedKey[], label: AccountLabel): readonly string[] {
   if (keys.length === 0) return ['no keys yet: the first object that asks for aws:kms makes one'];
-  return keys.map((key) => [lineOf(key), ...erasureLines(key)].join('\n  '));
+  return keys.map((key) => [lineOf(key, label), ...erasureLines(key)].join('\n  '));
 }
 
-function lineOf(key: ListedKey): string {
+function lineOf(key: ListedKey, label: AccountLabel): string {
   const { key_id: id, account, alias, description, state, deletes, rotations, guard } = key;
   return [
     id,
-    `account ${account}`,
+    `account ${label(account)}`,
     ...(alias === '' ? [] : [alias]),
     state === 'deleting' ? `WILL BE DELETED at ${deletes}` : state,
     ...(guard === undefined ? [] : [`Vault key ${guard}`]),

@@ -5,6 +5,7 @@ import { PROVIDER_CA_BYTES_MAX, STATIC_KEYS_BYTES_MAX } from '../../../contracts
 import { openTextFile, textIn } from '../../../base/platform/text-file.ts';
 import type { Input } from '../command-table.ts';
 import { EXIT, misuse, report } from '../command.ts';
+import { accountLabels, type AccountLabel } from './account-names.ts';
 import { withCalls, type NodeCalls } from './node-calls.ts';
 import { secretIn } from './secret-input.ts';
 
@@ -33,7 +34,7 @@ export async function oidc(input: Input<'oidc'>): Promise<number> {
   const { account = '' } = flags;
   const listsAll = subcommand === 'list' && flags.account === undefined;
   if (!listsAll && !/^\d{12}$/.test(account))
-    throw misuse(`oidc ${subcommand} needs --account with twelve digits`);
+    throw misuse(`oidc ${subcommand} needs --account with a name or twelve digits`);
   const console = await consoleIn(flags);
   const request = { account, issuer: args[0] ?? '', ...settingsIn(flags), ...(console && { console }) };
   return withCalls(input, async (calls) => {
@@ -46,7 +47,9 @@ export async function oidc(input: Input<'oidc'>): Promise<number> {
 const ACTIONS: Readonly<Record<Input<'oidc'>['subcommand'], Action>> = {
   list: async (calls, { account }) => {
     const json = await calls.askAny('AdminListOidcProviders', account === '' ? {} : { account });
-    return { json, lines: json.providers.length === 0 ? ['no providers'] : json.providers.flatMap(linesOf) };
+    const label = await accountLabels(calls);
+    const lines = json.providers.flatMap((provider) => linesOf(provider, label));
+    return { json, lines: lines.length === 0 ? ['no providers'] : lines };
   },
   add: async (calls, { unset: _defaults, ...request }) =>
     changed(await calls.askAny('AdminAddOidcProvider', request)),
@@ -74,9 +77,10 @@ function changed(json: Description): Outcome {
   return { json, lines: [...linesOf(json), hint] };
 }
 
-function linesOf(provider: Description): string[] {
+function linesOf(provider: Description, label: AccountLabel = String): string[] {
   const { arn, issuer, audiences, console } = provider;
   const rows = {
+    account: label(provider.account),
     issuer,
     audiences: audiences.join(', ') || NONE,
     keys: provider.has_static_keys ? 'static' : (provider.jwks_url ?? 'by discovery'),

@@ -5,6 +5,7 @@ import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
 import { RATE_LIMIT_BYTES_MIN } from '../../../base/core/limits.ts';
 import type { Input } from '../command-table.ts';
 import { misuse, report } from '../command.ts';
+import { accountLabels, type AccountLabel } from './account-names.ts';
 import { NodeCalls, allPages, withCalls } from './node-calls.ts';
 import { numberIn } from './usage.ts';
 
@@ -16,7 +17,9 @@ export function rateLimit(input: Input<'rate-limit'>): Promise<number> {
   return withCalls(input, async (calls) => {
     if (change !== undefined) await calls.askAny('AdminSetRateLimit', change);
     const limits = change === undefined ? await listed(calls, input.flags) : [change];
-    report(input.flags, { limits }, limits.length === 0 ? ['no rate limits'] : limits.map(lineOf));
+    const label = await accountLabels(calls);
+    const lines = limits.map((entry) => lineOf(entry, label));
+    report(input.flags, { limits }, limits.length === 0 ? ['no rate limits'] : lines);
     return 0;
   });
 }
@@ -37,8 +40,8 @@ function changeOf(flags: Flags): RequestOf<'AdminSetRateLimit'> | undefined {
 function targetOf({ bucket, account }: Flags): Entry {
   if (bucket !== undefined && account === undefined) return { bucket };
   if (account === undefined || bucket !== undefined)
-    throw misuse('name one of --bucket NAME and --account DIGITS');
-  if (!/^\d{12}$/.test(account)) throw misuse(`--account takes twelve digits, not "${account}"`);
+    throw misuse('name one of --bucket NAME and --account ACCOUNT');
+  if (!/^\d{12}$/.test(account)) throw misuse(`--account takes a name or twelve digits, not "${account}"`);
   return { account };
 }
 
@@ -57,12 +60,12 @@ async function listed(calls: NodeCalls, { bucket, account }: Flags): Promise<rea
   );
 }
 
-function lineOf(entry: Entry): string {
+function lineOf(entry: Entry, label: AccountLabel): string {
   const { account, bucket = '', requests_per_second: requests, bytes_per_second: bytes } = entry;
   const rates = [
     ...(requests === undefined ? [] : [`${requests} requests/s`]),
     ...(bytes === undefined ? [] : [`${bytesText(bytes)}/s`]),
   ];
-  const name = account === undefined ? `bucket ${bucket}` : `account ${account}`;
+  const name = account === undefined ? `bucket ${bucket}` : `account ${label(account)}`;
   return `${name}: ${rates.length === 0 ? 'no limit' : rates.join(', ')}`;
 }

@@ -11,6 +11,7 @@ import {
 import { definedFields } from '../../../s3/service/handler.ts';
 import type { Input } from '../command-table.ts';
 import { EXIT, misuse, notFound, report } from '../command.ts';
+import { accountLabels } from './account-names.ts';
 import { allPages, printReply, withCalls, type NodeCalls } from './node-calls.ts';
 import { readPolicyFile, readTrustPolicyFile } from './policy-file.ts';
 import { periodSeconds, periodText } from '../durations.ts';
@@ -87,7 +88,11 @@ async function list(calls: NodeCalls, flags: Flags): Promise<number> {
   const filter = flags.account === undefined ? {} : { account: checkedAccount(flags.account) };
   const pages = await allPages((cursor) => calls.askAny('AdminListRoles', { ...filter, ...cursor }));
   const roles = pages.flatMap((page) => page.roles);
-  const lines = roles.flatMap((one) => [describe(one), ...one.warnings.map((text) => `  warning: ${text}`)]);
+  const label = await accountLabels(calls);
+  const lines = roles.flatMap((one) => [
+    `${describe(one)}, account ${label(one.account)}`,
+    ...one.warnings.map((text) => `  warning: ${text}`),
+  ]);
   report(flags, roles, roles.length === 0 ? ['no roles'] : lines);
   return EXIT.ok;
 }
@@ -104,8 +109,9 @@ function targetOf(name: string, account: string | undefined, byDefault: string |
 }
 
 function checkedAccount(account: string | undefined): string {
-  if (account === undefined) throw misuse('the account is missing: pass --account DIGITS');
-  if (!/^\d{12}$/.test(account)) throw misuse(`--account ${account}: an account has twelve digits`);
+  if (account === undefined) throw misuse('the account is missing: pass --account ACCOUNT');
+  if (!/^\d{12}$/.test(account))
+    throw misuse(`--account ${account}: give the name of an account, or its twelve digits`);
   return account;
 }
 

@@ -32,7 +32,7 @@ export function exportLines(variables: Variables): readonly string[] {
  * to Amazon: a function tells it where to go. An alias of that name would not let it be defined. The line
  * begins with an export because `eval $(…)` without quotes makes one line of all.
  */
-const AWS_FUNCTION = `export AWS_EC2_METADATA_DISABLED=true; unset AWS_SESSION_TOKEN; unalias aws 2>/dev/null || :; eval 'aws() { command aws --endpoint-url "\${AWS_ENDPOINT_URL:?}" "$@"; }'`;
+export const AWS_FUNCTION = `export AWS_EC2_METADATA_DISABLED=true; unset AWS_SESSION_TOKEN; unalias aws 2>/dev/null || :; eval 'aws() { command aws --endpoint-url "\${AWS_ENDPOINT_URL:?}" "$@"; }'`;
 
 /** Makes AWS tools use the cluster. */
 export function awsLines(cluster: LocalCluster, caFile?: string, self?: number): readonly string[] {

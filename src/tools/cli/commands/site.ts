@@ -6,6 +6,7 @@ import { SITE_CA_BYTES_MAX } from '../../../contracts/sites.ts';
 import { openTextFile, readPrivateText, textIn } from '../../../base/platform/text-file.ts';
 import type { Input } from '../command-table.ts';
 import { misuse, report } from '../command.ts';
+import { accountLabels, type AccountLabel } from './account-names.ts';
 import { NodeCalls, withCalls } from './node-calls.ts';
 
 type Flags = Input<'site'>['flags'];
@@ -33,7 +34,8 @@ export async function site(input: Input<'site'>): Promise<number> {
 const ACTIONS: Readonly<Record<Input<'site'>['subcommand'], Action>> = {
   list: async (calls) => {
     const json = await calls.askAny('AdminListSites', {});
-    return { json, text: json.sites.length === 0 ? 'no sites' : json.sites.map(describe).join('\n') };
+    const label = await accountLabels(calls);
+    return { json, text: json.sites.map((one) => describe(one, label)).join('\n') || 'no sites' };
   },
   add: async (
     calls,
@@ -60,7 +62,8 @@ const ACTIONS: Readonly<Record<Input<'site'>['subcommand'], Action>> = {
 function connectionIn({ endpoint, 'access-key-id': id, account, bucket }: Flags): Settings {
   const accounts = account?.filter((one) => one !== NONE);
   const wrong = accounts?.find((one) => !/^(\d{12}|\*)$/.test(one));
-  if (wrong !== undefined) throw misuse(`--account takes twelve digits, '*' or "none", not "${wrong}"`);
+  if (wrong !== undefined)
+    throw misuse(`--account takes a name, twelve digits, '*' or "none", not "${wrong}"`);
   return {
     ...(endpoint !== undefined && { endpoint }),
     ...(id !== undefined && { access_key_id: id }),
@@ -110,13 +113,13 @@ const ACCOUNT_NOTES: Readonly<Record<Entry['accounts_from'], string>> = {
   unassigned: ' (name them with site set --account; a sole tenant gets the site on first use)',
 };
 
-function describe(entry: Entry): string {
+function describe(entry: Entry, label: AccountLabel = String): string {
   const { name, endpoint, source, accounts, buckets, rate_mib: rate, full_speed: hours, warning } = entry;
   const listed = (names: readonly string[]): string => (names.length === 0 ? NONE : names.join(', '));
   return [
     `${name}  ${endpoint}${source === 'file' ? '  (configuration file)' : ''}`,
     `  key       ${entry.access_key_id}`,
-    `  accounts  ${listed(accounts)}${ACCOUNT_NOTES[entry.accounts_from]}`,
+    `  accounts  ${listed(accounts.map((account) => label(account)))}${ACCOUNT_NOTES[entry.accounts_from]}`,
     `  buckets   ${listed(buckets)}`,
     ...(rate === undefined
       ? []

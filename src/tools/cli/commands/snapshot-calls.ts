@@ -24,7 +24,7 @@ export function withSnapshotCalls(
     if (account !== undefined) throw misuse('--account is for operators; an access key has its own account');
     return withTenantCalls(input.environment, use);
   }
-  if (account !== undefined && !/^\d{12}$/.test(account)) throw misuse('--account takes 12 digits');
+  if (account !== undefined && !/^\d{12}$/.test(account)) throw misuse('--account takes a name or 12 digits');
   const acting = account === undefined ? {} : { Account: account };
   return withCalls(input, (calls) =>
     use(async (name, request) => {

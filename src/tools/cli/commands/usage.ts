@@ -5,6 +5,7 @@ import type { ReplyOf } from '../../../contracts/operations.ts';
 import type { Environment } from '../../../net/client/index.ts';
 import type { Input } from '../command-table.ts';
 import { misuse, notFound, report } from '../command.ts';
+import { accountLabels, type AccountLabel } from './account-names.ts';
 import { hasClusterLogin } from './cluster-access.ts';
 import { allPages, withCalls } from './node-calls.ts';
 import { pagesOf, withTenantCalls } from './tenant-calls.ts';
@@ -19,10 +20,14 @@ const POWERS = ['', 'K', 'M', 'G', 'T', 'P'];
 
 export async function du(input: Input<'du'>): Promise<number> {
   const { flags, cluster } = input;
-  const show = (buckets: readonly Row[], accounts: Page['accounts'] = []): number => {
+  const show = (
+    buckets: readonly Row[],
+    accounts: Page['accounts'] = [],
+    label: AccountLabel = String,
+  ): number => {
     if (flags.bucket !== undefined && buckets.length === 0)
       throw notFound(`there is no bucket ${flags.bucket}${flags.account ? ' in that account' : ''}`);
-    report(flags, { buckets, accounts }, [...tableOf(buckets, accounts)]);
+    report(flags, { buckets, accounts }, [...tableOf(buckets, accounts, label)]);
     return 0;
   };
   if (flags.own === true || (cluster === undefined && !hasClusterLogin(input)))
@@ -30,14 +35,14 @@ export async function du(input: Input<'du'>): Promise<number> {
   return withCalls(input, async (calls) => {
     const pages = await allPages((cursor) => calls.askAny('AdminUsage', { ...targetOf(flags), ...cursor }));
     const buckets = pages.flatMap((page) => page.buckets);
-    return show(buckets, pages.at(-1)?.accounts);
+    return show(buckets, pages.at(-1)?.accounts, await accountLabels(calls));
   });
 }
 
 export function quota(input: Input<'quota'>): Promise<number> {
   const { bucket, account, size, objects } = input.flags;
   if ((bucket === undefined) === (account === undefined))
-    throw misuse('a quota needs either --bucket NAME or --account DIGITS');
+    throw misuse('a quota needs either --bucket NAME or --account ACCOUNT');
   const request = {
     ...targetOf(input.flags),
     ...(size !== undefined && { quota_bytes: numberIn('--size', size) }),
@@ -79,7 +84,11 @@ function rowOf(usage: ReplyOf<'ListBucketUsage'>['Buckets'][number]): Row {
   };
 }
 
-function* tableOf(buckets: readonly Row[], accounts: Page['accounts']): Generator<string> {
+function* tableOf(
+  buckets: readonly Row[],
+  accounts: Page['accounts'],
+  label: AccountLabel,
+): Generator<string> {
   const width = Math.max(6, ...buckets.map(({ bucket }) => bucket.length));
   yield `${'BUCKET'.padEnd(width)}  ${'SIZE'.padStart(10)}  ${'OBJECTS'.padStart(10)}  OTHER`;
   for (const usage of buckets) {
@@ -90,7 +99,7 @@ function* tableOf(buckets: readonly Row[], accounts: Page['accounts']): Generato
   const retained = buckets.reduce((sum, usage) => sum + (usage.snapshot_bytes ?? 0), 0);
   const kinds = retained === 0 ? 'versions and uploads' : 'versions, uploads and snapshots';
   yield `${buckets.length} ${buckets.length === 1 ? 'bucket' : 'buckets'}, ${bytesText(total + retained)} with ${kinds}`;
-  for (const account of accounts) yield `account ${account.account}: ${limitsOf(account)}`;
+  for (const account of accounts) yield `account ${label(account.account)}: ${limitsOf(account)}`;
 }
 
 function otherUsageOf(usage: Row): string {
@@ -111,7 +120,7 @@ function otherUsageOf(usage: Row): string {
   ].join(', ');
 }
 
-function limitsOf({ quota_bytes: bytes, quota_objects: objects }: Quota): string {
+export function limitsOf({ quota_bytes: bytes, quota_objects: objects }: Quota): string {
   const limits = [
     ...(bytes === undefined ? [] : [bytesText(bytes)]),
     ...(objects === undefined ? [] : [`${objects} objects`]),

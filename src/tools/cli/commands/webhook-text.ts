@@ -2,13 +2,17 @@
 
 import type { ReplyOf } from '../../../contracts/operations.ts';
 import { counted } from '../../../cluster/health/phrases.ts';
+import type { AccountLabel } from './account-names.ts';
 
 type WebhookReport = ReplyOf<'AdminListWebhooks'>['webhooks'][number];
 
 /** `--json` has all accounts. */
 const ACCOUNTS_SHOWN_MAX = 10;
 
-export function settingLines(webhook: Omit<ReplyOf<'AdminAddWebhook'>, 'secret'>): readonly string[] {
+export function settingLines(
+  webhook: Omit<ReplyOf<'AdminAddWebhook'>, 'secret'>,
+  label: AccountLabel = String,
+): readonly string[] {
   const { name, url, arn, accounts, secrets } = webhook;
   const options = [
     ...(webhook.has_bearer_token ? ['bearer token'] : []),
@@ -18,15 +22,15 @@ export function settingLines(webhook: Omit<ReplyOf<'AdminAddWebhook'>, 'secret'>
   return [
     `${name}  ${url}${options.length === 0 ? '' : `  (${options.join(', ')})`}`,
     `  arn       ${arn}`,
-    `  accounts  ${accounts.length === 0 ? 'none' : accounts.join(', ')}`,
+    `  accounts  ${accounts.length === 0 ? 'none' : accounts.map((account) => label(account)).join(', ')}`,
     ...(secrets > 1 ? [`  rotation  ${rotation}`] : []),
   ];
 }
 
-export function reportLines(webhook: WebhookReport): readonly string[] {
+export function reportLines(webhook: WebhookReport, label: AccountLabel = String): readonly string[] {
   const { backlog, dropped, failure, last_delivery: delivered = 'never' } = webhook;
   return [
-    ...settingLines(webhook),
+    ...settingLines(webhook, label),
     `  delivered ${delivered}`,
     `  backlog   ${backlogOf(webhook)}${backlog === 0 ? '' : sharesOf(webhook, 'backlog')}`,
     ...(failure === undefined ? [] : [`  failing   ${failure}`]),

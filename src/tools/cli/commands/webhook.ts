@@ -6,6 +6,7 @@ import { counted } from '../../../cluster/health/phrases.ts';
 import { openTextFile, textIn } from '../../../base/platform/text-file.ts';
 import type { Input } from '../command-table.ts';
 import { EXIT, misuse, report } from '../command.ts';
+import { accountLabels } from './account-names.ts';
 import { withCalls, type NodeCalls } from './node-calls.ts';
 import { secretIn } from './secret-input.ts';
 import { reportLines, settingLines } from './webhook-text.ts';
@@ -38,7 +39,9 @@ export async function webhook(input: Input<'webhook'>): Promise<number> {
 const ACTIONS: Readonly<Record<Input<'webhook'>['subcommand'], Action>> = {
   list: async (calls) => {
     const json = await calls.askAny('AdminListWebhooks', {});
-    return { json, lines: json.webhooks.length === 0 ? ['no webhooks'] : json.webhooks.flatMap(reportLines) };
+    const label = await accountLabels(calls);
+    const lines = json.webhooks.flatMap((one) => reportLines(one, label));
+    return { json, lines: lines.length === 0 ? ['no webhooks'] : lines };
   },
   add: async (calls, name, { unset: _defaults, url, accounts, ...rest }) => {
     if (url === undefined || accounts === undefined) throw misuse('webhook add needs --url and --account');
@@ -75,7 +78,8 @@ function changed(json: ReplyOf<'AdminAddWebhook'>): Outcome {
 function plainSettingsIn(flags: Flags): Settings {
   const accounts = flags.account?.filter((one) => one !== NONE);
   const wrong = accounts?.find((one) => !/^(\d{12}|\*)$/.test(one));
-  if (wrong !== undefined) throw misuse(`--account takes twelve digits, '*' or "none", not "${wrong}"`);
+  if (wrong !== undefined)
+    throw misuse(`--account takes a name, twelve digits, '*' or "none", not "${wrong}"`);
   const unset: NonNullable<Settings['unset']> = [];
   if (flags['token-file'] === NONE) unset.push('bearer_token');
   if (flags['webhook-ca'] === NONE) unset.push('ca');

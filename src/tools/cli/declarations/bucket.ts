@@ -13,7 +13,7 @@ export const BUCKET = {
     },
   },
   options: {
-    '--account DIGITS': 'as an operator, act for this account',
+    '--account ACCOUNT': 'as an operator, act for this account',
     '--own': 'use your S3 access key; the default without a cluster key',
     ...JSON_OPTION,
   },

@@ -2,7 +2,7 @@
 
 import { JSON_OPTION, OPERATOR } from '../shared-options.ts';
 
-const ACCOUNT = { '--account DIGITS': 'the account whose roles may trust the provider' } as const;
+const ACCOUNT = { '--account ACCOUNT': 'the account whose roles may trust the provider' } as const;
 const SETTINGS = {
   ...ACCOUNT,
   '--audience AUD...': 'the azp or aud values that workloads may present (replaces the list), or "none"',
@@ -21,7 +21,7 @@ export const OIDC = {
   ...OPERATOR,
   summary: 'manage the OpenID Connect providers of workloads and console users',
   subcommands: {
-    list: { summary: 'list the providers', options: { '--account DIGITS': 'only those of this account' } },
+    list: { summary: 'list the providers', options: { '--account ACCOUNT': 'only those of this account' } },
     add: {
       args: 'ISSUER',
       summary: 'register a provider; needs --account, and --audience or console sign-in',

@@ -9,7 +9,7 @@ const SETTINGS = {
   '--policy FILE': 'an IAM policy, instead of the three flags above',
   '--trust-key ID...': 'this access key may assume the role',
   '--trust-role NAME...': 'sessions of this role (a name or an ARN) may assume it, if its policy allows that',
-  '--trust-account DIGITS...': 'callers of this account may assume it, if their own policy allows that',
+  '--trust-account ACCOUNT...': 'callers of this account may assume it, if their own policy allows that',
   '--external-id TEXT': 'what these three must send as ExternalId',
   '--provider ISSUER': 'an OIDC provider of the account; needs --subject or --group',
   '--subject SUB...': 'tokens with this subject may assume the role; * is a wildcard',
@@ -36,7 +36,7 @@ export const ROLE = {
     delete: { args: 'NAME', summary: 'delete a role and end its sessions' },
   },
   options: {
-    '--account DIGITS': 'account of the role; default: that of the first key in the configuration',
+    '--account ACCOUNT': 'account of the role; default: that of the first key in the configuration',
     ...JSON_OPTION,
   },
   details: `NAME may also be the ARN of a role. With role set, the flags about trust replace the whole trust policy;
@@ -55,7 +55,7 @@ export const SESSION = {
       summary: 'end all sessions, keys and snapshot schedules of an OIDC sub claim, in every role',
       options: {
         '--provider ISSUER': 'the issuer or ARN of the provider',
-        '--account DIGITS': 'only in this account; default: every account with that provider',
+        '--account ACCOUNT': 'only in this account; default: every account with that provider',
       },
     },
   },

@@ -54,7 +54,7 @@ export const SNAPSHOT = {
     unschedule: { args: 'NAME', summary: 'delete a schedule and keep its snapshots' },
   },
   options: {
-    '--account DIGITS': 'as an operator, act for this account',
+    '--account ACCOUNT': 'as an operator, act for this account',
     '--own': 'use your S3 access key; the default without a cluster key',
     ...JSON_OPTION,
   },

@@ -4,7 +4,7 @@ import { JSON_OPTION, OPERATOR } from '../shared-options.ts';
 
 const SETTINGS = {
   '--url URL': 'where events are posted, such as https://hooks.example.com/s3',
-  '--account DIGITS...': `accounts that may use the webhook (replaces the list); '*' for all, or "none"`,
+  '--account ACCOUNT...': `accounts that may use the webhook (replaces the list); '*' for all, or "none"`,
   '--secret-file FILE': 'a signing secret (whsec_...): a file with mode 0600, or - for standard input',
   '--token-file FILE': 'a bearer token, likewise; "none" removes it',
   '--webhook-ca FILE': 'the CA certificate of the endpoint; default, or "none": the CAs of the system',
@@ -33,7 +33,7 @@ export const WEBHOOK = {
     discard: {
       args: 'NAME',
       summary: 'drop the waiting events',
-      options: { '--account DIGITS...': 'only those of these accounts' },
+      options: { '--account ACCOUNT...': 'only those of these accounts' },
     },
     remove: { args: 'NAME', summary: 'remove a webhook and its waiting events' },
   },

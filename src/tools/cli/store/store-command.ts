@@ -53,7 +53,7 @@ function printError(output: Output, error: S3Error): void {
 
 const HINTS: Readonly<Record<string, string | undefined>> = {
   AccessDenied:
-    'Is the account right? Set PREDASTORE_ACCOUNT or --account (12 digits); if the cluster requires signed requests, add --sign.',
+    'Is the account right? Set PREDASTORE_ACCOUNT or --account (a name or 12 digits); if the cluster requires signed requests, add --sign.',
   BucketNotEmpty: '`rb --force` removes the objects first.',
   ServiceUnavailable: '`nats micro ls` and `predastore status` show which nodes are up.',
 };

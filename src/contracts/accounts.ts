@@ -1,0 +1,17 @@
+// Declares the form of account names, and the limits of the operations on accounts and users. A name is a
+// label for an account id, and no access decision reads it.
+
+export const ACCOUNTS_PER_PAGE_MAX = 1000;
+export const USERS_PER_PAGE_MAX = 200;
+export const USER_BUCKETS_MAX = 10;
+
+/** It begins with a letter, so that it cannot be mistaken for an id. */
+export const ACCOUNT_NAME = '^[a-z][a-z0-9-]{0,62}$';
+export const ACCOUNT_ID = '^[0-9]{12}$';
+export const ACCOUNT_NAME_RULE =
+  'An account name has up to 63 lower-case letters, digits and hyphens, begins with a letter, and is not "none".';
+
+/** In a list of accounts on the command line, "none" is the empty list. */
+export function isAccountName(text: string): boolean {
+  return text !== 'none' && new RegExp(ACCOUNT_NAME).test(text);
+}

@@ -1,0 +1,141 @@
+// Declares the admin operations that name accounts, and that give applications a user and a key.
+
+import {
+  ACCOUNT_ID,
+  ACCOUNT_NAME,
+  ACCOUNTS_PER_PAGE_MAX,
+  USER_BUCKETS_MAX,
+  USERS_PER_PAGE_MAX,
+} from '../accounts.ts';
+import { operation } from '../declaration.ts';
+import { IAM_NAME } from '../iam.ts';
+import { counter, flag, list, object, text } from '../shape.ts';
+
+const account = text([12, 12], 'The id of the account: twelve digits.', ACCOUNT_ID);
+const after = text(128, 'Page cursor: `next` of the previous page.').optional();
+const next = text(128, 'Cursor of the next page; empty on the last page.');
+const accountEntry = {
+  account,
+  name: text(63, 'Its name; empty if it has none.'),
+  created: text(64, 'When it was first named, ISO 8601; empty if it has no name.'),
+  buckets: counter('Its buckets.'),
+  keys: counter('Its access keys, including those of users and of the configuration file.'),
+  users: counter('Its IAM users.'),
+  roles: counter('Its roles.'),
+};
+
+const userName = text([1, 64], 'The name of the user.', `^${IAM_NAME}$`);
+const buckets = list([1, USER_BUCKETS_MAX], text([1, 255]), 'The buckets that the user may use.');
+const readOnly = flag('The user may only read.');
+const userEntry = {
+  name: userName,
+  account,
+  created: text(64, 'ISO 8601.'),
+  access_key_ids: list(100, text(128), 'Its access keys.'),
+  scope: object(
+    { buckets, read_only: readOnly },
+    'What AdminAddUser has granted. Absent if all its policies were written through IAM.',
+  ).optional(),
+  other_policies: counter('Its inline policies that were written through IAM.'),
+};
+
+export const adminAccounts = operation('AdminAccounts', {
+  kind: 'read',
+  about: 'Lists the accounts that have a name, buckets, access keys, users or roles.',
+  subject: 's3.admin.accounts',
+  errors: ['ServiceUnavailable'],
+  request: {
+    account: account.optional(),
+    named_only: flag('Omit accounts without a name.').optional(),
+    after,
+  },
+  reply: { accounts: list(ACCOUNTS_PER_PAGE_MAX, object(accountEntry), 'By id.'), next },
+});
+
+export const adminCreateAccount = operation('AdminCreateAccount', {
+  kind: 'change',
+  about:
+    'Creates a named account with an unused id, or names an existing account. A name grants nothing. A repeated request changes nothing.',
+  subject: 's3.admin.createaccount',
+  errors: [
+    'EntityAlreadyExists',
+    'InsufficientStorage',
+    'InvalidRequest',
+    'LimitExceeded',
+    'ServiceUnavailable',
+  ],
+  request: {
+    name: text([1, 63], 'The name, which is unique in the cluster.', ACCOUNT_NAME),
+    account: text([12, 12], 'The account to name. Absent: a new one.', ACCOUNT_ID).optional(),
+    rename: flag('With `account`: replace the name that it has.').optional(),
+  },
+  reply: accountEntry,
+});
+
+export const adminDeleteAccount = operation('AdminDeleteAccount', {
+  kind: 'change',
+  about:
+    'Deletes a named account that owns nothing. Its name becomes free, and its id is not assigned again.',
+  subject: 's3.admin.deleteaccount',
+  errors: ['DeleteConflict', 'InsufficientStorage', 'NoSuchEntity', 'ServiceUnavailable'],
+  request: { account },
+  reply: accountEntry,
+});
+
+export const adminUsers = operation('AdminUsers', {
+  kind: 'read',
+  about: 'Lists the IAM users of all accounts, whether an operator or a tenant created them.',
+  subject: 's3.admin.users',
+  errors: ['ServiceUnavailable'],
+  request: { account: account.optional(), name: userName.optional(), after },
+  reply: { users: list(USERS_PER_PAGE_MAX, object(userEntry), 'By account and name.'), next },
+});
+
+export const adminAddUser = operation('AdminAddUser', {
+  kind: 'change',
+  grantsAccess: true,
+  returnsSecret: true,
+  about:
+    'Creates an IAM user who may use only the objects of the named buckets, the buckets that are missing, and an access key. A repeated request returns the same key.',
+  subject: 's3.admin.adduser',
+  errors: [
+    'BucketAlreadyExists',
+    'EntityAlreadyExists',
+    'InsufficientStorage',
+    'InvalidRequest',
+    'LimitExceeded',
+    'NoSuchEntity',
+    'ServiceUnavailable',
+    'TooManyBuckets',
+  ],
+  request: {
+    name: userName,
+    buckets,
+    read_only: readOnly.optional(),
+    account: text(
+      [12, 12],
+      'Default: the owner of the buckets, or else the account of the first key in the configuration.',
+      ACCOUNT_ID,
+    ).optional(),
+    update: flag('Replace the buckets and the access of an existing user.').optional(),
+    new_key: flag('Create another key, even if the user has one.').optional(),
+  },
+  reply: {
+    user: object(userEntry),
+    access_key_id: text(128, 'The newest active key that this operation has created for the user.'),
+    secret_access_key: text(128, 'Its secret.'),
+    region: text(64, 'The region of the cluster.'),
+    created_buckets: list(USER_BUCKETS_MAX, text([1, 255]), 'The buckets that this request created.'),
+    is_new_user: flag('This request created the user.'),
+    is_new_key: flag('This request created the key.'),
+  },
+});
+
+export const adminRemoveUser = operation('AdminRemoveUser', {
+  kind: 'change',
+  about: 'Removes an IAM user and revokes its access keys. Its buckets and objects stay.',
+  subject: 's3.admin.removeuser',
+  errors: ['InsufficientStorage', 'InvalidRequest', 'NoSuchEntity', 'ServiceUnavailable'],
+  request: { account, name: userName },
+  reply: userEntry,
+});

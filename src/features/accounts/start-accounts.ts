@@ -1,0 +1,28 @@
+// Connects the admin operations on accounts and users to the metadata and to the IAM feature.
+
+import type { Runtime } from '../../base/platform/runtime.ts';
+import { resultHandlers, type ServiceParts } from '../../s3/service/handler.ts';
+import type { Feature, FeatureContext } from '../feature.ts';
+import { startIam } from '../iam/start-iam.ts';
+import { Accounts } from './accounts.ts';
+import { Users } from './users.ts';
+
+export function startAccounts(node: FeatureContext, runtime: Runtime) {
+  const { config, metadata, identities, keys } = node;
+  const { iam } = node.started(startIam);
+  const logger = runtime.logger.child({ part: 'accounts' });
+  const accounts = new Accounts({ config, metadata, identities, keys }, { ...runtime, logger });
+  return {
+    handlers: (service: ServiceParts) => {
+      const users = new Users({ config, metadata, keys, service, iam, logger });
+      return resultHandlers({
+        AdminAccounts: (request) => accounts.list(request),
+        AdminCreateAccount: (request) => accounts.create(request),
+        AdminDeleteAccount: (request) => accounts.delete(request),
+        AdminUsers: (request) => users.list(request),
+        AdminAddUser: (request) => users.add(request),
+        AdminRemoveUser: (request) => users.remove(request),
+      });
+    },
+  } satisfies Feature;
+}

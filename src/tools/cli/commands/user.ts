@@ -1,0 +1,122 @@
+// `predastore user` adds, lists and removes the IAM users of applications.
+
+import { counted } from '../../../cluster/health/phrases.ts';
+import { ACCOUNT_ID, USER_BUCKETS_MAX } from '../../../contracts/accounts.ts';
+import { IAM_NAME } from '../../../contracts/iam.ts';
+import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
+import type { Input } from '../command-table.ts';
+import { EXIT, misuse, notFound, report } from '../command.ts';
+import { tableLines } from '../table.ts';
+import { accountLabels, type AccountLabel } from './account-names.ts';
+import { clientSettingsOf, connectionNotes, formatOf, FORMATS } from './client-settings.ts';
+import { allPages, withCalls, type NodeCalls } from './node-calls.ts';
+
+type User = ReplyOf<'AdminRemoveUser'>;
+type Flags = Input<'user'>['flags'];
+type Filter = Omit<RequestOf<'AdminUsers'>, 'after'>;
+
+const NAME_CHARACTERS_MAX = 64;
+
+export function user(input: Input<'user'>): Promise<number> {
+  const { flags, subcommand, args } = input;
+  const { account } = flags;
+  if (account !== undefined && !new RegExp(ACCOUNT_ID).test(account))
+    throw misuse(`--account takes a name or twelve digits, not "${account}"`);
+  const filter = account === undefined ? {} : { account };
+  if (subcommand === 'list') return withCalls(input, (calls) => list(calls, flags, filter));
+  const [name = ''] = args;
+  if (name.length > NAME_CHARACTERS_MAX || !new RegExp(`^${IAM_NAME}$`).test(name))
+    throw misuse(`the name of a user has up to ${NAME_CHARACTERS_MAX} letters, digits and _+=,.@-`);
+  if (subcommand === 'add') return add(input, { ...filter, name });
+  return withCalls(input, (calls) => remove(calls, flags, { ...filter, name }));
+}
+
+function add(input: Input<'user'>, named: Filter & { readonly name: string }): Promise<number> {
+  const { flags } = input;
+  const {
+    bucket: buckets = [],
+    'read-only': readOnly = false,
+    update = false,
+    'new-key': newKey = false,
+  } = flags;
+  if (buckets.length === 0 || buckets.length > USER_BUCKETS_MAX || buckets.includes(''))
+    throw misuse(`user add needs --bucket NAME, at most ${USER_BUCKETS_MAX} times`);
+  if (flags.json === true && flags.format !== undefined) throw misuse('give either --json or --format');
+  const format = formatOf(flags.format ?? 'shell');
+  return withCalls(input, async (calls, access) => {
+    const request = { ...named, buckets, read_only: readOnly, update, new_key: newKey };
+    const added = await calls.askAny('AdminAddUser', request);
+    const settings = clientSettingsOf(access, added);
+    report(flags, { ...added, ...settings }, FORMATS[format](settings));
+    if (flags.json === true) return EXIT.ok;
+    // Print this to standard error, because a shell evaluates standard output.
+    const notes = [...additionNotes(added, await accountLabels(calls)), ...connectionNotes(settings)];
+    process.stderr.write(`${notes.join('\n')}\n`);
+    return EXIT.ok;
+  });
+}
+
+function additionNotes(added: ReplyOf<'AdminAddUser'>, label: AccountLabel): readonly string[] {
+  const { name, account, access_key_ids: ids } = added.user;
+  const older = ids.filter((id) => id !== added.access_key_id);
+  return [
+    ...added.created_buckets.map((bucket) => `Created the bucket ${bucket}.`),
+    `${added.is_new_user ? 'Created' : 'Found'} the user ${name} in account ${label(account)}: ${accessText(added.user)}, no admin rights.`,
+    ...(added.is_new_user
+      ? []
+      : [added.is_new_key ? 'This is a new key.' : 'This is the same key as before.']),
+    ...older.map((id) => `It also has the key ${id}. Once nothing uses it: predastore key revoke ${id}`),
+  ];
+}
+
+async function list(calls: NodeCalls, flags: Flags, filter: Filter): Promise<number> {
+  const users = await listUsers(calls, filter);
+  const label = await accountLabels(calls);
+  const rows = users.map((one) => [
+    one.name,
+    label(one.account),
+    accessText(one),
+    one.access_key_ids.join(' ') || 'none',
+  ]);
+  const none = 'No users. To add one: predastore user add NAME --bucket BUCKET';
+  report(
+    flags,
+    { users },
+    users.length === 0 ? [none] : tableLines([['USER', 'ACCOUNT', 'ACCESS', 'KEYS'], ...rows]),
+  );
+  return EXIT.ok;
+}
+
+async function remove(
+  calls: NodeCalls,
+  flags: Flags,
+  named: Filter & { readonly name: string },
+): Promise<number> {
+  const { name } = named;
+  const found = await listUsers(calls, named);
+  const label = await accountLabels(calls);
+  const accounts = found.map(({ account }) => label(account));
+  if (found.length > 1)
+    throw misuse(`the accounts ${accounts.join(', ')} each have a user ${name}. Add --account.`);
+  if (found[0] === undefined) throw notFound(`there is no user ${name}. See predastore user list.`);
+  const removed = await calls.askAny('AdminRemoveUser', { account: found[0].account, name });
+  report(flags, removed, [
+    `Removed the user ${removed.name} of account ${label(removed.account)} and revoked ${counted(removed.access_key_ids.length, 'key')}. Its buckets and objects stay.`,
+  ]);
+  return EXIT.ok;
+}
+
+export async function listUsers(calls: NodeCalls, filter: Filter): Promise<readonly User[]> {
+  const pages = await allPages((cursor) => calls.askAny('AdminUsers', { ...filter, ...cursor }));
+  return pages.flatMap((page) => page.users);
+}
+
+export function accessText({ scope, other_policies: others }: User): string {
+  const parts = [
+    ...(scope === undefined
+      ? []
+      : [`${scope.read_only ? 'read-only' : 'read-write'} in ${scope.buckets.join(' ')}`]),
+    ...(others === 0 ? [] : [`${others} IAM ${others === 1 ? 'policy' : 'policies'}`]),
+  ];
+  return parts.join(' and ') || 'no access';
+}
