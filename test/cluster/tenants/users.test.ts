@@ -1,0 +1,312 @@
+// Named accounts and the users of applications, on a node that `predastore init` has set up. The tests run the
+// commands of docs/users.md, and follow one cluster in order.
+
+import { once } from 'node:events';
+import { request } from 'node:https';
+import { IAM } from '@aws-sdk/client-iam';
+import { S3 } from '@aws-sdk/client-s3';
+import { afterAll, beforeAll, expect, jest, test } from '@jest/globals';
+import { connect } from '@nats-io/transport-node';
+import { signHeaders } from '../../../src/auth/signer.ts';
+import { documentedCommands } from '../../support/documented-commands.ts';
+import { Machines } from '../../support/machines.ts';
+import { isInstalled } from '../../support/outside-client.ts';
+import { until } from '../../support/until.ts';
+
+jest.setTimeout(300_000);
+
+const testIf = (condition) => (condition ? test : test.skip);
+const [WITH_AWS, AS_VARIABLES, WITH_RCLONE] = documentedCommands('users.md', 'Add a user', 3);
+const Bucket = 'photos';
+let machines, machine, admin, app, printedByInit;
+
+const credentialsOf = (key) => ({ accessKeyId: key.access_key_id, secretAccessKey: key.secret_access_key });
+
+function clientsOf(credentials) {
+  const { requestHandler } = machine.s3().config;
+  const options = {
+    endpoint: machine.endpoint,
+    region: 'us-east-1',
+    credentials,
+    requestHandler,
+    maxAttempts: 1,
+  };
+  return { credentials, s3: new S3({ ...options, forcePathStyle: true }), iam: new IAM(options) };
+}
+
+const outcome = (answer) =>
+  answer.then(
+    () => 'OK',
+    (error) => error.Code ?? error.Error?.Code ?? error.name,
+  );
+const run = (line) => machine.predastore(...line.split(' '));
+const json = (line) => machine.json(...line.split(' '));
+const addUser = async (line) => clientsOf(credentialsOf(await json(`user add ${line}`)));
+const lists = ({ s3 }, name = Bucket) => outcome(s3.listObjectsV2({ Bucket: name }));
+
+async function shell(script) {
+  const setup = `cd '${machine.directory}'; export NO_PROXY=${machine.address} no_proxy=${machine.address} RCLONE_CONFIG=/dev/null`;
+  const ran = await machine.run(['sh', '-ec', `${setup}\n${script}`]);
+  expect(ran).toMatchObject({ code: 0 });
+  return ran;
+}
+
+const section = (heading, count = 1) => shell(documentedCommands('users.md', heading, count).join(''));
+
+async function adminStatus({ credentials }, operation, body = {}) {
+  const url = new URL(`/-/admin/${operation}`, machine.endpoint);
+  const wanted = {
+    method: 'POST',
+    path: url.pathname,
+    query: {},
+    headers: { host: url.host },
+    body: JSON.stringify(body),
+  };
+  const headers = await signHeaders(wanted, { ...credentials, region: 'us-east-1' }, Date.now());
+  const options = { method: 'POST', headers, ca: machine.access.ca, agent: false };
+  const [response] = await once(request(url, options).end(wanted.body), 'response');
+  response.resume();
+  return response.statusCode;
+}
+
+beforeAll(async () => {
+  machines = await Machines.create();
+  machine = machines.add();
+  printedByInit = (await machine.predastore('init', ...machine.setupFlags)).stdout;
+  const { accessKeyId, secretAccessKey } = machine.access;
+  admin = clientsOf({ accessKeyId, secretAccessKey });
+  app = await addUser('app --bucket photos');
+  await admin.s3.createBucket({ Bucket: 'private' });
+  await admin.s3.putObject({ Bucket: 'private', Key: 'secret', Body: 'secret' });
+});
+afterAll(() => machines.close());
+
+test('init leads to a key without admin rights', () => {
+  expect(printedByInit).toContain('predastore user add NAME --bucket BUCKET');
+});
+
+testIf(isInstalled('aws', '--version'))('the printed key works at once with the AWS CLI', async () => {
+  expect((await shell(WITH_AWS)).stdout).toMatch(/ 6 hello.txt/);
+});
+
+testIf(isInstalled('rclone', 'version'))('the printed key works at once with rclone', async () => {
+  const { stdout } = await shell(`echo hello > hello.txt; export AWS_CA_BUNDLE=/dev/null\n${WITH_RCLONE}`);
+  expect(stdout).toContain('from-rclone/hello.txt');
+});
+
+test('a repeated command prints the same key, and IAM knows the user', async () => {
+  const { stdout, stderr } = await shell(AS_VARIABLES);
+  expect(stdout).toContain(`AWS_SECRET_ACCESS_KEY=${app.credentials.secretAccessKey}\n`);
+  expect(stdout).toContain(`AWS_ENDPOINT_URL=${machine.endpoint}\n`);
+  expect(stderr).toContain('the same key as before');
+  expect((await admin.iam.listUsers({})).Users).toMatchObject([{ UserName: 'app' }]);
+  expect((await admin.iam.listAccessKeys({ UserName: 'app' })).AccessKeyMetadata).toMatchObject([
+    { AccessKeyId: app.credentials.accessKeyId },
+  ]);
+  expect(await machine.log()).not.toContain(app.credentials.secretAccessKey);
+});
+
+test('a user has the objects of its bucket: parts, versions, tags and listings', async () => {
+  const { s3 } = app;
+  const object = { Bucket, Key: 'album' };
+  await admin.s3.putBucketVersioning({ Bucket, VersioningConfiguration: { Status: 'Enabled' } });
+  await s3.createBucket({ Bucket });
+  const { VersionId } = await s3.putObject({ ...object, Body: 'first', ACL: 'private', Tagging: 'a=b' });
+  const { UploadId } = await s3.createMultipartUpload(object);
+  const { ETag } = await s3.uploadPart({ ...object, UploadId, PartNumber: 1, Body: 'second' });
+  expect((await s3.listMultipartUploads({ Bucket })).Uploads).toHaveLength(1);
+  expect((await s3.listParts({ ...object, UploadId })).Parts).toHaveLength(1);
+  await s3.completeMultipartUpload({
+    ...object,
+    UploadId,
+    MultipartUpload: { Parts: [{ ETag, PartNumber: 1 }] },
+  });
+  expect((await s3.listObjectVersions({ Bucket, Prefix: 'album' })).Versions).toHaveLength(2);
+  expect(await (await s3.getObject({ ...object, VersionId })).Body.transformToString()).toBe('first');
+  await s3.deleteObject({ ...object, VersionId });
+  await s3.copyObject({
+    Bucket,
+    Key: 'encrypted',
+    CopySource: 'photos/album',
+    ServerSideEncryption: 'aws:kms',
+  });
+  expect(await (await s3.getObject({ Bucket, Key: 'encrypted' })).Body.transformToString()).toBe('second');
+});
+
+test("a user of the administrators' account has nothing else", async () => {
+  const { s3, iam } = app;
+  const snapshot = await json('snapshot create --bucket photos --bucket private');
+  const [own, foreign] = ['photos', 'private'].map(
+    (name) => JSON.stringify(snapshot).match(`${name}-snap-[\\w-]+`)[0],
+  );
+  expect([await lists(app, own), await lists(admin, foreign)]).toEqual(['OK', 'OK']);
+  const Policy = JSON.stringify({
+    Statement: [
+      {
+        Effect: 'Allow',
+        Principal: { AWS: '111122223333' },
+        Action: 's3:*',
+        Resource: 'arn:aws:s3:::photos/*',
+      },
+    ],
+  });
+  const PolicyDocument = JSON.stringify({ Statement: [{ Effect: 'Allow', Action: '*', Resource: '*' }] });
+  const attempts = {
+    read: () => s3.getObject({ Bucket: 'private', Key: 'secret' }),
+    write: () => s3.putObject({ Bucket: 'private', Key: 'x', Body: 'x' }),
+    copy: () => s3.copyObject({ Bucket, Key: 'x', CopySource: 'private/secret' }),
+    snapshot: () => s3.getObject({ Bucket: foreign, Key: 'secret' }),
+    snapshotCopy: () => s3.copyObject({ Bucket, Key: 'x', CopySource: `${foreign}/secret` }),
+    buckets: () => s3.listBuckets({}),
+    newBucket: () => s3.createBucket({ Bucket: 'photos-2' }),
+    deleteBucket: () => s3.deleteBucket({ Bucket }),
+    policy: () => s3.putBucketPolicy({ Bucket, Policy }),
+    bucketAcl: () => s3.putBucketAcl({ Bucket, ACL: 'private' }),
+    objectAcl: () => s3.putObjectAcl({ Bucket, Key: 'album', ACL: 'public-read' }),
+    block: () => s3.deletePublicAccessBlock({ Bucket }),
+    versioning: () => s3.putBucketVersioning({ Bucket, VersioningConfiguration: { Status: 'Suspended' } }),
+    key: () => iam.createAccessKey({}),
+    user: () => iam.createUser({ UserName: 'more' }),
+    users: () => iam.listUsers({}),
+    ownPolicy: () => iam.putUserPolicy({ UserName: 'app', PolicyName: 'all', PolicyDocument }),
+  };
+  for (const [name, attempt] of Object.entries(attempts))
+    expect([name, await outcome(attempt())]).toEqual([name, 'AccessDenied']);
+  const addition = { name: 'app', buckets: [Bucket] };
+  const statuses = async (who) => [
+    await adminStatus(who, 'AdminStatus'),
+    await adminStatus(who, 'AdminAddUser', addition),
+  ];
+  expect([await statuses(app), await statuses(admin)]).toEqual([
+    [403, 403],
+    [200, 200],
+  ]);
+});
+
+test('over NATS, a user has the same rights and no other subjects', async () => {
+  const { accessKeyId: user, secretAccessKey: pass } = app.credentials;
+  const nats = await connect({
+    servers: `${machine.address}:4222`,
+    user,
+    pass,
+    tls: { ca: (await json('ca --with-nats')).pem },
+    inboxPrefix: `s3.inbox.${user}`,
+  });
+  const ask = (subject, body = {}) => nats.request(subject, JSON.stringify(body), { timeout: 60_000 });
+  try {
+    expect((await ask(`s3.as.${user}.listobjectsv2`, { Bucket })).json()).toMatchObject({ Name: Bucket });
+    expect((await ask(`s3.as.${user}.listobjectsv2`, { Bucket: 'private' })).string()).toContain(
+      'AccessDenied',
+    );
+    for (const subject of ['s3.admin.adduser', 's3.admin.accounts', 's3.listbuckets', '$JS.API.INFO'])
+      await expect(ask(subject)).rejects.toThrow(/Permissions Violation/);
+  } finally {
+    await nats.close();
+  }
+});
+
+test('the access of a user changes only with --update, and keeps the policies of its account', async () => {
+  expect((await section('What a user may do')).stdout).toMatch(
+    /viewer +000000000000 +read-only in photos +PDSK/,
+  );
+  const viewer = await addUser('viewer --bucket photos --read-only');
+  expect(await run('user add viewer --bucket photos')).toMatchObject({
+    code: 1,
+    stdout: '',
+    stderr: expect.stringContaining('already has read-only access to photos. Add --update'),
+  });
+  expect([await lists(viewer), await outcome(viewer.s3.deleteObject({ Bucket, Key: 'album' }))]).toEqual([
+    'OK',
+    'AccessDenied',
+  ]);
+  const PolicyDocument = JSON.stringify({
+    Statement: [{ Effect: 'Allow', Action: 's3:ListAllMyBuckets', Resource: '*' }],
+  });
+  await admin.iam.putUserPolicy({ UserName: 'app', PolicyName: 'list', PolicyDocument });
+  await section('Change the buckets of a user');
+  expect([await lists(app, 'thumbnails'), await outcome(app.s3.listBuckets({}))]).toEqual(['OK', 'OK']);
+});
+
+test('a key is rotated without a gap, and a removed user loses every key', async () => {
+  const old = await addUser('viewer --bucket photos --read-only');
+  const [revocation] = /key revoke \w+/.exec((await section('Rotate a key')).stderr);
+  const rotated = await addUser('viewer --bucket photos --read-only');
+  const { AccessKey } = await admin.iam.createAccessKey({ UserName: 'viewer' });
+  const ofTenant = clientsOf({
+    accessKeyId: AccessKey.AccessKeyId,
+    secretAccessKey: AccessKey.SecretAccessKey,
+  });
+  const outcomes = () => Promise.all([old, rotated, ofTenant].map((one) => lists(one)));
+  expect(await outcomes()).toEqual(['OK', 'OK', 'OK']);
+  await json(revocation);
+  expect(await outcomes()).toEqual(['InvalidAccessKeyId', 'OK', 'OK']);
+  // The secret of a key that the account has created is not revealed.
+  expect((await json('user add viewer --bucket photos --read-only')).access_key_id).toBe(
+    rotated.credentials.accessKeyId,
+  );
+  await section('Revoke a key or remove a user');
+  expect(await outcomes()).toEqual(Array(3).fill('InvalidAccessKeyId'));
+  expect((await admin.iam.listUsers({})).Users).toMatchObject([{ UserName: 'app' }]);
+});
+
+test('an account is created once, and options and listings use its name', async () => {
+  const { stdout, stderr } = await section('Create an account', 2);
+  const { account } = await json('account create acme');
+  expect(stdout).toMatch(new RegExp(`acme +${account} +1 +1 +1 +0`));
+  expect(stdout).toMatch(/Quota +at most 500/);
+  expect(stderr).not.toContain('administrator');
+  expect((await run('key list --account acme')).stdout.match(/\(acme\)/g)).toHaveLength(3);
+  expect((await run('du')).stdout).toContain(`account ${account} (acme): at most`);
+  expect((await run('ls --account acme')).stdout.trim()).toMatch(/^[^\n]*acme-orders[^\n]*$/);
+  await json('role create reader --account acme --read-only --trust-account acme');
+  expect((await run('role list')).stdout).toContain(`${account} (acme)`);
+  expect(await run('account delete acme')).toMatchObject({
+    code: 1,
+    stderr: expect.stringContaining('still has 1 bucket, 2 access keys, 1 user, 1 role'),
+  });
+});
+
+test.each([
+  ['key create --account acne', 3, 'there is no account "acne". Did you mean acme?'],
+  ['account create 123456789012', 2, 'begins with a letter'],
+  ['account create acme --id 222222222222', 1, 'has the name acme'],
+  ['user add other --bucket acme-*', 2, 'not a valid bucket name'],
+  ['user add other --bucket photos --account acme', 1, 'belongs to account 000000000000'],
+  ['user remove other', 3, 'there is no user other'],
+])('predastore %s gets one message', async (line, code, message) => {
+  expect(await run(line)).toMatchObject({ code, stdout: '', stderr: expect.stringContaining(message) });
+});
+
+test('user add does not take over a user that IAM has created', async () => {
+  await admin.iam.createUser({ UserName: 'managed' });
+  expect(await run('user add managed --bucket unmade --update')).toMatchObject({ code: 1, stdout: '' });
+  expect(await lists(admin, 'unmade')).toBe('NoSuchBucket');
+});
+
+test("key create and key list say which keys are administrators'", async () => {
+  const { stdout, stderr } = await section("Administrators' keys");
+  expect(stderr).toMatch(/administrator's key.*\n.*predastore user add/);
+  expect(stdout.split('\n').filter((line) => line.includes('ADMINISTRATOR'))).toEqual([
+    expect.stringContaining('"second-admin"'),
+  ]);
+  expect(stdout).toContain(`${app.credentials.accessKeyId}  account 000000000000, key of the user app\n`);
+  expect(await json('key create --bucket photos')).not.toHaveProperty('is_admin');
+});
+
+test('names, deleted ids and users survive a restore from a metadata backup', async () => {
+  await section('Name or rename an account');
+  await section('Delete an account');
+  const before = await json('account list');
+  expect(before.accounts.map(({ name }) => name)).toEqual(['', 'acme']);
+  const backups = async () => (await machine.log()).split('metadata backup finished').length;
+  const count = await backups();
+  await json('copies start');
+  await until(async () => (await backups()) > count, 120_000);
+  await json('account create after-the-backup');
+  await machine.stop();
+  await json('recover --rebuild --apply');
+  await machine.start();
+  expect(await json('account list')).toEqual(before);
+  expect(await lists(app)).toBe('OK');
+  expect((await run('account create again --id 111122223333')).stderr).toContain('was deleted');
+});
