@@ -3,7 +3,7 @@
 
 import { count, fields, list, text, type TypeOf } from './stored-fields.ts';
 
-/** Tokens that can still be used. */
+/** Tokens that can still be used. In both limits a reusable token counts once for each of its uses. */
 export const OPEN_JOIN_TOKENS_MAX = 64;
 /** Including used, revoked and expired tokens, which are kept so that a refusal can name its cause. */
 export const JOIN_TOKENS_MAX = 256;
@@ -32,7 +32,15 @@ const tokenFields = fields(
     createdMs: count,
     expiresMs: count,
   },
-  { revokedMs: count, claim: claimFields },
+  {
+    revokedMs: count,
+    /** The first machine that has used the token. */
+    claim: claimFields,
+    /** How many machines may use the token, if more than one. The digest covers it. */
+    uses: count,
+    /** The machines after the first one. */
+    laterClaims: list(claimFields),
+  },
 );
 
 export const joinTokensFields = fields(

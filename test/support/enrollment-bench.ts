@@ -114,9 +114,9 @@ export class EnrollmentBench {
     await new Promise<void>((resolve, reject) => server.once('error', reject).listen(S3_PORT, host, resolve));
   }
 
-  async token(key = this.clusterKey): Promise<JoinToken> {
+  async token(key = this.clusterKey, uses = 1): Promise<JoinToken> {
     const expiresMs = Date.now() + this.aheadMs + 3_600_000;
-    const { token, request } = await draftToken(key, expiresMs, systemRandom);
+    const { token, request } = await draftToken(key, expiresMs, systemRandom, uses);
     return { ...token, ...(await this.enrollment.admin.AdminCreateJoinToken(request)) };
   }
 

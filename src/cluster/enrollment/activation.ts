@@ -15,6 +15,7 @@ import type { DataDirectory } from '../../storage/data-directory/data-directory.
 import type { MetadataPlane } from '../../metadata/metadata-store.ts';
 import { PRIVATE_MODE, replaceFile } from '../../base/platform/atomic-file.ts';
 import { backoffMs } from '../../base/platform/random.ts';
+import { claimsOf } from './tokens/token-rules.ts';
 
 const RETRY_BASE_MS = 200;
 const RETRY_MAX_MS = 10_000;
@@ -74,7 +75,7 @@ export async function requireUnreservedId(
   if (members.ring?.record.nodes.some((node) => node.id === id) === true) return;
   if (members.list().some((member) => member.id === id)) return;
   const { tokens } = await joinTokens.read();
-  const claim = tokens.find((token) => token.claim?.node === id)?.claim;
+  const claim = tokens.flatMap(claimsOf).find(({ node }) => node === id);
   if (claim === undefined || claim.peerId === peerId) return;
   throw new PredastoreError(
     'invalid-config',

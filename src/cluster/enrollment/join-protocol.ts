@@ -67,6 +67,8 @@ export const joinRequestFields = fields(
     clusterVersion: count,
     /** The only role that the node is to have. Releases before 0.4.0 ignore it. */
     onlyRole: oneOf('storage', 'gateway'),
+    /** If the address belongs to a storage node, the machine is that node and has lost all of its files. */
+    recovers: flag,
   },
 );
 
@@ -125,7 +127,10 @@ export const joinReplyFields = fields(
     /** What the operator should know about the new node. */
     notices: list(text),
   },
-  {},
+  {
+    /** The node exists already, and has to be recovered from the others. */
+    isRecovered: flag,
+  },
 );
 
 export type Endorsement = TypeOf<typeof endorsementFields>;

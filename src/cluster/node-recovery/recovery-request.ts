@@ -52,6 +52,14 @@ export function recoveryFile(directory: DataDirectory, file: keyof typeof FILES)
   return join(recoveryDirectory(directory), FILES[file]);
 }
 
+/** A node that has nothing left needs no preparation: it takes everything from nodes that serve. */
+export function requestForEmptyDirectory(nowMs: number): RecoveryRequest {
+  return {
+    ...{ writtenMs: Math.floor(nowMs), isPrepared: true, hasPeers: true, without: [], discards: 0 },
+    ...{ isRebuild: false, completesUploads: false, isDamaged: false },
+  };
+}
+
 export async function readRecoveryRequest(directory: DataDirectory): Promise<RecoveryRequest | undefined> {
   const file = recoveryFile(directory, 'request');
   const content = await ifExists(readFile(file, 'utf8'));

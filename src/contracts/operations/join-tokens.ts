@@ -1,20 +1,28 @@
 // Declares the admin operations that create, list and revoke join tokens.
 
 import { operation } from '../declaration.ts';
-import { JOIN_ENDPOINTS_MAX, JOIN_TOKENS_MAX } from '../join-tokens.ts';
+import { JOIN_ENDPOINTS_MAX, JOIN_TOKENS_MAX, OPEN_JOIN_TOKENS_MAX } from '../join-tokens.ts';
 import { integer, list, object, oneOf, text } from '../shape.ts';
 import { NODE_ID_MAX } from '../../base/core/ids.ts';
 
 const id = text(16, 'The public part of the token.', '^[0-9a-f]{16}$');
 const sha256 = (about: string) => text(64, about, '^[0-9a-f]{64}$');
 
+const uses = integer([1, OPEN_JOIN_TOKENS_MAX], 'How many machines may use the token; default 1.');
+
 const token = object({
   id,
   state: oneOf(['open', 'used', 'revoked', 'expired']),
   created: text(32, 'ISO 8601.'),
   expires: text(32, 'ISO 8601.'),
-  node: integer([1, NODE_ID_MAX], 'The node that has used the token.').optional(),
+  node: integer([1, NODE_ID_MAX], 'The first node that has used the token.').optional(),
   address: text(253, 'The address of that node when it joined.').optional(),
+  uses: uses.optional(),
+  nodes: list(
+    OPEN_JOIN_TOKENS_MAX,
+    integer([1, NODE_ID_MAX]),
+    'The nodes that have used a reusable token.',
+  ).optional(),
 });
 
 export const adminCreateJoinToken = operation('AdminCreateJoinToken', {
@@ -29,6 +37,7 @@ export const adminCreateJoinToken = operation('AdminCreateJoinToken', {
     digest: sha256('The HMAC of the token.'),
     ca_sha256: sha256('The fingerprint of the cluster CA that the token pins.'),
     expires_ms: integer([1, Number.MAX_SAFE_INTEGER], 'Milliseconds since 1970.'),
+    uses: uses.optional(),
   },
   reply: {
     endpoints: list(

@@ -36,7 +36,7 @@ import {
   type ProbeReply,
 } from '../join-protocol.ts';
 import { digestOf, endpointText } from '../tokens/join-token.ts';
-import { CREATE_ANOTHER, withClaim, type ClusterFacts } from '../tokens/token-rules.ts';
+import { claimsOf, CREATE_ANOTHER, withClaim, type ClusterFacts } from '../tokens/token-rules.ts';
 import type { EnrollmentParts } from './enrollment-parts.ts';
 import { collectNodeFiles, encodedFile } from './node-files.ts';
 import { portPlanOf, probeMachine } from './port-tests.ts';
@@ -53,13 +53,17 @@ export async function admitMachine(
   requireRelease(parts, request);
   const cluster = await layout.change((record) => record);
   const { host, peerId } = request;
-  const applicant = { tokenId, host, peerId, retryDigest: sha256Of(request.retrySecret) };
+  const recoveredNode = recoveredNodeOf(parts, request);
+  const applicant = { tokenId, host, peerId, retryDigest: sha256Of(request.retrySecret), recoveredNode };
   const claim = (record: JoinTokensRecord): JoinTokensRecord =>
     withClaim(record, applicant, factsOf(parts, cluster));
-  const idIn = (record: JoinTokensRecord): number =>
-    present(record.tokens.find(({ id }) => id === tokenId)?.claim, 'the claim of the token').node;
+  const idIn = (record: JoinTokensRecord): number => {
+    const claims = record.tokens.filter(({ id }) => id === tokenId).flatMap(claimsOf);
+    const own = claims.find(({ retryDigest }) => retryDigest === applicant.retryDigest);
+    return present(own, 'the claim of the machine').node;
+  };
   const draft = ownNodeOf(parts, request, { clusterId: cluster.id, id: idIn(claim(await tokens.read())) });
-  requireUsableAddress(layout.config, draft);
+  if (recoveredNode === undefined) requireUsableAddress(layout.config, draft);
   if (request.step === 'probe') return probeMachine(parts, draft, sender);
   const { shared, files } = await collectNodeFiles(parts, draft.shardPort !== undefined);
   const config = validated(shared, draft);
@@ -78,7 +82,15 @@ export async function admitMachine(
   // Weight and domain go into the ring. In the file they would become outdated by `predastore node set`.
   const own = { ...draft, id: node, weight: undefined, domain: undefined };
   const configFile = encodedFile(NODE_FILES.config, nodeConfigText(shared.settings, own));
-  return { node, files: [...files, configFile], cluster: current, notices: noticesOf(parts) };
+  const reply = { node, files: [...files, configFile], cluster: current, notices: noticesOf(parts) };
+  return { ...reply, ...(recoveredNode !== undefined && { isRecovered: true }) };
+}
+
+/** The storage node at the address of the machine, if the machine asks to take its place. */
+function recoveredNodeOf({ layout }: EnrollmentParts, request: JoinRequest): number | undefined {
+  if (request.recovers !== true) return undefined;
+  const { host, shardPort = layout.node.storage?.port } = request;
+  return layout.config.nodes.find(({ storage }) => storage?.host === host && storage.port === shardPort)?.id;
 }
 
 /** Uses only the local view, so that a request without the secret costs the cluster nothing. */

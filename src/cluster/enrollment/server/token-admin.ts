@@ -9,7 +9,14 @@ import type { ReplyOf, RequestOf } from '../../../contracts/operations.ts';
 import type { NodeId } from '../../../base/core/ids.ts';
 import { fingerprintOf } from '../join-protocol.ts';
 import { endpointText, type Endpoint } from '../tokens/join-token.ts';
-import { stateOf, timeText, withoutOldTokens, withRevoked, withToken } from '../tokens/token-rules.ts';
+import {
+  claimsOf,
+  stateOf,
+  timeText,
+  withoutOldTokens,
+  withRevoked,
+  withToken,
+} from '../tokens/token-rules.ts';
 import type { EnrollmentParts } from './enrollment-parts.ts';
 import { collectNodeFiles } from './node-files.ts';
 
@@ -17,9 +24,14 @@ type TokenReport = ReplyOf<'AdminJoinTokens'>['tokens'][number];
 
 export async function createToken(
   parts: EnrollmentParts,
-  { id, digest, expires_ms: expiresMs, ca_sha256: caSha256 }: RequestOf<'AdminCreateJoinToken'>,
+  { id, digest, expires_ms: expiresMs, ca_sha256: caSha256, uses = 1 }: RequestOf<'AdminCreateJoinToken'>,
 ): Promise<ReplyOf<'AdminCreateJoinToken'>> {
   const { layout, tokens, clock, logger } = parts;
+  // A node of an earlier release knows neither the digest nor the claims of such a token.
+  if (uses > 1 && !parts.members.isFinalized)
+    throw invalidRequest(
+      '--uses needs a cluster whose upgrade is finalized. Follow "predastore upgrade status", or create one token for each machine.',
+    );
   const endpoints = joinEndpointsOf(layout.config, layout.self);
   await collectNodeFiles(parts);
   if (caSha256 !== fingerprintOf(parts.authority.pem))
@@ -28,8 +40,9 @@ export async function createToken(
     );
   // A joining node needs the cluster record, and a ring and a code that do not depend on a file.
   await layout.change(withFixedErasure);
-  await tokens.change((record) => withToken(record, { id, digest, expiresMs, createdMs: clock.nowMs() }));
-  logger.warn('a join token was created', { tokenId: id, expires: timeText(expiresMs) });
+  const token = { id, digest, expiresMs, ...(uses > 1 && { uses }) };
+  await tokens.change((record) => withToken(record, { ...token, createdMs: clock.nowMs() }));
+  logger.warn('a join token was created', { tokenId: id, uses, expires: timeText(expiresMs) });
   return { endpoints };
 }
 
@@ -81,12 +94,13 @@ function joinEndpointsOf({ nodes, s3, hostEntries, file }: Config, self: NodeId)
 }
 
 function reportOf(token: StoredJoinToken, nowMs: number): TokenReport {
-  const { id, createdMs, expiresMs, claim } = token;
+  const { id, createdMs, expiresMs, claim, uses } = token;
   const times = { created: timeText(createdMs), expires: timeText(expiresMs) };
   return {
     id,
     state: stateOf(token, nowMs),
     ...times,
     ...(claim && { node: claim.node, address: claim.host }),
+    ...(uses !== undefined && { uses, nodes: claimsOf(token).map(({ node }) => node) }),
   };
 }

@@ -14,6 +14,7 @@ import { systemClock } from '../../../base/platform/clock.ts';
 import { probePort } from '../../../base/platform/port-probe.ts';
 import { systemRandom } from '../../../base/platform/random.ts';
 import { generateNodeKey, loadNodeKey } from '../../../net/transport/node-key.ts';
+import { requestForEmptyDirectory } from '../../node-recovery/recovery-request.ts';
 import { NODE_FILES } from '../installed-node.ts';
 import { fingerprintOf, ROLES_NEED_FINALIZE, sha256Of, type JoinRequest } from '../join-protocol.ts';
 import { endpointText, type Endpoint, type JoinToken } from '../tokens/join-token.ts';
@@ -30,6 +31,8 @@ export interface JoiningNode {
   readonly domain?: string | undefined;
   readonly weight?: number | undefined;
   readonly onlyRole?: JoinRequest['onlyRole'];
+  /** Takes the place of the node that has this address, if there is one. */
+  readonly recovers?: boolean | undefined;
 }
 
 /** Resolves with notices for the operator. */
@@ -54,14 +57,17 @@ export async function setUpJoiningNode(
   await setup.begin();
   await replaceFile(keyFile, nodeKeyPem, PRIVATE_MODE);
   const reply = await client.join(machine);
+  const { isRecovered = false } = reply;
   const placement = withoutUndefined({ weight: wanted.weight, domain: wanted.domain });
   await setup.write({
     id: reply.node,
     files: new Map(reply.files.map(({ name, content }) => [name, Buffer.from(content, 'base64')])),
     cluster: { v: 1, ...reply.cluster },
-    joining: { nodeKeyPem, placement: onlyRole === 'gateway' ? undefined : placement },
+    joining: { nodeKeyPem, placement: onlyRole === 'gateway' || isRecovered ? undefined : placement },
+    ...(isRecovered && { recovery: requestForEmptyDirectory(clock.nowMs()) }),
   });
-  return [...reply.notices, ...untested];
+  const recovered = `node ${reply.node} had this address and has lost its data, which the other nodes now rebuild`;
+  return [...(isRecovered ? [recovered] : []), ...reply.notices, ...untested];
 }
 
 /** Throws `invalid-config` if an interrupted run has written a node of another cluster than the token's. */

@@ -11,6 +11,7 @@ import { existsSync } from 'node:fs';
 import { access, constants, lchown, mkdir, readdir, readFile, rm, stat, chown } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { writeLayoutCopy } from '../../layout/layout-copy.ts';
+import { writeRecoveryRequest, type RecoveryRequest } from '../../node-recovery/recovery-request.ts';
 import type { ClusterRecord } from '../../../contracts/cluster-record.ts';
 import { fields, flag, mapOf, text, type TypeOf } from '../../../contracts/stored-fields.ts';
 import { present } from '../../../base/core/assert.ts';
@@ -32,7 +33,7 @@ export const LOG_FILE = 's3d.log';
 const HARMLESS_ENTRY = /^(lost\+found|cache|\..*)$/;
 const NODE_DIRECTORY = /^node-\d+$/;
 /** What a setup writes into the directory of a node, including temporary files. */
-const SETUP_ENTRY = /^(node\.key|cluster\.json|joining\.json)/;
+const SETUP_ENTRY = /^(node\.key|cluster\.json|joining\.json|recovery$)/;
 /** The variables of `s3d` that say where a node has its configuration, its keys and its data. */
 const LOCATION_VARIABLE =
   /^((SPINIFEX_)?PREDASTORE_)?(CONFIG(_PATH)?|BASE_PATH|DATA_DIR|(ENCRYPTION|CLUSTER)_KEY(_FILE)?)$/;
@@ -54,6 +55,8 @@ export interface SetupPlan {
   readonly dataDirectory: string;
   /** The user of the service; undefined: the user of this process. */
   readonly owner: Owner | undefined;
+  /** Key files that the node gets from elsewhere, and that must not be stored beside its data. */
+  readonly omittedFiles?: readonly string[];
 }
 
 export interface NewNode {
@@ -63,6 +66,8 @@ export interface NewNode {
   readonly cluster: ClusterRecord;
   /** Only for a node that joins. */
   readonly joining?: { readonly nodeKeyPem: string; readonly placement: Placement | undefined };
+  /** Only for a node that the cluster knows, and that has lost its files. */
+  readonly recovery?: RecoveryRequest;
 }
 
 export class NodeSetup {
@@ -119,8 +124,9 @@ export class NodeSetup {
     await this.#saveState(this.isWritten, this.#earlier === undefined ? createFile : replaceFile);
   }
 
-  async write({ id, files, cluster, joining }: NewNode): Promise<void> {
-    const { dataDirectory } = this.plan;
+  async write({ id, files: all, cluster, joining, recovery }: NewNode): Promise<void> {
+    const { dataDirectory, omittedFiles = [] } = this.plan;
+    const files = new Map([...all].filter(([name]) => !omittedFiles.includes(name)));
     for (const name of await readdir(dataDirectory))
       if (await isUnstartedNode(dataDirectory, name))
         await rm(join(dataDirectory, name), { recursive: true });
@@ -131,7 +137,9 @@ export class NodeSetup {
       await replaceFile(directory.nodeKeyFile, joining.nodeKeyPem, PRIVATE_MODE);
       if (joining.placement !== undefined) await writeActivationMarker(directory, joining.placement);
     }
-    for (const name of [...(await readdir(directory.path)), '']) await this.#own(join(directory.path, name));
+    if (recovery !== undefined) await writeRecoveryRequest(directory, recovery);
+    for (const name of [...(await readdir(directory.path, { recursive: true })), ''])
+      await this.#own(join(directory.path, name));
     for (const path of [dataDirectory, dirname(dataDirectory)])
       await ifExists(systemFiles.syncDirectory(path), ['EACCES']);
     await rm(this.path(NODE_FILES.clusterKey), { force: true });

@@ -17,12 +17,13 @@ export async function draftToken(
   clusterKey: Uint8Array,
   expiresMs: number,
   random: Random,
+  uses = 1,
 ): Promise<TokenDraft> {
   const secret = newTokenSecret(random, expiresMs);
   const caSha256 = fingerprintOf(await s3AuthorityPem(clusterKey));
-  const digest = digestOf(secret, tokenKeyOf(clusterKey));
+  const digest = digestOf({ ...secret, uses }, tokenKeyOf(clusterKey));
   return {
     token: { ...secret, caSha256 },
-    request: { id: secret.id, digest, ca_sha256: caSha256, expires_ms: expiresMs },
+    request: { id: secret.id, digest, ca_sha256: caSha256, expires_ms: expiresMs, ...(uses > 1 && { uses }) },
   };
 }

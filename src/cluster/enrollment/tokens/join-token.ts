@@ -52,10 +52,15 @@ export function tokenKeyOf(clusterKey: Uint8Array): Buffer {
 
 /**
  * What the metadata stores. A token is exchanged for the cluster's keys, so the digest is keyed: a client
- * that can only call the admin API or write metadata cannot create a token or extend its life.
+ * that can only call the admin API or write metadata cannot create a token, extend its life or add
+ * uses.
  */
-export function digestOf({ id, secret, expiresMs }: TokenSecret, tokenKey: Uint8Array): string {
-  return createHmac('sha256', tokenKey).update(`${id}\n${secret}\n${expiresMs}`).digest('hex');
+export function digestOf(
+  { id, secret, expiresMs, uses = 1 }: TokenSecret & { readonly uses?: number },
+  tokenKey: Uint8Array,
+): string {
+  const covered = [id, secret, expiresMs, ...(uses === 1 ? [] : [uses])];
+  return createHmac('sha256', tokenKey).update(covered.join('\n')).digest('hex');
 }
 
 export function endpointText({ host, port }: Endpoint): string {

@@ -1,7 +1,7 @@
 // The rules for adding, using, revoking and removing join tokens, as pure functions on their record.
 //
 // Invariants:
-//   1. One machine uses a token. Only that machine may repeat its request, until its node has started or the
+//   1. At most `uses` machines use a token. Each may repeat its request, until its node has started or the
 //      token has expired or was revoked.
 //   2. An allocated node id is higher than every id that was allocated before or is known to the cluster.
 
@@ -14,6 +14,7 @@ import {
   type StoredJoinToken,
 } from '../../../contracts/join-tokens.ts';
 import { invalidRequest } from '../../../contracts/s3-errors.ts';
+import { sumOf } from '../../../base/core/amounts.ts';
 import { NODE_ID_MAX } from '../../../base/core/ids.ts';
 import { DAY_MS } from '../../../base/platform/clock.ts';
 
@@ -27,6 +28,8 @@ export type TokenState = 'open' | 'used' | 'revoked' | 'expired';
 /** A machine that presents a token. */
 export interface Applicant extends Pick<JoinClaim, 'host' | 'peerId' | 'retryDigest'> {
   readonly tokenId: string;
+  /** The node whose place the machine takes, in which case no id is allocated. */
+  readonly recoveredNode?: number | undefined;
 }
 
 export interface ClusterFacts {
@@ -37,10 +40,14 @@ export interface ClusterFacts {
   readonly hasStarted: (claim: JoinClaim) => boolean;
 }
 
-export function stateOf({ revokedMs, claim, expiresMs }: StoredJoinToken, nowMs: number): TokenState {
-  if (revokedMs !== undefined) return 'revoked';
-  if (claim !== undefined) return 'used';
-  return nowMs >= expiresMs ? 'expired' : 'open';
+export function stateOf(token: StoredJoinToken, nowMs: number): TokenState {
+  if (token.revokedMs !== undefined) return 'revoked';
+  if (isUsedUp(token)) return 'used';
+  return nowMs >= token.expiresMs ? 'expired' : 'open';
+}
+
+export function claimsOf({ claim, laterClaims = [] }: StoredJoinToken): readonly JoinClaim[] {
+  return claim === undefined ? [] : [claim, ...laterClaims];
 }
 
 /** Returns `record` itself if there is nothing to remove. */
@@ -61,12 +68,15 @@ export function withToken(record: JoinTokensRecord, token: StoredJoinToken): Joi
   }
   const { tokens } = withoutOldTokens(record, nowMs);
   const ended = tokens.filter((one) => stateOf(one, nowMs) !== 'open');
-  if (tokens.length - ended.length >= OPEN_JOIN_TOKENS_MAX)
+  const open = sumOf(tokens, usesOf) - sumOf(ended, usesOf);
+  if (open + usesOf(token) > OPEN_JOIN_TOKENS_MAX)
     throw invalidRequest(
-      `${OPEN_JOIN_TOKENS_MAX} tokens are open. Revoke one with \`predastore token revoke ID\`.`,
+      `the open tokens have ${open} uses, and the limit is ${OPEN_JOIN_TOKENS_MAX}. Revoke one with \`predastore token revoke ID\`.`,
     );
-  const dropped = ended.slice(0, Math.max(0, tokens.length + 1 - JOIN_TOKENS_MAX));
-  return { ...record, tokens: [...tokens.filter((one) => !dropped.includes(one)), token] };
+  let kept = [...tokens, token];
+  for (const oldest of ended)
+    if (sumOf(kept, usesOf) > JOIN_TOKENS_MAX) kept = kept.filter((one) => one !== oldest);
+  return { ...record, tokens: kept };
 }
 
 export function withRevoked(record: JoinTokensRecord, id: string, nowMs: number): JoinTokensRecord {
@@ -75,40 +85,54 @@ export function withRevoked(record: JoinTokensRecord, id: string, nowMs: number)
   return withReplaced(record, { ...token, revokedMs: nowMs });
 }
 
-/** Uses up a token and allocates a node id. Throws `InvalidRequest` with the cause and the remedy. */
+/** Takes one use of a token and allocates a node id. Throws `InvalidRequest` with the cause and the remedy. */
 export function withClaim(
   record: JoinTokensRecord,
-  { tokenId, ...machine }: Applicant,
+  { tokenId, recoveredNode, ...machine }: Applicant,
   facts: ClusterFacts,
 ): JoinTokensRecord {
   const token = record.tokens.find(({ id }) => id === tokenId);
   if (token === undefined) throw invalidRequest(`the cluster no longer has this token. ${CREATE_ANOTHER}`);
-  requireUsable(token, machine.retryDigest, facts);
+  const own = claimsOf(token).find(({ retryDigest }) => retryDigest === machine.retryDigest);
+  requireUsable(token, own, facts);
   // A repeated request keeps its id, unless a node with a configuration file has taken it meanwhile.
-  const earlier = token.claim?.node;
-  const isKept = earlier !== undefined && !facts.knownIds.includes(earlier);
-  const node = isKept ? earlier : Math.max(record.lastNodeId, ...facts.knownIds) + 1;
+  const isKept = own !== undefined && !facts.knownIds.includes(own.node);
+  const node = recoveredNode ?? (isKept ? own.node : Math.max(record.lastNodeId, ...facts.knownIds) + 1);
   if (node > NODE_ID_MAX) {
     const remedy = 'Add this machine with a configuration file and an unused id.';
     throw invalidRequest(`node ${NODE_ID_MAX} exists or has existed, so no higher id is left. ${remedy}`);
   }
-  const claimed = withReplaced(record, { ...token, claim: { ...machine, node, claimedMs: facts.nowMs } });
+  const others = claimsOf(token).filter((one) => one !== own);
+  const [claim, ...laterClaims] = [...others, { ...machine, node, claimedMs: facts.nowMs }];
+  const claimed = withReplaced(record, { ...token, claim, ...(laterClaims.length > 0 && { laterClaims }) });
   return { ...claimed, lastNodeId: Math.max(record.lastNodeId, node) };
 }
 
+/** `own` is the claim of the machine that asks, if it has asked before. */
 function requireUsable(
-  { claim, revokedMs, expiresMs }: StoredJoinToken,
-  retryDigest: string,
+  token: StoredJoinToken,
+  own: JoinClaim | undefined,
   { nowMs, hasStarted }: ClusterFacts,
 ): void {
+  const { revokedMs, expiresMs, uses = 1 } = token;
   if (revokedMs !== undefined)
     throw invalidRequest(`the token was revoked at ${timeText(revokedMs)}. ${CREATE_ANOTHER}`);
-  if (claim !== undefined && (claim.retryDigest !== retryDigest || hasStarted(claim))) {
-    const user = `node ${claim.node} (${claim.host}) at ${timeText(claim.claimedMs)}`;
-    throw invalidRequest(`the token was already used by ${user}. ${CREATE_ANOTHER}`);
+  const last = own ?? claimsOf(token).at(-1);
+  if (last !== undefined && (own === undefined ? isUsedUp(token) : hasStarted(own))) {
+    const times = own === undefined && uses > 1 ? ` ${uses} times, last` : '';
+    const user = `node ${last.node} (${last.host}) at ${timeText(last.claimedMs)}`;
+    throw invalidRequest(`the token was already used${times} by ${user}. ${CREATE_ANOTHER}`);
   }
   if (nowMs >= expiresMs)
     throw invalidRequest(`the token expired at ${timeText(expiresMs)}. ${CREATE_ANOTHER}`);
+}
+
+function isUsedUp(token: StoredJoinToken): boolean {
+  return claimsOf(token).length >= usesOf(token);
+}
+
+function usesOf({ uses = 1 }: StoredJoinToken): number {
+  return uses;
 }
 
 function withReplaced(record: JoinTokensRecord, token: StoredJoinToken): JoinTokensRecord {

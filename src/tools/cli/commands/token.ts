@@ -2,7 +2,7 @@
 // never sent to a node until a machine joins with it.
 
 import { isLoopback } from '../../../contracts/config/address.ts';
-import { JOIN_TOKEN_TTL_MS_MAX } from '../../../contracts/join-tokens.ts';
+import { JOIN_TOKEN_TTL_MS_MAX, OPEN_JOIN_TOKENS_MAX } from '../../../contracts/join-tokens.ts';
 import type { ReplyOf } from '../../../contracts/operations.ts';
 import { isPredastoreError } from '../../../base/core/errors.ts';
 import { draftToken } from '../../../cluster/enrollment/tokens/draft-token.ts';
@@ -33,13 +33,14 @@ export function token(input: Input<'token'>): Promise<number> {
 
 async function create(input: Input<'token'>): Promise<number> {
   const ttlMs = ttlOf(input.flags.ttl ?? '1h');
+  const uses = usesOf(input.flags.uses ?? '1');
   const access = clusterAccess(input);
   if (access.nkeyFile !== undefined && access.config === undefined)
     throw misuse(
       'a token gives access to the keys, so an operator key cannot create one. Run this on a node.',
     );
   const { token: draft, request } = await access.withClusterKey((key) =>
-    draftToken(key, systemClock.nowMs() + ttlMs, systemRandom),
+    draftToken(key, systemClock.nowMs() + ttlMs, systemRandom, uses),
   );
   const { id, expiresMs } = draft;
   // A repeated request has the same digest, so it creates no second token.
@@ -50,12 +51,13 @@ async function create(input: Input<'token'>): Promise<number> {
       // `echo` is built into the shell, so the token does not appear in the list of processes.
       const command = `echo ${text} | predastore join -`;
       const expires = timeText(expiresMs);
-      report(input.flags, { id, token: text, command, expires }, [command]);
+      report(input.flags, { id, token: text, command, expires, uses }, [command]);
       if (input.flags.json === true) return EXIT.ok;
       const where = reply.endpoints.every(({ host }) => isLoopback(host))
         ? 'The cluster has loopback addresses, so only a node on this machine can use this line.'
-        : 'Run this line as root on the new machine.';
-      process.stderr.write(`${where} Token ${id} works once, until ${expires}. Keep it secret.\n`);
+        : `Run this line as root on ${uses === 1 ? 'the' : 'each'} new machine.`;
+      const times = uses === 1 ? 'once' : `${uses} times`;
+      process.stderr.write(`${where} Token ${id} works ${times}, until ${expires}. Keep it secret.\n`);
       return EXIT.ok;
     });
   return retryWhileUnavailable(register);
@@ -84,9 +86,8 @@ function revoke(input: Input<'token'>): Promise<number> {
     const { token: revoked } = await calls.askAny('AdminRevokeJoinToken', { id });
     if (revoked === undefined)
       throw notFound(`there is no token ${id}. \`predastore token list\` shows them.`);
-    const { node } = revoked;
-    const kept =
-      node === undefined ? [] : [`Node ${node} has already received the keys, and is not removed.`];
+    const { node, nodes = node === undefined ? [] : [node] } = revoked;
+    const kept = nodes.map((user) => `Node ${user} has already received the keys, and is not removed.`);
     report(input.flags, revoked, [lineOf(revoked), ...kept]);
     return EXIT.ok;
   });
@@ -98,7 +99,18 @@ function ttlOf(text: string): number {
   throw misuse(`--ttl must be from 1s to 7d, such as 30m or 12h, got "${text}".`);
 }
 
-function lineOf({ id, state, created, expires, node, address }: TokenReport): string {
-  const user = node === undefined ? [] : [`node ${node} at ${address ?? ''}`];
+function usesOf(text: string): number {
+  if (/^[1-9]\d*$/.test(text) && Number(text) <= OPEN_JOIN_TOKENS_MAX) return Number(text);
+  throw misuse(`--uses must be a number from 1 to ${OPEN_JOIN_TOKENS_MAX}, got "${text}".`);
+}
+
+function usersOf({ node, address, uses, nodes = [] }: TokenReport): readonly string[] {
+  if (uses !== undefined) return [`${nodes.length} of ${uses} uses`, ...nodes.map((id) => `node ${id}`)];
+  return node === undefined ? [] : [`node ${node} at ${address ?? ''}`];
+}
+
+function lineOf(listed: TokenReport): string {
+  const { id, state, created, expires } = listed;
+  const user = usersOf(listed);
   return [id, state.padEnd('expired'.length), `created ${created}`, `expires ${expires}`, ...user].join('  ');
 }

@@ -36,13 +36,16 @@ export const TOKEN = {
   subcommands: {
     list: { summary: 'list the tokens' },
     create: {
-      summary: 'print the command that joins one machine',
-      options: { '--ttl TIME': 'how long the token is valid, such as 30m; default 1h, at most 7d' },
+      summary: 'print the command that joins a machine',
+      options: {
+        '--ttl TIME': 'how long the token is valid, such as 30m; default 1h, at most 7d',
+        '--uses N': 'how many machines may join with it; default 1, at most 64',
+      },
     },
     revoke: { args: 'ID', summary: 'revoke a token' },
   },
   options: JSON_OPTION,
-  details: "The holder of a token can fetch the cluster's keys once. Creating one requires the cluster key.",
+  details: "The holder of a token can fetch the cluster's keys. Creating one requires the cluster key.",
   load: async () => (await import('../commands/token.ts')).token,
 } as const;
 

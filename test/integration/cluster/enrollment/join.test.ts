@@ -9,7 +9,10 @@ import { readLayoutCopy } from '../../../../src/cluster/layout/layout-copy.ts';
 import { loadConfig } from '../../../../src/contracts/config/load-config.ts';
 import { nodeId } from '../../../../src/base/core/ids.ts';
 import { dataDirectoryOf } from '../../../../src/storage/data-directory/data-directory.ts';
-import { requireUnreservedId } from '../../../../src/cluster/enrollment/activation.ts';
+import { systemRandom } from '../../../../src/base/platform/random.ts';
+import { isActivationPending, requireUnreservedId } from '../../../../src/cluster/enrollment/activation.ts';
+import { draftToken } from '../../../../src/cluster/enrollment/tokens/draft-token.ts';
+import { readRecoveryRequest } from '../../../../src/cluster/node-recovery/recovery-request.ts';
 import type { JoinToken } from '../../../../src/cluster/enrollment/tokens/join-token.ts';
 import { fetchText } from '../../../../src/net/outbound/http.ts';
 import { loadNodeKey } from '../../../../src/net/transport/node-key.ts';
@@ -100,6 +103,39 @@ port = 9991`,
     const tokens = await Promise.all(Array.from({ length: 6 }, () => bench.token()));
     const nodes = await Promise.all(tokens.map((token) => bench.join(next(), token)));
     expect(new Set(nodes.map(({ id }) => id)).size).toBe(6);
+  });
+
+  test('of machines that present a reusable token at the same time, as many join as it has uses', async () => {
+    const token = await bench.token(bench.clusterKey, 3);
+    const outcomes = await Promise.allSettled([1, 2, 3, 4, 5].map(() => bench.join(next(), token)));
+    const ids = outcomes.flatMap((one) => (one.status === 'fulfilled' ? [one.value.id!] : []));
+    const refusals = outcomes.flatMap((one) => (one.status === 'rejected' ? [String(one.reason)] : []));
+    expect(new Set(ids).size).toBe(3);
+    expect(refusals).toEqual([0, 1].map(() => expect.stringMatching(/already used 3 times/)));
+    const { tokens } = await bench.enrollment.admin.AdminJoinTokens({});
+    expect(tokens.at(-1)).toMatchObject({ state: 'used', uses: 3, nodes: expect.arrayContaining(ids) });
+    for (const id of ids)
+      await expect(requireUnreservedId(bench.plane, nodeId(id), 'ab'.repeat(32))).rejects.toThrow(
+        /was given/,
+      );
+  });
+
+  test('a caller without the cluster key cannot add uses to a token', async () => {
+    const { token, request: once } = await draftToken(bench.clusterKey, Date.now() + HOUR_MS, systemRandom);
+    const reply = await bench.enrollment.admin.AdminCreateJoinToken({ ...once, uses: 2 });
+    await expectRefusal({ ...token, ...reply }, /the secret of the token is wrong/);
+  });
+
+  test('a machine that recovers gets the id of the node at its address, and any other a new one', async () => {
+    const lost = await bench.join(250, await bench.token(), { recovers: true });
+    const directory = dataDirectoryOf(lost.basePath, nodeId(7));
+    expect(lost.id).toBe(7);
+    expect(await readRecoveryRequest(directory)).toMatchObject({ isPrepared: true, hasPeers: true });
+    expect(isActivationPending(directory)).toBe(false);
+    const added = await bench.join(next(), await bench.token(), { recovers: true });
+    expect(added.id).toBeGreaterThan(7);
+    expect(await readRecoveryRequest(dataDirectoryOf(added.basePath, nodeId(added.id!)))).toBeUndefined();
+    await rm(join(lost.directory, '..'), { recursive: true });
   });
 
   test('of machines that present one token at the same time, one joins', async () => {

@@ -12,6 +12,7 @@ import {
   tokenKeyOf,
 } from '../../../../src/cluster/enrollment/tokens/join-token.ts';
 import {
+  stateOf,
   withClaim,
   withoutOldTokens,
   withRevoked,
@@ -36,12 +37,16 @@ const TEXT =
 const DIGEST = 'db7865c254f2d348cc089bdf82cd9015acb0a78218c8c254b0701b3c3028ccfb';
 const RECORD =
   '{"v":1,"lastNodeId":4,"tokens":[{"id":"a","digest":"d","createdMs":0,"expiresMs":1000,"claim":{"host":"10.0.0.4","peerId":"p","retryDigest":"r","node":4,"claimedMs":5},"revokedMs":6}]}';
+const REUSABLE_DIGEST = '0795b3112a264d3bdf7df84a3c446db07fe47d7101dd9465e44d0ae37f876aa2';
+const REUSABLE_RECORD =
+  '{"v":1,"lastNodeId":5,"tokens":[{"id":"a","digest":"d","createdMs":0,"expiresMs":1000,"uses":2,"claim":{"host":"10.0.0.4","peerId":"p","retryDigest":"r","node":4,"claimedMs":5},"laterClaims":[{"host":"10.0.0.5","peerId":"q","retryDigest":"s","node":5,"claimedMs":5}]}]}';
 
 describe('the text of a token', () => {
   test('has a fixed format, and so has its digest', () => {
     expect(encodeToken(TOKEN)).toBe(TEXT);
     expect(decodeToken(TEXT)).toEqual(TOKEN);
     expect(digestOf(TOKEN, tokenKeyOf(Buffer.alloc(32, 7)))).toBe(DIGEST);
+    expect(digestOf({ ...TOKEN, uses: 2 }, tokenKeyOf(Buffer.alloc(32, 7)))).toBe(REUSABLE_DIGEST);
   });
 
   test('may be pasted with the rest of its command line', () => {
@@ -79,10 +84,33 @@ describe('the record of the tokens', () => {
     );
   });
 
+  const reusable = (record: JoinTokensRecord, id: string, uses: number) =>
+    withToken(record, { id, digest: 'd', createdMs: 0, expiresMs: 1000, uses });
+
+  test('admits as many machines as a token has uses, and a repeated request takes no further use', () => {
+    const once = withClaim(withClaim(reusable(EMPTY, 'a', 2), applicant, facts), applicant, facts);
+    expect(stateOf(once.tokens[0]!, 5)).toBe('open');
+    const twice = withClaim(once, { tokenId: 'a', host: '10.0.0.5', peerId: 'q', retryDigest: 's' }, facts);
+    expect(JSON.stringify(twice)).toBe(REUSABLE_RECORD);
+    expect(joinTokensFields(JSON.parse(REUSABLE_RECORD))).toBeUndefined();
+    expect(stateOf(twice.tokens[0]!, 5)).toBe('used');
+    expect(withClaim(twice, applicant, facts).lastNodeId).toBe(5);
+    expect(() => withClaim(twice, { ...applicant, retryDigest: 't' }, facts)).toThrow(
+      /already used 2 times, last by node 5/,
+    );
+  });
+
+  test('counts a reusable token once for each use in its limits', () => {
+    expect(() => reusable(added(EMPTY, 'a'), 'b', OPEN_JOIN_TOKENS_MAX)).toThrow(/the limit is 64/);
+    let record = EMPTY;
+    for (let id = 0; id < 9; id += 1) record = withRevoked(reusable(record, `${id}`, 64), `${id}`, 1);
+    expect(record.tokens.map(({ id }) => id)).toEqual(['5', '6', '7', '8']);
+  });
+
   test('limits open tokens, and drops ended ones to make room', () => {
     let record = EMPTY;
     for (let id = 0; id < OPEN_JOIN_TOKENS_MAX; id += 1) record = added(record, `open ${id}`);
-    expect(() => added(record, 'one more')).toThrow(/64 tokens are open\. Revoke/);
+    expect(() => added(record, 'one more')).toThrow(/have 64 uses, and the limit is 64\. Revoke/);
     expect(added(record, 'open 0')).toBe(record);
     record = withRevoked(record, 'open 0', 1);
     for (let id = 0; id < 2 * JOIN_TOKENS_MAX; id += 1)
