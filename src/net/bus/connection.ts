@@ -455,11 +455,11 @@ async function connectOnce(options: BusOptions, wire?: ChunkWire): Promise<BusCo
     ...(shared && { checkServer: shared.checkServer }),
     ...(isPaced && { pacing: () => pacing }),
   };
-  return new BusConnection(
-    await connectWired({ ...connectionOptions(options), ...guards }, wire),
-    options,
-    pacing,
-  );
+  const nats = await connectWired({ ...connectionOptions(options), ...guards }, wire);
+  // The library forgets every server that failed before the first connection, as one does whose name does
+  // not resolve yet. Other lists are left alone, because this also drops the servers that were announced.
+  if (options.inOrder === true) nats.setServers([...options.servers]);
+  return new BusConnection(nats, options, pacing);
 }
 
 /** A login that timed out on a busy server has the same error name as a wrong one. */

@@ -151,6 +151,15 @@ describe('connecting', () => {
     await bus.close();
   });
 
+  test('a node can later reconnect to a server that did not answer at its start', async () => {
+    nats = await startNats();
+    const servers = [`nats://127.0.0.1:${await freePort()}`, ...nats.urls];
+    const bus = await connectBus({ ...busOptions(servers, 'node'), inOrder: true });
+    const known = bus.control.nats.getServers().length;
+    await bus.close();
+    expect(known).toBe(2);
+  });
+
   test('a program without a bus gets a client in one call', async () => {
     nats = await startNats();
     const fixture = new BusFixture(nats.urls);
