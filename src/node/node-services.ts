@@ -40,6 +40,7 @@ import type { MetadataMembers } from '../cluster/members/metadata-members.ts';
 import { createFreeSpaceSurvey } from '../features/fast-reads/start-fast-reads.ts';
 import type { GatewayPlan, S3Endpoint } from './start/start-gateway.ts';
 import {
+  startFirstCatchUp,
   startHealthMonitor,
   startPeerWatch,
   startSweepCoverage,
@@ -267,7 +268,12 @@ export class NodeServices {
     );
     disks.connect({ config, self, metadata, ring, maintenance, coverage: sweeps.coverage });
     const sources = { config, layout, self, metadata, membership, disks, sweeps, certificate, statusPort };
-    const reencoding = await this.#startReencoding({ bus, maintenance, ...stored });
+    const reencoding = await this.#startReencoding({
+      bus,
+      maintenance,
+      firstCode: this.#settings.firstCode,
+      ...stored,
+    });
     const reported = { ...sources, features: this.#features, reencoding: reencoding.status };
     const reports = await this.#startReports(bus, ring, reported);
     const reach = await this.#startPeerWatch({ layout, ring, membership, shards });
@@ -296,7 +302,12 @@ export class NodeServices {
       AdminConvertBucket: reencoding.convert,
       AdminDoctor: doctorHandler({ ...examined, iam: identities.iam }, this.#runtime),
     });
-    const readiness = async (): Promise<Readiness> => readinessWithReach(reach, await readinessOf(sources));
+    const catchUp = startFirstCatchUp(self, { config, bus, metadata, ring }, this.#runtime);
+    const readiness = async (): Promise<Readiness> => {
+      const own = readinessWithReach(reach, await readinessOf(sources));
+      const lacks = own.ready ? catchUp.reason() : undefined;
+      return lacks === undefined ? own : { ...own, lacks };
+    };
     return { nodeHandlers, changeRing, readiness };
   }
 

@@ -93,5 +93,5 @@ function readCacheBytesOf({ s3 }: Config): number {
 /** A node that refuses some requests still serves the others, so it stays ready. */
 function withRefusal(readiness: Readiness, refusal: string | undefined): Readiness {
   if (refusal === undefined || !readiness.ready) return readiness;
-  return { ready: true, reason: `${readiness.reason ?? 'ready'}; some requests get SlowDown: ${refusal}` };
+  return { ...readiness, reason: `${readiness.reason ?? 'ready'}; some requests get SlowDown: ${refusal}` };
 }

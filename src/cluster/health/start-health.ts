@@ -1,8 +1,10 @@
 // Connects the health verdict to the parts of this node.
 
+import type { NodeId } from '../../base/core/ids.ts';
 import type { Bus } from '../../net/bus/connection.ts';
 import { natsNodes, storageNodes, type Config } from '../../contracts/config/config.ts';
 import { natsPortsOf, shardPortOf, type NodePort } from '../../contracts/config/node-ports.ts';
+import { FirstCatchUp } from './first-catch-up.ts';
 import { HealthMonitor } from './health-monitor.ts';
 import { askOverBus } from './observe.ts';
 import { PeerWatch } from './peer-watch.ts';
@@ -72,6 +74,17 @@ export function startHealthMonitor(plan: HealthPlan, { clock, logger, metrics }:
     clock,
     logger: logger.child({ part: 'health' }),
     metrics,
+  });
+}
+
+export function startFirstCatchUp(self: NodeId, plan: HealthPlan, { clock, logger }: Runtime): FirstCatchUp {
+  return new FirstCatchUp({
+    self,
+    members: () => plan.metadata.members.list(),
+    membership: () => describeMembers(plan),
+    ask: askOverBus(plan.bus),
+    clock,
+    logger: logger.child({ part: 'health' }),
   });
 }
 

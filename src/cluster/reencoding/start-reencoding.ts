@@ -14,6 +14,8 @@ import { cpuUtilization } from '../../base/platform/process-usage.ts';
 import { BucketConverter } from './bucket-conversion.ts';
 import type { Observation } from './cluster-checks.ts';
 import { answerErasure, bytesPerSecondOf, jobOf, progressFields } from './erasure-admin.ts';
+import type { Code } from './codes.ts';
+import { startFirstCode } from './first-code.ts';
 import { Reencoder } from './reencoder.ts';
 
 export interface ReencodingPlan {
@@ -23,6 +25,8 @@ export interface ReencodingPlan {
   readonly objects: BlobContext;
   readonly ring: ClusterRing;
   readonly maintenance: Maintenance;
+  /** The code to set once the cluster has enough machines, unless one was set before. */
+  readonly firstCode?: Code | undefined;
 }
 
 export interface Reencoding {
@@ -66,14 +70,17 @@ export function startReencoding(plan: ReencodingPlan, { clock, logger: root, met
   const unsubscribe = layout.onChange(() => reencoder.wake());
   const bytesPerSecond = (): number => bytesPerSecondOf(layout);
   const converter = new BucketConverter({ objects: plan.objects, metadata, observe, bytesPerSecond });
+  const answer: Reencoding['answer'] = (request) =>
+    answerErasure({ layout, reencoder, metadata, ring, observe, clock, logger }, request);
+  const firstCode =
+    plan.firstCode && startFirstCode({ code: plan.firstCode, layout, ring, set: answer }, { clock, logger });
   return {
     convert: (request) => converter.answer(request),
-    answer: (request) =>
-      answerErasure({ layout, reencoder, metadata, ring, observe, clock, logger }, request),
+    answer,
     status: () => progressFields(reencoder.progress),
     stop: async () => {
       unsubscribe();
-      await Promise.all([reencoder.stop(), converter.stop()]);
+      await Promise.all([reencoder.stop(), converter.stop(), firstCode?.stop()]);
     },
   };
 }

@@ -25,6 +25,8 @@ export interface NodeSettings {
   readonly viperblock?: boolean;
   /** Buckets to create at the start if they are missing. */
   readonly initialBuckets?: { readonly names: readonly string[]; readonly account: string };
+  /** The erasure code to set once the cluster has enough machines, unless one was set before. */
+  readonly firstCode?: { readonly k: number; readonly m: number } | undefined;
   /** Another NATS system on which the node serves S3 operations. */
   readonly sharedNats?: SharedNatsSettings;
   /** The certificate of the S3 endpoint. Absent: a local CA issues one in the data directory. */

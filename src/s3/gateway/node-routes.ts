@@ -23,6 +23,8 @@ export interface Readiness {
   readonly ready: boolean;
   /** Names only, nothing secret: the probe needs no signature. */
   readonly reason?: string;
+  /** What a ready node has yet to rebuild after its start. Only `/-/readyz?caught-up` fails because of it. */
+  readonly lacks?: string;
 }
 
 /** The parts of a request and its response that joining needs. A worker thread can pass them on. */
@@ -128,9 +130,10 @@ function routerFor(options: NodeRouteOptions): Router {
   // Express would cut a fragment off and match the rest.
   router.use(({ url }, _, next) => next(FRAGMENT_IN_PATH.test(url) ? 'router' : undefined));
   router.all(['/-/healthz', MINIO_PROBES.live], (_, response) => sendText(response, 200, 'ok\n'));
-  router.all(['/-/readyz', MINIO_PROBES.ready], async (_, response) => {
-    const { ready, reason } = await readiness();
-    sendText(response, ready ? 200 : 503, `${reason ?? (ready ? 'ready' : 'not ready')}\n`);
+  router.all(['/-/readyz', MINIO_PROBES.ready], async ({ url }, response) => {
+    const { ready, reason, lacks } = await readiness();
+    if (lacks !== undefined && url.endsWith('?caught-up')) sendText(response, 503, `${lacks}\n`);
+    else sendText(response, ready ? 200 : 503, `${reason ?? (ready ? 'ready' : 'not ready')}\n`);
   });
   if (options.exposeMetrics)
     router.all('/-/metrics', (request, response) => sendMetrics(request, response, options));

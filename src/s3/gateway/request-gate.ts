@@ -12,7 +12,7 @@ import { settledWithin, type Clock, type Timer } from '../../base/platform/clock
 
 /** The AWS CLI gives up on a silent connection after 60 s. */
 const HOLD_MAX_MS = 55_000;
-const PROBE_URL = /^\/-\/(healthz|readyz|metrics)$/;
+const PROBE_URL = /^\/-\/(healthz|readyz(\?caught-up)?|metrics)$/;
 const REFUSAL =
   '<?xml version="1.0" encoding="UTF-8"?>\n<Error><Code>ServiceUnavailable</Code>' +
   '<Message>This node is waiting for its metadata members.</Message></Error>';

@@ -77,6 +77,11 @@ export const S3D_COMMANDS = {
     options: { '--json': 'print JSON' },
     load: async () => (await import('./container/ready.ts')).ready,
   },
+  'wait-safe-to-stop': {
+    summary: 'wait until the cluster tolerates a stop of the running node',
+    options: { '--timeout TIME': 'then exit with 1; default 10m' },
+    load: async () => (await import('./container/safe-to-stop.ts')).waitSafeToStop,
+  },
   'rotate-key': {
     summary: 'switch to the new key in the encryption key file',
     options: { '--json': 'print JSON' },

@@ -37,7 +37,7 @@ export interface FirstNode {
   readonly shardPort: number;
   readonly natsPort: number;
   readonly clusterPort: number;
-  /** An encryption key that the operator keeps elsewhere. Absent: one is generated and written. */
+  /** The encryption key. Absent: one is generated. */
   readonly key?: Buffer | undefined;
 }
 
@@ -64,11 +64,11 @@ export async function setUpFirstNode(
   };
   const key = given ?? runtime.random.bytes(MASTER_KEY_BYTES);
   const files = new Map<string, string | Buffer>([
+    [NODE_FILES.encryptionKey, key],
     [FIRST_KEY.secret_access_key_file, `${runtime.random.bytes(SECRET_BYTES).toString('hex')}\n`],
     [NODE_FILES.ca, await s3AuthorityPem(key)],
     [NODE_FILES.config, nodeConfigText(settings, { clusterId: cluster.id, id, host, shardPort, s3Port })],
   ]);
-  if (given === undefined) files.set(NODE_FILES.encryptionKey, key);
   await setup.begin();
   await setup.write({ id, files, cluster });
 }

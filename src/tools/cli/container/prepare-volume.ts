@@ -16,6 +16,7 @@ import { NodeSetup } from '../../../cluster/enrollment/setup/node-setup.ts';
 import { EXIT, misuse, type Flags } from '../command.ts';
 import { resolveSettings, type ResolvedSettings } from '../s3d-settings.ts';
 import { applyVariables, requireOwnAddress } from './apply-variables.ts';
+import { peerSetupOf } from './peers/peer-setup.ts';
 import { SETUP_VARIABLES } from './variable-names.ts';
 import { NEW_SECRET, readVariables, type SetupVariables } from './variables.ts';
 import { checkVolume, explainFullVolume } from './volume-checks.ts';
@@ -44,7 +45,11 @@ export async function prepareVolume(
       Reflect.deleteProperty(environment, name);
     const { settings, notices, logLevel, reload } = resolveSettings(flags, environment);
     return {
-      settings: { ...settings, initialBuckets: { names: variables.buckets, account: FIRST_KEY.account_id } },
+      settings: {
+        ...settings,
+        initialBuckets: { names: variables.buckets, account: FIRST_KEY.account_id },
+        firstCode: variables.erasureCode,
+      },
       notices: [...ofVolume, ...variables.notices, ...ofSetup, ...notices],
       logLevel,
       reload,
@@ -64,7 +69,9 @@ async function setUp(
   const has = (name: string): boolean => existsSync(join(configDirectory, name));
   const isNew = !has(NODE_FILES.config) || has(NODE_FILES.setup);
   if (isNew && variables.key === undefined) throw missingKey(path);
+  const peers = peerSetupOf(variables);
   const notices = await lockVolume(path);
+  await peers?.untilNamesAreCurrent();
   if (!isNew) return [...notices, ...(await applyVariables(configDirectory, variables))];
   const plan = {
     command: 'init',
@@ -72,9 +79,11 @@ async function setUp(
     configDirectory,
     dataDirectory: path,
     owner: undefined,
+    omittedFiles: variables.encryptionKeyFile === undefined ? [] : [NODE_FILES.encryptionKey],
   } as const;
   const setup = await NodeSetup.open(plan);
-  if (!setup.isWritten) await writeNode(setup, variables);
+  const found = (): Promise<void> => writeNode(setup, variables);
+  if (!setup.isWritten) await (peers === undefined ? found() : peers.writeNode(setup, found));
   await applyVariables(configDirectory, variables);
   await setup.finish();
   const keyFile = variables.encryptionKeyFile ?? setup.path(NODE_FILES.encryptionKey);

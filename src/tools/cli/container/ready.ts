@@ -2,7 +2,6 @@
 
 import { isWildcard } from '../../../contracts/config/address.ts';
 import type { NodeSettings } from '../../../contracts/config/node-settings.ts';
-import { withoutUndefined } from '../../../contracts/config/schema.ts';
 import { isPredastoreError } from '../../../base/core/errors.ts';
 import { fetchText } from '../../../net/outbound/http.ts';
 import { EXIT, report } from '../command.ts';
@@ -37,17 +36,7 @@ async function probe(settings: NodeSettings): Promise<ProbeOutcome> {
 }
 
 async function probeWithoutEndpoint(settings: NodeSettings): Promise<ProbeOutcome> {
-  const { ClusterAccess } = await import('../commands/cluster-access.ts');
-  const { clusterOfNode } = await import('../commands/default-node.ts');
+  const { accessOfSettings } = await import('./node-access.ts');
   const { probeOverNats } = await import('../commands/node-readiness.ts');
-  const { config, node, basePath, encryptionKeyFile, clusterKeyFile } = settings;
-  const cluster = clusterOfNode({
-    directory: '',
-    configFile: config.file,
-    basePath,
-    id: node.id,
-    variables: {},
-  });
-  const keys = { 'encryption-key-file': encryptionKeyFile, 'cluster-key-file': clusterKeyFile };
-  return probeOverNats(new ClusterAccess(cluster, withoutUndefined(keys)), node.id);
+  return probeOverNats(accessOfSettings(settings), settings.node.id);
 }

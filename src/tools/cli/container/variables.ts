@@ -10,6 +10,8 @@ import type { Check } from '../../../contracts/config/schema.ts';
 import { ACCESS_KEY_ID } from '../../../contracts/config/settings/access.ts';
 import { REGION_NAME } from '../../../contracts/config/settings/config-file.ts';
 import { DOMAIN } from '../../../contracts/config/settings/gateway.ts';
+import { SHARDS_MAX } from '../../../base/core/limits.ts';
+import type { Code } from '../../../cluster/reencoding/codes.ts';
 import { misuse, type Flags } from '../command.ts';
 import { firstOf, sourcesOf, type Environment, type Given } from '../s3d-flags.ts';
 import { portOf } from '../setup/run-setup.ts';
@@ -32,6 +34,10 @@ export interface SetupVariables {
   readonly port: number | undefined;
   readonly domains: readonly string[] | undefined;
   readonly encryptionKeyFile: string | undefined;
+  /** The containers that form a cluster with this one. */
+  readonly peers: readonly string[] | undefined;
+  readonly peerService: string | undefined;
+  readonly erasureCode: Code | undefined;
   /** For the log: variables that have no effect. */
   readonly notices: readonly string[];
 }
@@ -54,6 +60,9 @@ export function readVariables(flags: Flags, environment: Environment): SetupVari
     port: port && portOf(port.from, port.text),
     domains: listOf(variable('PREDASTORE_DOMAINS'), DOMAIN),
     encryptionKeyFile: firstOf(sources, (source) => source('encryption-key-file'))?.text,
+    peers: listOf(variable('PREDASTORE_PEERS'), dialHost),
+    peerService: checked(variable('PREDASTORE_PEER_SERVICE'), dialHost)?.text,
+    erasureCode: erasureCodeOf(variable('PREDASTORE_ERASURE_CODE')),
     notices: Object.keys(environment)
       .filter((name) => name.startsWith('MINIO_') && !used.includes(name))
       .map((name) => `${name} has no effect: docs/containers.md lists the variables of this image`),
@@ -114,6 +123,15 @@ function listOf(given: Given | undefined, check: Check): readonly string[] | und
   const items = given.text.split(',').flatMap((item) => item.trim() || []);
   for (const text of items) checked({ ...given, text }, check);
   return [...new Set(items)];
+}
+
+function erasureCodeOf(given: Given | undefined): Code | undefined {
+  if (given === undefined) return undefined;
+  const [k = NaN, m = NaN] = /^([1-9]\d*)\+([1-9]\d*)$/.exec(given.text)?.slice(1).map(Number) ?? [];
+  if (k + m <= SHARDS_MAX) return { k, m };
+  throw misuse(
+    `${given.from} must be K+M with at most ${SHARDS_MAX} shards, such as 2+1, got "${given.text}".`,
+  );
 }
 
 function switchOf(given: Given | undefined): boolean | undefined {

@@ -1,0 +1,65 @@
+// Says whether a node that has started is still catching up, for `/-/readyz?caught-up`. An orchestrator that
+// uses this probe does not stop the next node before this one has its shards again.
+//
+// Invariants:
+//   1. Once the node has had all its shards, it is never reported as catching up again.
+//   2. Of the nodes that serve, the one that started first is never reported, so one always gets requests.
+//   3. No node is reported while another one is down. That node may be needed for the repair, and its own
+//      probe already keeps the orchestrator from stopping more.
+
+import type { NodeId } from '../../base/core/ids.ts';
+import type { Runtime } from '../../base/platform/runtime.ts';
+import { supervise } from '../../base/platform/task.ts';
+import type { NodeRecord } from '../../contracts/records.ts';
+import { observeNode, type AskNode } from './observe.ts';
+import { isReady, shardStateOf } from './shard-state.ts';
+import type { Membership } from './verdict.ts';
+
+/** The probe needs no signature, so its callers must not decide how often the nodes are asked. */
+const CHECK_INTERVAL_MS = 1_000;
+
+export interface CatchUpParts extends Pick<Runtime, 'clock' | 'logger'> {
+  readonly self: NodeId;
+  readonly members: () => readonly Pick<NodeRecord, 'id' | 'startedAt'>[];
+  readonly membership: () => Membership | undefined;
+  readonly ask: AskNode;
+}
+
+export class FirstCatchUp {
+  readonly #parts: CatchUpParts;
+  #reason: string | undefined = 'The node has not checked its shards yet.';
+  #nextCheckMs = -Infinity;
+
+  constructor(parts: CatchUpParts) {
+    this.#parts = parts;
+  }
+
+  /** What the last check found that the node lacks. It starts the next check, and does not wait for it. */
+  reason(): string | undefined {
+    const { clock, logger } = this.#parts;
+    if (clock.monotonicMs() >= this.#nextCheckMs) {
+      this.#nextCheckMs = Infinity;
+      supervise(this.#check(), logger, 'checking whether the node has caught up');
+    }
+    return this.#reason;
+  }
+
+  async #check(): Promise<void> {
+    const { self, ask, membership, clock } = this.#parts;
+    const { faults, unknowns } = shardStateOf(await observeNode(self, ask), membership());
+    const [lack] = [...faults, ...unknowns];
+    this.#reason = lack !== undefined && (await this.#othersServe()) ? lack : undefined;
+    if (lack !== undefined) this.#nextCheckMs = clock.monotonicMs() + CHECK_INTERVAL_MS;
+  }
+
+  async #othersServe(): Promise<boolean> {
+    const { self, ask, members } = this.#parts;
+    const [first, ...later] = [...members()].sort(
+      (a, b) => Date.parse(a.startedAt) - Date.parse(b.startedAt) || a.id - b.id,
+    );
+    if (first === undefined || first.id === self) return false;
+    const others = [first, ...later].filter(({ id }) => id !== self);
+    const statuses = await Promise.all(others.map(({ id }) => ask(id, 'AdminStatus')));
+    return statuses.every((status) => status !== undefined && isReady(status));
+  }
+}

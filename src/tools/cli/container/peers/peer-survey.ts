@@ -1,0 +1,94 @@
+// Lets containers with empty volumes find out which of their peers have a node.
+//
+// A container with an empty volume says so at `/-/readyz`, with a certificate of the cluster CA for its own
+// name. A name that still points at an earlier address, where another program may listen, therefore never
+// passes for an empty volume.
+
+import { lookup } from 'node:dns/promises';
+import { mkdtemp, readFile, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { systemCodeOf } from '../../../../base/core/errors.ts';
+import type { Runtime } from '../../../../base/platform/runtime.ts';
+import { endpointText } from '../../../../cluster/enrollment/tokens/join-token.ts';
+import { ensureCertificates } from '../../../../net/pki/certificates.ts';
+import { openS3Authority, pemOf } from '../../../../net/pki/s3-authority.ts';
+import { listenWhileWaiting } from '../../../../s3/gateway/waiting-listener.ts';
+import { probeEndpoint, READY_PATH } from '../../local/endpoint-probe.ts';
+
+/** Begins the reason of `/-/readyz`. Peers of other releases compare it, so it must not change. */
+const EMPTY_VOLUME = 'the volume holds no node yet';
+
+export interface PeerGroup {
+  /** The name of this container. */
+  readonly address: string;
+  /** The S3 port of every peer. */
+  readonly port: number;
+  /** The names of the containers. Only the first one may create the cluster. */
+  readonly peers: readonly string[];
+  /** A name with the address of every running container, including any that `peers` lacks. */
+  readonly service?: string | undefined;
+}
+
+export interface PeerReport {
+  readonly host: string;
+  /** `occupied`: something other than an empty peer answers. `unknown`: nothing answers. */
+  readonly state: 'empty' | 'occupied' | 'unknown';
+}
+
+export interface PeerSurvey {
+  /** Asks every peer but this container. */
+  ask(): Promise<readonly PeerReport[]>;
+  /** Answers the peers until the returned function is called. */
+  answer(reason: () => string): Promise<() => Promise<void>>;
+}
+
+export async function openPeerSurvey(
+  group: PeerGroup,
+  clusterKey: Uint8Array,
+  runtime: Pick<Runtime, 'clock' | 'random'>,
+): Promise<PeerSurvey> {
+  const { address, port, peers, service } = group;
+  const authority = await openS3Authority(clusterKey);
+  const ca = [pemOf(authority.certificate)];
+  const directory = await mkdtemp(join(tmpdir(), 'predastore-peers-'));
+  const hosts = service === undefined ? [address] : [address, service];
+  const tls = await ensureCertificates({ ...runtime, directory, hosts, authority })
+    .then(async ({ certFile, keyFile }) => ({ cert: await readFile(certFile), key: await readFile(keyFile) }))
+    .finally(() => rm(directory, { recursive: true }));
+
+  const probe = async (host: string, names: readonly string[]): Promise<PeerReport> => {
+    const endpoint = `https://${endpointText({ host, port })}`;
+    const outcome = await probeEndpoint({ endpoint, path: READY_PATH, ca, names });
+    if (outcome.kind === 'silent') return { host, state: 'unknown' };
+    const isEmpty = outcome.kind === 'answer' && outcome.body.startsWith(EMPTY_VOLUME);
+    return { host, state: isEmpty ? 'empty' : 'occupied' };
+  };
+  const probeService = async (name: string): Promise<readonly PeerReport[]> => {
+    const [all, own] = await Promise.all([addressesOf(name), addressesOf(address)]);
+    // A list without this container is outdated, and may lack others too.
+    if (!all.some((one) => own.includes(one))) return [{ host: name, state: 'unknown' }];
+    // A container listens on only one of its addresses.
+    const isSameFamily = (one: string): boolean => one.includes(':') === own[0]?.includes(':');
+    const others = all.filter((one) => isSameFamily(one) && !own.includes(one));
+    return Promise.all(others.map((one) => probe(one, [name])));
+  };
+  return {
+    ask: async () => {
+      const named = Promise.all(peers.filter((peer) => peer !== address).map((peer) => probe(peer, [])));
+      return (await Promise.all([named, service === undefined ? [] : probeService(service)])).flat();
+    },
+    answer: (reason) =>
+      listenWhileWaiting({ host: address, port, tls, reason: () => `${EMPTY_VOLUME}: ${reason()}` }),
+  };
+}
+
+/** Empty while the name does not resolve. */
+export async function addressesOf(name: string): Promise<readonly string[]> {
+  try {
+    return (await lookup(name, { all: true })).map(({ address }) => address);
+  } catch (error) {
+    if (/^(ENOTFOUND|EAI_)/.test(systemCodeOf(error) ?? '')) return [];
+    throw error;
+  }
+}

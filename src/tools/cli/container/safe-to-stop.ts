@@ -1,0 +1,50 @@
+// `s3d wait-safe-to-stop` waits until the node on this machine can stop without making
+// objects unavailable. It is the hook that a supervisor runs before it stops the node.
+
+import { systemClock } from '../../../base/platform/clock.ts';
+import { isReady } from '../../../cluster/health/shard-state.ts';
+import type { NodeSettings } from '../../../contracts/config/node-settings.ts';
+import { EXIT, misuse, say } from '../command.ts';
+import { periodSeconds } from '../durations.ts';
+import { ClusterWatcher, type ClusterState } from '../commands/cluster-state.ts';
+import type { S3dFlags } from '../s3d-flags.ts';
+import { accessOfSettings } from './node-access.ts';
+
+const POLL_MS = 2_000;
+/** Longer than an election of the metadata leader, during which no node is ready. */
+const NOT_SERVING_MS = 30_000;
+
+export async function waitSafeToStop(
+  settings: NodeSettings,
+  { timeout: limit = '10m' }: S3dFlags<'wait-safe-to-stop'>,
+): Promise<number> {
+  const endMs = systemClock.monotonicMs() + periodSeconds(limit) * 1_000;
+  if (Number.isNaN(endMs)) throw misuse(`--timeout takes a time such as 10m, got "${limit}".`);
+  const { id } = settings.node;
+  const watcher = new ClusterWatcher(accessOfSettings(settings));
+  let servedMs = systemClock.monotonicMs();
+  try {
+    for (let said = ''; ; await systemClock.sleep(POLL_MS)) {
+      const cluster = await watcher.assess();
+      const nowMs = systemClock.monotonicMs();
+      if (serves(id, cluster)) servedMs = nowMs;
+      const { caught_up: isCaughtUp, failures_tolerated: tolerated = 0 } = cluster.health;
+      // Waiting helps neither a cluster that lacks nothing, nor one that this node does not serve.
+      if (isCaughtUp || tolerated > 0 || nowMs - servedMs >= NOT_SERVING_MS) {
+        say(`Node ${id} can stop.`);
+        return EXIT.ok;
+      }
+      const reason = [cluster.health.summary, ...cluster.health.reasons.slice(0, 1)].join(' ');
+      const isOver = nowMs >= endMs;
+      if (isOver || reason !== said) say(`${isOver ? `Not safe after ${limit}` : 'Waiting'}. ${reason}`);
+      if (isOver) return EXIT.failed;
+      said = reason;
+    }
+  } finally {
+    await watcher.close();
+  }
+}
+
+function serves(id: number, { nodes }: ClusterState): boolean {
+  return nodes.some((node) => node.id === id && node.status !== undefined && isReady(node.status));
+}

@@ -1,0 +1,46 @@
+import { expect, test } from '@jest/globals';
+import { nodeId } from '../../../src/base/core/ids.ts';
+import { nextTurn, systemClock } from '../../../src/base/platform/clock.ts';
+import { silentLogger } from '../../../src/base/platform/log.ts';
+import { FirstCatchUp } from '../../../src/cluster/health/first-catch-up.ts';
+import type { AskNode } from '../../../src/cluster/health/observe.ts';
+
+/** Three nodes that started in the order of their ids. A node without an entry in `missing` is down. */
+function probeOf(self: number, missing: Record<number, number>) {
+  let nowMs = 0;
+  const ask = (id: number) =>
+    Promise.resolve(id in missing ? { ready: true, shards_missing: missing[id] } : undefined);
+  const catchUp = new FirstCatchUp({
+    self: nodeId(self),
+    members: () => [3, 1, 2].map((id) => ({ id: nodeId(id), startedAt: new Date(id).toISOString() })),
+    membership: () => undefined,
+    ask: ask as AskNode,
+    clock: Object.assign(Object.create(systemClock) as typeof systemClock, { monotonicMs: () => nowMs }),
+    logger: silentLogger,
+  });
+  return async () => {
+    nowMs += 5_000;
+    catchUp.reason();
+    await nextTurn();
+    return catchUp.reason();
+  };
+}
+
+test('a node catches up until it has had all its shards once', async () => {
+  const missing = { 1: 0, 2: 0, 3: 4 };
+  const probe = probeOf(3, missing);
+  expect(await probe()).toBe('Node 3 has at least 4 shards to rebuild.');
+  missing[3] = 0;
+  expect(await probe()).toBeUndefined();
+  missing[3] = 1;
+  expect(await probe()).toBeUndefined();
+});
+
+test('when all nodes lack shards, the one that started first takes requests', async () => {
+  const reasons = await Promise.all([1, 2, 3].map((id) => probeOf(id, { 1: 1, 2: 1, 3: 1 })()));
+  expect(reasons.map((reason) => reason === undefined)).toEqual([true, false, false]);
+});
+
+test('no node is held back while another one is down', async () => {
+  expect(await probeOf(3, { 1: 0, 3: 4 })()).toBeUndefined();
+});
