@@ -10,7 +10,7 @@ LONG_TESTS := 'test/cluster/(console|growth|recovery|snapshots)/' 'test/cluster/
 	'test/faults/cluster/' 'test/integration/features/snapshots/(fork|restore)' 'test/simulation/([a-z]+/canaries|segments/faults)'
 
 .DEFAULT_GOAL := help
-.PHONY: help build dev test-tools test test-long test-without-core test-faults test-growth test-recovery test-kills test-bit-flips test-simulation test-sanitized check preflight audit certs bench bench-overload clean \
+.PHONY: help build dev test-tools test test-long test-without-core test-faults test-growth test-kubernetes test-recovery test-kills test-bit-flips test-simulation test-sanitized check preflight audit certs bench bench-overload clean \
 	package test-package image test-image docker docker-up docker-down docker_s3d docker_compose_up docker_compose_down
 
 help: ## show this
@@ -52,6 +52,9 @@ test-faults: build ## real clusters under faults for SECONDS (300) each; SEED=..
 test-growth: build ## grow one machine to seven in network namespaces, under a writing client; needs root; ARGS=--kills
 	@node dist/scripts/fetch-nats-server.js
 	./scripts/growth.sh $(ARGS)
+
+test-kubernetes: build ## install the Helm chart on a real API server, and kill and move its pods in namespaces; needs root
+	./scripts/test-kubernetes.sh $(ARGS)
 
 test-recovery: build ## every cluster shape under every kind of loss, restore and rollback; ARGS="-t 'two machines'" selects cells
 	@node dist/scripts/fetch-nats-server.js

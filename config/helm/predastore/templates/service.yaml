@@ -1,0 +1,13 @@
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ include "predastore.name" . }}
+  labels: {{- include "predastore.labels" . | nindent 4 }}
+  {{- with .Values.service.annotations }}
+  annotations: {{- toYaml . | nindent 4 }}
+  {{- end }}
+spec:
+  type: {{ .Values.service.type }}
+  selector: {{- include "predastore.selector" . | nindent 4 }}
+  ports:
+    - { name: s3, port: {{ .Values.service.port }}, targetPort: s3 }
