@@ -138,7 +138,7 @@ export const ofBucket = { Bucket: bucket, ExpectedBucketOwner: expectedBucketOwn
 /** A request about an object. */
 export const ofObject = { ...ofBucket, Key: key, RequestPayer: requestPayer } as const;
 
-/** The members that another cluster sends with a replica. */
+/** The members that another cluster sends with a replica, and `predastore import` with a version. */
 export const replica = {
   ReplicaVersionId: text(64, 'Source version id, which the replica keeps. Needs s3:ReplicateObject.')
     .header('x-predastore-replica-version')
@@ -148,6 +148,12 @@ export const replica = {
     .optional(),
   ReplicaSources: text(520, 'Ids of the buckets that the version came through, with commas between them.')
     .header('x-predastore-replica-sources')
+    .optional(),
+  ImportedAs: oneOf(
+    ['current', 'version', 'null-version'],
+    'Keeps the given time and ETag without making a replica. Only `current` has no ReplicaVersionId.',
+  )
+    .header('x-predastore-imported-as')
     .optional(),
 } as const;
 

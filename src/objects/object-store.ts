@@ -68,8 +68,13 @@ export interface DeleteMarkerFound {
   readonly isNamed: boolean;
 }
 
+/** What a version keeps from the store that it comes from, by replication or by an import. */
 export interface Replica {
-  readonly versionId: string;
+  /** Decides the position among the versions. Without one, an imported object becomes current. */
+  readonly versionId?: string;
+  readonly nullVersion?: true;
+  /** It is stored as an original: replication rules apply to it, and the default retention does not. */
+  readonly isImported?: true;
   /** ISO 8601 with milliseconds. */
   readonly modified: string;
   /** The ETag at the source. It differs from the computed one after encryption, or if the parts differ. */
@@ -90,7 +95,7 @@ export interface PutRequest extends ObjectLocator, Requested {
   readonly note?: EventNote | undefined;
   /** Encrypts the body. Readers must supply the same key. */
   readonly customerKey?: CustomerKey;
-  /** A version from another site. In a versioned bucket it keeps its version id and time. */
+  /** A version from another store, which keeps its version id and time. */
   readonly replica?: Replica;
   /** A checksum to compute and keep even when the sender does not announce it. */
   readonly checksum?: DigestAlgorithm;

@@ -14,7 +14,14 @@ import { bucketSurvivedCommit, bucketUnchanged, enforceVersioning } from './buck
 import { withCaller, type Requested } from './commit-note.ts';
 import { evaluateWriteConditions, unconditional, type WriteVerdict } from '../conditions.ts';
 import { addressOf, lookUpVersion } from '../read/find-record.ts';
-import { isLive, nextVersion, versioningOf, type NextVersion } from './next-version.ts';
+import {
+  hasGivenId,
+  isLive,
+  nextVersion,
+  replicated,
+  versioningOf,
+  type NextVersion,
+} from './next-version.ts';
 import { repairPartialBatch, withdrawVersion } from './withdraw-version.ts';
 import { countsRemovedNode, withoutRemovedNodes, type ShardsNeeded } from './removed-nodes.ts';
 import { retryCommit } from './retry-commit.ts';
@@ -33,8 +40,6 @@ export interface CommitTarget extends QuotaTarget, Requested {
   readonly requestId: string;
   /** Describes the event when the record alone does not. */
   readonly note?: EventNote | undefined;
-  /** The record is a version that another site made. */
-  readonly isReplica?: true;
   /** Default: `floor`. */
   readonly shardsNeeded?: ShardsNeeded;
 }
@@ -147,8 +152,9 @@ async function commitVersion(
   const address = addressOf(target);
   await enforceVersioning(metadata, target.bucket);
   const current = basis.expected === 'any' ? await metadata.objects.get(address) : basis.current;
-  const placed =
-    target.isReplica === true ? await placeReplica(context, address, record, current) : undefined;
+  const placed = hasGivenId(target, record)
+    ? await placeReplica(context, address, replicated(context, target, record), current)
+    : undefined;
   if (placed !== undefined && placed.kind !== 'new') return placed;
   const change =
     placed?.change ?? (await nextVersion(context, { object: target, versioning, record, current }));
@@ -212,7 +218,8 @@ type ReplicaPlace =
 
 /**
  * Decides where a replica goes among the versions of its key. Its id alone decides, so all sites end with the
- * same order, in whatever order the versions arrive. A replica never replaces a version.
+ * same order, in whatever order the versions arrive. A replica never replaces a version. Imported
+ * versions are placed in the same way.
  */
 async function placeReplica(
   context: ObjectContext,
@@ -225,6 +232,9 @@ async function placeReplica(
   const expected = { revision: current.revision };
   const order = compareVersionIds(replica.versionId ?? '', head.versionId);
   if (order === 0) return { kind: 'committed', record: head };
+  // A key has at most one `null` version.
+  const taken = replica.nullVersion && (await lookUpVersion(context, address, NULL_VERSION));
+  if (taken !== undefined) return { kind: 'committed', record: taken.record };
   if (order > 0) return { kind: 'new', change: { head: replica, expected, archived: head } };
   // The current record is written again, so that the commit fails unless it is still current.
   const change = { head, expected, archived: replica, isArchivedNew: true, note: REVISED } as const;

@@ -42,8 +42,7 @@ export async function nextVersion(
   const isLocked = replaced !== undefined && lockVerdict(replaced.record, context.clock.nowMs()) !== 'free';
   const isNull = versioning === 'Suspended' && !isLocked;
   const kept = retained(context, object.bucket, { ...versionless, ...place });
-  const bucket = viewed(context, object.bucket) ?? object.bucket;
-  const head = { ...withReplication(bucket, object.key, kept), ...(isNull && NULL) };
+  const head = { ...replicated(context, object, kept), ...(isNull && NULL) };
   if (current === undefined) return { head, expected: 'absent' };
   const expected = { revision: current.revision };
   const archived = current.record;
@@ -63,15 +62,47 @@ async function nullVersion(
   return metadata.versions.get({ bucketId: object.bucket.id, key: object.key, version: NULL_VERSION });
 }
 
+interface Write {
+  readonly bucket: BucketRecord;
+  readonly replica?: Replica;
+}
+
 /**
- * The fields that a new record takes from a replica. Undefined for other writes and in unversioned buckets.
+ * The fields that a new record takes from a replica or an imported version. Undefined for other writes, and
+ * for a version with an id in an unversioned bucket.
  */
 export function replicaOf(
   context: ObjectContext,
-  { bucket, replica }: { readonly bucket: BucketRecord; readonly replica?: Replica },
-): (Replica & { readonly replication: 'REPLICA' }) | undefined {
-  if (replica === undefined || versioningOf(context, bucket) === undefined) return undefined;
-  return { ...replica, replication: 'REPLICA' };
+  { bucket, replica }: Write,
+): (Omit<Replica, 'isImported'> & { readonly replication?: 'REPLICA' }) | undefined {
+  if (replica === undefined) return undefined;
+  const { isImported, ...fields } = replica;
+  if (fields.versionId === undefined) return { ...firstVersion(context, bucket), ...fields };
+  if (versioningOf(context, bucket) === undefined) return undefined;
+  return isImported === true ? fields : { ...fields, replication: 'REPLICA' };
+}
+
+/** Whether the sender chose the id of the record, and with it the position among the versions. */
+export function hasGivenId({ replica }: Write, { versionId }: Pick<ObjectRecord, 'versionId'>): boolean {
+  return versionId !== undefined && versionId === replica?.versionId;
+}
+
+/** Marks a new version for the replication rules that apply to it. */
+export function replicated(
+  context: ObjectContext,
+  { bucket, key }: ObjectLocator,
+  record: ObjectRecord,
+): ObjectRecord {
+  return withReplication(viewed(context, bucket) ?? bucket, key, record);
+}
+
+/** Like `retained`, but an imported version has only the retention that it had at its source. */
+export function retainedUnlessImported(
+  context: ObjectContext,
+  { bucket, replica }: Write,
+  record: ObjectRecord,
+): ObjectRecord {
+  return replica?.isImported === true ? record : retained(context, bucket, record);
 }
 
 /** Applies the bucket's default retention to a record that has no retention. */

@@ -69,15 +69,9 @@ async function markDeleted(context: ObjectContext, request: RemoveRequest): Prom
   const decision = await decideMarker(context, request);
   if (decision.kind === 'conflict') return decision;
   if (decision.kind === 'refused') return { kind: decision.verdict };
-  const replica = replicaOf(context, request);
-  const marker = { ...deleteMarker(context, request.requestId), ...replica };
+  const marker = { ...deleteMarker(context, request.requestId), ...replicaOf(context, request) };
   const note = noteOf(request);
-  const target = {
-    condition: request.expiry?.isInForce,
-    ...request,
-    ...(note && { note }),
-    ...(replica && { isReplica: true as const }),
-  };
+  const target = { condition: request.expiry?.isInForce, ...request, ...(note && { note }) };
   const ending = await commitOnce(context, target, marker, decision);
   if (ending.kind !== 'committed') return ending;
   return { kind: 'removed', versionId: versionName(ending.record), deleteMarker: true };

@@ -12,11 +12,11 @@ import type { QuotaWrite, Reservation } from '../../metadata/quota/quota-gate.ts
 import { versionName } from '../../metadata/subjects.ts';
 import type { UploadPartRequest } from '../multipart/multipart-store.ts';
 import type { ObjectContext } from '../object-context.ts';
-import type { ObjectLocator, PutRequest } from '../object-store.ts';
+import type { ObjectLocator, PutRequest, Replica } from '../object-store.ts';
 import { addressOf } from '../read/find-record.ts';
-import { isLive, replicaOf, versioningOf } from './next-version.ts';
+import { hasGivenId, isLive, replicaOf, versioningOf } from './next-version.ts';
 
-type NewRecord = Pick<ObjectRecord, 'size' | 'deleteMarker' | 'versionId' | 'nullVersion' | 'replication'>;
+type NewRecord = Pick<ObjectRecord, 'size' | 'deleteMarker' | 'versionId' | 'nullVersion'>;
 
 export interface QuotaTarget extends ObjectLocator {
   /**
@@ -26,6 +26,7 @@ export interface QuotaTarget extends ObjectLocator {
   readonly condition?: ViewCondition | undefined;
   /** The record becomes a version with an id even while versioning is suspended, so it replaces none. */
   readonly keepsNullVersion?: true;
+  readonly replica?: Replica;
   /** The room that was reserved for the body. */
   readonly reservation?: Reservation | undefined;
   /**
@@ -161,7 +162,7 @@ function replacedVersion(
   record: NewRecord,
 ): ObjectRecord | undefined {
   const versioning = appliedVersioning(context, object);
-  const isReplica = record.replication === 'REPLICA';
+  const isReplica = hasGivenId(object, record);
   if (versioning === 'Enabled' && !isReplica) return undefined;
   const viewed = (version?: string): ObjectRecord | undefined =>
     context.metadata.objects.peek(addressOf(object), version)?.record;

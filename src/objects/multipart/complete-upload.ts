@@ -17,9 +17,10 @@ import { unconditional } from '../conditions.ts';
 import { isKeyRefusal, unlockObject, type KeyRefusal } from '../customer-key.ts';
 import { addressOf, findRecord } from '../read/find-record.ts';
 import { checksumOfParts, sameChecksum, type ChecksumPlan } from './part-checksums.ts';
-import { replicaOf, retained } from '../commit/next-version.ts';
+import { replicaOf, retainedUnlessImported } from '../commit/next-version.ts';
 import { retryCommit } from '../commit/retry-commit.ts';
 import { uploadAddressOf } from './upload-part.ts';
+import { versionName } from '../../metadata/subjects.ts';
 import type { ObjectRecord, PartRecord, UploadRecord } from '../../contracts/records.ts';
 import type { Versioned } from '../../metadata/metadata-store.ts';
 import type { CompletedPart, CompleteUploadOutcome, CompleteUploadRequest } from './multipart-store.ts';
@@ -69,7 +70,7 @@ async function tryToComplete(context: ObjectContext, request: CompleteUploadRequ
     partBytes: uploaded.parts.reduce((sum, { record }) => sum + record.size, 0),
     end: () => uploads.remove(address, { revision: upload.revision }),
   };
-  const target = { ...request, condition, completes, ...replicaMark(assembled) };
+  const target = { ...request, condition, completes };
   const ending = await commitOnce(context, target, assembled, decision);
   if (ending.kind !== 'committed') return ending;
   journalMissing(context, request, assembled.blobs);
@@ -87,7 +88,8 @@ async function completedBefore(
   request: CompleteUploadRequest,
 ): Promise<CompleteUploadOutcome> {
   const { replica } = request;
-  const found = await findRecord(context, replica ? { ...request, versionId: replica.versionId } : request);
+  const version = replica?.versionId === undefined ? {} : { versionId: versionName(replica) };
+  const found = await findRecord(context, { ...request, ...version });
   if ('kind' in found) return { kind: found.kind === 'no-such-bucket' ? found.kind : 'no-such-upload' };
   if (found.record.upload !== request.uploadId) return { kind: 'no-such-upload' };
   return { kind: 'completed', record: found.record };
@@ -125,15 +127,11 @@ async function assemble(
   return asReplica(context, request, made);
 }
 
-function replicaMark({ replication }: ObjectRecord): { readonly isReplica?: true } {
-  return replication === 'REPLICA' ? { isReplica: true } : {};
-}
-
 /** An object that the source site stored in one piece has no parts at this site either. */
 function asReplica(context: ObjectContext, request: CompleteUploadRequest, made: ObjectRecord): ObjectRecord {
   const version = replicaOf(context, request);
   if (version === undefined) return made;
-  const { parts, ...record } = retained(context, request.bucket, { ...made, ...version });
+  const { parts, ...record } = retainedUnlessImported(context, request, { ...made, ...version });
   return parts === undefined || !record.etag.includes('-') ? record : { ...record, parts };
 }
 

@@ -18,7 +18,7 @@ import {
 } from '../commit/commit-object.ts';
 import { unconditional } from '../conditions.ts';
 import { isKeyRefusal, newKeyRecord, unlock } from '../customer-key.ts';
-import { firstVersion, replicaOf, retained, versioningOf } from '../commit/next-version.ts';
+import { firstVersion, replicaOf, retainedUnlessImported, versioningOf } from '../commit/next-version.ts';
 import { addressOf } from '../read/find-record.ts';
 import { retryCommit } from '../commit/retry-commit.ts';
 import { isQuotaRefusal, withRoomForObject } from '../commit/within-quota.ts';
@@ -80,7 +80,7 @@ function store(
     ...(request.checksum && { checksum: request.checksum }),
     // The embedded record must include the retention too.
     describe: (blobs, digests) =>
-      retained(context, request.bucket, {
+      retainedUnlessImported(context, request, {
         v: 1,
         size: body.lengthBytes,
         etag: digests.etag,
@@ -126,8 +126,7 @@ async function commit(
   { record, pending, reservation }: Uncommitted,
   first: CommitBasis,
 ): Promise<Exclude<PutOutcome, { readonly kind: 'stored' }> | Committed> {
-  const isReplica = record.replication === 'REPLICA';
-  const target = { condition: pending.isIntact, reservation, ...request, ...(isReplica && { isReplica }) };
+  const target = { condition: pending.isIntact, reservation, ...request };
   let isFirstTry = true;
   // A versioned commit is a batch. A single NATS server that loses power can keep a part of it, including the
   // new record, and that is reported as a lost race. The orphan collector then decides about the shards.

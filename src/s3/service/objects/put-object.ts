@@ -84,7 +84,8 @@ async function put(
   const content = contentOf(request);
   const tagging = taggingOf(request.Tagging);
   const requested = requestedProperties(request);
-  const lock = requestedLock(request, earliestRetentionMs(parts, request.ReplicaVersionId));
+  const replicaHeader = request.ReplicaVersionId ?? request.ImportedAs;
+  const lock = requestedLock(request, earliestRetentionMs(parts, replicaHeader));
   const asked = { request, body, lock };
   const admitted = admitOnAnyView(() => admit(parts, call, asked), barrier);
   const admission = admitted instanceof Promise ? await admitted : admitted;
@@ -93,8 +94,8 @@ async function put(
       whenResolved(admit(parts, call, asked), (now) => requireSame(admission, now)),
     );
   const { bucket, key, acl } = admission;
-  const isReplica = request.ReplicaVersionId !== undefined;
-  const replica = isReplica ? await replicaIn(parts, call, request, 's3:ReplicateObject') : {};
+  const replica =
+    replicaHeader === undefined ? {} : await replicaIn(parts, call, request, 's3:ReplicateObject');
   const { requestId } = call.context;
   const properties = definedFields<ObjectProperties>({
     ...tagging,

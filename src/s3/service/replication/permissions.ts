@@ -173,19 +173,22 @@ async function callerIn(
 //   - Another account needs a statement in the bucket policy that names the action. `s3:*` is not enough.
 //   - With `[s3] explicit_replica_permission`, the bucket's own account also needs such a statement, in
 //     either policy. A session policy does not count, because its holder writes it.
+//   - An imported version looks like an original and escapes the default retention. A caller that has
+//     policies therefore always needs such a statement for it.
 
 export type ReplicaAction = 's3:ReplicateObject' | 's3:ReplicateDelete';
 
 export async function requireReplicaPermission(
   parts: ServiceParts,
   call: OperationCall,
-  request: BucketRequest & KeyRequest,
+  request: BucketRequest & KeyRequest & { readonly ImportedAs?: string },
   action: ReplicaAction,
 ): Promise<BucketRecord> {
   const bucket = await authorizeBucket(parts, call, request, action);
   const { identity, account, values } = await callerIn(parts, call, bucket, 'write replicas');
   const isOwn = account === bucket.account;
-  if (isOwn && !parts.explicitReplicaPermission) return bucket;
+  const isRestrictedImport = request.ImportedAs !== undefined && identity.policies !== undefined;
+  if (isOwn && !parts.explicitReplicaPermission && !isRestrictedImport) return bucket;
   const { policy } = accessOf(parts, bucket);
   const policies = [
     ...(typeof policy === 'object' ? [policy] : []),

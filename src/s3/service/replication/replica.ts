@@ -1,5 +1,5 @@
-// Validates the replica headers that another site sends with a version or a change, and checks that the
-// caller may replicate.
+// Validates the replica headers that another site or an import sends with a version or a change, and checks
+// that the caller may send them.
 
 import type { OperationCall } from '../../../net/bus/rpc/operation.ts';
 import type { BucketRecord } from '../../../contracts/records.ts';
@@ -14,7 +14,7 @@ import type { RequestOf } from '../../../contracts/operations.ts';
 import { requireReplicaPermission, type ReplicaAction } from './permissions.ts';
 
 type ReplicaFields = BucketRequest &
-  Pick<RequestOf<'PutObject'>, `Replica${'VersionId' | 'Modified' | 'ETag' | 'Sources'}`> &
+  Pick<RequestOf<'PutObject'>, `Replica${'VersionId' | 'Modified' | 'ETag' | 'Sources'}` | 'ImportedAs'> &
   Pick<RequestOf<'CompleteMultipartUpload'>, 'ReplicaChecksum'>;
 
 /** The clock skew that signatures allow. A version dated later would hide subsequent writes. */
@@ -32,22 +32,41 @@ export async function replicaIn(
   action: ReplicaAction,
 ): Promise<{ replica?: Replica }> {
   const { ReplicaVersionId: versionId, ReplicaModified: modified = '', ReplicaETag: etag } = request;
-  if (versionId === undefined) return {};
-  await requireVersioning(parts, await requireReplicaPermission(parts, call, request, action));
-  if (!isVersionId(versionId))
-    throw invalidArgument('The replica version id is not valid.', HEADER, versionId);
-  requireNotAhead(parts, versionIdTimeMs(versionId), HEADER, versionId);
+  if (versionId === undefined && request.ImportedAs === undefined) return {};
+  const bucket = await requireReplicaPermission(parts, call, request, action);
+  const position = await positionIn(parts, bucket, request);
   if (etag !== undefined && !ENTITY_TAG.test(etag))
     throw invalidArgument('an entity tag has 32 hex digits', 'x-predastore-replica-etag', etag);
   const described = { ...(etag && { etag }), ...sourcesIn(request), ...checksumIn(request) };
-  return { replica: { versionId, modified: timeIn(parts, modified), ...described } };
+  return { replica: { ...position, modified: timeIn(parts, modified), ...described } };
+}
+
+async function positionIn(
+  parts: ServiceParts,
+  bucket: BucketRecord,
+  { ReplicaVersionId: versionId, ImportedAs: importedAs }: ReplicaFields,
+): Promise<Pick<Replica, 'versionId' | 'nullVersion' | 'isImported'>> {
+  if (importedAs === 'current') {
+    if (versionId === undefined) return { isImported: true };
+    throw invalidArgument('An object that is imported as current takes no version id.', HEADER, versionId);
+  }
+  await requireVersioning(parts, bucket, importedAs === undefined ? ['Enabled'] : ['Enabled', 'Suspended']);
+  if (!isVersionId(versionId))
+    throw invalidArgument('The replica version id is not valid.', HEADER, versionId);
+  requireNotAhead(parts, versionIdTimeMs(versionId), HEADER, versionId);
+  if (importedAs === undefined) return { versionId };
+  return { versionId, isImported: true, ...(importedAs === 'null-version' && { nullVersion: true }) };
 }
 
 /** Without versioning a replica would replace an object that may exist nowhere else. */
-async function requireVersioning({ buckets }: ServiceParts, bucket: BucketRecord): Promise<void> {
-  if (bucket.versioning === 'Enabled') return;
+async function requireVersioning(
+  { buckets }: ServiceParts,
+  bucket: BucketRecord,
+  states: readonly BucketRecord['versioning'][],
+): Promise<void> {
+  if (states.includes(bucket.versioning)) return;
   // This node's view may lag behind the change.
-  if ((await buckets.head(bucket.name))?.versioning === 'Enabled') return;
+  if (states.includes((await buckets.head(bucket.name))?.versioning)) return;
   throw invalidRequest('Destination bucket must have versioning enabled.');
 }
 
