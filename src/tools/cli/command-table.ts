@@ -14,6 +14,7 @@ import { DISK } from './declarations/disk.ts';
 import { DOCTOR } from './declarations/doctor.ts';
 import { INIT, JOIN, TOKEN } from './declarations/enrollment.ts';
 import { FAST_READS } from './declarations/fast-reads.ts';
+import { IMPORT } from './declarations/import.ts';
 import { LOST } from './declarations/lost.ts';
 import { METADATA } from './declarations/metadata.ts';
 import { NODE } from './declarations/node.ts';
@@ -124,27 +125,7 @@ export const COMMANDS = {
   },
   snapshot: SNAPSHOT,
   bucket: BUCKET,
-  import: {
-    summary: 'migrate from another S3 store; later runs copy only changes',
-    options: {
-      '--from URL': 'S3 endpoint to copy from; required',
-      '--config FILE': `configuration of the source, for its buckets, accounts and a key that may read
-them all; without it, the key is AWS_ACCESS_KEY_ID with AWS_SECRET_ACCESS_KEY`,
-      '--bucket NAME[:ID]...': 'copy only this bucket, into account ID',
-      '--accounts ID,ID': 'also copy the buckets of these accounts; default: those in [iam] of --config',
-      '--region R': 'region of the source',
-      '--from-ca FILE': 'CA certificate of the source, if the system does not trust it',
-      '--immutable GLOB...': "keys that the source never overwrites, such as '*/chunks/*'; not read again",
-      '--delete': 'delete imported objects that no longer exist at the source',
-      '--overwrite': "prefer the source's object if both sides have written the key",
-      '--parallel N': 'objects to copy concurrently; default 16',
-      '--state DIR': 'directory for the journal of copied objects',
-    },
-    details: `It copies current versions only, and no SSE-C objects. SSE-KMS objects get the default KMS key of the
-bucket or the account. Retention and legal holds are kept if the bucket here has Object Lock.`,
-    shared: STORE,
-    load: async () => (await import('./store/import/run-import.ts')).runImport,
-  },
+  import: IMPORT,
   dev: {
     args: '[CLUSTER]',
     summary: 'run a cluster on this machine until Ctrl-C',

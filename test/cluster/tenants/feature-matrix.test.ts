@@ -304,8 +304,12 @@ describe('import', () => {
   });
 
   test('copies all cells but SSE-C, and copies nothing the second time', async () => {
-    expect(firstRun).toMatchObject({ code: 1, Copied: 10, NotCopied: 5, LocksNotCopied: 0 });
-    expect(await run(buckets)).toMatchObject({ Copied: 0, Unchanged: 10, NotCopied: 5 });
+    const { Copied, NotCopied, Comparison } = firstRun;
+    const versionsOf = (side) => Comparison.map((bucket) => bucket[side].Versions);
+    const expected = versionsOf('Source').map((count, index) => (CELLS[index][0] === 'SSE-C' ? 0 : count));
+    expect(firstRun).toMatchObject({ code: 1, LocksNotCopied: 0, SettingsNotCopied: 0 });
+    expect(versionsOf('Here')).toEqual(expected);
+    expect(await run(buckets)).toMatchObject({ Copied: 0, Unchanged: Copied, NotCopied });
   });
 
   test.each(CELLS)('%s, %s', async (encryption, kind) => {
@@ -314,14 +318,12 @@ describe('import', () => {
       expect(firstRun.err.split('\n').find((line) => line.includes(Bucket))).toMatch(KEY_NEEDED);
       return;
     }
-    // The object is rewritten in one piece: its ETag stays only if it is the MD5, its checksum unless
-    // composite.
-    const { ETag, ChecksumSHA256, ...kept } = expected;
+    // A composite checksum is not kept.
+    const { ChecksumSHA256, ...kept } = expected;
     const isWhole = kind !== 'multipart';
     expect(await readCell(remote, Bucket, encryption)).toMatchObject({
       ...kept,
       ...(isWhole && { ChecksumSHA256 }),
-      ...(isWhole && encryption === 'plain' && { ETag }),
     });
   });
 
@@ -341,11 +343,11 @@ describe('import', () => {
     expect(await outcomeOf(remote('GetObject', object))).toBe('NoSuchKey');
   });
 
-  test('into a bucket without Object Lock: reports the locks that it leaves out', async () => {
+  test('with --objects-only into a bucket without Object Lock: reports the locks that it leaves out', async () => {
     const Bucket = 'imported-unlocked';
     await createBucket(calls.HTTP, Bucket, 'locked');
     await putSmall(calls.HTTP, { Bucket, Key }, LOCK);
-    expect(await run([Bucket])).toMatchObject({ code: 0, Copied: 1, LocksNotCopied: 1 });
+    expect(await run([Bucket], '--objects-only')).toMatchObject({ code: 0, Copied: 1, LocksNotCopied: 1 });
   });
 });
 

@@ -97,8 +97,16 @@ const VARIABLES: Readonly<Record<VariableOption, string>> = {
   quic: 'PREDASTORE_QUIC',
 };
 
-/** Without a NATS address, the node on this machine supplies the defaults. */
 export async function openStore(options: ConnectionOptions, environment: Environment): Promise<Store> {
+  // By default the client waits a minute for a node. A command reports an unreachable store within seconds.
+  return connectStore({ attempts: 4, ...(await connectionOf(options, environment)) });
+}
+
+/** Without a NATS address, the node on this machine supplies the defaults. */
+export async function connectionOf(
+  options: ConnectionOptions,
+  environment: Environment,
+): Promise<FoundOptions> {
   const { 'config-dir': configDir, nats } = options;
   const hasAddress = (nats ?? environment['NATS_URL'] ?? '') !== '' && configDir === undefined;
   const ofNode = hasAddress
@@ -106,8 +114,7 @@ export async function openStore(options: ConnectionOptions, environment: Environ
     : await (await import('./node-store-options.ts')).nodeStoreOptions(configDir, environment);
   const servers = ofNode && { NATS_URL: ofNode.servers.join(',') };
   const given = storeOptionsOf(options, { ...environment, ...servers });
-  // By default the client waits a minute for a node. A command reports an unreachable store within seconds.
-  return connectStore({ attempts: 4, ...ofNode, ...given });
+  return { ...ofNode, ...given };
 }
 
 /**

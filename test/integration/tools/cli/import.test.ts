@@ -123,8 +123,27 @@ describe('import', () => {
     source.reads = [];
     expect(await run('--bucket', 'films')).toMatchObject({ Copied: 0, Unchanged: 2 });
     expect(source.reads).toEqual([]);
-    const { Metadata } = await store.headObject({ Bucket: 'films', Key: 'vol/config' });
-    expect(Number(Metadata['mtime'])).toBeGreaterThan(1e9);
+  });
+
+  test('keeps the time of an object, or with --objects-only stores it as metadata', async () => {
+    source.isPlain = true;
+    for (const bucket of ['films', 'plain']) source.put(bucket, 'k', 'v', { modified: 1_600_000_000_250 });
+    await run('--bucket', 'films');
+    await run('--bucket', 'plain', '--objects-only');
+    const kept = await store.headObject({ Bucket: 'films', Key: 'k' });
+    expect([kept.LastModified, kept.Metadata]).toEqual(['2020-09-13T12:26:40.250Z', {}]);
+    expect((await store.headObject({ Bucket: 'plain', Key: 'k' })).Metadata).toEqual({ mtime: '1600000000' });
+    source.put('films', 'k', 'v', { modified: 1_700_000_000_000 });
+    await run('--bucket', 'films');
+    const { LastModified } = await store.headObject({ Bucket: 'films', Key: 'k' });
+    expect(LastModified).toBe('2023-11-14T22:13:20.000Z');
+  });
+
+  test('does not keep an ETag that looks like an MD5 and is none, because readers would verify it', async () => {
+    source.isPlain = true;
+    source.put('films', 'k', 'v', { headers: { ETag: `"${'ab'.repeat(16)}"` } });
+    expect(await run('--bucket', 'films')).toMatchObject({ code: 0, Copied: 1, ETagsChanged: 1 });
+    expect(await textOf(store, 'films', 'k')).toBe('v');
   });
 
   test('finds the buckets of the configuration, and those of tenants, which stay theirs', async () => {
@@ -193,6 +212,7 @@ describe('import', () => {
     [['--from', 'ftp://x'], 'write it like'],
     [['--from', 'https://key:secret@127.0.0.1'], 'keys go into AWS_ACCESS_KEY_ID'],
     [['--parallel', '0'], '--parallel must be'],
+    [['--skip', 'polcy'], 'the settings are'],
     [['--bucket', 'films:12'], '12 digits'],
   ])('refuses %j with advice', async (args, words) => {
     await expect(run(...args)).rejects.toThrow(words);

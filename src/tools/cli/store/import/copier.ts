@@ -1,67 +1,26 @@
-// Copies one object from the source store.
+// Copies the current object of a key, for buckets whose versions are not copied.
 //
-// Invariants:
-//   1. An object counts as copied only after it was read back from this cluster and its digest matched the
-//      data that was sent.
-//   2. An object that was changed in this cluster is not overwritten without --overwrite.
-//   3. Each object in flight uses at most WHOLE_BYTES_MAX of memory.
+// An object that was changed in this cluster is not overwritten without --overwrite.
 
 import { createHash } from 'node:crypto';
-import type { IncomingMessage, IncomingHttpHeaders } from 'node:http';
-import type { Store, MethodInput } from '../../../../net/client/index.ts';
-import { digestInEtag } from '../../../../base/core/etag.ts';
-import { S3Error, isS3Error } from '../../../../contracts/s3-errors.ts';
-import { PredastoreError, isPredastoreError } from '../../../../base/core/errors.ts';
+import { collect } from '../../../../base/core/body.ts';
 import { systemClock } from '../../../../base/platform/clock.ts';
-import { operations } from '../../../../contracts/operations.ts';
-import { USER_METADATA_BYTES_MAX } from '../../../../base/core/limits.ts';
-import { given, headerValue, receivedMetadata } from '../../../../s3/gateway/header-text.ts';
+import { S3Error, isS3Error } from '../../../../contracts/s3-errors.ts';
 import { localEtagOf, type Copied, type Journal } from './journal.ts';
 import type { ListedEntry } from './listed-entries.ts';
-import { SourceError, type S3Source } from './s3-source.ts';
+import type { Local } from './local-listing.ts';
+import { sendObject, WHOLE_BYTES_MAX, type Placement, type SenderParts, type Sent } from './send-object.ts';
+import { bodyOf, openObject, type SourceObject } from './source-object.ts';
+import type { Target } from './target.ts';
 
-/**
- * Objects up to this size are compared and sent from memory; larger ones are read again when they have
- * changed.
- */
-const WHOLE_BYTES_MAX = 8 * 1024 * 1024;
-
-/** `unchanged`: the object was already copied. `gone`: it was deleted at the source after the listing. */
+/** `unchanged`: the object was already copied, and is the version `versionId` here. */
 export type Outcome =
-  | { readonly kind: 'copied'; readonly sizeBytes: number; readonly dropsLock: boolean }
-  | { readonly kind: 'unchanged' | 'gone' };
+  Sent | { readonly kind: 'marker' } | { readonly kind: 'unchanged'; readonly versionId?: string };
 
-export interface CopierParts {
-  readonly source: S3Source;
-  readonly journal: Journal;
+export interface CopierParts extends SenderParts {
   /** Whether a key is written only once, so that an object of the same size need not be read again. */
   readonly isImmutable: (key: string) => boolean;
   readonly overwrites: boolean;
-}
-
-export interface Target {
-  readonly bucket: string;
-  /** Sends requests as the account that owns the bucket. */
-  readonly store: Store;
-  readonly hasObjectLock: boolean;
-  /** The default encryption of the bucket is SSE-KMS. */
-  readonly hasKmsDefault: boolean;
-}
-
-interface Found {
-  readonly answer: IncomingMessage;
-  readonly sizeBytes: number;
-  readonly properties: Properties;
-  /** The object is locked at the source, and the bucket here has no Object Lock. */
-  readonly dropsLock: boolean;
-}
-
-/** The object that this store has under the key. */
-interface Local {
-  readonly etag: string;
-  readonly sizeBytes: number;
-  /** False for multipart and SSE-KMS objects. */
-  readonly etagIsMd5: boolean;
 }
 
 /** The local object, and what the journal remembers of it. */
@@ -70,269 +29,134 @@ interface State {
   readonly known: Copied | undefined;
 }
 
-export class Copier {
-  readonly #parts: CopierParts;
+export async function copyObject(
+  parts: CopierParts,
+  target: Target,
+  entry: ListedEntry,
+  here: Local | undefined,
+): Promise<Outcome> {
+  const { journal } = parts;
+  const known = knownCopy(journal, target, here);
+  if (known === undefined || !isUnchanged(parts, known, entry))
+    return copyUnlessEqual(parts, target, entry, { here, known });
+  await journal.note(target.bucket, entry.key, known);
+  return { kind: 'unchanged' };
+}
 
-  constructor(parts: CopierParts) {
-    this.#parts = parts;
-  }
+/** Compares the listings of both sides. Returns undefined if they agree. */
+export function objectDifference(
+  journal: Journal,
+  target: Target,
+  entry: ListedEntry,
+  here: Local | undefined,
+): string | undefined {
+  if (here === undefined) return MISSING;
+  const etag = knownCopy(journal, target, here)?.etag ?? here.etag;
+  return here.sizeBytes === entry.sizeBytes && etag === entry.etag ? undefined : DIFFERS;
+}
 
-  async copy(target: Target, entry: ListedEntry): Promise<Outcome> {
-    const { journal } = this.#parts;
-    const { bucket, store } = target;
-    const here = await localObject(store, bucket, entry.key);
-    // The journal entry applies only if the local object has not been replaced or deleted since.
-    const remembered = journal.get(bucket, entry.key);
-    const known = remembered && localEtagOf(remembered) === here?.etag ? remembered : undefined;
-    if (known !== undefined && (journal.isDone(known) || this.#isSame(known, entry))) {
-      await journal.note(bucket, entry.key, known);
-      return { kind: 'unchanged' };
-    }
-    try {
-      return await this.#copyRead(target, entry, { here, known });
-    } catch (error) {
-      if (error instanceof SourceError && error.status === 404) return { kind: 'gone' };
-      throw error;
-    }
-  }
+export const MISSING = 'it is missing here, probably written during the import; run the import again';
+export const DIFFERS = 'it differs here, probably changed during the import; run the import again';
 
-  /** Neither the time nor the ETag suffices alone, because some stores never change one of them. */
-  #isSame(known: Copied, { key, sizeBytes, etag, modifiedMs }: ListedEntry): boolean {
-    if (known.sizeBytes !== sizeBytes) return false;
-    if (this.#parts.isImmutable(key)) return true;
-    return modifiedMs !== undefined && known.modifiedMs === modifiedMs && known.etag === etag;
-  }
+/** The journal entry applies only if the local object has not been replaced or deleted since. */
+export function knownCopy(
+  journal: Journal,
+  { bucket }: Target,
+  here: Local | undefined,
+): ReturnType<Journal['get']> {
+  const remembered = here && journal.get(bucket, here.key);
+  return remembered && localEtagOf(remembered) === here?.etag ? remembered : undefined;
+}
 
-  async #copyRead(target: Target, entry: ListedEntry, { here, known }: State): Promise<Outcome> {
-    let found = await this.#find(target, entry.key);
-    try {
-      const whole = found.sizeBytes <= WHOLE_BYTES_MAX ? await readWhole(found) : undefined;
-      const properties = digestOf(JSON.stringify(found.properties));
-      if (here !== undefined && mayBeUnchanged(known, properties)) {
-        const md5 = whole === undefined ? await digestOfBody(bodyOf(found)) : digestOf(whole);
-        const { sizeBytes } = found;
-        if (md5 === (known?.md5 ?? (await localMd5(target, entry.key, here, sizeBytes)))) {
-          await this.#note(target, entry, { sizeBytes, md5, localEtag: here.etag, properties });
-          return { kind: 'unchanged' };
-        }
-        if (known === undefined && !this.#parts.overwrites) throw changedHere();
-        if (whole === undefined) found = await this.#find(target, entry.key);
+/** Neither the time nor the ETag suffices alone, because some stores never change one of them. */
+function isUnchanged(
+  { journal, isImmutable }: CopierParts,
+  known: NonNullable<ReturnType<Journal['get']>>,
+  { key, sizeBytes, etag, modifiedMs }: ListedEntry,
+): boolean {
+  if (known.sizeBytes !== sizeBytes) return false;
+  if (isImmutable(key)) return true;
+  if (known.etag !== etag) return false;
+  return modifiedMs === undefined ? journal.isDone(known) : known.modifiedMs === modifiedMs;
+}
+
+async function copyUnlessEqual(
+  parts: CopierParts,
+  target: Target,
+  entry: ListedEntry,
+  { here, known }: State,
+): Promise<Outcome> {
+  let found = await openObject(parts.source, target, entry);
+  const note = (copied: Pick<Copied, 'sizeBytes' | 'md5' | 'localEtag'>): Promise<void> =>
+    parts.journal.note(target.bucket, entry.key, {
+      ...copied,
+      properties: digestOfProperties(found),
+      etag: entry.etag,
+      ...(entry.modifiedMs !== undefined && { modifiedMs: entry.modifiedMs }),
+    });
+  try {
+    let whole: Buffer | undefined;
+    if (here?.sizeBytes === found.sizeBytes && mayBeEqual(target, found, { here, known })) {
+      const { sizeBytes } = found;
+      whole = sizeBytes <= WHOLE_BYTES_MAX ? await collect(bodyOf(found), sizeBytes) : undefined;
+      const md5 = await digestOfBody(whole === undefined ? bodyOf(found) : [whole]);
+      if (md5 === here.etag || md5 === (known?.md5 ?? (await localMd5(target, here)))) {
+        await note({ sizeBytes, md5, localEtag: here.etag });
+        return { kind: 'unchanged' };
       }
-      const sent = await this.#send(target, entry.key, found, { whole, here: here?.etag });
-      await this.#note(target, entry, { ...sent, properties: digestOf(JSON.stringify(found.properties)) });
-      return { kind: 'copied', sizeBytes: sent.sizeBytes, dropsLock: found.dropsLock };
-    } finally {
-      found.answer.destroy();
+      if (whole === undefined) found = await openObject(parts.source, target, entry);
     }
-  }
-
-  #note(
-    { bucket }: Target,
-    { key, etag, modifiedMs }: ListedEntry,
-    copied: Pick<Copied, 'sizeBytes' | 'md5' | 'localEtag' | 'properties'>,
-  ): Promise<void> {
-    const listed = { etag, ...(modifiedMs === undefined ? {} : { modifiedMs }) };
-    return this.#parts.journal.note(bucket, key, { ...copied, ...listed });
-  }
-
-  async #find({ bucket, hasObjectLock, hasKmsDefault }: Target, key: string): Promise<Found> {
-    const { source } = this.#parts;
-    const answer = await source.object(bucket, key);
-    const sizeBytes = Number(answer.headers['content-length'] ?? Number.NaN);
-    if (!Number.isSafeInteger(sizeBytes)) {
-      answer.destroy();
-      throw new PredastoreError('peer-protocol', 'the source does not say how long the object is');
-    }
-    const hasTags = Number(answer.headers['x-amz-tagging-count'] ?? 0) > 0;
-    const tags = hasTags ? new URLSearchParams([...(await source.tags(bucket, key))]).toString() : undefined;
-    const lock = lockOf(answer.headers, systemClock.nowMs());
-    const properties = {
-      ...contentOf(answer.headers),
-      ...(tags === undefined ? {} : { Tagging: tags }),
-      ...(hasKmsDefault ? {} : encryptionOf(answer.headers)),
-      ...(hasObjectLock ? lock : {}),
-    };
-    return { answer, sizeBytes, properties, dropsLock: !hasObjectLock && Object.keys(lock).length > 0 };
-  }
-
-  async #send(
-    { bucket, store }: Target,
-    key: string,
-    found: Found,
-    { whole, here }: { readonly whole: Buffer | undefined; readonly here: string | undefined },
-  ): Promise<Pick<Copied, 'sizeBytes' | 'md5' | 'localEtag'>> {
-    const { overwrites } = this.#parts;
-    const hash = createHash('md5');
-    const body = async function* (): AsyncGenerator<Uint8Array> {
-      for await (const piece of whole === undefined ? bodyOf(found) : [whole]) {
-        hash.update(piece);
-        yield piece;
-      }
-    };
-    const condition = here === undefined ? { IfNoneMatch: '*' } : { IfMatch: `"${here}"` };
-    const request = { ...found.properties, Bucket: bucket, Key: key, ContentLength: found.sizeBytes };
-    try {
-      const { ETag } = await store.putObject({
-        ...request,
-        ...checksumOf(found.answer.headers),
-        ...(overwrites ? {} : condition),
-        Body: body(),
-      });
-      const md5 = hash.digest('hex');
-      // Verify the copy by reading it back.
-      const { Body } = await store.getObject({ Bucket: bucket, Key: key, IfMatch: ETag });
-      if ((await digestOfBody(Body)) !== md5)
-        throw new PredastoreError('shard-corrupt', 'what was read back differs from what was sent');
-      return { sizeBytes: found.sizeBytes, md5, localEtag: ETag.replaceAll('"', '') };
-    } catch (error) {
-      if (isS3Error(error) && error.status === 412) throw changedHere();
-      throw error;
-    }
+    const placement = placementOf(parts, target, found, { here, known });
+    const sent = await sendObject(parts, { target, entry, found, whole, placement });
+    await note({ sizeBytes: sent.sizeBytes, md5: sent.md5, localEtag: sent.localEtag });
+    return sent;
+  } catch (error) {
+    found.answer.destroy();
+    throw isS3Error(error) && error.status === 412 ? changedHere() : error;
   }
 }
 
-/** Whether trying again may help. */
-export function isTransientFailure(error: unknown): boolean {
-  if (isS3Error(error)) return error.status >= 500;
-  return isPredastoreError(error) && error.retryable;
+/** Throws if the object here is not the import's own. */
+function placementOf(
+  { overwrites }: CopierParts,
+  { keepsTimes }: Target,
+  found: SourceObject,
+  { here, known }: State,
+): Placement {
+  if (here !== undefined && known === undefined && !overwrites) throw changedHere();
+  const condition = here === undefined ? { IfNoneMatch: '*' } : { IfMatch: `"${here.etag}"` };
+  // Caches, lifecycle rules and the rebuild of metadata rely on an object being newer than the one before it.
+  const timeMs = Math.max(found.timeMs ?? systemClock.nowMs(), (here?.timeMs ?? 0) + 1);
+  return {
+    ...(!overwrites && condition),
+    ...(keepsTimes && { ImportedAs: 'current', ReplicaModified: new Date(timeMs).toISOString() }),
+  };
 }
 
-function changedHere(): S3Error {
+export function changedHere(): S3Error {
   const message =
     'it was written here too, and differs; --overwrite replaces it with the object from the source';
   return new S3Error('PreconditionFailed', message);
 }
 
-async function localObject(store: Store, bucket: string, key: string): Promise<Local | undefined> {
-  try {
-    const { ETag, ContentLength, SSEKMSKeyId } = await store.headObject({ Bucket: bucket, Key: key });
-    const etag = ETag.replaceAll('"', '');
-    const etagIsMd5 = SSEKMSKeyId === undefined && digestInEtag(etag, ContentLength)?.algorithm === 'md5';
-    return { etag, sizeBytes: ContentLength, etagIsMd5 };
-  } catch (error) {
-    if (isS3Error(error) && error.status === 404) return undefined;
-    throw error;
-  }
-}
-
-/** Reads the local object if its ETag is no MD5. Undefined if its size already differs from the source's. */
-async function localMd5(
-  { bucket, store }: Target,
-  key: string,
-  { etag, sizeBytes, etagIsMd5 }: Local,
-  sourceBytes: number,
-): Promise<string | undefined> {
-  if (etagIsMd5) return etag;
-  if (sizeBytes !== sourceBytes) return undefined;
+async function localMd5({ bucket, store }: Target, { key, etag }: Local): Promise<string> {
   const { Body } = await store.getObject({ Bucket: bucket, Key: key, IfMatch: `"${etag}"` });
   return digestOfBody(Body);
 }
 
-async function readWhole(found: Found): Promise<Buffer> {
-  const pieces: Uint8Array[] = [];
-  for await (const piece of bodyOf(found)) pieces.push(piece);
-  return Buffer.concat(pieces);
-}
-
-async function digestOfBody(body: AsyncIterable<Uint8Array>): Promise<string> {
+async function digestOfBody(body: AsyncIterable<Uint8Array> | Iterable<Uint8Array>): Promise<string> {
   const hash = createHash('md5');
   for await (const piece of body) hash.update(piece);
   return hash.digest('hex');
 }
 
-/** Yields the body, and throws if the source closes the connection before its end. */
-async function* bodyOf({ answer, sizeBytes }: Found): AsyncGenerator<Uint8Array> {
-  let received = 0;
-  const brokenOff = (cause?: unknown): PredastoreError =>
-    new PredastoreError('peer-unreachable', `the source sent ${received} of ${sizeBytes} bytes`, cause);
-  const pieces = (answer as AsyncIterable<Buffer>)[Symbol.asyncIterator]();
-  for (;;) {
-    const step = await pieces.next().catch((cause: unknown) => {
-      throw brokenOff(cause);
-    });
-    if (step.done === true) break;
-    received += step.value.length;
-    yield step.value;
-  }
-  if (received !== sizeBytes) throw brokenOff();
+function digestOfProperties({ properties }: SourceObject): string {
+  return createHash('md5').update(JSON.stringify(properties)).digest('hex');
 }
 
-function digestOf(data: string | Uint8Array): string {
-  return createHash('md5').update(data).digest('hex');
-}
-
-function mayBeUnchanged(known: Copied | undefined, properties: string): boolean {
-  return known === undefined || known.properties === properties;
-}
-
-const METADATA_PREFIX = 'x-amz-meta-';
-/** The metadata name under which rclone stores the modification time, in seconds since 1970. */
-const TIME_NAME = 'mtime';
-const YEAR_1990_MS = Date.UTC(1990);
-/** `ChecksumCRC32` and the like, each with its header. */
-const CHECKSUM_HEADERS = Object.entries(operations.PutObject.request.parts.members ?? {}).flatMap(
-  ([member, { place }]) =>
-    place.header?.startsWith('x-amz-checksum-') === true ? [[member, place.header] as const] : [],
-);
-
-type Properties = Omit<MethodInput<'PutObject'>, 'Bucket' | 'Key' | 'Body' | 'ContentLength'>;
-
-/**
- * The content headers and metadata of an object. Its time becomes metadata, because the copy gets a new one.
- */
-function contentOf(headers: IncomingHttpHeaders): Properties {
-  const metadata = Object.entries(headers)
-    .filter(([name]) => name.startsWith(METADATA_PREFIX))
-    .map(([name, value]) => [name.slice(METADATA_PREFIX.length), receivedMetadata(String(value))] as const);
-  const all = new Map(metadata);
-  const modifiedMs = timeOf(headers['last-modified']);
-  const length = metadata.reduce((sum, pair) => sum + Buffer.byteLength(pair.join('')), 0);
-  const hasRoom = length + TIME_NAME.length + String(modifiedMs).length <= USER_METADATA_BYTES_MAX;
-  if (modifiedMs > YEAR_1990_MS && hasRoom && !all.has(TIME_NAME))
-    all.set(TIME_NAME, String(modifiedMs / 1000));
-  return given({
-    ContentType: headerValue(headers, 'content-type'),
-    CacheControl: headerValue(headers, 'cache-control'),
-    ContentDisposition: headerValue(headers, 'content-disposition'),
-    ContentEncoding: headerValue(headers, 'content-encoding'),
-    ContentLanguage: headerValue(headers, 'content-language'),
-    Expires: headerValue(headers, 'expires'),
-    Metadata: all.size === 0 ? undefined : Object.fromEntries(all),
-  });
-}
-
-/**
- * SSE-KMS if the source uses it. The source's key does not exist here, so the account's default key applies.
- */
-function encryptionOf(headers: IncomingHttpHeaders): Properties {
-  const algorithm = headerValue(headers, 'x-amz-server-side-encryption');
-  return algorithm === 'aws:kms' || algorithm === 'aws:kms:dsse' ? { ServerSideEncryption: algorithm } : {};
-}
-
-/** The legal hold, and the retention unless it has ended. Empty if the object is not locked. */
-function lockOf(headers: IncomingHttpHeaders, nowMs: number): Properties {
-  const mode = headerValue(headers, 'x-amz-object-lock-mode');
-  const untilMs = Date.parse(headerValue(headers, 'x-amz-object-lock-retain-until-date') ?? '');
-  const isRetained = (mode === 'GOVERNANCE' || mode === 'COMPLIANCE') && untilMs > nowMs;
-  const isHeld = headerValue(headers, 'x-amz-object-lock-legal-hold') === 'ON';
-  return {
-    ...(isRetained && { ObjectLockMode: mode, ObjectLockRetainUntilDate: new Date(untilMs).toISOString() }),
-    ...(isHeld && { ObjectLockLegalHoldStatus: 'ON' }),
-  };
-}
-
-/** The checksum of the whole object. A composite one depends on the parts, which an import does not keep. */
-function checksumOf(headers: IncomingHttpHeaders): Properties {
-  if (headerValue(headers, 'x-amz-checksum-type') !== 'FULL_OBJECT') return {};
-  const found = CHECKSUM_HEADERS.find(([, header]) => headers[header] !== undefined);
-  return found === undefined ? {} : { [found[0]]: headerValue(headers, found[1]) };
-}
-
-/**
- * Parses an HTTP date, or returns NaN. JavaScript alone would read the year 0001, which some stores send, as
- * 2001.
- */
-function timeOf(date = ''): number {
-  const timeMs = Date.parse(date);
-  return Number.isFinite(timeMs) && new Date(timeMs).toUTCString() === date ? timeMs : Number.NaN;
+/** An object that was written again with the same bytes has a new time, from which lifecycle rules count. */
+function mayBeEqual({ keepsTimes }: Target, found: SourceObject, { here, known }: State): boolean {
+  if (known === undefined) return true;
+  const isNewer = keepsTimes && (found.timeMs ?? 0) > (here?.timeMs ?? 0);
+  return !isNewer && known.properties === digestOfProperties(found);
 }

@@ -1,96 +1,180 @@
-// Imports one bucket: creates it if necessary, then copies its objects concurrently. An object that cannot be
-// copied is reported and does not stop the import.
+// Imports one bucket: creates it if necessary, copies its settings and objects, and compares both sides. An
+// object that cannot be copied is reported and does not stop the import.
 
 import type { Store } from '../../../../net/client/index.ts';
-import { isS3Error } from '../../../../contracts/s3-errors.ts';
-import { systemClock } from '../../../../base/platform/clock.ts';
-import { backoffMs, systemRandom } from '../../../../base/platform/random.ts';
+import { messageOf } from '../../../../base/core/errors.ts';
+import { NULL_VERSION } from '../../../../base/core/ids.ts';
 import { inParallel } from '../../../../base/platform/parallel.ts';
-import { isTransientFailure, type Copier, type Target } from './copier.ts';
-import type { ImportReport } from './import-report.ts';
-import type { Journal } from './journal.ts';
+import { given } from '../../../../s3/gateway/header-text.ts';
+import { BucketSettings, type SettingsParts } from './bucket-settings.ts';
+import { copyObject, objectDifference, type CopierParts } from './copier.ts';
+import { copyVersion, versionDifference } from './copy-version.ts';
+import { absent, retrying, SourceError, SourceUnreachableError, stopIfFatal } from './failures.ts';
+import type { Subject } from './import-report.ts';
+import type { Vanished } from './journal.ts';
 import type { ListedEntry } from './listed-entries.ts';
-import type { S3Source } from './s3-source.ts';
+import { addTo, LocalListing, localVersion, noTotals, type LocalKey } from './local-listing.ts';
+import { abortUpload } from './send-object.ts';
+import { targetOf, type Target } from './target.ts';
+import { updateLock, updateTags } from './update-attributes.ts';
+import { withIds, type SourceVersion } from './version-ids.ts';
 
-const ATTEMPTS = 4;
-const RETRY_BASE_MS = 500;
-const RETRY_MAX_MS = 10_000;
-
-export interface ImportParts {
-  readonly source: S3Source;
-  readonly journal: Journal;
-  readonly copier: Copier;
-  readonly report: ImportReport;
+export interface ImportParts extends CopierParts, SettingsParts {
   readonly atOnce: number;
   /** Deletes the objects that were deleted at the source. */
   readonly deletes: boolean;
+  /** Copies no settings, versions or times. */
+  readonly objectsOnly: boolean;
+  /** Compares the tags of the objects that were copied before. */
+  readonly rechecksTags: boolean;
+}
+
+/** An entry of the source's listing, and what this cluster has under its key. */
+interface Pair {
+  readonly entry: ListedEntry | SourceVersion;
+  readonly local: LocalKey;
 }
 
 export async function importBucket(name: string, store: Store, parts: ImportParts): Promise<void> {
-  const { source, report, atOnce } = parts;
-  try {
-    await ensureBucket(store, name);
-    const target = await targetOf(store, name);
-    await inParallel(source.objects(name), (entry) => importObject(target, entry, parts), atOnce);
-    await handleDeletedAtSource(target, parts);
-  } catch (error) {
-    await report.fail(name, undefined, error);
-  }
+  const settings = parts.objectsOnly ? undefined : new BucketSettings(parts, store, name);
+  const fail = async (error: unknown): Promise<false> => {
+    stopIfFatal(error);
+    await parts.report.fail({ Bucket: name }, error);
+    return false;
+  };
+  const target = await prepare(name, store, parts, settings).catch(fail);
+  if (target === false) return;
+  const areEqual = await importObjects(target, parts).catch(fail);
+  await settings?.copyAfterObjects(areEqual);
 }
 
-async function ensureBucket(store: Store, name: string): Promise<void> {
-  try {
-    await store.headBucket({ Bucket: name });
-  } catch (error) {
-    if (!isS3Error(error) || error.status !== 404) throw error;
+async function prepare(
+  name: string,
+  store: Store,
+  { source, report }: ImportParts,
+  settings: BucketSettings | undefined,
+): Promise<Target> {
+  report.begin(name, 'copying');
+  await source.requireBucket(name);
+  if ((await store.headBucket({ Bucket: name }).catch(absent)) === undefined)
     await store.createBucket({ Bucket: name }, { idempotencyKey: 'auto' });
-  }
+  await settings?.copyBeforeObjects();
+  return targetOf(store, name, {
+    keepsTimes: settings !== undefined,
+    isVersioned: settings?.has('versioning') === true,
+    hasObjectLock: settings?.has('object-lock') === true,
+  });
 }
 
-async function targetOf(store: Store, bucket: string): Promise<Target> {
-  const lock = await store.getObjectLockConfiguration({ Bucket: bucket }).catch(absentSetting);
-  const encryption = await store.getBucketEncryption({ Bucket: bucket }).catch(absentSetting);
-  const [rule] = encryption?.ServerSideEncryptionConfiguration.Rules ?? [];
-  const hasKmsDefault = rule?.ApplyServerSideEncryptionByDefault?.SSEAlgorithm.startsWith('aws:kms') === true;
-  return { bucket, store, hasObjectLock: lock !== undefined, hasKmsDefault };
+/** Resolves with true if everything that the source lists is here. */
+async function importObjects(target: Target, parts: ImportParts): Promise<boolean> {
+  const { journal, report, atOnce } = parts;
+  const failedBefore = report.failed;
+  for (const upload of journal.uploads(target.bucket)) await abortUpload(journal, target, upload);
+  const pairs = pairsOf(target, parts, new LocalListing(target));
+  await inParallel(
+    withLocksChecked(pairs, target, parts),
+    (pair) => importEntry(target, pair, parts),
+    atOnce,
+  );
+  for (const vanished of journal.vanished(target.bucket, target.copiesVersions))
+    await handleDeletedAtSource(target, vanished, parts);
+  await compare(target, parts);
+  return report.failed === failedBefore;
 }
 
-/** A key that may write objects need not be allowed to read the settings of the bucket. */
-function absentSetting(error: unknown): undefined {
-  if (isS3Error(error) && (error.status === 404 || error.status === 403)) return undefined;
-  throw error;
+async function* pairsOf(target: Target, { source }: ImportParts, here: LocalListing): AsyncGenerator<Pair> {
+  const { bucket, copiesVersions } = target;
+  for await (const entry of copiesVersions ? withIds(source.versions(bucket)) : source.objects(bucket))
+    yield { entry, local: await here.at(entry.key) };
 }
 
-async function importObject(target: Target, entry: ListedEntry, parts: ImportParts): Promise<void> {
-  const { copier, report, journal } = parts;
-  const { bucket } = target;
-  for (let attempt = 1; ; attempt += 1) {
-    try {
-      report.count(await copier.copy(target, entry), bucket);
-      return;
-    } catch (error) {
-      if (!isTransientFailure(error) || attempt === ATTEMPTS) {
-        await journal.keep(bucket, entry.key);
-        await report.fail(bucket, entry.key, error);
-        return;
-      }
-      await systemClock.sleep(backoffMs(systemRandom, attempt, RETRY_BASE_MS, RETRY_MAX_MS));
+async function* withLocksChecked(
+  pairs: AsyncIterable<Pair>,
+  { bucket, copiesLocks }: Target,
+  { source }: ImportParts,
+): AsyncGenerator<Pair> {
+  let isChecked = !copiesLocks;
+  for await (const pair of pairs) {
+    if (!isChecked && !pair.entry.isMarker) {
+      await source.requireLocksVisible(bucket, pair.entry);
+      isChecked = true;
     }
+    yield pair;
   }
+}
+
+async function importEntry(target: Target, pair: Pair, parts: ImportParts): Promise<void> {
+  const { source, report, journal } = parts;
+  const { entry } = pair;
+  try {
+    await retrying(() => copyEntry(target, pair, parts));
+  } catch (error) {
+    const isGone = error instanceof SourceError && error.status === 404;
+    // The source may drop the connection for one object only.
+    if (error instanceof SourceUnreachableError) await source.requireBucket(target.bucket);
+    else stopIfFatal(error);
+    await journal.noteFailed(target.bucket, entry.key, nameHereOf(entry), isGone ? 'gone' : 'reported');
+    if (isGone) report.count('gone');
+    else await report.fail(subjectOf(target, entry), error);
+  }
+}
+
+async function copyEntry(target: Target, { entry, local }: Pair, parts: ImportParts): Promise<void> {
+  const outcome =
+    'id' in entry
+      ? await copyVersion(parts, target, entry, local)
+      : await copyObject(parts, target, entry, local.current);
+  if (outcome.kind !== 'unchanged') return parts.report.countCopied(outcome);
+  if (entry.isMarker) return parts.report.count('unchanged');
+  const copy = { Bucket: target.bucket, Key: entry.key, ...given({ VersionId: outcome.versionId }) };
+  const hasNewTags = parts.rechecksTags && (await updateTags(parts.source, target, entry, copy));
+  const hasNewLock = target.copiesLocks && (await updateLock(parts, target, entry, copy));
+  parts.report.count(hasNewTags || hasNewLock ? 'updated' : 'unchanged');
 }
 
 /** Runs only after a complete listing, and only for imported objects that were not overwritten since. */
-async function handleDeletedAtSource({ bucket, store }: Target, parts: ImportParts): Promise<void> {
+async function handleDeletedAtSource(target: Target, vanished: Vanished, parts: ImportParts): Promise<void> {
   const { journal, report, deletes } = parts;
-  for (const { key, etag } of journal.vanished(bucket)) {
-    if (deletes) {
-      const here = await store.headObject({ Bucket: bucket, Key: key }).catch((error: unknown) => {
-        if (isS3Error(error) && error.status === 404) return undefined;
-        throw error;
-      });
-      if (here?.ETag === `"${etag}"`) await store.deleteObject({ Bucket: bucket, Key: key });
-      await journal.forget(bucket, key);
-    }
-    report.countVanished(deletes);
+  const { key, versionId, localEtag } = vanished;
+  const object = { Bucket: target.bucket, Key: key, ...given({ VersionId: versionId }) };
+  try {
+    const isHere = (await localVersion(target, key, versionId))?.etag === localEtag;
+    if (isHere && deletes) await target.store.deleteObject(object, { idempotencyKey: 'auto' });
+    if (isHere) report.count(deletes ? 'removed' : 'vanished');
+    if (!isHere || deletes) await journal.forget(vanished);
+  } catch (error) {
+    stopIfFatal(error);
+    await report.fail(object, `it is gone at the source, but cannot be deleted here: ${messageOf(error)}`);
   }
+}
+
+/** Lists both sides again. An entry whose copy failed in this run was reported already. */
+async function compare(target: Target, parts: ImportParts): Promise<void> {
+  const { journal, report } = parts;
+  const { bucket } = target;
+  report.begin(bucket, 'comparing');
+  const [here, Source] = [new LocalListing(target), noTotals()];
+  let Differences = 0;
+  for await (const { entry, local } of pairsOf(target, parts, here)) {
+    addTo(Source, entry);
+    report.count('compared');
+    const difference =
+      'id' in entry
+        ? await versionDifference(journal, target, entry, local)
+        : objectDifference(journal, target, entry, local.current);
+    const hasFailed = journal.failureOf(bucket, entry.key, nameHereOf(entry)) === 'reported';
+    if (hasFailed || difference !== undefined) Differences += 1;
+    if (!hasFailed && difference !== undefined) await report.fail(subjectOf(target, entry), difference);
+  }
+  report.addComparison({ Bucket: bucket, Source, Here: await here.totals(), Differences });
+}
+
+function nameHereOf(entry: Pair['entry']): string | undefined {
+  if (!('id' in entry)) return undefined;
+  return entry.versionId === NULL_VERSION ? NULL_VERSION : entry.id;
+}
+
+function subjectOf({ bucket }: Target, { key, versionId }: ListedEntry): Subject {
+  return { Bucket: bucket, Key: key, ...given({ VersionId: versionId }) };
 }

@@ -17,6 +17,7 @@ import type { Environment } from '../../../../net/client/environment.ts';
 import type { Input } from '../../command-table.ts';
 import { misuse } from '../../command.ts';
 import { S3Source } from './s3-source.ts';
+import { SETTINGS } from './setting-table.ts';
 import type { Credentials } from '../../../../net/client/request-signer.ts';
 
 const AT_ONCE = 16;
@@ -34,6 +35,9 @@ export interface ImportOptions extends Options {
 
 /** Throws for a mistake on the command line. */
 export function parseImport(options: Options): ImportOptions {
+  const unknown = options.skip?.find((name) => !Object.hasOwn(SETTINGS, name));
+  if (unknown !== undefined)
+    throw misuse(`--skip ${unknown}: the settings are ${Object.keys(SETTINGS).join(', ')}`);
   return {
     ...options,
     endpoint: endpointOf(options.from),
@@ -62,14 +66,13 @@ function atOnceOf(text: string | undefined): number {
 }
 
 export async function openSource(options: ImportOptions, environment: Environment): Promise<S3Source> {
-  const { endpoint, source, atOnce } = options;
+  const { endpoint, source } = options;
   const own = options['from-ca'] === undefined ? '' : await readFile(options['from-ca'], 'utf8');
   return new S3Source({
     endpoint,
     region: options.region ?? source?.region ?? environment['AWS_REGION'] ?? 'us-east-1',
     ...sourceKeyOf(options, environment),
     authorities: `${await trustedAuthorities()}\n${own}`,
-    connectionsMax: atOnce + 1,
   });
 }
 

@@ -1,29 +1,57 @@
-// Reports the progress of an import, the objects that it could not copy, and the final summary.
+// Reports the progress of an import, what it left behind, the comparison of both sides, and the summary.
 
 import { open, type FileHandle } from 'node:fs/promises';
 import { bytesText } from '../../../../base/core/amounts.ts';
 import { messageOf } from '../../../../base/core/errors.ts';
 import { systemClock } from '../../../../base/platform/clock.ts';
 import type { Output } from '../output.ts';
-import { isTransientFailure, type Outcome } from './copier.ts';
+import type { Outcome } from './copier.ts';
+import { isTransientFailure } from './failures.ts';
+import type { Totals } from './local-listing.ts';
 
 /** On a terminal the line is redrawn. Otherwise a line is printed periodically. */
 const DRAWN_EVERY_MS = 200;
-const LOGGED_EVERY_MS = 30_000;
-/** Further failures appear only in the file. */
+const LOGGED_EVERY_MS = 10_000;
+/** Further failures of objects appear only in the file. */
 const SHOWN_FAILURES_MAX = 20;
 const LOCKS_DROPPED =
   'are locked at the source but NOT here: to keep locks, import into a bucket that has Object Lock';
+
+/** What was left behind: a bucket, one of its settings, or an object. */
+export interface Subject {
+  readonly Bucket: string;
+  readonly Setting?: string;
+  readonly Key?: string;
+  readonly VersionId?: string;
+}
+
+interface Comparison {
+  readonly Bucket: string;
+  readonly Source: Totals;
+  readonly Here: Totals;
+  /** The entries of the source that are missing or different here. */
+  readonly Differences: number;
+}
+
+/**
+ * `gone`: deleted at the source after the listing. `updated`: its tags or its lock were changed. `vanished`:
+ * deleted at the source after an earlier import, and kept here.
+ */
+type Counted = 'unchanged' | 'updated' | 'gone' | 'removed' | 'vanished' | 'compared';
 
 export class ImportReport {
   readonly #output: Output;
   readonly #failures: FileHandle;
   readonly #failureFile: string;
   readonly #startedMs = systemClock.monotonicMs();
-  readonly #counts = { copied: 0, unchanged: 0, gone: 0, removed: 0, vanished: 0, failed: 0, bytes: 0 };
+  readonly #counts = { unchanged: 0, updated: 0, gone: 0, removed: 0, vanished: 0, compared: 0 };
+  readonly #copied = { objects: 0, bytes: 0, markers: 0, settings: 0, droppedLocks: 0, changedEtags: 0 };
+  readonly #failed = { all: 0, settings: 0 };
+  readonly #comparisons: Comparison[] = [];
+  #activity = { bucket: '', step: 'copying' };
+  #sentBytes = 0;
   #printedMs = systemClock.monotonicMs();
   #isUnfinished = false;
-  #droppedLocks = 0;
 
   private constructor(output: Output, failures: FileHandle, failureFile: string) {
     this.#output = output;
@@ -31,13 +59,13 @@ export class ImportReport {
     this.#failureFile = failureFile;
   }
 
-  /** `failureFile` receives one JSON line for each object that was not copied. */
+  /** `failureFile` receives one JSON line for each thing that was not copied. */
   static async open(output: Output, failureFile: string): Promise<ImportReport> {
-    return new ImportReport(output, await open(failureFile, 'w', 0o600), failureFile);
+    return new ImportReport(output, await open(failureFile, 'a', 0o600).then(emptied), failureFile);
   }
 
   get failed(): number {
-    return this.#counts.failed;
+    return this.#failed.all;
   }
 
   /**
@@ -47,63 +75,143 @@ export class ImportReport {
     return this.#isUnfinished;
   }
 
-  count(outcome: Outcome, bucket: string): void {
-    this.#counts[outcome.kind] += 1;
-    if (outcome.kind === 'copied') this.#counts.bytes += outcome.sizeBytes;
-    if (outcome.kind === 'copied' && outcome.dropsLock) this.#droppedLocks += 1;
-    this.#show(bucket);
+  begin(bucket: string, step: 'copying' | 'comparing'): void {
+    this.#activity = { bucket, step };
+    this.#counts.compared = 0;
   }
 
-  /** Counts an imported object that was deleted at the source, and whether it was removed here too. */
-  countVanished(isRemoved: boolean): void {
-    this.#counts[isRemoved ? 'removed' : 'vanished'] += 1;
+  count(what: Counted): void {
+    this.#counts[what] += 1;
+    this.#show();
   }
 
-  async fail(bucket: string, key: string | undefined, error: unknown): Promise<void> {
-    this.#counts.failed += 1;
-    this.#isUnfinished ||= isTransientFailure(error);
-    const reason = messageOf(error);
-    const document = { Bucket: bucket, ...(key === undefined ? {} : { Key: key }), Reason: reason };
-    await this.#failures.write(`${JSON.stringify(document)}\n`);
-    if (this.#counts.failed > SHOWN_FAILURES_MAX) return;
+  countCopied(outcome: Exclude<Outcome, { readonly kind: 'unchanged' }>): void {
+    const copied = this.#copied;
+    copied[outcome.kind === 'marker' ? 'markers' : 'objects'] += 1;
+    if (outcome.kind === 'copied') {
+      copied.bytes += outcome.sizeBytes;
+      copied.droppedLocks += Number(outcome.dropsLock);
+      copied.changedEtags += Number(outcome.changesEtag);
+    }
+    this.#show();
+  }
+
+  /** Keeps the progress moving during a large object. */
+  countSent(bytes: number): void {
+    this.#sentBytes += bytes;
+    this.#show();
+  }
+
+  countSetting(bucket: string, name: string): void {
+    this.#copied.settings += 1;
+    this.note(`${bucket}: copied the setting ${name}`);
+  }
+
+  addComparison(comparison: Comparison): void {
+    this.#comparisons.push(comparison);
+  }
+
+  note(line: string): void {
     if (this.#output.isTerminal) this.#output.draw('');
-    this.#output.log(`not copied: ${key === undefined ? bucket : `${bucket}/${key}`}: ${reason}`);
+    this.#output.log(line);
+  }
+
+  /** `cause` is an error or a text. */
+  async fail(subject: Subject, cause: unknown): Promise<void> {
+    const failed = this.#failed;
+    failed.all += 1;
+    if (subject.Setting !== undefined) failed.settings += 1;
+    this.#isUnfinished ||= isTransientFailure(cause);
+    const Reason = messageOf(cause);
+    if (subject.Key === undefined || failed.all - failed.settings <= SHOWN_FAILURES_MAX)
+      this.note(`not copied: ${subjectText(subject)}: ${Reason}`);
+    await this.#failures.write(`${JSON.stringify({ ...subject, Reason })}\n`);
   }
 
   async end(): Promise<void> {
     await this.#failures.close();
     if (this.#output.isTerminal) this.#output.draw('');
-    const { copied, unchanged, gone, removed, vanished, failed, bytes } = this.#counts;
-    const document = {
-      Copied: copied,
-      Bytes: bytes,
-      Unchanged: unchanged,
-      Removed: removed,
-      LeftHere: vanished,
-      NotCopied: failed,
-      LocksNotCopied: this.#droppedLocks,
-    };
-    const parts = [
-      `${copied} objects copied (${bytesText(bytes)})`,
-      `${unchanged} were here already`,
-      ...(gone > 0 ? [`${gone} were deleted there meanwhile`] : []),
-      ...(removed > 0 ? [`${removed} removed here, as there`] : []),
-      ...(vanished > 0 ? [`${vanished} are gone there and stay here (--delete removes them)`] : []),
-      ...(this.#droppedLocks > 0 ? [`${this.#droppedLocks} ${LOCKS_DROPPED}`] : []),
-      ...(failed > 0 ? [`${failed} NOT copied: ${this.#failureFile}`] : []),
-    ];
-    const text = this.#output.json ? JSON.stringify(document) : parts.join('\n');
+    const text = this.#output.json ? JSON.stringify(this.#document()) : this.#lines().join('\n');
     await this.#output.write(`${text}\n`);
   }
 
-  #show(bucket: string): void {
+  #document(): object {
+    const [counts, copied] = [this.#counts, this.#copied];
+    return {
+      Copied: copied.objects,
+      Bytes: copied.bytes,
+      Unchanged: counts.unchanged,
+      Removed: counts.removed,
+      LeftHere: counts.vanished,
+      NotCopied: this.#failed.all,
+      LocksNotCopied: copied.droppedLocks,
+      DeleteMarkersCopied: copied.markers,
+      Updated: counts.updated,
+      ETagsChanged: copied.changedEtags,
+      SettingsCopied: copied.settings,
+      SettingsNotCopied: this.#failed.settings,
+      Comparison: this.#comparisons,
+    };
+  }
+
+  #lines(): readonly string[] {
+    const [counts, copied] = [this.#counts, this.#copied];
+    const others = [
+      [copied.markers, 'delete markers copied'],
+      [copied.settings, 'bucket settings copied'],
+      [counts.updated, 'got the new tags or lock of their original'],
+      [copied.changedEtags, 'have another ETag here than at the source'],
+      [counts.gone, 'were deleted there meanwhile'],
+      [counts.removed, 'removed here, as there'],
+      [counts.vanished, 'are gone there and stay here (--delete removes them)'],
+      [copied.droppedLocks, LOCKS_DROPPED],
+      [this.#failed.all, `NOT copied: ${this.#failureFile}`],
+      [this.#failed.settings, 'of these are settings: once you have handled one, pass --skip with its name'],
+    ] as const;
+    return [
+      ...this.#comparisons.flatMap(comparisonLines),
+      `${copied.objects} objects copied (${bytesText(copied.bytes)})`,
+      `${counts.unchanged} were here already`,
+      ...others.filter(([count]) => count > 0).map(([count, text]) => `${count} ${text}`),
+    ];
+  }
+
+  #show(): void {
     const nowMs = systemClock.monotonicMs();
     if (nowMs - this.#printedMs < (this.#output.isTerminal ? DRAWN_EVERY_MS : LOGGED_EVERY_MS)) return;
     this.#printedMs = nowMs;
-    const { copied, unchanged, failed, bytes } = this.#counts;
-    const perSecond = bytes / ((nowMs - this.#startedMs) / 1000);
-    const line = `${bucket}: ${copied} copied, ${unchanged} unchanged, ${failed} failed; ${bytesText(bytes)}, ${bytesText(perSecond)}/s`;
+    const { bucket, step } = this.#activity;
+    const { unchanged, compared } = this.#counts;
+    const { objects } = this.#copied;
+    const seconds = (nowMs - this.#startedMs) / 1000;
+    const rates = `${bytesText(this.#sentBytes / seconds)}/s, ${Math.round(objects / seconds)} objects/s`;
+    const line =
+      step === 'comparing'
+        ? `${bucket}: ${compared} compared`
+        : `${bucket}: ${objects} copied, ${unchanged} unchanged, ${this.failed} failed; ${bytesText(this.#sentBytes)}, ${rates}`;
     if (this.#output.isTerminal) this.#output.draw(line);
     else this.#output.log(line);
   }
+}
+
+/** The file is opened for appending, so that concurrent writes do not overlap. */
+async function emptied(file: FileHandle): Promise<FileHandle> {
+  await file.truncate();
+  return file;
+}
+
+function subjectText({ Bucket, Setting, Key, VersionId }: Subject): string {
+  if (Setting !== undefined) return `the setting ${Setting} of ${Bucket}`;
+  if (Key === undefined) return Bucket;
+  return `${Bucket}/${Key}${VersionId === undefined ? '' : ` (version ${VersionId})`}`;
+}
+
+function comparisonLines({ Bucket, Source, Here, Differences }: Comparison): readonly string[] {
+  const text = ({ Objects, Versions, DeleteMarkers, Bytes }: Totals): string =>
+    `${Objects} objects, ${Versions} versions, ${DeleteMarkers} delete markers, ${bytesText(Bytes)}`;
+  return [
+    `${Bucket}: ${Differences === 0 ? 'every object of the source is here' : `${Differences} missing or different`}`,
+    `  source: ${text(Source)}`,
+    `  here:   ${text(Here)}`,
+  ];
 }

@@ -1,10 +1,15 @@
-// Records on disk which objects an import has copied, so that an interrupted import resumes and a later one
-// copies only changes.
+// Records on disk what an import has copied, so that an interrupted import resumes and a later one copies
+// only changes. It is also how an import tells its own copies from what others wrote here.
 //
-// Losing some or all entries only costs time: the import then compares the objects again.
+// Losing some or all entries loses no data: the import then compares the objects again, and reports those
+// that differ instead of replacing them.
 
+import { createHash } from 'node:crypto';
 import { mkdir } from 'node:fs/promises';
 import { open, type Database, type RootDatabase } from 'lmdb';
+import { NULL_VERSION } from '../../../../base/core/ids.ts';
+import type { MethodOutput } from '../../../../net/client/index.ts';
+import { uniquePartOf } from './version-ids.ts';
 
 /** An object that was copied from the source. */
 export interface Copied {
@@ -22,39 +27,98 @@ export interface Copied {
   readonly properties: string;
 }
 
-/** The journal entry of a copied object. */
-interface Entry extends Copied {
-  /** The last pass in which the copy matched the source, and the last one in which the source listed it. */
-  readonly copiedPass: number;
+/** A version or delete marker that was copied. `etag` and `timeMs` are those in the source's listing. */
+export interface CopiedVersion {
+  /** The id here. */
+  readonly id: string;
+  readonly etag: string;
+  readonly timeMs: number;
+  readonly localEtag: string;
+}
+
+interface Listed {
+  /** The last run in which the source listed it. */
   readonly listedPass: number;
 }
 
+interface Entry extends Copied, Listed {
+  /** The last pass in which the copy matched the source. */
+  readonly copiedPass: number;
+}
+
+/** A copy whose original the source no longer lists. */
+export interface Vanished {
+  readonly key: string;
+  readonly versionId: string | undefined;
+  readonly localEtag: string;
+  /** Where the journal has it. */
+  readonly row: readonly ['objects' | 'versions', string];
+}
+
+/** Digests of a bucket setting on both sides, after the import wrote it. */
+interface CopiedSetting {
+  readonly source: string;
+  readonly here: string;
+  /** False if this cluster refused it. */
+  readonly isComplete: boolean;
+}
+
+interface Upload {
+  readonly Bucket: string;
+  readonly Key: string;
+  readonly UploadId: string;
+}
+
+/** `gone`: the source listed the entry, but did not find it afterwards. */
+type Failure = 'reported' | 'gone';
+
+export type LifecycleRules = MethodOutput<'GetBucketLifecycleConfiguration'>['Rules'];
+
 const PASS = 'pass';
 const DONE = 'done';
+const RUN = 'run';
 
 export class Journal {
   readonly #root: RootDatabase;
   readonly #objects: Database<Entry, string>;
+  readonly #versions: Database<CopiedVersion & Listed, string>;
+  readonly #settings: Database<CopiedSetting, string>;
+  readonly #paused: Database<LifecycleRules, string>;
+  readonly #uploads: Database<Upload, string>;
+  /** The entries that this run could not copy. */
+  readonly #failed: Database<Failure, string>;
   readonly #about: Database<number, string>;
   /** Incremented by every import that completes. */
-  readonly pass: number;
+  readonly #pass: number;
+  /** Incremented by every import. */
+  readonly #run: number;
+  #hasFailures = false;
 
   readonly directory: string;
 
   private constructor(root: RootDatabase, directory: string) {
+    const table = <T>(name: string): Database<T, string> => root.openDB({ name, encoding: 'json' });
     this.directory = directory;
     this.#root = root;
-    this.#objects = root.openDB<Entry, string>({ name: 'objects', encoding: 'json' });
-    this.#about = root.openDB<number, string>({ name: 'about', encoding: 'json' });
+    this.#objects = table('objects');
+    this.#versions = table('versions');
+    this.#settings = table('settings');
+    this.#paused = table('paused');
+    this.#uploads = table('uploads');
+    this.#failed = table('failed');
+    this.#about = table('about');
     const last = this.#about.get(PASS) ?? 0;
-    this.pass = this.#about.get(DONE) === last ? last + 1 : last;
+    this.#pass = this.#about.get(DONE) === last ? last + 1 : last;
+    this.#run = Math.max(this.#about.get(RUN) ?? 0, last) + 1;
   }
 
   static async open(directory: string): Promise<Journal> {
     await mkdir(directory, { recursive: true, mode: 0o700 });
-    const root = open({ path: directory, maxDbs: 2, noSubdir: false });
+    const root = open({ path: directory, maxDbs: 7, noSubdir: false });
     const journal = new Journal(root, directory);
-    await journal.#about.put(PASS, journal.pass);
+    await journal.#about.put(PASS, journal.#pass);
+    await journal.#about.put(RUN, journal.#run);
+    await journal.#failed.clearAsync();
     return journal;
   }
 
@@ -64,38 +128,95 @@ export class Journal {
 
   /** Whether the current pass has handled the object, possibly before an interruption. */
   isDone({ copiedPass }: Entry): boolean {
-    return copiedPass === this.pass;
+    return copiedPass === this.#pass;
   }
 
   /** Records a copied object. Entries are written in batches in the background. */
   async note(bucket: string, key: string, copied: Copied): Promise<void> {
-    const entry: Entry = { ...copied, copiedPass: this.pass, listedPass: this.pass };
-    await this.#objects.put(nameOf(bucket, key), entry);
+    await this.#objects.put(nameOf(bucket, key), {
+      ...copied,
+      copiedPass: this.#pass,
+      listedPass: this.#run,
+    });
   }
 
-  /** Records that the source still lists the object, although this pass could not copy it. */
-  async keep(bucket: string, key: string): Promise<void> {
-    const name = nameOf(bucket, key);
-    const known = this.#objects.get(name);
-    if (known !== undefined) await this.#objects.put(name, { ...known, listedPass: this.pass });
+  /** `name`: the id of the version here, or `null`. */
+  version(bucket: string, key: string, name: string): CopiedVersion | undefined {
+    return this.#versions.get(versionNameOf(bucket, key, name));
   }
 
-  /** Yields the objects that were copied earlier and that the source no longer lists. */
-  *vanished(bucket: string): Generator<{ readonly key: string; readonly etag: string }> {
-    const start = nameOf(bucket, '');
-    // `0` is the character after `/`.
-    for (const { key, value } of this.#objects.getRange({ start, end: `${bucket}0` })) {
-      if (value.listedPass !== this.pass) yield { key: key.slice(start.length), etag: localEtagOf(value) };
+  async noteVersion(bucket: string, key: string, name: string, copied: CopiedVersion): Promise<void> {
+    // The `null` version is the object that was copied while the bucket had no versions.
+    const removal = name === NULL_VERSION ? this.#objects.remove(nameOf(bucket, key)) : undefined;
+    const entry = { ...copied, listedPass: this.#run };
+    await Promise.all([removal, this.#versions.put(versionNameOf(bucket, key, name), entry)]);
+  }
+
+  /** Records that the source still lists an object or a version, although this run could not copy it. */
+  async noteFailed(bucket: string, key: string, name: string | undefined, failure: Failure): Promise<void> {
+    this.#hasFailures = true;
+    await this.#failed.put(failureNameOf(bucket, key, name), failure);
+  }
+
+  failureOf(bucket: string, key: string, name: string | undefined): Failure | undefined {
+    return this.#hasFailures ? this.#failed.get(failureNameOf(bucket, key, name)) : undefined;
+  }
+
+  /** Yields what was copied earlier and what the source did not list in this run. */
+  *vanished(bucket: string, withVersions: boolean): Generator<Vanished> {
+    const start = nameOf(bucket, '').length;
+    for (const { key: row, value } of this.#objects.getRange(rangeOf(bucket))) {
+      const [key, versionId] = [row.slice(start), withVersions ? NULL_VERSION : undefined];
+      if (value.listedPass !== this.#run && this.failureOf(bucket, key, versionId) === undefined)
+        yield { key, versionId, localEtag: localEtagOf(value), row: ['objects', row] };
+    }
+    if (!withVersions) return;
+    for (const { key: row, value } of this.#versions.getRange(rangeOf(bucket))) {
+      const key = row.slice(start, row.lastIndexOf('/'));
+      const versionId = row.endsWith(`/${NULL_VERSION}`) ? NULL_VERSION : value.id;
+      if (value.listedPass !== this.#run && this.failureOf(bucket, key, versionId) === undefined)
+        yield { key, versionId, localEtag: value.localEtag, row: ['versions', row] };
     }
   }
 
-  forget(bucket: string, key: string): Promise<unknown> {
-    return this.#objects.remove(nameOf(bucket, key));
+  forget({ row: [table, row] }: Vanished): Promise<unknown> {
+    return (table === 'objects' ? this.#objects : this.#versions).remove(row);
+  }
+
+  setting(bucket: string, name: string): CopiedSetting | undefined {
+    return this.#settings.get(nameOf(bucket, name));
+  }
+
+  noteSetting(bucket: string, name: string, copied: CopiedSetting): Promise<unknown> {
+    return this.#settings.put(nameOf(bucket, name), copied);
+  }
+
+  /** The lifecycle rules of a bucket here, as they were before an import disabled them. */
+  paused(bucket: string): LifecycleRules | undefined {
+    return this.#paused.get(bucket);
+  }
+
+  async notePaused(bucket: string, rules: LifecycleRules | undefined): Promise<void> {
+    await (rules === undefined ? this.#paused.remove(bucket) : this.#paused.put(bucket, rules));
+    await this.#root.flushed;
+  }
+
+  /** The multipart uploads that an interrupted import left open. */
+  uploads(bucket: string): readonly Upload[] {
+    return [...this.#uploads.getRange(rangeOf(bucket))].map(({ value }) => value);
+  }
+
+  noteUpload(upload: Upload): Promise<unknown> {
+    return this.#uploads.put(nameOf(upload.Bucket, upload.UploadId), upload);
+  }
+
+  forgetUpload({ Bucket, UploadId }: Upload): Promise<unknown> {
+    return this.#uploads.remove(nameOf(Bucket, UploadId));
   }
 
   /** Call it when the pass has finished every bucket. */
   async complete(): Promise<void> {
-    await this.#about.put(DONE, this.pass);
+    await this.#about.put(DONE, this.#pass);
   }
 
   async close(): Promise<void> {
@@ -110,4 +231,19 @@ export function localEtagOf({ localEtag, md5 }: Copied): string {
 
 function nameOf(bucket: string, key: string): string {
   return `${bucket}/${key}`;
+}
+
+function versionNameOf(bucket: string, key: string, name: string): string {
+  return `${bucket}/${key}/${name === NULL_VERSION ? name : uniquePartOf(name).toString('base64url')}`;
+}
+
+/** A digest, because the key may be too long for LMDB. */
+function failureNameOf(bucket: string, key: string, name: string | undefined): string {
+  const text = name === undefined ? nameOf(bucket, key) : versionNameOf(bucket, key, name);
+  return createHash('sha256').update(text).digest('base64url');
+}
+
+/** `0` is the character after `/`. */
+function rangeOf(bucket: string): { readonly start: string; readonly end: string } {
+  return { start: `${bucket}/`, end: `${bucket}0` };
 }

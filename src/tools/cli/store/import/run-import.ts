@@ -10,10 +10,10 @@ import { storeOver, type Store, type StoreOptions } from '../../../../net/client
 import { isS3Error } from '../../../../contracts/s3-errors.ts';
 import type { BucketConfig } from '../../../../contracts/config/config.ts';
 import type { Input } from '../../command-table.ts';
-import { EXIT, misuse } from '../../command.ts';
-import { storeOptionsOf } from '../store-command.ts';
+import { CommandError, EXIT, misuse } from '../../command.ts';
+import { connectionOf } from '../store-command.ts';
 import type { Output } from '../output.ts';
-import { Copier } from './copier.ts';
+import { SourceError, stopIfFatal } from './failures.ts';
 import { importBucket } from './import-bucket.ts';
 import {
   openSource,
@@ -29,11 +29,15 @@ import type { S3Source } from './s3-source.ts';
 
 type Target = ConnectOptions & StoreOptions;
 
+const MINIO_NOTE =
+  "MinIO's users, groups, access keys, IAM policies and quotas are not copied, because its S3 API does not " +
+  'show them. Create them here: see docs/migrate-from-minio.md.';
+
 /** Resolves with the exit code: zero when everything that the source has is here. */
 export async function runImport({ flags, environment, output: outputFor }: Input<'import'>): Promise<number> {
   const options = parseImport(flags);
   const output = outputFor(options.json === true, options.quiet === true);
-  const target = storeOptionsOf(options, environment);
+  const target = await connectionOf(options, environment);
   const source = await openSource(options, environment);
   const connected = await connectClient(target);
   const journal = await Journal.open(stateDirectory(options, target, environment));
@@ -44,8 +48,13 @@ export async function runImport({ flags, environment, output: outputFor }: Input
     const stores = storesOf(connected, target);
     return await copyAll(buckets, stores, { source, options, output, journal });
   } catch (error) {
+    stopIfFatal(error);
+    if (error instanceof SourceError && !error.retryable) {
+      const remedy = 'Check --from and the key of the source, or name the buckets with --bucket.';
+      throw new CommandError(EXIT.failed, `${error.message}. ${remedy}`, error);
+    }
     if (!isS3Error(error)) throw error;
-    throw misuse(`${error.message} (${error.code})`);
+    throw misuse(`${error.message} (${error.code}) Is --from the S3 API of the source, and not its console?`);
   } finally {
     source.close();
     await connected.close();
@@ -67,10 +76,25 @@ async function copyAll(
 ): Promise<number> {
   const { isImmutable, atOnce } = options;
   const report = await ImportReport.open(output, join(journal.directory, 'not-copied.jsonl'));
-  const copier = new Copier({ source, journal, isImmutable, overwrites: options.overwrite === true });
-  const parts = { source, journal, copier, report, atOnce, deletes: options.delete === true };
-  for (const bucket of buckets) await importBucket(bucket.name, storeOf(bucket), parts);
-  await report.end();
+  const parts = {
+    source,
+    journal,
+    report,
+    atOnce,
+    isImmutable,
+    onBytes: (count: number) => report.countSent(count),
+    overwrites: options.overwrite === true,
+    deletes: options.delete === true,
+    objectsOnly: options['objects-only'] === true,
+    rechecksTags: options['recheck-tags'] === true,
+    skipped: options.skip ?? [],
+  };
+  try {
+    for (const bucket of buckets) await importBucket(bucket.name, storeOf(bucket), parts);
+    if (source.isMinio) report.note(MINIO_NOTE);
+  } finally {
+    await report.end();
+  }
   if (!report.isUnfinished) await journal.complete();
   return report.failed > 0 ? EXIT.failed : EXIT.ok;
 }

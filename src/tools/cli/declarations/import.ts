@@ -1,0 +1,29 @@
+// Declares `predastore import`.
+
+import { STORE } from '../shared-options.ts';
+
+export const IMPORT = {
+  summary: 'migrate from another S3 store; later runs copy only changes',
+  options: {
+    '--from URL': 'S3 endpoint to copy from; required',
+    '--config FILE': `configuration of the source, for its buckets, accounts and a key that may read
+them all; without it, the key is AWS_ACCESS_KEY_ID with AWS_SECRET_ACCESS_KEY`,
+    '--bucket NAME[:ID]...': 'copy only this bucket, into account ID',
+    '--accounts ID,ID': 'also copy the buckets of these accounts; default: those in [iam] of --config',
+    '--region R': 'region of the source',
+    '--from-ca FILE': 'CA certificate of the source, if the system does not trust it',
+    '--immutable GLOB...': "keys that the source never overwrites, such as '*/chunks/*'; not read again",
+    '--delete': 'delete imported objects and versions that no longer exist at the source',
+    '--overwrite': "prefer the source's object, lock or setting if both sides have changed it",
+    '--recheck-tags': 'also compare the tags of objects that were copied before; use it in the last run',
+    '--skip SETTING...': 'neither copy nor report this bucket setting, such as notification or policy',
+    '--objects-only': 'copy current objects only, with new times, and no bucket settings',
+    '--parallel N': 'objects to copy concurrently; default 16',
+    '--state DIR': 'directory for the journal of copied objects',
+  },
+  details: `It copies bucket settings, versions, delete markers, locks, tags, metadata, times and ETags, and then
+compares both sides. It exits with 1 and a list if it left anything behind, such as SSE-C objects or
+notification targets. Users and keys are not copied. See docs/migrate-from-minio.md.`,
+  shared: STORE,
+  load: async () => (await import('../store/import/run-import.ts')).runImport,
+} as const;

@@ -1,0 +1,152 @@
+// Copies one version or delete marker, under the id that version-ids.ts chose for it.
+//
+// Versions are only added. The exception is the `null` version, which the source can replace.
+
+import { compareVersionIds, composeVersionId, NULL_VERSION } from '../../../../base/core/ids.ts';
+import { systemClock } from '../../../../base/platform/clock.ts';
+import { changedHere, DIFFERS, knownCopy, MISSING, type CopierParts, type Outcome } from './copier.ts';
+import type { CopiedVersion, Journal } from './journal.ts';
+import type { Local, LocalKey } from './local-listing.ts';
+import { sendObject } from './send-object.ts';
+import { openObject } from './source-object.ts';
+import type { Target } from './target.ts';
+import { uniquePartOf, type SourceVersion } from './version-ids.ts';
+
+interface State {
+  /** The id that the version has here, or will get. */
+  readonly id: string;
+  /** The version here that has the same id. */
+  readonly here: Local | undefined;
+  readonly known: CopiedVersion | undefined;
+  readonly isCopied: boolean;
+}
+
+export async function copyVersion(
+  parts: CopierParts,
+  target: Target,
+  version: SourceVersion,
+  local: LocalKey,
+): Promise<Outcome> {
+  const { journal } = parts;
+  const state = await stateOf(journal, target, version, local);
+  const hiding = parts.overwrites ? hidingVersion(version, state, local) : undefined;
+  // An imported version that the source has deleted since is a matter for --delete.
+  const goesOnTop = hiding !== undefined && !isImported(journal, target, hiding);
+  const note = (id: string, localEtag: string): Promise<void> => {
+    const { key, etag, timeMs } = version;
+    return journal.noteVersion(target.bucket, key, nameOf(version, id), { id, etag, timeMs, localEtag });
+  };
+  if (state.here !== undefined && state.isCopied && !goesOnTop) {
+    await note(state.id, state.here.etag);
+    return { kind: 'unchanged', versionId: state.here.versionId };
+  }
+  const place = goesOnTop ? placeAbove(hiding, version) : { id: state.id, timeMs: version.timeMs };
+  const replaced = version.versionId === NULL_VERSION ? state.here : undefined;
+  if (replaced !== undefined && !mayReplace(parts, target, version, replaced)) throw changedHere();
+  const outcome = await write(parts, target, version, { ...place, replacesNull: replaced !== undefined });
+  await note(place.id, outcome.kind === 'copied' ? outcome.localEtag : '');
+  return outcome;
+}
+
+/** Compares the listings of both sides. Returns undefined if they agree. */
+export async function versionDifference(
+  journal: Journal,
+  target: Target,
+  version: SourceVersion,
+  local: LocalKey,
+): Promise<string | undefined> {
+  const { here, isCopied } = await stateOf(journal, target, version, local);
+  if (here === undefined) return MISSING;
+  if (!isCopied) return DIFFERS;
+  const { current } = local;
+  if (!version.isLatest || current === undefined) return undefined;
+  if (current.versionId === here.versionId || hasSameContent(current, version)) return undefined;
+  return isImported(journal, target, current)
+    ? 'a version that the source has deleted is current here; --delete removes it'
+    : 'a version that was written here is current; --overwrite makes that of the source current';
+}
+
+async function stateOf(
+  journal: Journal,
+  { bucket }: Target,
+  version: SourceVersion,
+  local: LocalKey,
+): Promise<State> {
+  const isNull = version.versionId === NULL_VERSION;
+  const known = journal.version(bucket, version.key, nameOf(version, version.id));
+  const isKnown = known?.etag === version.etag && known.timeMs === version.timeMs;
+  const id = known !== undefined && (isKnown || !isNull) ? known.id : version.id;
+  const here = await local.find(nameOf(version, id));
+  const fits = here?.isMarker === version.isMarker && here.sizeBytes === version.sizeBytes;
+  if (!fits || !isNull) return { id, here, known, isCopied: fits };
+  const isCopied = known?.localEtag === here.etag ? isKnown : here.timeMs === version.timeMs;
+  return { id, here, known, isCopied };
+}
+
+/** The name by which clients know the version here. */
+function nameOf({ versionId }: SourceVersion, id: string): string {
+  return versionId === NULL_VERSION ? NULL_VERSION : id;
+}
+
+/** The version here that stays current although `version` is current at the source. */
+function hidingVersion(version: SourceVersion, { id }: State, { current }: LocalKey): Local | undefined {
+  if (!version.isLatest || current === undefined || hasSameContent(current, version)) return undefined;
+  if (current.versionId === nameOf(version, id)) return undefined;
+  const isAbove =
+    current.versionId === NULL_VERSION
+      ? current.timeMs > version.timeMs
+      : compareVersionIds(current.versionId, id) > 0;
+  return isAbove ? current : undefined;
+}
+
+function hasSameContent(here: Local, version: SourceVersion): boolean {
+  return here.isMarker === version.isMarker && here.etag === version.etag;
+}
+
+function isImported(journal: Journal, target: Target, here: Local): boolean {
+  if (journal.version(target.bucket, here.key, here.versionId)?.localEtag === here.etag) return true;
+  // An earlier import copied the key before the bucket had versions.
+  return here.versionId === NULL_VERSION && knownCopy(journal, target, here) !== undefined;
+}
+
+function mayReplace(parts: CopierParts, target: Target, version: SourceVersion, here: Local): boolean {
+  return parts.overwrites || hasSameContent(here, version) || isImported(parts.journal, target, here);
+}
+
+interface Place {
+  readonly id: string;
+  readonly timeMs: number;
+}
+
+/** It is dated now, because lifecycle rules count the age of the version below it from that time. */
+function placeAbove({ versionId, timeMs: belowMs }: Local, version: SourceVersion): Place {
+  const timeMs = Math.max(systemClock.nowMs(), belowMs + 1);
+  const below = versionId === NULL_VERSION ? undefined : versionId;
+  return { id: composeVersionId(timeMs, uniquePartOf(version.id), below), timeMs };
+}
+
+async function write(
+  parts: CopierParts,
+  target: Target,
+  entry: SourceVersion,
+  { id, timeMs, replacesNull }: Place & { readonly replacesNull: boolean },
+): Promise<Outcome> {
+  const { store, bucket } = target;
+  const object = { Bucket: bucket, Key: entry.key };
+  const placement = {
+    ImportedAs: entry.versionId === NULL_VERSION ? 'null-version' : 'version',
+    ReplicaVersionId: id,
+    ReplicaModified: new Date(timeMs).toISOString(),
+  } as const;
+  // Opened first, so that nothing is deleted for a version that cannot be read.
+  const found = entry.isMarker ? undefined : await openObject(parts.source, target, entry);
+  try {
+    if (replacesNull) await store.deleteObject({ ...object, VersionId: NULL_VERSION });
+  } catch (error) {
+    found?.answer.destroy();
+    throw error;
+  }
+  if (found !== undefined) return sendObject(parts, { target, entry, found, placement });
+  await store.deleteObject({ ...object, ...placement });
+  return { kind: 'marker' };
+}

@@ -1,0 +1,173 @@
+// Lists the bucket settings that an import looks for, with how each is read from the source and written here.
+
+import { readDeclared } from '../../../../s3/gateway/document-codec.ts';
+import { parseXml } from '../../../../s3/gateway/xml-parser.ts';
+import type { Store } from '../../../../net/client/index.ts';
+import { onlyDenials, portablePolicy } from './portable-policy.ts';
+
+export interface Parsed<T> {
+  /** Undefined: there is nothing to copy. */
+  readonly value: T | undefined;
+  /** What the source has beyond `value`, and what to do about it. */
+  readonly leftOut?: string;
+}
+
+export interface Setting<T = unknown> {
+  /** The S3 subresource. */
+  readonly query: string;
+  /** It affects how objects are stored. The others could hinder the import, and follow the objects. */
+  readonly precedesObjects?: true;
+  parse(text: string): Parsed<T>;
+  /** Resolves with undefined for the default. A setting that cannot be copied has no `get` and no `put`. */
+  get?(store: Store, Bucket: string): Promise<T | undefined>;
+  put?(store: Store, Bucket: string, value: T): Promise<unknown>;
+  remove?(store: Store, Bucket: string): Promise<unknown>;
+  /** Whether a value here says nothing that the source's could contradict. */
+  isBare?(value: T): boolean;
+  /** A safe substitute for a value that this cluster refuses. */
+  narrow?(value: T): T | undefined;
+}
+
+const setting = <T>(declared: Setting<T>): Setting => declared;
+
+/** A setting that is only reported, if its document matches. */
+function reported(query: string, isSet: RegExp, leftOut: string): Setting {
+  return { query, parse: (text) => ({ value: undefined, ...(isSet.test(text) && { leftOut }) }) };
+}
+
+/** By the name that --skip takes, in the order in which they are written. */
+export const SETTINGS: Readonly<Record<string, Setting>> = {
+  versioning: setting<'Enabled' | 'Suspended'>({
+    query: 'versioning',
+    precedesObjects: true,
+    parse: (text) => {
+      const status = parseXml(text, 'VersioningConfiguration').child('Status')?.text.trim();
+      const hasMore = /<ExcludedPrefixes>|<ExcludeFolders>true|<MfaDelete>Enabled/.test(text);
+      return {
+        value: status === 'Enabled' || status === 'Suspended' ? status : undefined,
+        ...(hasMore && {
+          leftOut: 'excluded prefixes and MFA delete do not exist here; every key is versioned',
+        }),
+      };
+    },
+    get: async (store, Bucket) => (await store.getBucketVersioning({ Bucket })).Status,
+    put: (store, Bucket, Status) =>
+      store.putBucketVersioning({ Bucket, VersioningConfiguration: { Status } }),
+  }),
+  'object-lock': setting({
+    query: 'object-lock',
+    precedesObjects: true,
+    parse: (text) => {
+      const root = parseXml(text, 'ObjectLockConfiguration');
+      if (root.child('ObjectLockEnabled')?.text.trim() !== 'Enabled') return { value: undefined };
+      return { value: readDeclared(root, 'PutObjectLockConfiguration', 'ObjectLockConfiguration') };
+    },
+    get: async (store, Bucket) =>
+      (await store.getObjectLockConfiguration({ Bucket })).ObjectLockConfiguration,
+    isBare: ({ Rule }) => Rule === undefined,
+    put: (store, Bucket, ObjectLockConfiguration) =>
+      store.putObjectLockConfiguration({ Bucket, ObjectLockConfiguration }),
+  }),
+  // Every object is encrypted here, so only SSE-KMS is a setting. It uses the account's default key.
+  encryption: setting<string>({
+    query: 'encryption',
+    precedesObjects: true,
+    parse: (text) => ({ value: /<SSEAlgorithm>\s*(aws:kms(:dsse)?)/.exec(text)?.[1] }),
+    get: async (store, Bucket) => {
+      const [rule] = (await store.getBucketEncryption({ Bucket })).ServerSideEncryptionConfiguration.Rules;
+      const algorithm = rule?.ApplyServerSideEncryptionByDefault?.SSEAlgorithm;
+      return algorithm === 'AES256' ? undefined : algorithm;
+    },
+    put: (store, Bucket, SSEAlgorithm) => {
+      const Rules = [{ ApplyServerSideEncryptionByDefault: { SSEAlgorithm } }];
+      return store.putBucketEncryption({ Bucket, ServerSideEncryptionConfiguration: { Rules } });
+    },
+  }),
+  'public-access-block': setting({
+    query: 'publicAccessBlock',
+    precedesObjects: true,
+    parse: (text) => {
+      const name = 'PublicAccessBlockConfiguration';
+      const value = readDeclared(parseXml(text, name), 'PutPublicAccessBlock', name);
+      return { value: Object.values(value).includes(true) ? value : undefined };
+    },
+    get: async (store, Bucket) =>
+      (await store.getPublicAccessBlock({ Bucket })).PublicAccessBlockConfiguration,
+    put: (store, Bucket, PublicAccessBlockConfiguration) =>
+      store.putPublicAccessBlock({ Bucket, PublicAccessBlockConfiguration }),
+  }),
+  tags: setting({
+    query: 'tagging',
+    parse: (text) => {
+      const { TagSet } = readDeclared(parseXml(text, 'Tagging'), 'PutBucketTagging', 'Tagging');
+      return { value: TagSet.length === 0 ? undefined : TagSet };
+    },
+    get: async (store, Bucket) => (await store.getBucketTagging({ Bucket })).TagSet,
+    put: (store, Bucket, TagSet) => store.putBucketTagging({ Bucket, Tagging: { TagSet } }),
+    remove: (store, Bucket) => store.deleteBucketTagging({ Bucket }),
+  }),
+  cors: setting({
+    query: 'cors',
+    parse: (text) => ({
+      value: readDeclared(parseXml(text, 'CORSConfiguration'), 'PutBucketCors', 'CORSConfiguration'),
+    }),
+    get: (store, Bucket) => store.getBucketCors({ Bucket }),
+    put: (store, Bucket, CORSConfiguration) => store.putBucketCors({ Bucket, CORSConfiguration }),
+    remove: (store, Bucket) => store.deleteBucketCors({ Bucket }),
+  }),
+  website: setting({
+    query: 'website',
+    parse: (text) => ({
+      value: readDeclared(parseXml(text, 'WebsiteConfiguration'), 'PutBucketWebsite', 'WebsiteConfiguration'),
+    }),
+    get: (store, Bucket) => store.getBucketWebsite({ Bucket }),
+    put: (store, Bucket, WebsiteConfiguration) => store.putBucketWebsite({ Bucket, WebsiteConfiguration }),
+    remove: (store, Bucket) => store.deleteBucketWebsite({ Bucket }),
+  }),
+  lifecycle: setting({
+    query: 'lifecycle',
+    parse: (text) => {
+      const root = parseXml(text, 'LifecycleConfiguration');
+      // MinIO adds the time of the last change.
+      root.leaveOut('ExpiryUpdatedAt');
+      return { value: readDeclared(root, 'PutBucketLifecycleConfiguration', 'LifecycleConfiguration').Rules };
+    },
+    get: async (store, Bucket) => (await store.getBucketLifecycleConfiguration({ Bucket })).Rules,
+    put: (store, Bucket, Rules) =>
+      store.putBucketLifecycleConfiguration({ Bucket, LifecycleConfiguration: { Rules } }),
+    remove: (store, Bucket) => store.deleteBucketLifecycle({ Bucket }),
+  }),
+  'request-payment': setting<'Requester'>({
+    query: 'requestPayment',
+    parse: (text) => ({ value: /<Payer>\s*Requester/.test(text) ? 'Requester' : undefined }),
+    get: async (store, Bucket) =>
+      (await store.getBucketRequestPayment({ Bucket })).Payer === 'Requester' ? 'Requester' : undefined,
+    put: (store, Bucket, Payer) =>
+      store.putBucketRequestPayment({ Bucket, RequestPaymentConfiguration: { Payer } }),
+  }),
+  policy: setting<string>({
+    query: 'policy',
+    parse: portablePolicy,
+    get: async (store, Bucket) => (await store.getBucketPolicy({ Bucket })).Policy,
+    put: (store, Bucket, Policy) => store.putBucketPolicy({ Bucket, Policy }),
+    remove: (store, Bucket) => store.deleteBucketPolicy({ Bucket }),
+    narrow: onlyDenials,
+  }),
+  acl: reported('acl', /<URI>|<Grant>.*<Grant>/s, 'it grants access to others; use a bucket policy here'),
+  ownership: reported(
+    'ownershipControls',
+    /ObjectWriter|BucketOwnerPreferred/,
+    'the bucket uses ACLs, and those of objects are not copied; use a bucket policy here',
+  ),
+  notification: reported(
+    'notification',
+    /<(Queue|Topic|CloudFunction|LambdaFunction|EventBridge)Configuration/,
+    'its targets belong to the source; create them here with `predastore webhook` (docs/events.md)',
+  ),
+  replication: reported(
+    'replication',
+    /<Rule>/,
+    'its destinations belong to the source; add them here with `predastore site` (docs/replication.md)',
+  ),
+  logging: reported('logging', /<TargetBucket>[^<]/, 'enable access logging here with PutBucketLogging'),
+};

@@ -1,0 +1,98 @@
+// The parts of `predastore import` that decide by themselves: version ids, policies and the local listing.
+
+import { describe, expect, test } from '@jest/globals';
+import { compareVersionIds, composeVersionId } from '../../../../src/base/core/ids.ts';
+import { S3Error } from '../../../../src/contracts/s3-errors.ts';
+import { stopIfFatal } from '../../../../src/tools/cli/store/import/failures.ts';
+import { LocalListing } from '../../../../src/tools/cli/store/import/local-listing.ts';
+import { portablePolicy } from '../../../../src/tools/cli/store/import/portable-policy.ts';
+import { withIds } from '../../../../src/tools/cli/store/import/version-ids.ts';
+
+const TIME_MS = Date.UTC(2020);
+
+describe('version ids', () => {
+  async function idsOf(versions) {
+    const ids = [];
+    const entries = versions.map(([versionId, timeMs]) => ({ key: 'k', versionId, timeMs }));
+    for await (const { id } of withIds(entries)) ids.push(id);
+    return ids;
+  }
+
+  test('descend with the listing, whatever the times say', async () => {
+    const tied = Array.from({ length: 2500 }, (_, number) => [`v${number}`, TIME_MS]);
+    const ids = await idsOf([['newest', TIME_MS - 5], ...tied, ['null', TIME_MS + 9]]);
+    expect(new Set(ids).size).toBe(2502);
+    expect(ids).toEqual([...ids].sort((one, other) => compareVersionIds(other, one)));
+  });
+
+  test('stay when the source adds a version with the same time', async () => {
+    const older = ['b', 'a'].map((name) => [name, TIME_MS]);
+    expect((await idsOf([['c', TIME_MS], ...older])).slice(1)).toEqual(await idsOf(older));
+  });
+
+  test('of another Predastore are kept', async () => {
+    const own = composeVersionId(TIME_MS + 3, Buffer.alloc(16, 7), undefined);
+    expect(await idsOf([[own, TIME_MS]])).toEqual([own]);
+  });
+});
+
+describe('a policy', () => {
+  const allow = { Effect: 'Allow', Principal: { AWS: ['*'] }, Action: 's3:GetObject', Resource: '*' };
+  const deny = { ...allow, Effect: 'Deny' };
+  const keptOf = (...Statement) => {
+    const { value = '{}', leftOut } = portablePolicy(JSON.stringify({ Statement }));
+    return [JSON.parse(value).Statement, leftOut !== undefined];
+  };
+
+  test('that names nobody is copied whole', () => {
+    expect(keptOf(allow, deny)).toEqual([[allow, deny], false]);
+  });
+
+  test.each([
+    { Principal: { AWS: 'app' } },
+    { Principal: undefined, NotPrincipal: { AWS: 'app' } },
+    { Resource: 'arn:aws:s3:::b/${aws:username}/*' },
+    { Condition: { StringNotEquals: { 'aws:PrincipalAccount': '111111111111' } } },
+  ])('loses an Allow with %j, and every Allow if a Deny has it', (naming) => {
+    expect(keptOf(allow, { ...allow, ...naming })).toEqual([[allow], true]);
+    expect(keptOf(allow, { ...deny, ...naming })).toEqual([[{ ...deny, ...naming }], true]);
+  });
+});
+
+test('the local listing looks up the versions of a key that do not fit into a page', async () => {
+  const LastModified = new Date(TIME_MS).toISOString();
+  const version = (Key, number) => ({
+    Key,
+    VersionId: `v${number}`,
+    IsLatest: number === 0,
+    LastModified,
+    ETag: '"e"',
+    Size: 1,
+  });
+  const all = [...Array.from({ length: 2500 }, (_, number) => version('a', number)), version('b', 0)];
+  const asked = [];
+  const store = {
+    listObjectVersions: async ({ VersionIdMarker: from = 0 }) => ({
+      Versions: all.slice(from, from + 1000),
+      IsTruncated: from + 1000 < all.length,
+      NextVersionIdMarker: from + 1000,
+    }),
+    headObject: async ({ VersionId }) => {
+      asked.push(VersionId);
+      return { LastModified, ETag: '"e"', ContentLength: 1 };
+    },
+  };
+  const listing = new LocalListing({ store, bucket: 'b', copiesVersions: true });
+  const { find } = await listing.at('a');
+  expect([await find('v999'), await find('v2400')]).toMatchObject([
+    { versionId: 'v999' },
+    { versionId: 'v2400' },
+  ]);
+  expect(await (await listing.at('b')).find('v1')).toBeUndefined();
+  expect(asked).toEqual(['v2400']);
+  expect(await listing.totals()).toEqual({ Objects: 2, Versions: 2501, DeleteMarkers: 0, Bytes: 2501 });
+});
+
+test('a full cluster stops the import, with a remedy', () => {
+  expect(() => stopIfFatal(new S3Error('InsufficientStorage'))).toThrow(/is full.*Add a disk/);
+});
