@@ -86,7 +86,7 @@ async function serve(flags: string[], args: string[] = []) {
         await succeeds('wait', first.name);
 
         const second = await serve([...flags, '--hostname=two', '-e', 'PREDASTORE_TLS=off']);
-        expect(await second.exec('predastore', 'status')).toContain('http://127.0.0.1:8443');
+        expect(await second.exec('predastore', 'status')).toContain('node 1  ready');
         expect(await second.exec('predastore', 'get', 'photos/licence', '-')).toBe(
           await second.exec('cat', '/opt/predastore/LICENSE'),
         );
@@ -110,7 +110,7 @@ async function serve(flags: string[], args: string[] = []) {
         );
         expect(await node.exec('id', '-u')).toBe('1000');
         expect(await node.get('http://127.0.0.1:9000/minio/health/live')).toBe('ok');
-        expect(await node.exec('predastore', 'status')).toContain('http://127.0.0.1:9000');
+        expect(await node.exec('predastore', 'status')).toContain('node 1  ready');
         await node.stop();
       },
       LIMIT_MS,
