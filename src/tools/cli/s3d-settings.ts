@@ -12,6 +12,7 @@ import type { LogLevel } from '../../base/platform/log.ts';
 import { misuse, type Flags } from './command.ts';
 import {
   firstOf,
+  isOn,
   sourcesOf,
   unknownVariables,
   type Environment,
@@ -124,11 +125,6 @@ function levelOf(source: Source): Given | undefined {
   const debug = source('debug');
   const asked = debug !== undefined && isOn(debug.text) ? { ...debug, text: 'debug' } : undefined;
   return source('log-level') ?? asked;
-}
-
-/** Parses a switch, which a variable may also set to off. */
-function isOn(text: string | undefined): boolean {
-  return text !== undefined && !['false', '0'].includes(text);
 }
 
 interface Choice {

@@ -8,6 +8,8 @@ import { randomUUID } from 'node:crypto';
 import { chmod, mkdir, mkdtemp, readdir, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { promisify } from 'node:util';
+import { documentedCommands } from '../../support/documented-commands.ts';
 import { until } from '../../support/until.ts';
 
 const { TEST_IMAGE: IMAGE = '', CONTAINER_ENGINE, CONTAINER_RUN_FLAGS = '' } = process.env;
@@ -41,10 +43,19 @@ function newVolume(): string {
   return name;
 }
 
-async function serve(flags: string[], args: string[] = []) {
+function newContainer(): string {
   const name = `predastore-test-${randomUUID()}`;
   cleanups.push(['rm', '--force', '--volumes', name]);
+  return name;
+}
+
+async function serve(flags: string[], args: string[] = []) {
+  const name = newContainer();
   await succeeds(...RUN, '--detach', '--name', name, ...flags, IMAGE, ...args);
+  return whenServing(name);
+}
+
+async function whenServing(name: string) {
   const log = () => succeeds('logs', name);
   await until(async () => /"ready"|^s3d: /m.test(await log()), LIMIT_MS);
   expect(await log()).toContain('"ready"');
@@ -71,6 +82,25 @@ async function serve(flags: string[], args: string[] = []) {
       for (const command of cleanups.reverse()) await engine(...command);
       await rm(directory, { recursive: true, force: true });
     }, LIMIT_MS);
+
+    test(
+      "the manual's command starts a store with its buckets, in which doctor finds no failure",
+      async () => {
+        const [volume, name] = [newVolume(), newContainer()];
+        const script = documentedCommands('containers.md', 'Start a store', 3)[0]!
+          .replace('docker run', [ENGINE, ...RUN].join(' '))
+          .replace('--name predastore', `--name ${name}`)
+          .replace('--volume predastore:', `--volume ${volume}:`)
+          .replace('--publish 8443:8443', '')
+          .replace(/predastore\n$/, IMAGE);
+        await promisify(execFile)('sh', ['-euc', script]);
+        const { exec, stop } = await whenServing(name);
+        expect(await exec('predastore', 'ls')).toMatch(/backups.*photos/s);
+        expect((await engine('exec', name, 'predastore', 'doctor')).output).toContain(' 0 failed');
+        await stop();
+      },
+      LIMIT_MS,
+    );
 
     test(
       'a restricted container with any uid serves, and another one finds its objects after a kill',

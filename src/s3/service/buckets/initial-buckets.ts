@@ -7,7 +7,7 @@ import type { Runtime } from '../../../base/platform/runtime.ts';
 import { withStartupRetry } from '../../../base/platform/startup-retry.ts';
 import type { NodeSettings } from '../../../contracts/config/node-settings.ts';
 import type { ServiceParts } from '../handler.ts';
-import { defaultSettings } from './operations.ts';
+import { initialSettings } from './operations.ts';
 
 export async function createInitialBuckets(
   parts: ServiceParts,
@@ -17,8 +17,8 @@ export async function createInitialBuckets(
   if (initialBuckets === undefined) return;
   const { names, account } = initialBuckets;
   const { logger } = runtime;
-  const settings = defaultSettings(parts);
   for (const name of names) {
+    const settings = initialSettings(parts, account, { Bucket: name });
     const outcome = await withStartupRetry(runtime, 'creating buckets', () =>
       parts.buckets.create({ name, account, region: parts.region, settings }),
     );

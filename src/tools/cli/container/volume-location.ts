@@ -38,7 +38,8 @@ export function selectVolume(flags: Flags, environment: NodeJS.ProcessEnv): Volu
   const isElsewhere = named === SYSTEM_DIRECTORIES.data && !hasNode(named) && hasNode(MINIO_VOLUME);
   const path = isElsewhere ? MINIO_VOLUME : named;
   const configDirectory = resolve(textOf('config-dir') ?? join(path, CONFIG_DIRECTORY));
-  Object.assign(environment, cleared, { PREDASTORE_BASE_PATH: path, PREDASTORE_CONFIG_DIR: configDirectory });
+  for (const [name] of unmounted) Reflect.deleteProperty(environment, name);
+  Object.assign(environment, { PREDASTORE_BASE_PATH: path, PREDASTORE_CONFIG_DIR: configDirectory });
   return { path, configDirectory };
 }
 
