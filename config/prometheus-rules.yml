@@ -111,7 +111,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: 'Node {{ $labels.instance }} cannot back up its metadata.'
-          action: 'predastore copies gives the reason; most often the disk is full.'
+          action: 'predastore backups gives the reason; most often the disk is full.'
       # Only the replicating node reports these gauges. max_over_time keeps the alerts firing during a failover.
       - alert: PredastoreSiteBehind
         expr: max by (site) (max_over_time(predastore_replication_oldest_seconds[5m])) > 6 * 3600

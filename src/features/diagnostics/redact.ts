@@ -8,14 +8,16 @@ const REDACTED = '[redacted]';
 const SHOWN =
   /^(host|file|region|name|domains?|transport|trust|kind|queueGroup|clusterId|accountId|notices)$/;
 const SHOWN_PATH = /(File|Directory)$/;
-const SECRET_NAME = /secret|passw|token|seed|jwt|access_?key/i;
+const SECRET_NAME = /secret|passw|token|seed|jwt/i;
 const FILE_NAME = /file$/i;
+/** The member of a configuration that has its unparsed sources, including the content of secret files. */
+const SOURCES = 'input';
 /** A shorter text would also match ordinary words. */
 const SECRET_LENGTH_MIN = 6;
 const SECRET_FORMS = [
   /-----BEGIN [A-Z ]*PRIVATE KEY-----[^-]*(-----END [A-Z ]*-----)?/g,
   // Join tokens, session tokens, JSON web tokens, NKEY seeds and access key ids.
-  /pdjoin\d+_[\w-]+|PDS\d+\.[\w.+/=-]+|eyJ[\w-]+\.[\w-]+\.[\w-]+|\bS[OAU][A-Z2-7]{56}\b|\bA[KS]IA[A-Z0-9]{16}\b/g,
+  /pdjoin\d+_[\w-]+|PDS\d+\.[\w.+/=-]+|eyJ[\w-]+\.[\w-]+\.[\w-]+|\bS[OAU][A-Z2-7]{56}\b|\b(A[KS]IA|PDS[KS])[A-Z0-9]{16,}\b/g,
   // The login in a URL, and the credentials of a signed request.
   /(?<=:\/\/)[^\s/@"]{1,1024}(?=@)|(?<=(Signature|Security-Token|Credential)=)[^\s&"\\]+/gi,
 ];
@@ -54,5 +56,6 @@ function mapTexts(value: unknown, replace: (name: string, text: string) => strin
   if (ArrayBuffer.isView(value)) return REDACTED;
   if (Symbol.iterator in value)
     return [...(value as Iterable<unknown>)].map((item) => mapTexts(item, replace, name));
-  return Object.fromEntries(Object.entries(value).map(([key, item]) => [key, mapTexts(item, replace, key)]));
+  const entries = Object.entries(value).filter(([key]) => key !== SOURCES);
+  return Object.fromEntries(entries.map(([key, item]) => [key, mapTexts(item, replace, key)]));
 }

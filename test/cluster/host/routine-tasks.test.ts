@@ -86,7 +86,7 @@ test('a node without a supervisor restarts with its edited file, and the command
   expect({ code, stdout }).toEqual({ code: 0, stdout: expect.stringMatching(/^Restarted node 1\. Healthy/) });
   expect(stderr).toContain('Restarting node 1. Meanwhile all requests fail');
   expect([await machine.pid(), await restarts(), await read()]).toEqual([pid, 1, 'content']);
-  expect((await machine.predastore('ls')).stdout).toContain('declared');
+  expect((await machine.predastore('stat', 'declared')).code).toBe(0);
 }, 180_000);
 
 test('a node whose new port is in use comes back with its previous settings', async () => {
@@ -109,6 +109,11 @@ test('a node whose new port is in use comes back with its previous settings', as
     'content',
   );
 }, 180_000);
+
+test('down fails beside an installed node, and says how to stop it', async () => {
+  const { code, stdout } = await machine.predastore('down', configFile);
+  expect({ code, stdout }).toEqual({ code: 1, stdout: expect.stringContaining('systemctl stop predastore') });
+}, 60_000);
 
 test('the last machine is neither retired nor reset', async () => {
   expect(await machine.predastore('node', 'retire', '1')).toMatchObject({
@@ -136,7 +141,7 @@ test('PREDASTORE_JSON=2 prints lists and failures as objects', async () => {
 test('a support bundle has every report, and no secret, key or token', async () => {
   const created = await machine.json('key', 'create');
   const token = await machine.token();
-  const { accessKeyId, secretAccessKey } = machine.access;
+  const { secretAccessKey } = machine.access;
   const key = readFileSync(join(machine.configDir, 'encryption.key'));
   const nodeKey = readFileSync(join(machine.nodeDir, 'node.key'), 'utf8');
   // Another program, or an earlier release, may have written secrets into the log file.
@@ -150,7 +155,7 @@ test('a support bundle has every report, and no secret, key or token', async () 
   ]);
   for (const part of ['a join token was created', 'predastore_task_runs_total', '"region": "us-east-1"'])
     expect(text).toContain(part);
-  const secrets = [accessKeyId, secretAccessKey, created.access_key_id, created.secret_access_key, token];
+  const secrets = [secretAccessKey, created.access_key_id, created.secret_access_key, token];
   secrets.push(key.toString('hex'), key.toString('base64'), nodeKey.split('\n')[1]);
   expect(secrets.filter((secret) => secret.length < 16 || text.includes(secret))).toEqual([]);
 }, 120_000);
@@ -165,12 +170,12 @@ test('a stopped node is not reset without proof, and gives a support bundle even
   const { secretAccessKey } = machine.access;
   await withFile(
     configFile,
-    (text) => text.replace(`${secretAccessKey}"`, secretAccessKey),
+    (text) => `${text}\n[[auth]]\nsecret_access_key = "quote-is-missing\n`,
     async () => {
       const { names, text, missing } = await bundle('stopped.tar.gz');
       expect(names).toEqual(expect.arrayContaining(['local/s3d.log', 'doctor.txt', 'summary.json']));
       expect(missing.join('\n')).toContain('cluster.toml');
-      expect(text).not.toContain(secretAccessKey);
+      expect([secretAccessKey, 'quote-is-missing'].filter((secret) => text.includes(secret))).toEqual([]);
     },
   );
 }, 120_000);

@@ -6,6 +6,7 @@ test('a text setting is hidden unless it is known to be harmless', () => {
     region: 'eu-central-1',
     limits: new Set([1, 2]),
     laterSetting: 'unknown to the allowlist',
+    input: { secretFile: 'the content of that file' },
     key: Buffer.from('material'),
     nats: { urls: ['nats://user:hunter2@example.org'], login: { password: 'open sesame' } },
     notices: ['the password open sesame is short'],

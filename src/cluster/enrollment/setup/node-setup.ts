@@ -30,7 +30,7 @@ const OPEN_DIRECTORY_MODE = 0o755;
 const PRIVATE_DIRECTORY_MODE = 0o700;
 export const LOG_FILE = 's3d.log';
 /** What a new file system, a home directory or a package may have left in an empty directory. */
-const HARMLESS_ENTRY = /^(lost\+found|cache|\..*)$/;
+export const HARMLESS_ENTRY = /^(lost\+found|cache|\..*)$/;
 const NODE_DIRECTORY = /^node-\d+$/;
 /** What a setup writes into the directory of a node, including temporary files. */
 const SETUP_ENTRY = /^(node\.key|cluster\.json|joining\.json|recovery$)/;
@@ -271,7 +271,8 @@ function unusable(path: string, option: string, error: unknown): PredastoreError
 }
 
 function hasNode(configDirectory: string): PredastoreError {
-  const remedy = 'See `predastore status`, or use --config-dir and --data-dir for a second node';
+  const remedy =
+    'If it was removed from its cluster, run `predastore reset` first. For a second node, use --config-dir and --data-dir';
   return refusal(`this machine already has a node, in ${configDirectory}`, remedy);
 }
 

@@ -68,7 +68,7 @@ export class StreamErasure {
       this.#padding = { revision: await steps.padStream(signal), sinceMs: clock.monotonicMs() };
     if (clock.monotonicMs() - this.#padding.sinceMs < FOLLOWER_GRACE_MS) return 'it has just been prepared';
     if (!(await this.#areLiveKeysSafe()))
-      return 'it waits for a metadata backup with all live keys (predastore copies start)';
+      return 'it waits for a metadata backup with all live keys (predastore backups start)';
     return steps.truncateThrough(this.#padding.revision, this.#padding.sinceMs, signal);
   }
 

@@ -20,12 +20,12 @@ interface IssuedToken extends ReplyOf<'AdminCreateJoinToken'> {
   readonly command: string;
 }
 
-export function draftFor(access: ClusterAccess, ttlMs: number): Promise<Draft> {
+export function draftFor(access: ClusterAccess, ttlMs: number, uses = 1): Promise<Draft> {
   if (access.nkeyFile !== undefined && access.config === undefined)
     throw misuse(
       'a token gives access to the keys, so an operator key cannot create one. Run this on a node.',
     );
-  return access.withClusterKey((key) => draftToken(key, systemClock.nowMs() + ttlMs, systemRandom));
+  return access.withClusterKey((key) => draftToken(key, systemClock.nowMs() + ttlMs, systemRandom, uses));
 }
 
 /** A repeated call with the same draft creates no second token. */

@@ -1,19 +1,17 @@
-// `predastore token` creates, lists and revokes join tokens. The secret of a token is generated here and
-// never sent to a node until a machine joins with it.
+// `predastore token` creates, lists and revokes join tokens.
 
 import { isLoopback } from '../../../contracts/config/address.ts';
 import { JOIN_TOKEN_TTL_MS_MAX, OPEN_JOIN_TOKENS_MAX } from '../../../contracts/join-tokens.ts';
 import type { ReplyOf } from '../../../contracts/operations.ts';
 import { isPredastoreError } from '../../../base/core/errors.ts';
-import { draftToken } from '../../../cluster/enrollment/tokens/draft-token.ts';
-import { decodeToken, encodeToken } from '../../../cluster/enrollment/tokens/join-token.ts';
+import { decodeToken } from '../../../cluster/enrollment/tokens/join-token.ts';
 import { timeText } from '../../../cluster/enrollment/tokens/token-rules.ts';
 import { systemClock } from '../../../base/platform/clock.ts';
-import { systemRandom } from '../../../base/platform/random.ts';
 import { periodSeconds } from '../durations.ts';
 import type { Input } from '../command-table.ts';
 import { EXIT, misuse, notFound, report } from '../command.ts';
 import { clusterAccess } from './cluster-access.ts';
+import { draftFor, issueToken } from './issue-token.ts';
 import { withCalls } from './node-calls.ts';
 
 const UNAVAILABLE_MS_MAX = 20_000;
@@ -34,26 +32,14 @@ export function token(input: Input<'token'>): Promise<number> {
 async function create(input: Input<'token'>): Promise<number> {
   const ttlMs = ttlOf(input.flags.ttl ?? '1h');
   const uses = usesOf(input.flags.uses ?? '1');
-  const access = clusterAccess(input);
-  if (access.nkeyFile !== undefined && access.config === undefined)
-    throw misuse(
-      'a token gives access to the keys, so an operator key cannot create one. Run this on a node.',
-    );
-  const { token: draft, request } = await access.withClusterKey((key) =>
-    draftToken(key, systemClock.nowMs() + ttlMs, systemRandom, uses),
-  );
-  const { id, expiresMs } = draft;
-  // A repeated request has the same digest, so it creates no second token.
+  const draft = await draftFor(clusterAccess(input), ttlMs, uses);
   const register = (): Promise<number> =>
     withCalls(input, async (calls) => {
-      const reply = await calls.askAny('AdminCreateJoinToken', request);
-      const text = encodeToken({ ...draft, endpoints: reply.endpoints });
-      // `echo` is built into the shell, so the token does not appear in the list of processes.
-      const command = `echo ${text} | predastore join -`;
-      const expires = timeText(expiresMs);
+      const { id, text, command, endpoints } = await issueToken(calls, draft);
+      const expires = timeText(draft.token.expiresMs);
       report(input.flags, { id, token: text, command, expires, uses }, [command]);
       if (input.flags.json === true) return EXIT.ok;
-      const where = reply.endpoints.every(({ host }) => isLoopback(host))
+      const where = endpoints.every(({ host }) => isLoopback(host))
         ? 'The cluster has loopback addresses, so only a node on this machine can use this line.'
         : `Run this line as root on ${uses === 1 ? 'the' : 'each'} new machine.`;
       const times = uses === 1 ? 'once' : `${uses} times`;

@@ -25,7 +25,7 @@ import {
   SYSTEM_DIRECTORIES,
   type InstalledNode,
 } from '../../../cluster/enrollment/installed-node.ts';
-import { LOG_FILE } from '../../../cluster/enrollment/setup/node-setup.ts';
+import { HARMLESS_ENTRY, LOG_FILE } from '../../../cluster/enrollment/setup/node-setup.ts';
 import { findSystemService, thisSystem } from '../../../cluster/enrollment/setup/system-service.ts';
 import { layoutCopyFile, readLayoutCopy } from '../../../cluster/layout/layout-copy.ts';
 import { stopLeftoverServer } from '../../../cluster/nats-server/nats-supervisor.ts';
@@ -64,7 +64,6 @@ const DISK_ENTRIES = [
   ...[SEGMENTS_DIRECTORY, INDEX_DIRECTORY, STATE_FILE],
   ...[PROBE_FILE, MIRROR_FILE, DESCRIPTION_FILE, LABEL_FILE],
 ];
-const HARMLESS_ENTRY = /^(lost\+found|cache|\..*)$/;
 const SETUP_VARIABLES = ['PREDASTORE_NODE', 'PREDASTORE_BASE_PATH', 'PREDASTORE_CLUSTER_KEY_FILE'];
 
 interface RemovedNode extends InstalledNode {

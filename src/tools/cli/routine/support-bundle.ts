@@ -8,7 +8,7 @@ import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { lstat, readFile } from 'node:fs/promises';
 import { arch, release, type } from 'node:os';
-import { join, resolve } from 'node:path';
+import { dirname, join, resolve } from 'node:path';
 import { messageOf } from '../../../base/core/errors.ts';
 import type { NodeId } from '../../../base/core/ids.ts';
 import { createFile, PRIVATE_MODE } from '../../../base/platform/atomic-file.ts';
@@ -41,6 +41,7 @@ const REPORTS = {
 };
 const NODE_PARTS = { log: 'log.jsonl', metrics: 'metrics.txt', settings: 'settings.json' } as const;
 const REPORT_LIMITS = { timeout: 120_000, maxBuffer: 64 * 1024 * 1024 };
+const SECRET_FILE_KEY = /(secret|password|token).*_file$/;
 const LOG_BYTES_MAX = 1024 * 1024;
 const JOURNAL_LINES_MAX = 1000;
 
@@ -105,7 +106,12 @@ async function addInstalledNode(bundle: Bundle, { flags, cluster }: BundleInput)
 /** Reads the assignments line by line, because a file that does not parse may be quoted in an error. */
 async function secretsInFile(file: string): Promise<readonly string[]> {
   const lines = (await readFile(file, 'utf8')).matchAll(/([\w-]+)\s*[=:]?\s*["']([^"'\n]+)/g);
-  return secretsIn([...lines].map(([, name = '', value]) => ({ [name]: value })));
+  const assignments = [...lines].map(async ([, name = '', value = '']) => {
+    if (!SECRET_FILE_KEY.test(name)) return { [name]: value };
+    const content = await ifExists(readFile(resolve(dirname(file), value), 'utf8'), ['EACCES', 'EISDIR']);
+    return { secret: content?.trim() };
+  });
+  return secretsIn(await Promise.all(assignments));
 }
 
 async function journalOf({ directory, basePath }: InstalledNode): Promise<string | undefined> {
