@@ -124,7 +124,7 @@ const RULE = { ID: 'old', Status: 'Enabled', Filter: { Prefix: 'tmp/' }, Expirat
       await there('DeleteObject', doc);
       await put('two', { ...CONTENT, Tagging: 'colour=dark%20red' });
       await putParts(there, { Bucket, Key: 'parts' }, [6 * MIB, 5 * MIB, 7]);
-      await there('PutObject', { Bucket, Key: 'deleted', Body: '' });
+      await there('PutObject', { Bucket, Key: 'deleted', Body: Buffer.alloc(0) });
       const { VersionId: marker } = await there('DeleteObject', { Bucket, Key: 'deleted' });
       const second = await run(minio, Bucket);
       expect(second).toMatchObject({ left: [], code: 0, Copied: 4, DeleteMarkersCopied: 2, ETagsChanged: 0 });

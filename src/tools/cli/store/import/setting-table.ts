@@ -32,7 +32,9 @@ const setting = <T>(declared: Setting<T>): Setting => declared;
 
 /** A setting that is only reported, if its document matches. */
 function reported(query: string, isSet: RegExp, leftOut: string): Setting {
-  return { query, parse: (text) => ({ value: undefined, ...(isSet.test(text) && { leftOut }) }) };
+  // MinIO answers for logging with an example in a comment.
+  const matches = (text: string): boolean => isSet.test(text.replace(/<!--.*?-->/gs, ''));
+  return { query, parse: (text) => ({ value: undefined, ...(matches(text) && { leftOut }) }) };
 }
 
 /** By the name that --skip takes, in the order in which they are written. */
